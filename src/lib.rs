@@ -15,13 +15,15 @@
 //! | 4 | [`near`] | which copies of what the nodes hold may still be used |
 //! | 4 | [`wire`] | what nodes and clients say to each other |
 //! | 5 | [`cluster`] | quorum reads and writes over replicas, as a pure state machine |
-//! | 6 | `js`, `node`, [`native`] | the WebAssembly door; the server; the platform's clocks |
+//! | 6 | `wasm`, `node`, [`native`] | JavaScript's interface; the server; the platform's clocks |
+//! | 7 | [`sync`] | the cache that threads share |
+//! | 8 | [`future`] | the cache that async tasks share |
 //!
 //! # The walk of one `get`
 //!
-//! [`Cache::get`] reads the clock once, finds the slot by the key's hash, compares the slot's
-//! deadline, tells the policy that the slot was used, and lends the value. A dead entry is removed
-//! on the way and is a miss: the sweep frees memory, only the deadline decides freshness.
+//! [`Cache::get`] finds the slot by the key's hash, compares the slot's deadline with the clock,
+//! tells the policy that the slot was used, and lends the value. A dead entry is removed on the way
+//! and is a miss: the sweep frees memory, only the deadline decides freshness.
 //!
 //! ```
 //! use std::time::Duration;
@@ -42,8 +44,10 @@
 //! | feature | default | what it adds |
 //! |---|---|---|
 //! | `std` | yes | the system's clock; without it the crate is `no_std` + `alloc` |
+//! | `web` | yes | the clock of pages and workers, on wasm32-unknown-unknown alone |
+//! | `tokio` | no | `TokioClock`: a cache follows a runtime's time, also a paused one |
 //! | `node` | no | the server `tidecache-node` |
-//! | `js-*`, `bare` | no | the doors of the npm package; no interface for programs |
+//! | `js-*`, `bare` | no | the modules of the npm package; no interface for programs |
 #![cfg_attr(not(feature = "std"), no_std)]
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
@@ -51,19 +55,11 @@ extern crate alloc;
 
 pub mod bytes;
 pub mod cluster;
+mod deprecated;
+#[cfg(all(feature = "std", target_has_atomic = "64"))]
+pub mod future;
 pub mod http;
 pub mod index;
-#[cfg(any(
-    feature = "js-core",
-    feature = "js-bytes",
-    feature = "js-client",
-    feature = "js-node",
-    feature = "js-http",
-    feature = "js-slots",
-    feature = "js-digits",
-    feature = "js-unpack"
-))]
-pub mod js;
 #[cfg(feature = "std")]
 pub mod native;
 pub mod near;
@@ -71,11 +67,20 @@ pub mod near;
 pub mod node;
 pub mod policy;
 pub mod store;
+#[cfg(all(feature = "std", target_has_atomic = "64"))]
+pub mod sync;
 pub mod time;
+#[doc(hidden)]
+pub mod wasm;
 pub mod wire;
 
+#[allow(deprecated)]
+#[doc(hidden)]
+pub use deprecated::js;
+#[cfg(feature = "tokio")]
+pub use native::TokioClock;
 #[cfg(feature = "std")]
-pub use native::{Cache, SystemClock, TickingClock};
+pub use native::{Cache, SystemClock, TickingClock, sweep};
 pub use policy::PolicyKind;
 #[cfg(not(feature = "std"))]
 pub use store::Cache;

@@ -120,10 +120,12 @@ pub(crate) struct Hidden { pub inside: u8 }
 pub struct Unreachable;
 ";
     let files = [("lib.rs", lib), ("room/mod.rs", room), ("room/inner.rs", inner)];
-    let lines = Surface::new(files.into_iter().chain([("closed.rs", "pub fn f() {}")])).lines();
+    let others = [("closed.rs", CLOSED), ("other.rs", "pub struct Thing;")];
+    let lines = Surface::new(files.into_iter().chain(others)).lines();
     let expected = [
         "tidecache::Thing: pub const fn long(self, (u32, u32)) -> Option<u32> where T: Copy",
         "tidecache::Thing: pub field: Vec<u8>",
+        "tidecache::Thing: pub fn more(&self)",
         "tidecache::Thing: pub struct Thing",
         "tidecache::room::Named: fn name(&self) -> &str",
         "tidecache::room::Named: pub trait Named",
@@ -134,6 +136,18 @@ pub struct Unreachable;
     ];
     assert_eq!(lines.iter().map(String::as_str).collect::<Vec<_>>(), expected);
 }
+
+/// A file that adds to a type of another.
+const CLOSED: &str = "
+use crate::room::Thing;
+impl<T> Thing
+where
+    T: Copy,
+{
+    pub fn more(&self) {}
+}
+pub fn f() {}
+";
 
 /// Returns the lines of a list that hold no more, each with what has its name now.
 fn gone(list: &str, today: &BTreeSet<String>) -> Vec<String> {

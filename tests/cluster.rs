@@ -36,7 +36,7 @@ use std::time::Duration;
 use sim::plan::Plan;
 use sim::world::World;
 use tidecache::cluster::{
-    Action, Cause, Consistency, Error, Know, Missing, Outcome, Quorum, Rules,
+    Action, Cause, Consistency, Error, KnownVersion, Missing, Outcome, Quorum, Rules,
 };
 
 const A: u32 = 0;
@@ -205,7 +205,7 @@ fn an_evicted_value_is_still_read_from_the_other_replicas() {
     let mut world = three();
     assert!(is_stored(&put(&mut world, 0)));
     world.nodes[A as usize].replica.as_mut().expect("the node runs").evict(KEY);
-    assert!(matches!(world.know(A, KEY), Some(Know::Exact(_))), "gone, not forgotten");
+    assert!(matches!(world.know(A, KEY), Some(KnownVersion::Exact(_))), "gone, not forgotten");
     for client in 0..3 {
         assert!(is_hit(&get(&mut world, client)));
     }

@@ -71,6 +71,70 @@ fn a_clock_that_steps_back_revives_nothing() {
     assert_eq!(entry.expires(), Some(Instant::ORIGIN + SECOND + SECOND));
 }
 
+/// The clock shows a wrong moment once: what is inserted afterwards lives for its time and no
+/// longer.
+#[test]
+fn a_clock_that_leaps_and_comes_back_spoils_nothing() {
+    for leap in [DAY, Duration::MAX] {
+        let Bench { mut cache, clock, .. } =
+            Bench::new(CacheBuilder::new().default_ttl(SECOND * 60));
+        clock.set(Instant::ORIGIN + leap);
+        cache.advance();
+        clock.set(Instant::ORIGIN);
+        cache.insert(1, 1);
+        assert_eq!(cache.next_deadline(), Some(Instant::ORIGIN + SECOND * 60));
+        clock.advance(SECOND * 59);
+        assert!(cache.contains(&1));
+        clock.advance(SECOND);
+        assert!(!cache.contains(&1) && cache.is_empty());
+    }
+}
+
+/// Its cheap reading is up to a second behind; counts how often it was read exactly.
+struct Coarse {
+    below: ManualClock,
+    exact: Arc<AtomicU64>,
+}
+
+impl Clock for Coarse {
+    fn now(&self) -> Instant {
+        self.exact.fetch_add(1, Ordering::Relaxed);
+        self.below.now()
+    }
+
+    fn recent(&self) -> Instant {
+        let nanos = self.below.now().as_nanos();
+        Instant::from_nanos(nanos - nanos % 1_000_000_000)
+    }
+
+    fn lag(&self) -> Duration {
+        SECOND
+    }
+}
+
+#[test]
+fn the_exact_time_is_read_near_a_deadline_alone() {
+    let (below, exact) = (ManualClock::new(), Arc::new(AtomicU64::new(0)));
+    let clock = Coarse { below: below.clone(), exact: exact.clone() };
+    let mut cache =
+        CacheBuilder::new().default_ttl(SECOND * 60).build_with_clock(clock).expect("it is sound");
+    cache.insert(1, 1);
+    for at in 0..590_u64 {
+        below.set(Instant::ORIGIN + Duration::from_millis(at * 100));
+        assert!(cache.get(&1).is_some() && cache.contains(&1) && cache.len() == 1);
+    }
+    assert_eq!(exact.load(Ordering::Relaxed), 0);
+    below.set(Instant::from_nanos(59_999_999_999));
+    assert!(cache.get(&1).is_some(), "it lives until its deadline");
+    below.set(Instant::from_nanos(60_000_000_000));
+    assert!(cache.get(&1).is_none(), "and not longer");
+    cache.insert_with_ttl(2, 2, SECOND);
+    below.advance(Duration::from_nanos(999_999_999));
+    assert!(cache.contains(&2), "a short life begins exactly");
+    below.advance(Duration::from_nanos(1));
+    assert!(!cache.contains(&2));
+}
+
 #[test]
 fn touch_starts_a_new_time_to_live_and_is_not_a_use() {
     let Bench { mut cache, clock, .. } =
@@ -126,6 +190,20 @@ fn a_time_to_live_of_zero_is_over_at_once() {
     cache.insert(3, 3);
     assert_eq!(cache.keys().collect::<Vec<_>>(), [&3]);
     cache.validate();
+}
+
+#[test]
+fn nobody_goes_for_an_entry_that_is_dead_on_arrival() {
+    for kind in PolicyKind::ALL {
+        let mut bench = Bench::new(CacheBuilder::new().policy(kind).max_entries(2));
+        let cache = &mut bench.cache;
+        cache.insert(1, 1);
+        cache.insert(2, 2);
+        assert!(cache.insert_with_ttl(3, 3, Duration::ZERO));
+        assert!(cache.contains(&1) && cache.contains(&2));
+        assert_eq!((cache.stats().expirations, cache.stats().evictions), (1, 0));
+        assert_eq!(bench.freed(), 1);
+    }
 }
 
 #[test]
@@ -192,6 +270,33 @@ fn one_advance_looks_at_a_bounded_number_of_slots() {
     }
     assert_eq!((steps, bench.freed()), (25, 100_000));
     assert_eq!(bench.cache.next_deadline(), None);
+}
+
+/// A clock that goes on a little with every reading, as a real one does.
+struct Running(ManualClock);
+
+impl Clock for Running {
+    fn now(&self) -> Instant {
+        self.0.advance(Duration::from_micros(100));
+        self.0.now()
+    }
+}
+
+#[test]
+fn a_pass_ends_though_entries_die_meanwhile() {
+    let clock = ManualClock::new();
+    let mut cache = CacheBuilder::new().build_with_clock(Running(clock.clone())).expect("sound");
+    for key in 0..100_000_u32 {
+        cache.insert_with_ttl(key, key, SECOND * 60 + Duration::from_micros(100) * key);
+    }
+    clock.set(Instant::ORIGIN + SECOND * 75);
+    let dead = cache.iter().next().map(|(&key, _)| u64::from(key)).expect("some live");
+    let mut steps = 1;
+    while cache.advance() {
+        steps += 1;
+        assert!(steps < 100, "it goes on for ever");
+    }
+    assert!(cache.stats().expirations >= dead);
 }
 
 #[test]
@@ -267,7 +372,8 @@ fn an_entry_that_was_dead_when_it_had_to_go_has_expired() {
     for kind in PolicyKind::ALL {
         let builder = CacheBuilder::new().policy(kind).max_entries(10);
         let Bench { mut cache, clock, .. } = Bench::new(builder);
-        cache.insert_with_ttl(0, 0, Duration::ZERO);
+        cache.insert_with_ttl(0, 0, Duration::from_nanos(1));
+        clock.advance(Duration::from_nanos(1));
         for key in 1..=10 {
             cache.insert_with_ttl(key, key, Duration::from_nanos(1));
         }

@@ -1,8 +1,9 @@
-//! The oldest compiler that the manifest promises is not run here; clippy's lint stands for it, and
-//! this shows that the lint is on with our settings, and that it can fail.
+//! The oldest compiler that the manifest promises is not run here. For the standard library
+//! clippy's lint stands for it: this shows that the lint is on with our settings, and that it can
+//! fail. The lint does not know the language: newer syntax is searched for.
 #![cfg(not(target_arch = "wasm32"))]
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs};
 
@@ -43,4 +44,28 @@ fn what_is_newer_than_the_promised_compiler_is_refused() {
     assert!(!is_taken && said.contains("incompatible-msrv"), "{said}");
     let (is_taken, said) = clippy("new-enough", "1.91");
     assert!(is_taken, "{said}");
+}
+
+/// Returns the Rust files below `folder`.
+fn sources(folder: &Path) -> Vec<PathBuf> {
+    let entries =
+        fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("a file").path());
+    let files = |path: PathBuf| if path.is_dir() { sources(&path) } else { vec![path] };
+    entries.flat_map(files).filter(|path| path.extension().is_some_and(|end| end == "rs")).collect()
+}
+
+/// Returns what stands between `if let` and `=>` in each arm of a match with such a guard.
+fn guards(text: &str) -> Vec<&str> {
+    let conditions = text.split("if let ").skip(1).filter_map(|rest| rest.split(['{', ';']).next());
+    conditions.filter_map(|condition| condition.split_once("=>")).map(|(guard, _)| guard).collect()
+}
+
+#[test]
+fn no_match_has_a_guard_that_the_promised_compiler_refuses() {
+    // Stable since 1.95.
+    assert_eq!(guards("match a { b if let Some(c) = b => c, _ => { if let d = e { } } }").len(), 1);
+    for path in sources(Path::new("src")) {
+        let text = fs::read_to_string(&path).expect("a text");
+        assert_eq!(guards(&text), [""; 0], "{}", path.display());
+    }
 }

@@ -4,7 +4,7 @@
 
 use std::collections::hash_map::RandomState;
 use std::error::Error;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, RwLock};
 use std::time::Duration;
 
 use tidecache::{
@@ -201,4 +201,151 @@ fn a_cache_with_the_systems_clock_may_go_to_another_thread() -> Result<(), Box<d
     assert_eq!(server.sessions.lock().unwrap().get("a"), Some(&1));
     assert!(format!("{:?}", server.sessions).contains("held: 1"));
     Ok(())
+}
+
+#[test]
+fn readers_may_share_a_cache_behind_a_lock_for_reading() -> Result<(), Box<dyn Error>> {
+    let builder = CacheBuilder::new().weigher(|_, _| 1).on_removal(|_, _, _| ());
+    let clock = ManualClock::new();
+    let cache = Arc::new(RwLock::new(builder.build_with_clock(clock.clone())?));
+    cache.write().unwrap().insert_with_ttl(1, 2, Duration::from_secs(1));
+    let readers = [0; 2].map(|_| {
+        let cache = cache.clone();
+        std::thread::spawn(move || cache.read().unwrap().peek(&1).copied())
+    });
+    assert_eq!(readers.map(|reader| reader.join().unwrap()), [Some(2); 2]);
+    clock.advance(Duration::from_secs(1));
+    assert!(cache.read().unwrap().is_empty());
+    Ok(())
+}
+
+#[test]
+fn a_value_is_made_once_and_lent() {
+    let (mut cache, _, left) = cache(CacheBuilder::new().max_weight(10));
+    assert_eq!(cache.get_or_insert_with("a".into(), || 3), &3);
+    assert_eq!(cache.get_or_insert_with("a".into(), || unreachable!("it is held")), &3);
+    assert_eq!(cache.try_get_or_insert_with("b".into(), || Err("no")), Err("no"));
+    assert_eq!((cache.len(), cache.stats()), (1, Stats { hits: 1, misses: 2, ..Stats::default() }));
+    assert_eq!(cache.get_or_insert_with("c".into(), || 11), &11, "also if it is refused");
+    assert!(told(&left).is_empty() && !cache.contains("c"));
+    cache.insert("d".into(), 1);
+    assert_eq!(told(&left), [("c".to_owned(), 11, Refused)]);
+    cache.validate();
+}
+
+#[test]
+fn a_value_that_is_updated_is_weighed_again() {
+    let (mut cache, _, left) = cache(CacheBuilder::new().max_weight(10));
+    for key in ["a", "b", "c"] {
+        cache.insert(key.into(), 3);
+    }
+    assert_eq!(cache.update("a", |weight| std::mem::replace(weight, 6)), Some(3));
+    assert_eq!((cache.weight(), told(&left)), (9, vec![("b".to_owned(), 3, Evicted)]));
+    assert_eq!(cache.update("a", |weight| *weight = 11), Some(()));
+    assert_eq!((cache.weight(), told(&left)), (3, vec![("a".to_owned(), 11, Refused)]));
+    assert_eq!(cache.update("a", |_| ()), None);
+    cache.validate();
+}
+
+#[test]
+fn retain_removes_the_others_and_the_dead() {
+    let (mut cache, clock, left) = cache(CacheBuilder::new());
+    cache.insert_with_ttl("a".into(), 1, Duration::from_secs(1));
+    cache.insert("b".into(), 2);
+    cache.insert("c".into(), 3);
+    clock.advance(Duration::from_secs(1));
+    cache.retain(|_, &value| value > 2);
+    assert_eq!(told(&left), [("a".to_owned(), 1, Expired), ("b".to_owned(), 2, Deleted)]);
+    assert_eq!(cache.keys().collect::<Vec<_>>(), ["c"]);
+    cache.validate();
+}
+
+#[test]
+fn a_cache_with_a_capacity_takes_its_memory_at_once() {
+    let mut cache = Cache::with_capacity(20_000);
+    let bytes = cache.bytes();
+    for key in 0..30_000_u32 {
+        cache.insert(key, key);
+    }
+    assert_eq!(cache.len(), 20_000);
+    assert!(cache.bytes() - bytes < bytes / 4, "only the policy has grown");
+    assert!(Cache::<u32, u32>::with_capacity(0).insert(1, 1), "there is room for one");
+}
+
+/// Without the clock that the cache reads.
+#[test]
+fn the_time_to_the_next_deadline_is_known_without_a_clock() {
+    let (mut cache, clock, _) = cache(CacheBuilder::new());
+    assert_eq!(cache.time_to_deadline(), None);
+    cache.insert_with_ttl("a".into(), 1, Duration::from_secs(3));
+    clock.advance(Duration::from_secs(1));
+    assert_eq!(cache.time_to_deadline(), Some(Duration::from_secs(2)));
+}
+
+#[test]
+fn memory_returns_after_a_burst() {
+    const SECOND: Duration = Duration::from_secs(1);
+    const DAY: Duration = Duration::from_secs(24 * 3600);
+    for kind in PolicyKind::ALL {
+        let clock = ManualClock::new();
+        let builder = CacheBuilder::new().policy(kind).sliding(true);
+        let mut cache = builder.build_with_clock(clock.clone()).unwrap();
+        for key in 0..40_000_u32 {
+            let ttl = if key % 40 == 0 { DAY + SECOND * key } else { SECOND };
+            cache.insert_with_ttl(key, key, ttl);
+        }
+        let full = cache.bytes();
+        clock.advance(SECOND);
+        while cache.advance() {}
+        cache.advance();
+        assert!(cache.bytes() < full / 8, "{kind:?}: {} of {full} bytes", cache.bytes());
+        cache.validate();
+        assert_eq!((cache.len(), cache.get(&80)), (1_000, Some(&80)));
+        assert_eq!(cache.entry(&80).and_then(|entry| entry.time_left()), Some(DAY + SECOND * 80));
+        assert_eq!(cache.next_deadline(), Some(Instant::ORIGIN + DAY));
+    }
+}
+
+#[test]
+fn the_least_recently_used_goes_first_after_a_burst_too() {
+    let builder = CacheBuilder::new().max_entries(20_000);
+    let mut cache = builder.build_with_clock(ManualClock::new()).unwrap();
+    for key in 0..20_000_u32 {
+        cache.insert(key, key);
+    }
+    for key in 100..200 {
+        cache.get(&key);
+    }
+    cache.retain(|&key, _| key < 1_000);
+    assert!(cache.bytes() < 100_000, "it was made smaller");
+    for key in 20_000..39_900 {
+        cache.insert(key, key);
+    }
+    let mut left: Vec<u32> = cache.keys().copied().filter(|&key| key < 1_000).collect();
+    left.sort_unstable();
+    assert_eq!(left, (100..200).collect::<Vec<u32>>());
+    cache.validate();
+}
+
+#[test]
+fn a_copy_goes_on_as_its_original_and_tells_no_listener() {
+    for kind in PolicyKind::ALL {
+        let builder = CacheBuilder::new().policy(kind).max_entries(50).max_weight(400);
+        let (mut original, clock, left) = cache(builder.default_ttl(Duration::from_secs(300)));
+        let step = |cache: &mut Cache<String, u64, _>, number: u64| {
+            let key = ((number * number + number / 3) % 97).to_string();
+            cache.get(&key).is_none() && cache.insert(key, number % 20)
+        };
+        (0..400).for_each(|number| _ = step(&mut original, number));
+        clock.advance(Duration::from_secs(100));
+        let mut copy = original.clone();
+        left.lock().unwrap().clear();
+        let steps = 400..800;
+        let copied: Vec<bool> = steps.clone().map(|number| step(&mut copy, number)).collect();
+        assert!(told(&left).is_empty());
+        let outcomes: Vec<bool> = steps.map(|number| step(&mut original, number)).collect();
+        assert_eq!((copied, copy.stats()), (outcomes, original.stats()), "{kind:?}");
+        assert!(!told(&left).is_empty() && copy.iter().eq(original.iter()));
+        copy.validate();
+    }
 }

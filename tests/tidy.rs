@@ -4,6 +4,12 @@
 //! sample that breaks it: a check that cannot fail checks nothing.
 #![cfg(not(target_arch = "wasm32"))]
 
+#[path = "tidy/circles.rs"]
+mod circles;
+#[path = "tidy/imports.rs"]
+mod imports;
+#[path = "tidy/rooms.rs"]
+mod rooms;
 #[path = "tidy/rules.rs"]
 mod rules;
 #[path = "tidy/source.rs"]
@@ -22,7 +28,29 @@ const ROOTS: [&str; 6] = ["src", "tests", "examples", "benches", "xtask", "www"]
 
 #[test]
 fn rooms_import_rooms_of_lower_rank_only() {
-    enforce(&[rules::ranks]);
+    enforce(&[rules::ranks, rooms::typescript_ranks]);
+}
+
+#[test]
+fn no_files_import_one_another_in_a_circle() {
+    let complaints = rooms::circles(&read(Path::new("src/ts")));
+    assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
+}
+
+#[test]
+fn comments_name_files_that_are_there() {
+    enforce(&[rooms::named_files]);
+}
+
+#[test]
+fn folders_of_the_server_import_folders_of_lower_rank_only() {
+    enforce(&[rules::server_ranks]);
+}
+
+#[test]
+fn files_of_a_rust_room_do_not_import_one_another_around() {
+    let complaints = circles::circles(&read(Path::new("src")));
+    assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
 }
 
 #[test]

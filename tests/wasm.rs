@@ -1,5 +1,5 @@
-//! The door of the local caches, called from inside WebAssembly as `src/ts/slot-table.ts` calls it
-//! from outside: by its methods and by views of memory.
+//! The door of the local caches, called from inside WebAssembly as `src/ts/slots/slot-table.ts`
+//! calls it from outside: by its methods and by views of memory.
 //!
 //! There is no `wasm_bindgen_test_configure!`, so the same file runs in Node, in pages and in every
 //! kind of worker. A failed random run names its seed; `SEED=7` in the environment of the build

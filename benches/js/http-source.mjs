@@ -19,10 +19,10 @@ export async function loadInsides() {
     target: 'es2022',
     write: false,
     stdin: {
-      contents: `import './slot-index.ts';
-        export { openIndex } from './byte-index.ts';
-        export { Rules } from './rules.ts';
-        export { setHttpSource } from './wasm.ts';`,
+      contents: `import './storage/slot-index.ts';
+        export { openIndex } from './storage/byte-index.ts';
+        export { Rules } from './rules/rules.ts';
+        export { httpModule } from './rules/module.ts';`,
       resolveDir: path.join(root, 'src/ts/http'),
       loader: 'ts',
     },
@@ -30,7 +30,7 @@ export async function loadInsides() {
   const code = Buffer.from(outputFiles[0].contents).toString('base64');
   const insides = await import(`data:text/javascript;base64,${code}`);
   const bytes = await readFile(path.join(root, 'pkg/http.wasm'));
-  insides.setHttpSource(() => bytes);
+  insides.httpModule.moduleSource = () => bytes;
   return insides;
 }
 

@@ -1,5 +1,5 @@
 /**
- * Who takes part. To add one: a line in a table here, and the package in package.json.
+ * Who takes part. To add one: a line in a table here, and the package in xtask/npm/package.json.
  *
  * A synchronous contestant is `{ get, set, size }` over at most `maxSize` entries, `undefined` on a
  * miss. Every contestant is made as its own documentation shows, with nothing turned off that it

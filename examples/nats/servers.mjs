@@ -2,11 +2,12 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import net from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+
+import { freePort } from '../free-port.mjs';
 
 /** The program: `TIDECACHE_NATS_SERVER`, or what `cargo xtask setup` brought. */
 const PROGRAM =
@@ -15,14 +16,6 @@ const PROGRAM =
 
 /** How long servers may take until they answer. */
 const START_MS = 30_000;
-
-async function freePort() {
-  const server = net.createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address();
-  await once(server.close(), 'close');
-  return port;
-}
 
 /** The servers, each a process with a folder of its own. */
 export class NatsCluster {

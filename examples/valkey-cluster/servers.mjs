@@ -2,13 +2,14 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
-import net from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
 import { createClient } from 'redis';
+
+import { freePort } from '../free-port.mjs';
 
 /** The program: `TIDECACHE_VALKEY_SERVER`, or what `cargo xtask setup` brought. */
 const PROGRAM =
@@ -18,28 +19,8 @@ const PROGRAM =
 /** How long servers may take until they answer. */
 const START_MS = 30_000;
 const SLOTS = 16_384;
-
-/**
- * Returns a free port whose cluster bus, 10,000 above it, is free, too. Both are below those that
- * systems give to outgoing connections.
- */
-async function freePort() {
-  for (;;) {
-    const port = 12_000 + Math.floor(Math.random() * 10_000);
-    const isFree = async (one) => {
-      const server = net.createServer().listen(one, '127.0.0.1');
-      // `once` rejects with what the server emits as its error.
-      const isOurs = await once(server, 'listening').then(
-        () => true,
-        () => false,
-      );
-      if (!isOurs) return false;
-      await once(server.close(), 'close');
-      return true;
-    };
-    if ((await isFree(port)) && (await isFree(port + 10_000))) return port;
-  }
-}
+/** How far above its port a server's cluster bus is. */
+const BUS = 10_000;
 
 /** Resolves with what `ask` does, once it does not fail any more and says yes. */
 async function until(what, ask) {
@@ -64,7 +45,7 @@ export class ValkeyCluster {
   /** Starts as many and joins them, each with its part of the slots. */
   async start(count) {
     this.#folder = await mkdtemp(path.join(tmpdir(), 'tidecache-valkey-'));
-    for (let at = 0; at < count; at++) await this.spawn(await freePort());
+    for (let at = 0; at < count; at++) await this.spawn(await freePort(BUS));
     const slot = (at) => Math.floor((SLOTS * at) / count);
     for (const [at, port] of this.ports.entries()) {
       const range = [slot(at), slot(at + 1) - 1].map(String);

@@ -15,7 +15,7 @@ use tidecache::http::storable::storable;
 use tidecache::http::update::{freshen, headers_to_store};
 use tidecache::http::validation::selects;
 use tidecache::http::vary::variant_key;
-use tidecache::http::{Options, Stored, Times};
+use tidecache::http::{Options, StoredResponse, Times};
 
 fuzz_target!(|input: (&str, &str, &str, u16, bool, [i32; 3])| {
     let (request, response, update, status, is_shared, seconds) = input;
@@ -25,7 +25,7 @@ fuzz_target!(|input: (&str, &str, &str, u16, bool, [i32; 3])| {
     let times = Times { requested_at_ms, received_at_ms };
     for method in ["GET", "HEAD", "POST"] {
         storable((method, request, request), (status, response), &options, now_ms);
-        let stored = Stored { method, request: update, status, headers: response, times };
+        let stored = StoredResponse { method, request: update, status, headers: response, times };
         let plan = plan((method, request), stored, &options, now_ms);
         assert!(plan.age_ms >= 0 && plan.lifetime_ms >= 0);
         assert!(plan.conditional.len() <= response.len() + 64);

@@ -9,14 +9,14 @@ use std::thread;
 use std::time::Duration;
 
 use libfuzzer_sys::fuzz_target;
-use tidecache::node::{self, Asked};
+use tidecache::node::{self, CliAction};
 
 /// Where the server listens, in a thread of its own.
 static ADDRESS: LazyLock<String> = LazyLock::new(|| {
     let free = TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr());
     let address = free.expect("there is a free port").to_string();
     let flags = ["--ws", &address, "--http", &address, "--log", "error", "--max-entries", "1000"];
-    let Ok(Asked::Serve(config)) = node::parse(flags.map(Into::into)) else {
+    let Ok(CliAction::Serve(config)) = node::parse(flags.map(Into::into)) else {
         panic!("the flags are right");
     };
     thread::spawn(|| node::run(*config).expect("it listens"));

@@ -2,44 +2,37 @@
 
 use std::process::ExitCode;
 
-use tidecache::node::{self, Asked};
+use tidecache::node::{self, CliAction};
 
 fn main() -> ExitCode {
-    let asked = match node::parse(std::env::args_os().skip(1)) {
-        Ok(asked) => asked,
+    let action = match node::parse(std::env::args_os().skip(1)) {
+        Ok(action) => action,
         Err(error) => {
             eprintln!("tidecache-node: {error}");
             return ExitCode::from(2);
         }
     };
-    let config = match asked {
-        Asked::Help => {
+    let result = match action {
+        CliAction::Help => {
             print!("{}", node::HELP);
-            return ExitCode::SUCCESS;
+            Ok(())
         }
-        Asked::Version => {
+        CliAction::Version => {
             println!("tidecache-node {}", env!("CARGO_PKG_VERSION"));
-            return ExitCode::SUCCESS;
+            Ok(())
         }
-        Asked::Check(config) => {
-            return match node::check(&config) {
-                Ok(()) => {
-                    let threads = config.threads;
-                    println!("tidecache-node: the configuration is right; threads: {threads}");
-                    ExitCode::SUCCESS
-                }
-                Err(fault) => failed(&fault),
-            };
-        }
-        Asked::Serve(config) => *config,
+        CliAction::Check(config) => node::check(&config).map(|()| {
+            for warning in node::warnings(&config) {
+                eprintln!("tidecache-node: warning: {warning}");
+            }
+            let threads = config.threads;
+            println!("tidecache-node: the configuration is right; threads: {threads}");
+        }),
+        CliAction::Serve(config) => node::run(*config),
     };
-    match node::run(config) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(fault) => failed(&fault),
+    if let Err(error) = result {
+        eprintln!("tidecache-node: {error}");
+        return ExitCode::FAILURE;
     }
-}
-
-fn failed(fault: &node::Fault) -> ExitCode {
-    eprintln!("tidecache-node: {fault}");
-    ExitCode::FAILURE
+    ExitCode::SUCCESS
 }

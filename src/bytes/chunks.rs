@@ -1,28 +1,28 @@
-//! Which chunks hold the pair of a slot, and what stands in them.
+//! Stores the key and value of a slot in one or more chunks.
 //!
-//! A chunk begins with two words: the slot, and the lengths or, in a pair of several pieces, the
-//! number of the piece. Key and value follow without a gap.
+//! A chunk starts with a header of two words: the slot, and the lengths of key and value. If the
+//! pair is split over several chunks, the second word is the index of the piece. Key and value
+//! follow without a gap.
 
 use alloc::vec::Vec;
 
 use crate::index::{HashKey, hash};
 
 use super::classes::{PIECE_MAX, class_of};
-use super::pages::{Pages, Place, Wanted};
-use super::spread::{Spread, Spreads};
+use super::pages::{ChunkCounts, Pages, Place};
+use super::split_pairs::{SplitPair, SplitPairs};
 
-/// The bytes at the beginning of each chunk that are not the pair's.
+/// The length of a chunk's header in bytes.
 pub const PIECE_HEADER: usize = 8;
-/// The bytes of a pair that fit one piece.
+/// The longest pair that fits one chunk, in bytes.
 const PAYLOAD_MAX: usize = PIECE_MAX - PIECE_HEADER;
-/// Bits of a length in a chunk.
+/// The number of bits for each length in a header.
 const LENGTH_BITS: u32 = 13;
-/// A slot without a pair.
-const NOWHERE: u32 = u32::MAX;
-/// In a slot's place: it is the number of a spread pair.
-const SPREAD: u32 = 1 << 31;
+/// The place of a slot without a pair.
+const NO_PAIR: u32 = u32::MAX;
+/// A bit of a slot's place: the other bits are the index of a split pair.
+const SPLIT: u32 = 1 << 31;
 
-/// What is known of a pair beside its bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Shape {
     pub(super) key_length: usize,
@@ -31,7 +31,7 @@ pub(super) struct Shape {
 }
 
 impl Shape {
-    /// Returns the bytes of key and value.
+    /// Returns the length of key and value together.
     pub(super) fn payload(self) -> usize {
         self.key_length + self.value_length
     }
@@ -52,22 +52,20 @@ impl Shape {
     }
 }
 
-/// The chunks of all slots.
 #[derive(Debug)]
 pub(super) struct Chunks {
     pub(super) pages: Pages,
-    /// The place of each slot's pair.
+    /// The place of each slot's pair: that of its chunk, [`NO_PAIR`], or an index with [`SPLIT`].
     places: Vec<u32>,
-    spreads: Spreads,
+    splits: SplitPairs,
 }
 
 impl Chunks {
     pub(super) fn new() -> Self {
-        Self { pages: Pages::new(), places: Vec::new(), spreads: Spreads::default() }
+        Self { pages: Pages::new(), places: Vec::new(), splits: SplitPairs::default() }
     }
 
-    /// Makes sure that a pair of `payload` bytes can be written in `slot`; false if memory does not
-    /// suffice.
+    /// Allocates what a pair of `payload` bytes in `slot` needs; returns false if memory runs out.
     pub(super) fn reserve(&mut self, slot: u32, payload: usize) -> bool {
         let slots = (slot as usize + 1).saturating_sub(self.places.len());
         if self.places.try_reserve(slots).is_err() {
@@ -79,30 +77,29 @@ impl Chunks {
         self.reserve_all(&[payload])
     }
 
-    /// Makes sure that pairs of these payloads can be written in slots beside those that there are;
-    /// false if memory does not suffice.
+    /// Allocates what new pairs with these payloads need; returns false if memory runs out.
     pub(super) fn reserve_all(&mut self, payloads: &[usize]) -> bool {
-        let mut wanted: Wanted = [0; _];
-        let mut spread = 0;
+        let mut wanted: ChunkCounts = [0; _];
+        let mut splits = 0;
         for &payload in payloads {
             let full = if payload <= PAYLOAD_MAX { 0 } else { (payload - 1) / PAYLOAD_MAX };
-            spread += usize::from(full > 0);
+            splits += usize::from(full > 0);
             wanted[class_of(PIECE_MAX)] += full as u32;
             wanted[class_of(PIECE_HEADER + payload - full * PAYLOAD_MAX)] += 1;
         }
         self.places.try_reserve(payloads.len()).is_ok()
-            && self.spreads.reserve(spread)
+            && self.splits.reserve(splits)
             && self.pages.reserve(&wanted)
     }
 
-    /// Whether `slot` has a pair.
     pub(super) fn holds(&self, slot: u32) -> bool {
-        self.places.get(slot as usize).is_some_and(|&place| place != NOWHERE)
+        self.places.get(slot as usize).is_some_and(|&place| place != NO_PAIR)
     }
 
-    /// Gives `slot`, for which there is room, a pair of this shape: the key is written, the value
-    /// is not. False if there is no memory for the list of its pieces, and nothing has changed.
-    pub(super) fn open(&mut self, slot: u32, hash: u64, key: &[u8], shape: Shape) -> bool {
+    /// Stores a pair of this shape in `slot` and writes its key, but not its value. Memory was
+    /// reserved, except for the list of a split pair's pieces: if there is none for it, returns
+    /// false and changes nothing.
+    pub(super) fn store_key(&mut self, slot: u32, hash: u64, key: &[u8], shape: Shape) -> bool {
         let payload = shape.payload();
         let mut pieces = Vec::new();
         let count = payload.div_ceil(PAYLOAD_MAX);
@@ -115,7 +112,7 @@ impl Chunks {
             }
             self.release(slot);
         } else if slot as usize >= self.places.len() {
-            self.places.resize(slot as usize + 1, NOWHERE);
+            self.places.resize(slot as usize + 1, NO_PAIR);
         }
         if count <= 1 {
             let place = self.claim(slot, shape.word(), payload);
@@ -127,8 +124,8 @@ impl Chunks {
             }
             let Shape { key_length, value_length, tag } = shape;
             let (key_length, value_length) = (key_length as u32, value_length as u32);
-            let spread = Spread { key_length, value_length, tag, hash, pieces };
-            self.places[slot as usize] = SPREAD | self.spreads.add(spread);
+            let split = SplitPair { key_length, value_length, tag, hash, pieces };
+            self.places[slot as usize] = SPLIT | self.splits.add(split);
         }
         let mut at = 0;
         while at < key.len() {
@@ -140,11 +137,11 @@ impl Chunks {
         true
     }
 
-    /// Gives `slot` the new shape where it is, if that is of the same class.
+    /// Replaces the pair in `slot` in the same chunk, if the new one has the same size class.
     fn overwrite(&mut self, slot: u32, key: &[u8], shape: Shape) -> bool {
         let place = self.places[slot as usize];
         let length = PIECE_HEADER + shape.payload();
-        if place & SPREAD != 0 || length > PIECE_MAX {
+        if place & SPLIT != 0 || length > PIECE_MAX {
             return false;
         }
         let fits = self.pages.class(Place(place)) == class_of(length);
@@ -164,21 +161,20 @@ impl Chunks {
         place
     }
 
-    /// Gives the chunks of `slot` back.
     pub(super) fn release(&mut self, slot: u32) {
-        let place = core::mem::replace(&mut self.places[slot as usize], NOWHERE);
-        if place & SPREAD == 0 {
+        let place = core::mem::replace(&mut self.places[slot as usize], NO_PAIR);
+        if place & SPLIT == 0 {
             self.release_place(Place(place));
             return;
         }
-        let number = place & !SPREAD;
-        // Each one by itself: the next may be the chunk that takes its place.
-        while let Some(piece) = self.spreads.of_mut(number).pieces.pop() {
+        let number = place & !SPLIT;
+        // Frees the pieces one by one: freeing one may move the next.
+        while let Some(piece) = self.splits.of_mut(number).pieces.pop() {
             self.places[slot as usize] = place;
             self.release_place(Place(piece));
         }
-        self.places[slot as usize] = NOWHERE;
-        self.spreads.take(number);
+        self.places[slot as usize] = NO_PAIR;
+        self.splits.take(number);
     }
 
     fn release_place(&mut self, place: Place) {
@@ -187,31 +183,31 @@ impl Chunks {
         }
         let (slot, word) = header(self.pages.chunk(place));
         let held = &mut self.places[slot as usize];
-        if *held & SPREAD == 0 {
+        if *held & SPLIT == 0 {
             *held = place.0;
         } else {
-            self.spreads.of_mut(*held & !SPREAD).pieces[word as usize] = place.0;
+            self.splits.of_mut(*held & !SPLIT).pieces[word as usize] = place.0;
         }
     }
 
-    /// Returns the shape of the pair in `slot`, which has one.
+    /// Returns the shape of the pair in `slot`, which must have one.
     pub(super) fn shape(&self, slot: u32) -> Shape {
         let place = self.places[slot as usize];
-        if place & SPREAD == 0 {
+        if place & SPLIT == 0 {
             return Shape::of_word(header(self.pages.chunk(Place(place))).1);
         }
-        let Spread { key_length, value_length, tag, .. } = self.spreads.of(place & !SPREAD);
+        let SplitPair { key_length, value_length, tag, .. } = self.splits.of(place & !SPLIT);
         let (key_length, value_length) = (*key_length as usize, *value_length as usize);
         Shape { key_length, value_length, tag: *tag }
     }
 
-    /// Returns the bytes of the pair in `slot` from `at` to the end of the piece they lie in.
+    /// Returns the bytes of the pair in `slot` from `at` to the end of their chunk.
     pub(super) fn part(&self, slot: u32, at: usize) -> &[u8] {
         let (place, from, to) = self.locate(slot, at);
         &self.pages.chunk(place)[from..to]
     }
 
-    /// The same, to be written.
+    /// As [`Chunks::part`], for writing.
     pub(super) fn part_mut(&mut self, slot: u32, at: usize) -> &mut [u8] {
         let (place, from, to) = self.locate(slot, at);
         &mut self.pages.chunk_mut(place)[from..to]
@@ -220,28 +216,27 @@ impl Chunks {
     fn locate(&self, slot: u32, at: usize) -> (Place, usize, usize) {
         let place = self.places[slot as usize];
         let payload = self.shape(slot).payload();
-        if place & SPREAD == 0 {
+        if place & SPLIT == 0 {
             return (Place(place), PIECE_HEADER + at, PIECE_HEADER + payload);
         }
-        let pieces = &self.spreads.of(place & !SPREAD).pieces;
+        let pieces = &self.splits.of(place & !SPLIT).pieces;
         let number = (at / PAYLOAD_MAX).min(pieces.len() - 1);
         let before = number * PAYLOAD_MAX;
         let end = (payload - before).min(PAYLOAD_MAX);
         (Place(pieces[number]), PIECE_HEADER + at - before, PIECE_HEADER + end)
     }
 
-    /// Returns the hash of the key in `slot` under `key`.
+    /// Returns the hash of the key in `slot` with the hash key `key`.
     pub(super) fn hash_of(&self, slot: u32, key: HashKey) -> u64 {
         let place = self.places[slot as usize];
-        if place & SPREAD != 0 {
-            return self.spreads.of(place & !SPREAD).hash;
+        if place & SPLIT != 0 {
+            return self.splits.of(place & !SPLIT).hash;
         }
         let chunk = self.pages.chunk(Place(place));
         let length = Shape::of_word(header(chunk).1).key_length;
         hash(key, &chunk[PIECE_HEADER..PIECE_HEADER + length])
     }
 
-    /// Whether the key in `slot` is `key`.
     pub(super) fn has_key(&self, slot: u32, key: &[u8]) -> bool {
         if self.shape(slot).key_length != key.len() {
             return false;
@@ -258,21 +253,16 @@ impl Chunks {
         true
     }
 
-    /// Returns how many bytes of memory all of this takes.
     pub(super) fn bytes(&self) -> usize {
-        self.pages.bytes() + self.places.capacity() * size_of::<u32>() + self.spreads.bytes()
+        self.pages.bytes() + self.places.capacity() * size_of::<u32>() + self.splits.bytes()
     }
 
-    /// Returns how many slots there are, those without a pair included.
+    /// Returns the number of slots, with those without a pair.
     pub(super) fn extent(&self) -> u32 {
         self.places.len() as u32
     }
 
-    /// Checks what must always hold; returns the bytes of all chunks in use.
-    ///
-    /// # Panics
-    ///
-    /// Panics if it does not.
+    /// Checks the invariants; returns the bytes of all chunks in use.
     #[cfg(any(test, debug_assertions))]
     pub(super) fn validate(&self) -> usize {
         self.pages.validate();
@@ -280,26 +270,26 @@ impl Chunks {
         self.pages.for_each(|place, chunk| {
             let (slot, word) = header(chunk);
             let held = self.places[slot as usize];
-            let known = if held & SPREAD == 0 {
+            let known = if held & SPLIT == 0 {
                 held
             } else {
-                self.spreads.of(held & !SPREAD).pieces[word as usize]
+                self.splits.of(held & !SPLIT).pieces[word as usize]
             };
             assert_eq!(known, place.0, "slot {slot} and its chunk know each other");
             chunks += 1;
             sum += chunk.len();
         });
         let pieces = |place: &u32| match *place {
-            NOWHERE => 0,
-            place if place & SPREAD == 0 => 1,
-            place => self.spreads.of(place & !SPREAD).pieces.len(),
+            NO_PAIR => 0,
+            place if place & SPLIT == 0 => 1,
+            place => self.splits.of(place & !SPLIT).pieces.len(),
         };
         assert_eq!(self.places.iter().map(pieces).sum::<usize>(), chunks, "no chunk is left over");
         sum
     }
 }
 
-/// Returns the two words at the beginning of a chunk.
+/// Returns the two words of a chunk's header.
 fn header(chunk: &[u8]) -> (u32, u32) {
     let word =
         |at: usize| u32::from_le_bytes([chunk[at], chunk[at + 1], chunk[at + 2], chunk[at + 3]]);

@@ -1,40 +1,37 @@
-//! The sizes that chunks come in.
+//! The sizes of chunks.
 //!
-//! A class is as large as a whole number of them fills a page: what a page has left over is less
-//! than eight bytes a chunk. Neighbours differ by at most a sixteenth and eight bytes, and above a
+//! Each size is a fraction of a page, rounded down to eight bytes, so a page wastes less than eight
+//! bytes a chunk. Neighbouring sizes differ by at most a sixteenth and eight bytes, and above a
 //! sixteenth of a page by at most an eighth. So a piece of n bytes wastes at most n / 8 + 8.
 
-/// The bytes of a page, which belongs to one class at a time: with what an allocator adds and
-/// rounds up to, two of them fit 64 KiB, by which WebAssembly memory grows.
+/// The size of a page in bytes. Two of them, with the overhead of the allocator, fit 64 KiB, the
+/// unit in which WebAssembly memory grows.
 pub const PAGE: usize = (1 << 15) - (1 << 9);
-/// The largest class; what is larger is cut into pieces.
+/// The largest chunk. Larger pairs are split.
 pub const PIECE_MAX: usize = PAGE / 8;
-/// How many classes there are.
+/// The number of size classes.
 pub const CLASSES: usize = count_classes();
 
-/// The smallest class.
-const LEAST: usize = 16;
+const SIZE_MIN: usize = 16;
 
-/// The size of each class, ascending.
+/// The chunk size of each class, ascending.
 const SIZES: [u16; CLASSES] = sizes();
 
-/// Returns the least class that holds a piece of `length` bytes, at most [`PIECE_MAX`].
+/// Returns the smallest class for a piece of `length` bytes, at most [`PIECE_MAX`].
 pub(super) fn class_of(length: usize) -> usize {
     debug_assert!(length <= PIECE_MAX, "what is larger is cut into pieces");
     SIZES.partition_point(|&size| usize::from(size) < length)
 }
 
-/// Returns the bytes of a chunk of `class`.
 pub(super) fn size_of_class(class: usize) -> usize {
     usize::from(SIZES[class])
 }
 
-/// Returns how many chunks of `class` a page holds.
 pub(super) fn chunks_in_page(class: usize) -> u32 {
     (PAGE / size_of_class(class)) as u32
 }
 
-/// Returns the class below one of `size` bytes.
+/// Returns the next smaller size.
 const fn below(size: usize) -> usize {
     let mut count = PAGE / size + 1;
     let mut found = (PAGE / count) & !7;
@@ -45,7 +42,7 @@ const fn below(size: usize) -> usize {
     loop {
         count += 1;
         let next = (PAGE / count) & !7;
-        if next < LEAST || 16 * (size - 8) > 17 * next {
+        if next < SIZE_MIN || 16 * (size - 8) > 17 * next {
             return found;
         }
         found = next;
@@ -54,7 +51,7 @@ const fn below(size: usize) -> usize {
 
 const fn count_classes() -> usize {
     let (mut count, mut size) = (1, PIECE_MAX);
-    while size > LEAST {
+    while size > SIZE_MIN {
         size = below(size);
         count += 1;
     }
@@ -83,8 +80,8 @@ mod tests {
             let size = size_of_class(class_of(length));
             assert!(size >= length, "{length} bytes do not fit {size}");
             let waste = size - length;
-            assert!(waste <= length / 8 + 8 || size == LEAST, "{length} bytes take {size}");
-            assert!(waste <= length / 16 + 8 || size > PAGE / 16 || size == LEAST, "{length}");
+            assert!(waste <= length / 8 + 8 || size == SIZE_MIN, "{length} bytes take {size}");
+            assert!(waste <= length / 16 + 8 || size > PAGE / 16 || size == SIZE_MIN, "{length}");
         }
     }
 
@@ -96,6 +93,6 @@ mod tests {
             assert!(64 * (PAGE - size * count) <= PAGE, "a 64th of the page for {size}");
             assert_eq!(size % 8, 0, "chunks are aligned");
         }
-        assert_eq!((size_of_class(0), size_of_class(CLASSES - 1)), (LEAST, PIECE_MAX));
+        assert_eq!((size_of_class(0), size_of_class(CLASSES - 1)), (SIZE_MIN, PIECE_MAX));
     }
 }

@@ -1,18 +1,18 @@
-//! Keys and values as bytes, in memory of our own: what a cache holds that no collector shall see.
+//! Keys and values as bytes, outside the garbage-collected heap.
 //!
-//! Each pair lies in a *chunk*, and chunks of one size, a *class*, lie densely in *pages*: whoever
-//! leaves is replaced by the last of its class. So at most one page of a class is not full, a page
-//! that becomes empty may serve any other class at once, and what is lost is bounded at any moment,
-//! whatever came and went before.
+//! Each pair is in a *chunk*. Chunks of one size, a *class*, fill *pages* without gaps: when a
+//! chunk is freed, the last one of its class moves to its place. So each class has at most one page
+//! that is not full, and an empty page can be used for any class. The overhead is therefore bounded
+//! at any time.
 //!
-//! Nothing here knows deadlines, policies or JavaScript. A pair is known by the slot its owner gave
-//! it, and by its key.
+//! This module knows no deadlines and no policies. A pair is found by the slot that the owner gave
+//! it, or by its key.
 
 mod chunks;
 mod classes;
 mod pages;
 mod pairs;
-mod spread;
+mod split_pairs;
 
 pub use chunks::PIECE_HEADER;
 pub use classes::{CLASSES, PAGE, PIECE_MAX};

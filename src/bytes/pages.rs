@@ -1,24 +1,22 @@
-//! Pages of chunks, densely filled.
+//! Pages that chunks fill without gaps.
 //!
 //! Invariants, checked by `validate`:
-//! - each page belongs to one class or is free;
-//! - all pages of a class are full but the last one of its list, which holds at least one chunk.
+//! - Each page belongs to one class or is free.
+//! - In each class all pages are full but the last, which has at least one chunk.
 //!
-//! Cost: claiming and releasing are O(1) and copy at most one chunk; nothing is allocated but by
-//! [`Pages::reserve`].
+//! Cost: `claim` and `release` are O(1) and copy at most one chunk. Only the `reserve` methods
+//! allocate.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use super::classes::{CLASSES, PAGE, chunks_in_page, size_of_class};
 
-/// Where a chunk is: its page and its number there, in 31 bits.
+/// The place of a chunk: a page and an index in it, in 31 bits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Place(pub(super) u32);
 
-/// Bits of a place that number the chunk in its page.
 const CHUNK_BITS: u32 = 11;
-/// One more page has no number.
 const PAGES_MAX: usize = 1 << (31 - CHUNK_BITS);
 
 impl Place {
@@ -37,23 +35,22 @@ impl Place {
 
 #[derive(Debug)]
 struct Page {
-    /// The class it belongs to, while it belongs to one.
+    /// The class of the page, if it is not free.
     class: usize,
     bytes: Box<[u8]>,
 }
 
 #[derive(Debug, Default)]
 struct Class {
-    /// Its pages; all but the last are full.
+    /// The pages of the class; all but the last are full.
     pages: Vec<u32>,
-    /// How many chunks of the last page are in use.
+    /// The number of chunks in use in the last page.
     used: u32,
 }
 
-/// How many chunks of each class somebody wants.
-pub(super) type Wanted = [u32; CLASSES];
+/// A number of chunks for each class.
+pub(super) type ChunkCounts = [u32; CLASSES];
 
-/// All pages.
 #[derive(Debug)]
 pub(super) struct Pages {
     all: Vec<Page>,
@@ -62,22 +59,21 @@ pub(super) struct Pages {
 }
 
 impl Pages {
-    /// Returns no pages.
     pub(super) fn new() -> Self {
         let classes = (0..CLASSES).map(|_| Class::default()).collect();
         Self { all: Vec::new(), free: Vec::new(), classes }
     }
 
-    /// Makes sure that a chunk of `class` can be claimed; false if memory does not suffice. O(1).
+    /// Allocates a page if `class` has no free chunk; returns false if memory runs out. O(1).
     pub(super) fn reserve_one(&mut self, class: usize) -> bool {
         let Class { pages, used } = &self.classes[class];
         let has_room = !pages.is_empty() && *used < chunks_in_page(class);
         has_room || self.reserve_pages(class, 1) && self.reserve_free(1)
     }
 
-    /// Makes sure that all of `wanted` can be claimed; false if memory does not suffice, and then
-    /// nothing but free pages may have been added.
-    pub(super) fn reserve(&mut self, wanted: &Wanted) -> bool {
+    /// Allocates pages for all of `wanted`. Returns false if memory runs out; some free pages may
+    /// have been added.
+    pub(super) fn reserve(&mut self, wanted: &ChunkCounts) -> bool {
         let mut sum = 0;
         for (class, &count) in wanted.iter().enumerate().filter(|&(_, &count)| count > 0) {
             let in_page = chunks_in_page(class);
@@ -92,7 +88,7 @@ impl Pages {
         self.reserve_free(sum)
     }
 
-    /// Takes a chunk of `class`, which was reserved. O(1).
+    /// Returns a new chunk of `class`, for which memory was reserved. O(1).
     pub(super) fn claim(&mut self, class: usize) -> Place {
         let Class { pages, used } = &mut self.classes[class];
         if pages.is_empty() || *used == chunks_in_page(class) {
@@ -106,7 +102,7 @@ impl Pages {
         Place::new(page, *used - 1)
     }
 
-    /// Gives a chunk back; whether another one lies there now, and has to be told. O(1).
+    /// Frees a chunk. Returns whether another chunk was moved to `place`. O(1).
     pub(super) fn release(&mut self, place: Place) -> bool {
         let class = self.all[place.page()].class;
         let Class { pages, used } = &mut self.classes[class];
@@ -127,26 +123,22 @@ impl Pages {
         true
     }
 
-    /// Returns the class of the chunk.
     pub(super) fn class(&self, place: Place) -> usize {
         self.all[place.page()].class
     }
 
-    /// Returns the bytes of a chunk.
     pub(super) fn chunk(&self, place: Place) -> &[u8] {
         let Page { class, bytes } = &self.all[place.page()];
         let size = size_of_class(*class);
         &bytes[place.chunk() * size..][..size]
     }
 
-    /// Returns the bytes of a chunk, to be written.
     pub(super) fn chunk_mut(&mut self, place: Place) -> &mut [u8] {
         let Page { class, bytes } = &mut self.all[place.page()];
         let size = size_of_class(*class);
         &mut bytes[place.chunk() * size..][..size]
     }
 
-    /// Returns how many bytes of memory all pages and lists take.
     pub(super) fn bytes(&self) -> usize {
         let lists: usize = self.classes.iter().map(|class| class.pages.capacity()).sum();
         self.all.len() * PAGE
@@ -155,17 +147,17 @@ impl Pages {
             + size_of_val(&*self.classes)
     }
 
-    /// Returns how many pages belong to a class, and how many are free.
+    /// Returns the number of pages in use and that of free pages.
     pub(super) fn counts(&self) -> (usize, usize) {
         (self.all.len() - self.free.len(), self.free.len())
     }
 
-    /// Makes sure that `class` can be given `more` pages without allocating.
+    /// Allocates list entries for `more` pages of `class`.
     fn reserve_pages(&mut self, class: usize, more: usize) -> bool {
         self.classes[class].pages.try_reserve(more).is_ok()
     }
 
-    /// Makes sure that `count` pages are free.
+    /// Allocates pages until `count` are free.
     fn reserve_free(&mut self, count: usize) -> bool {
         while self.free.len() < count {
             let Some(page) = self.new_page() else { return false };
@@ -175,7 +167,7 @@ impl Pages {
         true
     }
 
-    /// Returns one more page; there is room for it in both lists.
+    /// Returns a new page, and allocates entries for it in both lists.
     fn new_page(&mut self) -> Option<Page> {
         let count = self.all.len();
         let mut bytes = Vec::new();
@@ -207,7 +199,7 @@ impl Pages {
         page.bytes[target..target + size].copy_from_slice(&source.bytes[start..start + size]);
     }
 
-    /// Calls `look` with each chunk in use and its bytes.
+    /// Calls `look` with each chunk in use.
     #[cfg(any(test, debug_assertions))]
     pub(super) fn for_each(&self, mut look: impl FnMut(Place, &[u8])) {
         for (class, Class { pages, used }) in self.classes.iter().enumerate() {
@@ -221,11 +213,7 @@ impl Pages {
         }
     }
 
-    /// Checks what must always hold.
-    ///
-    /// # Panics
-    ///
-    /// Panics if it does not.
+    /// Checks the invariants.
     #[cfg(any(test, debug_assertions))]
     pub(super) fn validate(&self) {
         let mut owners = alloc::vec![0; self.all.len()];

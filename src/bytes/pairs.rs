@@ -1,4 +1,4 @@
-//! Pairs of keys and values by slot, and slots by key.
+//! Keys and values by slot, and slots by key.
 
 use hashbrown::HashTable;
 
@@ -9,14 +9,14 @@ use super::chunks::{Chunks, PIECE_HEADER, Shape};
 /// The longest pair, key and value together, in bytes.
 const PAYLOAD_MAX: usize = i32::MAX as usize - 16;
 
-/// There is no memory for the pair. Nothing has changed, but that free pages may have been added.
+/// Memory ran out. The pairs are unchanged; free pages may have been added.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct NoRoom;
 
 /// Keys and values as bytes.
 ///
-/// A pair *weighs* the bytes of its key and value and [`PIECE_HEADER`] more; the memory it takes
-/// is bounded by that: docs/bytes.md.
+/// The *weight* of a pair is the length of its key and value plus [`PIECE_HEADER`]. docs/bytes.md
+/// gives a bound on the memory for a given weight.
 #[derive(Debug)]
 pub struct BytePairs {
     chunks: Chunks,
@@ -26,27 +26,28 @@ pub struct BytePairs {
 }
 
 impl BytePairs {
-    /// Returns no pairs. Nobody who chooses keys may know the hashes' `key`.
+    /// Returns an empty collection. The hash key `key` must be secret from whoever chooses the
+    /// keys.
     pub fn new(key: HashKey) -> Self {
         Self { chunks: Chunks::new(), index: HashTable::new(), key, weight: 0 }
     }
 
-    /// Returns the hash by which `key` is found here.
+    /// Returns the hash of `key`, for [`BytePairs::find`] and [`BytePairs::open`].
     pub fn hash(&self, key: &[u8]) -> u64 {
         hash(self.key, key)
     }
 
-    /// Returns the slot of `key`, whose hash this is. O(length of the key).
+    /// Returns the slot of `key`, which has this `hash`. O(length of the key).
     pub fn find(&self, hash: u64, key: &[u8]) -> Option<u32> {
         self.index.find(hash, |&slot| self.chunks.has_key(slot, key)).copied()
     }
 
-    /// Makes sure that pairs with these payloads (bytes of key and value) can be opened in slots
-    /// that follow those in use.
+    /// Allocates memory for new pairs with these payloads (the lengths of key and value together),
+    /// in slots that follow those in use.
     ///
     /// # Errors
     ///
-    /// [`NoRoom`]: they do not fit memory.
+    /// [`NoRoom`] if memory runs out.
     pub fn reserve(&mut self, payloads: &[usize]) -> Result<(), NoRoom> {
         let fits = payloads.iter().all(|&payload| payload <= PAYLOAD_MAX)
             && match payloads {
@@ -56,13 +57,13 @@ impl BytePairs {
         if fits { self.reserve_index(payloads.len()) } else { Err(NoRoom) }
     }
 
-    /// Gives `slot` a pair, instead of the one with the same key that it may have. The value is to
-    /// be written by [`BytePairs::part_mut`]; `tag` (below 32) comes back with it. Amortised O(1)
-    /// beside the copying.
+    /// Stores a pair in `slot` and writes its key. A pair with the same key that is there is
+    /// replaced. Write the value with [`BytePairs::write`] or [`BytePairs::part_mut`]. `tag`, below
+    /// 32, is stored with the pair. Amortised O(1) plus the copying.
     ///
     /// # Errors
     ///
-    /// [`NoRoom`]: there is no memory for it.
+    /// [`NoRoom`] if memory runs out.
     pub fn open(
         &mut self,
         slot: u32,
@@ -83,7 +84,7 @@ impl BytePairs {
         if !held {
             self.reserve_index(1)?;
         }
-        if !self.chunks.open(slot, hash, key, shape) {
+        if !self.chunks.store_key(slot, hash, key, shape) {
             return Err(NoRoom);
         }
         if !held {
@@ -94,18 +95,18 @@ impl BytePairs {
         Ok(())
     }
 
-    /// Gives `slot` a pair as [`BytePairs::open`] does, and its value.
+    /// Stores a pair in `slot`, with its value; see [`BytePairs::open`].
     ///
     /// # Errors
     ///
-    /// [`NoRoom`]: there is no memory for it.
+    /// [`NoRoom`] if memory runs out.
     pub fn put(&mut self, slot: u32, key: &[u8], value: &[u8], tag: u8) -> Result<(), NoRoom> {
         self.open(slot, self.hash(key), key, value.len(), tag)?;
         self.write(slot, value);
         Ok(())
     }
 
-    /// Writes the value of an opened pair, which is as long as was said.
+    /// Writes the value of an opened pair. It must have the length given to [`BytePairs::open`].
     pub fn write(&mut self, slot: u32, value: &[u8]) {
         let Shape { key_length, value_length, .. } = self.chunks.shape(slot);
         debug_assert_eq!(value.len(), value_length);
@@ -117,7 +118,7 @@ impl BytePairs {
         }
     }
 
-    /// Forgets the pair in `slot`; whether there was one. O(1) beside hashing the key.
+    /// Removes the pair in `slot` and returns whether there was one. O(1) plus the hash of the key.
     pub fn remove(&mut self, slot: u32) -> bool {
         if !self.chunks.holds(slot) {
             return false;
@@ -131,7 +132,7 @@ impl BytePairs {
         true
     }
 
-    /// Forgets all pairs and returns the memory to the allocator.
+    /// Removes all pairs and frees their memory.
     pub fn clear(&mut self) {
         *self = Self::new(self.key);
     }
@@ -141,55 +142,56 @@ impl BytePairs {
         self.chunks.holds(slot)
     }
 
-    /// Returns the lengths of key and value, and the tag, of the pair in `slot`, which has one.
+    /// Returns the lengths of key and value, and the tag, of the pair in `slot`, which must have
+    /// one.
     pub fn shape(&self, slot: u32) -> (usize, usize, u8) {
         let Shape { key_length, value_length, tag } = self.chunks.shape(slot);
         (key_length, value_length, tag)
     }
 
-    /// Returns the bytes of key and value in `slot` from `at` on, as far as they lie together:
-    /// all of them if they are at most [`PIECE_MAX`](super::PIECE_MAX) with the header.
+    /// Returns the bytes of the pair in `slot` from `at` to the end of their chunk: all of them if
+    /// the pair with its header has at most [`PIECE_MAX`](super::PIECE_MAX) bytes.
     pub fn part(&self, slot: u32, at: usize) -> &[u8] {
         self.chunks.part(slot, at)
     }
 
-    /// The same, to be written.
+    /// As [`BytePairs::part`], for writing.
     pub fn part_mut(&mut self, slot: u32, at: usize) -> &mut [u8] {
         self.chunks.part_mut(slot, at)
     }
 
-    /// Returns the value in `slot`, which has one, in pieces.
+    /// Returns the value in `slot`, which must have a pair, in pieces.
     pub fn value(&self, slot: u32) -> impl Iterator<Item = &[u8]> {
         let Shape { key_length, value_length, .. } = self.chunks.shape(slot);
         self.parts(slot, key_length, key_length + value_length)
     }
 
-    /// Returns the key in `slot`, which has one, in pieces.
+    /// Returns the key in `slot`, which must have a pair, in pieces.
     pub fn key(&self, slot: u32) -> impl Iterator<Item = &[u8]> {
         self.parts(slot, 0, self.chunks.shape(slot).key_length)
     }
 
-    /// Returns how many pairs there are. O(1).
+    /// Returns the number of pairs. O(1).
     pub fn len(&self) -> usize {
         self.index.len()
     }
 
-    /// Whether there are none. O(1).
+    /// Whether there are no pairs. O(1).
     pub fn is_empty(&self) -> bool {
         self.index.is_empty()
     }
 
-    /// Returns what all pairs weigh. O(1).
+    /// Returns the weight of all pairs. O(1).
     pub fn weight(&self) -> u64 {
         self.weight
     }
 
-    /// Returns how many bytes of memory all of this takes: pages, lists and the index.
+    /// Returns the allocated memory in bytes.
     pub fn bytes(&self) -> usize {
         self.chunks.bytes() + self.index.allocation_size()
     }
 
-    /// Returns how many pages are in use and how many are free.
+    /// Returns the number of pages in use and that of free pages.
     pub fn pages(&self) -> (usize, usize) {
         self.chunks.pages.counts()
     }
@@ -208,17 +210,17 @@ impl BytePairs {
         (self.chunks.shape(slot).payload() + PIECE_HEADER) as u64
     }
 
-    /// Makes sure that `count` more keys fit the index.
+    /// Allocates memory for `count` more keys in the index.
     fn reserve_index(&mut self, count: usize) -> Result<(), NoRoom> {
         let Self { chunks, index, key, .. } = self;
         index.try_reserve(count, |&slot| chunks.hash_of(slot, *key)).map_err(|_| NoRoom)
     }
 
-    /// Checks what must always hold, the bound on what is lost included (docs/bytes.md).
+    /// Checks the invariants, with the bound on the memory overhead (docs/bytes.md).
     ///
     /// # Panics
     ///
-    /// Panics if it does not.
+    /// Panics if one is violated.
     #[cfg(any(test, debug_assertions))]
     pub fn validate(&self) {
         use super::classes::{CLASSES, PAGE};

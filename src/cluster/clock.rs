@@ -1,13 +1,14 @@
-//! A client's clock: corrected wall time, and versions drawn from it.
+//! The clock of a client: time corrected by the nodes, and versions drawn from it.
 //!
-//! Two things are kept apart. *Corrected time* is a node's wall clock as far as the shortest round
-//! trip could tell, of the nodes that agree with the middle one: neither a browser whose own clock
-//! is an hour wrong nor a node whose clock is can spoil it alone. *Versions* come
-//! from a hybrid logical clock [1] over it: never the same twice, and above all that was observed.
+//! *Corrected time* is the wall clock of a node, taken from the answer with the shortest round
+//! trip. Only nodes that agree with the median clock count, so neither a wrong clock of the client
+//! nor that of one node can distort it. *Versions* come from a hybrid logical clock [1] over
+//! corrected time: each is unique, and above all that the client has seen.
 //!
-//! Time passes as the larger of what the monotonic and the wall clock say: a monotonic clock may
-//! stand still while a laptop sleeps, and a wall clock may be set back. Too far ahead costs a miss
-//! or a refused write, and a refusal measures anew; too far behind would show what has expired.
+//! The time that has passed is the larger of what the monotonic and the wall clock show: a
+//! monotonic clock may stop while a laptop sleeps, and a wall clock may be set back. Time that is
+//! too far ahead causes misses or refused writes, and a refusal starts a new measurement. Time that
+//! is behind would return expired entries.
 //!
 //! [1] S. Kulkarni et al., "Logical Physical Clocks", OPODIS 2014.
 
@@ -18,28 +19,28 @@ use crate::index::sort_few;
 use crate::time::Instant;
 use crate::wire::Version;
 
-/// The present, as the driver's two clocks say it. Read once for each event.
+/// The current time by both clocks. Read them once for each event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Now {
     /// The monotonic clock.
     pub instant: Instant,
-    /// The wall clock, milliseconds since the Unix epoch, however wrong.
+    /// The wall clock in milliseconds since 1970, which may be wrong.
     pub wall_ms: u64,
 }
 
 impl Now {
-    /// Returns how long after `earlier` this is, by the clock that says more.
+    /// Returns the time since `earlier`, by the clock that shows more.
     pub fn since(self, earlier: Self) -> Duration {
         let by_wall = Duration::from_millis(self.wall_ms.saturating_sub(earlier.wall_ms));
         self.instant.saturating_since(earlier.instant).max(by_wall)
     }
 }
 
-/// What one answer said about a node's clock.
+/// The clock of a node, from one of its answers.
 #[derive(Debug, Clone, Copy)]
 struct Sample {
     taken: Now,
-    /// The node's wall clock at `taken`, give or take half the round trip.
+    /// The node's wall clock at `taken`, with an error of up to half the round trip.
     wall_ms: u64,
     round_trip: Duration,
 }
@@ -50,48 +51,47 @@ impl Sample {
         Self { taken, wall_ms: wall_ms.min(MS_MAX), round_trip }
     }
 
-    /// Returns what the node's clock says at `now`, if both have gone on alike.
+    /// Returns the node's clock at `now`, if both clocks run at the same speed.
     fn wall_ms_at(&self, now: Now) -> u64 {
         self.wall_ms + now.since(self.taken).as_millis() as u64
     }
 
-    /// Returns how good it is at `now`: half of this is how wrong it may be.
-    fn blur(&self, now: Now) -> Duration {
+    /// Returns twice the maximum error at `now`.
+    fn error(&self, now: Now) -> Duration {
         self.round_trip + now.since(self.taken) / DRIFT_DIVISOR
     }
 
-    /// Whether two clocks that are `drift_ms` apart at most can have said both.
+    /// Whether both samples are possible if the two clocks differ by at most `drift_ms`.
     fn agrees(&self, other: &Self, now: Now, drift_ms: u64) -> bool {
-        let blur = (self.blur(now) + other.blur(now)) / 2;
+        let error = (self.error(now) + other.error(now)) / 2;
         let apart_ms = self.wall_ms_at(now).abs_diff(other.wall_ms_at(now));
-        apart_ms <= drift_ms.saturating_add(blur.as_millis() as u64)
+        apart_ms <= drift_ms.saturating_add(error.as_millis() as u64)
     }
 }
 
-/// Corrected time and the versions drawn from it.
+/// Corrected time, and the hybrid logical clock for versions.
 #[derive(Debug)]
-pub(super) struct Clock {
-    /// The best that each node has said.
+pub(super) struct HybridClock {
+    /// The best sample of each node.
     samples: Vec<(u32, Sample)>,
-    /// What nodes have said that refused a version as too far ahead of their clocks.
+    /// The clocks of nodes that refused a version as too far ahead of them.
     refusals: Vec<(u32, Sample)>,
-    /// With fewer samples than that after a reset the middle of them is nobody's.
+    /// After a reset, the median is used only with at least this many samples.
     samples_min: usize,
-    /// The best of those that agree.
+    /// The best of the samples that agree with the median.
     sample: Option<Sample>,
-    /// When the nodes were last asked for a better one.
+    /// When the nodes were last asked for their time.
     asked: Option<Now>,
-    /// The last version drawn or observed: milliseconds and counter in one number.
+    /// The last version drawn or observed, with milliseconds and counter in one number.
     last: u64,
-    /// The highest that somebody else is known to have: what is left after a reset.
+    /// The highest version observed from others. `last` starts from it again after a reset.
     observed: u64,
     writer: u64,
-    /// Whether a node has said what does not go with it.
+    /// Whether a node has sent a version that contradicts corrected time.
     is_doubted: bool,
 }
 
-impl Clock {
-    /// Returns the clock of `writer`, not yet corrected.
+impl HybridClock {
     pub(super) const fn new(writer: u64) -> Self {
         Self {
             samples: Vec::new(),
@@ -106,26 +106,24 @@ impl Clock {
         }
     }
 
-    /// Whether a node has told the time.
     pub(super) const fn is_set(&self) -> bool {
         self.sample.is_some()
     }
 
-    /// Whether corrected time is within `drift_ms` / 2 of the node's that told it: half a round
-    /// trip is how wrong it may be.
-    pub(super) fn is_sharp(&self, drift_ms: u64) -> bool {
+    /// Whether the error of corrected time is at most `drift_ms` / 2: it is half a round trip.
+    pub(super) fn is_precise(&self, drift_ms: u64) -> bool {
         self.sample.is_some_and(|sample| sample.round_trip <= Duration::from_millis(drift_ms))
     }
 
-    /// Whether the nodes are to be asked for the time: what is known is not sharp, or doubted, or
-    /// so old that drift may show, or the two clocks have parted since, as they do when one sleeps
-    /// or is set. At most once a second, however many requests come before the answer.
+    /// Whether to ask the nodes for their time: the sample is imprecise, in doubt or old, or the
+    /// client's two clocks have diverged since, as after sleep or when one is set. True at most
+    /// once a second, however many requests there are.
     pub(super) fn wants_time(&mut self, now: Now, drift_ms: u64) -> bool {
         let Some(sample) = self.sample else { return false };
         let age = now.since(sample.taken);
         let parted = age.saturating_sub(now.instant.saturating_since(sample.taken.instant));
         let is_young = age <= SAMPLE_AGE_MAX && parted <= Duration::from_millis(drift_ms);
-        let is_good = is_young && self.is_sharp(drift_ms) && !self.is_doubted;
+        let is_good = is_young && self.is_precise(drift_ms) && !self.is_doubted;
         let was_asked = self.asked.is_some_and(|asked| now.since(asked) < ASK_PAUSE);
         if is_good || was_asked {
             return false;
@@ -134,10 +132,9 @@ impl Clock {
         true
     }
 
-    /// Takes the wall clock of `node`, heard at `now` after `round_trip`, if it is better than what
-    /// that node has said before: the shorter round trip, each second of age counting as a tenth of
-    /// a millisecond; or if it refutes that, as it does when a clock was set meanwhile. O(n²) for a
-    /// few nodes.
+    /// Records the wall clock of `node`, received at `now` after `round_trip`. It replaces the
+    /// node's last sample if its error is smaller, where each second of age counts as a tenth of a
+    /// millisecond, or if it contradicts that one, as when a clock was set. O(n²) for a few nodes.
     pub(super) fn measure(
         &mut self,
         now: Now,
@@ -149,7 +146,7 @@ impl Clock {
         let sample = Sample::new(now, wall_ms, round_trip);
         match self.samples.iter_mut().find(|(of, _)| *of == node) {
             Some((_, known))
-                if round_trip <= known.blur(now) || !known.agrees(&sample, now, drift_ms) =>
+                if round_trip <= known.error(now) || !known.agrees(&sample, now, drift_ms) =>
             {
                 *known = sample;
             }
@@ -159,54 +156,55 @@ impl Clock {
         self.choose(now, drift_ms);
     }
 
-    /// Chooses the best sample among those that agree with the middle one: a node whose clock is
-    /// far off would else be believed by all that are near it.
+    /// Chooses the best of the samples that agree with the median. Otherwise a node with a wrong
+    /// clock would determine the time of all clients that are near it.
     fn choose(&mut self, now: Now, drift_ms: u64) {
         let mut samples: Vec<Sample> = self.samples.iter().map(|&(_, sample)| sample).collect();
         sort_few(&mut samples, |sample| sample.wall_ms_at(now));
         if samples.len() < self.samples_min {
-            // Too far ahead is refused again; too far behind would show what has expired.
+            // Time that is too far ahead is refused again; time that is behind would return expired
+            // entries.
             self.sample = samples.last().copied();
             return;
         }
         let Some(&middle) = samples.get(samples.len().saturating_sub(1) / 2) else { return };
         let agreeing = samples.into_iter().filter(|one| one.agrees(&middle, now, drift_ms));
-        self.sample = agreeing.min_by_key(|sample| sample.blur(now));
+        self.sample = agreeing.min_by_key(|sample| sample.error(now));
     }
 
-    /// Forgets which node said what, as others have their numbers now; the time stays.
+    /// Removes the samples, since the numbers of the nodes have changed. The time stays.
     pub(super) fn forget_nodes(&mut self) {
         self.samples.clear();
         self.refusals.clear();
         self.samples_min = 0;
     }
 
-    /// Notes what `node` says of its clock when it refuses a version as too far ahead of that.
+    /// Records the clock of `node`, which refused a version as too far ahead of it.
     pub(super) fn refused(&mut self, now: Now, node: u32, wall_ms: u64, round_trip: Duration) {
         self.refusals.retain(|(of, _)| *of != node);
         self.refusals.push((node, Sample::new(now, wall_ms, round_trip)));
     }
 
-    /// Whether `version` is further ahead of corrected time than any node takes whose clock is
-    /// right. Whoever has it is not to be believed, and whoever observed it could write no more.
+    /// Whether `version` is further ahead of corrected time than a node with a correct clock
+    /// accepts. Such versions are ignored: a client that observed one could no longer write.
     pub(super) fn is_ahead(&self, now: Now, version: Version, drift_ms: u64) -> bool {
         self.sample.is_some_and(|sample| {
-            let blur_ms = sample.blur(now).as_millis() as u64;
-            let latest_ms = sample.wall_ms_at(now).saturating_add(blur_ms);
+            let error_ms = sample.error(now).as_millis() as u64;
+            let latest_ms = sample.wall_ms_at(now).saturating_add(error_ms);
             version.ms() > latest_ms.saturating_add(drift_ms.saturating_mul(2))
         })
     }
 
-    /// Notes that corrected time may be wrong: the next request asks for it again.
+    /// Records that corrected time may be wrong, so that the next request asks for it.
     pub(super) fn doubt(&mut self) {
         self.is_doubted = true;
     }
 
-    /// Forgets what was measured and what was drawn: too many of `nodes` nodes have refused a
-    /// version as too far ahead of their clocks. What they told with that are the first new
-    /// samples; until one more node has told its time the one furthest ahead is believed.
+    /// Resets corrected time and versions, after too many of `nodes` nodes refused a version as too
+    /// far ahead. The clocks in their refusals are the first new samples; until one more node has
+    /// answered, the latest of them is used.
     ///
-    /// Versions drawn before may be drawn again, hence by another writer.
+    /// Milliseconds and counters may repeat after this, so the writer's id changes.
     pub(super) fn reset(&mut self, now: Now, nodes: usize, drift_ms: u64) {
         self.samples = core::mem::take(&mut self.refusals);
         self.samples.retain(|(_, sample)| now.since(sample.taken) <= REFUSAL_AGE_MAX);
@@ -216,13 +214,13 @@ impl Clock {
         self.writer = self.writer.rotate_left(1).wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
     }
 
-    /// Returns corrected time in milliseconds since the Unix epoch; the wall clock's own before the
-    /// first sample.
+    /// Returns corrected time in milliseconds since 1970, or the wall clock before the first
+    /// sample.
     pub(super) fn wall_ms(&self, now: Now) -> u64 {
         self.sample.map_or(now.wall_ms, |sample| sample.wall_ms_at(now))
     }
 
-    /// Returns a version above all that were drawn or observed. O(1).
+    /// Returns a new version above all that were drawn or observed. O(1).
     pub(super) fn tick(&mut self, now: Now) -> Version {
         self.last = self.last.saturating_add(1).max(self.wall_ms(now) << 16);
         Version::new(self.last >> 16, self.last as u16, self.writer)
@@ -236,19 +234,19 @@ impl Clock {
     }
 }
 
-/// After this a request asks the nodes for the time again.
+/// Requests ask for the time again when the sample is older than this.
 const SAMPLE_AGE_MAX: Duration = Duration::from_secs(30);
 
-/// The nodes are not asked for the time more often than this.
+/// The minimum time between two such questions.
 const ASK_PAUSE: Duration = Duration::from_secs(1);
 
-/// What was refused longer ago than this has nothing to do with what is refused now.
+/// Refusals older than this are ignored in a reset.
 const REFUSAL_AGE_MAX: Duration = Duration::from_secs(5);
 
-/// A clock that says more than this is no clock: versions have room for 48 bits, and time goes on.
+/// Larger values are not accepted as a clock: versions have 48 bits for milliseconds.
 const MS_MAX: u64 = 1 << 47;
 
-/// How a sample ages: two good clocks part by less than 100 µs a second.
+/// The error of a sample grows by its age divided by this: 100 µs a second.
 const DRIFT_DIVISOR: u32 = 10_000;
 
 #[cfg(test)]
@@ -261,7 +259,7 @@ mod tests {
 
     #[test]
     fn the_shortest_round_trip_sets_the_clock() {
-        let mut clock = Clock::new(1);
+        let mut clock = HybridClock::new(1);
         clock.measure(at(100, 5), 0, 1_000_000, Duration::from_millis(80), 500);
         assert_eq!(clock.wall_ms(at(100, 5)), 1_000_040);
         clock.measure(at(100, 5), 0, 1_000_000, Duration::from_millis(10), 500);
@@ -271,41 +269,41 @@ mod tests {
 
     /// The client's own clock was set a minute ahead: what was heard before is a minute off.
     #[test]
-    fn a_blunt_sample_that_refutes_a_sharp_one_takes_its_place() {
-        let mut clock = Clock::new(1);
+    fn a_sample_that_refutes_a_more_precise_one_takes_its_place() {
+        let mut clock = HybridClock::new(1);
         clock.measure(at(0, 0), 0, 1_000, Duration::from_millis(1), 20);
         let now = at(100, 60_100);
         assert_eq!(clock.wall_ms(now), 61_100);
         clock.measure(now, 0, 1_080, Duration::from_millis(40), 20);
         assert_eq!(clock.wall_ms(now), 1_100);
         clock.measure(now, 0, 1_090, Duration::from_millis(80), 20);
-        assert_eq!(clock.wall_ms(now), 1_100, "that one agrees, and is blunter");
+        assert_eq!(clock.wall_ms(now), 1_100, "that one agrees and is less precise");
     }
 
     #[test]
     fn time_passes_also_while_the_monotonic_clock_sleeps() {
-        let mut clock = Clock::new(1);
+        let mut clock = HybridClock::new(1);
         clock.measure(at(0, 0), 0, 1_000, Duration::ZERO, 500);
         assert_eq!(clock.wall_ms(at(10, 60_000)), 61_000);
         assert_eq!(clock.wall_ms(at(10, 0)), 1_010);
     }
 
     #[test]
-    fn a_blunt_or_an_old_sample_asks_for_a_better_one_once_a_second() {
-        let mut clock = Clock::new(1);
+    fn an_imprecise_or_old_sample_asks_for_a_better_one_once_a_second() {
+        let mut clock = HybridClock::new(1);
         assert!(!clock.wants_time(at(0, 0), 500), "the first greetings ask already");
         clock.measure(at(0, 0), 0, 1_000, Duration::from_millis(501), 500);
-        assert!(!clock.is_sharp(500) && clock.wants_time(at(0, 0), 500));
+        assert!(!clock.is_precise(500) && clock.wants_time(at(0, 0), 500));
         assert!(!clock.wants_time(at(999, 999), 500));
         assert!(clock.wants_time(at(1_000, 1_000), 500));
         clock.measure(at(1_001, 1_001), 0, 2_000, Duration::from_millis(500), 500);
-        assert!(clock.is_sharp(500) && !clock.wants_time(at(3_000, 3_000), 500));
+        assert!(clock.is_precise(500) && !clock.wants_time(at(3_000, 3_000), 500));
         assert!(clock.wants_time(at(31_002, 31_002), 500), "it is old");
     }
 
     #[test]
     fn a_wall_clock_that_is_set_forward_is_measured_again() {
-        let mut clock = Clock::new(1);
+        let mut clock = HybridClock::new(1);
         clock.measure(at(0, 0), 0, 1_000, Duration::ZERO, 500);
         assert!(!clock.wants_time(at(10, 510), 500), "drift may do that");
         assert!(!clock.wants_time(at(9_000, 0), 500), "it was set back: the other one counts");
@@ -318,7 +316,7 @@ mod tests {
     #[test]
     fn of_three_nodes_one_cannot_set_the_clock_alone() {
         for (order, wrong_ms) in [([0, 1, 2], 9_000_000), ([1, 2, 0], 9_000_000), ([2, 0, 1], 5)] {
-            let mut clock = Clock::new(1);
+            let mut clock = HybridClock::new(1);
             for node in order {
                 let (wall_ms, micros) = if node == 0 { (wrong_ms, 1) } else { (1_000_000, 5_000) };
                 clock.measure(at(0, 7), node, wall_ms, Duration::from_micros(micros), 500);
@@ -331,7 +329,7 @@ mod tests {
 
     #[test]
     fn a_node_that_names_any_time_breaks_nothing() {
-        let mut clock = Clock::new(1);
+        let mut clock = HybridClock::new(1);
         clock.measure(at(0, 0), 0, u64::MAX, Duration::from_secs(1), u64::MAX);
         clock.observe(Version::new(u64::MAX, u16::MAX, u64::MAX));
         assert!(!clock.is_ahead(at(0, 0), Version::new(u64::MAX, 0, 0), u64::MAX));
@@ -340,7 +338,7 @@ mod tests {
 
     #[test]
     fn versions_rise_whatever_the_clock_does() {
-        let mut clock = Clock::new(7);
+        let mut clock = HybridClock::new(7);
         let first = clock.tick(at(0, 1_000));
         let second = clock.tick(at(0, 900));
         assert!(first < second);
@@ -352,7 +350,7 @@ mod tests {
     fn of_those_who_refuse_one_cannot_set_the_clock_back_alone() {
         let (now, zero) = (at(0, 9_000_000), Duration::ZERO);
         for order in [[0, 1], [1, 0]] {
-            let mut clock = Clock::new(1);
+            let mut clock = HybridClock::new(1);
             clock.refused(now, 2, 8_999_000, zero);
             let now = at(6_000, 9_006_000);
             for node in order {
@@ -371,7 +369,7 @@ mod tests {
 
     #[test]
     fn a_reset_draws_as_another_writer() {
-        let mut clock = Clock::new(7);
+        let mut clock = HybridClock::new(7);
         let refused = clock.tick(at(0, 9_000_000));
         clock.refused(at(0, 9_000_000), 0, 1_000, Duration::ZERO);
         clock.reset(at(0, 9_000_000), 3, 500);

@@ -1,4 +1,4 @@
-//! What a coordinator is told once.
+//! The configuration of a coordinator.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -6,14 +6,15 @@ use core::time::Duration;
 use super::rules::Rules;
 use crate::index::HashKey;
 
-/// One node as clients know it.
+/// A node, as clients configure it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeConfig {
-    /// What placement hashes: the same for every client, whatever address they use.
+    /// The id that determines which keys it holds. It must be the same for all clients, whatever
+    /// address they use.
     pub id: Vec<u8>,
-    /// Its share of the keys, compared with the other nodes'.
+    /// Its share of the keys, relative to the other nodes.
     pub weight: u32,
-    /// What it shares a fate with; empty for nothing.
+    /// The zone whose nodes may fail together; empty for none.
     pub zone: Vec<u8>,
 }
 
@@ -24,106 +25,106 @@ impl NodeConfig {
     }
 }
 
-/// How many replicas there are and how many have to answer.
+/// The number of replicas and the sizes of the quorums.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Quorum {
-    /// Replicas of a key: N.
+    /// The number of replicas of a key: N.
     pub replicas: u32,
-    /// Answers that a read needs: R.
+    /// The answers that a read needs: R.
     pub read: u32,
-    /// Acks that a write needs: W.
+    /// The acknowledgements that a write needs: W.
     pub write: u32,
 }
 
-/// What a read does with a replica that trails.
+/// How a read updates replicas with an older version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum ReadRepair {
-    /// It waits until N − R + 1 replicas know what it returns: reads never go back.
+    /// The read waits until N − R + 1 replicas have the version that it returns, so later reads
+    /// never return an older one.
     #[default]
     Blocking,
-    /// It sends the repair and does not wait: two readers may see a new value, then an old one.
+    /// The read does not wait for the repairs: a later read may return an older value.
     Async,
-    /// It sends none.
+    /// The read repairs nothing.
     Off,
 }
 
-/// Everything a coordinator is told once.
+/// The configuration of a coordinator.
 #[derive(Debug, Clone)]
 pub struct Config {
     /// The nodes of this epoch.
     pub nodes: Vec<NodeConfig>,
-    /// Their number; a node in another epoch refuses.
+    /// The configuration epoch. Nodes refuse clients of another epoch.
     pub epoch: u64,
-    /// How many answers make a quorum.
+    /// The numbers of replicas and answers.
     pub quorum: Quorum,
-    /// Makes versions unique: 64 random bits, never used by another coordinator.
+    /// Makes versions unique: 64 random bits that no other coordinator uses.
     pub writer: u64,
-    /// Where jitter comes from.
+    /// The seed for random delays.
     pub seed: u64,
-    /// The key of placement's hash: the same for every client.
+    /// The hash key for the distribution of keys; it must be the same for all clients.
     pub hash_key: HashKey,
-    /// What a read does with a replica that trails.
+    /// How a read updates replicas with an older version.
     pub read_repair: ReadRepair,
-    /// Whether writes that a replica missed are kept for it.
+    /// Whether writes that a replica missed are stored and sent to it later.
     pub hints: bool,
-    /// Whether reads ask another replica when one takes longer than it mostly does.
+    /// Whether a read asks another replica when one is slower than usual.
     pub hedge: bool,
-    /// As many copies may the near cache have; 0 for none, and then no node pushes.
+    /// The maximum number of copies in the near cache; 0 for no near cache.
     pub near: u32,
-    /// How long a copy may be used; longer ones would trail a node whose pushes are lost.
+    /// How long a copy is used. It bounds how stale copies are when pushes of a node are lost.
     pub near_life: Duration,
-    /// The longest life of a record until a node says what it allows.
+    /// The longest TTL, until the nodes have sent their limits.
     pub max_ttl: Duration,
-    /// The longest an operation may take until a node says what it allows.
+    /// The longest timeout, until the nodes have sent their limits.
     pub max_op: Duration,
-    /// All of them, unless the simulator leaves one out.
+    /// For mutation tests in the simulator.
     #[doc(hidden)]
     pub rules: Rules,
 }
 
-/// Why a configuration is refused.
+/// Why a configuration is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ConfigError {
-    /// Fewer than one node, or more than [`NODES_MAX`].
+    /// There are no nodes, or more than [`NODES_MAX`].
     Nodes,
-    /// Not 1 ≤ R, W ≤ N ≤ nodes.
+    /// The rule 1 ≤ R, W ≤ N ≤ nodes does not hold.
     Range,
-    /// R + W ≤ N: a read could miss every replica of a write.
+    /// R + W ≤ N: a read could miss the last write.
     ReadsMissWrites,
     /// 2W ≤ N: two writes could miss each other.
     WritesMissWrites,
-    /// The epoch is not above the one before: nodes of both could answer one operation.
+    /// The epoch is not higher than the last one.
     Epoch,
 }
 
-/// As many nodes as a coordinator takes: each client has a link to every node, and each clear asks
-/// all of them.
+/// The maximum number of nodes. Each client is connected to all of them, and a clear is sent to
+/// all.
 pub const NODES_MAX: usize = 32;
 
 impl Quorum {
-    /// Returns the quorums that suit a number of nodes: 3 replicas, R = 2, W = 2 where there are
-    /// enough.
+    /// Returns the default for a number of nodes: 3 replicas with R = 2 and W = 2, or fewer.
     pub const fn of_nodes(nodes: u32) -> Self {
         let replicas = if nodes < 3 { nodes } else { 3 };
         Self::of_reads(replicas, if replicas < 3 { 1 } else { 2 })
     }
 
-    /// Returns the quorums with the least W that goes with `read` of `replicas`.
+    /// Returns the quorums with the smallest W for `read` of `replicas`.
     pub const fn of_reads(replicas: u32, read: u32) -> Self {
         let (overlap, majority) = (replicas + 1 - read, replicas / 2 + 1);
         Self { replicas, read, write: if overlap > majority { overlap } else { majority } }
     }
 
-    /// Returns how many replicas have to know what a read returns: N − R + 1, so that every later
-    /// read meets one.
+    /// Returns how many replicas must have the version that a read returns: N − R + 1, so that
+    /// every later read asks one of them.
     pub const fn knowers(self) -> u32 {
         self.replicas - self.read + 1
     }
 }
 
 impl Config {
-    /// Returns the configuration of `nodes` with quorums that suit their number.
+    /// Returns the default configuration for `nodes`.
     pub fn new(nodes: Vec<NodeConfig>, writer: u64) -> Self {
         Self {
             quorum: Quorum::of_nodes(nodes.len() as u32),
@@ -143,10 +144,10 @@ impl Config {
         }
     }
 
-    /// Checks what the guarantees rest on.
+    /// Checks that the quorums overlap.
     ///
     /// # Errors
-    /// The first rule that does not hold; nothing has been built.
+    /// The first rule that does not hold.
     pub fn check(&self) -> Result<(), ConfigError> {
         let Quorum { replicas, read, write } = self.quorum;
         if self.nodes.is_empty() || self.nodes.len() > NODES_MAX {

@@ -1,14 +1,14 @@
-//! The coordinator: events in, effects out, and the one deadline between them.
+//! The coordinator: a state machine that turns events into messages and outcomes.
 //!
-//! A driver reads both clocks once for each event, calls [`Coordinator::handle`], then takes all
-//! effects by [`Coordinator::poll`] and arms its timer for [`Coordinator::deadline`]. The same
-//! events at the same times give the same effects, on every platform.
+//! A driver reads both clocks once for each event, calls [`Coordinator::handle`], then
+//! [`Coordinator::poll`] until it returns `None`, and sets its timer to [`Coordinator::deadline`].
+//! The result depends only on the events and their times, on every platform.
 //!
-//! Every operation ends by its deadline. What nobody waits for (repairs, hints, probes) has one
-//! too, so an idle coordinator has no timer but the probes of nodes whose links are up and silent.
+//! Every operation ends by its deadline, also repairs, hints and probes. So an idle coordinator
+//! needs no timer, except to probe connected nodes that do not answer.
 
-mod crowd;
-mod house;
+mod admission;
+mod maintenance;
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -19,41 +19,41 @@ use crate::wire::{Reply, Version};
 
 use super::clock::Now;
 use super::config::{Config, ConfigError};
-use super::event::{Action, Cause, Error, Input, Outcome, Output, Request};
-use super::exchange::{Answer, Current, Exchange, MESSAGES_MAX};
+use super::event::{Action, Cause, ClientRequest, Error, Input, Outcome, Output};
+use super::exchange::{Completion, Exchange, MESSAGES_MAX, OperationTime};
 use super::health::NodeHealth;
-use super::lease::{Load, Release};
-use super::operation::{Delivery, Event, Operation, Task};
+use super::lease::{LEASE_MS, Load, Release};
+use super::operation::{Event, HintDelivery, Operation, Task};
 use super::placement::Placement;
 use super::read::Read;
 use super::stats::Stats;
 use super::timers::Timers;
 use super::touch::Touch;
 use super::write::{Subject, Write};
-use crowd::{Crowd, WAITING_MAX};
+use admission::{AdmissionQueue, WAITING_MAX};
 
-/// A client's side of the cluster.
+/// The client's side of the cluster.
 #[derive(Debug)]
 pub struct Coordinator {
     exchange: Exchange,
     placement: Placement,
     operations: Sequence<Operation>,
-    /// When which operation wants to be woken.
+    /// When operations have to be woken.
     timers: Timers,
-    /// Operations that wait for the first node to tell the time.
+    /// Operations that wait for the time of the first node.
     parked: Vec<u64>,
-    /// Operations that wait for their turn.
-    crowd: Crowd,
-    /// The nodes that are being brought what they missed, a bit each.
+    /// Operations that wait for room on the connections.
+    admission: AdmissionQueue,
+    /// The nodes that are receiving hints, one bit each.
     delivering: u32,
     next_operation: u64,
 }
 
 impl Coordinator {
-    /// Returns a coordinator without links.
+    /// Returns a coordinator without connections.
     ///
     /// # Errors
-    /// Why the quorums would promise nothing.
+    /// [`ConfigError`] if the quorums do not overlap.
     pub fn new(config: Config) -> Result<Self, ConfigError> {
         config.check()?;
         Ok(Self {
@@ -62,13 +62,13 @@ impl Coordinator {
             operations: Sequence::default(),
             timers: Timers::default(),
             parked: Vec::new(),
-            crowd: Crowd::default(),
+            admission: AdmissionQueue::default(),
             delivering: 0,
             next_operation: 1,
         })
     }
 
-    /// Takes one event. O(log n) but for a lost link, which costs O(messages under way).
+    /// Handles one event. O(log n), except for a lost connection, which is O(messages in flight).
     pub fn handle(&mut self, now: Now, input: Input) {
         self.exchange.now = now;
         let is_lost = matches!(input, Input::Lost { .. });
@@ -97,18 +97,18 @@ impl Coordinator {
             Input::Congested { node, is_full } => self.exchange.set_full(node, is_full),
             Input::Wake => {}
         }
-        self.keep_house();
+        self.run_maintenance();
     }
 
-    /// Changes to the nodes and quorums of a higher epoch. The caller has closed every link before,
-    /// and opens those to the nodes of `config`, in its order.
+    /// Changes to another configuration with a higher epoch. Close all connections before, and
+    /// afterwards open those to the nodes of `config`, in its order.
     ///
-    /// A new epoch is an empty cluster, so nothing of the old one is worth waiting for: requests
-    /// without an outcome begin anew, with what is left of their time; a write may thus act in
-    /// both. Hints, repairs under way and near copies are dropped. Clock and counters stay.
+    /// A new epoch is an empty cluster. Requests without an outcome start again with the rest of
+    /// their timeout, so a write may take effect in both epochs. Hints, repairs in progress and
+    /// near copies are dropped. The clock and the counters stay.
     ///
     /// # Errors
-    /// Why `config` promises nothing, or that its epoch is not a higher one; nothing has changed.
+    /// [`ConfigError`] if `config` is invalid or its epoch is not higher; then nothing has changed.
     pub fn reconfigure(&mut self, now: Now, config: Config) -> Result<(), ConfigError> {
         let mut new = Self::new(config)?;
         if new.exchange.config.epoch <= self.exchange.config.epoch {
@@ -120,7 +120,8 @@ impl Coordinator {
         let operations = self.operations.drain();
         *self = new;
         for (_, operation) in operations {
-            let Operation { request: Some(request), current, task, is_told: false, .. } = operation
+            let Operation { request: Some(request), current, task, has_outcome: false, .. } =
+                operation
             else {
                 continue;
             };
@@ -128,112 +129,113 @@ impl Coordinator {
             let left = current.timeout.saturating_sub(now.since(current.started));
             self.spawn(Some(request), left, task);
         }
-        self.keep_house();
+        self.run_maintenance();
         Ok(())
     }
 
-    /// Returns the version of the near cache's copy of `key`, if it may be used at `now`. O(1).
+    /// Returns the version of the near copy of `key`, if it is valid at `now`. O(1).
     pub fn near_version(&self, now: Now, key: &[u8]) -> Option<Version> {
         self.exchange.near_version(now, key)
     }
 
-    /// Whether the near cache's copy of `key` may be used at `now`. O(1).
+    /// Whether the near copy of `key` is valid at `now`. O(1).
     pub fn near_has(&self, now: Now, key: &[u8]) -> bool {
         self.near_version(now, key).is_some()
     }
 
-    /// Returns how each node is doing, in the order of the configuration.
+    /// Returns the state of each node, in the order of the configuration.
     pub fn nodes(&self) -> Vec<NodeHealth> {
         self.exchange.health()
     }
 
-    /// Returns why a node that is not up is not, or is late.
+    /// Returns why a node has not answered.
     pub fn why_silent(&self, node: u32) -> Cause {
         self.exchange.why_silent(node)
     }
 
-    /// Returns when the last of the nodes that are up will take every write, if one may still
-    /// refuse some for having just started.
+    /// Returns when all connected nodes will accept every write, if one of them may still refuse
+    /// some because it has just started.
     pub fn warm_at(&self, now: Now) -> Option<Instant> {
         self.exchange.warm_at(now)
     }
 
-    /// Whether this client knows other nodes than the other clients of these, and so may ask for
-    /// nothing. Its links are to be closed, and tried again: each would keep the others out.
+    /// Whether this client has other nodes configured than the other clients, and therefore may not
+    /// send requests. The driver then has to close its connections and retry later, since each of
+    /// them would lock the other clients out.
     pub const fn is_apart(&self) -> bool {
         self.exchange.is_apart()
     }
 
-    /// Returns the longest that an operation of any kind may take.
+    /// Returns the longest timeout of any operation.
     pub fn longest(&self) -> Duration {
         self.exchange.limits.read.max(self.exchange.limits.write)
     }
 
-    /// Returns the next thing to do, until there is none.
+    /// Returns the next output; `None` if there is none.
     pub fn poll(&mut self) -> Option<Output> {
         self.exchange.pop()
     }
 
-    /// Returns the nodes whose [lost](Input::Lost) links somebody needs, a bit each; says so once.
+    /// Returns the nodes to reconnect to after [`Input::Lost`], one bit each, and clears the list.
     pub fn take_dials(&mut self) -> u32 {
         self.exchange.take_dials()
     }
 
-    /// Returns when to handle [`Input::Wake`], if nothing else happens before.
+    /// Returns when to send [`Input::Wake`] if there is no other event before.
     pub fn deadline(&self) -> Option<Instant> {
         let timer = self.timers.first().map(|(at, _)| at);
         timer.into_iter().chain(self.exchange.next_probe()).min()
     }
 
-    /// Returns the counters.
+    /// Returns the statistics.
     pub const fn stats(&self) -> Stats {
         self.exchange.stats
     }
 
-    /// Returns corrected time as of the last event.
+    /// Returns the corrected time of the last event.
     pub fn wall_ms(&self) -> u64 {
         self.exchange.wall_ms()
     }
 
-    /// Returns the nodes that hold `key`, the first choice leading.
+    /// Returns the nodes that hold `key`, the preferred one first.
     pub fn replicas(&self, key: &[u8]) -> Vec<u32> {
         self.placement.replicas(key)
     }
 
-    /// Checks what must always hold.
+    /// Checks the invariants.
     ///
     /// # Panics
     ///
-    /// Panics if it does not.
+    /// Panics if one is violated.
     #[cfg(any(test, debug_assertions))]
     pub fn validate(&self) {
         self.exchange.near.validate();
         for (id, operation) in self.operations.iter() {
             assert!(self.timers.holds(operation.wake_at, id));
-            let waits = self.parked.contains(&id) || self.crowd.contains(id);
+            let waits = self.parked.contains(&id) || self.admission.contains(id);
             assert!(!operation.is_parked || waits);
         }
     }
 
-    /// Whether the link to `node` is greeted and its breaker closed.
+    /// Whether `node` is connected and answers.
     pub fn is_up(&self, node: u32) -> bool {
         self.exchange.is_up(node)
     }
 
-    /// Returns how many operations, messages and hints there are: what must not leak.
+    /// Returns the number of operations, messages and hints, for tests against leaks.
     pub fn load(&self) -> [usize; 3] {
         let nodes = 0..self.exchange.config.nodes.len() as u32;
         let hints = nodes.map(|node| self.exchange.hints(node)).sum();
         [self.operations.len(), self.exchange.in_flight(), hints]
     }
 
-    fn open(&mut self, request: Request) {
-        let Request { id, timeout, action } = request;
+    fn open(&mut self, request: ClientRequest) {
+        let ClientRequest { id, timeout, action } = request;
         if let Some(error) = self.refusal(&action, timeout) {
             self.exchange.push(Output::Done { id, outcome: Outcome::Failed(error) });
             return;
         }
-        if self.crowd.is_full() {
+        if self.admission.is_full() {
             let error = Error::TooMany { most: WAITING_MAX as u32 };
             self.exchange.push(Output::Done { id, outcome: Outcome::Failed(error) });
             return;
@@ -244,7 +246,7 @@ impl Coordinator {
         self.spawn(Some(id), timeout, task);
     }
 
-    /// Returns why the nodes do not allow what is asked for.
+    /// Returns why the limits of the nodes forbid a request.
     fn refusal(&self, action: &Action, timeout: Duration) -> Option<Error> {
         let limits = self.exchange.limits;
         let longest = match action {
@@ -286,7 +288,8 @@ impl Coordinator {
                 Task::Write(Write::new(exchange, nodes, Subject::Floor { namespace }))
             }
             Action::Load { key } => Task::Load(Load::new(exchange, replicas(&key), key)),
-            Action::Release { key } => Task::Release(Release::new(replicas(&key), key)),
+            Action::Release { key } => Task::Release(Release::new(replicas(&key), key, 0)),
+            Action::Renew { key } => Task::Release(Release::new(replicas(&key), key, LEASE_MS)),
             Action::Fill { ticket, value, flags, ttl } => {
                 let write = write(ticket.key, Some(value), flags, ttl);
                 Task::Write(write.into_fill(ticket.version))
@@ -294,13 +297,13 @@ impl Coordinator {
         }
     }
 
-    /// Begins an operation. What was asked for waits for the first node to tell the time, and for
-    /// its turn.
+    /// Starts an operation. A request first waits for the time of a node and for room on the
+    /// connections.
     fn spawn(&mut self, request: Option<u64>, timeout: Duration, task: Task) {
         let id = self.next_operation;
         self.next_operation += 1;
         let started = self.exchange.now;
-        let current = Current { base: id * MESSAGES_MAX, sent: 0, started, timeout };
+        let current = OperationTime { base: id * MESSAGES_MAX, sent: 0, started, timeout };
         let is_parked =
             request.is_some() && !(self.exchange.clock.is_set() && self.has_room(&task));
         let operation = Operation {
@@ -309,13 +312,13 @@ impl Coordinator {
             task,
             ticket: self.exchange.near.ticket(),
             is_parked,
-            is_told: request.is_none(),
+            has_outcome: request.is_none(),
             is_written: false,
             wake_at: started.instant + timeout,
         };
         self.timers.push(operation.wake_at, id);
         if is_parked {
-            self.crowd.enter(&operation.task);
+            self.admission.enter(&operation.task);
         }
         self.operations.push(id, operation);
         if !is_parked {
@@ -329,23 +332,23 @@ impl Coordinator {
     }
 
     fn settle(&mut self, node: u32, id: u64, result: Result<Reply, Cause>) {
-        if let Some(Answer { operation, to, result }) = self.exchange.settle(node, id, result) {
+        if let Some(Completion { operation, to, result }) = self.exchange.settle(node, id, result) {
             self.run(operation, Event::Answer(to, result));
         }
     }
 
-    /// Gives an operation the word, unless its time is over: answers do not count after that.
+    /// Passes an event to an operation. After its deadline, answers are ignored.
     fn run(&mut self, id: u64, event: Event) {
         let Some(operation) = self.operations.get_mut(id) else { return };
         if operation.is_parked {
-            self.crowd.renew(&self.exchange, id, &mut operation.current);
+            self.admission.renew(&self.exchange, id, &mut operation.current);
         }
         self.exchange.current = operation.current;
-        let is_hopeless = operation.is_parked && self.exchange.is_hopeless();
-        let is_over = operation.is_over(self.exchange.now) || is_hopeless;
+        let has_no_quorum = operation.is_parked && self.exchange.has_no_quorum();
+        let is_over = operation.is_over(self.exchange.now) || has_no_quorum;
         let outcome = if !is_over && !operation.is_parked {
             operation.task.handle(&mut self.exchange, event)
-        } else if is_over && !operation.is_told {
+        } else if is_over && !operation.has_outcome {
             operation.task.expire(&mut self.exchange)
         } else {
             None
@@ -354,20 +357,21 @@ impl Coordinator {
         if let (Some(mut outcome), Some(request)) = (outcome, operation.request) {
             if let (Outcome::Hit(hit), Some(key)) = (&mut outcome, operation.task.key()) {
                 hit.may_keep = self.exchange.keep(operation.ticket, key, hit);
-                self.exchange.tell_drops();
+                self.exchange.output_drops();
             }
-            operation.is_told = true;
+            operation.has_outcome = true;
             operation.is_written = matches!(outcome, Outcome::Stored { .. });
             self.exchange.push(Output::Done { id: request, outcome });
         }
         let next = operation.task.next_wake(&self.exchange).filter(|_| !operation.is_parked);
-        // A write that has succeeded may still wait for a clock that is behind.
+        // A write that has succeeded may still have to be sent to a node whose clock is behind.
         let is_idle = next.is_none() && !self.exchange.is_waiting(id);
-        if is_over || (operation.is_told && is_idle) {
+        if is_over || (operation.has_outcome && is_idle) {
             self.close(id);
             return;
         }
-        // What is due now was just looked at: a task that still asks for it must not spin.
+        // The task has just handled its timers: waking it again at the same time could loop for
+        // ever.
         let now = self.exchange.now.instant;
         let next = next.map(|next| if next > now { next } else { now + Duration::from_millis(1) });
         let deadline = operation.deadline();
@@ -380,12 +384,12 @@ impl Coordinator {
     fn close(&mut self, id: u64) {
         let Some(operation) = self.operations.remove(id) else { return };
         if operation.is_parked {
-            self.crowd.leave(id, &operation.task);
+            self.admission.leave(id, &operation.task);
         }
         self.exchange.abandon(id);
         match operation.task {
             Task::Hello(node) if self.exchange.wants_greeting(node) => self.greet(node),
-            Task::Hints(Delivery { node, .. }) => {
+            Task::Hints(HintDelivery { node, .. }) => {
                 self.delivering &= !(1 << node);
             }
             _ => {}

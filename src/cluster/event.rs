@@ -1,130 +1,131 @@
-//! What goes into a coordinator and what comes out.
+//! The inputs and outputs of a coordinator.
 
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::wire::{Push, Reply, Request as Message, Version};
+use crate::wire::{Push, Reply, Request, Version};
 
-/// Something that happened.
+/// An event that a driver reports to the coordinator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Input {
-    /// The application wants something.
-    Request(Request),
-    /// A node has answered the message `id`.
+    /// The application makes a request.
+    Request(ClientRequest),
+    /// A node has answered a message.
     Reply {
-        /// Who.
+        /// The node.
         node: u32,
-        /// Which message.
+        /// The id that [`Output::Send`] gave the message.
         id: u64,
-        /// What.
+        /// Its answer.
         reply: Reply,
     },
-    /// The message `id` will not be answered: the transport failed for it alone.
+    /// A message will not be answered, but the link is still there.
     Failed {
-        /// By whom.
+        /// The node it was for.
         node: u32,
-        /// Which message.
+        /// The id that [`Output::Send`] gave the message.
         id: u64,
     },
-    /// A node says, without being asked, what was written: for the near cache.
+    /// A node has pushed what was written there, for the near cache.
     Push {
-        /// Who.
+        /// The node.
         node: u32,
-        /// What.
+        /// Its message.
         push: Push,
     },
-    /// There is a link to a node. The coordinator greets it before it asks for anything else.
+    /// The link to a node is up. The coordinator sends a greeting before anything else.
     ///
-    /// Until the first [`Up`](Self::Up) or [`Down`](Self::Down) a link is taken to be on its way
-    /// up: what is sent waits for it.
+    /// Before the first [`Up`](Self::Up) or [`Down`](Self::Down) the link counts as connecting, and
+    /// messages wait for it.
     Up {
-        /// To which.
+        /// The node.
         node: u32,
     },
-    /// The link is lost, with everything under way on it, or could not be had.
+    /// The link to a node is lost, with all messages on it, or could not be made.
     Down {
-        /// To which.
+        /// The node.
         node: u32,
     },
-    /// The same, and whoever keeps the link is trying to have it again. It does so at once for
-    /// [`Coordinator::take_dials`](super::Coordinator::take_dials), and says what came of it.
+    /// As [`Down`](Self::Down), and the driver goes on trying to connect: at once for the nodes
+    /// that [`Coordinator::take_dials`](super::Coordinator::take_dials) names. It reports the
+    /// result.
     Lost {
-        /// To which.
+        /// The node.
         node: u32,
     },
-    /// A node does not take who wants a link, which could not be had: [`Down`](Self::Down) follows.
+    /// A node refuses the client's token, so that there is no link. [`Down`](Self::Down) follows.
     Stranger {
-        /// Which.
+        /// The node.
         node: u32,
     },
     /// The link's send buffer has passed its limit, or is below it again.
     Congested {
-        /// Which link.
+        /// The node.
         node: u32,
         /// Whether it is above the limit.
         is_full: bool,
     },
-    /// The deadline has come.
+    /// The time of [`Coordinator::deadline`](super::Coordinator::deadline) has come.
     Wake,
 }
 
-/// Something to do.
+/// What the driver has to do.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Output {
     /// Send a message.
     Send {
-        /// To whom.
+        /// The node it is for.
         node: u32,
-        /// What its answer is to be called.
+        /// The id by which [`Input::Reply`] or [`Input::Failed`] names it.
         id: u64,
         /// What it is for.
-        why: Why,
+        why: Purpose,
         /// The message.
-        message: Message,
+        message: Request,
     },
-    /// Tell the application.
+    /// Tell the application the outcome of a request.
     Done {
-        /// Which request.
+        /// The id of the request.
         id: u64,
-        /// What came of it.
+        /// Its outcome.
         outcome: Outcome,
     },
-    /// Let go of the near cache's copy of a key.
+    /// Drop the near cache's copy of a key.
     Drop {
-        /// Which.
+        /// The key.
         key: Vec<u8>,
     },
 }
 
-/// What a message is for; a transport may send the impatient ones first.
+/// What a message is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Why {
-    /// To greet a node, measure its clock, or see whether it is back.
+pub enum Purpose {
+    /// A greeting: begins a session, measures the node's clock, or probes whether it is back.
     Hello,
     /// A read.
     Read,
-    /// A read that another replica is slow to answer.
+    /// A read sent to another replica because one failed or did not answer in time.
     Failover,
-    /// A read that another replica mostly answers sooner; from the budget.
+    /// A read sent to another replica because one is slower than usual; limited by a budget.
     Hedge,
     /// A write, a touch or a clear.
     Write,
-    /// A replica that trails what a read returns.
+    /// A record for a replica that has an older version than a read returns.
     Repair,
-    /// A replica that missed a write.
+    /// A write for a replica that missed it.
     Hint,
-    /// A lease.
+    /// A request for the lease of a key, or its return.
     Lease,
 }
 
-/// What an application wants.
+/// A request of the application.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Request {
-    /// What the outcome is to be called.
+pub struct ClientRequest {
+    /// The id by which [`Output::Done`] names it.
     pub id: u64,
     /// How long it may take; at most the nodes' `max_op`.
     pub timeout: Duration,
-    /// What.
+    /// What to do.
     pub action: Action,
 }
 
@@ -144,99 +145,107 @@ pub enum Action {
         key: Vec<u8>,
         /// The value.
         value: Vec<u8>,
-        /// What the codec needs to read it.
+        /// The encoding of the value.
         flags: u32,
-        /// How long it lives; at most the nodes' `max_ttl`.
+        /// The TTL; at most the nodes' `max_ttl`.
         ttl: Duration,
     },
-    /// Removes a key: a write of a dead version.
+    /// Removes a key, by a write without a value.
     Delete {
         /// The key.
         key: Vec<u8>,
     },
-    /// Gives the record that a quorum holds a later end.
+    /// Extends the deadline of the entry that a quorum holds.
     Touch {
         /// The key.
         key: Vec<u8>,
-        /// How long it lives from now on, cut to `max_ttl` after it was written.
+        /// The new TTL. The deadline is at most `max_ttl` after the entry was written.
         ttl: Duration,
     },
     /// Removes every key of a namespace.
     Clear {
-        /// What stands before the first `:` of the keys; empty for all keys.
+        /// The part of the keys before the first `:`; empty for all keys.
         namespace: Vec<u8>,
     },
-    /// Reads a key, or says who is to load it.
+    /// Reads a key, or returns the lease to load it.
     Load {
         /// The key.
         key: Vec<u8>,
     },
-    /// Gives the right to load a key back, whatever came of the load: the next one need not wait
-    /// until it ends by itself. Nodes that do not hear of it go on; a write is not needed before.
+    /// Returns the lease to load a key, whether or not the load succeeded, so that the next client
+    /// need not wait until it ends. It is sent to all replicas; those that miss it let the lease
+    /// end.
     Release {
         /// The key.
         key: Vec<u8>,
     },
-    /// Stores what was loaded.
+    /// Lets the lease to load a key go on for two more seconds. Send it about twice a second while
+    /// the load runs, or other clients load the key too.
+    Renew {
+        /// The key.
+        key: Vec<u8>,
+    },
+    /// Stores a loaded value.
     Fill {
-        /// What [`Outcome::Load`] gave.
-        ticket: Ticket,
+        /// The lease that [`Outcome::Load`] returned.
+        ticket: LoadLease,
         /// The value.
         value: Vec<u8>,
-        /// What the codec needs to read it.
+        /// The encoding of the value.
         flags: u32,
-        /// How long it lives from now on, cut to `max_ttl` after its version.
+        /// The TTL. The deadline is at most `max_ttl` after the version of the lease.
         ttl: Duration,
     },
 }
 
-/// How many replicas a read asks.
+/// How many replicas a read needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Consistency {
-    /// One: fast, and eventual.
+    /// One: fast, but the value may be old.
     One,
-    /// R.
+    /// R replicas.
     #[default]
     Quorum,
-    /// All N.
+    /// All N replicas.
     All,
 }
 
-/// The right to load a key: its version was drawn before the load, so that whatever is written
-/// meanwhile wins.
+/// The lease to load a key. Its version was drawn before the load, so later writes have a higher
+/// one.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Ticket {
+pub struct LoadLease {
     /// The key.
     pub key: Vec<u8>,
-    /// The version of what is loaded.
+    /// The version for the loaded value.
     pub version: Version,
 }
 
-/// What came of a request.
+/// The outcome of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
     /// The value.
     Hit(Hit),
-    /// There is none, or none that could be vouched for.
+    /// There is no value, or none that is known to be the newest.
     Miss,
-    /// It is written.
+    /// The write succeeded.
     Stored {
-        /// As this version.
+        /// The version of the write.
         version: Version,
-        /// In so many rounds.
+        /// The number of rounds that it took.
         rounds: u8,
-        /// Whether it was a delete and a replica that acknowledged it held a living record.
+        /// Whether it was a delete that removed a live record, according to a replica.
         removed: bool,
     },
-    /// What was loaded is older than something else, or may be.
+    /// A loaded value was not stored, since the key has a newer version or may have one.
     NotStored,
-    /// Whether there was a record whose end has moved, and which W replicas know as the newest.
+    /// Whether a touch succeeded: the entry exists, and W replicas know its version as the newest.
     Touched(bool),
-    /// Nobody has it: load it, fill with this ticket, and release the key.
-    Load(Ticket),
-    /// The right to load is on its way back.
+    /// No node has the value. Load it, then send [`Action::Fill`] with this lease and
+    /// [`Action::Release`].
+    Load(LoadLease),
+    /// The return of the lease was sent, or its renewal.
     Released,
-    /// It could not be done.
+    /// The request failed.
     Failed(Error),
 }
 
@@ -245,16 +254,16 @@ pub enum Outcome {
 pub struct Hit {
     /// Its version.
     pub version: Version,
-    /// When it dies, by the corrected clock.
+    /// When it expires, by corrected time, in milliseconds since 1970.
     pub expires_at_ms: u64,
-    /// What the codec needs to read it.
+    /// The encoding of the value.
     pub flags: u32,
     /// The value.
     pub value: Vec<u8>,
-    /// Which node it came from.
+    /// The node that sent it.
     pub node: u32,
-    /// Whether the near cache may keep a copy until [`Output::Drop`] names its key; to be asked
-    /// for by [`Coordinator::near_has`](super::Coordinator::near_has) at each use.
+    /// Whether the near cache may keep a copy until [`Output::Drop`] names its key. Check each use
+    /// of the copy with [`Coordinator::near_has`](super::Coordinator::near_has).
     pub may_keep: bool,
 }
 
@@ -262,21 +271,21 @@ pub struct Hit {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Error {
-    /// Too few replicas answered. A read has changed nothing; a write may have, and may yet.
+    /// Too few replicas answered. A failed write may have taken effect, or still do so.
     Quorum(QuorumError),
-    /// The time to live is longer than enough nodes allow; nothing was sent.
+    /// The TTL is longer than the nodes allow. Nothing was sent.
     TtlTooLong {
-        /// What they do.
+        /// The longest TTL that they allow.
         longest: Duration,
     },
-    /// The timeout is longer than enough nodes allow; nothing was sent.
+    /// The timeout is longer than the nodes allow. Nothing was sent.
     TimeoutTooLong {
-        /// What they do.
+        /// The longest timeout that they allow.
         longest: Duration,
     },
-    /// Too many requests of this client wait for their turn; nothing was sent.
+    /// Too many requests of this client are waiting. Nothing was sent.
     TooMany {
-        /// As many may.
+        /// The maximum number.
         most: u32,
     },
 }
@@ -284,48 +293,48 @@ pub enum Error {
 /// Too few replicas answered.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct QuorumError {
-    /// Whether it was a write, whose effect is unknown.
+    /// Whether it was a write, which may have taken effect.
     pub is_write: bool,
-    /// How many were needed.
+    /// The number of answers that were needed.
     pub required: u32,
-    /// How many there were.
+    /// The number of answers that counted.
     pub received: u32,
-    /// Why, of each node that was asked and did not count; once for each.
+    /// Each node whose answer was missing or did not count, with the reason.
     pub causes: Vec<Missing>,
 }
 
-/// A node that did not count.
+/// A node whose answer was missing or did not count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Missing {
-    /// Which one.
+    /// The node.
     pub node: u32,
-    /// Why not.
+    /// The reason.
     pub cause: Cause,
-    /// How long after it was asked that was known.
+    /// The time between the message to the node and the failure.
     pub elapsed: Duration,
 }
 
 /// Why a node did not count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cause {
-    /// It had not answered when there was no time left.
+    /// It did not answer in time.
     Timeout,
-    /// It had not answered yet when so many others had failed that nobody waited for it.
+    /// It had not answered yet when the request failed because of other nodes.
     Pending,
-    /// There is no link, or it was lost.
+    /// There is no connection, or it was lost.
     Down,
-    /// Too much is under way on its link, or it says that it has too much to do.
+    /// Too many messages are in flight to it, or it is overloaded.
     Busy,
-    /// It is in another epoch.
+    /// It has another configuration epoch.
     Epoch,
-    /// It does not know who asks, or does not allow it.
+    /// It refuses the client's token, or the token does not allow the request.
     Auth,
-    /// It refuses: a limit, or a command it does not know.
+    /// It refuses the request because of a limit or an unknown command.
     Refused,
     /// Its clock is too far behind the version.
     Clock,
-    /// It knows a newer version, or may have known one and forgot.
+    /// It has a newer version, or may have forgotten one.
     Conflict,
-    /// Its other clients know other nodes than this one.
+    /// Its other clients have other nodes configured.
     Nodes,
 }

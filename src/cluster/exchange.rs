@@ -1,13 +1,15 @@
-//! Messages under way: who asked, who has not answered, and what each answer says of its node.
+//! The messages between the coordinator and the nodes.
 //!
-//! Operations send by [`Exchange::send`] and get their answers back by seat and tag. Everything
-//! that an answer says apart from the operation (clock, version, health) is noted here, once.
+//! Operations send messages with [`Exchange::send`] and get the answers with the index of the
+//! replica and a tag. What an answer says about the clock, the version or the health of its node is
+//! recorded here.
 //!
-//! Bounded: so many messages and bytes a node ([`Node::is_busy`]); one more is [`Cause::Busy`] at
-//! once.
+//! The number and size of messages in flight to a node are limited ([`Node::is_busy`]). Beyond
+//! that, a message fails at once with [`Cause::Busy`].
 
 mod limits;
 mod links;
+mod near;
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -15,81 +17,78 @@ use core::mem;
 use core::time::Duration;
 
 use crate::index::Sequence;
-use crate::near::{Found, Near, Ticket};
+use crate::near::NearCache;
 use crate::time::Instant;
-use crate::wire::{Held, Push, Reply, Request as Message, Version};
+use crate::wire::{ReplicaRecord, Reply, Request, Version};
 
-use super::clock::{Clock, Now};
+use super::clock::{HybridClock, Now};
 use super::config::Config;
-use super::dice::Dice;
-use super::event::{Cause, Hit, Output, Why};
+use super::event::{Cause, Output, Purpose};
 use super::health::Budget;
-use super::node::{Allowed, Link, Node, bytes_of};
-use super::replica::namespace_of;
-use super::rules::Rule;
+use super::node::{LinkState, Node, NodeLimits, bytes_of};
+use super::random::SeededRandom;
 use super::stats::Stats;
 use limits::Limits;
-use links::Accord;
+use links::NodeListAgreement;
+use near::near_cache;
 
-/// Everything that operations share.
+/// The state that all operations share.
 #[derive(Debug)]
 pub(super) struct Exchange {
     pub(super) config: Config,
     pub(super) now: Now,
-    pub(super) clock: Clock,
+    pub(super) clock: HybridClock,
     pub(super) budget: Budget,
     pub(super) stats: Stats,
     pub(super) limits: Limits,
     /// Which copies may still be used.
-    pub(super) near: Near<Version>,
-    /// The operation that has the word.
-    pub(super) current: Current,
+    pub(super) near: NearCache<Version>,
+    /// The timing of the operation that is handled now.
+    pub(super) current: OperationTime,
     nodes: Vec<Node>,
     pending: Sequence<Pending>,
     outputs: VecDeque<Output>,
-    /// Messages whose answer a refused greeting has taken.
+    /// Messages that were dropped because the node refused the greeting.
     refused: Vec<(u32, u64, Cause)>,
-    /// The nodes whose links are to be dialed, a bit each.
+    /// The nodes to reconnect to, one bit each.
     dials: u32,
-    accord: Accord,
-    dice: Dice,
+    agreement: NodeListAgreement,
+    random: SeededRandom,
     wants_time: bool,
 }
 
-/// The operation that has the word.
+/// The start and timeout of an operation, and the ids of its messages.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Current {
-    /// Its first message's number less one; the messages of an operation are numbered in a row.
+pub(super) struct OperationTime {
+    /// The id before that of its first message. The messages of an operation have consecutive ids.
     pub(super) base: u64,
     pub(super) sent: u64,
     pub(super) started: Now,
     pub(super) timeout: Duration,
 }
 
-/// A message without an answer yet.
 #[derive(Debug)]
 struct Pending {
     node: u32,
     is_hello: bool,
-    to: To,
+    to: Correlation,
     sent: Now,
     bytes: usize,
 }
 
-/// Whom an answer is for within its operation.
+/// Identifies a message within its operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct To {
-    /// Which of the operation's replicas.
-    pub(super) seat: u32,
-    /// Which of the messages to it: a round, or a kind.
+pub(super) struct Correlation {
+    /// The index of the replica or of the hint.
+    pub(super) index: u32,
+    /// Distinguishes messages to the same replica, by round or by type.
     pub(super) tag: u8,
 }
 
-/// What became of a message.
 #[derive(Debug)]
-pub(super) struct Answer {
+pub(super) struct Completion {
     pub(super) operation: u64,
-    pub(super) to: To,
+    pub(super) to: Correlation,
     pub(super) result: Result<Reply, Cause>,
 }
 
@@ -98,49 +97,49 @@ impl Exchange {
         let now = Now { instant: Instant::ORIGIN, wall_ms: 0 };
         Self {
             now,
-            clock: Clock::new(config.writer),
+            clock: HybridClock::new(config.writer),
             budget: Budget::default(),
             stats: Stats::default(),
             limits: Limits::of(&config),
-            near: near_of(&config),
-            current: Current { base: 0, sent: 0, started: now, timeout: Duration::ZERO },
+            near: near_cache(&config),
+            current: OperationTime { base: 0, sent: 0, started: now, timeout: Duration::ZERO },
             nodes: config.nodes.iter().map(|_| Node::new()).collect(),
             pending: Sequence::default(),
             outputs: VecDeque::new(),
             refused: Vec::new(),
             dials: 0,
-            accord: Accord::default(),
-            dice: Dice::new(config.seed),
+            agreement: NodeListAgreement::default(),
+            random: SeededRandom::new(config.seed),
             wants_time: false,
             config,
         }
     }
 
-    /// Sends `message` for the operation that has the word.
+    /// Sends `message` for the current operation.
     ///
     /// # Errors
-    /// Why it cannot be sent; nothing has changed but the node's health.
+    /// Why the message cannot be sent.
     pub(super) fn send(
         &mut self,
         node: u32,
-        to: To,
-        why: Why,
-        message: Message,
+        to: Correlation,
+        why: Purpose,
+        message: Request,
     ) -> Result<(), Cause> {
-        let is_hello = why == Why::Hello;
+        let is_hello = why == Purpose::Hello;
         let is_allowed = self.is_allowed(node, why, &message);
         let state = &mut self.nodes[node as usize];
         match state.link {
-            _ if self.accord.is_apart && !is_hello => return Err(Cause::Nodes),
-            Link::Down(cause) => return Err(cause),
-            Link::Refused(cause) if !is_hello => return Err(cause),
+            _ if self.agreement.is_apart && !is_hello => return Err(Cause::Nodes),
+            LinkState::Down(cause) => return Err(cause),
+            LinkState::Refused(cause) if !is_hello => return Err(cause),
             _ if !is_allowed => return Err(Cause::Refused),
-            Link::Opening | Link::Dialed | Link::Greeted | Link::Up | Link::Refused(_) => {}
+            _ => {}
         }
         let bytes = bytes_of(&message);
         if state.is_busy(bytes) && !is_hello {
             self.stats.busy += 1;
-            return Err(if state.link == Link::Dialed { Cause::Down } else { Cause::Busy });
+            return Err(if state.link == LinkState::Dialed { Cause::Down } else { Cause::Busy });
         }
         self.current.sent += 1;
         debug_assert!(self.current.sent < MESSAGES_MAX, "an operation sends so many at most");
@@ -148,7 +147,7 @@ impl Exchange {
         let output = Output::Send { node, id, why, message };
         self.pending.push(id, Pending { node, is_hello, to, sent: self.now, bytes });
         (state.in_flight, state.bytes) = (state.in_flight + 1, state.bytes + bytes);
-        if state.link == Link::Up || is_hello {
+        if state.link == LinkState::Up || is_hello {
             self.outputs.push_back(output);
         } else {
             state.queue.push((id, output));
@@ -156,13 +155,14 @@ impl Exchange {
         Ok(())
     }
 
-    /// Takes an answer and notes what it says of its node; `None` if nobody waits for it.
+    /// Handles an answer and records what it says about its node. Returns `None` if no operation
+    /// waits for it.
     pub(super) fn settle(
         &mut self,
         node: u32,
         id: u64,
         result: Result<Reply, Cause>,
-    ) -> Option<Answer> {
+    ) -> Option<Completion> {
         let pending = self.pending.get(id).filter(|pending| pending.node == node)?;
         let (to, round_trip) = (pending.to, self.now.since(pending.sent));
         let (is_reply, is_hello, bytes) = (result.is_ok(), pending.is_hello, pending.bytes);
@@ -172,7 +172,7 @@ impl Exchange {
         match &result {
             Ok(Reply::Busy) => {}
             Ok(_) => state.health.answered(self.now.instant, round_trip),
-            Err(_) => state.health.failed(self.now.instant, &mut self.dice),
+            Err(_) => state.health.failed(self.now.instant, &mut self.random),
         }
         if let Ok(reply) = &result {
             self.learn(node, reply, round_trip);
@@ -181,28 +181,28 @@ impl Exchange {
             Some(cause) => Err(cause),
             None => Ok(reply),
         });
-        // A greeting is answered by one; whatever else is said refuses it, but that a node which
-        // has answered one has too much to do.
-        let is_up = self.nodes[node as usize].link == Link::Up;
+        // Only `Reply::Hello` accepts a greeting. Any other answer refuses it, except that a node
+        // which has accepted one before may be overloaded.
+        let is_up = self.nodes[node as usize].link == LinkState::Up;
         let is_passing = is_up && matches!(result, Ok(Reply::Hello { .. }) | Err(Cause::Busy));
         let is_refused = is_hello && !is_passing;
         if is_reply && (is_refused || matches!(result, Err(Cause::Epoch | Cause::Nodes))) {
             let cause = result.as_ref().err().copied();
             self.link_refused(node, cause.unwrap_or(Cause::Refused));
         }
-        Some(Answer { operation: id / MESSAGES_MAX, to, result })
+        Some(Completion { operation: id / MESSAGES_MAX, to, result })
     }
 
-    /// Notes what a reply says apart from its operation.
+    /// Records what a reply says about its node.
     fn learn(&mut self, node: u32, reply: &Reply, round_trip: Duration) {
         match *reply {
             Reply::Hello { wall_ms, max_ttl_ms, max_op_ms, max_drift_ms, floor_ms, .. } => {
                 self.link_greeted(node);
                 let [ttl, op] = [max_ttl_ms, max_op_ms].map(Duration::from_millis);
-                self.take_limits(node, Allowed { ttl, op, drift_ms: max_drift_ms, floor_ms });
+                self.take_limits(node, NodeLimits { ttl, op, drift_ms: max_drift_ms, floor_ms });
                 self.clock.measure(self.now, node, wall_ms, round_trip, self.limits.drift_ms);
             }
-            Reply::Held(Held { version, .. })
+            Reply::Held(ReplicaRecord { version, .. })
             | Reply::Gone { version, .. }
             | Reply::Superseded { version } => {
                 if self.is_ahead(version) {
@@ -216,90 +216,58 @@ impl Exchange {
         }
     }
 
-    /// Whether `version` is one that no node has whose clock is right.
+    /// Whether `version` is higher than any that a node with a correct clock may have.
     pub(super) fn is_ahead(&self, version: Version) -> bool {
         self.clock.is_ahead(self.now, version, self.limits.drift_ms)
     }
 
-    /// Sets the clock anew: too many nodes have refused a version as too far ahead of their clocks.
+    /// Resets the clock, after too many nodes refused a version as too far ahead of theirs.
     pub(super) fn reset_clock(&mut self) {
         self.clock.reset(self.now, self.nodes.len(), self.limits.drift_ms);
         self.wants_time = true;
     }
 
-    /// Has the nodes asked for the time if what is known of it is not good enough.
+    /// Requests the time of the nodes if the current time is not precise enough.
     pub(super) fn look_at_clock(&mut self) {
         self.wants_time |= self.clock.wants_time(self.now, self.limits.drift_ms);
     }
 
-    /// Whether the nodes are to be asked for the time; says so once.
+    /// Whether to ask the nodes for their time; resets the request.
     pub(super) fn take_wants_time(&mut self) -> bool {
         core::mem::take(&mut self.wants_time)
     }
 
-    /// Takes over what outlives the nodes of `former`: what is known of time, what the application
-    /// is still to be told, chance, and the counters. No link, no message, no hint, no copy.
+    /// Keeps what is still valid after a change of nodes: the clock, the outputs for the
+    /// application, the random number generator and the statistics. Connections, messages, hints
+    /// and near copies are dropped.
     pub(super) fn take_over(&mut self, former: &mut Self) {
         former.outputs.retain(|output| !matches!(output, Output::Send { .. }));
-        // The tickets of the old one go with the operations that have them.
+        // The stamps of the former near cache end with the operations that have them.
         former.near.flush();
-        former.tell_drops();
+        former.output_drops();
         former.clock.forget_nodes();
         mem::swap(&mut self.outputs, &mut former.outputs);
         mem::swap(&mut self.clock, &mut former.clock);
-        mem::swap(&mut self.dice, &mut former.dice);
+        mem::swap(&mut self.random, &mut former.random);
         mem::swap(&mut self.budget, &mut former.budget);
         (self.stats, self.wants_time) = (former.stats, former.wants_time);
     }
 
-    /// Takes note of a node's push.
-    pub(super) fn take_push(&mut self, node: u32, push: &Push) {
-        let now = self.now.instant;
-        match push {
-            Push::Invalidate { key, version, seq } => {
-                self.near.pushed_write(now, node, *seq, key, *version);
-            }
-            Push::Clear { namespace, version, seq } => {
-                self.near.pushed_clear(now, node, *seq, namespace, *version);
-            }
-        }
-    }
-
-    /// Whether the near cache may keep what the read of `ticket` has found.
-    pub(super) fn keep(&mut self, ticket: Ticket, key: &[u8], hit: &Hit) -> bool {
-        let Hit { version, expires_at_ms, node, .. } = *hit;
-        self.near.fill(self.now.instant, ticket, Found { key, version, expires_at_ms, node })
-    }
-
-    /// Returns the version of the copy of `key` that may be used at `now`. Only a sharp clock tells
-    /// when its record dies: there is no node to ask.
-    pub(super) fn near_version(&self, now: Now, key: &[u8]) -> Option<Version> {
-        let version = self.near.version(now.instant, self.clock.wall_ms(now), key)?;
-        self.clock.is_sharp(self.limits.drift_ms).then_some(version)
-    }
-
-    /// Tells the application which copies to let go of.
-    pub(super) fn tell_drops(&mut self) {
-        while let Some(key) = self.near.pop_dropped() {
-            self.outputs.push_back(Output::Drop { key: key.to_vec() });
-        }
-    }
-
-    /// Forgets the messages of an operation that ends; those who did not answer have failed.
+    /// Removes the messages of an operation that ends. Unanswered ones count as failures of their
+    /// nodes.
     pub(super) fn abandon(&mut self, operation: u64) {
         for node in self.forget(operation * MESSAGES_MAX) {
             self.blame(node);
         }
     }
 
-    /// Forgets the messages of the operation that has the word, which asks anew: an answer to an
-    /// earlier question must not be taken for one to a later, perhaps by another replica. Nobody
-    /// has failed.
-    pub(super) fn ask_anew(&mut self) {
+    /// Removes the messages of the current operation before it sends new ones, so that a late
+    /// answer is not mistaken for a new one. They do not count as failures.
+    pub(super) fn forget_messages(&mut self) {
         self.forget(self.current.base);
     }
 
-    /// Forgets the messages numbered from `base` and returns to whom they were sent.
+    /// Removes the messages with ids from `base` and returns their nodes.
     fn forget(&mut self, base: u64) -> Vec<u32> {
         let ids: Vec<u64> = self.pending.numbers(base..base + MESSAGES_MAX).collect();
         let mut nodes = Vec::new();
@@ -315,60 +283,59 @@ impl Exchange {
         nodes
     }
 
-    /// Whether an operation has messages without an answer.
+    /// Whether an operation has unanswered messages.
     pub(super) fn is_waiting(&self, operation: u64) -> bool {
         let base = operation * MESSAGES_MAX;
         self.pending.numbers(base..base + MESSAGES_MAX).next().is_some()
     }
 
-    /// Returns the next thing to do.
     pub(super) fn pop(&mut self) -> Option<Output> {
         self.outputs.pop_front()
     }
 
-    /// Tells the application.
     pub(super) fn push(&mut self, output: Output) {
         self.outputs.push_back(output);
     }
 
-    /// Returns how many messages have no answer. O(1).
     pub(super) fn in_flight(&self) -> usize {
         self.pending.len()
     }
 
-    /// Returns corrected time.
     pub(super) fn wall_ms(&self) -> u64 {
         self.clock.wall_ms(self.now)
     }
 
-    /// Draws a version.
     pub(super) fn tick(&mut self) -> Version {
         self.clock.tick(self.now)
     }
 
-    /// Returns when `part` of so many parts of the current operation's time are over.
+    /// Returns when the fraction `part` / `of` of the current operation's timeout has passed.
     pub(super) fn part(&self, (part, of): (u32, u32)) -> Instant {
         self.current.started.instant + self.share(part, of)
     }
 
-    /// Whether as much is over by either clock.
+    /// Whether that fraction has passed by either clock.
     pub(super) fn is_past(&self, (part, of): (u32, u32)) -> bool {
         self.now.since(self.current.started) >= self.share(part, of)
     }
 
-    /// Returns `part` of so many parts of the time that the current operation has.
+    /// Returns that fraction of the timeout.
     fn share(&self, part: u32, of: u32) -> Duration {
         let nanos = self.current.timeout.as_nanos() as u64;
         Duration::from_nanos(nanos / u64::from(of) * u64::from(part))
     }
 
-    /// Returns a number below `limit` for jitter.
+    /// Returns after how long a replica counts as late in the current operation.
+    pub(super) fn replica_timeout(&self) -> Duration {
+        self.current.timeout / 4
+    }
+
     pub(super) fn below(&mut self, limit: u64) -> u64 {
-        self.dice.below(limit)
+        self.random.below(limit)
     }
 }
 
-/// Returns why a reply does not answer what was asked.
+/// Returns why a reply is a refusal.
 fn refusal(reply: &Reply) -> Option<Cause> {
     match reply {
         Reply::Busy => Some(Cause::Busy),
@@ -385,14 +352,5 @@ fn refusal(reply: &Reply) -> Option<Cause> {
     }
 }
 
-/// Returns an empty near cache.
-fn near_of(config: &Config) -> Near<Version> {
-    let (nodes, rules) = (config.nodes.len(), config.rules);
-    let hash_key = [config.seed, config.writer];
-    let mut near = Near::new(nodes, config.near, config.near_life, hash_key, namespace_of);
-    near.leave_out(!rules.holds(Rule::NearVoid), !rules.holds(Rule::NearGap));
-    near
-}
-
-/// An operation sends fewer messages than this: that is how far their numbers are apart.
+/// The range of message ids of one operation, which sends fewer messages.
 pub(super) const MESSAGES_MAX: u64 = 1 << 16;

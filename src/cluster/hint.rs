@@ -1,46 +1,43 @@
-//! Hints: writes and clears that a node missed, kept for it by the coordinator that made them.
+//! Hints: writes and clears that a node missed, stored by the coordinator that made them.
 //!
-//! A hint is a courtesy. It never counts as an ack, it is bounded, it dies with its record or after
-//! an hour, and it is applied by the same rule as every write: it never lengthens a life.
+//! A hint never counts as an acknowledgement. The number of hints is limited, and each expires with
+//! its record or after an hour. Nodes apply it like any other write.
 
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use crate::wire::{Request as Message, Version};
+use crate::wire::{Request, Version};
 
-/// What is on its way to a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Missed {
+pub(super) enum MissedWrite {
     /// A write of a key.
-    Record(Record),
-    /// A clear of a namespace: to raise a floor twice is to raise it once.
+    Record(HintedRecord),
+    /// A clear of a namespace, which may be applied twice.
     Floor { namespace: Vec<u8>, version: Version },
 }
 
-/// A record on its way to a replica.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Record {
+pub(super) struct HintedRecord {
     pub(super) key: Vec<u8>,
     pub(super) version: Version,
     pub(super) expires_at_ms: u64,
     pub(super) flags: u32,
-    /// `None` for a dead version.
+    /// `None` for a delete.
     pub(super) value: Option<Vec<u8>>,
 }
 
-impl Missed {
-    /// Returns the message that asks a node to apply this.
-    pub(super) fn to_message(&self) -> Message {
+impl MissedWrite {
+    pub(super) fn to_message(&self) -> Request {
         match self.clone() {
-            Self::Record(Record { key, version, expires_at_ms, flags, value }) => {
-                Message::Put { key, version, expires_at_ms, flags, value }
+            Self::Record(HintedRecord { key, version, expires_at_ms, flags, value }) => {
+                Request::Put { key, version, expires_at_ms, flags, value }
             }
-            Self::Floor { namespace, version } => Message::Clear { namespace, version },
+            Self::Floor { namespace, version } => Request::Clear { namespace, version },
         }
     }
 
-    /// Returns when it is of no use any more; a delete and a clear have no end of their own.
+    /// Returns when the hint becomes useless; deletes and clears never do.
     fn end_ms(&self) -> u64 {
         match self {
             Self::Record(record) if record.value.is_some() => record.expires_at_ms,
@@ -57,28 +54,28 @@ impl Missed {
     }
 }
 
-/// What one node missed.
 #[derive(Debug, Default)]
 pub(super) struct Hints {
     queue: VecDeque<Hint>,
     bytes: usize,
 }
 
-/// What was missed and until when it is worth sending.
+/// A missed write, and the time at which it expires.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Hint {
-    pub(super) missed: Arc<Missed>,
+    pub(super) missed: Arc<MissedWrite>,
     until_ms: u64,
 }
 
 impl Hints {
-    /// Keeps what was `missed` at `wall_ms`; the oldest make room. O(1) amortised.
-    pub(super) fn push(&mut self, wall_ms: u64, missed: Arc<Missed>) {
+    /// Stores a write that was missed at `wall_ms`, and drops the oldest ones if there are too
+    /// many. Amortised O(1).
+    pub(super) fn push(&mut self, wall_ms: u64, missed: Arc<MissedWrite>) {
         let until_ms = missed.end_ms().min(wall_ms + AGE_MS_MAX);
         self.keep(Hint { missed, until_ms });
     }
 
-    /// Keeps a hint that could not be delivered, for as long as before.
+    /// Stores a hint that could not be delivered, with the same expiry.
     pub(super) fn keep(&mut self, hint: Hint) {
         self.bytes += hint.missed.bytes();
         self.queue.push_back(hint);
@@ -87,7 +84,7 @@ impl Hints {
         }
     }
 
-    /// Returns the oldest hint that is still worth sending at `wall_ms`, and forgets it.
+    /// Removes and returns the oldest hint that has not expired at `wall_ms`.
     pub(super) fn take(&mut self, wall_ms: u64) -> Option<Hint> {
         while let Some(hint) = self.pop() {
             if hint.until_ms > wall_ms {
@@ -97,7 +94,6 @@ impl Hints {
         None
     }
 
-    /// Returns how many are kept. O(1).
     pub(super) fn len(&self) -> usize {
         self.queue.len()
     }
@@ -113,7 +109,7 @@ const HINTS_MAX: usize = 1_000;
 const HINT_BYTES_MAX: usize = 1 << 20;
 const AGE_MS_MAX: u64 = 3_600_000;
 
-/// What a record weighs beside its key and value, on every platform the same.
+/// The overhead of a record, the same on every platform.
 const RECORD_BYTES: usize = 96;
 
 #[cfg(test)]
@@ -122,9 +118,9 @@ mod tests {
 
     use super::*;
 
-    fn record(expires_at_ms: u64, bytes: usize) -> Arc<Missed> {
+    fn record(expires_at_ms: u64, bytes: usize) -> Arc<MissedWrite> {
         let (key, version, value) = (vec![], Version::new(1, 0, 1), Some(vec![0; bytes]));
-        Arc::new(Missed::Record(Record { key, version, expires_at_ms, flags: 0, value }))
+        Arc::new(MissedWrite::Record(HintedRecord { key, version, expires_at_ms, flags: 0, value }))
     }
 
     #[test]

@@ -1,211 +1,232 @@
-//! `getOrSet` across the cluster: who loads a key that nobody has.
+//! `getOrSet` across the cluster: which client loads a missing key.
 //!
-//! After a miss the key's first replica is asked for a lease; the next one grants if it is down.
-//! Whoever gets it draws the version of what it will load *now*, before the loader runs: anything
-//! that is written meanwhile is newer and wins. Whoever does not reads again, ever less often,
-//! until the value is there, the lease has ended, or its own time is nearly over: then it loads
-//! too. Two loads are harmless. Whoever has loaded gives the lease back: a key that is deleted, or
-//! whose load failed, can be loaded at once.
+//! After a miss, the client asks the first replica of the key for a lease, or the next one if that
+//! is down. With the lease, the client draws the version for the value *before* the loader runs, so
+//! anything written meanwhile is newer and wins. Without it, the client reads again after growing
+//! pauses until there is a value or the lease has ended; then it loads too. Two loads are harmless.
+//!
+//! A lease is short, and its holder renews it while it loads. So others wait for as long as the
+//! load takes, and not much longer than two seconds for a client that has died. After the load the
+//! lease is returned, so that the next client can load at once if the load failed or the key is
+//! deleted.
+//!
+//! A client that gets the lease after another had it reads once more before the load: the value may
+//! have been stored, and the lease returned, since the last read.
 
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use crate::time::Instant;
-use crate::wire::{Reply, Request as Message};
+use crate::wire::{Reply, Request};
 
-use super::event::{Action, Cause, Consistency, Outcome, Ticket, Why};
-use super::exchange::{Exchange, To};
+use super::event::{Action, Cause, Consistency, LoadLease, Outcome, Purpose};
+use super::exchange::{Correlation, Exchange};
 use super::read::Read;
 
-/// One read that ends in a hit or in the right to load.
+/// A read that ends with a value or with the lease to load it.
 #[derive(Debug)]
 pub(super) struct Load {
     pub(super) key: Vec<u8>,
-    /// The key's replicas as placed: everybody asks the same one for the lease.
+    /// The replicas in the order of placement, so that all clients ask the same one first.
     replicas: Vec<u32>,
-    phase: Phase,
-    /// Counts the questions for a lease, to tell their answers apart.
+    phase: LoadPhase,
+    /// Counts the requests for a lease, to distinguish their answers.
     asked: u8,
+    /// When another client first had the lease.
+    denied: Option<Instant>,
+    /// Whether this load has it.
+    is_granted: bool,
 }
 
 #[derive(Debug)]
-enum Phase {
+enum LoadPhase {
     Reading(Read),
-    /// Asked the replica of this seat at this moment.
-    Asking(usize, Instant),
-    /// Somebody else loads; reads again then.
+    /// A request to the replica of this index was sent at this time.
+    Leasing(usize, Instant),
+    /// Another client loads the key. The next read is at this time.
     Waiting(Instant),
     Done,
 }
 
 impl Load {
-    /// Returns the load of `key`; it has sent nothing.
     pub(super) fn new(exchange: &Exchange, replicas: Vec<u32>, key: Vec<u8>) -> Self {
         let read = Read::new(exchange, replicas.clone(), key.clone(), Consistency::Quorum);
-        Self { key, replicas, phase: Phase::Reading(read), asked: 0 }
+        let phase = LoadPhase::Reading(read);
+        Self { key, replicas, phase, asked: 0, denied: None, is_granted: false }
     }
 
-    /// Reads first.
     pub(super) fn start(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
-        let Phase::Reading(read) = &mut self.phase else { return None };
+        let LoadPhase::Reading(read) = &mut self.phase else { return None };
         let outcome = read.start(exchange);
         self.after_read(exchange, outcome)
     }
 
-    /// Takes an answer to the read or to the question for a lease.
+    /// Handles an answer to the read or to the request for a lease.
     pub(super) fn answer(
         &mut self,
         exchange: &mut Exchange,
-        to: To,
+        to: Correlation,
         result: Result<Reply, Cause>,
     ) -> Option<Outcome> {
         match &mut self.phase {
-            Phase::Reading(read) if to.tag < TAG_LEASE => {
+            LoadPhase::Reading(read) if to.tag < TAG_LEASE => {
                 let outcome = read.answer(exchange, to, result);
                 self.after_read(exchange, outcome)
             }
-            Phase::Asking(seat, _) if to.tag == TAG_LEASE + self.asked % TAGS => {
-                let seat = *seat;
+            LoadPhase::Leasing(replica, _) if to.tag == TAG_LEASE + self.asked % TAGS => {
+                let replica = *replica;
                 match result {
+                    Ok(Reply::Granted) if self.denied.is_some() => {
+                        self.is_granted = true;
+                        self.read_again(exchange)
+                    }
                     Ok(Reply::Granted) => Some(self.grant(exchange)),
                     Ok(Reply::Denied { until_ms }) => {
-                        self.phase =
-                            Phase::Waiting(exchange.now.instant + pause(exchange, until_ms));
+                        // The timeout runs again: the other client is still loading.
+                        exchange.current.started = exchange.now;
+                        let now = exchange.now.instant;
+                        let denied = *self.denied.get_or_insert(now);
+                        let waited = now.saturating_since(denied);
+                        self.phase = LoadPhase::Waiting(now + pause(exchange, waited, until_ms));
                         None
                     }
-                    Ok(_) | Err(_) => self.ask(exchange, seat + 1),
+                    Ok(_) | Err(_) => self.ask(exchange, replica + 1),
                 }
             }
             _ => None,
         }
     }
 
-    /// Looks at the time.
     pub(super) fn wake(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
         let now = exchange.now.instant;
         match &mut self.phase {
-            Phase::Reading(read) => {
+            LoadPhase::Reading(read) => {
                 let outcome = read.wake(exchange);
                 self.after_read(exchange, outcome)
             }
-            Phase::Asking(seat, asked) => {
-                let (seat, is_late) = (*seat, now >= *asked + patience(exchange));
-                if is_late { self.ask(exchange, seat + 1) } else { None }
+            LoadPhase::Leasing(replica, asked) => {
+                let (replica, is_late) = (*replica, now >= *asked + exchange.replica_timeout());
+                if is_late { self.ask(exchange, replica + 1) } else { None }
             }
-            Phase::Waiting(until) if now < *until => None,
-            // Too little time is left for a read, a lease and a load.
-            Phase::Waiting(_) if exchange.is_past((1, 2)) => Some(self.grant(exchange)),
-            Phase::Waiting(_) => {
-                exchange.ask_anew();
-                let (replicas, key) = (self.replicas.clone(), self.key.clone());
-                let read = Read::new(exchange, replicas, key, Consistency::Quorum);
-                self.phase = Phase::Reading(read);
-                self.start(exchange)
-            }
-            Phase::Done => None,
+            LoadPhase::Waiting(until) if now < *until => None,
+            LoadPhase::Waiting(_) => self.read_again(exchange),
+            LoadPhase::Done => None,
         }
     }
 
-    /// Returns when to look at the time again.
+    /// Returns when to call [`Load::wake`].
     pub(super) fn next_wake(&self, exchange: &Exchange) -> Option<Instant> {
         match &self.phase {
-            Phase::Reading(read) => read.next_wake(exchange),
-            Phase::Asking(_, asked) => Some(*asked + patience(exchange)),
-            Phase::Waiting(until) => Some(*until),
-            Phase::Done => None,
+            LoadPhase::Reading(read) => read.next_wake(exchange),
+            LoadPhase::Leasing(_, asked) => Some(*asked + exchange.replica_timeout()),
+            LoadPhase::Waiting(until) => Some(*until),
+            LoadPhase::Done => None,
         }
     }
 
-    /// Returns what is left when the time is over: the read's failure, or the right to load.
+    /// Returns the outcome at the deadline: the failure of the read, or the lease.
     pub(super) fn expire(&mut self, exchange: &mut Exchange) -> Outcome {
         match &mut self.phase {
-            Phase::Reading(read) => read.expire(exchange),
+            LoadPhase::Reading(read) if !self.is_granted => read.expire(exchange),
             _ => self.grant(exchange),
         }
     }
 
+    fn read_again(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
+        exchange.forget_messages();
+        let (replicas, key) = (self.replicas.clone(), self.key.clone());
+        let read = Read::new(exchange, replicas, key, Consistency::Quorum);
+        self.phase = LoadPhase::Reading(read);
+        self.start(exchange)
+    }
+
     fn after_read(&mut self, exchange: &mut Exchange, read: Option<Outcome>) -> Option<Outcome> {
         match read? {
+            Outcome::Miss if self.is_granted => Some(self.grant(exchange)),
             Outcome::Miss => self.ask(exchange, 0),
-            other => Some(other),
+            other => {
+                if self.is_granted {
+                    Release::new(self.replicas.clone(), self.key.clone(), 0).start(exchange);
+                }
+                Some(other)
+            }
         }
     }
 
-    /// Asks the replica of `seat` for the lease, or the first one after it that can be asked.
-    fn ask(&mut self, exchange: &mut Exchange, mut seat: usize) -> Option<Outcome> {
-        let ttl_ms = exchange.limits.write.as_millis() as u64;
-        while let Some(&node) = self.replicas.get(seat) {
+    /// Asks the replica `replica` for the lease, or the next one to which a message can be sent.
+    fn ask(&mut self, exchange: &mut Exchange, mut replica: usize) -> Option<Outcome> {
+        while let Some(&node) = self.replicas.get(replica) {
             self.asked = self.asked.wrapping_add(1);
-            let message =
-                Message::Lease { key: self.key.clone(), holder: exchange.config.writer, ttl_ms };
-            let to = To { seat: seat as u32, tag: TAG_LEASE + self.asked % TAGS };
-            if exchange.send(node, to, Why::Lease, message).is_ok() {
-                self.phase = Phase::Asking(seat, exchange.now.instant);
+            let (key, holder) = (self.key.clone(), exchange.config.writer);
+            let message = Request::Lease { key, holder, ttl_ms: LEASE_MS };
+            let to = Correlation { index: replica as u32, tag: TAG_LEASE + self.asked % TAGS };
+            if exchange.send(node, to, Purpose::Lease, message).is_ok() {
+                self.phase = LoadPhase::Leasing(replica, exchange.now.instant);
                 return None;
             }
-            seat += 1;
+            replica += 1;
         }
         Some(self.grant(exchange))
     }
 
-    /// Draws the version of what is going to be loaded.
+    /// Draws the version of the value and returns the lease.
     fn grant(&mut self, exchange: &mut Exchange) -> Outcome {
-        self.phase = Phase::Done;
-        Outcome::Load(Ticket { key: self.key.clone(), version: exchange.tick() })
+        self.phase = LoadPhase::Done;
+        Outcome::Load(LoadLease { key: self.key.clone(), version: exchange.tick() })
     }
 }
 
-/// The end of a right to load: whoever granted it may grant it to the next.
+/// Returns a lease, so that it can be granted again, or renews it.
 ///
-/// All replicas are told, since the first one may not be who granted it. Nobody waits for answers.
+/// It is sent to all replicas, since the first one may not have granted it, or may be lost later.
+/// The answers are ignored.
 #[derive(Debug)]
 pub(super) struct Release {
     key: Vec<u8>,
     replicas: Vec<u32>,
+    /// How long the lease goes on: 0, or [`LEASE_MS`].
+    ttl_ms: u64,
 }
 
 impl Release {
-    /// Returns the release of `key`; it has sent nothing.
-    pub(super) fn new(replicas: Vec<u32>, key: Vec<u8>) -> Self {
-        Self { key, replicas }
+    pub(super) const fn new(replicas: Vec<u32>, key: Vec<u8>, ttl_ms: u64) -> Self {
+        Self { key, replicas, ttl_ms }
     }
 
-    /// Returns what the application asked for.
     pub(super) fn into_action(self) -> Action {
-        Action::Release { key: self.key }
+        let Self { key, ttl_ms, .. } = self;
+        if ttl_ms == 0 { Action::Release { key } } else { Action::Renew { key } }
     }
 
-    /// Tells the replicas.
     pub(super) fn start(&self, exchange: &mut Exchange) -> Outcome {
-        for (seat, &node) in (0..).zip(&self.replicas) {
-            let holder = exchange.config.writer;
-            let message = Message::Lease { key: self.key.clone(), holder, ttl_ms: 0 };
-            // A lease that cannot be given back ends by itself.
-            let _ = exchange.send(node, To { seat, tag: TAG_LEASE }, Why::Lease, message);
+        for (index, &node) in (0..).zip(&self.replicas) {
+            let (key, holder) = (self.key.clone(), exchange.config.writer);
+            let message = Request::Lease { key, holder, ttl_ms: self.ttl_ms };
+            // If this fails, the lease ends by itself.
+            let _ =
+                exchange.send(node, Correlation { index, tag: TAG_LEASE }, Purpose::Lease, message);
         }
         Outcome::Released
     }
 }
 
-/// Returns how long to wait for whoever loads until `until_ms`: a quarter of what was waited
-/// before, so that a long load is not asked for a hundred times; but not longer than its lease.
-fn pause(exchange: &mut Exchange, until_ms: u64) -> Duration {
+/// Returns the pause before the next read while another client loads until `until_ms`: a quarter of
+/// the time `waited` so far, so that a long load causes few reads, but no longer than the lease.
+fn pause(exchange: &mut Exchange, waited: Duration, until_ms: u64) -> Duration {
     let least = Duration::from_millis(10 + exchange.below(20));
-    let waited = exchange.now.since(exchange.current.started);
     let left = Duration::from_millis(until_ms.saturating_sub(exchange.wall_ms()) + 1);
-    (waited / 4).clamp(least, PAUSE_MAX).min(left.max(PAUSE_MIN))
+    let longest = left.max(PAUSE_MIN).min(exchange.replica_timeout());
+    (waited / 4).clamp(least, PAUSE_MAX).min(longest)
 }
 
-fn patience(exchange: &Exchange) -> Duration {
-    exchange.current.timeout / 4
-}
-
-/// Whoever waits for a load looks at least so seldom, and at most so often.
+/// The limits of that pause.
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 const PAUSE_MAX: Duration = Duration::from_millis(200);
 
-/// The tags of questions for a lease begin here.
+/// How long a lease goes on, in milliseconds, unless it is renewed or returned.
+pub(super) const LEASE_MS: u64 = 2_000;
+
+/// The first tag for lease requests.
 const TAG_LEASE: u8 = 128;
 
-/// As many tags tell questions for a lease apart.
 const TAGS: u8 = 64;

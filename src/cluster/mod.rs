@@ -1,34 +1,33 @@
-//! The cluster, seen from a client: quorum reads and writes over replicas that know nothing of each
-//! other.
+//! The cluster: quorum reads and writes over replicas that do not communicate with each other.
 //!
-//! No gossip, no leader, no rebalancing: up to about seven fixed nodes, each a memory of versions
-//! ([`Replica`]), and in each client a [`Coordinator`] that asks several of them. The one idea: **a
-//! miss is always legal, a stale hit is not.** Whenever the replicas' answers leave it open whether
-//! something newer was acknowledged, the answer is a miss.
+//! There is no gossip, no leader and no rebalancing. Up to about seven nodes each hold a
+//! [`Replica`], and each client has a [`Coordinator`] that asks several of them. The main rule: **a
+//! read may miss, but never returns an old value.** If the answers leave open whether a newer write
+//! was acknowledged, the read is a miss.
 //!
-//! Nothing here does I/O or asks for the time: [`Coordinator::handle`] takes what happened,
-//! [`Coordinator::poll`] gives what is to be done, [`Coordinator::deadline`] says when to wake it.
+//! Nothing here does I/O or reads a clock: [`Coordinator::handle`] takes events,
+//! [`Coordinator::poll`] returns what to do, and [`Coordinator::deadline`] says when to call it
+//! again.
 //!
-//! # What it promises
+//! # Guarantees
 //!
-//! With R + W > N, 2W > N, clocks within half the largest drift of the truth, and node clocks that
-//! do not step back over a restart:
+//! They require R + W > N, 2W > N, clocks with an error of at most half the maximum drift, and node
+//! clocks that do not go back across a restart:
 //! 1. no hit is older, by version and in real time, than a write that was acknowledged before the
 //!    read began;
-//! 2. with 2R > N and repairs that are waited for, hits are monotonic across quorum readers;
-//! 3. what a put stored that returned before an acknowledged delete began never comes back, and no
-//!    hit is later than its deadline and the clocks' error;
-//! 4. N − max(R, W) nodes that are down, cut off or silent cause no errors.
+//! 2. with 2R > N and blocking read repair, later quorum reads never return an older version;
+//! 3. a value whose write returned before an acknowledged delete began never comes back, and no
+//!    value is returned after its deadline plus the error of the clocks;
+//! 4. N − max(R, W) nodes that are down, unreachable or silent cause no errors.
 //!
-//! It is not linearizable, and no lock, counter or compare-and-set can be built on it. A put that
-//! is pending or has failed may act, even twice, even over a later write. `tests/sim` proves what
-//! is promised against all that a network and its clocks can do; [`Rule`] names each rule that it
-//! rests on.
+//! The cluster is not linearizable, so it provides no locks, counters or compare-and-set. A write
+//! that is pending or has failed may still take effect, even twice, and even over a later write.
+//! `tests/sim` checks the guarantees against faults of network and clocks; [`Rule`] lists the rules
+//! that they depend on.
 
 mod clock;
 mod config;
 mod coordinator;
-mod dice;
 mod event;
 mod exchange;
 mod health;
@@ -37,29 +36,29 @@ mod lease;
 mod node;
 mod operation;
 mod placement;
+mod random;
 mod read;
-mod repair;
 mod replica;
 mod rules;
-mod seat;
 pub mod session;
 mod stats;
-mod tally;
 mod timers;
 mod touch;
 mod write;
 
+#[allow(deprecated)]
+pub use crate::deprecated::{ClusterRequest as Request, ClusterTicket as Ticket, Know, Why};
 pub use crate::index::HashKey;
 pub use clock::Now;
 pub use config::{Config, ConfigError, NODES_MAX, NodeConfig, Quorum, ReadRepair};
 pub use coordinator::Coordinator;
 pub use event::{
-    Action, Cause, Consistency, Error, Hit, Input, Missing, Outcome, Output, QuorumError, Request,
-    Ticket, Why,
+    Action, Cause, ClientRequest, Consistency, Error, Hit, Input, LoadLease, Missing, Outcome,
+    Output, Purpose, QuorumError,
 };
 pub use health::{NodeHealth, NodeState};
 pub use placement::Placement;
-pub use replica::{Know, Record, Replica, ReplicaConfig};
+pub use replica::{KnownVersion, Record, Replica, ReplicaConfig};
 #[doc(hidden)]
 pub use rules::{Rule, Rules};
 pub use stats::Stats;

@@ -1,58 +1,53 @@
-//! What a coordinator knows of a node: its link, its health, what it missed.
+//! The state that a coordinator keeps for each node.
 
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use crate::time::Instant;
-use crate::wire::Request as Message;
+use crate::wire::Request;
 
 use super::event::{Cause, Output};
 use super::health::Health;
 use super::hint::Hints;
 
-/// What the exchange knows of a node.
 #[derive(Debug)]
 pub(super) struct Node {
-    pub(super) link: Link,
-    /// Whether it has refused this client last, since others know other nodes.
-    pub(super) is_unlike: bool,
-    /// Whether a lost link is dialed for who asks for it.
+    pub(super) link: LinkState,
+    /// Whether it last refused this client because of its list of nodes.
+    pub(super) refuses_nodes: bool,
+    /// Whether a lost connection can be restored on request.
     pub(super) has_dialer: bool,
-    /// When it was asked for last.
+    /// When that was last requested.
     pub(super) dialed: Option<Instant>,
     pub(super) is_full: bool,
     pub(super) in_flight: usize,
-    /// How long the values are in those.
+    /// The total length of the values in flight.
     pub(super) bytes: usize,
     /// Greetings since the last one that was answered.
     pub(super) greetings: u32,
-    /// What it has told to allow.
-    pub(super) allowed: Option<Allowed>,
+    /// Its limits, sent with its answer to the greeting.
+    pub(super) allowed: Option<NodeLimits>,
     pub(super) health: Health,
     pub(super) hints: Hints,
-    /// Messages that wait for the greeting's answer.
+    /// Messages that wait for the answer to the greeting.
     pub(super) queue: Vec<(u64, Output)>,
 }
 
-/// What a node has told with its greeting.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Allowed {
-    /// The longest life of a record.
+pub(super) struct NodeLimits {
     pub(super) ttl: Duration,
-    /// The longest operation.
     pub(super) op: Duration,
-    /// How far two clocks may be apart.
     pub(super) drift_ms: u64,
-    /// What its clock has to pass before it takes every new version.
+    /// The node refuses some versions until its clock has passed this time.
     pub(super) floor_ms: u64,
 }
 
-impl Allowed {
-    /// Whether a record of this message would live longer than the node allows.
-    pub(super) fn is_too_long(&self, message: &Message) -> bool {
+impl NodeLimits {
+    /// Whether the record in this message would live longer than the node allows.
+    pub(super) fn is_too_long(&self, message: &Request) -> bool {
         match message {
-            Message::Put { version, expires_at_ms, .. }
-            | Message::Touch { version, expires_at_ms, .. } => {
+            Request::Put { version, expires_at_ms, .. }
+            | Request::Touch { version, expires_at_ms, .. } => {
                 u128::from(expires_at_ms.saturating_sub(version.ms())) > self.ttl.as_millis()
             }
             _ => false,
@@ -61,21 +56,21 @@ impl Allowed {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Link {
-    /// Not yet known to be up or down; what is sent waits.
+pub(super) enum LinkState {
+    /// It is not yet known whether there is a connection. Messages wait.
     Opening,
-    /// There is none; why not.
+    /// There is no connection, for this reason.
     Down(Cause),
-    /// The same, but somebody needs it: what is sent waits for what comes of that.
+    /// A new connection was requested. Messages wait for the result.
     Dialed,
-    /// Greeted; what is sent waits for the answer.
+    /// The greeting was sent. Messages wait for the answer.
     Greeted,
     Up,
-    /// It refuses the greeting, being in another epoch or not knowing who asks.
+    /// The node refuses the client, for this reason.
     Refused(Cause),
 }
 
-impl Link {
+impl LinkState {
     /// Whether a greeting can be sent.
     pub(super) const fn is_there(self) -> bool {
         matches!(self, Self::Greeted | Self::Up | Self::Refused(_))
@@ -83,11 +78,11 @@ impl Link {
 }
 
 impl Node {
-    /// Returns a node whose link is on its way up.
+    /// Returns a node whose connection is being opened.
     pub(super) fn new() -> Self {
         Self {
-            link: Link::Opening,
-            is_unlike: false,
+            link: LinkState::Opening,
+            refuses_nodes: false,
             has_dialer: false,
             dialed: None,
             is_full: false,
@@ -101,44 +96,44 @@ impl Node {
         }
     }
 
-    /// Returns by what a read orders its replicas: the fast ones first, the broken ones last.
+    /// Returns the sort key for the order in which a read asks its replicas.
     pub(super) fn order(&self) -> (bool, bool, bool, u32) {
         let (is_open, mean_us) = self.health.order();
-        let is_unreachable = matches!(self.link, Link::Down(_) | Link::Dialed | Link::Refused(_));
-        (is_unreachable, is_open, self.link != Link::Up, mean_us)
+        let is_unreachable =
+            matches!(self.link, LinkState::Down(_) | LinkState::Dialed | LinkState::Refused(_));
+        (is_unreachable, is_open, self.link != LinkState::Up, mean_us)
     }
 
-    /// Whether a value may begin its way; the longest goes alone.
+    /// Whether a value may be sent. The largest ones are sent alone.
     pub(super) const fn has_room_for(&self, bytes: usize) -> bool {
         bytes == 0 || self.bytes == 0 || self.bytes + bytes <= BYTES_MAX
     }
 
-    /// Whether it can be sent no more, but a greeting; values have begun their way that wait for
-    /// others than this node.
+    /// Whether no message but a greeting may be sent. The limit is higher than in
+    /// [`Node::has_room_for`], for values that a request has already sent to other replicas.
     pub(super) const fn is_busy(&self, bytes: usize) -> bool {
         let is_over = bytes > 0 && self.bytes > 0 && self.bytes + bytes > BEHIND_BYTES_MAX;
         self.is_full || self.in_flight >= IN_FLIGHT_MAX || is_over
     }
 
-    /// Drops the message `id`, if it still waits for the greeting's answer.
+    /// Removes the message `id` if it still waits for the greeting.
     pub(super) fn unqueue(&mut self, id: u64) {
         self.queue.retain(|(of, _)| *of != id);
     }
 }
 
-/// Returns how long the value is in a message.
-pub(super) fn bytes_of(message: &Message) -> usize {
+pub(super) fn bytes_of(message: &Request) -> usize {
     match message {
-        Message::Put { value: Some(value), .. } => value.len(),
+        Request::Put { value: Some(value), .. } => value.len(),
         _ => 0,
     }
 }
 
-/// As many messages to one node may wait for an answer.
-pub(super) const IN_FLIGHT_MAX: usize = 256;
+/// The maximum number of unanswered messages to a node.
+pub(super) const IN_FLIGHT_MAX: usize = 1024;
 
-/// No value begins its way while those under way to a node would be longer with it.
+/// A request waits if its value would exceed this length of values in flight to a node.
 pub(super) const BYTES_MAX: usize = 1 << 20;
 
-/// So much may wait for a node that is slower than the quorum.
+/// The maximum length of values in flight to a node that is slower than the quorum.
 const BEHIND_BYTES_MAX: usize = 2 << 20;

@@ -1,90 +1,85 @@
-//! One operation from its request to the last answer.
+//! An operation, from its request to the last answer.
 //!
-//! It tells its outcome as soon as it can, and stays until every message is answered or its time is
-//! over: repairs are still under way then, and a write learns who missed it.
+//! It reports its outcome as soon as possible and remains until all messages are answered or its
+//! timeout has passed: repairs may still be in flight, and a write has to learn which replicas
+//! missed it.
 
 use alloc::vec::Vec;
 
-use crate::near::Ticket;
+use crate::near::ReadStamp;
 use crate::time::Instant;
-use crate::wire::{Reply, Request as Message};
+use crate::wire::{Reply, Request};
 
 use super::clock::Now;
-use super::event::{Action, Cause, Outcome, Why};
-use super::exchange::{Current, Exchange, To};
+use super::event::{Action, Cause, Outcome, Purpose};
+use super::exchange::{Correlation, Exchange, OperationTime};
 use super::hint::Hint;
 use super::lease::{Load, Release};
 use super::read::Read;
 use super::touch::Touch;
 use super::write::{Subject, Write};
 
-/// One operation.
+/// An operation of the application or of the coordinator itself.
 #[derive(Debug)]
 pub(super) struct Operation {
-    /// The application's name for it; `None` for our own.
+    /// The id of the application's request; `None` for the coordinator's own operations.
     pub(super) request: Option<u64>,
-    pub(super) current: Current,
+    pub(super) current: OperationTime,
     pub(super) task: Task,
-    /// When it began, as the near cache counts.
-    pub(super) ticket: Ticket,
-    /// Whether it waits for the first node to tell the time.
+    /// The stamp for the near cache.
+    pub(super) ticket: ReadStamp,
+    /// Whether it waits for the time of the first node, or for room on the connections.
     pub(super) is_parked: bool,
-    /// Whether its outcome is told.
-    pub(super) is_told: bool,
-    /// Whether it was a write and has succeeded.
+    /// Whether its outcome was reported.
+    pub(super) has_outcome: bool,
+    /// Whether it was a write that succeeded.
     pub(super) is_written: bool,
-    /// When it wants to be woken.
     pub(super) wake_at: Instant,
 }
 
-/// What an operation does.
 #[derive(Debug)]
 pub(super) enum Task {
     Read(Read),
     Write(Write),
     Touch(Touch),
     Load(Load),
-    /// Gives a lease back.
+    /// Returns a lease.
     Release(Release),
-    /// Greets a node.
+    /// Sends a greeting to a node.
     Hello(u32),
-    /// Brings a node what it missed.
-    Hints(Delivery),
+    /// Sends missed writes to a node.
+    Hints(HintDelivery),
 }
 
-/// Hints on their way to a node.
 #[derive(Debug)]
-pub(super) struct Delivery {
+pub(super) struct HintDelivery {
     pub(super) node: u32,
-    /// `None` once the node has it.
+    /// The hints; `None` for those that the node has answered.
     pub(super) hints: Vec<Option<Hint>>,
-    /// Whether the node does not take one of them yet, its clock being behind or too much under
-    /// way: they are brought again after a while, and not as fast as it says so.
+    /// Whether the node cannot accept one of them yet, because its clock is behind or it is
+    /// overloaded. They are sent again later.
     pub(super) waits: bool,
 }
 
-/// What happened to an operation.
 #[derive(Debug)]
 pub(super) enum Event {
     Start,
-    Answer(To, Result<Reply, Cause>),
+    Answer(Correlation, Result<Reply, Cause>),
     Wake,
 }
 
 impl Operation {
-    /// Whether its time is over by either clock.
     pub(super) fn is_over(&self, now: Now) -> bool {
         now.since(self.current.started) >= self.current.timeout
     }
 
-    /// Returns when its time is over by the monotonic clock.
     pub(super) fn deadline(&self) -> Instant {
         self.current.started.instant + self.current.timeout
     }
 }
 
 impl Task {
-    /// Handles one event; `Some` once, with the outcome.
+    /// Handles an event. Returns the outcome once.
     pub(super) fn handle(&mut self, exchange: &mut Exchange, event: Event) -> Option<Outcome> {
         match event {
             Event::Start => self.start(exchange),
@@ -99,8 +94,8 @@ impl Task {
                         Ok(Reply::Clock { .. }) | Err(Cause::Busy | Cause::Auth) => {
                             delivery.waits = true;
                         }
-                        // What a node refuses it would refuse again.
-                        Ok(_) | Err(Cause::Refused) => delivery.hints[to.seat as usize] = None,
+                        // The node would refuse it again.
+                        Ok(_) | Err(Cause::Refused) => delivery.hints[to.index as usize] = None,
                         Err(_) => {}
                     }
                     None
@@ -125,17 +120,19 @@ impl Task {
             Self::Release(release) => Some(release.start(exchange)),
             Self::Hello(node) => {
                 let pushes = exchange.config.near > 0;
-                let message = Message::Hello { epoch: exchange.config.epoch, pushes };
-                // A link that is lost by now is greeted when it is back.
-                let _ = exchange.send(*node, To { seat: 0, tag: 0 }, Why::Hello, message);
+                let message = Request::Hello { epoch: exchange.config.epoch, pushes };
+                // If the connection was lost, the greeting is sent with the next one.
+                let _ =
+                    exchange.send(*node, Correlation { index: 0, tag: 0 }, Purpose::Hello, message);
                 None
             }
-            Self::Hints(Delivery { node, hints, waits }) => {
-                for (seat, hint) in (0..).zip(hints) {
+            Self::Hints(HintDelivery { node, hints, waits }) => {
+                for (index, hint) in (0..).zip(hints) {
                     let Some(Hint { missed, .. }) = hint else { continue };
                     let message = missed.to_message();
-                    // What cannot be sent has no answer when this ends, and is kept.
-                    let sent = exchange.send(*node, To { seat, tag: 0 }, Why::Hint, message);
+                    // Hints that could not be sent remain, and are stored again at the end.
+                    let sent =
+                        exchange.send(*node, Correlation { index, tag: 0 }, Purpose::Hint, message);
                     *waits |= sent == Err(Cause::Busy);
                     if sent == Err(Cause::Refused) {
                         *hint = None;
@@ -146,7 +143,7 @@ impl Task {
         }
     }
 
-    /// Returns the key of an operation whose replicas have to answer.
+    /// Returns the key, if a quorum of its replicas is needed.
     pub(super) fn key(&self) -> Option<&[u8]> {
         match self {
             Self::Read(read) => Some(&read.key),
@@ -157,7 +154,6 @@ impl Task {
         }
     }
 
-    /// Returns how long the value is that it carries.
     pub(super) fn bytes(&self) -> usize {
         match self {
             Self::Write(Write { subject: Subject::Record { value: Some(value), .. }, .. }) => {
@@ -167,7 +163,7 @@ impl Task {
         }
     }
 
-    /// Returns what an application asked for, to be begun anew; `None` for what is our own.
+    /// Returns the request of the application; `None` for the coordinator's own operations.
     pub(super) fn into_action(self) -> Option<Action> {
         match self {
             Self::Read(read) => Some(read.into_action()),
@@ -179,7 +175,7 @@ impl Task {
         }
     }
 
-    /// Returns when to look at the time again, before the deadline.
+    /// Returns when to handle [`Event::Wake`], if before the deadline.
     pub(super) fn next_wake(&self, exchange: &Exchange) -> Option<Instant> {
         match self {
             Self::Read(read) => read.next_wake(exchange),
@@ -191,7 +187,7 @@ impl Task {
         }
     }
 
-    /// Returns the outcome of an operation whose time is over before it had one.
+    /// Returns the outcome of an operation whose timeout has passed.
     pub(super) fn expire(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
         match self {
             Self::Read(read) => Some(read.expire(exchange)),
@@ -203,11 +199,11 @@ impl Task {
         }
     }
 
-    /// Does what is left when the operation ends; `is_written` if it was a write that succeeded.
+    /// Finishes the operation. `is_written`: it was a write that succeeded.
     pub(super) fn close(self, exchange: &mut Exchange, is_written: bool) {
         match self {
             Self::Write(write) if is_written => write.leave_hints(exchange),
-            Self::Hints(Delivery { node, hints, .. }) => {
+            Self::Hints(HintDelivery { node, hints, .. }) => {
                 let undelivered = hints.into_iter().flatten();
                 undelivered.for_each(|hint| exchange.keep_hint(node, hint));
             }

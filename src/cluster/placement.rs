@@ -1,15 +1,16 @@
-//! Which nodes hold a key: weighted rendezvous hashing.
+//! Selects the replicas of a key by weighted rendezvous hashing.
 //!
-//! Each node draws a score from its id and the key; the highest N win, nodes of zones that have
-//! none yet before others. A node that joins takes only the keys whose highest scores it drew, and
-//! one that leaves gives up only its own: at most 1/n + ε of the keys move, which `hash % n` cannot
-//! do.
+//! Each node has a score for each key, computed from its id and the key. The N highest scores win,
+//! but nodes in new zones come first. A new node takes over only the keys for which its score is
+//! among the highest, and only the keys of a removed node move: at most 1/n + ε of all keys, unlike
+//! with `hash % n`.
 //!
-//! The score of a node of weight w that draws u from (0, 1) is w / −ln u [1]: it wins a share of
-//! the keys in proportion to w. Only the order counts, so the logarithm may have any base; it is
-//! computed in integers, because every client must find the same order on every platform.
+//! The score of a node with the weight w is w / −ln u [1], where u in (0, 1) is its hash. So it
+//! gets a share of the keys in proportion to w. Only the order matters, hence the logarithm may
+//! have any base. It is computed with integers, because all clients must get the same order on
+//! every platform.
 //!
-//! Cost: n hashes of the key's hash, and a logarithm each if the weights differ.
+//! Cost: n hashes, and a logarithm for each if the weights differ.
 //!
 //! [1] J. Resch, "New Hashing Algorithms for Data Storage", SDC 2015.
 
@@ -20,17 +21,17 @@ use crate::index::sort_few;
 use super::config::NodeConfig;
 use crate::index::{HashKey, hash};
 
-/// The nodes as placement sees them.
+/// The replicas of every key.
 #[derive(Debug, Clone)]
 pub struct Placement {
     key: HashKey,
-    nodes: Vec<Place>,
+    nodes: Vec<PlacedNode>,
     is_weighted: bool,
     replicas: usize,
 }
 
 #[derive(Debug, Clone)]
-struct Place {
+struct PlacedNode {
     seed: u64,
     weight: u32,
     zone: u64,
@@ -39,24 +40,24 @@ struct Place {
 impl Placement {
     /// Returns the placement of `replicas` copies over `nodes`.
     pub fn new(key: HashKey, nodes: &[NodeConfig], replicas: u32) -> Self {
-        let place = |node: &NodeConfig| Place {
+        let place = |node: &NodeConfig| PlacedNode {
             seed: hash(key, &node.id),
             weight: node.weight.max(1),
-            // A node without a zone is a zone of its own.
+            // A node without a zone has a zone of its own.
             zone: hash(key, if node.zone.is_empty() { &node.id } else { &node.zone }),
         };
-        let nodes: Vec<Place> = nodes.iter().map(place).collect();
+        let nodes: Vec<PlacedNode> = nodes.iter().map(place).collect();
         let is_weighted = nodes.iter().any(|node| node.weight != nodes[0].weight);
         Self { key, nodes, is_weighted, replicas: replicas as usize }
     }
 
-    /// Returns the nodes that hold `key`, the first choice leading. O(n²) for a few nodes;
-    /// allocates twice.
+    /// Returns the nodes that hold `key`, the preferred one first. O(n²) for a few nodes; allocates
+    /// twice.
     pub fn replicas(&self, key: &[u8]) -> Vec<u32> {
         let hashed = hash(self.key, key);
         let mut order: Vec<(u64, u32)> =
             (0..).zip(&self.nodes).map(|(node, place)| (self.score(place, hashed), node)).collect();
-        // The highest score leads; equal ones, which hardly exist, by number.
+        // By descending score; equal scores, which are very rare, by number.
         sort_few(&mut order, |&(score, node)| (u64::MAX - score, node));
         let mut chosen: Vec<u32> = Vec::with_capacity(self.replicas);
         let zone = |node: u32| self.nodes[node as usize].zone;
@@ -74,10 +75,9 @@ impl Placement {
         chosen
     }
 
-    /// Returns a number for where keys lie among `nodes`, which are all of them in some order. It
-    /// is the same where all keys lie in the same places, as on equally many nodes that hold all
-    /// keys; else other ids, weights, zones or replicas have another one, nearly always.
-    /// O(samples × n²).
+    /// Returns a hash of the placement, for a comparison between clients. `nodes` are all nodes in
+    /// an order that the clients share. Clients that place all keys alike have the same hash;
+    /// others almost certainly differ. O(samples × n²).
     pub fn spread(&self, nodes: &[u32]) -> u64 {
         (0..SAMPLES).fold(0, |spread, key| {
             let replicas = self.replicas(&u32::to_le_bytes(key));
@@ -86,22 +86,22 @@ impl Placement {
         })
     }
 
-    fn score(&self, place: &Place, hashed: u64) -> u64 {
+    fn score(&self, place: &PlacedNode, hashed: u64) -> u64 {
         let drawn = hash([place.seed, hashed], &[]);
         if !self.is_weighted {
             return drawn;
         }
-        // w / -log2(u) with 32 bits behind the point; u is in (0, 1), so the divisor is not zero.
+        // w / -log2(u) with 32 fractional bits. u is in (0, 1), so the divisor is not zero.
         let divisor = (64_u64 << 32).saturating_sub(log2(drawn | 1)).max(1);
         divide(place.weight, divisor)
     }
 }
 
-/// Weights that differ so little that none of so many keys moves are taken for equal.
+/// The number of keys that are compared. If none of them moves, weights count as equal.
 const SAMPLES: u32 = 128;
 
-/// Returns `weight` times 2⁸⁰ by `divisor`, at most 2⁶⁴ − 1; digit by digit, since to divide 128
-/// bits is a kilobyte of code for nodes that are weighted, which is seldom.
+/// Returns `weight` × 2⁸⁰ / `divisor`, at most 2⁶⁴ − 1. Bit by bit, since 128-bit division would
+/// add a kilobyte of code for the rare clusters with weights.
 fn divide(weight: u32, divisor: u64) -> u64 {
     debug_assert!(divisor < 1 << 63, "a remainder has room for one more digit");
     let (mut rest, mut quotient) = (0_u64, 0_u64);
@@ -118,7 +118,7 @@ fn divide(weight: u32, divisor: u64) -> u64 {
     quotient
 }
 
-/// Returns log2 with 32 bits behind the point, by squaring: each squaring shows one more bit.
+/// Returns the binary logarithm with 32 fractional bits; each squaring gives one more bit.
 fn log2(value: u64) -> u64 {
     debug_assert!(value != 0);
     let whole = value.ilog2();

@@ -1,42 +1,45 @@
 //! A quorum read.
 //!
-//! R replicas are asked, the fastest for the value, the others for a digest. Then, after every
-//! answer, the whole of what is known is judged anew:
-//! 1. No value among the answers, or a dead version above every value: a miss, at once.
-//! 2. c is the newest value. An answer is *intact* if what its replica knows is not above c. With
-//!    fewer than R of these some acknowledged write above c may hide behind a floor: the others
-//!    are asked too, and if that does not help it is a miss. A miss is always legal.
+//! R replicas are asked, the fastest one for the value and the others for a digest. After every
+//! answer, all answers are evaluated again:
+//! 1. If no replica has a value, or the highest version is a delete or has expired, the result is a
+//!    miss.
+//! 2. Let c be the newest value. An answer *counts* if its replica knows no version above c. If
+//!    fewer than R answers count, an acknowledged write above c may have been forgotten. Then the
+//!    other replicas are asked, and if that does not help, the result is a miss.
 //! 3. c is returned when N − R + 1 replicas know it exactly, so that every later read meets one of
-//!    them and does not go back. Those that do not are repaired; only as many as are missing are
-//!    waited for. Where 2R ≤ N that would cost more replicas than the read itself, so reads may go
-//!    back there.
+//!    them and never returns an older value. Replicas without it are repaired; the read only waits
+//!    for as many as are missing. With 2R ≤ N this would need more replicas than the read itself,
+//!    so there later reads may return an older value.
 //!
-//! A link that fails, or a quarter of the deadline without an answer, sends to the next replica at
-//! once. That is *failover*, and free: were it paid from the hedges' budget, a silent node would
-//! fail reads as soon as the budget is empty.
+//! If a connection fails, or a quarter of the timeout passes without an answer, the next replica is
+//! asked at once. This *failover* does not use the budget for hedged reads; otherwise a silent node
+//! would make reads fail as soon as the budget is empty.
 
 mod reach;
+mod repair;
+mod replica;
 
 use alloc::vec::Vec;
 
 use crate::index::sort_few;
 use crate::time::Instant;
-use crate::wire::{Held, Reply, Request as Message, Version};
+use crate::wire::{ReplicaRecord, Reply, Request, Version};
 
 use super::config::ReadRepair;
-use super::event::{Action, Cause, Consistency, Error, Hit, Outcome, QuorumError, Why};
-use super::exchange::{Exchange, To};
+use super::event::{Action, Cause, Consistency, Error, Hit, Outcome, Purpose, QuorumError};
+use super::exchange::{Correlation, Exchange};
 use super::rules::Rule;
-use super::seat::{Known, Seat};
+use replica::{ReadReplica, ReplicaAnswer};
 
-/// One read of one key.
 #[derive(Debug)]
 pub(super) struct Read {
     pub(super) key: Vec<u8>,
-    pub(super) seats: Vec<Seat>,
-    /// R of this read.
+    replicas: Vec<ReadReplica>,
+    /// The number of answers that count: R, 1 or N.
     needed: usize,
-    /// How many have to know what is returned; 0 to wait for none.
+    /// The number of replicas that must know the returned version; 0 if the read does not wait for
+    /// that.
     knowers: usize,
     is_widened: bool,
     has_hedged: bool,
@@ -46,7 +49,6 @@ pub(super) struct Read {
 }
 
 impl Read {
-    /// Returns the read of `key`; it has asked nobody.
     pub(super) fn new(
         exchange: &Exchange,
         replicas: Vec<u32>,
@@ -60,7 +62,7 @@ impl Read {
             Consistency::Quorum => config.quorum.read as usize,
             Consistency::All => total,
         };
-        // All N replicas are more than R, but the next read may ask only R: as many have to know.
+        // Also after a read of all N replicas, since the next one may ask only R.
         let read = config.quorum.read as usize;
         let goes_back = how == Consistency::One || 2 * read <= total;
         let waits = config.read_repair == ReadRepair::Blocking && !goes_back;
@@ -69,7 +71,7 @@ impl Read {
         exchange.order(&mut order);
         Self {
             key,
-            seats: order.into_iter().map(Seat::new).collect(),
+            replicas: order.into_iter().map(ReadReplica::new).collect(),
             needed,
             knowers,
             is_widened: false,
@@ -80,99 +82,101 @@ impl Read {
         }
     }
 
-    /// Returns what the application asked for.
     pub(super) fn into_action(self) -> Action {
         Action::Get { key: self.key, consistency: self.how }
     }
 
-    /// Asks the first replicas.
+    pub(super) fn nodes(&self) -> Vec<u32> {
+        self.replicas.iter().map(|replica| replica.node).collect()
+    }
+
     pub(super) fn start(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
-        exchange.budget.pay_in();
+        exchange.budget.count_read();
         exchange.stats.reads += 1;
-        for seat in 0..self.needed {
-            self.ask(exchange, seat, Why::Read);
+        for replica in 0..self.needed {
+            self.ask(exchange, replica, Purpose::Read);
         }
         self.judge(exchange)
     }
 
-    /// Takes an answer.
     pub(super) fn answer(
         &mut self,
         exchange: &mut Exchange,
-        to: To,
+        to: Correlation,
         result: Result<Reply, Cause>,
     ) -> Option<Outcome> {
         let now = exchange.now.instant;
-        let seat = &mut self.seats[to.seat as usize];
+        let replica = &mut self.replicas[to.index as usize];
         if to.tag == TAG_READ {
-            seat.is_open = false;
-            match result.map(Known::new) {
-                // Its clock is or was wrong: nothing was acknowledged that high.
-                Ok(Some(known)) if exchange.is_ahead(known.version) => seat.fail(Cause::Clock, now),
+            replica.is_open = false;
+            match result.map(ReplicaAnswer::new) {
+                // A clock is or was wrong: no write was acknowledged with such a version.
+                Ok(Some(it)) if exchange.is_ahead(it.version) => replica.fail(Cause::Clock, now),
                 // A later answer replaces an earlier one.
                 Ok(Some(known)) => {
-                    seat.answer = Some(known);
-                    seat.failure = None;
+                    replica.answer = Some(known);
+                    replica.failure = None;
                 }
-                Ok(None) => seat.fail(Cause::Refused, now),
-                Err(cause) => seat.fail(cause, now),
+                Ok(None) => replica.fail(Cause::Refused, now),
+                Err(cause) => replica.fail(cause, now),
             }
         } else {
-            seat.repair.answer(to.tag, &result);
+            replica.repair.answer(to.tag, &result);
         }
         if self.is_done { None } else { self.judge(exchange) }
     }
 
-    /// Looks at the time: who is late, and whether to ask somebody else.
+    /// Handles a timer: finds late replicas, and asks others instead.
     pub(super) fn wake(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
         if self.is_done {
             return None;
         }
-        let patience = exchange.current.timeout / PATIENCE_DIVISOR;
+        let timeout = exchange.replica_timeout();
         let now = exchange.now.instant;
-        for seat in &mut self.seats {
-            if seat.is_waiting() && seat.asked.is_some_and(|at| now >= at + patience) {
-                seat.is_late = true;
-                exchange.blame(seat.node);
-                // It answered a digest and keeps its value to itself: others may have it too.
-                if seat.answer.is_some() {
-                    seat.fail(Cause::Timeout, now);
+        for replica in &mut self.replicas {
+            if replica.is_waiting() && replica.asked.is_some_and(|at| now >= at + timeout) {
+                replica.is_late = true;
+                exchange.blame(replica.node);
+                // The replica answered with a digest but does not send the value. Another one may
+                // have it.
+                if replica.answer.is_some() {
+                    replica.fail(Cause::Timeout, now);
                 }
             }
-            seat.repair.give_up(now, patience);
+            replica.repair.give_up(now, timeout);
         }
         self.hedge(exchange);
         self.judge(exchange)
     }
 
-    /// Returns when to look at the time again.
+    /// Returns when to call [`Read::wake`].
     pub(super) fn next_wake(&self, exchange: &Exchange) -> Option<Instant> {
         if self.is_done {
             return None;
         }
-        let patience = exchange.current.timeout / PATIENCE_DIVISOR;
-        let waiting = self.seats.iter().filter(|seat| seat.is_waiting());
-        let late = waiting.clone().filter_map(|seat| Some(seat.asked? + patience));
-        let repairs = self.seats.iter().filter_map(|seat| Some(seat.repair.sent_at()? + patience));
+        let timeout = exchange.replica_timeout();
+        let waiting = self.replicas.iter().filter(|replica| replica.is_waiting());
+        let late = waiting.clone().filter_map(|replica| Some(replica.asked? + timeout));
+        let repairs = self.replicas.iter().filter_map(|it| Some(it.repair.sent_at()? + timeout));
         let can_hedge = exchange.config.hedge && !self.has_hedged && self.has_idle();
         let hedges = waiting
-            .filter(|seat| can_hedge && seat.is_prompt())
-            .filter_map(|seat| Some(seat.asked? + exchange.late_after(seat.node)));
+            .filter(|replica| can_hedge && replica.is_prompt())
+            .filter_map(|replica| Some(replica.asked? + exchange.late_after(replica.node)));
         late.chain(repairs).chain(hedges).min()
     }
 
-    /// Returns the failure of a read whose time is over.
+    /// Returns the failure of a read at its deadline.
     pub(super) fn expire(&mut self, exchange: &Exchange) -> Outcome {
         self.is_done = true;
-        // Until a node has told the time nobody is asked.
-        for seat in self.seats.iter_mut().filter(|_| exchange.current.sent == 0) {
-            seat.asked.get_or_insert(exchange.current.started.instant);
-            seat.fail(exchange.why_missing(seat.node), exchange.now.instant);
+        // No replica was asked, because no node has sent its time.
+        for replica in self.replicas.iter_mut().filter(|_| exchange.current.sent == 0) {
+            replica.asked.get_or_insert(exchange.current.started.instant);
+            replica.fail(exchange.why_missing(replica.node), exchange.now.instant);
         }
         self.failure(exchange)
     }
 
-    /// Judges all that is known; `Some` once it is enough.
+    /// Evaluates all answers. Returns the outcome once there is one.
     fn judge(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
         let outcome = self.verdict(exchange)?;
         self.is_done = true;
@@ -184,12 +188,12 @@ impl Read {
 
     fn verdict(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
         if !self.has_quorum(exchange) {
-            return (!self.has_hope(exchange)).then(|| self.failure(exchange));
+            return (!self.can_reach_quorum(exchange)).then(|| self.failure(exchange));
         }
         let wall_ms = exchange.wall_ms();
         let Some(best) = self.newest(wall_ms) else { return Some(Outcome::Miss) };
         let best_version = self.version(best);
-        let answers = || self.seats.iter().filter_map(|seat| seat.answer.as_ref());
+        let answers = || self.replicas.iter().filter_map(|replica| replica.answer.as_ref());
         if answers().any(|known| known.is_dead_at(wall_ms) && known.version > best_version) {
             return Some(Outcome::Miss);
         }
@@ -197,11 +201,11 @@ impl Read {
             return self.widen(exchange);
         }
         if !self.has_value(best) {
-            // Only its digest is here. The answer to this question replaces the digest.
-            if !self.seats[best].is_open {
-                self.send(exchange, best, Why::Read, false);
+            // Only the digest was received. The answer to this request replaces it.
+            if !self.replicas[best].is_open {
+                self.send(exchange, best, Purpose::Read, false);
             }
-            return if self.has_value(best) || self.seats[best].is_open {
+            return if self.has_value(best) || self.replicas[best].is_open {
                 None
             } else {
                 self.verdict(exchange)
@@ -213,129 +217,131 @@ impl Read {
         self.hit(best)
     }
 
-    /// Whether R replicas have answered; asks the next ones if those that were asked may not.
+    /// Whether R replicas have answered. Asks further ones in place of those that failed or are
+    /// late.
     fn has_quorum(&mut self, exchange: &mut Exchange) -> bool {
-        let count = |seats: &[Seat], is: fn(&Seat) -> bool| seats.iter().filter(|s| is(s)).count();
-        let answered = count(&self.seats, |seat| seat.answer.is_some());
-        while answered + count(&self.seats, Seat::is_prompt) < self.needed {
+        let count = |replicas: &[ReadReplica], is: fn(&ReadReplica) -> bool| {
+            replicas.iter().filter(|s| is(s)).count()
+        };
+        let answered = count(&self.replicas, |replica| replica.answer.is_some());
+        while answered + count(&self.replicas, ReadReplica::is_prompt) < self.needed {
             let may = exchange.config.rules.holds(Rule::FailoverFree) || exchange.budget.take();
             let Some(idle) = self.idle().filter(|_| may) else { break };
             exchange.stats.failovers += 1;
-            self.ask(exchange, idle, Why::Failover);
+            self.ask(exchange, idle, Purpose::Failover);
         }
         answered >= self.needed
     }
 
-    /// Asks all replicas; a miss if they have been asked.
+    /// Asks all replicas. Returns a miss if all of them have answered.
     fn widen(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
         if !self.is_widened {
             self.is_widened = true;
             exchange.stats.widened += 1;
             while let Some(idle) = self.idle() {
-                self.ask(exchange, idle, Why::Read);
+                self.ask(exchange, idle, Purpose::Read);
             }
         }
-        let is_waiting = self.seats.iter().any(Seat::is_waiting);
+        let is_waiting = self.replicas.iter().any(ReadReplica::is_waiting);
         (!is_waiting).then_some(Outcome::Miss)
     }
 
-    /// Whether enough replicas know the value exactly; repairs them as far as they do not.
+    /// Whether enough replicas know the value exactly; sends repairs to others if not.
     fn is_known(&mut self, exchange: &mut Exchange, best: usize) -> bool {
         let version = self.version(best);
-        let knows = |seat: &Seat| {
-            let is_newer = |known: &Known| known.is_exact && known.version >= version;
-            seat.repair.knows(version) || seat.answer.as_ref().is_some_and(is_newer)
+        let knows = |replica: &ReadReplica| {
+            let is_newer = |known: &ReplicaAnswer| known.is_exact && known.version >= version;
+            replica.repair.knows(version) || replica.answer.as_ref().is_some_and(is_newer)
         };
-        let count = self.seats.iter().filter(|seat| knows(seat)).count();
+        let count = self.replicas.iter().filter(|replica| knows(replica)).count();
         if count >= self.knowers {
             return true;
         }
         let missing = self.knowers - count;
-        let mut sent = self.seats.iter().filter(|seat| seat.repair.sent_at().is_some()).count();
-        // Those that answered first: they are the ones that trail and are there.
-        let mut order: Vec<usize> = (0..self.seats.len()).collect();
-        sort_few(&mut order, |&seat| (self.seats[seat].answer.is_none(), self.seats[seat].is_late));
-        for seat in order {
-            let is_new = self.seats[seat].repair.is_before(version);
-            if sent < missing && is_new && !knows(&self.seats[seat]) {
-                self.repair(exchange, seat, best);
+        let mut sent = self.replicas.iter().filter(|it| it.repair.sent_at().is_some()).count();
+        // Prefers replicas that have answered: they are reachable and have an older version.
+        let mut order: Vec<usize> = (0..self.replicas.len()).collect();
+        sort_few(&mut order, |&at| (self.replicas[at].answer.is_none(), self.replicas[at].is_late));
+        for replica in order {
+            let is_new = self.replicas[replica].repair.is_before(version);
+            if sent < missing && is_new && !knows(&self.replicas[replica]) {
+                self.repair(exchange, replica, best);
                 exchange.stats.blocking_repairs += 1;
-                sent += usize::from(self.seats[seat].repair.sent_at().is_some());
+                sent += usize::from(self.replicas[replica].repair.sent_at().is_some());
             }
         }
         false
     }
 
-    /// Without enough knowers nothing is returned: an error if too few were reached, else a miss.
+    /// Returns an error if too few replicas could be reached for the repair, and otherwise a miss.
     fn short_of_knowers(&self, exchange: &Exchange) -> Option<Outcome> {
-        if self.seats.iter().any(|seat| seat.repair.sent_at().is_some()) {
+        if self.replicas.iter().any(|replica| replica.repair.sent_at().is_some()) {
             return None;
         }
-        let reached = self.seats.iter().filter(|seat| seat.repair.failure().is_none()).count();
+        let reached = self.replicas.iter().filter(|it| it.repair.failure().is_none()).count();
         Some(if reached < self.knowers { self.failure(exchange) } else { Outcome::Miss })
     }
 
-    /// Sends what the read found to every replica that answered with less; waits for none.
+    /// Sends the newest record to every replica that answered with an older version, and does not
+    /// wait.
     fn repair_all(&mut self, exchange: &mut Exchange) {
         let wall_ms = exchange.wall_ms();
-        let can_send = |&seat: &usize| {
-            let known = self.seats[seat].answer.as_ref();
-            // An evicted value cannot be sent on; a dead version can.
-            known.is_some_and(|known| known.is_dead_at(wall_ms)) || self.has_value(seat)
+        let can_send = |&replica: &usize| {
+            let known = self.replicas[replica].answer.as_ref();
+            // A value that was evicted cannot be sent; a delete can.
+            known.is_some_and(|known| known.is_dead_at(wall_ms)) || self.has_value(replica)
         };
-        let newest = (0..self.seats.len()).filter(can_send).max_by_key(|&at| self.version(at));
+        let newest = (0..self.replicas.len()).filter(can_send).max_by_key(|&at| self.version(at));
         let Some(newest) = newest else { return };
         let version = self.version(newest);
-        for seat in 0..self.seats.len() {
-            let trails = |known: &Known| known.version < version;
-            let trails = self.seats[seat].answer.as_ref().is_some_and(trails);
-            if trails && self.seats[seat].repair.is_before(version) {
-                self.repair(exchange, seat, newest);
+        for replica in 0..self.replicas.len() {
+            let trails = |known: &ReplicaAnswer| known.version < version;
+            let trails = self.replicas[replica].answer.as_ref().is_some_and(trails);
+            if trails && self.replicas[replica].repair.is_before(version) {
+                self.repair(exchange, replica, newest);
             }
         }
     }
 
-    /// Sends the record of seat `from` to the replica of seat `to`.
     fn repair(&mut self, exchange: &mut Exchange, to: usize, from: usize) {
-        let Some(known) = self.seats[from].answer.as_ref() else { return };
+        let Some(known) = self.replicas[from].answer.as_ref() else { return };
         let (message, version) = (known.to_message(&self.key, exchange.wall_ms()), known.version);
-        let tag = self.seats[to].repair.next_tag();
-        let address = To { seat: to as u32, tag };
-        let sent = exchange.send(self.seats[to].node, address, Why::Repair, message);
+        let tag = self.replicas[to].repair.next_tag();
+        let address = Correlation { index: to as u32, tag };
+        let sent = exchange.send(self.replicas[to].node, address, Purpose::Repair, message);
         exchange.stats.repairs += 1;
         let at = exchange.now.instant;
-        self.seats[to].repair.sent(sent.map(|()| at), version, tag);
+        self.replicas[to].repair.sent(sent.map(|()| at), version, tag);
     }
 
-    /// Asks one more replica when one is slower than it mostly is and the budget allows it.
+    /// Asks one more replica if one is slower than usual and the budget allows it.
     fn hedge(&mut self, exchange: &mut Exchange) {
         if self.has_hedged || !exchange.config.hedge {
             return;
         }
-        let asked =
-            |seat: &&Seat| seat.asked.filter(|_| seat.is_prompt()).map(|at| (seat.node, at));
+        let asked = |it: &&ReadReplica| it.asked.filter(|_| it.is_prompt()).map(|at| (it.node, at));
         let is_slow = |&(node, at): &(u32, Instant)| exchange.is_slow(node, at);
-        if self.seats.iter().filter_map(|seat| asked(&seat)).filter(is_slow).count() == 0 {
+        if self.replicas.iter().filter_map(|replica| asked(&replica)).filter(is_slow).count() == 0 {
             return;
         }
         let Some(idle) = self.idle() else { return };
         self.has_hedged = true;
         if exchange.budget.take() {
             exchange.stats.hedges += 1;
-            self.ask(exchange, idle, Why::Hedge);
+            self.ask(exchange, idle, Purpose::Hedge);
         }
     }
 
-    fn ask(&mut self, exchange: &mut Exchange, seat: usize, why: Why) {
-        let digest = seat != 0 && why == Why::Read;
-        self.send(exchange, seat, why, digest);
+    fn ask(&mut self, exchange: &mut Exchange, replica: usize, why: Purpose) {
+        let digest = replica != 0 && why == Purpose::Read;
+        self.send(exchange, replica, why, digest);
     }
 
-    fn send(&mut self, exchange: &mut Exchange, seat: usize, why: Why, digest: bool) {
-        let message = Message::Get { key: self.key.clone(), digest };
-        let to = To { seat: seat as u32, tag: TAG_READ };
-        let result = exchange.send(self.seats[seat].node, to, why, message);
-        let asked = &mut self.seats[seat];
+    fn send(&mut self, exchange: &mut Exchange, replica: usize, why: Purpose, digest: bool) {
+        let message = Request::Get { key: self.key.clone(), digest };
+        let to = Correlation { index: replica as u32, tag: TAG_READ };
+        let result = exchange.send(self.replicas[replica].node, to, why, message);
+        let asked = &mut self.replicas[replica];
         asked.asked = Some(exchange.now.instant);
         asked.is_late = false;
         asked.is_open = result.is_ok();
@@ -344,38 +350,38 @@ impl Read {
         }
     }
 
-    /// Returns the seat of the newest living value, one with the value at hand before others.
+    /// Returns the replica with the newest live value, preferably one that has sent the value.
     fn newest(&self, wall_ms: u64) -> Option<usize> {
         let lives = |at: &usize| {
-            let known = self.seats[*at].answer.as_ref();
+            let known = self.replicas[*at].answer.as_ref();
             known.is_some_and(|known| known.held.is_some() && !known.is_dead_at(wall_ms))
         };
-        let living = (0..self.seats.len()).filter(lives);
+        let living = (0..self.replicas.len()).filter(lives);
         living.max_by_key(|&at| (self.version(at), self.has_value(at)))
     }
 
-    fn version(&self, seat: usize) -> Version {
-        self.seats[seat].answer.as_ref().map_or(Version::ZERO, |known| known.version)
+    fn version(&self, replica: usize) -> Version {
+        self.replicas[replica].answer.as_ref().map_or(Version::ZERO, |known| known.version)
     }
 
-    fn has_value(&self, seat: usize) -> bool {
-        let held = self.seats[seat].answer.as_ref().and_then(|known| known.held.as_ref());
+    fn has_value(&self, replica: usize) -> bool {
+        let held = self.replicas[replica].answer.as_ref().and_then(|known| known.held.as_ref());
         held.is_some_and(|held| held.value.is_some())
     }
 
-    fn hit(&self, seat: usize) -> Option<Outcome> {
-        let held = self.seats[seat].answer.as_ref()?.held.as_ref()?;
-        let Held { version, expires_at_ms, flags, .. } = *held;
-        let (value, node) = (held.value.clone()?, self.seats[seat].node);
+    fn hit(&self, replica: usize) -> Option<Outcome> {
+        let held = self.replicas[replica].answer.as_ref()?.held.as_ref()?;
+        let ReplicaRecord { version, expires_at_ms, flags, .. } = *held;
+        let (value, node) = (held.value.clone()?, self.replicas[replica].node);
         let hit = Hit { version, expires_at_ms, flags, value, node, may_keep: false };
         Some(Outcome::Hit(hit))
     }
 
     fn failure(&self, exchange: &Exchange) -> Outcome {
         let now = exchange.now.instant;
-        let asked = self.seats.iter().filter(|seat| seat.asked.is_some()).count();
-        let missing = |seat: &Seat| seat.missing(now, exchange.is_past((1, 1)));
-        let causes: Vec<_> = self.seats.iter().filter_map(missing).collect();
+        let asked = self.replicas.iter().filter(|replica| replica.asked.is_some()).count();
+        let missing = |replica: &ReadReplica| replica.missing(now, exchange.is_past((1, 1)));
+        let causes: Vec<_> = self.replicas.iter().filter_map(missing).collect();
         Outcome::Failed(Error::Quorum(QuorumError {
             is_write: false,
             required: self.needed as u32,
@@ -385,8 +391,5 @@ impl Read {
     }
 }
 
-/// The tag of a question; repairs have others.
+/// The tag of a read request; repairs have higher ones.
 const TAG_READ: u8 = 0;
-
-/// A replica that has not answered after this part of the deadline is late.
-const PATIENCE_DIVISOR: u32 = 4;

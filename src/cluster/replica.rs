@@ -1,62 +1,62 @@
-//! A replica: one node's memory of versions, and the one rule by which it changes.
+//! A replica: the records of one node, with the versions that it remembers.
 //!
-//! Of a key a node knows one of three things. It *holds* a record; or the value is *gone*, with the
-//! version and deadline kept (evicted, or dead: deleted or expired); or it *forgot*, and knows only
-//! the floor of the key's cell: nothing above it was ever seen here. Held and gone are exact. What
-//! is known of a key never falls; that, and nothing else, is why a quorum can be trusted.
+//! For each key a node is in one of three states. It *holds* a record. Or the value is *gone*,
+//! because it was evicted, deleted or has expired, and the version and deadline are kept. Or it
+//! *forgot* the key and only has a floor, shared with other keys: it has never seen a version above
+//! the floor. In the first two states the version is exact. The version that a node knows of a key
+//! never decreases; the guarantees of the cluster depend on this.
 //!
-//! Every write, whether plain, hint or repair, is applied by [`Replica::apply`]: it must be above
-//! what is known, or equal to it if that is exact. A repair that was exempt from the floor would
-//! bring back what was overwritten and then forgotten.
+//! [`Replica::apply`] handles every write, whether normal, hint or repair. The version must be
+//! above the known one, or equal to it if that is exact. This includes repairs; otherwise they
+//! could restore a value that was overwritten and then forgotten.
 //!
-//! A node that starts empty has lost acknowledged writes and does not know which. It sets all
-//! floors to its own wall clock and the largest drift: nobody can have been given an ack for a
-//! version above that.
+//! A node that starts empty may have lost acknowledged writes. It sets all floors to its wall clock
+//! plus the maximum drift, since no version above that can have been acknowledged.
 //!
-//! The replica does no I/O: requests in, replies out, the wall clock as an argument. Each request
-//! costs O(log n) for the FIFO of gone keys, else O(1).
+//! The replica does no I/O and gets the wall clock as an argument. A request costs O(log n) for the
+//! queue of keys without a value, otherwise O(1).
 
 mod floors;
-mod kept;
-mod known;
+mod key_record;
+mod key_table;
 mod lease;
+#[cfg(feature = "node")]
+mod prefetch;
 mod record;
 #[cfg(feature = "node")]
 mod scan;
-#[cfg(feature = "node")]
-mod warm;
 
 use crate::policy::PolicyKind;
-use crate::wire::{DIGEST_VALUE_BYTES_MAX, Held, Reply, Request, Version};
+use crate::wire::{DIGEST_VALUE_BYTES_MAX, ReplicaRecord, Reply, Request, Version};
 
 use super::rules::{Rule, Rules};
 use crate::index::HashKey;
 use floors::Floors;
 pub(super) use floors::namespace_of;
-use known::{Found, Known, Memory};
+use key_table::{KeyPosition, KeyState, KeyTable};
 use lease::Leases;
 pub use record::Record;
 
-/// What a node is told once. Times are milliseconds.
+/// The configuration of a node. Times are in milliseconds.
 #[derive(Debug, Clone)]
 pub struct ReplicaConfig {
-    /// Which configuration of the cluster it belongs to; another one is an empty start.
+    /// The configuration epoch of the cluster. A node starts empty in a new one.
     pub epoch: u64,
-    /// Entries it holds at most.
+    /// The maximum number of entries.
     pub entries: u32,
-    /// Bytes it holds at most, the keys that are gone included.
+    /// The maximum size in bytes, with the keys whose values are gone.
     pub weight: u64,
-    /// Which entry goes when there is no room.
+    /// The eviction policy.
     pub policy: PolicyKind,
-    /// The longest life of a record.
+    /// The longest TTL.
     pub max_ttl_ms: u64,
-    /// The longest an operation may take.
+    /// The longest timeout.
     pub max_op_ms: u64,
-    /// How far two clocks of the cluster may be apart.
+    /// The maximum difference between two clocks of the cluster.
     pub max_drift_ms: u64,
-    /// The key of the hash that gives a key its cell.
+    /// The hash key of the tables.
     pub hash_key: HashKey,
-    /// All of them, unless the simulator leaves one out.
+    /// For mutation tests in the simulator.
     #[doc(hidden)]
     pub rules: Rules,
 }
@@ -77,17 +77,17 @@ impl Default for ReplicaConfig {
     }
 }
 
-/// What a node knows of a key.
+/// The version that a node knows of a key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Know {
-    /// This version was the last one here; the value may be gone.
+pub enum KnownVersion {
+    /// The last version of the key on this node. The value may be gone.
     Exact(Version),
-    /// Nothing above this floor was here.
+    /// The floor: the node has seen no version of the key above it.
     Floor(Version),
 }
 
-impl Know {
-    /// Returns the version, exact or not.
+impl KnownVersion {
+    /// Returns the version or the floor.
     pub const fn version(self) -> Version {
         match self {
             Self::Exact(version) | Self::Floor(version) => version,
@@ -95,9 +95,8 @@ impl Know {
     }
 }
 
-/// A record that a replica is asked to apply.
 #[derive(Clone, Copy)]
-struct Write<'a> {
+struct RecordWrite<'a> {
     version: Version,
     expires_at_ms: u64,
     flags: u32,
@@ -105,37 +104,37 @@ struct Write<'a> {
     is_exempt: bool,
 }
 
-/// One node's memory.
+/// The records and versions of one node.
 #[derive(Debug)]
 pub struct Replica {
     config: ReplicaConfig,
-    memory: Memory,
+    memory: KeyTable,
     floors: Floors,
     leases: Leases,
-    /// The highest version that was ever applied here.
+    /// The highest version that was ever applied.
     newest: Version,
-    /// The milliseconds of the floor that it has started with.
+    /// The milliseconds of the floor at the start.
     start_floor_ms: u64,
 }
 
 impl Replica {
-    /// Returns a node that starts empty at `wall_ms`: every floor is that and the largest drift.
+    /// Returns a node that starts empty at `wall_ms`. All floors are that plus the maximum drift.
     pub fn new(config: ReplicaConfig, wall_ms: u64) -> Self {
         let mut floors = Floors::new(config.entries, config.hash_key);
         let start_floor_ms = wall_ms + config.max_drift_ms;
         if config.rules.holds(Rule::Memory) {
             floors.raise_all(Version::new(start_floor_ms, u16::MAX, u64::MAX));
         }
-        let (memory, newest) = (Memory::new(&config), Version::ZERO);
+        let (memory, newest) = (KeyTable::new(&config), Version::ZERO);
         Self { config, memory, floors, leases: Leases::default(), newest, start_floor_ms }
     }
 
-    /// Answers one request at the node's clock `wall_ms`.
+    /// Answers a request. `wall_ms` is the clock of the node.
     pub fn handle(&mut self, wall_ms: u64, request: Request) -> Reply {
         self.handle_as(wall_ms, request, false)
     }
 
-    /// Answers one request; `is_repair` matters only to the simulator's mutant that exempts repairs
+    /// As [`Replica::handle`]. `is_repair` only matters to the mutation test that exempts repairs
     /// from the floor.
     #[doc(hidden)]
     pub fn handle_as(&mut self, wall_ms: u64, request: Request, is_repair: bool) -> Reply {
@@ -145,7 +144,7 @@ impl Replica {
             Request::Put { key, version, expires_at_ms, flags, value } => {
                 let is_exempt = is_repair && !self.config.rules.holds(Rule::RepairBelowFloor);
                 let value = value.as_deref();
-                let write = Write { version, expires_at_ms, flags, value, is_exempt };
+                let write = RecordWrite { version, expires_at_ms, flags, value, is_exempt };
                 self.apply(wall_ms, &key, write)
             }
             Request::Touch { key, version, expires_at_ms } => {
@@ -159,63 +158,63 @@ impl Replica {
         }
     }
 
-    /// Returns what the node knows of `key` at `wall_ms`. O(1).
-    pub fn know(&mut self, wall_ms: u64, key: &[u8]) -> Know {
+    /// Returns the version that the node knows of `key` at `wall_ms`. O(1).
+    pub fn know(&mut self, wall_ms: u64, key: &[u8]) -> KnownVersion {
         let found = self.settle(wall_ms, key);
         self.know_at(found, key)
     }
 
-    /// Returns what the node knows of `key`, which was `found`. O(1).
-    fn know_at(&self, found: Found, key: &[u8]) -> Know {
+    /// Returns the version of `key`, which is at the position `found`. O(1).
+    fn know_at(&self, found: KeyPosition, key: &[u8]) -> KnownVersion {
         match self.memory.find(found) {
-            Some(known) => Know::Exact(known.version),
-            None => Know::Floor(self.floors.of(key)),
+            Some(known) => KnownVersion::Exact(known.version),
+            None => KnownVersion::Floor(self.floors.of(key)),
         }
     }
 
-    /// Returns the record that the node holds for `key`, as an answer would. Not a use.
-    pub fn held(&mut self, wall_ms: u64, key: &[u8]) -> Option<Held> {
+    /// Returns the record of `key`. Does not count as a use.
+    pub fn held(&mut self, wall_ms: u64, key: &[u8]) -> Option<ReplicaRecord> {
         let known = self.known(wall_ms, key)?;
         let value = known.value?;
         let (version, expires_at_ms, flags) = (known.version, known.expires_at_ms, known.flags);
-        Some(Held { version, expires_at_ms, flags, value: Some(value.to_vec()) })
+        Some(ReplicaRecord { version, expires_at_ms, flags, value: Some(value.to_vec()) })
     }
 
-    /// Returns how many keys are held and how many are gone. O(1).
+    /// Returns the number of entries, and that of keys whose values are gone. O(1).
     pub fn counts(&self) -> (usize, usize) {
         self.memory.counts()
     }
 
-    /// Returns the highest version that was ever applied here.
+    /// Returns the highest version that was ever applied.
     pub const fn newest(&self) -> Version {
         self.newest
     }
 
-    /// Gives up the value of `key`, as the policy may at any time.
+    /// Evicts `key`, as the policy may at any time.
     #[doc(hidden)]
     pub fn evict(&mut self, key: &[u8]) {
         self.memory.evict(self.memory.seek(key));
         self.drain(0);
     }
 
-    /// Turns the next new value away, as the policy may at any time.
+    /// Refuses the next value, as the policy may at any time.
     #[doc(hidden)]
     pub fn reject_next(&mut self) {
         self.memory.reject_next();
     }
 
-    /// Raises every floor. Only for the simulator's mutant that starts from versions it has seen.
+    /// Raises every floor, for the mutation test that starts from versions it has seen.
     #[doc(hidden)]
     pub fn raise_floors(&mut self, floor: Version) {
         self.floors = Floors::new(self.config.entries, self.config.hash_key);
         self.floors.raise_all(floor);
     }
 
-    /// Checks what must always hold.
+    /// Checks the invariants.
     ///
     /// # Panics
     ///
-    /// Panics if it does not.
+    /// Panics if one is violated.
     #[cfg(any(test, debug_assertions))]
     pub fn validate(&self) {
         self.memory.validate();
@@ -238,7 +237,7 @@ impl Replica {
         };
         let Some(value) = known.value else { return gone(known) };
         let is_whole = !digest || value.len() <= DIGEST_VALUE_BYTES_MAX;
-        Reply::Held(Held {
+        Reply::Held(ReplicaRecord {
             version: known.version,
             expires_at_ms: known.expires_at_ms,
             flags: known.flags,
@@ -246,8 +245,8 @@ impl Replica {
         })
     }
 
-    /// Applies a record if its version is above what is known, or equal to it and that is exact.
-    fn apply(&mut self, wall_ms: u64, key: &[u8], write: Write<'_>) -> Reply {
+    /// Applies a record if its version is above the known one, or equal to it and that is exact.
+    fn apply(&mut self, wall_ms: u64, key: &[u8], write: RecordWrite<'_>) -> Reply {
         if let Some(refusal) = self.refuse(wall_ms, &write) {
             return refusal;
         }
@@ -255,8 +254,8 @@ impl Replica {
         self.apply_at(wall_ms, found, key, write)
     }
 
-    /// Returns why a record is for no key at all.
-    fn refuse(&self, wall_ms: u64, write: &Write<'_>) -> Option<Reply> {
+    /// Returns why a record must not be stored under any key.
+    fn refuse(&self, wall_ms: u64, write: &RecordWrite<'_>) -> Option<Reply> {
         if write.version.ms() > wall_ms + self.config.max_drift_ms {
             return Some(Reply::Clock { wall_ms });
         }
@@ -264,20 +263,28 @@ impl Replica {
         is_long.then(|| Reply::Refused { reason: b"TTL the record would live too long".to_vec() })
     }
 
-    /// Applies a record to `key`, which was `found`.
-    fn apply_at(&mut self, wall_ms: u64, found: Found, key: &[u8], write: Write<'_>) -> Reply {
+    /// Applies a record to `key`, which is at the position `found`.
+    fn apply_at(
+        &mut self,
+        wall_ms: u64,
+        found: KeyPosition,
+        key: &[u8],
+        write: RecordWrite<'_>,
+    ) -> Reply {
         let version = write.version;
         match self.know_at(found, key) {
-            Know::Exact(known) if known > version => return Reply::Superseded { version: known },
-            Know::Exact(known) if known == version => {
+            KnownVersion::Exact(known) if known > version => {
+                return Reply::Superseded { version: known };
+            }
+            KnownVersion::Exact(known) if known == version => {
                 self.memory.extend(found, write.expires_at_ms);
                 let is_ack = self.config.rules.holds(Rule::EqualApplied);
                 return if is_ack { Reply::Applied } else { Reply::Superseded { version } };
             }
-            Know::Floor(floor) if floor >= version && !write.is_exempt => {
+            KnownVersion::Floor(floor) if floor >= version && !write.is_exempt => {
                 return Reply::Forgot { floor };
             }
-            Know::Exact(_) | Know::Floor(_) => {}
+            KnownVersion::Exact(_) | KnownVersion::Floor(_) => {}
         }
         let removes = write.value.is_none() && self.memory.is_held(found);
         self.newest = self.newest.max(version);
@@ -286,7 +293,7 @@ impl Replica {
         if removes { Reply::Removed } else { Reply::Applied }
     }
 
-    /// Gives the record of exactly `version` a later end.
+    /// Extends the deadline of a record with exactly this version.
     fn touch(&mut self, wall_ms: u64, key: &[u8], version: Version, expires_at_ms: u64) -> Reply {
         if expires_at_ms > version.ms() + self.config.max_ttl_ms {
             return Reply::Refused { reason: b"TTL the record would live too long".to_vec() };
@@ -305,8 +312,8 @@ impl Replica {
         Reply::Applied
     }
 
-    /// Raises the floor of a namespace. Like a write it says so when the node has seen a version
-    /// above it: the record of an acknowledged write could then survive.
+    /// Raises the floor of a namespace. If the node has seen a higher version, it answers with
+    /// that: otherwise the record of an acknowledged write could survive the clear.
     fn clear(&mut self, wall_ms: u64, namespace: &[u8], version: Version) -> Reply {
         if version.ms() > wall_ms + self.config.max_drift_ms {
             return Reply::Clock { wall_ms };
@@ -318,14 +325,14 @@ impl Replica {
         Reply::Applied
     }
 
-    /// Returns what is known exactly, after what time and clears have done to it.
-    fn known(&mut self, wall_ms: u64, key: &[u8]) -> Option<Known<'_>> {
+    /// Returns the exact state of a key, after expiry and clears.
+    fn known(&mut self, wall_ms: u64, key: &[u8]) -> Option<KeyState<'_>> {
         let found = self.settle(wall_ms, key);
         self.memory.find(found)
     }
 
-    /// Does to a key what time and clears do, and returns where it is then.
-    fn settle(&mut self, wall_ms: u64, key: &[u8]) -> Found {
+    /// Applies expiry and clears to a key, and returns its position.
+    fn settle(&mut self, wall_ms: u64, key: &[u8]) -> KeyPosition {
         let found = self.memory.seek(key);
         let Some(known) = self.memory.find(found) else { return found };
         if known.version <= self.floors.cleared_of(key) {
@@ -336,15 +343,15 @@ impl Replica {
         }
         self.memory.expire(found);
         self.drain(wall_ms);
-        // It may have fallen out of the memory.
+        // The key may have been forgotten.
         self.memory.seek(key)
     }
 
-    /// Raises the cells of the keys that fell out of the memory. A key leaves no trace once its own
-    /// record and every one below it has died of itself and no operation can still write one.
+    /// Raises the floors of keys that the table has forgotten. This is not needed once the record
+    /// and all older ones have expired and no operation can still write one.
     fn drain(&mut self, wall_ms: u64) {
         let ReplicaConfig { max_ttl_ms, max_op_ms, max_drift_ms, .. } = self.config;
-        while let Some((key, version)) = self.memory.pop_fallen() {
+        while let Some((key, version)) = self.memory.pop_forgotten() {
             let grace_ms = max_ttl_ms + 2 * max_drift_ms + max_op_ms;
             let is_past = version.ms() + grace_ms < wall_ms;
             if !is_past && self.config.rules.holds(Rule::Memory) {
@@ -354,7 +361,7 @@ impl Replica {
     }
 }
 
-fn gone(known: Known<'_>) -> Reply {
+fn gone(known: KeyState<'_>) -> Reply {
     Reply::Gone { version: known.version, expires_at_ms: known.expires_at_ms, dead: known.is_dead }
 }
 

@@ -1,59 +1,60 @@
-//! The rules that a mutant leaves out.
+//! The rules of the cluster that mutation tests turn off.
 //!
-//! Each rule of the cluster is there because without it a simulation went wrong. A rule that can be
-//! switched off can be shown to matter: `cargo xtask sim --without RULE` fails, and a test checks
-//! that it does. Nothing but the simulator switches any off.
+//! `cargo xtask sim --without RULE` runs the simulator without a rule. A test checks that it then
+//! finds a fault, which shows that the rule is needed and that the simulator would notice. Only the
+//! simulator turns rules off.
 
-/// A rule that can be left out.
+/// A rule that can be turned off.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rule {
-    /// Repairs are refused at or below a floor, as every write is.
+    /// Repairs at or below a floor are refused, like every write.
     RepairBelowFloor,
-    /// A read returns only what N − R + 1 replicas know, not R.
+    /// A read returns only versions that N − R + 1 replicas know.
     Knowers,
-    /// `Superseded` is no ack in the first round of a write.
+    /// `Superseded` is no acknowledgement in the first round of a write.
     SupersededNoAck,
-    /// `Forgot` is never an ack.
+    /// `Forgot` is never an acknowledgement.
     ForgotNoAck,
-    /// An empty node's floor comes from its own wall clock, not from versions it has seen.
+    /// The floor of an empty node comes from its own wall clock, not from versions that it has
+    /// seen.
     FloorFromWall,
-    /// What a node forgets is remembered: first each key, then a floor of its cell.
+    /// A node remembers the versions of removed values, and then a floor.
     Memory,
-    /// A record that expires leaves its version behind.
+    /// The version of an expired record is kept.
     ExpiryRemembers,
     /// A touch keeps the version.
     TouchKeepsVersion,
-    /// The version of a fill is drawn before the load.
+    /// The version for a loaded value is drawn before the load.
     FillBeforeLoad,
-    /// A write of the version that is known is applied.
+    /// A repeated write of the known version is acknowledged.
     EqualApplied,
-    /// Failover needs no token of the hedging budget.
+    /// Failover does not use the budget of hedged reads.
     FailoverFree,
-    /// A clear reaches all nodes but N − W.
+    /// A clear needs an acknowledgement of all nodes but N − W.
     ClearAllNodes,
-    /// What was written since a read was sent voids its fill of the near cache.
+    /// The near cache discards answers that are older than a write since the read was sent.
     NearVoid,
-    /// A gap in a node's pushes flushes the copies that came from it.
+    /// A missing push drops the near copies from that node.
     NearGap,
 }
 
-/// Which rules hold; all of them unless the simulator says otherwise.
+/// A set of rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rules {
     left_out: u16,
 }
 
 impl Rules {
-    /// Every rule.
+    /// All rules.
     pub const ALL: Self = Self { left_out: 0 };
 
-    /// Returns every rule but `rule`. Only for the simulator: what is left is broken.
+    /// Returns all rules but `rule`. Only for the simulator.
     #[doc(hidden)]
     pub const fn without(rule: Rule) -> Self {
         Self { left_out: 1 << rule as u16 }
     }
 
-    /// Whether `rule` holds. O(1).
+    /// Whether `rule` is on. O(1).
     pub const fn holds(self, rule: Rule) -> bool {
         self.left_out & (1 << rule as u16) == 0
     }
@@ -66,7 +67,7 @@ impl Default for Rules {
 }
 
 impl Rule {
-    /// Every rule with the name by which a person leaves it out.
+    /// Every rule with its name for `--without`.
     pub const NAMES: [(&'static str, Self); 14] = [
         ("repair-below-floor", Self::RepairBelowFloor),
         ("knowers", Self::Knowers),

@@ -1,62 +1,59 @@
-//! A touch: the record that a quorum holds gets a later end.
+//! Extends the deadline of the entry that a quorum holds.
 //!
-//! The version stays. Reading the value and putting it back would be simpler, and would overwrite
-//! whatever was written between the two with something older.
+//! The version stays the same. Reading the value and writing it again would be simpler, but would
+//! overwrite a newer value that is written in between.
 //!
-//! Done when W replicas know that version and one of them has moved its end. One that has evicted
-//! the value has nothing to move and counts, as it does when a write is turned away: else whatever
-//! is held by fewer than W could be read and not be touched.
+//! A touch succeeds when W replicas know the version and at least one of them has extended the
+//! deadline. A replica that has evicted the value counts, as for a write that its policy refuses.
+//! Otherwise an entry held by fewer than W replicas could be read but not touched.
 //!
-//! Otherwise the answer is no, as soon as W replicas have answered and nobody else will within a
-//! quarter of the deadline: a silent node fails nothing. Some replicas may have moved the end then,
-//! which no reader can tell from the touch having come a little later.
+//! It returns false as soon as W replicas have answered and the others do not within a quarter of
+//! the timeout, so a silent node causes no error. Some replicas may have extended the deadline
+//! then.
 
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use crate::time::Instant;
-use crate::wire::{Reply, Request as Message};
+use crate::wire::{Reply, Request};
 
-use super::event::{Action, Cause, Consistency, Error, Missing, Outcome, QuorumError, Why};
-use super::exchange::{Exchange, To};
+use super::event::{Action, Cause, Consistency, Error, Missing, Outcome, Purpose, QuorumError};
+use super::exchange::{Correlation, Exchange};
 use super::read::Read;
 use super::rules::Rule;
 use super::write::{Subject, Write};
 
-/// One touch.
 #[derive(Debug)]
 pub(super) struct Touch {
     read: Read,
     ttl: Duration,
-    phase: Phase,
+    phase: TouchPhase,
 }
 
 #[derive(Debug)]
-enum Phase {
+enum TouchPhase {
     Reading,
     Touching {
         begun: Instant,
-        seats: Vec<Touched>,
+        replicas: Vec<TouchReplica>,
     },
-    /// The mutant that puts the value back.
+    /// The mutation test that writes the value again.
     Putting(Write),
     Done,
 }
 
-/// One replica.
 #[derive(Debug, Clone, Copy)]
-struct Touched {
+struct TouchReplica {
     node: u32,
-    state: State,
-    /// When that was known.
+    state: TouchState,
     at: Instant,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum State {
+enum TouchState {
     Waiting,
     Applied,
-    /// It knows the version and does not hold the value.
+    /// It knows the version, but has no value.
     Gone,
     /// It knows another version, or none.
     Overtaken,
@@ -64,7 +61,6 @@ enum State {
 }
 
 impl Touch {
-    /// Returns the touch of `key`; it has sent nothing.
     pub(super) fn new(
         exchange: &Exchange,
         replicas: Vec<u32>,
@@ -72,47 +68,44 @@ impl Touch {
         ttl: Duration,
     ) -> Self {
         let read = Read::new(exchange, replicas, key, Consistency::Quorum);
-        Self { read, ttl, phase: Phase::Reading }
+        Self { read, ttl, phase: TouchPhase::Reading }
     }
 
-    /// Returns its key.
     pub(super) fn key(&self) -> &[u8] {
         &self.read.key
     }
 
-    /// Returns what the application asked for.
     pub(super) fn into_action(self) -> Action {
         Action::Touch { key: self.read.key, ttl: self.ttl }
     }
 
-    /// Reads first.
     pub(super) fn start(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
         let outcome = self.read.start(exchange);
         self.after_read(exchange, outcome)
     }
 
-    /// Takes an answer to the read or to the touch.
+    /// Handles an answer to the read or to the touch.
     pub(super) fn answer(
         &mut self,
         exchange: &mut Exchange,
-        to: To,
+        to: Correlation,
         result: Result<Reply, Cause>,
     ) -> Option<Outcome> {
         match &mut self.phase {
-            Phase::Touching { seats, .. } if to.tag == TAG_TOUCH => {
-                let seat = &mut seats[to.seat as usize];
-                seat.at = exchange.now.instant;
-                seat.state = match result {
-                    Ok(Reply::Applied) => State::Applied,
-                    // A delete has a version of its own.
-                    Ok(Reply::Gone { .. }) => State::Gone,
-                    Ok(_) => State::Overtaken,
-                    Err(cause) => State::Failed(cause),
+            TouchPhase::Touching { replicas, .. } if to.tag == TAG_TOUCH => {
+                let replica = &mut replicas[to.index as usize];
+                replica.at = exchange.now.instant;
+                replica.state = match result {
+                    Ok(Reply::Applied) => TouchState::Applied,
+                    // Not a delete: that would have another version.
+                    Ok(Reply::Gone { .. }) => TouchState::Gone,
+                    Ok(_) => TouchState::Overtaken,
+                    Err(cause) => TouchState::Failed(cause),
                 };
                 self.judge(exchange, false)
             }
-            Phase::Putting(write) => write.answer(exchange, to, &result),
-            Phase::Done if to.tag == TAG_TOUCH => None,
+            TouchPhase::Putting(write) => write.answer(exchange, to, &result),
+            TouchPhase::Done if to.tag == TAG_TOUCH => None,
             _ => {
                 let outcome = self.read.answer(exchange, to, result);
                 self.after_read(exchange, outcome)
@@ -120,43 +113,42 @@ impl Touch {
         }
     }
 
-    /// Looks at the time.
     pub(super) fn wake(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
         match &mut self.phase {
-            Phase::Reading => {
+            TouchPhase::Reading => {
                 let outcome = self.read.wake(exchange);
                 self.after_read(exchange, outcome)
             }
-            Phase::Touching { begun, .. } => {
-                let is_late = exchange.now.instant >= *begun + patience(exchange);
+            TouchPhase::Touching { begun, .. } => {
+                let is_late = exchange.now.instant >= *begun + exchange.replica_timeout();
                 self.judge(exchange, is_late)
             }
-            Phase::Putting(write) => write.wake(exchange),
-            Phase::Done => None,
+            TouchPhase::Putting(write) => write.wake(exchange),
+            TouchPhase::Done => None,
         }
     }
 
-    /// Returns when to look at the time again.
+    /// Returns when to call [`Touch::wake`].
     pub(super) fn next_wake(&self, exchange: &Exchange) -> Option<Instant> {
         match &self.phase {
-            Phase::Reading => self.read.next_wake(exchange),
-            Phase::Touching { begun, .. } => {
-                let late = *begun + patience(exchange);
+            TouchPhase::Reading => self.read.next_wake(exchange),
+            TouchPhase::Touching { begun, .. } => {
+                let late = *begun + exchange.replica_timeout();
                 (late > exchange.now.instant).then_some(late)
             }
-            Phase::Putting(write) => write.next_wake(exchange),
-            Phase::Done => None,
+            TouchPhase::Putting(write) => write.next_wake(exchange),
+            TouchPhase::Done => None,
         }
     }
 
-    /// Returns what is left of a touch whose time is over: no, or a failure.
+    /// Returns the outcome at the deadline: false, or a failure.
     pub(super) fn expire(&mut self, exchange: &Exchange) -> Outcome {
         if let Some(outcome) = self.judge(exchange, true) {
             return outcome;
         }
         match &mut self.phase {
-            Phase::Putting(write) => write.expire(exchange),
-            Phase::Touching { begun, seats } => failure(exchange, *begun, seats),
+            TouchPhase::Putting(write) => write.expire(exchange),
+            TouchPhase::Touching { begun, replicas } => failure(exchange, *begun, replicas),
             _ => self.read.expire(exchange),
         }
     }
@@ -167,78 +159,74 @@ impl Touch {
             Outcome::Miss => return Some(Outcome::Touched(false)),
             other => return Some(other),
         };
-        let replicas: Vec<u32> = self.read.seats.iter().map(|seat| seat.node).collect();
+        let nodes = self.read.nodes();
         if !exchange.config.rules.holds(Rule::TouchKeepsVersion) {
             let (key, value, flags, ttl) = (self.read.key.clone(), hit.value, hit.flags, self.ttl);
             let subject = Subject::Record { key, value: Some(value), flags, ttl };
-            let mut write = Write::new(exchange, replicas, subject);
+            let mut write = Write::new(exchange, nodes, subject);
             let outcome = write.start(exchange);
-            self.phase = Phase::Putting(write);
+            self.phase = TouchPhase::Putting(write);
             return outcome;
         }
         let ttl_ms = self.ttl.as_millis() as u64;
         let latest_ms = hit.version.ms().saturating_add(exchange.limits.ttl.as_millis() as u64);
         let expires_at_ms = (exchange.wall_ms() + ttl_ms).min(latest_ms);
-        let mut seats = Vec::new();
-        // The read has found its quorum: only a larger one may need a lost link.
+        let mut replicas = Vec::new();
+        // Only if W is larger than R may the quorum need further nodes.
         let may_lack = exchange.config.quorum.write > exchange.config.quorum.read;
-        for (seat, node) in (0..).zip(replicas) {
+        for (index, node) in (0..).zip(nodes) {
             let _ = may_lack && exchange.dial(node);
             let (key, version) = (self.read.key.clone(), hit.version);
-            let message = Message::Touch { key, version, expires_at_ms };
-            let sent = exchange.send(node, To { seat, tag: TAG_TOUCH }, Why::Write, message);
-            let state = sent.map_or_else(State::Failed, |()| State::Waiting);
-            seats.push(Touched { node, state, at: exchange.now.instant });
+            let message = Request::Touch { key, version, expires_at_ms };
+            let sent =
+                exchange.send(node, Correlation { index, tag: TAG_TOUCH }, Purpose::Write, message);
+            let state = sent.map_or_else(TouchState::Failed, |()| TouchState::Waiting);
+            replicas.push(TouchReplica { node, state, at: exchange.now.instant });
         }
-        self.phase = Phase::Touching { begun: exchange.now.instant, seats };
+        self.phase = TouchPhase::Touching { begun: exchange.now.instant, replicas };
         self.judge(exchange, false)
     }
 
-    /// Judges the answers so far; who has not given one by the time it `is_late` will not.
+    /// Evaluates the answers. `is_late`: the missing answers are no longer waited for.
     fn judge(&mut self, exchange: &Exchange, is_late: bool) -> Option<Outcome> {
-        let Phase::Touching { begun, seats } = &self.phase else { return None };
+        let TouchPhase::Touching { begun, replicas } = &self.phase else { return None };
         let needed = exchange.config.quorum.write as usize;
-        let count = |state| seats.iter().filter(|seat| seat.state == state).count();
-        let (applied, waiting) = (count(State::Applied), count(State::Waiting));
-        let knowers = applied + count(State::Gone);
-        let answers = knowers + count(State::Overtaken);
+        let count = |state| replicas.iter().filter(|replica| replica.state == state).count();
+        let (applied, waiting) = (count(TouchState::Applied), count(TouchState::Waiting));
+        let knowers = applied + count(TouchState::Gone);
+        let answers = knowers + count(TouchState::Overtaken);
         let open = if is_late { 0 } else { waiting };
         let outcome = if applied > 0 && knowers >= needed {
             Outcome::Touched(true)
         } else if answers >= needed && (open == 0 || knowers + open < needed) {
-            // A write or a delete has overtaken it where it counts, or nobody holds it any more.
+            // Enough replicas have a newer version, or no replica has the value any more.
             Outcome::Touched(false)
         } else if answers + waiting < needed {
-            failure(exchange, *begun, seats)
+            failure(exchange, *begun, replicas)
         } else {
             return None;
         };
-        self.phase = Phase::Done;
+        self.phase = TouchPhase::Done;
         Some(outcome)
     }
 }
 
-/// Returns how long to wait for a replica once the others have answered.
-fn patience(exchange: &Exchange) -> Duration {
-    exchange.current.timeout / 4
-}
-
-fn failure(exchange: &Exchange, begun: Instant, seats: &[Touched]) -> Outcome {
+fn failure(exchange: &Exchange, begun: Instant, replicas: &[TouchReplica]) -> Outcome {
     let now = exchange.now.instant;
-    let missing = |seat: &Touched| {
-        let (cause, at) = match seat.state {
-            State::Failed(cause) => (cause, seat.at),
-            State::Overtaken => (Cause::Conflict, seat.at),
-            State::Waiting => (exchange.why_missing(seat.node), now),
-            State::Applied | State::Gone => return None,
+    let missing = |replica: &TouchReplica| {
+        let (cause, at) = match replica.state {
+            TouchState::Failed(cause) => (cause, replica.at),
+            TouchState::Overtaken => (Cause::Conflict, replica.at),
+            TouchState::Waiting => (exchange.why_missing(replica.node), now),
+            TouchState::Applied | TouchState::Gone => return None,
         };
-        Some(Missing { node: seat.node, cause, elapsed: at.saturating_since(begun) })
+        Some(Missing { node: replica.node, cause, elapsed: at.saturating_since(begun) })
     };
-    let causes: Vec<_> = seats.iter().filter_map(missing).collect();
-    let received = (seats.len() - causes.len()) as u32;
+    let causes: Vec<_> = replicas.iter().filter_map(missing).collect();
+    let received = (replicas.len() - causes.len()) as u32;
     let required = exchange.config.quorum.write;
     Outcome::Failed(Error::Quorum(QuorumError { is_write: true, required, received, causes }))
 }
 
-/// The tag of a touch; the read's tags are far below.
+/// The tag of a touch; the read uses lower ones.
 const TAG_TOUCH: u8 = u8::MAX;

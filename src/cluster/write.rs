@@ -1,23 +1,27 @@
-//! A quorum write, in two rounds at the most, but for floors that rise meanwhile.
+//! A quorum write.
 //!
-//! Round one sends a fresh version to all replicas and is done at W `Applied`. `Superseded` is no
-//! ack here: the newer version may be of a write that was acknowledged long before this one began,
-//! by a client whose clock is ahead. A reader would then see the older write after the newer.
+//! The first round sends the record with a new version to all replicas and succeeds with W times
+//! `Applied`. `Superseded` is no acknowledgement yet: the newer version may be that of an earlier,
+//! acknowledged write by a client whose clock is ahead, and this write would be lost although it is
+//! the last.
 //!
-//! Round two observes the answers of N − W + 1 replicas, which meet every acknowledged write, and
-//! draws a version above all of them. Now `Superseded` can only be a concurrent write, and is an
-//! ack. It begins when round one can no longer succeed, or at a third of the deadline.
+//! The second round takes the answers of N − W + 1 replicas, among them at least one that knows
+//! each acknowledged write, and draws a version above all of these. Now `Superseded` can only mean
+//! a concurrent write and counts as an acknowledgement. The round begins when the first one can no
+//! longer succeed, or after a third of the timeout.
 //!
-//! `Forgot` is never an ack: a floor is no knowledge of this key. Nor is it observed while W can be
-//! reached without that node: after a restart floors are ahead of the clock by the largest drift,
-//! and whoever draws a version above one makes others wait for theirs. A floor that rises during
-//! round two, by a clear or by a replica that has forgotten a newer write, costs a round more.
+//! `Forgot` is never an acknowledgement, since a floor says nothing about this key. The new version
+//! is only drawn above a floor if there are not W replicas without one: after a restart, floors are
+//! ahead of the clock by the maximum drift, and a version above them makes other clients wait. If a
+//! floor rises during the second round, because of a clear or of a replica that forgot a newer
+//! write, there is another round.
 //!
-//! A fill has one round with the version of its ticket: what cannot be stored so is not stored, and
-//! a third of the deadline is as long as it waits for silent nodes once another refuses. A clear is
-//! a write to all nodes instead of a key's replicas; its record is a namespace's floor.
+//! A loaded value is written in one round with the version of its lease. If replicas refuse it, it
+//! is not stored, and silent nodes are waited for until a third of the timeout. A clear is a write
+//! of a namespace's floor to all nodes.
 
-mod seat;
+mod acks;
+mod replica;
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -27,47 +31,43 @@ use crate::index::sort_few;
 use crate::time::Instant;
 use crate::wire::{Reply, Version};
 
-use super::event::{Action, Cause, Error, Missing, Outcome, QuorumError, Ticket, Why};
-use super::exchange::{Exchange, To};
-use super::hint::{Missed, Record};
+use super::event::{Action, Cause, Error, LoadLease, Missing, Outcome, Purpose, QuorumError};
+use super::exchange::{Correlation, Exchange};
+use super::hint::{HintedRecord, MissedWrite};
 use super::rules::Rule;
-use super::tally::Tally;
-use seat::Seat;
+use acks::AckCount;
+use replica::WriteReplica;
 
-pub(super) use seat::State;
+pub(super) use replica::WriteState;
 
-/// One write.
 #[derive(Debug)]
 pub(super) struct Write {
     pub(super) subject: Subject,
     version: Version,
-    /// By how much longer than its TTL a record lives after its version: as old as a load was.
+    /// The time that the load took. The record lives longer than its TTL by this, because its
+    /// version is older.
     age: Duration,
-    seats: Vec<Seat>,
-    /// As many acks are needed.
+    replicas: Vec<WriteReplica>,
     needed: usize,
-    /// As many answers meet every acknowledged write.
+    /// With this many answers, every acknowledged write is known to one of the replicas.
     meeting: usize,
     round: u8,
     rounds_max: u8,
-    /// Whether the clock was set anew and round one begun again.
+    /// Whether the clock was reset and the first round started again.
     has_restarted: bool,
-    /// Whether a replica that applied it held a living record.
     removed: bool,
     pub(super) is_done: bool,
 }
 
-/// What is written.
 #[derive(Debug)]
 pub(super) enum Subject {
-    /// A value or, without one, a delete.
+    /// A value; `None` for a delete.
     Record { key: Vec<u8>, value: Option<Vec<u8>>, flags: u32, ttl: Duration },
     /// The floor of a namespace.
     Floor { namespace: Vec<u8> },
 }
 
 impl Write {
-    /// Returns a write to `replicas`; it has sent nothing.
     pub(super) fn new(exchange: &Exchange, replicas: Vec<u32>, subject: Subject) -> Self {
         let total = replicas.len();
         let quorum = exchange.config.quorum;
@@ -75,12 +75,12 @@ impl Write {
         let missing = (quorum.replicas - quorum.write) as usize;
         let is_floor = matches!(subject, Subject::Floor { .. });
         let reaches_all = is_floor && exchange.config.rules.holds(Rule::ClearAllNodes);
-        let seat = |node| Seat::new(node, exchange.now.instant);
+        let replica = |node| WriteReplica::new(node, exchange.now.instant);
         Self {
             subject,
             version: Version::ZERO,
             age: Duration::ZERO,
-            seats: replicas.into_iter().map(seat).collect(),
+            replicas: replicas.into_iter().map(replica).collect(),
             needed: if reaches_all { total - missing } else { write },
             meeting: total - write + 1,
             round: 1,
@@ -91,21 +91,20 @@ impl Write {
         }
     }
 
-    /// Makes this a fill: one round, with `version`.
+    /// Turns this into the write of a loaded value: one round, with `version`.
     pub(super) fn into_fill(mut self, version: Version) -> Self {
         self.version = version;
         self.rounds_max = 1;
         self
     }
 
-    /// Returns what the application asked for.
     pub(super) fn into_action(self) -> Action {
         let is_fill = self.rounds_max == 1;
         match self.subject {
             Subject::Floor { namespace } => Action::Clear { namespace },
             Subject::Record { key, value: None, .. } => Action::Delete { key },
             Subject::Record { key, value: Some(value), flags, ttl } if is_fill => {
-                Action::Fill { ticket: Ticket { key, version: self.version }, value, flags, ttl }
+                Action::Fill { ticket: LoadLease { key, version: self.version }, value, flags, ttl }
             }
             Subject::Record { key, value: Some(value), flags, ttl } => {
                 Action::Put { key, value, flags, ttl }
@@ -113,7 +112,6 @@ impl Write {
         }
     }
 
-    /// Sends the first round.
     pub(super) fn start(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
         if self.rounds_max == 1 && !exchange.config.rules.holds(Rule::FillBeforeLoad) {
             self.version = exchange.tick();
@@ -121,7 +119,7 @@ impl Write {
         if self.rounds_max > 1 {
             self.version = exchange.tick();
         } else if let Subject::Record { ttl, .. } = self.subject {
-            // The version is older than the load, the life begins after it.
+            // The version was drawn before the load, but the TTL starts now.
             let age_ms = exchange.wall_ms().saturating_sub(self.version.ms());
             let room = exchange.limits.ttl.saturating_sub(ttl);
             self.age = Duration::from_millis(age_ms).min(room);
@@ -130,75 +128,82 @@ impl Write {
         self.judge(exchange)
     }
 
-    /// Takes an answer; one to an earlier round says nothing of this one.
+    /// Handles an answer, unless it belongs to an earlier round.
     pub(super) fn answer(
         &mut self,
         exchange: &mut Exchange,
-        to: To,
+        to: Correlation,
         result: &Result<Reply, Cause>,
     ) -> Option<Outcome> {
-        // A later round finds removed what an earlier one has removed.
+        // In a later round, the record is already removed.
         self.removed |= matches!(result, Ok(Reply::Removed));
         if to.tag != self.tag() {
             return None;
         }
-        let seat = to.seat as usize;
-        self.seats[seat].at = exchange.now.instant;
-        self.seats[seat].state = match *result {
-            Ok(Reply::Applied | Reply::Removed) => State::Applied,
-            // Its clock is or was wrong: no write was acknowledged that high.
+        let replica = to.index as usize;
+        self.replicas[replica].at = exchange.now.instant;
+        self.replicas[replica].state = match *result {
+            Ok(Reply::Applied | Reply::Removed) => WriteState::Applied,
+            // A clock is or was wrong: no write was acknowledged with such a version.
             Ok(Reply::Superseded { version } | Reply::Forgot { floor: version })
                 if exchange.is_ahead(version) =>
             {
-                State::Failed(Cause::Clock)
+                WriteState::Failed(Cause::Clock)
             }
-            Ok(Reply::Superseded { version }) => State::Superseded(version),
-            Ok(Reply::Forgot { floor }) => State::Forgot(floor),
+            Ok(Reply::Superseded { version }) => WriteState::Superseded(version),
+            Ok(Reply::Forgot { floor }) => WriteState::Forgot(floor),
             Ok(Reply::Clock { wall_ms }) => self.early(exchange, wall_ms),
-            Ok(_) => State::Failed(Cause::Refused),
-            Err(cause) => State::Failed(cause),
+            Ok(_) => WriteState::Failed(Cause::Refused),
+            Err(cause) => WriteState::Failed(cause),
         };
         if self.is_done {
             return None;
         }
-        if let (Ok(Reply::Clock { .. }), State::Failed(_)) = (result, self.seats[seat].state) {
+        if let (Ok(Reply::Clock { .. }), WriteState::Failed(_)) =
+            (result, self.replicas[replica].state)
+        {
             self.restart(exchange);
         }
         self.judge(exchange)
     }
 
-    /// Looks at the time: sends again what was early, and begins round two at a third.
+    /// Handles a timer: sends early versions again, and starts the second round.
     pub(super) fn wake(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
-        for seat in 0..self.seats.len() {
-            if let State::Early(at) = self.seats[seat].state
+        for replica in 0..self.replicas.len() {
+            if let WriteState::Early(at) = self.replicas[replica].state
                 && at <= exchange.now.instant
             {
-                self.send(exchange, seat);
+                self.send(exchange, replica);
             }
         }
         if self.is_done { None } else { self.judge(exchange) }
     }
 
-    /// Returns when to look at the time again.
+    /// Returns when to call [`Write::wake`].
     pub(super) fn next_wake(&self, exchange: &Exchange) -> Option<Instant> {
         let patience = exchange.part(self.patience());
         let patience = (!self.is_done && patience > exchange.now.instant).then_some(patience);
-        let early = |seat: &Seat| if let State::Early(at) = seat.state { Some(at) } else { None };
-        self.seats.iter().filter_map(early).chain(patience).min()
+        let early = |replica: &WriteReplica| {
+            if let WriteState::Early(at) = replica.state { Some(at) } else { None }
+        };
+        self.replicas.iter().filter_map(early).chain(patience).min()
     }
 
-    /// Returns the failure of a write whose time is over.
+    /// Returns the failure of a write at its deadline.
     pub(super) fn expire(&mut self, exchange: &Exchange) -> Outcome {
         self.is_done = true;
         self.failure(exchange)
     }
 
-    /// Keeps a write that succeeded for the replicas that missed it.
+    /// After a successful write, stores hints for the replicas that missed it.
     pub(super) fn leave_hints(&self, exchange: &mut Exchange) {
         let missed = Arc::new(self.record());
-        for seat in &self.seats {
-            if matches!(seat.state, State::Waiting | State::Early(_) | State::Failed(_)) {
-                exchange.hint(seat.node, &missed);
+        for replica in &self.replicas {
+            if matches!(
+                replica.state,
+                WriteState::Waiting | WriteState::Early(_) | WriteState::Failed(_)
+            ) {
+                exchange.hint(replica.node, &missed);
             }
         }
     }
@@ -213,9 +218,9 @@ impl Write {
     fn verdict(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
         let rules = exchange.config.rules;
         let counts_superseded = self.round > 1 || !rules.holds(Rule::SupersededNoAck);
-        let mut tally = Tally::default();
-        for seat in &self.seats {
-            tally.record(seat.state);
+        let mut tally = AckCount::default();
+        for replica in &self.replicas {
+            tally.record(replica.state);
         }
         let forgot_acks = if rules.holds(Rule::ForgotNoAck) { 0 } else { tally.forgot };
         let superseded_acks = if counts_superseded { tally.superseded } else { 0 };
@@ -227,7 +232,7 @@ impl Write {
         let is_reachable = acks + tally.open >= self.needed;
         let may_wait = is_reachable && !exchange.is_past(self.patience());
         if self.round == self.rounds_max || self.round > 1 && tally.forgot == 0 {
-            // What refused a fill is newer, or may be.
+            // The key has a newer version, or may have one.
             let is_refused = self.rounds_max == 1 && tally.superseded + tally.forgot > 0;
             return match (is_reachable, is_refused) {
                 (false, false) => Some(self.failure(exchange)),
@@ -241,12 +246,13 @@ impl Write {
         self.next_round(exchange, tally)
     }
 
-    /// Begins another round if enough answers meet every acknowledged write.
-    fn next_round(&mut self, exchange: &mut Exchange, tally: Tally) -> Option<Outcome> {
+    /// Starts another round, if the answers include every acknowledged write.
+    fn next_round(&mut self, exchange: &mut Exchange, tally: AckCount) -> Option<Outcome> {
         let exact = tally.applied + tally.superseded;
         let open = if exchange.is_past(self.patience()) { 0 } else { tally.open };
-        // Floors are observed only as far as there are no acks or no meeting without them. Who has
-        // not answered may have the highest: no ack is expected of it, once floors are needed.
+        // Floors are only observed if the acknowledgements or the N − W + 1 answers would not be
+        // sufficient without them. A node that has not answered may have the highest floor, so it
+        // is not expected to acknowledge once floors are needed.
         let needs_floors = exact + open < self.needed;
         let for_acks = self.needed.saturating_sub(exact);
         let for_meeting = self.meeting.saturating_sub(exact);
@@ -255,7 +261,8 @@ impl Write {
             let may_come = tally.open > 0;
             return (!may_come).then(|| self.failure(exchange));
         }
-        let mut observed: Vec<Version> = self.seats.iter().filter_map(Seat::floor).collect();
+        let mut observed: Vec<Version> =
+            self.replicas.iter().filter_map(WriteReplica::floor).collect();
         sort_few(&mut observed, |&version| version);
         observed.truncate(floors);
         for version in observed {
@@ -268,36 +275,42 @@ impl Write {
         self.judge(exchange)
     }
 
-    /// Has lost links dialed if there is no quorum without them.
+    /// Requests new connections if there is no quorum without them.
     fn dial(&mut self, exchange: &mut Exchange) {
-        let failed = self.seats.iter().filter(|seat| matches!(seat.state, State::Failed(_)));
-        if self.seats.len() - failed.count() >= self.needed {
+        let failed =
+            self.replicas.iter().filter(|replica| matches!(replica.state, WriteState::Failed(_)));
+        if self.replicas.len() - failed.count() >= self.needed {
             return;
         }
-        for seat in 0..self.seats.len() {
-            let Seat { node, state, .. } = self.seats[seat];
-            if state == State::Failed(Cause::Down) && exchange.dial(node) {
-                self.send(exchange, seat);
+        for replica in 0..self.replicas.len() {
+            let WriteReplica { node, state, .. } = self.replicas[replica];
+            if state == WriteState::Failed(Cause::Down) && exchange.dial(node) {
+                self.send(exchange, replica);
             }
         }
     }
 
-    /// Returns what to do with a replica whose clock is behind the version: wait for it, if there
-    /// is so much time.
-    fn early(&self, exchange: &Exchange, wall_ms: u64) -> State {
+    /// Returns the state of a replica whose clock is behind the version: the write is sent again
+    /// later if there is enough time.
+    fn early(&self, exchange: &Exchange, wall_ms: u64) -> WriteState {
         let latest_ms = wall_ms.saturating_add(exchange.limits.drift_ms);
         let ahead_ms = self.version.ms().saturating_sub(latest_ms);
         let at = exchange.now.instant + Duration::from_millis(ahead_ms + 1);
-        if at < exchange.part((1, 1)) { State::Early(at) } else { State::Failed(Cause::Clock) }
+        if at < exchange.part((1, 1)) {
+            WriteState::Early(at)
+        } else {
+            WriteState::Failed(Cause::Clock)
+        }
     }
 
-    /// Sets the clock anew by those who refuse and begins round one again, once, if it is not the
-    /// clocks of a few nodes that are wrong: the others make a quorum without them. What replicas
-    /// have applied stays: a write may act twice.
+    /// Resets the clock by the refusals and starts the first round again, once. Does nothing if a
+    /// quorum is possible without the nodes that refused, since then their clocks are wrong.
+    /// Replicas that have applied the write keep it, so it may take effect twice.
     fn restart(&mut self, exchange: &mut Exchange) {
-        let is_refusal = |seat: &&Seat| seat.state == State::Failed(Cause::Clock);
-        let refusals = self.seats.iter().filter(is_refusal).count();
-        if refusals + self.needed <= self.seats.len() {
+        let is_refusal =
+            |replica: &&WriteReplica| replica.state == WriteState::Failed(Cause::Clock);
+        let refusals = self.replicas.iter().filter(is_refusal).count();
+        if refusals + self.needed <= self.replicas.len() {
             return;
         }
         exchange.reset_clock();
@@ -319,24 +332,27 @@ impl Write {
             Subject::Record { key, .. } => exchange.near.write(now, key, self.version),
             Subject::Floor { namespace } => exchange.near.clear(now, namespace, self.version),
         }
-        for seat in 0..self.seats.len() {
-            self.send(exchange, seat);
+        for replica in 0..self.replicas.len() {
+            self.send(exchange, replica);
         }
     }
 
-    fn send(&mut self, exchange: &mut Exchange, seat: usize) {
-        let to = To { seat: seat as u32, tag: self.tag() };
+    fn send(&mut self, exchange: &mut Exchange, replica: usize) {
+        let to = Correlation { index: replica as u32, tag: self.tag() };
         let message = self.record().to_message();
-        let result = exchange.send(self.seats[seat].node, to, Why::Write, message);
-        self.seats[seat].state = result.map_or_else(State::Failed, |()| State::Waiting);
+        let result = exchange.send(self.replicas[replica].node, to, Purpose::Write, message);
+        self.replicas[replica].state =
+            result.map_or_else(WriteState::Failed, |()| WriteState::Waiting);
     }
 
-    /// Returns the record or the floor of this round.
-    fn record(&self) -> Missed {
+    /// Returns the record or floor of this round.
+    fn record(&self) -> MissedWrite {
         let version = self.version;
         match &self.subject {
-            Subject::Floor { namespace } => Missed::Floor { namespace: namespace.clone(), version },
-            Subject::Record { key, value, flags, ttl } => Missed::Record(Record {
+            Subject::Floor { namespace } => {
+                MissedWrite::Floor { namespace: namespace.clone(), version }
+            }
+            Subject::Record { key, value, flags, ttl } => MissedWrite::Record(HintedRecord {
                 key: key.clone(),
                 version,
                 expires_at_ms: version.ms() + (*ttl + self.age).as_millis() as u64,
@@ -346,28 +362,29 @@ impl Write {
         }
     }
 
-    /// Returns after which part of the deadline silent nodes are not waited for: a third, a half,
-    /// three fifths, and so on.
+    /// Returns the fraction of the timeout after which silent nodes are no longer waited for: a
+    /// third in the first round, then a half, three fifths and so on.
     fn patience(&self) -> (u32, u32) {
         (u32::from(self.round), u32::from(self.round) + 2)
     }
 
-    /// Returns the number of this round, counting a beginning anew.
+    /// Returns the tag of this round. After a restart the tags differ.
     const fn tag(&self) -> u8 {
         self.round + if self.has_restarted { ROUNDS_MAX } else { 0 }
     }
 
     fn failure(&self, exchange: &Exchange) -> Outcome {
         let is_ack = |state| {
-            state == State::Applied || (self.round > 1 && matches!(state, State::Superseded(_)))
+            state == WriteState::Applied
+                || (self.round > 1 && matches!(state, WriteState::Superseded(_)))
         };
-        let received = self.seats.iter().filter(|seat| is_ack(seat.state)).count() as u32;
-        let failed = self.seats.iter().filter(|seat| !is_ack(seat.state));
+        let received = self.replicas.iter().filter(|replica| is_ack(replica.state)).count() as u32;
+        let failed = self.replicas.iter().filter(|replica| !is_ack(replica.state));
         let (begun, now) = (exchange.current.started.instant, exchange.now.instant);
-        let missing = |seat: &Seat| {
-            let at = if seat.state == State::Waiting { now } else { seat.at };
+        let missing = |replica: &WriteReplica| {
+            let at = if replica.state == WriteState::Waiting { now } else { replica.at };
             let elapsed = at.saturating_since(begun);
-            Missing { node: seat.node, cause: seat.cause(exchange), elapsed }
+            Missing { node: replica.node, cause: replica.cause(exchange), elapsed }
         };
         let causes = failed.map(missing).collect();
         let required = self.needed as u32;
@@ -375,5 +392,5 @@ impl Write {
     }
 }
 
-/// A write that floors refuse in each of so many rounds has failed.
+/// After this many rounds that floors have refused, the write fails.
 const ROUNDS_MAX: u8 = 8;

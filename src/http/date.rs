@@ -1,4 +1,4 @@
-//! HTTP-date in its three formats (RFC 9110, 5.6.7), read strictly.
+//! Parses HTTP-date in its three formats (RFC 9110, 5.6.7).
 //!
 //! ```text
 //! Sun, 06 Nov 1994 08:49:37 GMT    IMF-fixdate
@@ -6,24 +6,23 @@
 //! Sun Nov  6 08:49:37 1994         asctime
 //! ```
 //!
-//! Strictly, since whatever is not a date in Expires means "already expired": case and spaces
-//! count,
-//! and there is no day beyond its month. The weekday must be one; that it is the right one is not
-//! checked.
+//! The parser is strict, because an invalid date in Expires means "already expired". Case and
+//! spaces must match, and the day must exist in its month. The weekday must be a valid name, but
+//! may be the wrong day.
 
 const DAYS: [&str; 7] =
     ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
 const MONTHS: &str = "JanFebMarAprMayJunJulAugSepOctNovDec";
 
-// What comes after the weekday. A letter of `PARTS` is a digit of that part, `O` the month's name,
-// `_` a digit of the day or a space; anything else is itself.
+// The formats after the weekday. A letter of `PARTS` is a digit of that part, `O` a letter of the
+// month, `_` a digit of the day or a space. Every other character stands for itself.
 const IMF_FIXDATE: &str = ", dd OOO yyyy hh:mm:ss GMT";
 const RFC_850: &str = ", dd-OOO-yy hh:mm:ss GMT";
 const ASCTIME: &str = " OOO _d hh:mm:ss yyyy";
 const PARTS: &[u8; 5] = b"ydhms";
 
-/// Returns the moment that `text` names, in milliseconds since 1970. `now` settles the century of
-/// a year of two digits: one that would be more than 50 years ahead is past.
+/// Returns the date in `text` in milliseconds since 1970. A year of two digits that would be more
+/// than 50 years after `now_ms` is in the previous century.
 pub fn http_date(text: &str, now_ms: i64) -> Option<i64> {
     let bytes = text.as_bytes();
     let comma = bytes.iter().position(|&byte| byte == b',');
@@ -45,13 +44,13 @@ pub fn http_date(text: &str, now_ms: i64) -> Option<i64> {
             year -= 100;
         }
     }
-    // A leap second is let in.
+    // Seconds may be 60: a leap second.
     let is_time = hour < 24 && minute < 60 && second <= 60;
     let seconds = hour * 3600 + minute * 60 + second;
     if is_weekday && is_time { moment((year, month, day), seconds) } else { None }
 }
 
-/// Reads what has this format: the numbers of `PARTS`, and the month, from 1.
+/// Parses `text` by a format. Returns the numbers in the order of `PARTS`, and the month from 1.
 fn read(text: &[u8], format: &[u8]) -> Option<([i64; 5], i64)> {
     let (mut parts, mut month) = ([0; 5], 0);
     if text.len() != format.len() {
@@ -91,15 +90,15 @@ fn moment((year, month, day): (i64, i64, i64), seconds: i64) -> Option<i64> {
 }
 
 /// Counts years from March, so that the leap day is the last of its year.
-const fn days_since_1970(year: i64, month: i64, day: i64) -> i64 {
+pub(crate) const fn days_since_1970(year: i64, month: i64, day: i64) -> i64 {
     let year = if month < 3 { year - 1 } else { year };
     let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
     let leaps = year.div_euclid(4) - year.div_euclid(100) + year.div_euclid(400);
     year * 365 + leaps + day_of_year - 719_468
 }
 
-/// Returns the year of a moment, wrong by one at most in its first and last days: near enough for
-/// a rule that speaks of 50 years.
+/// Returns the year of `now_ms`. Around New Year it may be off by one, which does not matter to the
+/// rule of 50 years.
 const fn year_of(now_ms: i64) -> i64 {
     1970 + now_ms.div_euclid(31_556_952_000)
 }

@@ -1,16 +1,15 @@
 //! Cache-Control (RFC 9111, 5.2), with stale-while-revalidate and stale-if-error (RFC 5861) and
 //! immutable (RFC 8246).
 //!
-//! One set for requests and responses: where a directive has no meaning, nobody asks for it.
-//! Several
-//! lines are one list. Where a directive comes twice, the shorter time counts, and one that is no
-//! number counts as 0: whoever is unclear gets a response that is asked for again (4.2.1).
+//! Requests and responses share one set of directives; the rules read only those that apply to the
+//! message. Several lines form one list. If a duration is repeated, the shorter one counts, and an
+//! invalid number counts as 0, so unclear directives lead to revalidation (4.2.1).
 
 use super::delta::{DELTA_MAX, delta_seconds};
-use super::fields::trim;
 use super::list::{argument, members};
+use super::text::trim;
 
-/// Directives without argument, as bits.
+/// Directives without an argument, as bits.
 pub(super) mod flag {
     pub(crate) const NO_STORE: u32 = 1;
     pub(crate) const NO_CACHE: u32 = 1 << 1;
@@ -23,13 +22,13 @@ pub(super) mod flag {
     pub(crate) const IMMUTABLE: u32 = 1 << 8;
     pub(crate) const PRE_CHECK: u32 = 1 << 9;
     pub(crate) const POST_CHECK: u32 = 1 << 10;
-    /// `no-cache` or `private` names fields: they are left out of what is stored.
+    /// `no-cache` or `private` lists fields, which are not stored with the response.
     pub(crate) const NAMES_FIELDS: u32 = 1 << 11;
 }
 
-/// Directives that are a time, as places.
+/// Directives with a duration; the number is the index in `Directives::spans`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Span {
+pub(super) enum DurationDirective {
     MaxAge,
     SMaxAge,
     MinFresh,
@@ -40,11 +39,10 @@ pub(super) enum Span {
 
 const SPANS: usize = 6;
 
-/// What the directives of one message say.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Directives {
     flags: u32,
-    /// In seconds; [`NONE`] for a time that nobody says.
+    /// In seconds, [`NONE`] if absent.
     spans: [i64; SPANS],
 }
 
@@ -69,36 +67,35 @@ impl Directives {
         }
     }
 
-    /// Returns a time in milliseconds.
-    pub(super) fn span_ms(&self, span: Span) -> Option<i64> {
+    pub(super) fn span_ms(&self, span: DurationDirective) -> Option<i64> {
         let seconds = self.spans[span as usize];
         (seconds != NONE).then_some(seconds * 1_000)
     }
 
-    /// Sets a time, whatever it was before.
-    pub(super) fn set_span(&mut self, span: Span, seconds: i64) {
+    /// Sets a duration and replaces an earlier one.
+    pub(super) fn set_span(&mut self, span: DurationDirective, seconds: i64) {
         self.spans[span as usize] = seconds;
     }
 
-    /// Reads one line of Cache-Control.
     #[inline(never)]
     pub(super) fn read(&mut self, line: &str) {
         for member in members(line) {
             let (name, argument) = argument(member);
-            let (name, is_shaped) = match name.as_bytes() {
-                // White space before `=` is an error that must not make a directive disappear.
+            let (name, is_valid) = match name.as_bytes() {
+                // White space before `=` is invalid, but the directive still counts.
                 [.., b' ' | b'\t'] => (trim(name), false),
                 _ => (name, true),
             };
             match meaning(name) {
-                Some(Meaning::Flag(flags)) => self.raise(flags, argument),
-                Some(Meaning::Span(span)) => self.lower(span, argument.filter(|_| is_shaped)),
+                Some(DirectiveKind::Flag(flags)) => self.raise(flags, argument),
+                Some(DirectiveKind::Span(span)) => self.lower(span, argument.filter(|_| is_valid)),
                 None => {}
             }
         }
     }
 
-    /// What comes with the boilerplate `pre-check=0, post-check=0` was copied, not meant.
+    /// Ignores the restrictions of a response that has both `pre-check` and `post-check`: sites
+    /// copy that line without the intent to forbid caching.
     pub(super) fn drop_cargo_cult(&mut self) -> bool {
         let is_cult = self.has(flag::PRE_CHECK) && self.has(flag::POST_CHECK);
         if is_cult {
@@ -109,55 +106,56 @@ impl Directives {
 
     fn raise(&mut self, flags: u32, argument: Option<&str>) {
         let may_name = flags & (flag::NO_CACHE | flag::PRIVATE) != 0;
-        // An empty list of names is an error; the directive itself is the safer reading.
+        // With an empty list of fields, the directive applies to the whole response, which is
+        // safer.
         let names = argument.is_some_and(|list| !trim(list).is_empty());
         self.set(if may_name && names { flag::NAMES_FIELDS } else { flags }, true);
     }
 
-    fn lower(&mut self, span: Span, argument: Option<&str>) {
+    fn lower(&mut self, span: DurationDirective, argument: Option<&str>) {
         let held = &mut self.spans[span as usize];
         let seconds = match argument {
             Some(text) => delta_seconds(text).unwrap_or(0),
-            // Without a limit any staleness will do (5.2.1.2).
-            None if span == Span::MaxStale => DELTA_MAX,
+            // `max-stale` without an argument accepts any staleness (5.2.1.2).
+            None if span == DurationDirective::MaxStale => DELTA_MAX,
             None => 0,
         };
-        // `min-fresh` asks for more: the larger one is the safer one.
-        let is_safer = if span == Span::MinFresh { seconds > *held } else { seconds < *held };
+        // For `min-fresh` the longer duration is the safer one.
+        let is_safer =
+            if span == DurationDirective::MinFresh { seconds > *held } else { seconds < *held };
         if *held == NONE || is_safer {
             *held = seconds;
         }
     }
 }
 
-/// What a directive's name means.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Meaning {
+pub(super) enum DirectiveKind {
     Flag(u32),
-    Span(Span),
+    Span(DurationDirective),
 }
 
-const NAMES: [(&str, Meaning); 17] = [
-    ("max-age", Meaning::Span(Span::MaxAge)),
-    ("s-maxage", Meaning::Span(Span::SMaxAge)),
-    ("min-fresh", Meaning::Span(Span::MinFresh)),
-    ("max-stale", Meaning::Span(Span::MaxStale)),
-    ("stale-while-revalidate", Meaning::Span(Span::StaleWhileRevalidate)),
-    ("stale-if-error", Meaning::Span(Span::StaleIfError)),
-    ("no-store", Meaning::Flag(flag::NO_STORE)),
-    ("no-cache", Meaning::Flag(flag::NO_CACHE)),
-    ("private", Meaning::Flag(flag::PRIVATE)),
-    ("public", Meaning::Flag(flag::PUBLIC)),
-    ("must-revalidate", Meaning::Flag(flag::MUST_REVALIDATE)),
-    ("proxy-revalidate", Meaning::Flag(flag::PROXY_REVALIDATE)),
-    ("must-understand", Meaning::Flag(flag::MUST_UNDERSTAND)),
-    ("only-if-cached", Meaning::Flag(flag::ONLY_IF_CACHED)),
-    ("immutable", Meaning::Flag(flag::IMMUTABLE)),
-    ("pre-check", Meaning::Flag(flag::PRE_CHECK)),
-    ("post-check", Meaning::Flag(flag::POST_CHECK)),
+const NAMES: [(&str, DirectiveKind); 17] = [
+    ("max-age", DirectiveKind::Span(DurationDirective::MaxAge)),
+    ("s-maxage", DirectiveKind::Span(DurationDirective::SMaxAge)),
+    ("min-fresh", DirectiveKind::Span(DurationDirective::MinFresh)),
+    ("max-stale", DirectiveKind::Span(DurationDirective::MaxStale)),
+    ("stale-while-revalidate", DirectiveKind::Span(DurationDirective::StaleWhileRevalidate)),
+    ("stale-if-error", DirectiveKind::Span(DurationDirective::StaleIfError)),
+    ("no-store", DirectiveKind::Flag(flag::NO_STORE)),
+    ("no-cache", DirectiveKind::Flag(flag::NO_CACHE)),
+    ("private", DirectiveKind::Flag(flag::PRIVATE)),
+    ("public", DirectiveKind::Flag(flag::PUBLIC)),
+    ("must-revalidate", DirectiveKind::Flag(flag::MUST_REVALIDATE)),
+    ("proxy-revalidate", DirectiveKind::Flag(flag::PROXY_REVALIDATE)),
+    ("must-understand", DirectiveKind::Flag(flag::MUST_UNDERSTAND)),
+    ("only-if-cached", DirectiveKind::Flag(flag::ONLY_IF_CACHED)),
+    ("immutable", DirectiveKind::Flag(flag::IMMUTABLE)),
+    ("pre-check", DirectiveKind::Flag(flag::PRE_CHECK)),
+    ("post-check", DirectiveKind::Flag(flag::POST_CHECK)),
 ];
 
-/// Returns what `name` means, in any case; `None` for an extension that is not known.
-pub(super) fn meaning(name: &str) -> Option<Meaning> {
+/// Returns the meaning of `name`, in upper or lower case; `None` if it is unknown.
+pub(super) fn meaning(name: &str) -> Option<DirectiveKind> {
     NAMES.iter().find(|(known, _)| known.eq_ignore_ascii_case(name)).map(|&(_, meaning)| meaning)
 }

@@ -1,27 +1,29 @@
-//! A header block as text (RFC 9110, 5): `name:value\n` a line, names in lower case, in order.
+//! Header blocks as text: lines `name:value\n` in their order, with names in lower case.
 //!
-//! Nothing is copied and nothing is allocated: a field is two slices of the block. A line without a
-//! colon or a name is no field. Each decision goes over a block once and takes what it knows.
+//! Reading copies and allocates nothing: a field is two slices of the block. Lines without a colon
+//! or a name are skipped.
 
-use super::list::Tokens;
+use super::list::TokenList;
+use super::text::{split_at_byte, trim, until};
 
-/// The longest block that is looked at, in bytes; what is longer is neither stored nor used. Node
-/// refuses 16 KiB by itself, most servers 8 or 32.
+/// The maximum length of a header block in bytes. Longer ones are neither stored nor used. Node
+/// limits them to 16 KiB by default, most servers to 8 or 32.
 pub const HEAD_BYTES_MAX: usize = 64 * 1024;
-/// The most lines that a block may have; so what compares each with each ends soon.
+/// The maximum number of lines in a block. It bounds the loops that compare all lines with each
+/// other.
 pub const HEAD_LINES_MAX: usize = 1_000;
 
-/// The lines of a header block, of one message.
+/// The header fields of one message.
 #[derive(Debug, Clone, Copy)]
 pub struct Fields<'a> {
     block: &'a str,
 }
 
-/// A field's name, lower case, and its value without white space around it.
+/// A field's name in lower case, and its value without surrounding white space.
 pub type Field<'a> = (&'a str, &'a str);
 
 impl<'a> Fields<'a> {
-    /// Returns the fields of `block`; looks at nothing yet.
+    /// Returns the fields of `block` without parsing it.
     pub const fn new(block: &'a str) -> Self {
         Self { block }
     }
@@ -30,7 +32,7 @@ impl<'a> Fields<'a> {
     /// lines.
     pub fn is_too_long(self) -> bool {
         let length = self.block.len();
-        // Most blocks are too short to have so many lines.
+        // Skips the count for short blocks, which cannot have that many lines.
         length > HEAD_BYTES_MAX
             || length > HEAD_LINES_MAX
                 && self.block.bytes().filter(|&byte| byte == b'\n').count() > HEAD_LINES_MAX
@@ -41,25 +43,25 @@ impl<'a> Fields<'a> {
         self.block
     }
 
-    /// Returns the fields in order.
+    /// Returns the fields in their order.
     pub const fn iter(self) -> Iter<'a> {
         Iter { rest: self.block }
     }
 
-    /// Returns the values of the lines called `name`, in any case, in order. O(length of the
-    /// block).
+    /// Returns the values of all fields `name`, in upper or lower case, in their order. O(length of
+    /// the block).
     pub const fn values<'n>(self, name: &'n str) -> Values<'a, 'n> {
         Values { fields: self.iter(), name }
     }
 
-    /// Returns the value of the first line called `name`.
+    /// Returns the value of the first field `name`.
     pub fn first(self, name: &str) -> Option<&'a str> {
         self.values(name).next()
     }
 
-    /// Returns the members of all lines called `name`, which hold no strings.
-    pub(super) fn tokens<'n>(self, name: &'n str) -> Listed<'a, 'n> {
-        Listed { lines: self.values(name), line: Tokens::of("") }
+    /// Returns the list members of all fields `name`, which must not contain quoted strings.
+    pub(super) fn tokens<'n>(self, name: &'n str) -> ListMembers<'a, 'n> {
+        ListMembers { lines: self.values(name), line: TokenList::of("") }
     }
 }
 
@@ -72,7 +74,7 @@ impl<'a> IntoIterator for Fields<'a> {
     }
 }
 
-/// Goes over the fields of a block.
+/// An iterator over the fields of a block.
 #[derive(Debug, Clone)]
 pub struct Iter<'a> {
     rest: &'a str,
@@ -81,7 +83,7 @@ pub struct Iter<'a> {
 impl<'a> Iterator for Iter<'a> {
     type Item = Field<'a>;
 
-    #[inline(never)] // Once for all the loops over fields: size.
+    #[inline(never)] // For size: many loops use it.
     fn next(&mut self) -> Option<Field<'a>> {
         while !self.rest.is_empty() {
             let line = until(&mut self.rest, b'\n');
@@ -95,7 +97,7 @@ impl<'a> Iterator for Iter<'a> {
     }
 }
 
-/// Goes over the values of lines of one name.
+/// An iterator over the values of the fields with one name.
 #[derive(Debug, Clone)]
 pub struct Values<'a, 'n> {
     fields: Iter<'a>,
@@ -116,13 +118,13 @@ impl<'a> Iterator for Values<'a, '_> {
     }
 }
 
-/// Goes over the members of several lines as if they were one.
-pub(super) struct Listed<'a, 'n> {
+/// An iterator over the list members of several lines.
+pub(super) struct ListMembers<'a, 'n> {
     lines: Values<'a, 'n>,
-    line: Tokens<'a>,
+    line: TokenList<'a>,
 }
 
-impl<'a> Iterator for Listed<'a, '_> {
+impl<'a> Iterator for ListMembers<'a, '_> {
     type Item = &'a str;
 
     #[inline(never)]
@@ -131,41 +133,7 @@ impl<'a> Iterator for Listed<'a, '_> {
             if let Some(token) = self.line.next() {
                 return Some(token);
             }
-            self.line = Tokens::of(self.lines.next()?);
+            self.line = TokenList::of(self.lines.next()?);
         }
     }
-}
-
-/// Returns what is before the first `byte` and leaves what is after it; all of it if there is none.
-pub(super) fn until<'a>(rest: &mut &'a str, byte: u8) -> &'a str {
-    let (before, after) = split_at_byte(rest, byte).unwrap_or((rest, ""));
-    *rest = after;
-    before
-}
-
-/// Returns what is before and after the first `byte`, which is ASCII.
-#[inline(never)]
-pub(super) fn split_at_byte(text: &str, byte: u8) -> Option<(&str, &str)> {
-    let at = text.as_bytes().iter().position(|&other| other == byte)?;
-    Some((text.get(..at)?, text.get(at + 1..)?))
-}
-
-/// Returns `text` without optional white space around it (RFC 9110, 5.6.3); a carriage return goes
-/// too.
-#[inline(never)]
-pub(super) fn trim(text: &str) -> &str {
-    let mut bytes = text.as_bytes();
-    let is_space = |byte: &u8| matches!(byte, b' ' | b'\t' | b'\r');
-    while let [first, rest @ ..] = bytes
-        && is_space(first)
-    {
-        bytes = rest;
-    }
-    let start = text.len() - bytes.len();
-    while let [rest @ .., last] = bytes
-        && is_space(last)
-    {
-        bytes = rest;
-    }
-    text.get(start..start + bytes.len()).unwrap_or_default()
 }

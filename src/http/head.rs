@@ -1,4 +1,4 @@
-//! What the response to a HEAD says of a stored response to a GET (RFC 9111, 4.3.5).
+//! Updates a stored response to a GET from the response to a HEAD (RFC 9111, 4.3.5).
 
 use super::fields::Fields;
 use super::tag::Tag;
@@ -6,15 +6,15 @@ use super::tag::Tag;
 /// What to do with the stored response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HeadVerdict {
-    /// Nothing: the HEAD did not succeed.
+    /// Leave it unchanged: the HEAD did not succeed.
     None,
-    /// Update it as by a 304.
+    /// Update its header fields as after a 304.
     Update,
-    /// It has changed at the origin: it is not to be used without validation.
+    /// It has changed at the origin: revalidate it before the next use.
     Invalidate,
 }
 
-/// Returns what a HEAD's response says of a stored response to a GET of the same variant.
+/// Compares the response to a HEAD with a stored response to a GET of the same variant.
 pub fn head(stored: &str, status: u16, update: &str) -> HeadVerdict {
     if status != 200 {
         return HeadVerdict::None;
@@ -25,7 +25,7 @@ pub fn head(stored: &str, status: u16, update: &str) -> HeadVerdict {
             Tag::read(stored).is_like(Tag::read(update))
         }
         (Some(stored), Some(update)) => stored == update,
-        // What only one of them says contradicts nothing.
+        // A field that only one of them has is no difference.
         _ => true,
     };
     let are_same = ["etag", "last-modified", "content-length"].into_iter().all(is_same);

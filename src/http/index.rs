@@ -1,50 +1,50 @@
-//! Which responses stay: slots that weigh as many bytes as they hold.
+//! Decides which responses are evicted. The size of a response in bytes is its weight.
 //!
-//! The policy is one of a set of [`crate::policy`], chosen by name; a new one there is a name more
-//! here and nothing else. Weights are bytes, so capacity, admission and victims are counted in
-//! bytes; entries do not expire by themselves, since a stale response is worth a validation.
+//! Any policy of [`crate::policy`] can be used; capacity, admission and eviction count bytes.
+//! Entries do not expire, since a stale response can still be revalidated.
 
 use crate::index::{Moment, NO_SLOT};
 use crate::policy::{AnyPolicy, Policies, PolicyKind, STAMP_LIMIT};
 use crate::store::{Capacity, Removal, Slots};
 
-/// What was asked for and what was here.
+/// Hits, misses and evictions since the start.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ByteCounts {
-    /// Requests that were answered from here.
+    /// Requests that were answered from the cache.
     pub hits: u64,
-    /// Requests that were not.
+    /// Requests that were not answered from the cache.
     pub misses: u64,
-    /// The bytes of the hits.
+    /// The total size of the hits, in bytes.
     pub hit_bytes: u64,
-    /// The bytes of the misses.
+    /// The total size of the misses, in bytes.
     pub miss_bytes: u64,
-    /// Entries that had to go.
+    /// Entries that were evicted.
     pub evictions: u64,
-    /// Entries that were not let in.
+    /// Entries that the policy refused.
     pub refusals: u64,
 }
 
-/// Slots by bytes.
+/// The slots of stored responses, by size.
 #[derive(Debug)]
 pub struct ByteIndex<T, P = AnyPolicy> {
     slots: Slots<T, P>,
     stamp: u32,
     counts: ByteCounts,
-    /// The clock stands still: no entry here has a deadline.
+    /// A constant: entries here have no deadlines.
     now: T,
 }
 
 impl<T: Moment, P: Policies> ByteIndex<T, P> {
-    /// Returns an index without entries; `origin` is any moment. Allocates nothing.
+    /// Returns an empty index; `origin` may be any moment. Allocates nothing.
     pub fn new(kind: PolicyKind, capacity: Capacity, origin: T) -> Self {
         let slots = Slots::new(kind, capacity);
         Self { slots, stamp: 0, counts: ByteCounts::default(), now: origin }
     }
 
-    /// Takes in an entry of `bytes` whose key has `hash`, or gives the one in `held`
-    /// ([`NO_SLOT`]: none) another weight. Returns its slot; `None` if it may not stay, and then
-    /// `held` is free. [`ByteIndex::victims`] says who had to go. Amortised O(1).
+    /// Adds an entry of `bytes` whose key has the hash `hash`. If `held` is not [`NO_SLOT`],
+    /// changes the weight of that entry instead. Returns the slot, or `None` if the entry was
+    /// refused; then `held` is free. [`ByteIndex::victims`] returns the evicted entries. Amortised
+    /// O(1).
     pub fn put(&mut self, held: u32, hash: u32, bytes: u64) -> Option<u32> {
         self.slots.forget_removals();
         let stamp = self.next_stamp();
@@ -58,13 +58,13 @@ impl<T: Moment, P: Policies> ByteIndex<T, P> {
         slot
     }
 
-    /// Returns the slots that the last [`ByteIndex::put`] or [`ByteIndex::resize`] took from their
-    /// entries; the first of them may already be another's.
+    /// Returns the slots that the last [`ByteIndex::put`] or [`ByteIndex::resize`] evicted. The
+    /// first of them may be in use again.
     pub fn victims(&self) -> &[Removal] {
         self.slots.removals()
     }
 
-    /// Counts a hit of `bytes` of the entry in `slot`. O(1).
+    /// Counts a hit of `bytes` on the entry in `slot`. O(1).
     pub fn touch(&mut self, slot: u32, bytes: u64) {
         let stamp = self.next_stamp();
         self.slots.touch(slot, stamp);
@@ -78,18 +78,18 @@ impl<T: Moment, P: Policies> ByteIndex<T, P> {
         self.counts.miss_bytes += bytes;
     }
 
-    /// Frees `slot` at its owner's wish. O(1).
+    /// Removes the entry in `slot`. O(1).
     pub fn remove(&mut self, slot: u32) {
         self.slots.remove(slot);
     }
 
-    /// Frees every slot. What was counted stays.
+    /// Removes all entries and keeps the statistics.
     pub fn clear(&mut self) {
         self.slots.clear();
         self.stamp = 0;
     }
 
-    /// Changes how many bytes may be held; who has to go for it are the victims.
+    /// Changes the capacity in bytes; [`ByteIndex::victims`] returns the evicted entries.
     pub fn resize(&mut self, bytes: u64) {
         self.slots.forget_removals();
         let stamp = self.next_stamp();
@@ -97,17 +97,17 @@ impl<T: Moment, P: Policies> ByteIndex<T, P> {
         self.counts.evictions += self.slots.removals().len() as u64;
     }
 
-    /// Returns the bytes held. O(1).
+    /// Returns the size of all entries in bytes. O(1).
     pub fn bytes(&self) -> u64 {
         self.slots.weight()
     }
 
-    /// Returns how many entries are held. O(1).
+    /// Returns the number of entries. O(1).
     pub fn held(&self) -> u32 {
         self.slots.held()
     }
 
-    /// Returns what was counted. O(1).
+    /// Returns the statistics. O(1).
     pub fn counts(&self) -> ByteCounts {
         self.counts
     }
@@ -120,11 +120,11 @@ impl<T: Moment, P: Policies> ByteIndex<T, P> {
         self.stamp - 1
     }
 
-    /// Checks what must always hold.
+    /// Checks the invariants of the index.
     ///
     /// # Panics
     ///
-    /// Panics if it does not.
+    /// Panics if one is violated.
     #[cfg(any(test, debug_assertions))]
     pub fn validate(&self) {
         self.slots.validate();

@@ -1,12 +1,13 @@
-//! What a request that is not safe makes invalid (RFC 9111, 4.4).
+//! Which stored responses an unsafe request invalidates (RFC 9111, 4.4).
 
 use super::fields::Fields;
 
-/// Returns the references beside the request's own URL: Location and Content-Location, each if it
-/// is there. `None`: nothing becomes invalid, since the method is safe or the response an error.
+/// Returns the values of Location and Content-Location, each if present: the responses stored for
+/// them are invalidated, and so is that for the request's own URL. `None` if nothing is, since the
+/// method is safe or the request failed.
 ///
-/// They are as the response says them. The caller resolves them against the request's URL and drops
-/// those of another origin: else one site could empty another's cache.
+/// The caller resolves the values against the request's URL and must ignore those of another
+/// origin; otherwise one site could empty the cache of another.
 pub fn invalidates<'a>(
     method: &str,
     status: u16,

@@ -1,17 +1,17 @@
 //! Comma-separated lists, quoted strings and parameters (RFC 9110, 5.6.1, 5.6.4, 5.6.6).
 //!
-//! A comma inside a quoted string separates nothing, so `extension="max-age=3600"` is one member.
-//! A quotation mark begins a string only after `=`, and only if another one ends it: otherwise an
-//! unfinished one would hide whatever comes after it, a `no-store` perhaps.
+//! A comma inside a quoted string does not end a member, so `extension="max-age=3600"` is one
+//! member. A quotation mark only starts a string after `=` and if the string is closed. Otherwise
+//! an unclosed one would hide all members after it, such as `no-store`.
 
-use super::fields::{split_at_byte, trim, until};
+use super::text::{split_at_byte, trim, until};
 
-/// Returns the members of `list` that are not empty, without white space around them.
+/// Returns the non-empty members of `list`, without surrounding white space.
 pub(super) fn members(list: &str) -> Members<'_> {
     Members { rest: list }
 }
 
-/// Goes over members, which may hold strings.
+/// An iterator over list members that may contain quoted strings.
 pub(super) struct Members<'a> {
     rest: &'a str,
 }
@@ -19,7 +19,7 @@ pub(super) struct Members<'a> {
 impl<'a> Iterator for Members<'a> {
     type Item = &'a str;
 
-    #[inline(never)] // Once for all the lists: size.
+    #[inline(never)] // For size: many lists use it.
     fn next(&mut self) -> Option<&'a str> {
         while !self.rest.is_empty() {
             let end = end_of_member(self.rest.as_bytes());
@@ -33,18 +33,18 @@ impl<'a> Iterator for Members<'a> {
     }
 }
 
-/// Goes over the members of a list of tokens, which hold no strings.
-pub(super) struct Tokens<'a> {
+/// An iterator over list members without quoted strings.
+pub(super) struct TokenList<'a> {
     rest: &'a str,
 }
 
-impl<'a> Tokens<'a> {
+impl<'a> TokenList<'a> {
     pub(super) const fn of(list: &'a str) -> Self {
         Self { rest: list }
     }
 }
 
-impl<'a> Iterator for Tokens<'a> {
+impl<'a> Iterator for TokenList<'a> {
     type Item = &'a str;
 
     #[inline(never)]
@@ -59,7 +59,7 @@ impl<'a> Iterator for Tokens<'a> {
     }
 }
 
-/// Returns where the first member of `text` ends: at a comma or at the end.
+/// Returns the end of the first member of `text`.
 fn end_of_member(text: &[u8]) -> usize {
     let mut at = 0;
     let mut is_after_equals = false;
@@ -76,7 +76,7 @@ fn end_of_member(text: &[u8]) -> usize {
     at
 }
 
-/// Returns where the string that opens at `start` has its closing mark.
+/// Returns the position of the quotation mark that closes the string at `start`.
 fn end_of_string(text: &[u8], start: usize) -> Option<usize> {
     let mut at = start + 1;
     loop {
@@ -88,7 +88,7 @@ fn end_of_string(text: &[u8], start: usize) -> Option<usize> {
     }
 }
 
-/// Returns a member's name and argument: what follows `=`, without the marks of a string.
+/// Splits a member into its name and the argument after `=`, without quotation marks.
 pub(super) fn argument(member: &str) -> (&str, Option<&str>) {
     match split_at_byte(member, b'=') {
         Some((name, value)) => (name, Some(unquoted(value))),
@@ -96,7 +96,7 @@ pub(super) fn argument(member: &str) -> (&str, Option<&str>) {
     }
 }
 
-/// Returns the inside of a quoted string, or the text as it is.
+/// Returns the content of a quoted string, or any other text unchanged.
 fn unquoted(text: &str) -> &str {
     let inside = text.strip_prefix('"').and_then(|text| text.strip_suffix('"'));
     inside.unwrap_or(text)

@@ -1,17 +1,16 @@
-//! HTTP caching as pure decisions: RFC 9111, and what goes with it.
+//! HTTP caching by RFC 9111 and related RFCs, as functions without I/O.
 //!
-//! Header blocks come in as [text](fields), moments as milliseconds since 1970; decisions go out.
-//! Nothing here keeps state but the [`ByteIndex`], asks for the time, or does I/O. Whatever a
-//! stranger sends is read or ignored, never a panic; what is unclear makes a response staler.
+//! The functions take header blocks as [text](fields) and times in milliseconds since 1970, and
+//! return decisions. Only [`ByteIndex`] has state. No input causes a panic, and unclear input makes
+//! a response stale rather than fresh.
 //!
 //! | file | section |
 //! |---|---|
-//! | [`storable`] | RFC 9111 3: which responses may be stored |
-//! | `authorization` | RFC 9111 3.5 |
-//! | [`update`] | RFC 9111 3.1, 3.2: which lines are stored, and their updates |
-//! | [`partial`] | RFC 9111 3.3, 3.4: what is cut off, and joining parts |
+//! | [`storable`] | RFC 9111 3, 3.5: which responses may be stored |
+//! | [`update`] | RFC 9111 3.1, 3.2: which fields are stored, and their updates |
+//! | [`partial`] | RFC 9111 3.3, 3.4: incomplete responses, and joining parts |
 //! | [`plan`] | RFC 9111 4: what to do with a stored response |
-//! | [`serve`] | RFC 9111 4, 5.1: the lines to serve it with |
+//! | [`serve`] | RFC 9111 4, 5.1: the header fields of a served response |
 //! | [`vary`] | RFC 9111 4.1 |
 //! | `freshness` | RFC 9111 4.2.1, 4.2.2 |
 //! | [`age`] | RFC 9111 4.2.3, 5.1 |
@@ -23,25 +22,24 @@
 //! | `targeted`, `structured` | RFC 9213, RFC 8941 |
 //! | [`conditional`], `tag` | RFC 9110 13, 8.8.3 |
 //! | [`range`] | RFC 9110 14 |
-//! | [`date`], [`fields`], `known`, `list` | RFC 9110 5 |
+//! | [`date`], [`fields`], `field_names`, `list` | RFC 9110 5 |
 //! | [`status`] | RFC 9211 |
 
 pub mod age;
-mod authorization;
 pub mod conditional;
 pub mod date;
 pub mod delta;
 mod directive;
+mod field_names;
 pub mod fields;
 mod freshness;
 pub mod head;
 mod index;
 pub mod invalidation;
-mod kept;
-mod known;
 mod list;
 mod number;
 mod options;
+mod parsed_response;
 pub mod partial;
 pub mod plan;
 pub mod range;
@@ -55,13 +53,16 @@ pub mod storable;
 mod structured;
 mod tag;
 mod targeted;
+mod text;
 pub mod update;
 pub mod validation;
 pub mod vary;
 
+#[allow(deprecated)]
+pub use crate::deprecated::{Kept, Stored};
 pub use age::Times;
 pub use index::{ByteCounts, ByteIndex};
-pub use kept::Kept;
 pub use options::Options;
-pub use plan::{Plan, Stored, Verdict};
+pub use parsed_response::ParsedResponse;
+pub use plan::{Plan, StoredResponse, Verdict};
 pub use reason::Reason;

@@ -1,8 +1,7 @@
-//! Numbers as text, without the machinery of `core::fmt`, which would be half of the module.
+//! Writes numbers as text. `core::fmt` would double the size of the module.
 
 use alloc::string::String;
 
-/// Appends `number` in decimal.
 pub(super) fn push_signed(text: &mut String, number: i64) {
     if number < 0 {
         text.push('-');
@@ -10,7 +9,6 @@ pub(super) fn push_signed(text: &mut String, number: i64) {
     push_number(text, number.unsigned_abs());
 }
 
-/// Appends `number` in decimal.
 #[inline(never)]
 pub(super) fn push_number(text: &mut String, number: u64) {
     let mut digits = [0_u8; 20];

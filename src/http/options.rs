@@ -1,35 +1,35 @@
-//! What a cache is, and what it may do that the origin has not said.
+//! The settings of the HTTP rules.
 
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// The rules' knobs; what the origin says comes first.
+/// What kind of cache this is, and what it does where the origin gives no directive.
 #[derive(Debug, Clone)]
 pub struct Options {
     /// Whether several users share the cache.
     pub is_shared: bool,
-    /// Whether a shared cache stores all that RFC 9111 lets it store. If not, it leaves out what
-    /// sets a cookie (7.3), and what says no lifetime and was made for a request with credentials,
-    /// unless the response is `public`.
+    /// Whether a shared cache stores everything that RFC 9111 allows. If not, it excludes two kinds
+    /// of responses unless they are `public`: those that set a cookie (7.3), and those without a
+    /// lifetime to requests with credentials.
     pub is_permissive: bool,
-    /// The part of the time since the last modification that is taken for a lifetime.
+    /// The heuristic lifetime, as a fraction of the time since the last modification.
     pub heuristic_fraction: f64,
-    /// The lifetime where the origin says nothing and heuristics are allowed.
+    /// The lifetime if the origin gives none and heuristics are allowed.
     pub default_ttl_ms: i64,
-    /// The window of stale-while-revalidate where the origin does not say.
+    /// The window for stale-while-revalidate if the origin gives none.
     pub stale_while_revalidate_ms: i64,
-    /// The window of stale-if-error where the origin does not say.
+    /// The window for stale-if-error if the origin gives none.
     pub stale_if_error_ms: i64,
-    /// Whether the boilerplate `pre-check=…, post-check=…` voids the restrictions beside it.
+    /// Whether a response with both `pre-check` and `post-check` may be cached despite the
+    /// restrictions beside them: sites copy that line without the intent to forbid caching.
     pub ignores_cargo_cult: bool,
-    /// The targeted fields that this cache follows, lower case, the most specific first (RFC 9213,
-    /// 2.2).
+    /// The targeted fields that this cache obeys (RFC 9213, 2.2), in lower case, the most specific
+    /// first.
     pub targets: Vec<String>,
 }
 
 impl Options {
-    /// Whether one user's responses are kept from the others though the standard lets a cache store
-    /// them.
+    /// Whether responses for one user are not shared, although the standard allows it.
     pub(super) const fn is_careful(&self) -> bool {
         self.is_shared && !self.is_permissive
     }

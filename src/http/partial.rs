@@ -4,9 +4,9 @@ use super::fields::Fields;
 use super::range::position;
 use super::tag::Tag;
 
-/// Whether a body of `length` bytes is all that the head announces; what is cut off must not be
-/// stored as if it were whole. A body that was decoded on its way has another length: such a head
-/// announces nothing that could be compared.
+/// Whether a body of `length` bytes is as long as the head says. Incomplete bodies must not be
+/// stored as whole ones. If the body was encoded, its decoded length cannot be checked, and the
+/// result is true.
 pub fn is_complete(headers: &str, length: u64) -> bool {
     let fields = Fields::new(headers);
     if fields.first("content-encoding").is_some() || fields.first("transfer-encoding").is_some() {
@@ -15,7 +15,7 @@ pub fn is_complete(headers: &str, length: u64) -> bool {
     fields.first("content-length").is_none_or(|text| position(text) == Some(length))
 }
 
-/// Whether a part may be joined with what is stored: both have the same strong tag.
+/// Whether a part may be joined with a stored one: both have the same strong entity tag.
 pub fn combines(stored: &str, part: &str) -> bool {
     let tag = |headers| Fields::new(headers).first("etag").map(Tag::read);
     matches!((tag(stored), tag(part)), (Some(stored), Some(part)) if stored.is(part))

@@ -1,58 +1,57 @@
-//! What to do with a stored response for a request (RFC 9111, 4).
+//! Decides how to use a stored response for a request (RFC 9111, 4).
 //!
-//! The order: does it answer this request at all (method, Vary, part)? Must it be validated
-//! whatever
-//! its age (no-cache)? Is it fresh, and fresh enough for the request? If it is stale, who allows
-//! it?
+//! The order of the checks: whether it answers this request at all (method, Vary, range); whether
+//! it must be revalidated at any age (`no-cache`); whether it is fresh, and fresh enough for the
+//! request; if it is stale, whether a directive allows that.
 
 use alloc::string::String;
 
 use super::age::{Times, current_age_ms};
-use super::directive::{Span, flag};
+use super::directive::{DurationDirective, flag};
 use super::fields::Fields;
 use super::freshness::lifetime_ms;
 use super::options::Options;
 use super::range;
 use super::reason::Reason;
-use super::request::Request;
-use super::response::{Response, Seen};
+use super::request::RequestHead;
+use super::response::{ParsedHead, ResponseHead};
 use super::stale::staleness;
 use super::validation::push_conditions;
 use super::vary;
 
-/// A stored response and what was asked for it.
+/// A stored response with the request that it answered.
 #[derive(Debug, Clone, Copy)]
-pub struct Stored<'a> {
+pub struct StoredResponse<'a> {
     /// The method of the stored request.
     pub method: &'a str,
-    /// Its lines that Vary names, or all of them.
+    /// The header fields of that request: those named by Vary, or all.
     pub request: &'a str,
     /// The stored status.
     pub status: u16,
     /// The stored header block.
     pub headers: &'a str,
-    /// When it was asked for and came.
+    /// When the request was sent and the response received.
     pub times: Times,
 }
 
-/// What to do.
+/// What to do with a stored response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
     /// Serve it.
     Fresh,
-    /// Serve it and revalidate beside.
+    /// Serve it, and revalidate it in the background.
     StaleWhileRevalidate,
-    /// Revalidate; serve it if the origin fails.
+    /// Revalidate it; serve it if the origin fails.
     StaleIfError,
-    /// Revalidate.
+    /// Revalidate it.
     Revalidate,
-    /// It does not answer the request.
+    /// Do not use it: it does not answer the request.
     Miss,
-    /// Answer 504: the request forbids to ask the origin.
+    /// Answer 504: the request forbids contact with the origin.
     OnlyIfCached,
 }
 
-/// What to do, and why.
+/// A decision with its reason.
 #[derive(Debug, Clone)]
 pub struct Plan {
     /// What to do.
@@ -63,30 +62,35 @@ pub struct Plan {
     pub age_ms: i64,
     /// Its lifetime, in milliseconds.
     pub lifetime_ms: i64,
-    /// Whether it may be served instead of an error that the origin answers.
+    /// Whether it may be served in place of an error response of the origin.
     pub may_serve_on_error: bool,
-    /// Whether it may be served if the origin cannot be reached at all.
+    /// Whether it may be served if the origin cannot be reached.
     pub may_serve_disconnected: bool,
-    /// Lines that make the request conditional; empty if nothing is to be asked, or there is no
+    /// Header lines that make the request conditional. Empty if no request is needed or there is no
     /// validator.
     pub conditional: String,
 }
 
-/// Returns what to do with `stored` for a request at `now_ms`. Allocates only what
-/// [`Plan::conditional`] holds. Who asks often about the same response keeps a
-/// [`Kept`](super::Kept).
-pub fn plan(request: (&str, &str), stored: Stored<'_>, options: &Options, now_ms: i64) -> Plan {
+/// Decides how to use `stored` for a request at `now_ms`. Allocates only for [`Plan::conditional`].
+/// For repeated decisions about one response, a [`ParsedResponse`](super::ParsedResponse) is
+/// faster.
+pub fn plan(
+    request: (&str, &str),
+    stored: StoredResponse<'_>,
+    options: &Options,
+    now_ms: i64,
+) -> Plan {
     let fields = Fields::new(stored.headers);
     let received_at_ms = stored.times.received_at_ms;
-    let seen = Seen::read_short(stored.status, fields, options, received_at_ms);
-    plan_seen(request, stored, seen, options, now_ms)
+    let parsed = ParsedHead::read_short(stored.status, fields, options, received_at_ms);
+    plan_parsed(request, stored, parsed, options, now_ms)
 }
 
-/// The same for a response whose block has been read; `None`: it is too long.
-pub(super) fn plan_seen(
+/// As [`plan`], for a parsed response; `None` if its header block is too long.
+pub(super) fn plan_parsed(
     (method, request): (&str, &str),
-    stored: Stored<'_>,
-    seen: Option<Seen>,
+    stored: StoredResponse<'_>,
+    parsed: Option<ParsedHead>,
     options: &Options,
     now_ms: i64,
 ) -> Plan {
@@ -100,9 +104,9 @@ pub(super) fn plan_seen(
         may_serve_disconnected: false,
         conditional: String::new(),
     };
-    if let Some(seen) = seen.filter(|_| !request.is_too_long()) {
-        let request = Request::read(method, request);
-        let response = Response { fields: Fields::new(stored.headers), seen };
+    if let Some(parsed) = parsed.filter(|_| !request.is_too_long()) {
+        let request = RequestHead::read(method, request);
+        let response = ResponseHead { fields: Fields::new(stored.headers), parsed };
         plan.age_ms = current_age_ms(&response, stored.times, now_ms);
         plan.lifetime_ms = lifetime_ms(&response, options, stored.times.received_at_ms);
         match mismatch(&request, &response, &stored) {
@@ -123,14 +127,18 @@ pub(super) fn plan_seen(
     plan
 }
 
-/// Whether a request for which nothing is stored must be answered by 504 (5.2.1.7).
+/// Whether a request for which nothing is stored must be answered with 504 (5.2.1.7).
 pub fn is_only_if_cached(request: &str) -> bool {
-    Request::read("GET", Fields::new(request)).directives.has(flag::ONLY_IF_CACHED)
+    RequestHead::read("GET", Fields::new(request)).directives.has(flag::ONLY_IF_CACHED)
 }
 
-/// Returns why the stored response does not answer the request whatever its age is.
-fn mismatch(request: &Request<'_>, response: &Response<'_>, stored: &Stored<'_>) -> Option<Reason> {
-    // What answers a HEAD has no body for a GET; what answers a POST is storable only if it may
+/// Returns why the stored response does not answer the request at any age.
+fn mismatch(
+    request: &RequestHead<'_>,
+    response: &ResponseHead<'_>,
+    stored: &StoredResponse<'_>,
+) -> Option<Reason> {
+    // A response to a HEAD has no body for a GET. Responses to a POST are stored only if they may
     // answer a GET.
     let answers = request.is_get_or_head() && (stored.method != "HEAD" || !request.is_get());
     if !answers {
@@ -153,14 +161,19 @@ fn mismatch(request: &Request<'_>, response: &Response<'_>, stored: &Stored<'_>)
     None
 }
 
-fn decide(plan: &mut Plan, request: &Request<'_>, response: &Response<'_>, options: &Options) {
+fn decide(
+    plan: &mut Plan,
+    request: &RequestHead<'_>,
+    response: &ResponseHead<'_>,
+    options: &Options,
+) {
     let (asked, given) = (&request.directives, &response.directives);
     plan.verdict = Verdict::Revalidate;
     if given.has(flag::NO_CACHE) {
         plan.reason = Reason::ResponseNoCache;
         return;
     }
-    // It was stored by somebody else's rules, or for a must-understand that is not here.
+    // Such a response was stored by other rules, or for a `must-understand` that was removed since.
     if given.has(flag::NO_STORE) && !given.has(flag::MUST_UNDERSTAND) {
         plan.reason = Reason::ResponseNoStore;
         return;
@@ -192,19 +205,25 @@ fn decide(plan: &mut Plan, request: &Request<'_>, response: &Response<'_>, optio
     };
 }
 
-/// Returns what the request asks for that the response is too old for, stale or not.
-fn too_old_for(request: &Request<'_>, response: &Response<'_>, plan: &Plan) -> Option<Reason> {
+/// Returns the directive of the request for which the response is too old.
+fn too_old_for(
+    request: &RequestHead<'_>,
+    response: &ResponseHead<'_>,
+    plan: &Plan,
+) -> Option<Reason> {
     let asked = &request.directives;
     let is_fresh = plan.age_ms < plan.lifetime_ms;
-    // A client that says both takes a response that is stale by so much, at whatever age (5.2.1.2).
-    let takes_stale = asked.span_ms(Span::MaxStale).is_some() && !is_fresh;
-    // A reload's `max-age=0` is no wish to have what cannot change validated (RFC 8246, 2).
+    // With `max-stale`, a stale response is accepted at any age (5.2.1.2).
+    let takes_stale = asked.span_ms(DurationDirective::MaxStale).is_some() && !is_fresh;
+    // A reload sends `max-age=0`, but an immutable response need not be revalidated (RFC 8246, 2).
     let cannot_change = response.directives.has(flag::IMMUTABLE) && is_fresh;
-    let is_too_old = asked.span_ms(Span::MaxAge).is_some_and(|age| age == 0 || plan.age_ms > age);
+    let is_too_old =
+        asked.span_ms(DurationDirective::MaxAge).is_some_and(|age| age == 0 || plan.age_ms > age);
     if is_too_old && !takes_stale && !cannot_change {
         return Some(Reason::RequestMaxAge);
     }
     let fresh_for_ms = plan.lifetime_ms.saturating_sub(plan.age_ms);
-    let is_wanted = asked.span_ms(Span::MinFresh).is_none_or(|wanted| fresh_for_ms >= wanted);
+    let is_wanted =
+        asked.span_ms(DurationDirective::MinFresh).is_none_or(|wanted| fresh_for_ms >= wanted);
     (!is_wanted).then_some(Reason::RequestMinFresh)
 }

@@ -1,26 +1,29 @@
-//! Ranges of bytes (RFC 9110, 14) from a stored response, whole or itself a part (RFC 9111, 3.3).
+//! Serves byte ranges (RFC 9110, 14) from a stored response, which may be whole or a part (RFC
+//! 9111, 3.3).
 //!
-//! One range is served; several in one request are answered by the whole, which a server may do.
+//! Only single ranges are supported. A request for several gets the whole response, which the
+//! standard allows.
 
 use alloc::string::String;
 
-use super::fields::{Fields, split_at_byte, trim};
+use super::fields::Fields;
 use super::number::push_number;
 use super::options::Options;
-use super::request::Request;
-use super::response::Response;
+use super::request::RequestHead;
+use super::response::ResponseHead;
 use super::tag::Tag;
+use super::text::{split_at_byte, trim};
 
-/// What a request's Range makes of a stored body.
+/// The answer to a range request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Range {
-    /// Serve it whole.
+    /// Serve the whole response.
     Whole,
     /// Serve a part, with 206.
     Part {
-        /// Where it starts in the stored body.
+        /// The position of the first byte in the stored body.
         start: u64,
-        /// Where it ends: the first byte after it.
+        /// The position after the last byte.
         end: u64,
         /// The value of Content-Range.
         content_range: String,
@@ -32,7 +35,6 @@ pub enum Range {
     },
 }
 
-/// A field `Content-Range: bytes first-last/total`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct ContentRange {
     first: u64,
@@ -40,9 +42,9 @@ pub(super) struct ContentRange {
     total: Option<u64>,
 }
 
-/// What a request asks for, before the length is known.
+/// The range in a request, before the length is known.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Asked {
+enum RequestedRange {
     From(u64),
     FromTo(u64, u64),
     Last(u64),
@@ -63,9 +65,9 @@ impl ContentRange {
     }
 }
 
-/// Returns what the request's Range makes of a stored body of `length` bytes.
+/// Returns the part of a stored body of `length` bytes that the request's Range selects.
 pub fn range((method, request): (&str, &str), (status, stored): (u16, &str), length: u64) -> Range {
-    let request = Request::read(method, Fields::new(request));
+    let request = RequestHead::read(method, Fields::new(request));
     let Some(asked) = wanted(&request, status, stored) else { return Range::Whole };
     let held = if status == 206 {
         match Fields::new(stored).first("content-range").and_then(ContentRange::read) {
@@ -78,7 +80,7 @@ pub fn range((method, request): (&str, &str), (status, stored): (u16, &str), len
     let part = held.total.and_then(|total| resolve(asked, total));
     let (first, last) = match (part, asked, held.total) {
         (Some(part), ..) => part,
-        (None, Asked::FromTo(first, last), None) => (first, last),
+        (None, RequestedRange::FromTo(first, last), None) => (first, last),
         (None, _, Some(total)) => {
             let mut content_range = String::from("bytes */");
             push_number(&mut content_range, total);
@@ -96,21 +98,21 @@ pub fn range((method, request): (&str, &str), (status, stored): (u16, &str), len
     }
 }
 
-/// Whether what is stored of a part holds what the request asks for.
-pub(super) fn is_covered(request: &Request<'_>, response: &Response<'_>) -> bool {
+/// Whether a stored part contains the range that the request asks for.
+pub(super) fn is_covered(request: &RequestHead<'_>, response: &ResponseHead<'_>) -> bool {
     let Some(held) = response.content_range().and_then(ContentRange::read) else { return false };
     let asked = request.range.filter(|_| request.is_get()).and_then(read_range);
     let part = match (asked, held.total) {
         (Some(asked), Some(total)) => resolve(asked, total),
-        (Some(Asked::FromTo(first, last)), None) => Some((first, last)),
+        (Some(RequestedRange::FromTo(first, last)), None) => Some((first, last)),
         _ => None,
     };
     part.is_some_and(|(first, last)| held.first <= first && last <= held.last)
         && request.if_range.is_none_or(|if_range| is_same(if_range, response))
 }
 
-/// Returns the range asked for, if it is to be followed: GET, bytes, one, and If-Range holds.
-fn wanted(request: &Request<'_>, status: u16, stored: &str) -> Option<Asked> {
+/// Returns the requested range if it applies: a GET for a single byte range whose If-Range holds.
+fn wanted(request: &RequestHead<'_>, status: u16, stored: &str) -> Option<RequestedRange> {
     if !request.is_get() || !matches!(status, 200 | 206) {
         return None;
     }
@@ -118,15 +120,15 @@ fn wanted(request: &Request<'_>, status: u16, stored: &str) -> Option<Asked> {
     match request.if_range {
         None => Some(asked),
         Some(if_range) => {
-            let response = Response::read(status, Fields::new(stored), &Options::default(), 0);
+            let response = ResponseHead::read(status, Fields::new(stored), &Options::default(), 0);
             is_same(if_range, &response).then_some(asked)
         }
     }
 }
 
-/// If-Range (RFC 9110, 13.1.5): the same strong tag, or the same date of a last modification that
-/// is at least a second older than the response, so that it is strong too (8.8.2.2).
-fn is_same(if_range: &str, response: &Response<'_>) -> bool {
+/// Evaluates If-Range (RFC 9110, 13.1.5). It holds for the same strong tag, or for the same
+/// Last-Modified if that is strong, that is, at least a second before Date (8.8.2.2).
+fn is_same(if_range: &str, response: &ResponseHead<'_>) -> bool {
     if if_range.starts_with(['"', 'W']) && if_range.ends_with('"') {
         return response.etag().is_some_and(|etag| Tag::read(etag).is(Tag::read(if_range)));
     }
@@ -137,15 +139,15 @@ fn is_same(if_range: &str, response: &Response<'_>) -> bool {
     is_strong && if_range == response.last_modified_text()
 }
 
-/// Reads `bytes=…` with one range.
-fn read_range(text: &str) -> Option<Asked> {
+/// Parses `bytes=…` with a single range.
+fn read_range(text: &str) -> Option<RequestedRange> {
     let (first, last) = split_at_byte(trim(strip_unit(text, b'=')?), b'-')?;
     match (first, last) {
-        ("", last) => Some(Asked::Last(position(last)?)),
-        (first, "") => Some(Asked::From(position(first)?)),
+        ("", last) => Some(RequestedRange::Last(position(last)?)),
+        (first, "") => Some(RequestedRange::From(position(first)?)),
         (first, last) => {
             let (first, last) = (position(first)?, position(last)?);
-            (first <= last).then_some(Asked::FromTo(first, last))
+            (first <= last).then_some(RequestedRange::FromTo(first, last))
         }
     }
 }
@@ -155,19 +157,19 @@ fn strip_unit(text: &str, after: u8) -> Option<&str> {
     unit.eq_ignore_ascii_case("bytes").then_some(rest)
 }
 
-/// Returns first and last byte in a whole of `total` bytes; `None` if none of them is in it.
-fn resolve(asked: Asked, total: u64) -> Option<(u64, u64)> {
+/// Returns the first and last byte of the range in a body of `total` bytes; `None` if it has none.
+fn resolve(asked: RequestedRange, total: u64) -> Option<(u64, u64)> {
     let end = total.checked_sub(1)?;
     let (first, last) = match asked {
-        Asked::From(first) => (first, end),
-        Asked::FromTo(first, last) => (first, last.min(end)),
-        Asked::Last(0) => return None,
-        Asked::Last(length) => (total.saturating_sub(length), end),
+        RequestedRange::From(first) => (first, end),
+        RequestedRange::FromTo(first, last) => (first, last.min(end)),
+        RequestedRange::Last(0) => return None,
+        RequestedRange::Last(length) => (total.saturating_sub(length), end),
     };
     (first <= end).then_some((first, last))
 }
 
-/// Returns a number of up to 15 digits, which a double tells exactly.
+/// Parses a number of up to 15 digits, which a JavaScript number holds exactly.
 pub(super) fn position(text: &str) -> Option<u64> {
     let is_number =
         (1..=15).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit());

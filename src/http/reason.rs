@@ -1,9 +1,9 @@
-//! Why a decision was made, in words, with the section that says so.
+//! The reasons for decisions, with the section of the standard.
 
 /// The reason of a decision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
-#[allow(missing_docs)] // Each says itself in words.
+#[allow(missing_docs)] // `as_str` describes each.
 pub enum Reason {
     Fresh,
     Stale,
@@ -72,12 +72,12 @@ impl Reason {
         Self::Credentials,
     ];
 
-    /// Returns the reason with this number, `reason as u32`.
+    /// Returns the reason with the number `reason as u32`.
     pub fn from_number(number: u32) -> Option<Self> {
         Self::ALL.get(number as usize).copied()
     }
 
-    /// Returns the reason in words.
+    /// Returns the reason as text.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Fresh => "fresh (RFC 9111 4.2)",

@@ -1,12 +1,11 @@
-//! What a request's header block says to a cache, taken in one pass.
+//! Parses the fields of a request that the rules use, in one pass.
 
 use super::directive::{Directives, flag};
+use super::field_names::{field, number_of};
 use super::fields::Fields;
-use super::known::{field, number_of};
 
-/// A request as the rules see it.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Request<'a> {
+pub(super) struct RequestHead<'a> {
     pub(super) fields: Fields<'a>,
     pub(super) method: &'a str,
     pub(super) directives: Directives,
@@ -15,11 +14,11 @@ pub(super) struct Request<'a> {
     pub(super) if_range: Option<&'a str>,
     pub(super) if_none_match: bool,
     pub(super) if_modified_since: Option<&'a str>,
-    /// Whether it has a condition that only an origin evaluates.
+    /// Whether it has a condition that only the origin can evaluate.
     pub(super) is_for_origin: bool,
 }
 
-impl<'a> Request<'a> {
+impl<'a> RequestHead<'a> {
     #[inline(never)]
     pub(super) fn read(method: &'a str, fields: Fields<'a>) -> Self {
         let mut request = Self {
@@ -43,7 +42,7 @@ impl<'a> Request<'a> {
                 }
                 field::PRAGMA => is_pragma |= value.eq_ignore_ascii_case("no-cache"),
                 field::AUTHORIZATION => request.is_authorized = true,
-                // Two of them are an error; the second is looked at, and the first is not used.
+                // Of several lines the last one counts.
                 field::RANGE => request.range = Some(value),
                 field::IF_RANGE => request.if_range = Some(value),
                 field::IF_NONE_MATCH => request.if_none_match = true,
@@ -52,7 +51,7 @@ impl<'a> Request<'a> {
                 _ => {}
             }
         }
-        // Only HTTP/1.0 says it so; whoever says both means Cache-Control (RFC 9111, 5.4).
+        // Pragma is from HTTP/1.0, and Cache-Control takes precedence (RFC 9111, 5.4).
         if is_pragma && !has_cache_control {
             request.directives.set(flag::NO_CACHE, true);
         }

@@ -1,21 +1,20 @@
-//! What a response's header block says to a cache, taken in one pass.
+//! Parses the fields of a response that the rules use, in one pass.
 
 use core::ops::Deref;
 
-use super::age::age_value_ms;
 use super::date::http_date;
+use super::delta::age_value_ms;
 use super::directive::Directives;
+use super::field_names::{field, number_of};
 use super::fields::Fields;
-use super::known::{field, number_of};
 use super::options::Options;
 use super::targeted::targeted;
 use super::vary;
 
-/// A field that is a date.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum DateField {
     Absent,
-    /// It is there and no date, or there twice.
+    /// The field is not a valid date, or has several values.
     Invalid,
     At(i64),
 }
@@ -32,38 +31,36 @@ impl DateField {
     }
 }
 
-/// What is taken of a block; texts that are seldom asked for stay in it.
+/// The parsed fields of a response. Rarely used texts are read from the block when needed.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Seen {
+pub(super) struct ParsedHead {
     pub(super) status: u16,
     pub(super) directives: Directives,
     pub(super) expires: DateField,
     pub(super) date: DateField,
     pub(super) last_modified: DateField,
-    /// What the Age field says; `None` without one.
     pub(super) age_ms: Option<i64>,
     pub(super) has_etag: bool,
     pub(super) varies: bool,
     pub(super) varies_by_all: bool,
 }
 
-/// A response as the rules see it.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Response<'a> {
+pub(super) struct ResponseHead<'a> {
     pub(super) fields: Fields<'a>,
-    pub(super) seen: Seen,
+    pub(super) parsed: ParsedHead,
 }
 
-impl Deref for Response<'_> {
-    type Target = Seen;
+impl Deref for ResponseHead<'_> {
+    type Target = ParsedHead;
 
-    fn deref(&self) -> &Seen {
-        &self.seen
+    fn deref(&self) -> &ParsedHead {
+        &self.parsed
     }
 }
 
-impl Seen {
-    /// Reads a block that is not too long.
+impl ParsedHead {
+    /// Parses a block; `None` if it is too long.
     pub(super) fn read_short(
         status: u16,
         fields: Fields<'_>,
@@ -73,10 +70,10 @@ impl Seen {
         (!fields.is_too_long()).then(|| Self::read(status, fields, options, now_ms))
     }
 
-    /// Reads a block; `now_ms` settles the century of a date of two digits.
+    /// Parses a block; `now_ms` determines the century of dates with two-digit years.
     #[inline(never)]
     pub(super) fn read(status: u16, fields: Fields<'_>, options: &Options, now_ms: i64) -> Self {
-        let mut seen = Self {
+        let mut parsed = Self {
             status,
             directives: Directives::default(),
             expires: DateField::Absent,
@@ -88,17 +85,17 @@ impl Seen {
             varies_by_all: false,
         };
         for (name, value) in fields {
-            seen.note(number_of(name), value, now_ms);
+            parsed.note(number_of(name), value, now_ms);
         }
-        if options.ignores_cargo_cult && seen.directives.drop_cargo_cult() {
-            seen.expires = DateField::Absent;
+        if options.ignores_cargo_cult && parsed.directives.drop_cargo_cult() {
+            parsed.expires = DateField::Absent;
         }
         let found = options.targets.iter().find_map(|target| targeted(fields, target));
         if let Some(directives) = found {
-            seen.directives = directives;
-            seen.expires = DateField::Absent;
+            parsed.directives = directives;
+            parsed.expires = DateField::Absent;
         }
-        seen
+        parsed
     }
 
     fn note(&mut self, field: usize, value: &str, now_ms: i64) {
@@ -117,7 +114,7 @@ impl Seen {
         }
     }
 
-    /// Returns the moment of Date, or when the response came if it has none (RFC 9110, 6.6.1).
+    /// Returns the Date, or the time of receipt if there is none (RFC 9110, 6.6.1).
     pub(super) fn date_ms(&self, received_at_ms: i64) -> i64 {
         self.date.moment().unwrap_or(received_at_ms)
     }
@@ -127,17 +124,17 @@ impl Seen {
     }
 }
 
-impl<'a> Response<'a> {
-    /// Reads a block as [`Seen::read`] does.
+impl<'a> ResponseHead<'a> {
+    /// Parses a block as [`ParsedHead::read`] does.
     pub(super) fn read(status: u16, fields: Fields<'a>, options: &Options, now_ms: i64) -> Self {
-        Self { fields, seen: Seen::read(status, fields, options, now_ms) }
+        Self { fields, parsed: ParsedHead::read(status, fields, options, now_ms) }
     }
 
     pub(super) fn etag(&self) -> Option<&'a str> {
         self.fields.first("etag")
     }
 
-    /// Returns Last-Modified as the field says it, for If-Modified-Since.
+    /// Returns the text of Last-Modified, for If-Modified-Since.
     pub(super) fn last_modified_text(&self) -> &'a str {
         self.fields.first("last-modified").unwrap_or_default()
     }

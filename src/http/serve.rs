@@ -1,4 +1,4 @@
-//! The header lines that a stored response is served with (RFC 9111, 4 and 5.1).
+//! The header fields of a response that is served from the cache (RFC 9111, 4 and 5.1).
 
 use alloc::string::String;
 
@@ -6,10 +6,10 @@ use super::age::{Times, current_age_ms};
 use super::fields::Fields;
 use super::number::push_signed;
 use super::options::Options;
-use super::response::Response;
+use super::response::ResponseHead;
 use super::validation::push_line;
 
-/// Returns the stored lines with the age that the response has now.
+/// Returns the stored fields with the current Age.
 pub fn headers_to_serve(headers: &str, times: Times, now_ms: i64) -> String {
     let fields = Fields::new(headers);
     let mut lines = String::with_capacity(headers.len() + 16);
@@ -24,9 +24,9 @@ pub fn headers_to_serve(headers: &str, times: Times, now_ms: i64) -> String {
     lines
 }
 
-/// Returns the age that the response has now, in milliseconds.
+/// Returns the current age of the response, in milliseconds.
 pub fn age_ms(headers: &str, times: Times, now_ms: i64) -> i64 {
     let fields = Fields::new(headers);
-    let response = Response::read(200, fields, &Options::default(), times.received_at_ms);
+    let response = ResponseHead::read(200, fields, &Options::default(), times.received_at_ms);
     current_age_ms(&response, times, now_ms)
 }

@@ -1,12 +1,12 @@
-//! The field Cache-Status (RFC 9211): what a cache did with a request, in one member.
+//! Writes the Cache-Status field (RFC 9211), which says how a cache handled a request.
 
 use alloc::string::String;
 
 use super::number::push_signed;
 
-/// Why the request went on (2.2).
+/// Why a request was forwarded to the origin (2.2).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[allow(missing_docs)] // Named as in the RFC.
+#[allow(missing_docs)] // RFC 9211 defines these.
 pub enum Forward {
     Bypass,
     Method,
@@ -30,37 +30,37 @@ impl Forward {
         (Self::Partial, "partial"),
     ];
 
-    /// Returns the one with this number, `forward as u32`.
+    /// Returns the reason with the number `forward as u32`.
     pub fn from_number(number: u32) -> Option<Self> {
         Self::NAMES.get(number as usize).map(|entry| entry.0)
     }
 }
 
-/// What a cache did.
+/// How a cache handled a request.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Handling<'a> {
     /// The name of the cache.
     pub cache: &'a str,
-    /// Answered without the origin; then nothing was forwarded.
+    /// Whether the cache answered. Then nothing was forwarded.
     pub is_hit: bool,
-    /// Why it was forwarded.
+    /// Why the request was forwarded.
     pub forward: Option<Forward>,
-    /// What the origin answered.
+    /// The status of the origin's response.
     pub forward_status: Option<u16>,
     /// The remaining freshness in seconds, negative when stale.
     pub ttl: Option<i64>,
-    /// Whether the answer was stored.
+    /// Whether the response was stored.
     pub is_stored: bool,
-    /// Whether it waited for another request's answer.
+    /// Whether the request waited for the response to another one.
     pub is_collapsed: bool,
-    /// The key of what was looked for.
+    /// The cache key.
     pub key: Option<&'a str>,
-    /// Whatever else there is to say.
+    /// Any further information.
     pub detail: Option<&'a str>,
 }
 
-/// Returns the member of Cache-Status for `handling`. What a structured field cannot hold is left
-/// out.
+/// Returns the member of Cache-Status for `handling`. Values that a structured field cannot hold
+/// are omitted.
 pub fn cache_status(handling: &Handling<'_>) -> String {
     let mut text = String::new();
     push_item(&mut text, "", handling.cache);
@@ -92,8 +92,8 @@ pub fn cache_status(handling: &Handling<'_>) -> String {
     text
 }
 
-/// Appends `name` and `value` as a token, else as a string; nothing if it is neither (RFC 8941,
-/// 3.3.3 and 3.3.4).
+/// Appends `name` and `value` as a token if possible, otherwise as a string. Appends nothing if the
+/// value is neither (RFC 8941, 3.3.3 and 3.3.4).
 fn push_item(text: &mut String, name: &str, value: &str) {
     let is_token = value.starts_with(|char: char| char.is_ascii_alphabetic() || char == '*')
         && value

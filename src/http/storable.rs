@@ -1,17 +1,18 @@
-//! Whether a response may be stored (RFC 9111, 3).
+//! Decides whether a response may be stored (RFC 9111, 3).
 
-use super::authorization::may_store_authorized;
-use super::directive::{Span, flag};
-use super::fields::{Fields, split_at_byte};
+use super::directive::{DurationDirective, flag};
+use super::fields::Fields;
 use super::freshness::{is_heuristically_cacheable, lifetime_ms};
 use super::options::Options;
 use super::range::ContentRange;
 use super::reason::Reason;
-use super::request::Request;
-use super::response::{DateField, Response};
+use super::request::RequestHead;
+use super::response::{DateField, ResponseHead};
+use super::text::split_at_byte;
 use super::update::sets_own_cookie;
 
-/// Returns [`Reason::Storable`], or why the response may not be stored. `url` is the request's.
+/// Returns [`Reason::Storable`], or why the response may not be stored. `url` is that of the
+/// request.
 pub fn storable(
     (method, url, request): (&str, &str, &str),
     (status, response): (u16, &str),
@@ -22,8 +23,8 @@ pub fn storable(
     if request.is_too_long() || response.is_too_long() {
         return Reason::TooLong;
     }
-    let request = Request::read(method, request);
-    let response = Response::read(status, response, options, now_ms);
+    let request = RequestHead::read(method, request);
+    let response = ResponseHead::read(status, response, options, now_ms);
     let is_post = method == "POST";
     if !request.is_get_or_head() && !is_post {
         return Reason::Method;
@@ -37,20 +38,20 @@ pub fn storable(
     if may_have_lifetime(&response, options) { Reason::Storable } else { Reason::NoFreshness }
 }
 
-/// Returns why it may not be stored whatever its lifetime is.
+/// Returns why the response may not be stored, whatever its lifetime.
 fn forbidden(
-    request: &Request<'_>,
-    response: &Response<'_>,
+    request: &RequestHead<'_>,
+    response: &ResponseHead<'_>,
     options: &Options,
     now_ms: i64,
 ) -> Option<Reason> {
     let directives = &response.directives;
-    // A 304 is about what is stored already.
+    // A 304 updates a stored response and is not stored itself.
     if response.status < 200 || response.status > 599 || response.status == 304 {
         return Some(Reason::Status);
     }
     if directives.has(flag::MUST_UNDERSTAND) {
-        // Whoever knows it also knows when no-store, beside it for the others, does not count.
+        // `must-understand` overrides `no-store` for caches that understand the status (5.2.2.3).
         if !is_understood(response.status) {
             return Some(Reason::NotUnderstood);
         }
@@ -79,10 +80,10 @@ fn forbidden(
     None
 }
 
-/// Returns why a careful cache takes a response for one user's, which the standard lets it store.
+/// Returns why a response seems to be for one user, although the standard allows to store it.
 fn made_for_one(
-    request: &Request<'_>,
-    response: &Response<'_>,
+    request: &RequestHead<'_>,
+    response: &ResponseHead<'_>,
     options: &Options,
     now_ms: i64,
 ) -> Option<Reason> {
@@ -92,8 +93,9 @@ fn made_for_one(
     if sets_own_cookie(response.fields, options) {
         return Some(Reason::SetCookie);
     }
-    // With a lifetime the origin has thought of caches. Without one they could only guess; one of 0
-    // says that nobody else is to have it, which `max-stale` and a dead origin would not keep to.
+    // An origin that sets a lifetime expects caches. Without one, the response may be personal. A
+    // lifetime of 0 is not enough: `max-stale` or an unreachable origin could still serve the
+    // response to others.
     let is_for_others = has_lifetime(response, options)
         && lifetime_ms(response, options, now_ms) > 0
         && !response.directives.has(flag::NO_CACHE);
@@ -101,23 +103,31 @@ fn made_for_one(
     (is_of_user && !is_for_others).then_some(Reason::Credentials)
 }
 
-/// Whether the response says for how long it is fresh, 0 included.
-pub(super) fn has_lifetime(response: &Response<'_>, options: &Options) -> bool {
-    response.directives.span_ms(Span::MaxAge).is_some()
-        || (options.is_shared && response.directives.span_ms(Span::SMaxAge).is_some())
+/// Whether a directive allows a shared cache to store the response to a request with Authorization
+/// (RFC 9111, 3.5).
+fn may_store_authorized(response: &ResponseHead<'_>) -> bool {
+    response.directives.has(flag::PUBLIC | flag::MUST_REVALIDATE)
+        || response.directives.span_ms(DurationDirective::SMaxAge).is_some()
+}
+
+/// Whether the response has an explicit lifetime, which may be 0.
+pub(super) fn has_lifetime(response: &ResponseHead<'_>, options: &Options) -> bool {
+    response.directives.span_ms(DurationDirective::MaxAge).is_some()
+        || (options.is_shared && response.directives.span_ms(DurationDirective::SMaxAge).is_some())
         || response.expires != DateField::Absent
 }
 
-/// Whether it has a lifetime, or one may be guessed, or it may be revalidated at once.
-fn may_have_lifetime(response: &Response<'_>, options: &Options) -> bool {
+/// Whether the response has a lifetime, or may get a heuristic one, or a directive allows to store
+/// it.
+fn may_have_lifetime(response: &ResponseHead<'_>, options: &Options) -> bool {
     let allows = flag::PUBLIC | if options.is_shared { 0 } else { flag::PRIVATE };
     has_lifetime(response, options)
         || response.directives.has(allows)
         || is_heuristically_cacheable(response.status)
 }
 
-/// Whether Content-Location is the request's own URL: whole, or without scheme and authority.
-fn is_own_location(response: &Response<'_>, url: &str) -> bool {
+/// Whether Content-Location is the URL of the request, absolute or as a path.
+fn is_own_location(response: &ResponseHead<'_>, url: &str) -> bool {
     response.fields.first("content-location").is_some_and(|location| {
         let before = url.strip_suffix(location);
         location == url
@@ -127,7 +137,7 @@ fn is_own_location(response: &Response<'_>, url: &str) -> bool {
     })
 }
 
-/// Whether `text` is `scheme://authority`.
+/// Whether `text` has the form `scheme://authority`.
 fn is_origin(text: &str) -> bool {
     let after_scheme = split_at_byte(text, b':').and_then(|parts| parts.1.strip_prefix("//"));
     after_scheme.is_some_and(|authority| {
@@ -135,7 +145,7 @@ fn is_origin(text: &str) -> bool {
     })
 }
 
-/// Whether RFC 9110 defines the status, so that its requirements of caches are known.
+/// Whether RFC 9110 defines the status.
 const fn is_understood(status: u16) -> bool {
     matches!(status, 200..=206 | 300..=305 | 307 | 308 | 400..=417 | 421 | 422 | 426 | 500..=505)
 }

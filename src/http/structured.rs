@@ -1,30 +1,28 @@
-//! Dictionaries of structured fields (RFC 8941, 3.2), as far as a reader must go to refuse what is
-//! not one. Members come out in order; the caller lets a later one of the same name win.
+//! Parses dictionaries of structured fields (RFC 8941, 3.2) and rejects invalid ones. Members are
+//! returned in their order; for repeated names, the caller uses the last one.
 
-/// The value of a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Value<'a> {
+pub(super) enum BareItem<'a> {
     Boolean(bool),
     Integer(i64),
-    /// The inside of a string, escapes as they are.
+    /// The content of a string, with escapes.
     String(&'a str),
     /// A token, decimal, byte sequence or inner list.
     Other,
 }
 
-/// A text that is read from its beginning.
-struct Reader<'a> {
+struct Parser<'a> {
     rest: &'a [u8],
     text: &'a str,
 }
 
-/// Calls `member` for each member of one line of a dictionary. `None`: it is none, and whatever
-/// was called is void.
+/// Calls `member` for each member of one line of a dictionary. Returns `None` if the line is
+/// invalid; then the members already passed must be discarded.
 pub(super) fn dictionary<'a>(
     line: &'a str,
-    mut member: impl FnMut(&'a str, Value<'a>),
+    mut member: impl FnMut(&'a str, BareItem<'a>),
 ) -> Option<()> {
-    let mut reader = Reader { rest: line.as_bytes(), text: line };
+    let mut reader = Parser { rest: line.as_bytes(), text: line };
     while let Some((b' ', before)) = reader.rest.split_last() {
         reader.rest = before;
     }
@@ -35,7 +33,7 @@ pub(super) fn dictionary<'a>(
         let value = if reader.eat(b'=') {
             if reader.eat(b'(') { reader.inner_list()? } else { reader.bare_item()? }
         } else {
-            Value::Boolean(true)
+            BareItem::Boolean(true)
         };
         reader.parameters()?;
         member(key, value);
@@ -54,7 +52,7 @@ pub(super) fn dictionary<'a>(
     Some(())
 }
 
-impl<'a> Reader<'a> {
+impl<'a> Parser<'a> {
     fn peek(&self) -> Option<u8> {
         self.rest.first().copied()
     }
@@ -67,12 +65,12 @@ impl<'a> Reader<'a> {
         is_there
     }
 
-    /// Skips spaces, and tabs where they may be.
+    /// Skips spaces, and tabs if allowed.
     fn skip(&mut self, tabs: bool) {
         while self.eat(b' ') || (tabs && self.eat(b'\t')) {}
     }
 
-    /// Takes bytes as long as they are wanted and returns them.
+    /// Consumes and returns the bytes for which `is_wanted` is true.
     #[inline(never)]
     fn take(&mut self, is_wanted: fn(u8) -> bool) -> &'a str {
         let start = self.text.len() - self.rest.len();
@@ -99,12 +97,12 @@ impl<'a> Reader<'a> {
         Some(())
     }
 
-    /// Reads what follows `(`.
-    fn inner_list(&mut self) -> Option<Value<'a>> {
+    /// Parses an inner list after its `(`.
+    fn inner_list(&mut self) -> Option<BareItem<'a>> {
         loop {
             self.skip(false);
             if self.eat(b')') {
-                return Some(Value::Other);
+                return Some(BareItem::Other);
             }
             self.bare_item()?;
             self.parameters()?;
@@ -114,7 +112,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn bare_item(&mut self) -> Option<Value<'a>> {
+    fn bare_item(&mut self) -> Option<BareItem<'a>> {
         match self.peek()? {
             b'-' | b'0'..=b'9' => self.number(),
             b'"' => self.string(),
@@ -128,13 +126,13 @@ impl<'a> Reader<'a> {
                     );
                     byte.is_ascii_graphic() && !separates
                 });
-                Some(Value::Other)
+                Some(BareItem::Other)
             }
             _ => None,
         }
     }
 
-    fn number(&mut self) -> Option<Value<'a>> {
+    fn number(&mut self) -> Option<BareItem<'a>> {
         let sign = if self.eat(b'-') { -1 } else { 1 };
         let whole = self.take(|byte| byte.is_ascii_digit());
         if whole.is_empty() {
@@ -143,16 +141,16 @@ impl<'a> Reader<'a> {
         if self.eat(b'.') {
             let part = self.take(|byte| byte.is_ascii_digit());
             let is_decimal = whole.len() <= 12 && (1..=3).contains(&part.len());
-            return is_decimal.then_some(Value::Other);
+            return is_decimal.then_some(BareItem::Other);
         }
         if whole.len() > 15 {
             return None;
         }
         let value = whole.bytes().fold(0, |value, digit| value * 10 + i64::from(digit - b'0'));
-        Some(Value::Integer(sign * value))
+        Some(BareItem::Integer(sign * value))
     }
 
-    fn string(&mut self) -> Option<Value<'a>> {
+    fn string(&mut self) -> Option<BareItem<'a>> {
         self.eat(b'"');
         let start = self.text.len() - self.rest.len();
         loop {
@@ -160,7 +158,7 @@ impl<'a> Reader<'a> {
             let end = self.text.len() - self.rest.len();
             self.rest = &self.rest[1..];
             match byte {
-                b'"' => return Some(Value::String(self.text.get(start..end)?)),
+                b'"' => return Some(BareItem::String(self.text.get(start..end)?)),
                 b'\\' if !(self.eat(b'"') || self.eat(b'\\')) => return None,
                 b' '..=b'~' => {}
                 _ => return None,
@@ -168,18 +166,18 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn boolean(&mut self) -> Option<Value<'a>> {
+    fn boolean(&mut self) -> Option<BareItem<'a>> {
         self.eat(b'?');
         if self.eat(b'1') {
-            return Some(Value::Boolean(true));
+            return Some(BareItem::Boolean(true));
         }
-        self.eat(b'0').then_some(Value::Boolean(false))
+        self.eat(b'0').then_some(BareItem::Boolean(false))
     }
 
-    fn bytes(&mut self) -> Option<Value<'a>> {
+    fn bytes(&mut self) -> Option<BareItem<'a>> {
         self.eat(b':');
         self.take(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'/' | b'='));
-        self.eat(b':').then_some(Value::Other)
+        self.eat(b':').then_some(BareItem::Other)
     }
 }
 
@@ -189,14 +187,14 @@ mod tests {
 
     use super::*;
 
-    fn members(line: &str) -> Option<Vec<(&str, Value<'_>)>> {
+    fn members(line: &str) -> Option<Vec<(&str, BareItem<'_>)>> {
         let mut members = Vec::new();
         dictionary(line, |key, value| members.push((key, value))).map(|()| members)
     }
 
     #[test]
     fn a_dictionary_gives_its_members() {
-        use Value::{Boolean, Integer, Other, String};
+        use BareItem::{Boolean, Integer, Other, String};
         assert_eq!(members(""), Some(Vec::new()));
         assert_eq!(
             members(

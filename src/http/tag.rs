@@ -1,8 +1,7 @@
-//! Entity tags (RFC 9110, 8.8.3), leniently: one without quotation marks is its own text.
+//! Entity tags (RFC 9110, 8.8.3). Tags without quotation marks are accepted.
 
-use super::fields::trim;
+use super::text::trim;
 
-/// An entity tag.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Tag<'a> {
     is_weak: bool,
@@ -33,7 +32,7 @@ impl<'a> Tag<'a> {
     }
 }
 
-/// Takes the first tag of a list; commas inside quotation marks separate nothing.
+/// Removes and returns the first tag of a list. Tags may contain commas.
 pub(super) fn next_tag<'a>(rest: &mut &'a str) -> Option<Tag<'a>> {
     while let Some(after) = rest.strip_prefix([',', ' ', '\t']) {
         *rest = after;

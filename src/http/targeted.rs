@@ -1,15 +1,16 @@
 //! Targeted fields such as CDN-Cache-Control (RFC 9213).
 //!
-//! They are dictionaries of structured fields. The first of the cache's list that is there, is a
-//! dictionary and is not empty counts instead of Cache-Control and Expires (2.2); one that is no
-//! dictionary is as if it were not there (2.1).
+//! Their values are dictionaries of structured fields. The first field of `Options::targets` that
+//! is present, valid and not empty replaces Cache-Control and Expires (2.2). Invalid ones are
+//! ignored (2.1).
 
 use super::delta::DELTA_MAX;
-use super::directive::{Directives, Meaning, flag, meaning};
-use super::fields::{Fields, trim};
-use super::structured::{Value, dictionary};
+use super::directive::{DirectiveKind, Directives, flag, meaning};
+use super::fields::Fields;
+use super::structured::{BareItem, dictionary};
+use super::text::trim;
 
-/// Returns what the field called `name` says, if it is to be followed.
+/// Returns the directives of the field `name`, unless it is absent, invalid or empty.
 pub(super) fn targeted(fields: Fields<'_>, name: &str) -> Option<Directives> {
     let mut directives = Directives::default();
     let mut is_empty = true;
@@ -22,26 +23,26 @@ pub(super) fn targeted(fields: Fields<'_>, name: &str) -> Option<Directives> {
     (!is_empty).then_some(directives)
 }
 
-/// Later members win (RFC 8941, 4.2.2). A value of the wrong type makes a time 0 and a restriction
-/// hold: nothing is fresher for an error.
-fn apply(directives: &mut Directives, key: &str, value: Value<'_>) {
+/// Sets a directive; the last of several members counts (RFC 8941, 4.2.2). A value of the wrong
+/// type makes a duration 0 and a restriction apply, so that errors never make a response fresher.
+fn apply(directives: &mut Directives, key: &str, value: BareItem<'_>) {
     match meaning(key) {
-        Some(Meaning::Span(span)) => {
+        Some(DirectiveKind::Span(span)) => {
             let seconds = match value {
-                Value::Integer(seconds) => seconds.clamp(0, DELTA_MAX),
+                BareItem::Integer(seconds) => seconds.clamp(0, DELTA_MAX),
                 _ => 0,
             };
             directives.set_span(span, seconds);
         }
-        Some(Meaning::Flag(flags)) => {
+        Some(DirectiveKind::Flag(flags)) => {
             directives.set(flags, false);
             match value {
-                Value::Boolean(is_set) => directives.set(flags, is_set),
-                Value::String(names) if flags & (flag::NO_CACHE | flag::PRIVATE) != 0 => {
+                BareItem::Boolean(is_set) => directives.set(flags, is_set),
+                BareItem::String(names) if flags & (flag::NO_CACHE | flag::PRIVATE) != 0 => {
                     let is_named = !trim(names).is_empty();
                     directives.set(if is_named { flag::NAMES_FIELDS } else { flags }, true);
                 }
-                // `public=1` allows nothing.
+                // An invalid value never permits anything, as in `public=1`.
                 _ => directives.set(flags, flags != flag::PUBLIC),
             }
         }

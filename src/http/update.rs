@@ -1,19 +1,19 @@
-//! Which header lines are stored, and how a later response updates them (RFC 9111, 3.1 and 3.2).
+//! Which header fields are stored, and how later responses update them (RFC 9111, 3.1 and 3.2).
 
 use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::directive::flag;
+use super::field_names::{field, number_of};
 use super::fields::Fields;
-use super::known::{field, number_of};
-use super::list::{Tokens, argument, members};
+use super::list::{TokenList, argument, members};
 use super::options::Options;
-use super::response::Seen;
+use super::response::ParsedHead;
 use super::validation::push_line;
 
-/// Returns of a response's lines those that may be stored: without what belongs to the connection,
-/// and without what `no-cache="…"` or, in a shared cache, `private="…"` names. A careful shared
-/// cache leaves out cookies, too, unless the response is `public`.
+/// Returns the header fields of a response that may be stored. Excluded are those of the
+/// connection, those listed in `no-cache="…"` and, in a shared cache, in `private="…"`. A shared
+/// cache that is not permissive also excludes cookies, unless the response is `public`.
 pub fn headers_to_store(headers: &str, options: &Options) -> String {
     let fields = Fields::new(headers);
     let excluded = Excluded::of(fields, options);
@@ -27,9 +27,9 @@ pub fn headers_to_store(headers: &str, options: &Options) -> String {
     lines
 }
 
-/// Returns the stored lines with those of a 304, or of the response to a HEAD, in their place
-/// (3.2). What describes the stored body stays: it has not changed. A careful shared cache leaves
-/// the cookies of the update to whoever has asked for it.
+/// Returns the stored fields, updated with those of a 304 or of the response to a HEAD (3.2).
+/// Fields that describe the stored body stay. A shared cache that is not permissive ignores the
+/// cookies of the update.
 pub fn freshen(stored: &str, update: &str, options: &Options) -> String {
     let (stored, update) = (Fields::new(stored), Fields::new(update));
     let excluded = Excluded::of(update, options);
@@ -46,7 +46,7 @@ pub fn freshen(stored: &str, update: &str, options: &Options) -> String {
     let shares_cookies = shares_cookies(stored, options);
     let mut lines = String::new();
     for (name, value) in stored {
-        // An age is that of the message it came with.
+        // An Age applies only to the message that contains it.
         let is_replaced = name == "age"
             || (name == COOKIE && !shares_cookies)
             || (takes(name) && update.first(name).is_some());
@@ -62,26 +62,26 @@ pub fn freshen(stored: &str, update: &str, options: &Options) -> String {
     lines
 }
 
-/// Whether a response sets a cookie that a careful cache must not give to others, and does not say
-/// itself that the field is left out of what is stored.
+/// Whether a response sets a cookie that must not be shared, and does not exclude that field
+/// itself.
 pub(super) fn sets_own_cookie(fields: Fields<'_>, options: &Options) -> bool {
     !shares_cookies(fields, options) && !Excluded::of(fields, options).has(COOKIE)
 }
 
-/// Whether the cookies that a response sets, if any, may be stored with it.
+/// Whether the cookies of a response, if any, may be stored with it.
 fn shares_cookies(fields: Fields<'_>, options: &Options) -> bool {
     !options.is_careful()
         || fields.first(COOKIE).is_none()
-        || Seen::read(200, fields, options, 0).directives.has(flag::PUBLIC)
+        || ParsedHead::read(200, fields, options, 0).directives.has(flag::PUBLIC)
 }
 
 const COOKIE: &str = "set-cookie";
 
-/// The names of fields that a message carries and nobody stores.
+/// The fields of a message that are not stored.
 struct Excluded<'a> {
-    /// Those that the message itself names, in any case: what Connection names belongs to the
-    /// connection (3.1), what `no-cache` names needs validation before each use (5.2.2.4), what
-    /// `private` names is for one user (5.2.2.7).
+    /// The fields that the message itself lists: in Connection they belong to the connection (3.1),
+    /// in `no-cache` they need validation before each use (5.2.2.4), in `private` they are for one
+    /// user (5.2.2.7).
     named: Vec<&'a str>,
 }
 
@@ -105,7 +105,7 @@ impl<'a> Excluded<'a> {
     }
 
     fn add(named: &mut Vec<&'a str>, list: &'a str) {
-        for name in Tokens::of(list) {
+        for name in TokenList::of(list) {
             named.push(name);
         }
     }

@@ -1,15 +1,15 @@
-//! Asking the origin whether a stored response is still good (RFC 9111, 4.3.1 and 4.3.4).
+//! Revalidates stored responses with the origin (RFC 9111, 4.3.1 and 4.3.4).
 
 use alloc::string::String;
 
 use super::fields::Fields;
-use super::response::Response;
+use super::response::ResponseHead;
 use super::tag::Tag;
 
 /// Appends the lines that make a request conditional: If-None-Match with the stored tag, and
-/// If-Modified-Since with the stored date for origins that know no tags. A part is not validated:
-/// it is asked for anew.
-pub(super) fn push_conditions(lines: &mut String, response: &Response<'_>) {
+/// If-Modified-Since with the stored date for origins without tags. Partial responses are not
+/// revalidated but requested again.
+pub(super) fn push_conditions(lines: &mut String, response: &ResponseHead<'_>) {
     if response.status == 206 || !response.has_validator() {
         return;
     }
@@ -21,8 +21,8 @@ pub(super) fn push_conditions(lines: &mut String, response: &Response<'_>) {
     }
 }
 
-/// Whether a 304 is about this stored response (4.3.4). The caller has asked with the validators of
-/// this one alone, so a 304 without any is about it.
+/// Whether a 304 applies to this stored response (4.3.4). The request had the validators of this
+/// response only, so a 304 without validators applies too.
 pub fn selects(stored: &str, not_modified: &str) -> bool {
     let (stored, update) = (Fields::new(stored), Fields::new(not_modified));
     let etag = (stored.first("etag").map(Tag::read), update.first("etag").map(Tag::read));
@@ -38,7 +38,7 @@ pub fn selects(stored: &str, not_modified: &str) -> bool {
     }
 }
 
-#[inline(never)] // Once for all who write lines: size.
+#[inline(never)] // For size: many callers.
 pub(super) fn push_line(lines: &mut String, name: &str, value: &str) {
     lines.push_str(name);
     lines.push(':');

@@ -1,33 +1,34 @@
-//! Which requests a stored response answers, by Vary (RFC 9111, 4.1).
+//! Compares the request fields that Vary names (RFC 9111, 4.1).
 //!
-//! Two values are the same if they are after several lines were joined and white space around
-//! commas was removed; in the Accept fields also in another case, and in Accept-Language in another
-//! order, which "cannot be relied upon" (RFC 9110, 12.5.4). Elsewhere the order of members counts.
+//! Lines of one field are joined and white space around commas is ignored. The Accept fields ignore
+//! case, and Accept-Language also ignores the order, which "cannot be relied upon" (RFC 9110,
+//! 12.5.4). In other fields the order of list members counts.
 
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 
 use super::fields::Fields;
-use super::list::Tokens;
+use super::list::TokenList;
 
-/// A Vary of more names matches nothing.
+/// A Vary with more names than this matches no request.
 const NAMES_MAX: usize = 64;
-/// A list of more members is compared in its order.
+/// Lists with more members than this are compared in their order.
 const MEMBERS_MAX: usize = 64;
 
-/// Whether a line of Vary holds `*`, alone or among names.
+/// Whether a line of Vary contains `*`.
 pub(super) fn is_by_all(line: &str) -> bool {
-    Tokens::of(line).any(|token| token == "*")
+    TokenList::of(line).any(|token| token == "*")
 }
 
-/// Returns of a request's lines those that `vary` names, in one order and spelling, so that equal
-/// keys are equal variants; `None` if `vary` holds `*`. A name without a line is left out.
+/// Returns the request fields that `vary` names, in a normal form: two requests for the same
+/// variant have equal keys. `None` if `vary` contains `*` or too many names. Absent fields are
+/// omitted.
 pub fn variant_key(vary: &str, request: &str) -> Option<String> {
     if is_by_all(vary) {
         return None;
     }
-    let names = collect(Tokens::of(vary), true);
+    let names = collect(TokenList::of(vary), true);
     if names.len() > NAMES_MAX {
         return None;
     }
@@ -43,7 +44,6 @@ pub fn variant_key(vary: &str, request: &str) -> Option<String> {
     Some(key)
 }
 
-/// Appends the line for `name`.
 fn push_value(key: &mut String, name: &str, request: Fields<'_>) {
     push_lower_case(key, name);
     key.push(':');
@@ -68,13 +68,14 @@ fn push_lower_case(text: &mut String, part: &str) {
     }
 }
 
-/// Whether `request` has what the stored request had in each field that the response's Vary names;
-/// `stored` is a [`variant_key`] or the stored request's whole block. Allocates nothing.
+/// Whether `request` selects the stored response: the fields named by its Vary have the same values
+/// as in the stored request. `stored` is a [`variant_key`] or the whole block of that request.
+/// Allocates nothing.
 pub(super) fn matches(response: Fields<'_>, stored: Fields<'_>, request: Fields<'_>) -> bool {
     response.tokens("vary").all(|name| name != "*" && is_same(stored, request, name))
 }
 
-/// Whether both have the same in the field called `name`, in any case.
+/// Whether the field `name` has the same value in both.
 fn is_same(stored: Fields<'_>, request: Fields<'_>, name: &str) -> bool {
     let both = (stored.first(name).is_some(), request.first(name).is_some());
     both.0 == both.1
@@ -82,7 +83,7 @@ fn is_same(stored: Fields<'_>, request: Fields<'_>, name: &str) -> bool {
             || (ignores_order(name) && have_same_members(stored, request, name)))
 }
 
-/// Whether case means nothing in the field (RFC 9110, 12.5).
+/// Whether the field ignores case (RFC 9110, 12.5).
 fn ignores_case(name: &str) -> bool {
     let fields = ["accept-language", "accept-encoding", "accept-charset", "accept"];
     fields.iter().any(|field| field.eq_ignore_ascii_case(name))
@@ -92,8 +93,8 @@ fn ignores_order(name: &str) -> bool {
     name.eq_ignore_ascii_case("accept-language")
 }
 
-/// Returns the members, in order if it is wanted and there are not too many. Sorts by insertion:
-/// lists are short, and the standard sort would be a tenth of the module.
+/// Collects the members, sorted if asked for and if there are not too many. Uses insertion sort:
+/// lists are short, and the standard sort would add a tenth to the module.
 fn collect<'a>(members: impl Iterator<Item = &'a str>, is_sorted: bool) -> Vec<&'a str> {
     let mut list = Vec::new();
     for member in members {
@@ -123,7 +124,7 @@ fn compare_by_case(a: &str, b: &str) -> Ordering {
     differs.unwrap_or(a.len().cmp(&b.len()))
 }
 
-/// Whether each member is as often in both. O(n²): a list that long is compared in its order.
+/// Whether both have the same members in any order. O(n²), hence limited to [`MEMBERS_MAX`].
 fn have_same_members(stored: Fields<'_>, request: Fields<'_>, name: &str) -> bool {
     let count = stored.tokens(name).count();
     let times = |fields: Fields<'_>, wanted: &str| {

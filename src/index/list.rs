@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 use super::NO_SLOT;
 
 /// The links of every slot: `[towards the front, towards the back]`.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Links<L = u32> {
     links: Vec<[L; 2]>,
 }

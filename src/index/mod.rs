@@ -7,15 +7,18 @@
 
 mod hash;
 mod list;
-mod named;
+mod name_map;
+mod part;
 mod sequence;
 mod slab;
 mod table;
 mod weights;
 
+#[allow(deprecated)]
+pub use crate::deprecated::{Named, Record};
 pub use hash::{HashKey, Keyed, KeyedHasher, hash};
 pub use list::{Link, Links, List};
-pub use named::{Named, sort_few};
+pub use name_map::{NameMap, sort_few};
 pub use sequence::Sequence;
-pub use slab::{FREE, Moment, NO_SLOT, Record, Slab};
+pub use slab::{FREE, Moment, NO_SLOT, Slab, SlotRecord};
 pub use table::Table;

@@ -2,9 +2,9 @@
 //! weigh something.
 //!
 //! A record is what a hit needs and nothing else: the deadline to compare and the mark to write.
-//! Both sit in one 16-byte record so that a hit touches one cache line. At the WebAssembly door the
-//! records are read and written by JavaScript through typed-array views, which is why the layout is
-//! `repr(C)` and why a free slot needs no flag of its own: its deadline is [`Moment::NEVER`], so a
+//! Both sit in one 16-byte record so that a hit touches one cache line. JavaScript
+//! reads and writes the records through typed-array views, which is why the layout is `repr(C)` and
+//! why a free slot needs no flag of its own: its deadline is [`Moment::NEVER`], so a
 //! sweep passes over it, and its mark is [`FREE`], so a policy does.
 //!
 //! Free slots form a list through the fourth word; the slot freed last is given out first. While a
@@ -19,7 +19,7 @@ use core::ops::Range;
 
 use super::weights::Weights;
 
-/// A point in time as a record holds it: nanoseconds natively, milliseconds at the JavaScript door.
+/// A point in time as a record holds it: nanoseconds natively, milliseconds for JavaScript.
 pub trait Moment: Copy + PartialOrd + Debug {
     /// Later than every other moment: an entry with this deadline does not expire.
     const NEVER: Self;
@@ -40,7 +40,7 @@ pub const FREE: u32 = u32::MAX;
 /// What is kept of one slot: 16 bytes.
 #[derive(Debug, Clone, Copy)]
 #[repr(C)]
-pub struct Record<T> {
+pub struct SlotRecord<T> {
     /// The entry is dead from this moment on.
     pub deadline: T,
     /// The policy's word: a stamp, or whatever else it keeps of a slot, or [`FREE`].
@@ -50,9 +50,9 @@ pub struct Record<T> {
 }
 
 /// A growing array of records with a list of the free ones.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Slab<T> {
-    records: Vec<Record<T>>,
+    records: Vec<SlotRecord<T>>,
     weights: Weights,
     free: u32,
     /// Free slots from here on are not in the list.
@@ -83,12 +83,12 @@ impl<T: Moment> Slab<T> {
 
     /// Returns how many bytes the records and weights take, room for more included. O(1).
     pub fn bytes(&self) -> usize {
-        self.records.capacity() * size_of::<Record<T>>() + self.weights.bytes()
+        self.records.capacity() * size_of::<SlotRecord<T>>() + self.weights.bytes()
     }
 
     /// Returns the address of the first record, for a typed-array view. It moves when `claim` grows
     /// the slab.
-    pub fn as_ptr(&self) -> *const Record<T> {
+    pub fn as_ptr(&self) -> *const SlotRecord<T> {
         self.records.as_ptr()
     }
 
@@ -104,7 +104,7 @@ impl<T: Moment> Slab<T> {
     ///
     /// Panics if memory runs out. Its owner keeps the number of slots below [`NO_SLOT`].
     pub fn claim(&mut self, mark: u32, deadline: T) -> u32 {
-        let record = Record { deadline, mark, link_or_hash: 0 };
+        let record = SlotRecord { deadline, mark, link_or_hash: 0 };
         self.len += 1;
         if self.free == NO_SLOT && self.bound != NO_SLOT {
             self.gather(NO_SLOT);
@@ -125,7 +125,7 @@ impl<T: Moment> Slab<T> {
     /// go weighs anything. O(1).
     pub fn pass_on(&mut self, slot: u32, mark: u32, deadline: T, hash: u32) {
         debug_assert!(self.holds(slot) && self.weight(slot) == 0);
-        self.records[slot as usize] = Record { deadline, mark, link_or_hash: hash };
+        self.records[slot as usize] = SlotRecord { deadline, mark, link_or_hash: hash };
     }
 
     /// Gives a slot back. O(1).
@@ -133,7 +133,7 @@ impl<T: Moment> Slab<T> {
         debug_assert!(self.holds(slot), "slot {slot} is released twice");
         self.weights.set(slot, 0);
         self.records[slot as usize] =
-            Record { deadline: T::NEVER, mark: FREE, link_or_hash: self.free };
+            SlotRecord { deadline: T::NEVER, mark: FREE, link_or_hash: self.free };
         if slot < self.bound {
             self.free = slot;
         }
@@ -251,7 +251,7 @@ impl<T: Moment> Slab<T> {
     }
 
     /// Returns all records in slot order, the free ones included.
-    pub fn records(&self) -> &[Record<T>] {
+    pub fn records(&self) -> &[SlotRecord<T>] {
         &self.records
     }
 
@@ -331,7 +331,7 @@ mod tests {
 
     #[test]
     fn a_record_is_sixteen_bytes() {
-        assert_eq!(size_of::<Record<u64>>(), 16);
-        assert_eq!(size_of::<Record<f64>>(), 16);
+        assert_eq!(size_of::<SlotRecord<u64>>(), 16);
+        assert_eq!(size_of::<SlotRecord<f64>>(), 16);
     }
 }

@@ -1,298 +1,220 @@
-//! Slots by the hash of their keys.
+//! Slots by the hash of their keys, in [`Part`].
 //!
-//! A *chunk* is half a cache line: six slots and, in one word, six tags of a byte each and how many
-//! entries went past because it was full. A search compares all tags of a chunk at once and ends
-//! where nobody went past: mostly in the first chunk, so that the slot lies in the cache line that
-//! was read for its tag. What leaves is taken back from the chunks that it had passed: no tombstone
-//! is left behind for later searches to step over.
-//!
-//! This is F14 [1] with smaller chunks, and their number need not be a power of two: a cache that
-//! knows how many entries it may hold has as many as these need.
-//!
-//! Cost: O(1). 10.7 bytes an entry when as many are held as may be, up to twice that before.
-//!
-//! [1] N. Bronson, X. Shi, "Open-sourcing F14 for faster, more memory-efficient hash tables",
-//! Engineering at Meta, 2019.
+//! A large table has [`PARTS`] parts, chosen by the upper bits of the hash. Each grows by itself,
+//! so that no insert waits until all slots have moved.
 
-use alloc::vec;
-use alloc::vec::Vec;
+use alloc::boxed::Box;
+
+use super::part::Part;
 
 /// Finds slots by hash.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Table {
-    chunks: Vec<Chunk>,
+    /// All slots while they are few, none afterwards.
+    few: Part,
+    parts: Option<Box<[Part; PARTS]>>,
     len: u32,
 }
 
-/// Slots whose keys have similar hashes: half a cache line.
-#[derive(Debug, Clone, Copy, Default)]
-#[repr(C, align(32))]
-struct Chunk {
-    /// A tag for each place, 0 for an empty one, and above them how many went past.
-    tags: u64,
-    slots: [u32; PLACES],
-}
+/// As many as an upper byte tells apart.
+const PARTS: usize = 256;
 
-/// How many slots a chunk holds.
-const PLACES: usize = 6;
-/// The lowest bit of each tag.
-const LOW: u64 = 0x0101_0101_0101;
-/// The highest bit of each tag.
-const HIGH: u64 = LOW << 7;
-/// Where it is counted how many went past.
-const PASSED: u32 = 48;
-/// This many went past, or more: nobody counts them any more.
-const SATURATED: u64 = 0xffff;
-/// How many entries there is a chunk for.
-const ENTRIES: usize = 3;
-
-impl Chunk {
-    /// Returns the highest bit of each tag that is `tag`, and seldom that of another place. O(1).
-    const fn matches(&self, tag: u64) -> u64 {
-        let differences = self.tags ^ (tag * LOW);
-        differences.wrapping_sub(LOW) & !differences & HIGH
-    }
-
-    /// Returns how many went past.
-    const fn passed(&self) -> u64 {
-        self.tags >> PASSED
-    }
-}
+/// So many slots are too many for one part.
+const FEW: u32 = 1 << 14;
 
 impl Table {
     /// Returns a table without slots; allocates nothing.
     pub const fn new() -> Self {
-        Self { chunks: Vec::new(), len: 0 }
+        Self { few: Part::new(), parts: None, len: 0 }
     }
 
     /// Returns how many slots it leads to. O(1).
+    #[inline]
     pub const fn len(&self) -> u32 {
         self.len
     }
 
     /// Whether it leads to none. O(1).
+    #[inline]
     pub const fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// Returns how many bytes it takes. O(1).
+    /// Returns how many bytes it takes. O(1): the number of parts is limited.
     pub fn bytes(&self) -> usize {
-        self.chunks.capacity() * size_of::<Chunk>()
+        let parts = self.parts.as_ref().map_or(0, |parts| {
+            size_of_val(&**parts) + parts.iter().map(Part::bytes).sum::<usize>()
+        });
+        self.few.bytes() + parts
     }
 
     /// Returns the slot that was put in with this `hash` and that `is_it`. O(1).
     #[inline]
     pub fn find(&self, hash: u32, is_it: impl Fn(u32) -> bool) -> Option<u32> {
-        let chunk = self.chunks.get(self.home(hash))?;
-        let matches = chunk.matches(tag(hash));
-        if matches != 0 {
-            let slot = chunk.slots[place(matches)];
-            if is_it(slot) {
-                return Some(slot);
-            }
-        } else if chunk.passed() == 0 {
-            return None;
-        }
-        self.find_far(hash, is_it)
+        let (part, hash) = match &self.parts {
+            None => (&self.few, hash),
+            Some(parts) => (&parts[part(hash)], within(hash)),
+        };
+        part.find(hash, is_it)
     }
 
-    /// Looks at all matches, in all chunks where the slot may be.
-    #[inline(never)]
-    fn find_far(&self, hash: u32, is_it: impl Fn(u32) -> bool) -> Option<u32> {
-        let home = self.home(hash);
-        let mut at = home;
-        loop {
-            let chunk = self.chunks.get(at)?;
-            let mut matches = chunk.matches(tag(hash));
-            while matches != 0 {
-                let slot = chunk.slots[place(matches)];
-                if is_it(slot) {
-                    return Some(slot);
-                }
-                matches &= matches - 1;
-            }
-            at = self.after(at);
-            if chunk.passed() == 0 || at == home {
-                return None;
-            }
-        }
-    }
-
-    /// Lets `hash` lead to `slot`, for which [`Table::reserve`] has made room, or
-    /// [`Table::remove`]. O(1).
+    /// Lets `hash` lead to `slot`, for which [`Table::reserve_for`] has made room, or
+    /// [`Table::remove`] of a slot with the same hash. O(1).
     #[inline]
     pub fn insert(&mut self, hash: u32, slot: u32) {
-        debug_assert!(self.chunks.len() >= chunks_for(self.len), "room was made for it");
-        let mut at = self.home(hash);
-        loop {
-            let chunk = &mut self.chunks[at];
-            let empty = chunk.matches(0);
-            if empty != 0 {
-                let place = place(empty);
-                chunk.tags |= tag(hash) << (8 * place);
-                chunk.slots[place] = slot;
-                self.len += 1;
-                return;
-            }
-            if chunk.passed() != SATURATED {
-                chunk.tags += 1 << PASSED;
-            }
-            at = self.after(at);
-        }
+        self.len += 1;
+        let (part, hash) = self.part_mut(hash);
+        part.insert(hash, slot);
     }
 
     /// Forgets that `hash` leads to `slot`; false if it does not. O(1).
     #[inline]
     pub fn remove(&mut self, hash: u32, slot: u32) -> bool {
-        let home = self.home(hash);
-        let mut at = home;
-        while let Some(chunk) = self.chunks.get_mut(at) {
-            let mut matches = chunk.matches(tag(hash));
-            while matches != 0 {
-                let place = place(matches);
-                if chunk.slots[place] == slot {
-                    chunk.tags &= !(0xff << (8 * place));
-                    self.len -= 1;
-                    if at != home {
-                        self.take_back(home, at);
-                    }
-                    return true;
-                }
-                matches &= matches - 1;
-            }
-            if chunk.passed() == 0 {
-                return false;
-            }
-            at = self.after(at);
-            if at == home {
-                return false;
-            }
-        }
-        false
+        let (part, hash) = self.part_mut(hash);
+        let was_there = part.remove(hash, slot);
+        self.len -= u32::from(was_there);
+        was_there
     }
 
-    /// Counts one less that went past the chunks from `home` to the one before `until`.
-    #[cold]
-    fn take_back(&mut self, home: usize, until: usize) {
-        let mut at = home;
-        while at != until {
-            if self.chunks[at].passed() != SATURATED {
-                self.chunks[at].tags -= 1 << PASSED;
-            }
-            at = self.after(at);
-        }
-    }
-
-    /// Makes room for one more, and for twice as many as there were, but for no more than `limit`;
-    /// asks for the hash of each slot if it has to move them. Amortised O(1).
+    /// Makes room for one more with this `hash`, and for twice as many as there were, but for no
+    /// more than `limit`; asks for the hash of each slot if it has to move them. Amortised O(1).
     #[inline]
+    pub fn reserve_for(&mut self, hash: u32, limit: u32, hash_of: impl Fn(u32) -> u32) {
+        if self.parts.is_none() && self.len >= FEW {
+            self.divide(limit, &hash_of);
+        }
+        match &mut self.parts {
+            None => self.few.reserve(limit, hash_of),
+            Some(parts) => {
+                let limit = limit / PARTS as u32 + 1;
+                parts[part(hash)].reserve(limit, |slot| within(hash_of(slot)));
+            }
+        }
+    }
+
+    /// Makes room for one more whatever its hash, otherwise as [`Table::reserve_for`].
     pub fn reserve(&mut self, limit: u32, hash_of: impl Fn(u32) -> u32) {
-        if self.chunks.len() < chunks_for(self.len + 1) {
-            self.grow(limit, hash_of);
+        for part in 0..if self.parts.is_some() { PARTS as u32 } else { 1 } {
+            self.reserve_for(part << 24, limit, &hash_of);
         }
     }
 
+    /// Makes room for `entries` in a table that leads to no slot.
+    pub fn reserve_all(&mut self, entries: u32) {
+        *self = Self::new();
+        if entries <= FEW {
+            self.few.reserve_all(entries);
+        } else {
+            self.parts = Some(parts_for(entries));
+        }
+    }
+
+    /// Returns the part that leads to the slots with this `hash`, and the hash as it knows it.
+    #[inline]
+    fn part_mut(&mut self, hash: u32) -> (&mut Part, u32) {
+        match &mut self.parts {
+            None => (&mut self.few, hash),
+            Some(parts) => (&mut parts[part(hash)], within(hash)),
+        }
+    }
+
+    /// Gives the slots to parts.
     #[cold]
-    fn grow(&mut self, limit: u32, hash_of: impl Fn(u32) -> u32) {
-        let most = chunks_for(limit.max(self.len + 1));
-        let count = (2 * self.chunks.len()).clamp(chunks_for(self.len + 1), most);
-        let old = core::mem::replace(&mut self.chunks, vec![Chunk::default(); count]);
-        self.len = 0;
-        for chunk in old {
-            for (place, &slot) in chunk.slots.iter().enumerate() {
-                if chunk.tags >> (8 * place) & 0xff != 0 {
-                    self.insert(hash_of(slot), slot);
-                }
-            }
-        }
-    }
-
-    /// Returns the first chunk to look at.
-    #[inline]
-    fn home(&self, hash: u32) -> usize {
-        ((u64::from(hash) * self.chunks.len() as u64) >> 32) as usize
-    }
-
-    /// Returns the chunk after the one `at`.
-    #[inline]
-    fn after(&self, at: usize) -> usize {
-        if at + 1 < self.chunks.len() { at + 1 } else { 0 }
+    fn divide(&mut self, limit: u32, hash_of: impl Fn(u32) -> u32) {
+        let mut parts = parts_for(limit.min(2 * FEW));
+        self.few.drain(|slot| {
+            let (hash, each) = (hash_of(slot), limit / PARTS as u32 + 1);
+            let part = &mut parts[part(hash)];
+            part.reserve(each, |slot| within(hash_of(slot)));
+            part.insert(within(hash), slot);
+        });
+        self.parts = Some(parts);
     }
 }
 
-/// Returns what a chunk keeps of a hash whose upper bits chose it. Neither 0, which is an empty
-/// place, nor 1, for which [`Chunk::matches`] could take an empty place.
-const fn tag(hash: u32) -> u64 {
-    (hash as u64 & 0xff) | 0x80
+fn parts_for(entries: u32) -> Box<[Part; PARTS]> {
+    Box::new(core::array::from_fn(|_| {
+        let mut part = Part::new();
+        part.reserve_all(entries / PARTS as u32 + 1);
+        part
+    }))
 }
 
-/// Returns the place of the first of `matches`.
-const fn place(matches: u64) -> usize {
-    (matches.trailing_zeros() / 8) as usize
+/// Returns the part that a hash belongs to.
+#[inline]
+const fn part(hash: u32) -> usize {
+    (hash >> 24) as usize
 }
 
-/// Returns how many chunks hold so many entries.
-const fn chunks_for(entries: u32) -> usize {
-    entries as usize / ENTRIES + 1
+/// Returns the hash as its part knows it: without the bits that chose the part, and with its tag.
+#[inline]
+const fn within(hash: u32) -> u32 {
+    hash << 8 | hash & 0xff
 }
 
 #[cfg(test)]
 mod tests {
-    use alloc::collections::BTreeMap;
-
     use super::*;
 
-    /// Some slots come and go, whose hashes are among `hashes` and spread over all chunks or not.
-    fn walk(slots: u32, hashes: u32, spread: u32) {
-        let (mut table, mut held, mut seed) = (Table::new(), BTreeMap::new(), 1_u64);
-        for _ in 0..20_000 {
-            seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-            let slot = (seed >> 33) as u32 % slots;
-            let hash = ((seed >> 40) as u32 % hashes).wrapping_mul(spread);
-            if let Some(old) = held.remove(&slot) {
-                assert!(table.remove(old, slot));
-                assert_eq!(table.find(old, |found| found == slot), None);
-            } else {
-                table.reserve(slots, |slot| held[&slot]);
-                table.insert(hash, slot);
-                held.insert(slot, hash);
-            }
-            assert_eq!(table.len() as usize, held.len());
-            let found = held.get(&slot).and_then(|&hash| table.find(hash, |found| found == slot));
-            assert_eq!(found, held.contains_key(&slot).then_some(slot));
-        }
-        for (&slot, &hash) in &held {
-            assert_eq!(table.find(hash, |found| found == slot), Some(slot));
-            assert!(table.remove(hash, slot));
-        }
-        assert!(table.is_empty());
-        assert!(table.chunks.iter().all(|chunk| chunk.tags == 0), "nothing is left behind");
-    }
+    const SLOTS: u32 = 3 * FEW;
 
-    #[test]
-    fn every_slot_is_found_by_its_hash_whatever_else_came_and_went() {
-        for slots in [1, 2, 7, 40, 1_000] {
-            for (hashes, spread) in [(u32::MAX, 1), (1 << 30, 0x9e37_79b9), (3, 1), (5, 1 << 30)] {
-                walk(slots, hashes, spread);
-            }
-        }
-    }
-
-    #[test]
-    fn a_search_for_what_is_not_there_ends_where_every_chunk_was_passed() {
-        let mut table =
-            Table { chunks: vec![Chunk { tags: 1 << PASSED, ..Chunk::default() }; 3], len: 0 };
-        assert_eq!(table.find(7, |_| true), None);
-        assert!(!table.remove(7, 0));
-    }
-
-    #[test]
-    fn a_table_takes_what_its_limit_needs_and_no_more() {
+    /// Slots in an order of their own, found and removed as they come and go.
+    fn every_slot_is_found(hash: impl Fn(u32) -> u32, limit: u32) -> Table {
         let mut table = Table::new();
-        for slot in 0..1_000_u32 {
-            table.reserve(1_000, |slot| slot.wrapping_mul(0x9e37_79b9));
-            table.insert(slot.wrapping_mul(0x9e37_79b9), slot);
+        for slot in 0..SLOTS {
+            table.reserve_for(hash(slot), limit, &hash);
+            table.insert(hash(slot), slot);
+            if slot % 3 == 0 {
+                assert!(table.remove(hash(slot / 2), slot / 2), "slot {}", slot / 2);
+                table.reserve(limit, &hash);
+                table.insert(hash(slot / 2), slot / 2);
+            }
         }
-        assert_eq!(table.bytes(), 334 * 32);
+        for slot in 0..SLOTS {
+            assert_eq!(table.find(hash(slot), |found| found == slot), Some(slot));
+        }
+        assert_eq!((table.len(), table.parts.is_some()), (SLOTS, true));
+        table
+    }
+
+    #[test]
+    fn a_table_in_parts_leads_to_every_slot_whatever_the_hashes() {
+        let mixed = |slot: u32| slot.wrapping_mul(0x9e37_79b9);
+        every_slot_is_found(mixed, u32::MAX / 4);
+        every_slot_is_found(|slot| mixed(slot) >> 6, SLOTS);
+        let table = every_slot_is_found(mixed, SLOTS);
+        assert!(table.bytes() < SLOTS as usize * 12, "{} bytes", table.bytes());
+    }
+
+    #[test]
+    fn a_part_that_is_full_from_the_start_gets_room_too() {
+        let limit = FEW + 1;
+        for in_first in 60..80 {
+            let hash = |slot: u32| {
+                let part = if slot < in_first { 0 } else { 1 + slot % (PARTS as u32 - 1) };
+                part << 24 | slot
+            };
+            let mut table = Table::new();
+            for slot in 0..FEW {
+                table.reserve_for(hash(slot), limit, hash);
+                table.insert(hash(slot), slot);
+            }
+            table.reserve_for(0, limit, hash);
+            table.insert(0, FEW);
+            assert_eq!(table.find(0, |found| found == FEW), Some(FEW));
+        }
+    }
+
+    #[test]
+    fn a_table_that_is_made_for_many_does_not_grow() {
+        let mut table = Table::new();
+        table.reserve_all(SLOTS);
+        let bytes = table.bytes();
+        let hash = |slot: u32| slot.wrapping_mul(0x9e37_79b9);
+        for slot in 0..SLOTS {
+            table.reserve_for(hash(slot), SLOTS, hash);
+            table.insert(hash(slot), slot);
+        }
+        assert_eq!(table.bytes(), bytes);
     }
 }

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 /// The weight of each slot and their exact sum.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Weights {
     of_slot: Vec<u64>,
     /// Wide enough for the sum of any weights.

@@ -1,19 +1,44 @@
 //! The platform's clock.
 
+use core::time::Duration;
+
 use crate::time::{Clock, Instant};
 
+#[cfg(any(target_os = "linux", target_os = "android"))]
+#[path = "clock/linux.rs"]
+mod platform;
+#[cfg(all(feature = "web", target_arch = "wasm32", target_os = "unknown"))]
+#[path = "clock/web.rs"]
+mod platform;
+#[cfg(not(any(
+    target_os = "linux",
+    target_os = "android",
+    all(feature = "web", target_arch = "wasm32", target_os = "unknown"),
+)))]
+#[path = "clock/std.rs"]
+mod platform;
+
 /// The platform's monotonic clock; its origin is the moment it was made.
+///
+/// In pages and workers it is `performance.now()`, by the feature `web`. On Linux and Android
+/// [`Clock::recent`] is the kernel's coarse clock, which costs a fraction of
+/// the exact one.
 #[derive(Debug, Clone, Copy)]
 pub struct SystemClock {
-    origin: std::time::Instant,
+    origin: platform::Reading,
 }
 
 impl SystemClock {
     /// Returns a clock that starts now.
     pub fn new() -> Self {
-        Self { origin: std::time::Instant::now() }
+        Self { origin: platform::Reading::exact() }
     }
 }
+
+/// Whether the target has a clock: without the feature `web` the standard library has none for
+/// wasm32-unknown-unknown.
+pub(super) const CAN_BE_READ: bool =
+    cfg!(any(feature = "web", not(all(target_arch = "wasm32", target_os = "unknown"))));
 
 impl Default for SystemClock {
     fn default() -> Self {
@@ -22,8 +47,19 @@ impl Default for SystemClock {
 }
 
 impl Clock for SystemClock {
+    #[inline]
     fn now(&self) -> Instant {
-        Instant::ORIGIN + self.origin.elapsed()
+        platform::Reading::exact().since(self.origin)
+    }
+
+    #[inline]
+    fn recent(&self) -> Instant {
+        platform::Reading::recent().since(self.origin)
+    }
+
+    #[inline]
+    fn lag(&self) -> Duration {
+        platform::LAG
     }
 }
 
@@ -37,5 +73,14 @@ mod tests {
         let copy = clock;
         let first = clock.now();
         assert!(copy.now() >= first);
+    }
+
+    #[test]
+    fn a_recent_reading_is_not_ahead_of_the_exact_one() {
+        let clock = SystemClock::new();
+        for _ in 0..10_000 {
+            let recent = clock.recent();
+            assert!(recent <= clock.now());
+        }
     }
 }

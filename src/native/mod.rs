@@ -1,7 +1,10 @@
 //! What the native cache needs of the platform: its clock.
 
 mod clock;
+mod sweeper;
 mod ticking;
+#[cfg(feature = "tokio")]
+mod tokio;
 
 use core::hash::{BuildHasher, Hash};
 
@@ -9,7 +12,10 @@ use hashbrown::DefaultHashBuilder;
 
 use crate::store::{self, CacheBuilder, ConfigError};
 
+#[cfg(feature = "tokio")]
+pub use self::tokio::TokioClock;
 pub use clock::SystemClock;
+pub use sweeper::{Sweep, sweep};
 pub use ticking::TickingClock;
 
 /// A [`store::Cache`] that reads the platform's clock unless another is named.
@@ -22,6 +28,19 @@ impl<K, V> Cache<K, V> {
     }
 }
 
+impl<K: Hash + Eq, V> Cache<K, V> {
+    /// Returns an LRU cache of at most so many entries, at least one, that do not expire by
+    /// themselves. The memory for them is taken at once.
+    ///
+    /// # Panics
+    ///
+    /// Panics if there are more than [`Capacity::UNLIMITED`](crate::store::Capacity) has.
+    pub fn with_capacity(entries: usize) -> Self {
+        let cache = Self::builder().with_capacity(entries.max(1)).build();
+        cache.unwrap_or_else(|error| panic!("{error}"))
+    }
+}
+
 impl<K: Hash + Eq, V, S: BuildHasher> CacheBuilder<K, V, S> {
     /// Returns the cache, which reads the platform's monotonic clock. Allocates nothing yet.
     ///
@@ -29,6 +48,13 @@ impl<K: Hash + Eq, V, S: BuildHasher> CacheBuilder<K, V, S> {
     ///
     /// Says which wish cannot be fulfilled.
     pub fn build(self) -> Result<Cache<K, V, SystemClock, S>, ConfigError> {
+        const {
+            assert!(
+                clock::CAN_BE_READ,
+                "the default clock needs the feature `web` of tidecache on this target; \
+                 or name another by `build_with_clock`"
+            );
+        }
         self.build_with_clock(SystemClock::new())
     }
 }

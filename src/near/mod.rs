@@ -1,95 +1,97 @@
-//! The near cache: which copies of what the nodes hold may still be used.
+//! The near cache: local copies of entries that the nodes hold, and when they become invalid.
 //!
-//! The copies themselves live outside, where they cost no decoding; here is what has to be known of
-//! each: its version, the node that it came from, and since when. A node *pushes* what is written
-//! to it, and numbers its pushes. Four things end a copy:
-//! 1. a push, or a write or clear of our own, with a version above the copy's;
-//! 2. a gap in the numbers of its node, or a link to it that was lost: pushes are missing;
-//! 3. [`Near::new`]'s `life`, since a node that is cut off pushes nothing and says nothing;
-//! 4. its record's deadline, or too many younger copies.
+//! The values are stored by the owner. This module knows the version, the node and the age of each
+//! copy. Nodes *push* every write to their clients, with a sequence number. A copy becomes invalid
+//! 1. when a newer version is written or cleared, here or according to a push;
+//! 2. when a push of its node is missing, or the connection to the node was lost;
+//! 3. after `life`, see [`NearCache::new`], since a disconnected node pushes nothing;
+//! 4. at its deadline, or when there are too many newer copies.
 //!
-//! An answer that is under way while its key is written is as old as a copy, so a read takes a
-//! [`Ticket`] when it is sent, and what has happened since voids the fill:
-//! 1. the read asks a node, which answers with version 1;
-//! 2. version 2 is written, and its push overtakes the answer: there is no copy to drop yet;
-//! 3. the answer comes. Were it kept, version 1 would be used until its life is over.
+//! A write can overtake the answer to a read:
+//! 1. a node answers a read with version 1;
+//! 2. version 2 is written, and its push arrives before the answer: there is no copy to drop yet;
+//! 3. the answer arrives. If it were kept, version 1 would be served until its `life` ends.
 //!
-//! What voids is remembered by key and version, so that a read of the new version is kept at once
-//! and one of a replica that has missed the write is not. That memory is bounded; what falls out of
-//! it voids every fill whose ticket is older.
+//! So each read takes a [`ReadStamp`] when it is sent, and the near cache remembers recent writes
+//! by key and version. An answer older than the last write of its key is not kept; an answer with
+//! the new version is. The number of remembered writes is bounded. When one is forgotten, all
+//! answers to reads that were sent before it are discarded.
 //!
-//! A copy is eventual: it may trail an acknowledged write by `life` and the time that its read
-//! took.
+//! The copies are eventually consistent: a copy may be older than an acknowledged write by at most
+//! `life` and the duration of its read.
 //!
-//! 100 bytes a copy beside its key, and as much for what voids. Each operation costs O(log n); what
-//! flushes a node or clears costs O(copies).
+//! Cost: 100 bytes a copy plus its key, and as much for a remembered write. Operations are O(log
+//! n); a clear and the loss of a node are O(copies).
 
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::index::{HashKey, Named};
+use crate::index::{HashKey, NameMap};
 use crate::time::Instant;
 
-mod lot;
+#[allow(deprecated)]
+pub use crate::deprecated::{Near, NearFound as Found, NearTicket as Ticket};
+
 #[cfg(test)]
 mod tests;
+mod version_queue;
 
-use lot::{Item, Lot};
+use version_queue::{VersionQueue, VersionedKey};
 
-/// What is known of the copies, by versions of the type `V`.
+/// The state of all copies, with versions of the type `V`.
 #[derive(Debug)]
-pub struct Near<V> {
+pub struct NearCache<V> {
     entries_max: usize,
     life: Duration,
     namespace_of: fn(&[u8]) -> &[u8],
-    copies: Lot<V>,
-    /// Keys that were written, up to which version.
-    voids: Lot<V>,
-    /// Namespaces that were cleared, with when and up to which version.
-    clears: Named<(u64, V)>,
-    nodes: Vec<Node>,
-    /// Counts everything that happened.
+    copies: VersionQueue<V>,
+    /// Keys that were written lately, with the highest version of each.
+    writes: VersionQueue<V>,
+    /// Namespaces that were cleared, each with the stamp and the highest version.
+    clears: NameMap<(u64, V)>,
+    nodes: Vec<PushSequence>,
+    /// Counts all events.
     stamp: u64,
-    /// Fills of tickets before this are void: nobody remembers what happened until then.
+    /// Answers to reads with an older stamp are discarded: later writes may be forgotten.
     forgotten: u64,
     dropped: VecDeque<Arc<[u8]>>,
-    heeds_voids: bool,
-    heeds_gaps: bool,
+    checks_writes: bool,
+    checks_gaps: bool,
 }
 
-/// When a read was sent.
+/// The moment at which a read was sent, to be passed to [`NearCache::fill`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Ticket(u64);
+pub struct ReadStamp(u64);
 
-/// A copy that could be kept.
+/// The answer to a read, which may be kept as a copy.
 #[derive(Debug, Clone, Copy)]
-pub struct Found<'a, V> {
-    /// Of which key.
+pub struct NearCopy<'a, V> {
+    /// The key.
     pub key: &'a [u8],
     /// Its version.
     pub version: V,
-    /// When its record dies, in milliseconds of the wall clock.
+    /// The deadline of the entry, in milliseconds since 1970.
     pub expires_at_ms: u64,
-    /// Which node it came from.
+    /// The node that answered.
     pub node: u32,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Node {
-    /// The number of its next push.
+struct PushSequence {
+    /// The number that its next push should have.
     next_seq: u64,
-    /// When its pushes were last known to be incomplete.
+    /// The stamp at which pushes were last known to be missing.
     broken: u64,
 }
 
-impl<V: Copy + Ord> Near<V> {
-    /// Returns a near cache for copies from `nodes` nodes, at most `entries_max` of them, each used
-    /// for `life` at most. With room for none it does nothing.
+impl<V: Copy + Ord> NearCache<V> {
+    /// Returns a near cache for copies from `nodes` nodes. It holds at most `entries_max` copies
+    /// and each for at most `life`. With a limit of 0 it does nothing.
     ///
-    /// `hash_key` is nobody else's, so that nobody can choose keys that collide. `namespace_of`
-    /// returns of a key what a clear names.
+    /// `hash_key` must be secret, so that nobody can choose keys that collide. `namespace_of`
+    /// returns the namespace of a key, which [`NearCache::clear`] clears.
     pub fn new(
         nodes: usize,
         entries_max: u32,
@@ -101,56 +103,57 @@ impl<V: Copy + Ord> Near<V> {
             entries_max: entries_max as usize,
             life,
             namespace_of,
-            copies: Lot::new(hash_key),
-            voids: Lot::new(hash_key),
-            clears: Named::default(),
-            nodes: alloc::vec![Node { next_seq: SEQ_FIRST, broken: 0 }; nodes],
+            copies: VersionQueue::new(hash_key),
+            writes: VersionQueue::new(hash_key),
+            clears: NameMap::default(),
+            nodes: alloc::vec![PushSequence { next_seq: SEQ_FIRST, broken: 0 }; nodes],
             stamp: 0,
             forgotten: 0,
             dropped: VecDeque::new(),
-            heeds_voids: true,
-            heeds_gaps: true,
+            checks_writes: true,
+            checks_gaps: true,
         }
     }
 
-    /// Makes this what the simulator's mutants are: a near cache that is wrong.
+    /// Turns off checks, for mutation tests in the simulator.
     #[doc(hidden)]
     pub fn leave_out(&mut self, voids: bool, gaps: bool) {
-        self.heeds_voids = !voids;
-        self.heeds_gaps = !gaps;
+        self.checks_writes = !voids;
+        self.checks_gaps = !gaps;
     }
 
-    /// Returns the ticket of a read that is sent now. O(1).
-    pub const fn ticket(&self) -> Ticket {
-        Ticket(self.stamp)
+    /// Returns the stamp for a read that is sent now. O(1).
+    pub const fn ticket(&self) -> ReadStamp {
+        ReadStamp(self.stamp)
     }
 
-    /// Returns the version of the copy of `key` that may be used at `now`, if there is one. O(1).
+    /// Returns the version of the copy of `key` if it is valid at `now`. O(1).
     pub fn version(&self, now: Instant, wall_ms: u64, key: &[u8]) -> Option<V> {
         let copy = self.copies.get(key)?;
         let is_young = now.saturating_since(copy.at) < self.life;
         (is_young && wall_ms < copy.expires_at_ms).then_some(copy.version)
     }
 
-    /// Keeps what a read has found, and returns whether its copy may be kept: nothing that has
-    /// happened since the read was sent may be newer. What is to be let go of for it has to be told
-    /// before.
-    pub fn fill(&mut self, now: Instant, ticket: Ticket, found: Found<'_, V>) -> bool {
+    /// Adds a copy of what a read has found. Returns false if the copy must not be kept, since a
+    /// newer version was written or may have been. Before it is stored, drop the copies that
+    /// [`NearCache::pop_dropped`] returns.
+    pub fn fill(&mut self, now: Instant, ticket: ReadStamp, found: NearCopy<'_, V>) -> bool {
         if self.entries_max == 0 || self.is_void(ticket, &found) {
             return false;
         }
-        let Found { key, version, expires_at_ms, node } = found;
+        let NearCopy { key, version, expires_at_ms, node } = found;
         if self.copies.get(key).is_some_and(|copy| copy.version > version) {
             return false;
         }
         let former = self.copies.remove(key);
-        // Whoever has read the newer one may not keep it: the older one goes in any case.
+        // The caller has read the newer version and may hold the older one, which has to be
+        // dropped.
         if let Some(copy) = former.as_ref().filter(|copy| copy.version < version) {
             self.dropped.push_back(Arc::clone(&copy.key));
         }
         let key = former.map_or_else(|| key.into(), |copy| copy.key);
-        let seat = self.next_stamp();
-        self.copies.push(seat, Item { key, version, node, expires_at_ms, at: now });
+        let number = self.next_stamp();
+        self.copies.push(number, VersionedKey { key, version, node, expires_at_ms, at: now });
         self.advance(now);
         while self.copies.len() > self.entries_max {
             self.drop_oldest();
@@ -158,14 +161,14 @@ impl<V: Copy + Ord> Near<V> {
         true
     }
 
-    /// Takes note of a write of `key` by ourselves: no node pushes it to us.
+    /// Reports a write of `key` by this client, which no node pushes to it.
     pub fn write(&mut self, now: Instant, key: &[u8], version: V) {
         if self.entries_max > 0 {
             self.invalidate(now, key, version);
         }
     }
 
-    /// Takes note of a clear by ourselves.
+    /// Reports a clear by this client.
     pub fn clear(&mut self, now: Instant, namespace: &[u8], version: V) {
         self.advance(now);
         if self.entries_max == 0 {
@@ -178,7 +181,7 @@ impl<V: Copy + Ord> Near<V> {
             self.forget_oldest_clear();
         }
         let is_in = |key: &[u8]| namespace.is_empty() || (self.namespace_of)(key) == namespace;
-        let is_old = |copy: &&Item<V>| is_in(&copy.key) && copy.version <= version;
+        let is_old = |copy: &&VersionedKey<V>| is_in(&copy.key) && copy.version <= version;
         let old = self.copies.iter().filter(is_old);
         let old: Vec<_> = old.map(|copy| Arc::clone(&copy.key)).collect();
         for key in old {
@@ -186,13 +189,13 @@ impl<V: Copy + Ord> Near<V> {
         }
     }
 
-    /// Takes note of a node's push of a write.
+    /// Reports a push about a write.
     pub fn pushed_write(&mut self, now: Instant, node: u32, seq: u64, key: &[u8], version: V) {
         self.count(node, seq);
         self.write(now, key, version);
     }
 
-    /// Takes note of a node's push of a clear.
+    /// Reports a push about a clear.
     pub fn pushed_clear(
         &mut self,
         now: Instant,
@@ -205,8 +208,8 @@ impl<V: Copy + Ord> Near<V> {
         self.clear(now, namespace, version);
     }
 
-    /// Takes note that the link to `node` is a new one or is lost: its copies go, and its pushes
-    /// are numbered from the start. O(copies).
+    /// Reports a new or lost connection to `node`: its copies are dropped, and its next push has
+    /// the first number again. O(copies).
     pub fn relink(&mut self, node: u32) {
         if let Some(peer) = self.nodes.get_mut(node as usize) {
             peer.next_seq = SEQ_FIRST;
@@ -214,12 +217,12 @@ impl<V: Copy + Ord> Near<V> {
         }
     }
 
-    /// Returns the next copy that is to be let go of.
+    /// Returns the key of the next copy to drop.
     pub fn pop_dropped(&mut self) -> Option<Arc<[u8]>> {
         self.dropped.pop_front()
     }
 
-    /// Lets go of every copy and voids every fill under way. O(copies).
+    /// Drops all copies and discards the answers to reads that were sent. O(copies).
     pub fn flush(&mut self) {
         while self.copies.len() > 0 {
             self.drop_oldest();
@@ -227,61 +230,62 @@ impl<V: Copy + Ord> Near<V> {
         self.forgotten = self.next_stamp();
     }
 
-    /// Returns how many copies and how many keys that void there are. O(1).
+    /// Returns the number of copies and that of remembered writes. O(1).
     pub fn counts(&self) -> (usize, usize) {
-        (self.copies.len(), self.voids.len())
+        (self.copies.len(), self.writes.len())
     }
 
-    /// Checks what must always hold.
+    /// Checks the invariants.
     ///
     /// # Panics
     ///
-    /// Panics if it does not.
+    /// Panics if one is violated.
     #[cfg(any(test, debug_assertions))]
     pub fn validate(&self) {
-        assert!(self.copies.len() <= self.entries_max && self.voids.len() <= self.voids_max());
+        assert!(self.copies.len() <= self.entries_max && self.writes.len() <= self.writes_max());
         assert!(self.clears.len() <= CLEARS_MAX);
         self.copies.validate();
-        self.voids.validate();
+        self.writes.validate();
     }
 
-    fn is_void(&self, ticket: Ticket, found: &Found<'_, V>) -> bool {
+    fn is_void(&self, ticket: ReadStamp, found: &NearCopy<'_, V>) -> bool {
         let broken = self.nodes.get(found.node as usize).map_or(u64::MAX, |node| node.broken);
         if broken > ticket.0 || self.forgotten > ticket.0 {
             return true;
         }
-        let voids = self.voids.get(found.key).is_some_and(|void| void.version > found.version);
+        let is_written =
+            self.writes.get(found.key).is_some_and(|write| write.version > found.version);
         let is_cleared = |namespace: &[u8]| {
             self.clears.get(namespace).is_some_and(|(_, version)| *version >= found.version)
         };
         let is_cleared = is_cleared(&[]) || is_cleared((self.namespace_of)(found.key));
-        self.heeds_voids && (voids || is_cleared)
+        self.checks_writes && (is_written || is_cleared)
     }
 
-    /// Drops the copy of `key` if it is older than `version`, and voids fills that are.
+    /// Drops the copy of `key` if it is older than `version`, and remembers the write.
     fn invalidate(&mut self, now: Instant, key: &[u8], version: V) {
         self.advance(now);
         if self.copies.get(key).is_some_and(|copy| copy.version < version) {
             self.drop_copy(key);
         }
-        let (key, version) = match self.voids.remove(key) {
-            Some(void) => (void.key, version.max(void.version)),
+        let (key, version) = match self.writes.remove(key) {
+            Some(write) => (write.key, version.max(write.version)),
             None => (key.into(), version),
         };
-        let seat = self.next_stamp();
-        self.voids.push(seat, Item { key, version, node: 0, expires_at_ms: 0, at: now });
-        while self.voids.len() > self.voids_max() {
-            self.forget_oldest_void();
+        let number = self.next_stamp();
+        self.writes.push(number, VersionedKey { key, version, node: 0, expires_at_ms: 0, at: now });
+        while self.writes.len() > self.writes_max() {
+            self.forget_oldest_write();
         }
     }
 
-    /// Compares a push's number with the one that is due.
+    /// Checks the number of a push.
     fn count(&mut self, node: u32, seq: u64) {
         let Some(peer) = self.nodes.get_mut(node as usize) else { return };
         let has_gap = seq > peer.next_seq;
-        // One that comes late or twice has been counted.
+        // A push that is late or repeated does not lower the number.
         peer.next_seq = peer.next_seq.max(seq.saturating_add(1));
-        if has_gap && self.heeds_gaps {
+        if has_gap && self.checks_gaps {
             self.flush_node(node);
         }
     }
@@ -296,15 +300,15 @@ impl<V: Copy + Ord> Near<V> {
         }
     }
 
-    /// Lets go of what is older than a life. Amortised over what was added, O(1).
+    /// Drops copies and forgets writes that are older than `life`. Amortised O(1).
     fn advance(&mut self, now: Instant) {
         let life = self.life;
-        let is_old = |item: &Item<V>| now.saturating_since(item.at) >= life;
+        let is_old = |item: &VersionedKey<V>| now.saturating_since(item.at) >= life;
         while self.copies.oldest().is_some_and(is_old) {
             self.drop_oldest();
         }
-        while self.voids.oldest().is_some_and(is_old) {
-            self.forget_oldest_void();
+        while self.writes.oldest().is_some_and(is_old) {
+            self.forget_oldest_write();
         }
     }
 
@@ -320,9 +324,9 @@ impl<V: Copy + Ord> Near<V> {
         }
     }
 
-    fn forget_oldest_void(&mut self) {
-        if let Some((seat, _)) = self.voids.pop_oldest() {
-            self.forgotten = self.forgotten.max(seat);
+    fn forget_oldest_write(&mut self) {
+        if let Some((number, _)) = self.writes.pop_oldest() {
+            self.forgotten = self.forgotten.max(number);
         }
     }
 
@@ -335,8 +339,8 @@ impl<V: Copy + Ord> Near<V> {
         }
     }
 
-    const fn voids_max(&self) -> usize {
-        if self.entries_max < VOIDS_MIN { VOIDS_MIN } else { self.entries_max }
+    const fn writes_max(&self) -> usize {
+        if self.entries_max < WRITES_MIN { WRITES_MIN } else { self.entries_max }
     }
 
     const fn next_stamp(&mut self) -> u64 {
@@ -345,11 +349,11 @@ impl<V: Copy + Ord> Near<V> {
     }
 }
 
-/// The number of a connection's first push.
+/// The number of the first push on a connection.
 const SEQ_FIRST: u64 = 1;
 
-/// As many keys that were written are remembered even if there is room for fewer copies.
-const VOIDS_MIN: usize = 64;
+/// At least this many writes are remembered, even with a lower limit of copies.
+const WRITES_MIN: usize = 64;
 
-/// Namespaces that were cleared, as many as are remembered.
+/// The maximum number of cleared namespaces that are remembered.
 const CLEARS_MAX: usize = 64;

@@ -1,4 +1,4 @@
-//! The near cache alone, in virtual time.
+//! Tests of the near cache alone, in virtual time.
 
 use alloc::borrow::ToOwned;
 use alloc::string::String;
@@ -9,8 +9,8 @@ use super::*;
 const LIFE: Duration = Duration::from_secs(60);
 const DEATH_MS: u64 = 1_000_000;
 
-fn near(entries: u32) -> Near<u64> {
-    Near::new(3, entries, LIFE, [1, 2], |key| {
+fn near(entries: u32) -> NearCache<u64> {
+    NearCache::new(3, entries, LIFE, [1, 2], |key| {
         let end = key.iter().position(|&byte| byte == b':').unwrap_or(0);
         &key[..end]
     })
@@ -20,35 +20,41 @@ fn at(seconds: u64) -> Instant {
     Instant::ORIGIN + Duration::from_secs(seconds)
 }
 
-fn fill(near: &mut Near<u64>, seconds: u64, ticket: Ticket, key: &str, version: u64) -> bool {
+fn fill(
+    near: &mut NearCache<u64>,
+    seconds: u64,
+    ticket: ReadStamp,
+    key: &str,
+    version: u64,
+) -> bool {
     fill_from(near, seconds, ticket, key, version, 0)
 }
 
 fn fill_from(
-    near: &mut Near<u64>,
+    near: &mut NearCache<u64>,
     seconds: u64,
-    ticket: Ticket,
+    ticket: ReadStamp,
     key: &str,
     version: u64,
     node: u32,
 ) -> bool {
-    let found = Found { key: key.as_bytes(), version, expires_at_ms: DEATH_MS, node };
+    let found = NearCopy { key: key.as_bytes(), version, expires_at_ms: DEATH_MS, node };
     let is_kept = near.fill(at(seconds), ticket, found);
     near.validate();
     is_kept
 }
 
-/// Fills with a read that takes no time.
-fn keep(near: &mut Near<u64>, seconds: u64, key: &str, version: u64) -> bool {
+/// Adds the result of a read that takes no time.
+fn keep(near: &mut NearCache<u64>, seconds: u64, key: &str, version: u64) -> bool {
     let ticket = near.ticket();
     fill(near, seconds, ticket, key, version)
 }
 
-fn has(near: &Near<u64>, seconds: u64, key: &str) -> bool {
+fn has(near: &NearCache<u64>, seconds: u64, key: &str) -> bool {
     near.version(at(seconds), 0, key.as_bytes()).is_some()
 }
 
-fn dropped(near: &mut Near<u64>) -> Vec<String> {
+fn dropped(near: &mut NearCache<u64>) -> Vec<String> {
     let dropped = core::iter::from_fn(|| near.pop_dropped());
     dropped.map(|key| String::from_utf8_lossy(&key).into_owned()).collect()
 }
@@ -88,7 +94,7 @@ fn a_write_since_the_read_was_sent_voids_the_fill() {
     assert!(fill(&mut near, 0, ticket, "c", 1), "another key");
 }
 
-/// A replica that has missed the write answers with what the push was about.
+/// A replica that missed the write answers with the older version.
 #[test]
 fn a_read_after_the_push_that_finds_something_older_is_not_kept() {
     let mut near = near(8);
@@ -105,7 +111,7 @@ fn a_read_after_the_push_that_finds_something_older_is_not_kept() {
 fn what_is_forgotten_voids_every_older_fill() {
     let mut near = near(2);
     let early = near.ticket();
-    for at_key in 0..=VOIDS_MIN {
+    for at_key in 0..=WRITES_MIN {
         near.write(at(0), format!("other:{at_key}").as_bytes(), 2);
     }
     assert!(!fill(&mut near, 0, early, "a", 1));

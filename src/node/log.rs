@@ -1,32 +1,32 @@
-//! The log: a JSON object a line, on standard error. No line ever holds a token or a key.
+//! The log: one JSON object per line on standard error. It never contains a token or a key.
 
 use std::io::Write;
 
 use serde_json::{Map, Value};
 
-use super::hub::wall_ms;
+use crate::node::clock::wall_ms;
 
-/// How much is told.
+/// The levels of the log, most important first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
-    /// What ends the server.
+    /// Errors that end the server.
     Error,
-    /// What somebody should look at.
+    /// Problems that an operator should look at.
     Warn,
-    /// When it starts, listens, drains and stops.
+    /// Start, listeners, draining and stop.
     Info,
-    /// Each connection that is turned away, too.
+    /// Also each rejected connection.
     Debug,
 }
 
-/// Writes lines of a level and those more important.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Log {
+/// Writes events up to a level.
+#[derive(Clone, Copy)]
+pub(crate) struct Log {
     level: Level,
 }
 
 impl Level {
-    pub(super) const NAMES: [(&str, Self); 4] = [
+    pub(crate) const NAMES: [(&str, Self); 4] = [
         ("error", Self::Error),
         ("warn", Self::Warn),
         ("info", Self::Info),
@@ -39,12 +39,12 @@ impl Level {
 }
 
 impl Log {
-    pub(super) const fn new(level: Level) -> Self {
+    pub(crate) const fn new(level: Level) -> Self {
         Self { level }
     }
 
-    /// Writes one line: when, how important, what, and more of it.
-    pub(super) fn line(self, level: Level, event: &str, fields: &[(&str, Value)]) {
+    /// Writes an event with its fields.
+    pub(crate) fn line(self, level: Level, event: &str, fields: &[(&str, Value)]) {
         if level > self.level {
             return;
         }
@@ -53,7 +53,7 @@ impl Log {
         line.insert("level".into(), level.name().into());
         line.insert("event".into(), event.into());
         line.extend(fields.iter().map(|(name, value)| ((*name).into(), value.clone())));
-        // Who has closed standard error wants no log.
+        // If standard error is closed, there is nowhere to report that.
         let _ = writeln!(std::io::stderr().lock(), "{}", Value::Object(line));
     }
 }

@@ -1,51 +1,67 @@
-//! The native server: the sessions of one node behind TCP, TLS, `WebSockets` and HTTP.
+//! The native server: a node of a cluster, or a gateway to Redis, Valkey or NATS, behind TCP, TLS,
+//! `WebSockets` and HTTP.
 //!
-//! What a node knows and answers is [`cluster::session`](crate::cluster::session); here are its
-//! sockets. [`Config`] is read from flags, the environment and a file, [`run`] listens until it is
-//! told to stop.
+//! [`cluster::session`](crate::cluster::session) parses and answers commands without I/O; this
+//! module gives it sockets, threads and a clock. [`parse`] reads the settings, [`run`] serves until
+//! a signal.
+//!
+//! # Folders
+//!
+//! A folder or file imports those of lower rank only, and no file imports one that imports it;
+//! `tests/tidy.rs` fails when one does.
+//!
+//! | rank | folder or file | contents |
+//! |---|---|---|
+//! | 0 | `access`, `base64`, `clock` | tickets and failed logins; encoding; time |
+//! | 1 | `log` | JSON lines on standard error |
+//! | 2 | `config` | flags, environment and file, checked |
+//! | 3 | `engine` | gateways to Redis, Valkey and NATS |
+//! | 4 | `shards` | worker threads, their shards of the keys, messages between them |
+//! | 5 | `net` | sockets: listeners, RESP over TCP, `WebSockets`, TLS |
+//! | 6 | `http` | routes, the REST interfaces, metrics |
+//! | 7 | `server` | start, accept, drain |
 //!
 //! # Threads
 //!
-//! A thread has its own connections, which are tasks of a single-threaded runtime, and its own
-//! replica, a plain value that they borrow in turn, never across an await. So there is no lock on
-//! the path of a command, and no two commands are ever between each other's lines. A node has one
-//! thread unless it is told otherwise; then the keys are shared out, and what a connection asks of
-//! another thread's goes there by messages (`shards`). docs/decisions.md says what was measured.
+//! Each thread runs a single-threaded runtime, owns its connections and owns one replica.
+//! Connections are tasks that borrow the replica in turn, never across an await. So a command takes
+//! no lock and is never interrupted by another command. By default there is one thread. With more,
+//! each owns a shard of the keys, and commands for another thread's keys are sent to it as messages
+//! (`shards`).
 //!
-//! # A gateway
+//! # Gateway
 //!
-//! With an [`Address`] of an engine the entries are those of Redis, Valkey or NATS: the commands
-//! about them leave the session, run as tasks of their own, and are answered in their order.
+//! With an [`Address`] of an engine, entries live in Redis, Valkey or NATS. Commands on entries run
+//! as tasks of their own, and their replies are sent in the order of the commands.
 //!
-//! # What a connection costs
+//! # Memory per connection
 //!
-//! Bytes are read into one buffer that all connections share and answered in the same turn, so that
-//! an idle connection holds no buffer. What it may hold is stated in `link.rs`, and whoever reads
-//! nothing is given up.
+//! All connections of a thread read into one shared buffer and are answered at once, so an idle
+//! connection holds no buffer. `net/session.rs` lists what a busy one may hold. A client that does
+//! not read its replies is disconnected.
 
-mod auth;
-mod base64;
-mod common;
-mod config;
-mod engine;
-mod files;
-mod flags;
-mod http;
-mod hub;
-mod link;
-mod listener;
-mod log;
-mod metrics;
-mod server;
-mod shards;
-mod signals;
-mod tcp;
-mod tls;
-mod websocket;
-
-pub use config::{Config, ConfigError};
-pub use engine::Address;
-pub use flags::{Asked, HELP, parse};
+pub(crate) mod access;
+pub(crate) mod base64;
+pub(crate) mod clock;
+pub(crate) mod config;
+pub(crate) mod engine;
+pub(crate) mod http;
+pub(crate) mod log;
+pub(crate) mod net;
+pub(crate) mod server;
+pub(crate) mod shards;
+pub use config::Config;
+pub use config::address::Address;
+pub use config::error::ConfigError;
+pub use config::flags::{CliAction, HELP, parse};
+pub use config::pem::Pem;
 pub use log::Level;
-pub use server::{Fault, check, run};
-pub use tls::Pem;
+pub use server::{ServerError, check, run, warnings};
+
+/// The former name of [`CliAction`].
+#[deprecated(note = "use `CliAction`")]
+pub type Asked = CliAction;
+
+/// The former name of [`ServerError`].
+#[deprecated(note = "use `ServerError`")]
+pub type Fault = ServerError;

@@ -1,127 +1,231 @@
-//! The server: opens what it listens at, serves until it is told to stop, and drains.
+//! The server's life: open listeners, serve until a signal, drain connections.
 
 use std::fmt;
 use std::io;
+use std::net::SocketAddr;
 use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
-use futures::future::{Either, select};
-use tokio::net::TcpListener;
+use futures::FutureExt;
+use futures::future::{Either, select, select_all};
+use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Builder;
+use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::{LocalSet, spawn_local};
 use tokio::time::timeout;
+use tokio_rustls::TlsAcceptor;
 
-use super::common::Common;
-use super::config::Config;
-use super::hub::Hub;
-use super::listener::{self, Speech};
-use super::log::Level;
-use super::shards::Crew;
-use super::signals::Signals;
-use super::tls;
+use crate::node::config::Config;
+use crate::node::http::{self, Routes};
+use crate::node::log::Level;
+use crate::node::net::{listener, tcp, tls};
+use crate::node::shards::shared::{OpenSocket, SharedState};
+use crate::node::shards::threads::WorkerThreads;
+use crate::node::shards::worker::Worker;
 
-/// Why the server does not run: what was tried, and what came of it.
+/// Why the server could not start or had to stop.
 #[derive(Debug)]
-pub struct Fault {
+pub struct ServerError {
     what: String,
     cause: String,
 }
 
-impl Fault {
+impl ServerError {
     fn of<T>(what: impl fmt::Display, result: io::Result<T>) -> Result<T, Self> {
         result.map_err(|error| Self { what: what.to_string(), cause: error.to_string() })
     }
 }
 
-impl fmt::Display for Fault {
+impl fmt::Display for ServerError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(out, "{}: {}", self.what, self.cause)
     }
 }
 
-impl std::error::Error for Fault {}
+impl std::error::Error for ServerError {}
 
-/// Checks what can only be checked on the machine: the certificates and the key of TLS.
+/// Checks what depends on this machine: the TLS files, and whether the listeners can be opened. An
+/// address that another program uses is no error, since that may be the server that runs now.
 ///
 /// # Errors
 ///
-/// What is wrong with them.
-pub fn check(config: &Config) -> Result<(), Fault> {
-    acceptor(config).map(drop)
+/// The server could not start with this configuration.
+pub fn check(config: &Config) -> Result<(), ServerError> {
+    acceptor(config)?;
+    occupied(config).map(drop)
 }
 
-/// Serves until SIGTERM or SIGINT, then drains and returns.
+/// Returns what an operator should look at before the server is started, a sentence each.
+pub fn warnings(config: &Config) -> Vec<String> {
+    let open = config.tokens.is_empty().then(|| OPEN.to_owned());
+    let occupied = occupied(config).unwrap_or_default().into_iter();
+    let occupied = occupied.map(|address| format!("{address} is in use now"));
+    config.warnings.iter().cloned().chain(open).chain(occupied).collect()
+}
+
+/// Opens all listeners and closes them again. Returns the addresses that other programs use.
+fn occupied(config: &Config) -> Result<Vec<&str>, ServerError> {
+    let runtime =
+        ServerError::of("the runtime", Builder::new_current_thread().enable_all().build())?;
+    runtime.block_on(async {
+        let (mut open, mut occupied) = (Vec::new(), Vec::new());
+        for (address, _) in wanted(config) {
+            match listener::bind(address).await {
+                Err(error) if error.kind() == io::ErrorKind::AddrInUse => occupied.push(address),
+                bound => open.push(ServerError::of(address, bound)?),
+            }
+        }
+        drop(open);
+        for address in &occupied {
+            if listener::bind(address).await.is_ok() {
+                let cause = "another listener of this server has this port".into();
+                return Err(ServerError { what: (*address).into(), cause });
+            }
+        }
+        Ok(occupied)
+    })
+}
+
+/// Serves until SIGTERM or SIGINT, then drains connections and returns.
 ///
 /// # Errors
 ///
-/// What could not be opened; nothing has been served then.
-pub fn run(config: Config) -> Result<(), Fault> {
-    let runtime = Fault::of("the runtime", Builder::new_current_thread().enable_all().build())?;
+/// A listener, certificate or thread could not be opened, or a thread has died.
+pub fn run(config: Config) -> Result<(), ServerError> {
+    let runtime =
+        ServerError::of("the runtime", Builder::new_current_thread().enable_all().build())?;
     raise_file_limit();
-    let common = Fault::of("random bytes", Common::new(config))?;
-    // The other threads end when this is dropped.
-    let (_crew, own) = Fault::of("a thread", Crew::start(&common))?;
-    let Some((shards, mail)) = own else {
-        return LocalSet::new().block_on(&runtime, serve(Hub::new(common, None)));
+    let shared = ServerError::of("random bytes", SharedState::new(config))?;
+    // Dropping this stops the other threads.
+    let (_threads, own) = ServerError::of("a worker thread", WorkerThreads::start(&shared))?;
+    let Some((shards, messages)) = own else {
+        return LocalSet::new().block_on(&runtime, serve(Worker::new(shared, None)));
     };
-    let hub = Hub::new(common, Some(shards));
+    let worker = Worker::new(shared, Some(shards));
     let local = LocalSet::new();
-    let served = local.spawn_local(serve(Rc::clone(&hub)));
-    let attended = pin!(hub.attend(mail));
-    match local.block_on(&runtime, select(served, attended)) {
-        Either::Left((served, _)) => Fault::of("the server", served.map_err(io::Error::from))?,
+    let served = local.spawn_local(serve(Rc::clone(&worker)));
+    let processing = pin!(worker.process_messages(messages));
+    match local.block_on(&runtime, select(served, processing)) {
+        Either::Left((served, _)) => {
+            ServerError::of("the server", served.map_err(io::Error::from))?
+        }
         Either::Right(((), _)) => Ok(()),
     }
 }
 
-async fn serve(hub: Rc<Hub>) -> Result<(), Fault> {
-    let mut signals = Fault::of("signals", Signals::listen())?;
-    let acceptor = acceptor(hub.config())?;
-    let listeners = bind_all(hub.config())?;
-    if let Some(engine) = &hub.engine {
-        spawn_local(Rc::clone(engine).stay_awake());
+async fn serve(worker: Rc<Worker>) -> Result<(), ServerError> {
+    let listen = |kind, name| Ok((ServerError::of("signals", signal(kind))?, name));
+    let mut signals =
+        [listen(SignalKind::terminate(), "SIGTERM")?, listen(SignalKind::interrupt(), "SIGINT")?];
+    let acceptor = acceptor(worker.config())?;
+    let listeners = bind_all(worker.config()).await?;
+    if let Some(engine) = &worker.engine {
+        spawn_local(Rc::clone(engine).poll_health(worker.log));
     }
-    say_start(&hub);
+    log_start(&worker);
     let mut accepting = Vec::new();
-    for (listener, speech) in listeners {
-        let at = Fault::of("the address", listener.local_addr())?;
-        let fields = [("at", at.to_string().into()), ("speaks", speech.name().into())];
-        hub.log.line(Level::Info, "listening", &fields);
-        let accept = listener::accept(Rc::clone(&hub), listener, speech, acceptor.clone());
+    for (listener, kind) in listeners {
+        let at = ServerError::of("the address", listener.local_addr())?;
+        let fields = [("at", at.to_string().into()), ("speaks", kind.name().into())];
+        worker.log.line(Level::Info, "listening", &fields);
+        let tls = acceptor.clone();
+        // The text that Redis sends.
+        let refusal: &[u8] = match kind {
+            ListenerKind::Resp if tls.is_none() => b"-ERR max number of clients reached\r\n",
+            _ => b"",
+        };
+        let serve = move |worker: &Rc<Worker>, stream, from, socket| {
+            spawn_local(serve_connection(
+                Rc::clone(worker),
+                stream,
+                from,
+                kind,
+                tls.clone(),
+                socket,
+            ));
+        };
+        let accept = listener::accept(Rc::clone(&worker), listener, refusal, serve);
         accepting.push(spawn_local(accept));
     }
-    let signal = match select(pin!(signals.next()), pin!(hub.common.broken.notified())).await {
-        Either::Left((signal, _)) => signal,
-        Either::Right(_) => {
-            let cause = "it has died, and its keys with it".into();
-            return Err(Fault { what: "a thread".into(), cause });
-        }
-    };
-    let sockets = hub.common.sockets();
+    let signal =
+        match select(pin!(next_signal(&mut signals)), pin!(worker.shared.thread_died.notified()))
+            .await
+        {
+            Either::Left((signal, _)) => signal,
+            Either::Right(_) => {
+                let cause = "it has died, and its entries are lost".into();
+                return Err(ServerError { what: "a worker thread".into(), cause });
+            }
+        };
+    let sockets = worker.shared.sockets();
     let fields = [("signal", signal.into()), ("sockets", sockets.into())];
-    hub.log.line(Level::Info, "draining", &fields);
+    worker.log.line(Level::Info, "draining", &fields);
     for task in accepting {
         task.abort();
     }
-    hub.everywhere(|hub| hub.drain());
-    let limit = Duration::from_millis(hub.config().drain_ms);
-    // A second signal ends the patience.
+    worker.run_on_all(|worker| worker.drain());
+    let limit = Duration::from_millis(worker.config().drain_ms);
+    // A second signal ends the drain at once.
     let drained = timeout(limit, async {
-        select(pin!(hub.common.last_closed()), pin!(signals.next())).await;
+        select(pin!(worker.shared.all_closed()), pin!(next_signal(&mut signals))).await;
     });
     let is_late = drained.await.is_err();
-    hub.log.line(
+    worker.log.line(
         Level::Info,
         "stopped",
-        &[("sockets", hub.common.sockets().into()), ("late", is_late.into())],
+        &[("sockets", worker.shared.sockets().into()), ("late", is_late.into())],
     );
     Ok(())
 }
 
-fn say_start(hub: &Hub) {
-    let config = hub.config();
-    hub.log.line(
+/// The protocols of a listener.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ListenerKind {
+    /// RESP over TCP.
+    Resp,
+    /// HTTP: `WebSockets` and frames, the REST interfaces, or both.
+    Web(Routes),
+}
+
+impl ListenerKind {
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Resp => "resp",
+            Self::Web(Routes { has_frames: true, has_api: true }) => "ws+http",
+            Self::Web(Routes { has_frames: true, .. }) => "ws",
+            Self::Web(_) => "http",
+        }
+    }
+}
+
+/// Serves one connection until it ends.
+async fn serve_connection(
+    worker: Rc<Worker>,
+    stream: TcpStream,
+    from: SocketAddr,
+    kind: ListenerKind,
+    tls: Option<TlsAcceptor>,
+    socket: OpenSocket,
+) {
+    match (tls, kind) {
+        (None, ListenerKind::Resp) => tcp::serve(worker, stream, from.ip()).await,
+        (None, ListenerKind::Web(routes)) => http::serve(worker, stream, from, routes).await,
+        (Some(tls), _) => {
+            // A failed or slow handshake gets no reply.
+            let Ok(Ok(stream)) = timeout(tcp::HANDSHAKE, tls.accept(stream)).await else { return };
+            match kind {
+                ListenerKind::Resp => tcp::serve(worker, stream, from.ip()).await,
+                ListenerKind::Web(routes) => http::serve(worker, stream, from, routes).await,
+            }
+        }
+    }
+    drop(socket);
+}
+
+fn log_start(worker: &Worker) {
+    let config = worker.config();
+    worker.log.line(
         Level::Info,
         "starting",
         &[
@@ -132,45 +236,55 @@ fn say_start(hub: &Hub) {
             ("threads", config.threads.into()),
             ("tokens", config.tokens.len().into()),
             ("tls", config.tls.is_some().into()),
-            ("engine", hub.engine.as_ref().map_or("none", |engine| engine.name()).into()),
+            ("engine", worker.engine.as_ref().map_or("none", |engine| engine.status.name).into()),
         ],
     );
     if config.tokens.is_empty() {
-        hub.log.line(
-            Level::Warn,
-            "open",
-            &[("why", "no tokens: whoever reaches it may use it".into())],
-        );
+        worker.log.line(Level::Warn, "open", &[("why", OPEN.into())]);
+    }
+    for warning in &config.warnings {
+        worker.log.line(Level::Warn, "setting", &[("why", warning.as_str().into())]);
     }
 }
 
-fn bind_all(config: &Config) -> Result<Vec<(TcpListener, Speech)>, Fault> {
+const OPEN: &str = "no tokens: everybody who reaches the server may use it";
+
+/// Returns the addresses to listen at, and their protocols.
+fn wanted(config: &Config) -> impl Iterator<Item = (&str, ListenerKind)> {
     let is_shared = config.ws.is_some() && config.ws == config.http;
-    let web = |has_frames, has_api| Speech::Web { has_frames, has_api };
-    let wanted = [
-        (&config.listen, Speech::Resp),
+    let web = |has_frames, has_api| ListenerKind::Web(Routes { has_frames, has_api });
+    let all = [
+        (&config.listen, ListenerKind::Resp),
         (&config.ws, web(true, is_shared)),
         (if is_shared { &None } else { &config.http }, web(false, true)),
     ];
+    all.into_iter().filter_map(|(address, kind)| Some((address.as_deref()?, kind)))
+}
+
+async fn bind_all(config: &Config) -> Result<Vec<(TcpListener, ListenerKind)>, ServerError> {
     let mut listeners = Vec::new();
-    for (address, speech) in wanted {
-        if let Some(address) = address {
-            listeners.push((Fault::of(address, listener::bind(address))?, speech));
-        }
+    for (address, kind) in wanted(config) {
+        listeners.push((ServerError::of(address, listener::bind(address).await)?, kind));
     }
     Ok(listeners)
 }
 
-fn acceptor(config: &Config) -> Result<Option<tokio_rustls::TlsAcceptor>, Fault> {
+fn acceptor(config: &Config) -> Result<Option<TlsAcceptor>, ServerError> {
     let Some((cert, key)) = &config.tls else { return Ok(None) };
-    tls::acceptor(cert, key).map(Some).map_err(|cause| Fault { what: "TLS".into(), cause })
+    tls::acceptor(cert, key).map(Some).map_err(|cause| ServerError { what: "TLS".into(), cause })
 }
 
-/// Lets the process open as many files as the system allows; each connection is one.
+/// Raises the limit on open files as far as the system allows: each connection needs one.
 fn raise_file_limit() {
     use rustix::process::{Resource, getrlimit, setrlimit};
     let mut limit = getrlimit(Resource::Nofile);
     limit.current = limit.maximum;
-    // Where that is refused, connections beyond the limit wait to be accepted.
+    // Without this, connections beyond the limit wait in the backlog.
     let _ = setrlimit(Resource::Nofile, limit);
+}
+
+/// Returns the name of the next signal.
+async fn next_signal(signals: &mut [(Signal, &'static str)]) -> &'static str {
+    let next = signals.iter_mut().map(|(signal, name)| Box::pin(signal.recv().map(|_| *name)));
+    select_all(next).await.0
 }

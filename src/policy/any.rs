@@ -1,48 +1,47 @@
-//! Sets of policies, one of which is chosen by name when a cache is made.
-//!
-//! A set is a type, so that a program says how its policies are called: fast, or small.
+//! The choice of a policy at run time, compiled for speed ([`AnyPolicy`]) or size
+//! ([`SmallPolicy`]).
 
 use crate::index::Moment;
 
 use super::{Adaptive, Fifo, Lfu, Lru, Policy, PolicyKind, S3Fifo, Share, Sieve, WTinyLfu};
 
-/// One policy out of a set.
+/// A policy that is chosen by its [`PolicyKind`] when a cache is made.
 pub trait Policies: core::fmt::Debug {
-    /// Whether there may be more code for more speed: each policy has a copy of what visits it, and
-    /// a full cache a way of its own to take a new entry in.
+    /// Whether code is duplicated for speed: hot functions are compiled once for each policy, and a
+    /// full cache has a separate path for new entries.
     const IS_FAST: bool;
 
-    /// Returns the policy called `kind` for a cache that may hold `room`. Allocates nothing.
+    /// Returns the policy `kind` for a cache with the capacity `room`. Allocates nothing.
     fn new(kind: PolicyKind, room: Share) -> Self;
 
-    /// Has room for so many entries from now on, which are not less than are held. S3-FIFO keeps
-    /// its small queue as it is.
+    /// Changes the entry limit, which is not less than the number of entries. S3-FIFO keeps the
+    /// size of its small queue.
     fn resize(&mut self, _entries: u32) {}
 
-    /// Returns the policy, to be asked.
+    /// Returns the policy for calls that do not change it.
     fn get<T: Moment>(&self) -> &dyn Policy<T>;
 
-    /// Returns the policy, to be told.
+    /// Returns the policy for calls that change it.
     fn get_mut<T: Moment>(&mut self) -> &mut dyn Policy<T>;
 
-    /// Has `visitor` do what it does with the policy.
+    /// Runs `visitor` with the policy.
     fn welcome<T: Moment, V: Visitor<T>>(&mut self, visitor: V) -> V::Answer;
 }
 
-/// Something that is done with a policy so often that it is compiled for each of them, where a set
-/// has room for that.
+/// A hot function over a policy. [`AnyPolicy`] compiles it once for each policy, [`SmallPolicy`]
+/// once for all.
 pub trait Visitor<T: Moment> {
-    /// What it returns.
+    /// The result of the function.
     type Answer;
 
-    /// Does it.
+    /// Runs the function.
     fn visit<P: Policy<T> + ?Sized>(self, policy: &mut P) -> Self::Answer;
 }
 
-/// Any of the policies.
-#[derive(Debug)]
-#[allow(missing_docs)] // A policy by its name.
-#[allow(clippy::large_enum_variant)] // There is one in a cache; a box is a jump for each call.
+/// Any of the policies, called directly.
+#[derive(Debug, Clone)]
+#[allow(missing_docs)] // The variants have the names of the policies.
+#[allow(clippy::large_enum_variant)] // A box would add an indirection to each call.
 pub enum AnyPolicy {
     Lru(Lru),
     Lfu(Lfu),
@@ -53,15 +52,30 @@ pub enum AnyPolicy {
     Adaptive(Adaptive),
 }
 
-/// Any of the policies, always called through a table of its methods. For programs that are
-/// downloaded.
+/// Any of the policies, always called through a table of its methods. The code is smaller, for
+/// modules that are downloaded.
 #[derive(Debug)]
 pub struct SmallPolicy(AnyPolicy);
+
+/// Evaluates an expression with the policy that an [`AnyPolicy`] holds.
+macro_rules! with_policy {
+    ($any:expr, $policy:ident => $result:expr) => {
+        match $any {
+            AnyPolicy::Lru($policy) => $result,
+            AnyPolicy::Lfu($policy) => $result,
+            AnyPolicy::Fifo($policy) => $result,
+            AnyPolicy::Sieve($policy) => $result,
+            AnyPolicy::S3Fifo($policy) => $result,
+            AnyPolicy::WTinyLfu($policy) => $result,
+            AnyPolicy::Adaptive($policy) => $result,
+        }
+    };
+}
 
 impl Policies for AnyPolicy {
     const IS_FAST: bool = true;
 
-    #[inline(never)] // Once for a new cache and one that is cleared: size.
+    #[inline(never)] // For size: two callers.
     fn new(kind: PolicyKind, room: Share) -> Self {
         match kind {
             PolicyKind::Lru => Self::Lru(Lru::default()),
@@ -82,42 +96,18 @@ impl Policies for AnyPolicy {
         }
     }
 
-    #[inline(never)] // Or each call would be copied for each policy again: size.
+    #[inline(never)] // For size: inlining would copy each call for each policy.
     fn get<T: Moment>(&self) -> &dyn Policy<T> {
-        match self {
-            Self::Lru(policy) => policy,
-            Self::Lfu(policy) => policy,
-            Self::Fifo(policy) => policy,
-            Self::Sieve(policy) => policy,
-            Self::S3Fifo(policy) => policy,
-            Self::WTinyLfu(policy) => policy,
-            Self::Adaptive(policy) => policy,
-        }
+        with_policy!(self, policy => policy)
     }
 
     #[inline(never)]
     fn get_mut<T: Moment>(&mut self) -> &mut dyn Policy<T> {
-        match self {
-            Self::Lru(policy) => policy,
-            Self::Lfu(policy) => policy,
-            Self::Fifo(policy) => policy,
-            Self::Sieve(policy) => policy,
-            Self::S3Fifo(policy) => policy,
-            Self::WTinyLfu(policy) => policy,
-            Self::Adaptive(policy) => policy,
-        }
+        with_policy!(self, policy => policy)
     }
 
     fn welcome<T: Moment, V: Visitor<T>>(&mut self, visitor: V) -> V::Answer {
-        match self {
-            Self::Lru(policy) => visitor.visit(policy),
-            Self::Lfu(policy) => visitor.visit(policy),
-            Self::Fifo(policy) => visitor.visit(policy),
-            Self::Sieve(policy) => visitor.visit(policy),
-            Self::S3Fifo(policy) => visitor.visit(policy),
-            Self::WTinyLfu(policy) => visitor.visit(policy),
-            Self::Adaptive(policy) => visitor.visit(policy),
-        }
+        with_policy!(self, policy => visitor.visit(policy))
     }
 }
 

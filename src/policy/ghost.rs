@@ -1,60 +1,54 @@
-//! Ghosts: the hashes of keys that left, without their values.
+//! Ghosts: the hashes of evicted keys.
 //!
-//! A ring holds the hashes in the order in which they left, and an open-addressing table leads from
-//! a hash to its place in the ring. A key is remembered until it comes back, or until as many
-//! others as there is room for have left after it and not come back. The places of those that came
-//! back stay behind in the ring, which is half as large again as the room; when it is full of them,
-//! the others move up.
+//! A ring buffer holds the hashes in the order of eviction, and an open-addressing table finds a
+//! hash in the ring. A ghost is removed when its key comes back, or when the table is full and it
+//! is the oldest. Removed hashes stay in the ring, which has room for half as many hashes more than
+//! the table; when the ring is full, it is compacted.
 //!
-//! Two keys with one hash of 32 bits are one ghost: of a million, one in four thousand keys that
-//! never were here is taken for a ghost. That costs it a better place than it deserves.
+//! Keys with the same 32-bit hash share a ghost: with a million ghosts, one in 4,000 new keys is
+//! mistaken for one that was here, and is placed better than it deserves.
 //!
-//! What bits a cell of the table has beside those of the place hold some of the hash: nearly every
-//! probe of another hash ends there, without a look into the ring.
+//! A cell of the table holds a place in the ring, and in its other bits the low bits of the hash.
+//! They end nearly every probe of another hash without a read of the ring.
 //!
-//! Cost: amortised O(1); the others move up once in half as many calls as there are ghosts. 12
-//! bytes a ghost: 6 in the ring and 6 in the table, which is two thirds full; an eighth of slack if
-//! the room has grown.
+//! Cost: amortised O(1); the ring is compacted at most once in half as many calls as there are
+//! ghosts. 12 bytes a ghost: 6 in the ring and 6 in the table, which is two thirds full; up to an
+//! eighth more if the limit has grown.
 
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// A bounded memory of hashes, first in, first out.
-#[derive(Debug, Default)]
+/// A bounded set of hashes that drops the oldest one first.
+#[derive(Debug, Clone, Default)]
 pub(super) struct Ghosts {
     ring: Vec<u32>,
-    /// The place of the hash that left first.
+    /// The index of the oldest place in use.
     oldest: u32,
-    /// How many places were written from there on.
+    /// The number of places in use, with those of removed hashes.
     span: u32,
-    /// Places by hash, [`EMPTY`] where there is none, the low bits of the hash above. Probed
-    /// linearly.
+    /// A hash table with linear probing: each cell has a place in the ring in its low bits and the
+    /// low bits of the hash above, or is [`EMPTY`].
     table: Vec<u32>,
-    /// How many bits of a cell are a place's.
+    /// How many low bits of a cell are the place.
     place_bits: u32,
-    /// How many hashes are remembered.
     len: u32,
-    /// How many there is room for.
+    /// The maximum number of ghosts before the next `rebuild`.
     room: u32,
 }
 
-/// A cell of the table that leads nowhere.
 const EMPTY: u32 = u32::MAX;
 
 impl Ghosts {
-    /// Returns how many hashes are remembered. O(1).
     #[cfg(any(test, feature = "std"))]
     pub(super) const fn len(&self) -> u32 {
         self.len
     }
 
-    /// Returns how many bytes they take. O(1).
     pub(super) fn bytes(&self) -> usize {
         (self.ring.capacity() + self.table.capacity()) * size_of::<u32>()
     }
 
-    /// Remembers `hash`, and forgets those that left first until there are at most `most`.
-    /// Amortised O(1).
+    /// Adds `hash`, and removes the oldest ghosts until there are at most `most`. Amortised O(1).
     pub(super) fn put(&mut self, hash: u32, most: u32) {
         if most == 0 {
             return;
@@ -64,8 +58,7 @@ impl Ghosts {
             self.drop_oldest();
         }
         if most > self.room {
-            // An eighth more if it is not the first time: rooms that grow by ones are not copied
-            // for each.
+            // An eighth more than needed, so that a limit that grows by ones seldom causes a copy.
             self.rebuild(if self.room == 0 { most } else { most + most / 8 });
         } else if self.span as usize == self.ring.len() {
             self.rebuild(self.room);
@@ -76,7 +69,7 @@ impl Ghosts {
         self.link(hash, place);
     }
 
-    /// Forgets `hash` and returns whether it was remembered. O(1).
+    /// Removes `hash` and returns whether it was a ghost. O(1).
     pub(super) fn take(&mut self, hash: u32) -> bool {
         let cell = self.find(hash);
         if let Some(cell) = cell {
@@ -85,7 +78,7 @@ impl Ghosts {
         cell.is_some()
     }
 
-    /// Passes over the oldest place; whoever is still there is forgotten.
+    /// Removes the oldest place, with its ghost if that is still there.
     fn drop_oldest(&mut self) {
         if let Some(cell) = self.cell_of(self.oldest) {
             self.vacate(cell);
@@ -94,13 +87,13 @@ impl Ghosts {
         self.span -= 1;
     }
 
-    /// Makes a ring and a table for `room` ghosts, without places of those that came back.
+    /// Makes a ring and a table for `room` ghosts, without the places of removed hashes.
     fn rebuild(&mut self, room: u32) {
         let mut old = core::mem::take(self);
         self.room = room;
         let places = self.room as usize * 3 / 2 + 1;
         (self.ring, self.table) = (vec![0; places], vec![EMPTY; places]);
-        // No place has all these bits set, so no cell is EMPTY by chance.
+        // No place has all of these bits set, so no cell in use equals EMPTY.
         self.place_bits = u32::BITS - (places as u32).leading_zeros();
         for _ in 0..old.span {
             let hash = old.ring[old.oldest as usize];
@@ -113,19 +106,18 @@ impl Ghosts {
         }
     }
 
-    /// Returns the place that is so many after the oldest.
+    /// Returns the index of the place that is `after` places behind the oldest.
     fn place(&self, after: u32) -> u32 {
         let place = self.oldest as usize + after as usize;
         (if place < self.ring.len() { place } else { place - self.ring.len() }) as u32
     }
 
-    /// Returns the cell that leads to `place`, unless its hash came back, or left again later.
+    /// Returns the cell of the ghost in `place`; `None` if it was removed or has a newer place.
     fn cell_of(&self, place: u32) -> Option<usize> {
         self.find(self.ring[place as usize])
             .filter(|&cell| self.place_in(self.table[cell]) == place)
     }
 
-    /// Returns the cell that leads to `hash`.
     fn find(&self, hash: u32) -> Option<usize> {
         if self.len == 0 {
             return None;
@@ -134,13 +126,15 @@ impl Ghosts {
         loop {
             match self.table[cell] {
                 EMPTY => return None,
-                held if self.may_be(held, hash) && self.hash_in(held) == hash => return Some(cell),
+                held if self.may_match(held, hash) && self.hash_in(held) == hash => {
+                    return Some(cell);
+                }
                 _ => cell = self.next(cell),
             }
         }
     }
 
-    /// Lets the table, which does not know `hash`, lead from it to `place`.
+    /// Adds a cell for `hash`, which has none, with its `place` in the ring.
     fn link(&mut self, hash: u32, place: u32) {
         let mut cell = self.home(hash);
         while self.table[cell] != EMPTY {
@@ -150,7 +144,7 @@ impl Ghosts {
         self.len += 1;
     }
 
-    /// Empties `cell` and moves the cells behind it up, so that no probe ends too early.
+    /// Empties `cell` and moves later cells up, so that probes still find them.
     fn vacate(&mut self, cell: usize) {
         let (mut hole, mut at) = (cell, self.next(cell));
         while self.table[at] != EMPTY {
@@ -165,42 +159,35 @@ impl Ghosts {
         self.len -= 1;
     }
 
-    /// Returns the place that a cell leads to.
     fn place_in(&self, cell: u32) -> u32 {
         cell & ((1 << self.place_bits) - 1)
     }
 
-    /// Returns the hash that a cell leads to.
     fn hash_in(&self, cell: u32) -> u32 {
         self.ring[self.place_in(cell) as usize]
     }
 
-    /// Whether a cell has the low bits of `hash`.
-    fn may_be(&self, cell: u32, hash: u32) -> bool {
+    /// Whether the hash bits in a cell are those of `hash`.
+    fn may_match(&self, cell: u32, hash: u32) -> bool {
         (cell ^ hash << self.place_bits) >> self.place_bits == 0
     }
 
-    /// Returns where the probe for `hash` begins.
+    /// Returns the first cell of a probe for `hash`.
     fn home(&self, hash: u32) -> usize {
         let spread = hash.wrapping_mul(0x9e37_79b1);
         ((u64::from(spread) * self.table.len() as u64) >> 32) as usize
     }
 
-    /// Returns the cell that a probe looks at after `cell`.
     fn next(&self, cell: usize) -> usize {
         if cell + 1 == self.table.len() { 0 } else { cell + 1 }
     }
 
-    /// Returns how many steps a probe makes from one cell to the other.
+    /// Returns the number of probe steps from one cell to the other.
     fn distance(&self, from: usize, to: usize) -> usize {
         if to >= from { to - from } else { to + self.table.len() - from }
     }
 
-    /// Checks that the table leads to each hash, and to as many as are counted.
-    ///
-    /// # Panics
-    ///
-    /// Panics if it does not.
+    /// Checks that the table finds each ghost, and that `len` counts them.
     #[cfg(any(test, debug_assertions))]
     pub(super) fn validate(&self) {
         let cells: Vec<u32> = self.table.iter().copied().filter(|&cell| cell != EMPTY).collect();

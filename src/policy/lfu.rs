@@ -1,12 +1,13 @@
 //! Least frequently used in O(1), after Shah, Mitra and Matani [1].
 //!
-//! Slots of one frequency form a list in the order of their last use, and the frequencies that
-//! occur form a list in ascending order: a use moves a slot to the neighbouring frequency. The
-//! victim is the least recently used slot of the least frequency. Frequencies are exact while an
-//! entry stays, and do not age: an entry used ten times a year ago outlives one used nine times
-//! today. Where that hurts, use another policy; this one is true to its name.
+//! The slots of one frequency are in a list in the order of their last use, and the frequencies in
+//! use are in a list in ascending order, so a use moves a slot to the next list. The victim is the
+//! least recently used slot of the lowest frequency. Frequencies are exact and do not age: an entry
+//! that was used ten times a year ago outlives one that was used nine times today. Where that
+//! hurts, use `w-tinylfu` or `adaptive`.
 //!
-//! 8 bytes of links and 4 of frequency index for each slot, 24 for each frequency that occurs.
+//! Memory: 8 bytes of links and a 4-byte frequency index for each slot, 24 bytes for each
+//! frequency.
 //!
 //! [1] K. Shah, A. Mitra, D. Matani, "An O(1) algorithm for implementing the LFU cache eviction
 //! scheme", 2010.
@@ -17,20 +18,19 @@ use crate::index::{Links, List, Moment, NO_SLOT, Slab};
 
 use super::{Policy, STAMP_LIMIT};
 
-/// Evicts the entry used least often, among equals the least recently used.
-#[derive(Debug)]
+/// Evicts the least frequently used entry; among equals, the least recently used.
+#[derive(Debug, Clone)]
 pub struct Lfu {
     links: Links,
     /// The frequency of each slot, as an index into `groups`.
     group_of: Vec<u32>,
     groups: Vec<Group>,
-    /// The group of the least frequency that occurs, or [`NO_SLOT`].
+    /// The group of the lowest frequency, or [`NO_SLOT`].
     least: u32,
-    /// The first unused group, linked by `more`.
+    /// The first unused group; `more` links to the next one.
     unused: u32,
 }
 
-/// The slots used equally often.
 #[derive(Debug, Clone, Copy)]
 struct Group {
     uses: u64,
@@ -93,8 +93,6 @@ impl<T: Moment> Policy<T> for Lfu {
         Some(slot)
     }
 
-    fn on_renumber(&mut self) {}
-
     fn bytes(&self) -> usize {
         self.links.bytes()
             + self.group_of.capacity() * size_of::<u32>()
@@ -123,19 +121,19 @@ impl<T: Moment> Policy<T> for Lfu {
 }
 
 impl Lfu {
-    /// Puts `slot` into `group` as the one used last, and says in its mark how often that was.
+    /// Adds `slot` to `group` as the most recently used, and writes the frequency into its mark.
     fn put<T: Moment>(&mut self, slots: &mut Slab<T>, slot: u32, group: u32) {
         if slot as usize >= self.group_of.len() {
             self.group_of.resize(slot as usize + 1, NO_SLOT);
         }
         self.group_of[slot as usize] = group;
         let group = &mut self.groups[group as usize];
-        // The lower half of a count that nobody reaches the end of; never the mark of a free slot.
+        // The low bits of the count, so that the mark never equals that of a free slot.
         slots.set_mark(slot, group.uses as u32 & (STAMP_LIMIT - 1));
         self.links.push_front(&mut group.slots, slot);
     }
 
-    /// Takes `slot` out of its group, and the group out of its list if it was the last.
+    /// Removes `slot` from its group, and the group too if it is empty then.
     fn take(&mut self, slot: u32) {
         let at = self.group_of[slot as usize];
         let group = &mut self.groups[at as usize];
@@ -155,7 +153,7 @@ impl Lfu {
         }
     }
 
-    /// Returns a new group for `uses` behind the group `fewer`, at the start if that is
+    /// Returns a new group for `uses` after the group `fewer`, or the first one if that is
     /// [`NO_SLOT`].
     fn group_after(&mut self, fewer: u32, uses: u64) -> u32 {
         let more = self.groups.get(fewer as usize).map_or(self.least, |group| group.more);

@@ -1,20 +1,18 @@
-//! Which slot goes next.
+//! Eviction policies: which slot is evicted next.
 //!
-//! A policy sees slots, their marks, weights and the hashes of their keys; never keys, values,
-//! deadlines or clocks. It is told when a slot is taken, used and given back, and names a
-//! [victim](Policy::victim) when room is needed. It does not evict: its owner does, and then tells
-//! it by [`Policy::on_release`]. Some policies look at a [newcomer](Policy::admit) before it gets a
-//! slot, and know keys that left (*ghosts*) by their hash.
+//! A policy sees slots with their marks, weights and key hashes; never keys, values, deadlines or
+//! clocks. It is told when a slot is claimed, used and released, and names a
+//! [victim](Policy::victim) when room is needed. The owner of the slots evicts the victim and
+//! reports that with [`Policy::on_release`]. Some policies also decide whether a new entry is
+//! [admitted](Policy::admit), and remember the hashes of evicted keys (*ghosts*).
 //!
 //! # What a hit does
 //!
-//! Each `on_*` call carries the *stamp* of the operation, a number that grows by one with every
-//! operation of the cache. LRU writes it into the slot's mark and does nothing else on a hit, which
-//! is why the JavaScript door can do the same with one store and no call. SIEVE and S3-FIFO keep
-//! what a hit says in the mark as well: a bit, or a count up to three. LFU, W-TinyLFU and
-//! `adaptive` do more: an owner that will not call at each hit keeps a log of slots and tells it in
-//! their order before it tells anything else, and the policy does the same as if it had been told
-//! at once.
+//! Each `on_*` call has the *stamp* of its operation, a number that grows by one with every
+//! operation of the cache. On a hit, LRU only writes the stamp into the slot's mark, SIEVE a bit,
+//! and S3-FIFO a count up to three, so JavaScript can do the same without a call. LFU, W-TinyLFU
+//! and `adaptive` need the call. An owner may log the slots instead and report them later, in order
+//! and before any other call: the result is the same.
 //!
 //! # What they cost
 //!
@@ -27,62 +25,63 @@
 //! | S3-FIFO | 19 (ghosts 11) | 15 |
 //! | `adaptive` | 19 to 20 (ghosts 10, shadows 1 to 2), more below 16,384 | 15 to 16 |
 //!
-//! At the limit of entries; arrays that still grow have room to spare.
+//! These are the figures at the entry limit; arrays that still grow have spare capacity.
 
 mod adaptive;
 mod any;
-mod fifo;
 mod ghost;
 mod lfu;
-mod lru;
 mod oldest;
 mod region;
 mod s3fifo;
 mod segments;
 mod sieve;
 mod sketch;
+mod stamped;
 mod tinylfu;
 
 use crate::index::{Moment, Slab};
 
+#[allow(deprecated)]
+pub use crate::deprecated::Newcomer;
 pub use adaptive::Adaptive;
 pub use any::{AnyPolicy, Policies, SmallPolicy, Visitor};
-pub use fifo::Fifo;
 pub use lfu::Lfu;
-pub use lru::Lru;
 pub(crate) use oldest::sort_by_mark;
 pub use region::Share;
 pub use s3fifo::S3Fifo;
 pub use sieve::Sieve;
+pub use stamped::{Fifo, Lru};
 pub use tinylfu::WTinyLfu;
 
-/// The policies by name.
+/// The eviction policies by name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 #[non_exhaustive]
 pub enum PolicyKind {
-    /// The least recently used entry goes. A new value for a held key is a use.
+    /// Evicts the least recently used entry. A new value for an existing key is a use.
     #[default]
     Lru,
-    /// The least often used entry goes, among equals the least recently used. Frequencies are
-    /// exact while an entry stays, and do not age.
+    /// Evicts the least frequently used entry; among equals, the least recently used. Frequencies
+    /// are exact while an entry stays, and do not age.
     Lfu,
-    /// The entry that came first goes. Neither uses nor new values move it.
+    /// Evicts the oldest entry. Neither uses nor new values change the order.
     Fifo,
-    /// SIEVE: first in, first out, but what was used since the hand last passed it is spared.
+    /// SIEVE: first in, first out, but an entry that was used since the last check is kept.
     Sieve,
-    /// S3-FIFO: what is used once goes soon; what comes back, or was used twice, stays long.
+    /// S3-FIFO: entries that are used once leave soon; those used again, or that come back, stay
+    /// long.
     S3Fifo,
-    /// W-TinyLFU: what leaves a small LRU window stays only if its key is asked for more often than
-    /// that of whoever would have to go for it. May refuse entries heavier than an eighth of the
+    /// W-TinyLFU: an entry that leaves a small LRU window stays only if its key was used more often
+    /// than that of the entry it would displace. May refuse entries heavier than an eighth of the
     /// weight limit.
     WTinyLfu,
-    /// Whichever of six settings, from LRU to LIRS, would have had the most hits lately. May
+    /// Uses whichever of six settings, from LRU to LIRS, would have had the most hits lately. May
     /// refuse entries heavier than an eighth of the weight limit.
     Adaptive,
 }
 
 impl PolicyKind {
-    /// Every policy, the exact ones first.
+    /// Every policy; LRU, LFU and FIFO first.
     pub const ALL: [Self; 7] = [
         Self::Lru,
         Self::Lfu,
@@ -93,7 +92,7 @@ impl PolicyKind {
         Self::Adaptive,
     ];
 
-    /// Returns the name that options and command lines know it by.
+    /// Returns the name that options and command lines use.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Lru => "lru",
@@ -111,133 +110,135 @@ impl PolicyKind {
         Self::ALL.into_iter().find(|kind| kind.name() == name)
     }
 
-    /// Whether the policy knows keys by hash, and remembers them after they have left.
+    /// Whether the policy needs the hashes of keys, and remembers those of evicted entries.
     pub const fn knows_hashes(self) -> bool {
         matches!(self, Self::S3Fifo | Self::WTinyLfu | Self::Adaptive)
     }
 }
 
-/// What a policy is told of an entry before it has a slot.
+/// What a policy learns of a new entry before it has a slot.
 #[derive(Debug, Clone, Copy)]
-pub struct Newcomer {
-    /// The hash of its key. Who may choose keys must not be able to choose their hashes: give each
-    /// cache a seed of its own.
+pub struct NewEntry {
+    /// The hash of its key. Use a seed of its own for each cache: whoever chooses the keys must not
+    /// be able to choose the hashes.
     pub hash: u32,
-    /// What it weighs.
+    /// The weight of the entry.
     pub weight: u64,
     /// The stamp of the operation.
     pub stamp: u32,
 }
 
-/// What an owner of slots tells its policy, and asks of it.
+/// The calls between an owner of slots and its policy.
 ///
 /// The stamps of one slab are distinct and below [`STAMP_LIMIT`].
 pub trait Policy<T: Moment> {
-    /// A new entry is about to come. Returns whether it may; if so, room is made by
-    /// [`Policy::victim`] as long as there is none, then [`Policy::on_claim`] follows.
-    fn admit(&mut self, _slots: &Slab<T>, _newcomer: Newcomer) -> bool {
+    /// Returns whether a new entry may enter. If so, the owner evicts each [`Policy::victim`] until
+    /// there is room, and then calls [`Policy::on_claim`].
+    fn admit(&mut self, _slots: &Slab<T>, _newcomer: NewEntry) -> bool {
         true
     }
 
-    /// A new entry has taken `slot`; the slab has written `stamp` as its mark.
-    fn on_claim(&mut self, slots: &mut Slab<T>, slot: u32, stamp: u32);
+    /// A new entry has taken `slot`, whose mark is `stamp`.
+    fn on_claim(&mut self, _slots: &mut Slab<T>, _slot: u32, _stamp: u32) {}
 
     /// The entry in `slot` was used.
     fn on_hit(&mut self, slots: &mut Slab<T>, slot: u32, stamp: u32);
 
-    /// The entry in `slot` was given a new value, with which it will weigh `weight`; the slab still
-    /// has the old weight.
-    fn on_replace(&mut self, slots: &mut Slab<T>, slot: u32, stamp: u32, weight: u64);
+    /// The entry in `slot` gets a new value with the weight `weight`; the slab still has the old
+    /// one. By default this is a use.
+    fn on_replace(&mut self, slots: &mut Slab<T>, slot: u32, stamp: u32, _weight: u64) {
+        self.on_hit(slots, slot, stamp);
+    }
 
-    /// The entry in `slot` is about to leave.
-    fn on_release(&mut self, slots: &mut Slab<T>, slot: u32);
+    /// The entry in `slot` is about to be removed.
+    fn on_release(&mut self, _slots: &mut Slab<T>, _slot: u32) {}
 
-    /// Returns the slot that goes now, `except` not among the candidates. `None` if there is no
-    /// other. `stamp` is that of the operation that needs the room. The owner evicts it and calls
+    /// Returns the next victim other than `except`; `None` if there is none. `stamp` is that of the
+    /// operation that needs the room. The owner has to evict the slot and call
     /// [`Policy::on_release`] before anything else. Amortised O(1).
     fn victim(&mut self, slots: &mut Slab<T>, except: u32, stamp: u32) -> Option<u32>;
 
-    /// Stamps begin anew, and marks that are stamps were renumbered in the same order: what was
-    /// derived from either is to be forgotten.
-    fn on_renumber(&mut self);
+    /// Stamps start again, and marks that are stamps were renumbered in the same order. The policy
+    /// forgets whatever it derived from either.
+    fn on_renumber(&mut self) {}
 
-    /// Whether marks are stamps, which an owner has to renumber. O(1).
+    /// Whether marks are stamps, which the owner has to renumber. O(1).
     fn keeps_stamps(&self) -> bool {
         false
     }
 
-    /// Returns the next victims; none for a policy that keeps no queue of them. O(1).
+    /// Returns the next victims; none if the policy keeps no queue of them. O(1).
     fn candidates(&self) -> Candidates<'_> {
         Candidates::default()
     }
 
-    /// Names candidates, if the policy does so only when it is asked. Bounded work.
+    /// Fills the queue of candidates, for policies that do so only on request. Bounded work.
     fn name_candidates(&mut self) {}
 
-    /// Forgets all candidates but the first `left`: the owner has come past the others. Amortised
-    /// O(1).
+    /// Removes all candidates but the first `left`: the owner has evicted or skipped the others.
+    /// Amortised O(1).
     fn leave_candidates(&mut self, _left: u32) {}
 
-    /// Returns which hits an owner need not tell of. O(1).
+    /// Returns which hits the owner need not report. O(1).
     fn settled(&self) -> Settled {
         Settled::NONE
     }
 
-    /// Returns how many keys are remembered of entries that left. O(1). Needs the feature `std`: a
-    /// table of methods keeps in a WebAssembly module what nobody calls there.
+    /// Returns the number of ghosts. O(1). Only with the feature `std`: in a WebAssembly module
+    /// this method would take space although nothing calls it.
     #[cfg(feature = "std")]
     fn ghosts(&self) -> u32 {
         0
     }
 
-    /// Returns how often the key with `hash` was asked for lately, 0 if it is not counted. O(1).
-    /// Needs `std`, likewise.
+    /// Returns how often the key with `hash` was used lately; 0 if the policy does not count. O(1).
+    /// Only with the feature `std`, for the same reason.
     #[cfg(feature = "std")]
     fn frequency(&self, _hash: u32) -> u32 {
         0
     }
 
-    /// Returns how many bytes the policy takes beside the records. O(1).
+    /// Returns the memory of the policy in bytes, without the slots' records. O(1).
     fn bytes(&self) -> usize;
 
-    /// Checks what the policy must always find as it left it.
+    /// Checks the invariants of the policy.
     ///
     /// # Panics
     ///
-    /// Panics if it does not.
+    /// Panics if one is violated.
     #[cfg(any(test, debug_assertions))]
     fn validate(&self, slots: &Slab<T>);
 }
 
-/// The next victims of a policy that finds them in batches, for an owner that takes them by itself.
+/// The next victims, for an owner that evicts without a call for each.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Candidates<'a> {
     /// The slots, the next victim last.
     pub slots: &'a [u32],
-    /// A slot whose mark is above this has been used, freed or taken since, and is no candidate.
-    /// For SIEVE the owner gives it a mark of 0 instead, and writes its complement into the list.
+    /// A slot with a mark above this was used, released or claimed since, and is no candidate. For
+    /// SIEVE, the owner sets such a mark to 0 and replaces the slot in the list by its complement.
     pub cut: u32,
 }
 
-/// Hits that change nothing but the time: those of an entry whose mark has [`Settled::BITS`] and
-/// [`Settled::period`] above [`Settled::SHIFT`], while stamps are below [`Settled::until`].
+/// Hits that an owner need not report: those of an entry whose mark has all [`Settled::BITS`] and
+/// [`Settled::period`] above [`Settled::SHIFT`], as long as stamps are below [`Settled::until`].
 #[derive(Debug, Clone, Copy)]
 pub struct Settled {
-    /// What such marks have in their upper bits; `u32::MAX`: no mark does.
+    /// The upper bits of such marks; `u32::MAX` if there are none.
     pub period: u32,
-    /// The first stamp for which this is to be asked again.
+    /// From this stamp on, the owner has to call [`Policy::settled`] again.
     pub until: u32,
 }
 
 impl Settled {
-    /// No hit is such.
+    /// Every hit has to be reported.
     pub const NONE: Self = Self { period: u32::MAX, until: u32::MAX };
-    /// Bits that such marks have.
+    /// The bits that are set in such marks.
     pub const BITS: u32 = 3 << 4;
-    /// How far a mark is shifted to see the period.
+    /// The shift of the period in a mark.
     pub const SHIFT: u32 = 13;
 }
 
-/// Stamps stay below this, so that they fit a small integer of every JavaScript engine; the owner
-/// renumbers before one would reach it.
+/// Stamps are below this, so that every JavaScript engine stores them as small integers. The owner
+/// renumbers them before they reach it.
 pub const STAMP_LIMIT: u32 = 1 << 30;

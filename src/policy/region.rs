@@ -1,38 +1,38 @@
-//! A region: one list of slots of a policy, with how many they are and what they weigh.
+//! Lists of slots that count their entries and weight, and the limits for them.
 
 use crate::index::{Link, Links, List, NO_SLOT};
 
-/// A part of a cache's room: at most so many entries, and at most so much weight.
+/// The limits of a cache or of a part of it: a number of entries and a weight.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Share {
-    /// Entries.
+    /// The maximum number of entries.
     pub entries: u32,
-    /// Weight; [`u64::MAX`]: nothing is weighed.
+    /// The maximum weight; [`u64::MAX`] if weight is not limited.
     pub weight: u64,
 }
 
-/// Slots in the order in which they came into the region.
+/// A list of slots; the one that was added last is in front.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Region {
     pub(super) list: List,
     pub(super) entries: u32,
-    /// Exact where weight is limited; elsewhere nobody compares it.
+    /// Exact if weight is limited, otherwise unused.
     pub(super) weight: u64,
 }
 
 impl Share {
-    /// Returns `percent` of the share, and at least `entries_min`.
+    /// Returns `percent` of the share, with at least `entries_min` entries.
     pub(super) fn part(self, percent: u32, entries_min: u32) -> Self {
         let entries = u64::from(self.entries) * u64::from(percent) / 100;
         let weight = match self.weight {
             u64::MAX => u64::MAX,
-            // In this order nothing overflows, and a module need not bring 128-bit division.
+            // This order avoids overflows and 128-bit division, which would enlarge the modules.
             weight => weight / 100 * u64::from(percent) + weight % 100 * u64::from(percent) / 100,
         };
         Self { entries: (entries as u32).max(entries_min), weight }
     }
 
-    /// Returns what is left of the share without `part`.
+    /// Returns the rest of the share without `part`.
     pub(super) fn without(self, part: Self) -> Self {
         let weight = match self.weight {
             u64::MAX => u64::MAX,
@@ -41,43 +41,38 @@ impl Share {
         Self { entries: self.entries.saturating_sub(part.entries), weight }
     }
 
-    /// Whether so many entries of so much weight are more than the share.
+    /// Whether this many entries or this weight are above the limits.
     pub(super) fn is_exceeded_by(self, entries: u32, weight: u64) -> bool {
         entries > self.entries || self.is_outweighed_by(weight)
     }
 
-    /// Whether `weight` is more than the share.
     pub(super) fn is_outweighed_by(self, weight: u64) -> bool {
         weight > self.weight
     }
 
-    /// Returns by how much `weight` is more than the share.
     pub(super) fn excess(self, weight: u64) -> u64 {
         weight.saturating_sub(self.weight)
     }
 }
 
 impl Region {
-    /// Whether the region holds more than `share`.
     pub(super) fn exceeds(&self, share: Share) -> bool {
         share.is_exceeded_by(self.entries, self.weight)
     }
 
-    /// Puts `slot`, which is in no list, at the front.
+    /// Adds `slot`, which is in no list, at the front.
     pub(super) fn push<L: Link>(&mut self, links: &mut Links<L>, slot: u32, weight: u64) {
         links.push_front(&mut self.list, slot);
         self.entries += 1;
         self.weight = self.weight.wrapping_add(weight);
     }
 
-    /// Takes `slot` out of the region, which holds it.
     pub(super) fn take<L: Link>(&mut self, links: &mut Links<L>, slot: u32, weight: u64) {
         links.unlink(&mut self.list, slot);
         self.entries -= 1;
         self.weight = self.weight.wrapping_sub(weight);
     }
 
-    /// Moves `slot`, which the region holds, to the front.
     pub(super) fn renew<L: Link>(&mut self, links: &mut Links<L>, slot: u32) {
         if self.list.front != slot {
             links.unlink(&mut self.list, slot);
@@ -85,13 +80,12 @@ impl Region {
         }
     }
 
-    /// Notes that a slot that the region holds will weigh `weight` where it weighed `before`.
+    /// Replaces the weight `before` of one slot by `weight`.
     pub(super) fn reweigh(&mut self, before: u64, weight: u64) {
         self.weight = self.weight.wrapping_sub(before).wrapping_add(weight);
     }
 
-    /// Returns the slot at the back, or the next one if that is `except`; [`NO_SLOT`] if there is
-    /// none.
+    /// Returns the last slot other than `except`, or [`NO_SLOT`].
     pub(super) fn back<L: Link>(&self, links: &Links<L>, except: u32) -> u32 {
         match self.list.back {
             NO_SLOT => NO_SLOT,
@@ -100,11 +94,7 @@ impl Region {
         }
     }
 
-    /// Checks that the region holds as many slots as it says, and as much weight, and returns them.
-    ///
-    /// # Panics
-    ///
-    /// Panics if it does not.
+    /// Checks the number of slots and their weight, and returns the slots.
     #[cfg(any(test, debug_assertions))]
     pub(super) fn validate<L: Link>(
         &self,

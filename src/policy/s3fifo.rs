@@ -1,24 +1,24 @@
-//! S3-FIFO: three queues, first in, first out, of which one remembers [1].
+//! S3-FIFO: a small queue, a main queue and a queue of ghosts, all first in, first out [1].
 //!
-//! New slots enter the *small* queue, a tenth of the room. At its end a slot that was used more
-//! than once moves on to the *main* queue, its credit spent; any other is the victim, and its key
-//! is a [ghost](super::ghost), one of the last nine tenths as many as there are entries. A key that
-//! comes while it is a ghost enters the main queue at once. At the end of the main queue a slot
-//! with credit pays one and goes round again, one without is the victim. The small queue gives the
-//! victim while it has its tenth or more, the main queue otherwise.
+//! New slots enter the *small* queue, a tenth of the capacity. At its end, a slot that was used
+//! more than once moves to the *main* queue with its use count reset; any other is evicted, and its
+//! key becomes a [ghost](super::ghost). There are nine ghosts for ten entries. A key that comes
+//! back while it is a ghost enters the main queue at once. At the end of the main queue, a slot
+//! with a use count loses one and starts again at the front; a slot without one is evicted. Victims
+//! come from the small queue while it has its tenth or more, otherwise from the main queue.
 //!
-//! So what is used once leaves soon and flushes nothing, and what comes back is kept. A hit adds
-//! one to the credit in the mark, up to three, so an owner that writes marks by itself (the
-//! JavaScript door) tells the policy nothing else. A new value for a held key is a use. Shares are
-//! of the limits: of entries, of weight, or, where both are set, of whichever is reached.
+//! So entries that are used once leave soon and displace little, and those that come back stay. A
+//! hit adds one to the count in the mark, up to three; an owner that writes marks by itself (as
+//! JavaScript does) need not call [`Policy::on_hit`]. A new value for an existing key is a use.
+//! Each queue has its part of both limits, of entries and of weight.
 //!
-//! Two things are not in the paper's Algorithm 1. While the cache fills up for the first time, what
-//! the small queue has no place for enters the main queue, which is empty anyway; otherwise a loop
-//! that is longer than the cache would never hit. And a move into a full main queue does not evict
-//! there at once: the next victim comes from there, so one victim is never two.
+//! Two things differ from Algorithm 1 of the paper. While the cache fills for the first time,
+//! entries that the small queue has no room for enter the empty main queue; otherwise a loop longer
+//! than the cache would never hit. And a slot that moves into a full main queue evicts nothing
+//! there at once: the next victim comes from that queue, so one operation never evicts two.
 //!
-//! Cost: O(1) a hit; amortised O(1) a victim, as each slot that moves on was used before. 8 bytes
-//! of links an entry and 11 for ghosts: 15 more than LRU.
+//! Cost: O(1) a hit; amortised O(1) a victim, as each slot that moves was used before. 8 bytes of
+//! links an entry and 11 for ghosts: 15 more than LRU.
 //!
 //! [1] J. Yang, Y. Zhang, Z. Qiu, Y. Yue, K. V. Rashmi, "FIFO queues are all you need for cache
 //! eviction", SOSP 2023.
@@ -27,36 +27,33 @@ use crate::index::{Links, Moment, NO_SLOT, Slab};
 
 use super::ghost::Ghosts;
 use super::region::{Region, Share};
-use super::{Newcomer, Policy};
+use super::{NewEntry, Policy};
 
-/// Evicts what was used once soon, and the rest first in, first out, with credit for uses.
-#[derive(Debug)]
+/// Evicts entries that were used once soon, and the others by age and use count.
+#[derive(Debug, Clone)]
 pub struct S3Fifo {
     links: Links,
     small: Region,
     main: Region,
     ghosts: Ghosts,
-    /// What is the small queue's.
     small_share: Share,
-    /// Whether the entry that is about to come was a ghost.
+    /// Whether the key of the new entry was a ghost.
     returns: bool,
-    /// Whether nobody had to go yet.
+    /// Whether nothing has been evicted yet.
     is_filling: bool,
 }
 
-/// The bits of a mark that hold the credit.
-const CREDIT: u32 = 3;
+/// The bits of a mark that hold the use count.
+const USES: u32 = 3;
 /// The bit of a mark that says the slot is in the main queue.
 const MAIN: u32 = 4;
-/// The small queue's part of the room.
 const SMALL_PERCENT: u32 = 10;
-/// As many ghosts as this part of the entries.
 const GHOSTS_PERCENT: u64 = 90;
-/// A slot leaves the small queue for the main one with at least this much credit.
-const CREDIT_TO_STAY: u32 = 2;
+/// The use count with which a slot moves from the small to the main queue.
+const USES_TO_STAY: u32 = 2;
 
 impl S3Fifo {
-    /// Returns the policy of a cache that may hold `room`. Allocates nothing.
+    /// Returns the policy of a cache with the capacity `room`. Allocates nothing.
     pub(super) fn new(room: Share) -> Self {
         Self {
             links: Links::new(),
@@ -71,7 +68,7 @@ impl S3Fifo {
 }
 
 impl<T: Moment> Policy<T> for S3Fifo {
-    fn admit(&mut self, _: &Slab<T>, newcomer: Newcomer) -> bool {
+    fn admit(&mut self, _: &Slab<T>, newcomer: NewEntry) -> bool {
         self.returns = self.ghosts.take(newcomer.hash);
         true
     }
@@ -86,7 +83,7 @@ impl<T: Moment> Policy<T> for S3Fifo {
 
     fn on_hit(&mut self, slots: &mut Slab<T>, slot: u32, _: u32) {
         let mark = slots.mark(slot);
-        if mark & CREDIT < CREDIT {
+        if mark & USES < USES {
             slots.set_mark(slot, mark + 1);
         }
     }
@@ -106,14 +103,14 @@ impl<T: Moment> Policy<T> for S3Fifo {
 
     fn victim(&mut self, slots: &mut Slab<T>, except: u32, _: u32) -> Option<u32> {
         self.is_filling = false;
-        // Once the small queue's turn has come, it goes on until it gives a victim or is empty.
+        // Continues with the small queue until it gives a victim or is empty.
         let mut is_small = false;
         loop {
             let small = self.small.back(&self.links, except);
             let main = self.main.back(&self.links, except);
             is_small |= main == NO_SLOT || self.is_small_full();
             if is_small && small != NO_SLOT {
-                if slots.mark(small) & CREDIT < CREDIT_TO_STAY {
+                if slots.mark(small) & USES < USES_TO_STAY {
                     let most = u64::from(slots.len()) * GHOSTS_PERCENT / 100;
                     self.ghosts.put(slots.hash(small), most as u32);
                     return Some(small);
@@ -125,7 +122,7 @@ impl<T: Moment> Policy<T> for S3Fifo {
                 return None;
             } else {
                 let mark = slots.mark(main);
-                if mark & CREDIT == 0 {
+                if mark & USES == 0 {
                     return Some(main);
                 }
                 slots.set_mark(main, mark - 1);
@@ -133,8 +130,6 @@ impl<T: Moment> Policy<T> for S3Fifo {
             }
         }
     }
-
-    fn on_renumber(&mut self) {}
 
     fn bytes(&self) -> usize {
         self.links.bytes() + self.ghosts.bytes()
@@ -145,8 +140,8 @@ impl<T: Moment> Policy<T> for S3Fifo {
         let weight_of = |slot| slots.weight(slot);
         let small = self.small.validate(&self.links, weight_of);
         let main = self.main.validate(&self.links, weight_of);
-        assert!(small.iter().all(|&slot| slots.mark(slot) & !CREDIT == 0), "small by its mark");
-        assert!(main.iter().all(|&slot| slots.mark(slot) & !CREDIT == MAIN), "main by its mark");
+        assert!(small.iter().all(|&slot| slots.mark(slot) & !USES == 0), "small by its mark");
+        assert!(main.iter().all(|&slot| slots.mark(slot) & !USES == MAIN), "main by its mark");
         assert_eq!(small.len() + main.len(), slots.len() as usize, "every slot is queued");
         self.ghosts.validate();
     }
@@ -158,7 +153,6 @@ impl<T: Moment> Policy<T> for S3Fifo {
 }
 
 impl S3Fifo {
-    /// Whether the small queue has its share.
     fn is_small_full(&self) -> bool {
         let Share { entries, weight } = self.small_share;
         self.small.entries >= entries || weight != u64::MAX && self.small.weight >= weight

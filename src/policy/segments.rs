@@ -1,73 +1,70 @@
-//! The lists that W-TinyLFU and `adaptive` are made of: a window, and a main region in two parts.
+//! The lists of W-TinyLFU and `adaptive`: a window, and a main region in two parts.
 
 use crate::index::{Link, Links, Moment, NO_SLOT, Slab};
 
 use super::region::{Region, Share};
 
-/// Where the newest are.
+/// The region of new entries.
 pub(super) const WINDOW: u32 = 0;
-/// The end of the main region.
+/// The part of the main region that is evicted first.
 pub(super) const PROBATION: u32 = 1;
-/// The rest of it.
+/// The other part of the main region.
 pub(super) const PROTECTED: u32 = 2;
 
 /// The bits of a mark that hold the region.
 pub(super) const REGION: u32 = 3;
 
-/// A newcomer heavier than the limit of weight divided by this is tested before it enters.
+/// A new entry that is heavier than the weight limit divided by this is tested before it enters.
 pub(super) const TESTED_FIRST: u64 = 8;
 
-/// So many slots may be looked at to find out what an admission would displace.
-const LOOK_AT_MOST: u32 = 64;
+/// The most entries that are examined to decide one admission.
+const EXAMINED_MAX: u32 = 64;
 
-/// Slots that know their region and their weight: of the cache, or of a shadow.
-pub(super) trait Places {
-    /// Returns the region that `slot` is in.
+/// Slots with a region and a weight: those of the cache or of a shadow.
+pub(super) trait SlotRegions {
+    /// Returns the region of `slot`.
     fn region(&self, slot: u32) -> u32;
 
-    /// Writes it.
+    /// Changes the region of `slot`.
     fn set_region(&mut self, slot: u32, region: u32);
 
-    /// Returns what the entry in `slot` weighs.
+    /// Returns the weight of the entry in `slot`.
     fn weight(&self, slot: u32) -> u64;
 }
 
-/// Window, probation and protected slots. The last two are the *main* region; its end is that of
-/// probation, or else of the protected.
-#[derive(Debug)]
+/// The window, probation and protected lists. The last two are the *main* region. Its last entry is
+/// that of probation, or of protected if probation is empty.
+#[derive(Debug, Clone)]
 pub(super) struct Segments<L = u32> {
     pub(super) links: Links<L>,
     /// By number: [`WINDOW`], [`PROBATION`], [`PROTECTED`].
     pub(super) lists: [Region; 3],
-    /// The entry that is about to come.
-    pub(super) coming: Option<Coming>,
+    /// The new entry, between `admit` and `on_claim`.
+    pub(super) coming: Option<IncomingEntry>,
 }
 
-/// What is known of an entry for which room is being made.
+/// A new entry for which room is being made.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Coming {
+pub(super) struct IncomingEntry {
     pub(super) weight: u64,
-    /// Where it will be.
+    /// The region that it will enter.
     pub(super) region: u32,
 }
 
 impl<L: Link> Segments<L> {
-    /// Returns lists without slots. Allocates nothing.
     pub(super) fn new() -> Self {
         Self { links: Links::new(), lists: [Region::default(); 3], coming: None }
     }
 
-    /// Returns what all slots weigh.
     pub(super) fn weight(&self) -> u64 {
         self.lists.iter().fold(0, |sum, list| sum.wrapping_add(list.weight))
     }
 
-    /// Returns the weight that is about to come.
     pub(super) fn coming_weight(&self) -> u64 {
         self.coming.map_or(0, |coming| coming.weight)
     }
 
-    /// Whether the window and what is about to enter it are more than `share`.
+    /// Whether the window, with a new entry that will enter it, is above `share`.
     pub(super) fn is_window_over(&self, share: Share) -> bool {
         let window = &self.lists[WINDOW as usize];
         let coming = self.coming.filter(|coming| coming.region == WINDOW);
@@ -76,37 +73,36 @@ impl<L: Link> Segments<L> {
         share.is_exceeded_by(entries, weight)
     }
 
-    /// Whether a key that was asked for `worth` times was asked for more often than the last of the
-    /// main region, as many as weigh `displaced` and at least one, were together: the Aggregated
-    /// Victims of G. Einziger et al., "Lightweight Robust Size Aware Cache Management", ACM
+    /// Whether a key with `worth` uses was used more often than the last entries of the main region
+    /// together: as many of them as weigh `displaced`, and at least one. This is the Aggregated
+    /// Victims rule of G. Einziger et al., "Lightweight Robust Size Aware Cache Management", ACM
     /// Transactions on Storage 18(3), 2022.
     ///
-    /// At most [`LOOK_AT_MOST`] are looked at; if they are not enough, the others count for
-    /// nothing.
-    pub(super) fn is_worth<P: Places>(
+    /// Examines at most [`EXAMINED_MAX`] entries and ignores the rest.
+    pub(super) fn is_worth<S: SlotRegions>(
         &self,
-        places: &P,
+        slots: &S,
         count_of: impl Fn(u32) -> u32,
         worth: u32,
         displaced: u64,
         except: u32,
     ) -> bool {
         let (mut lost, mut weight, mut at) = (0, 0_u64, self.main_back(except));
-        for _ in 0..LOOK_AT_MOST {
+        for _ in 0..EXAMINED_MAX {
             if at == NO_SLOT {
                 break;
             }
             lost += count_of(at);
-            weight = weight.saturating_add(places.weight(at));
+            weight = weight.saturating_add(slots.weight(at));
             if lost >= worth || weight >= displaced {
                 break;
             }
-            at = self.main_before(places, at, except);
+            at = self.main_before(slots, at, except);
         }
         worth > lost
     }
 
-    /// Returns the slot at the end of the main region, other than `except`, or [`NO_SLOT`].
+    /// Returns the last slot of the main region other than `except`, or [`NO_SLOT`].
     pub(super) fn main_back(&self, except: u32) -> u32 {
         match self.lists[PROBATION as usize].back(&self.links, except) {
             NO_SLOT => self.lists[PROTECTED as usize].back(&self.links, except),
@@ -114,62 +110,55 @@ impl<L: Link> Segments<L> {
         }
     }
 
-    /// Returns the slot of the main region that goes after `slot`.
-    fn main_before<P: Places>(&self, places: &P, slot: u32, except: u32) -> u32 {
+    /// Returns the slot of the main region that is evicted after `slot`.
+    fn main_before<S: SlotRegions>(&self, slots: &S, slot: u32, except: u32) -> u32 {
         let mut next = self.links.towards_front(slot);
         if next == except && next != NO_SLOT {
             next = self.links.towards_front(next);
         }
-        if next == NO_SLOT && places.region(slot) == PROBATION {
+        if next == NO_SLOT && slots.region(slot) == PROBATION {
             next = self.lists[PROTECTED as usize].back(&self.links, except);
         }
         next
     }
 
-    /// Puts `slot`, which is in no list, at the front of a region.
-    pub(super) fn put<P: Places>(&mut self, places: &mut P, slot: u32, region: u32) {
-        places.set_region(slot, region);
-        self.lists[region as usize].push(&mut self.links, slot, places.weight(slot));
+    /// Adds `slot`, which is in no list, at the front of a region.
+    pub(super) fn put<S: SlotRegions>(&mut self, slots: &mut S, slot: u32, region: u32) {
+        slots.set_region(slot, region);
+        self.lists[region as usize].push(&mut self.links, slot, slots.weight(slot));
     }
 
-    /// Moves `slot` to the front of another region.
-    pub(super) fn shift<P: Places>(&mut self, places: &mut P, slot: u32, region: u32) {
-        self.release(places, slot);
-        self.put(places, slot, region);
+    pub(super) fn shift<S: SlotRegions>(&mut self, slots: &mut S, slot: u32, region: u32) {
+        self.release(slots, slot);
+        self.put(slots, slot, region);
     }
 
-    /// Moves `slot` to the front of its region.
-    pub(super) fn renew<P: Places>(&mut self, places: &P, slot: u32) {
-        self.lists[places.region(slot) as usize].renew(&mut self.links, slot);
+    pub(super) fn renew<S: SlotRegions>(&mut self, slots: &S, slot: u32) {
+        self.lists[slots.region(slot) as usize].renew(&mut self.links, slot);
     }
 
-    /// Notes that the entry in `slot` will weigh `weight`.
-    pub(super) fn reweigh<P: Places>(&mut self, places: &P, slot: u32, weight: u64) {
-        self.lists[places.region(slot) as usize].reweigh(places.weight(slot), weight);
+    /// Records that the weight of the entry in `slot` changes to `weight`.
+    pub(super) fn reweigh<S: SlotRegions>(&mut self, slots: &S, slot: u32, weight: u64) {
+        self.lists[slots.region(slot) as usize].reweigh(slots.weight(slot), weight);
     }
 
-    /// Lets go of `slot`.
-    pub(super) fn release<P: Places>(&mut self, places: &P, slot: u32) {
-        let list = &mut self.lists[places.region(slot) as usize];
-        list.take(&mut self.links, slot, places.weight(slot));
+    pub(super) fn release<S: SlotRegions>(&mut self, slots: &S, slot: u32) {
+        let list = &mut self.lists[slots.region(slot) as usize];
+        list.take(&mut self.links, slot, slots.weight(slot));
     }
 
-    /// Checks that every slot is in the list of its region, and returns how many there are.
-    ///
-    /// # Panics
-    ///
-    /// Panics if one is not.
+    /// Checks that every slot is in the list of its region, and returns the number of slots.
     #[cfg(any(test, debug_assertions))]
-    pub(super) fn validate<P: Places>(&self, places: &P) -> u32 {
+    pub(super) fn validate<S: SlotRegions>(&self, slots: &S) -> u32 {
         for (region, list) in (0..).zip(&self.lists) {
-            let held = list.validate(&self.links, |slot| places.weight(slot));
-            assert!(held.iter().all(|&slot| places.region(slot) == region), "a list by its region");
+            let held = list.validate(&self.links, |slot| slots.weight(slot));
+            assert!(held.iter().all(|&slot| slots.region(slot) == region), "a list by its region");
         }
         self.lists.iter().map(|list| list.entries).sum()
     }
 }
 
-impl<T: Moment> Places for Slab<T> {
+impl<T: Moment> SlotRegions for Slab<T> {
     fn region(&self, slot: u32) -> u32 {
         self.mark(slot) & REGION
     }

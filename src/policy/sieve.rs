@@ -1,17 +1,18 @@
-//! SIEVE: first in, first out, with a hand that spares what was used [1].
+//! SIEVE: first in, first out, with a pointer that skips entries that were used [1].
 //!
-//! New slots enter at the front of one list and never move. The hand walks from the back to the
-//! front and round again: a slot that was used since the hand last passed it is spared and loses
-//! that credit, the first that was not is the victim. A hit writes the mark, anything but 0, so an
-//! owner that writes marks by itself (the JavaScript door) tells the policy nothing else.
+//! New slots enter at the front of one list and never move. The pointer, the *hand* of the paper,
+//! moves from the back to the front and starts again. A used slot is skipped and its mark reset;
+//! the first unused one is the victim. A hit sets the mark to anything but 0, so an owner that
+//! writes marks by itself (as JavaScript does) need not call [`Policy::on_hit`].
 //!
-//! A new value for a held key is a use. The hand never rests on a slot that has left.
+//! A new value for an existing key is a use. When the slot at the hand is removed, the hand moves
+//! on.
 //!
-//! For an owner that evicts by itself the slots ahead of the hand are *named* a batch at a time.
-//! Until it has told how far it came, the hand and the queue are behind.
+//! An owner that evicts by itself gets the next slots at the hand in batches. The hand and the list
+//! change only when the owner reports how many of them it has processed.
 //!
-//! Cost: O(1) a hit; amortised O(1) a victim, as each slot that is spared was used before. 8 bytes
-//! of links an entry, 4 more than LRU.
+//! Cost: O(1) a hit; amortised O(1) a victim, as each skipped slot was used before. 8 bytes of
+//! links an entry, 4 more than LRU.
 //!
 //! [1] Y. Zhang, J. Yang, Y. Yue, Y. Vigfusson, K. V. Rashmi, "SIEVE is Simpler than LRU: an
 //! Efficient Turn-Key Eviction Algorithm for Web Caches", NSDI 2024.
@@ -22,23 +23,22 @@ use crate::index::{Links, List, Moment, NO_SLOT, Slab};
 
 use super::{Candidates, Policy};
 
-/// Evicts the first entry in the hand's way that was not used since the hand last passed it.
-#[derive(Debug)]
+/// Evicts the next entry that was not used since the last check.
+#[derive(Debug, Clone)]
 pub struct Sieve {
     links: Links,
     queue: List,
-    /// The slot the hand looks at next, or [`NO_SLOT`]: the one at the back.
+    /// The next slot to check; [`NO_SLOT`] for the one at the back.
     hand: u32,
-    /// The slots from the hand on, the first one last.
+    /// The candidates, the next one last.
     ahead: Vec<u32>,
 }
 
-/// So many slots are named at once.
 const AHEAD: usize = 64;
 
-/// The mark of a slot that was not used since the hand last passed it.
+/// The mark of a slot that was not used since the last check.
 const UNUSED: u32 = 0;
-/// The mark of a slot that was; an owner that writes marks may write any other than [`UNUSED`].
+/// The mark of a used slot. An owner that writes marks may use any value but [`UNUSED`].
 const USED: u32 = 1;
 
 impl Default for Sieve {
@@ -48,7 +48,7 @@ impl Default for Sieve {
 }
 
 impl Sieve {
-    /// Returns the slot that the hand comes to after `slot`: once round, the one at the back.
+    /// Returns the slot that is checked after `slot`; after the front, the one at the back.
     fn after(&self, slot: u32) -> u32 {
         match self.links.towards_front(slot) {
             NO_SLOT => self.queue.back,
@@ -67,10 +67,6 @@ impl<T: Moment> Policy<T> for Sieve {
         slots.set_mark(slot, USED);
     }
 
-    fn on_replace(&mut self, slots: &mut Slab<T>, slot: u32, _: u32, _: u64) {
-        slots.set_mark(slot, USED);
-    }
-
     fn on_release(&mut self, _: &mut Slab<T>, slot: u32) {
         self.ahead.clear();
         if self.hand == slot {
@@ -85,7 +81,7 @@ impl<T: Moment> Policy<T> for Sieve {
             return None;
         }
         let mut at = if self.hand == NO_SLOT { back } else { self.hand };
-        // At most one round: the slot it began with has no credit when it comes again.
+        // Ends after one round at most: by then the mark of the first slot is reset.
         while at == except || slots.mark(at) != UNUSED {
             if at != except {
                 slots.set_mark(at, UNUSED);
@@ -95,8 +91,6 @@ impl<T: Moment> Policy<T> for Sieve {
         self.hand = at;
         Some(at)
     }
-
-    fn on_renumber(&mut self) {}
 
     fn candidates(&self) -> Candidates<'_> {
         Candidates { slots: &self.ahead, cut: UNUSED }
@@ -115,7 +109,7 @@ impl<T: Moment> Policy<T> for Sieve {
     fn leave_candidates(&mut self, left: u32) {
         while self.ahead.len() > left as usize {
             let Some(passed) = self.ahead.pop() else { return };
-            // A complement was spared; what was evicted holds an entry that came after all others.
+            // A complement was skipped. Any other slot was evicted and has a new entry now.
             let (slot, is_spared) =
                 if passed > NO_SLOT / 2 { (!passed, true) } else { (passed, false) };
             self.hand = self.links.towards_front(slot);

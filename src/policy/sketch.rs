@@ -1,19 +1,19 @@
-//! How often keys were asked for lately, estimated in little memory.
+//! Estimates how often keys were used lately.
 //!
-//! A count-min sketch [1] with four rows of 4-bit counters. The four counters of a key lie in one
-//! block of 64 bytes, so that one cache line is read or written; there is a block for every six
-//! entries. When it has counted ten times as many requests as entries, every counter and that
-//! number are halved, so that old fame fades: the reset of `TinyLFU` [2].
+//! A count-min sketch [1] with four rows of 4-bit counters. The four counters of a key are in one
+//! block of 64 bytes, so an access touches one cache line; there is a block for every six entries.
+//! After ten requests for each entry, all counters are halved, so that old popularity is forgotten:
+//! the reset of `TinyLFU` [2].
 //!
-//! The sketch grows with the cache: each block becomes two, with the counters of their parent, so
-//! no estimate falls by that.
+//! The sketch grows with the cache: each block is split in two, and both copies keep its counters,
+//! so no estimate falls.
 //!
-//! The doorkeeper of [2], a Bloom filter that keeps keys seen once out of the sketch, and minimal
-//! increments were measured and left out: docs/decisions.md, number 12.
+//! The doorkeeper of [2], a Bloom filter that keeps keys with one use out of the sketch, and
+//! minimal increments were measured and left out: docs/design.md.
 //!
-//! Cost: O(1); the reset and the growth walk over the whole sketch, which is amortised O(1). 11
-//! bytes an entry of the most that were ever held, up to a sixteenth more for small limits; between
-//! 6 and 12 where no limit of entries says how far it will grow.
+//! Cost: O(1); reset and growth visit the whole sketch, which is amortised O(1). 11 bytes for each
+//! entry that was ever held at once, up to a sixteenth more for small limits; 6 to 12 bytes without
+//! an entry limit.
 //!
 //! [1] G. Cormode, S. Muthukrishnan, "An improved data stream summary: the count-min sketch and its
 //! applications", J. Algorithms 55(1), 2005.
@@ -25,16 +25,15 @@ use alloc::vec::Vec;
 
 use super::STAMP_LIMIT;
 
-/// Counts keys by hash, approximately, and forgets.
-#[derive(Debug)]
+/// A count-min sketch over the hashes of keys.
+#[derive(Debug, Clone)]
 pub(super) struct Sketch {
     blocks: Vec<Block>,
-    /// How many requests the counters stand for.
+    /// How many requests the counters represent.
     additions: u64,
-    /// How many blocks there are at first.
     first_blocks: u32,
-    /// How many entries one block counts before the sketch grows.
-    crowd: u32,
+    /// How many entries a block counts before the sketch grows.
+    entries_per_block: u32,
 }
 
 /// Four rows of 32 counters, 16 counters a word.
@@ -42,42 +41,41 @@ pub(super) struct Sketch {
 #[repr(align(64))]
 struct Block([u64; 8]);
 
-/// Rows of counters, each indexed by other bits of the hash.
+/// Rows of counters. Each row uses different bits of the hash.
 const ROWS: usize = 4;
-/// The most a counter holds.
 pub(super) const COUNT_MAX: u32 = 15;
 /// How many entries one block counts.
 const ENTRIES_PER_BLOCK: u32 = 6;
-/// How many entries a block counts before a sketch grows of which nobody knows how far it will.
-const CROWD: u32 = 11;
-/// A cache without a limit of entries may hold this many.
+/// How many entries a block counts before the sketch of a cache without an entry limit grows.
+const ENTRIES_PER_BLOCK_MAX: u32 = 11;
+/// A cache without an entry limit may hold this many entries.
 const NO_LIMIT: u32 = STAMP_LIMIT / 2;
-/// How many requests for each entry the counters stand for at most.
+/// The counters are halved after this many requests for each entry.
 const ADDITIONS_PER_ENTRY: u64 = 10;
-/// Clears the bit that halving moves from one counter into the next.
+/// Clears the bits that the shift moves from one counter into the next.
 const HALVES: u64 = 0x7777_7777_7777_7777;
 
 impl Sketch {
     /// Returns a sketch for a cache of at most `entries`. Allocates nothing.
     pub(super) fn new(entries: u32) -> Self {
-        // The first size becomes the last by doubling: a few blocks at first, whatever the limit.
+        // Starts with a few blocks and reaches the size for `entries` by doubling.
         let mut first_blocks = entries.div_ceil(ENTRIES_PER_BLOCK);
         while first_blocks > 32 {
             first_blocks = first_blocks.div_ceil(2);
         }
-        let crowd = if entries < NO_LIMIT { ENTRIES_PER_BLOCK } else { CROWD };
-        Self { blocks: Vec::new(), additions: 0, first_blocks, crowd }
+        let entries_per_block =
+            if entries < NO_LIMIT { ENTRIES_PER_BLOCK } else { ENTRIES_PER_BLOCK_MAX };
+        Self { blocks: Vec::new(), additions: 0, first_blocks, entries_per_block }
     }
 
-    /// Returns how many bytes the sketch takes. O(1).
     pub(super) fn bytes(&self) -> usize {
         self.blocks.capacity() * size_of::<Block>()
     }
 
-    /// Makes the sketch large enough for `entries`. Amortised O(1).
+    /// Grows the sketch to the size for `entries`. Amortised O(1).
     #[inline]
     pub(super) fn grow(&mut self, entries: u32) {
-        if self.blocks.len() < entries.div_ceil(self.crowd) as usize {
+        if self.blocks.len() < entries.div_ceil(self.entries_per_block) as usize {
             self.grow_now(entries);
         }
     }
@@ -87,19 +85,19 @@ impl Sketch {
         if self.blocks.is_empty() {
             self.blocks = vec![Block([0; 8]); self.first_blocks as usize];
         }
-        while self.blocks.len() < entries.div_ceil(self.crowd) as usize {
+        while self.blocks.len() < entries.div_ceil(self.entries_per_block) as usize {
             let mut grown = Vec::with_capacity(self.blocks.len() * 2);
             grown.extend(self.blocks.iter().flat_map(|&block| [block; 2]));
             self.blocks = grown;
         }
     }
 
-    /// Counts one more request for the key with `hash`. Amortised O(1).
+    /// Counts a request for the key with `hash`. Amortised O(1).
     pub(super) fn add(&mut self, hash: u32) {
         let (at, rows) = self.places(hash);
         let Some(block) = self.blocks.get_mut(at) else { return };
         for (word, shift) in rows {
-            // Without a jump, which would be guessed wrongly half of the time.
+            // Without a branch, which would be mispredicted half of the time.
             let has_room = (block.0[word] >> shift) as u32 & COUNT_MAX != COUNT_MAX;
             block.0[word] += u64::from(has_room) << shift;
         }
@@ -110,8 +108,8 @@ impl Sketch {
         }
     }
 
-    /// Returns how often the key with `hash` was counted lately, at most [`COUNT_MAX`]; too high
-    /// where other keys share all its counters. O(1).
+    /// Returns how often the key with `hash` was used lately, at most [`COUNT_MAX`]. The estimate
+    /// is too high if other keys share all its counters. O(1).
     pub(super) fn count(&self, hash: u32) -> u32 {
         let (at, rows) = self.places(hash);
         let Some(block) = self.blocks.get(at) else { return 0 };
@@ -119,7 +117,7 @@ impl Sketch {
         counts.into_iter().fold(COUNT_MAX, u32::min)
     }
 
-    /// Halves every counter, and how many requests they stand for.
+    /// Halves every counter and the number of requests.
     fn reset(&mut self) {
         for block in &mut self.blocks {
             for word in &mut block.0 {
@@ -129,7 +127,7 @@ impl Sketch {
         self.additions /= 2;
     }
 
-    /// Returns the block of a key, and the word and the shift of its counter in each row.
+    /// Returns the block of a key, and the word and shift of its counter in each row.
     fn places(&self, hash: u32) -> (usize, [(usize, u32); ROWS]) {
         let spread = u64::from(hash).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         let block = (((spread >> 32) * self.blocks.len() as u64) >> 32) as usize;
@@ -142,7 +140,7 @@ impl Sketch {
     }
 }
 
-/// Spreads the bits of a hash: each one of the input changes half of those of the output.
+/// Mixes the bits of a hash: each input bit changes about half of the output bits.
 pub(super) fn mix(mut bits: u32) -> u32 {
     bits = (bits ^ bits >> 16).wrapping_mul(0x85eb_ca6b);
     bits = (bits ^ bits >> 13).wrapping_mul(0xc2b2_ae35);

@@ -1,28 +1,25 @@
 //! W-TinyLFU: a small LRU window before a large segmented LRU that admits by frequency [1].
 //!
-//! New slots enter the *window*, 1 % of the room, in LRU order. What leaves its end is a candidate
-//! for the main region, where it must displace somebody: it is admitted if the
-//! [sketch](super::sketch) has counted its key more often than the one at the end of the main
-//! region; the loser is the victim. The main region is a segmented LRU: an admitted slot is on
-//! *probation*; a hit there makes it *protected*, and what the protected 80 % have no room for goes
-//! back on probation. Its end is that of probation. While there is room, everybody is admitted.
+//! New slots enter the *window*, 1 % of the capacity, in LRU order. The last slot of a full window
+//! is compared with the last one of the main region: the key that the [sketch](super::sketch) has
+//! counted more often stays, and the other is evicted. The main region is a segmented LRU. An
+//! admitted slot is on *probation*; a hit there makes it *protected*. Protected slots take at most
+//! 80 % of the region; the rest returns to probation, from where slots are evicted. While there is
+//! room, every entry is admitted.
 //!
-//! **Weights.** Shares are of the limits: of entries, of weight, or, where both are set, of
-//! whichever is reached. Where the limit of weight is what presses, a candidate must have been
-//! asked for more often than all those together that would have to leave for as much room as it
-//! takes: the Aggregated Victims of [2]. So what counts is uses for each unit of weight. A newcomer
-//! that is heavier than an eighth of the limit would displace too many by waiting in the window: it
-//! is tested before it enters, enters on probation, and is refused if it fails. All others enter
-//! untested, so what was just inserted is there; the window always holds at least the newest of
-//! them.
+//! **Weights.** Each region has its part of both limits, of entries and of weight. When the weight
+//! limit is reached, a candidate must have been used more often than all entries that it would
+//! displace together: the Aggregated Victims of [2]. So uses are compared for equal weight. A new
+//! entry heavier than an eighth of the limit would displace too many while it waits in the window.
+//! It is tested first, and then either enters on probation or is refused. All others enter
+//! untested, and the window always keeps the newest of them.
 //!
-//! A new value for a held key is a use. Uses are told one by one or in batches, in their order: a
-//! slot remembers the hash of its key, so an owner may keep a log of slots (the JavaScript door
-//! does, for LFU) and the policy does the same with it as with single calls, as long as the log is
-//! told before anything else is.
+//! A new value for an existing key is a use. Uses may be reported one by one or in batches, in
+//! their order and before any other call; the result is the same. JavaScript keeps a log of used
+//! slots for this, as for LFU.
 //!
-//! Cost: amortised O(1). 8 bytes of links an entry, 11 for the sketch (see there): 15 more than
-//! LRU. The region is the slot's mark and the hash is in a word of its record that was free.
+//! Cost: amortised O(1). 8 bytes of links an entry and 11 for the sketch: 15 more than LRU. The
+//! region is in the slot's mark, the hash in its record.
 //!
 //! [1] G. Einziger, R. Friedman, B. Manes, "`TinyLFU`: A Highly Efficient Cache Admission Policy",
 //! ACM Transactions on Storage 13(4), 2017.
@@ -32,13 +29,14 @@
 use crate::index::{Moment, NO_SLOT, Slab};
 
 use super::region::{Region, Share};
-use super::segments::{Coming, PROBATION, PROTECTED, Places, Segments, TESTED_FIRST, WINDOW};
+use super::segments::{
+    IncomingEntry, PROBATION, PROTECTED, Segments, SlotRegions, TESTED_FIRST, WINDOW,
+};
 use super::sketch::Sketch;
-use super::{Newcomer, Policy};
+use super::{NewEntry, Policy};
 
-/// Evicts the less often asked for of two: the one that leaves the window and the one at the end of
-/// the main region.
-#[derive(Debug)]
+/// Evicts the less popular of two entries: the last of the window and the last of the main region.
+#[derive(Debug, Clone)]
 pub struct WTinyLfu {
     sketch: Sketch,
     segments: Segments,
@@ -47,13 +45,13 @@ pub struct WTinyLfu {
     protected_share: Share,
 }
 
-/// The window's part of the room.
+/// The window's part of the capacity.
 const WINDOW_PERCENT: u32 = 1;
 /// The protected part of the main region.
 const PROTECTED_PERCENT: u32 = 80;
 
 impl WTinyLfu {
-    /// Returns the policy of a cache that may hold `room`. Allocates nothing.
+    /// Returns the policy of a cache with the capacity `room`. Allocates nothing.
     pub(super) fn new(room: Share) -> Self {
         let sketch = Sketch::new(room.entries);
         let (window_share, protected_share) = (room, room);
@@ -63,7 +61,7 @@ impl WTinyLfu {
         policy
     }
 
-    /// Has room for so many entries from now on.
+    /// Changes the entry limit and the sizes of the regions.
     pub(super) fn resize(&mut self, entries: u32) {
         self.room.entries = entries;
         self.window_share = self.room.part(WINDOW_PERCENT, 1);
@@ -72,8 +70,8 @@ impl WTinyLfu {
 }
 
 impl<T: Moment> Policy<T> for WTinyLfu {
-    fn admit(&mut self, slots: &Slab<T>, newcomer: Newcomer) -> bool {
-        let Newcomer { hash, weight, .. } = newcomer;
+    fn admit(&mut self, slots: &Slab<T>, newcomer: NewEntry) -> bool {
+        let NewEntry { hash, weight, .. } = newcomer;
         self.sketch.grow(self.room.entries.min(slots.len() + 1));
         self.sketch.add(hash);
         let is_heavy = self.room.weight != u64::MAX && weight > self.room.weight / TESTED_FIRST;
@@ -84,13 +82,13 @@ impl<T: Moment> Policy<T> for WTinyLfu {
             }
         }
         let region = if is_heavy { PROBATION } else { WINDOW };
-        self.segments.coming = Some(Coming { weight, region });
+        self.segments.coming = Some(IncomingEntry { weight, region });
         true
     }
 
     fn on_claim(&mut self, slots: &mut Slab<T>, slot: u32, _: u32) {
         let region = self.segments.coming.take().map_or(WINDOW, |coming| coming.region);
-        // Whatever the mark said of the slot's last entry.
+        // Clears what the mark had for the slot's last entry.
         slots.set_mark(slot, region);
         self.segments.put(slots, slot, region);
         while self.window().exceeds(self.window_share) && self.window().entries > 1 {
@@ -140,8 +138,6 @@ impl<T: Moment> Policy<T> for WTinyLfu {
         Some(main)
     }
 
-    fn on_renumber(&mut self) {}
-
     fn bytes(&self) -> usize {
         self.segments.links.bytes() + self.sketch.bytes()
     }
@@ -166,7 +162,7 @@ impl WTinyLfu {
         &self.segments.lists[WINDOW as usize]
     }
 
-    /// Whether the key with `hash` is worth what it would displace; [`Segments::is_worth`].
+    /// Whether the key with `hash` is worth what it would displace; see [`Segments::is_worth`].
     fn is_worth<T: Moment>(&self, slots: &Slab<T>, hash: u32, displaced: u64, except: u32) -> bool {
         let count_of = |slot| self.sketch.count(slots.hash(slot));
         let worth = self.sketch.count(hash);

@@ -2,26 +2,21 @@
 
 use alloc::boxed::Box;
 use core::fmt;
-use core::hash::{BuildHasher, Hash};
 use core::time::Duration;
 
 use hashbrown::DefaultHashBuilder;
 
 use crate::policy::{PolicyKind, STAMP_LIMIT};
-use crate::time::Clock;
 
-use super::cache::Cache;
 use super::config::{Capacity, ConfigError};
+use super::exclusive::Weigher;
 use super::removal::RemovalReason;
-
-/// Says what an entry costs.
-pub(super) type Weigher<K, V> = Box<dyn Fn(&K, &V) -> u64 + Send>;
 
 /// Is given every pair that leaves.
 pub(super) type Listener<K, V> = Box<dyn FnMut(K, V, RemovalReason) + Send>;
 
-/// Collects what a [`Cache`] should be like. Without any wish it is an LRU cache without limits
-/// whose entries do not expire.
+/// The options of a [`Cache`](super::Cache). Without any it is an LRU cache without limits whose
+/// entries do not expire.
 ///
 /// ```
 /// use std::time::Duration;
@@ -39,7 +34,7 @@ pub(super) type Listener<K, V> = Box<dyn FnMut(K, V, RemovalReason) + Send>;
 /// ```
 #[must_use = "a builder does nothing until it builds"]
 pub struct CacheBuilder<K, V, S = DefaultHashBuilder> {
-    kind: PolicyKind,
+    pub(super) kind: PolicyKind,
     max_entries: Option<usize>,
     max_weight: Option<u64>,
     pub(super) weigher: Option<Weigher<K, V>>,
@@ -48,6 +43,8 @@ pub struct CacheBuilder<K, V, S = DefaultHashBuilder> {
     pub(super) sliding: bool,
     pub(super) hasher: S,
     pub(super) first_stamp: u32,
+    /// Whether memory for all entries is taken when the cache is built.
+    pub(super) takes_room: bool,
 }
 
 impl<K, V> CacheBuilder<K, V> {
@@ -63,6 +60,7 @@ impl<K, V> CacheBuilder<K, V> {
             sliding: false,
             hasher: DefaultHashBuilder::default(),
             first_stamp: 0,
+            takes_room: false,
         }
     }
 }
@@ -86,15 +84,23 @@ impl<K, V, S> CacheBuilder<K, V, S> {
         self
     }
 
+    /// Holds at most this many entries, as [`CacheBuilder::max_entries`], and takes the memory for
+    /// them when the cache is built, so that no insert has to wait while it grows.
+    pub fn with_capacity(mut self, entries: usize) -> Self {
+        self.takes_room = true;
+        self.max_entries(entries)
+    }
+
     /// Holds at most this much weight; goes with [`CacheBuilder::weigher`].
     pub fn max_weight(mut self, weight: u64) -> Self {
         self.max_weight = Some(weight);
         self
     }
 
-    /// Weighs each entry once, when it is inserted. The unit is yours: bytes, rows, euros.
+    /// Weighs each entry when it is inserted or [updated](super::Cache::update). The unit is yours:
+    /// bytes, rows, euros.
     pub fn weigher(mut self, weigh: impl Fn(&K, &V) -> u64 + Send + 'static) -> Self {
-        self.weigher = Some(Box::new(weigh));
+        self.weigher = Some(Weigher::new(weigh));
         self
     }
 
@@ -112,10 +118,13 @@ impl<K, V, S> CacheBuilder<K, V, S> {
     }
 
     /// Gives `listener` every pair that leaves, with the reason, in order, after the operation
-    /// that caused it has finished. A pair that an operation hands to its caller
-    /// ([`Cache::take`], [`Cache::try_insert`]) goes to nobody else.
+    /// that caused it has finished. The listener does not get pairs that an operation
+    /// returns to its caller, such as [`take`](super::Cache::take).
     ///
     /// If `listener` panics, the cache is intact and the pairs still to be told are dropped.
+    ///
+    /// A cache may go to another thread, and its listener with it: so that cannot hold an `Rc`. An
+    /// `Arc`, the sender of a channel or a `thread_local!` can take its place.
     pub fn on_removal(
         mut self,
         listener: impl FnMut(K, V, RemovalReason) + Send + 'static,
@@ -137,6 +146,7 @@ impl<K, V, S> CacheBuilder<K, V, S> {
             sliding: self.sliding,
             hasher,
             first_stamp: self.first_stamp,
+            takes_room: self.takes_room,
         }
     }
 
@@ -148,25 +158,7 @@ impl<K, V, S> CacheBuilder<K, V, S> {
         self
     }
 
-    /// Returns the cache, which asks `clock` for the time once in each operation. Allocates
-    /// nothing yet.
-    ///
-    /// # Errors
-    ///
-    /// Says which wish cannot be fulfilled.
-    pub fn build_with_clock<C: Clock>(self, clock: C) -> Result<Cache<K, V, C, S>, ConfigError>
-    where
-        K: Hash + Eq,
-        S: BuildHasher,
-    {
-        let capacity = self.capacity()?;
-        if self.default_ttl.is_zero() {
-            return Err(ConfigError::DefaultTtl);
-        }
-        Ok(Cache::new(self.kind, capacity, clock, self))
-    }
-
-    fn capacity(&self) -> Result<Capacity, ConfigError> {
+    pub(super) fn capacity(&self) -> Result<Capacity, ConfigError> {
         let Capacity { mut entries, mut weight } = Capacity::UNLIMITED;
         if let Some(wish) = self.max_entries {
             let within = (1..=entries as usize).contains(&wish);

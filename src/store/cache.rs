@@ -2,15 +2,16 @@
 //!
 //! Everything about time, room, order and reasons happens in [`Slots`]; this shell finds the slot
 //! of a key, keeps the pair, counts hits and hands out what leaves. Each operation walks the same
-//! way: read the clock once, find the slot, let the slots decide, collect what they gave up, and
-//! at the very end tell the listener, when the cache is whole again. Operations that only look are
-//! in `look.rs`.
+//! way: find the slot, let the slots decide, collect what they gave up, and at the very end tell
+//! the listener, when the cache is whole again. Operations that only look are in `look.rs`, those
+//! that read in `reads.rs`, those that go through all entries in `sweep.rs`.
 //!
 //! A pair that leaves goes to exactly one place: to the caller of the operation that returns it,
 //! or to the listener, or it is dropped.
 //!
-//! The cache is `Send` (if its clock, hasher and pairs are) but not `Sync`: a read writes too, so
-//! share it behind a `Mutex`.
+//! The cache is `Send` if its clock, hasher and pairs are, and with `std` `Sync` if they are. A
+//! read that counts writes too: share it behind a `Mutex`, or behind a `RwLock` if most calls only
+//! look.
 //!
 //! 16 bytes for the record, 8 for the creation, 10.7 for the index beside key and value; 8
 //! more with a weigher, 16 with sliding, and what the policy takes ([`crate::policy`]): at most 40
@@ -19,23 +20,25 @@
 
 use alloc::vec::Vec;
 use core::borrow::Borrow;
-use core::cell::Cell;
 use core::hash::{BuildHasher, Hash};
 use core::time::Duration;
 
 use hashbrown::DefaultHashBuilder;
 
-use crate::policy::{PolicyKind, STAMP_LIMIT};
-use crate::time::{Clock, Instant};
+use crate::index::NO_SLOT;
+use crate::policy::STAMP_LIMIT;
+use crate::time::{Clock, Instant, SteadyClock};
 
-use super::builder::{CacheBuilder, Listener, Weigher};
-use super::config::Capacity;
+use super::alarm::Alarm;
+use super::builder::{CacheBuilder, Listener};
+use super::config::ConfigError;
+use super::exclusive::{Exclusive, Weigher};
 use super::pairs::{Created, Pair, Pairs};
-use super::reads::Uses;
 use super::refused::TooHeavy;
 use super::removal::{Removal, RemovalReason};
 use super::slots::Slots;
 use super::stats::Stats;
+use super::use_log::UseLog;
 
 /// Entries that live for a time, in a limited room.
 ///
@@ -63,45 +66,63 @@ use super::stats::Stats;
 pub struct Cache<K, V, C, S = DefaultHashBuilder> {
     pub(super) slots: Slots<Instant>,
     pub(super) pairs: Pairs<K, V, S>,
-    clock: C,
-    /// The latest moment seen: a clock that steps back revives nothing.
-    latest: Cell<Instant>,
+    pub(super) clock: SteadyClock<C>,
+    /// When the pass of [`Cache::advance`] began that is not over.
+    pub(super) pass: Option<Instant>,
+    pub(super) alarm: Alarm,
     /// The number of the next operation, below [`STAMP_LIMIT`] when it is used.
-    stamp: u32,
+    pub(super) stamp: u32,
     /// Hits that the policy was not told of yet.
-    pub(super) uses: Uses,
-    default_ttl: Duration,
+    pub(super) uses: UseLog,
+    pub(super) default_ttl: Duration,
     /// The time to live of each slot, kept only if uses start it anew.
     pub(super) sliding: Option<Vec<Duration>>,
-    weigher: Option<Weigher<K, V>>,
-    listener: Option<Listener<K, V>>,
+    pub(super) weigher: Option<Weigher<K, V>>,
+    pub(super) listener: Option<Exclusive<Listener<K, V>>>,
     /// What left in this operation: told or dropped at its end, when the cache is whole, whatever
-    /// panics then.
-    left: Vec<(K, V, RemovalReason)>,
+    /// panics then. A refused pair that is lent to the caller waits here for the next operation.
+    pub(super) left: Vec<(K, V, RemovalReason)>,
+}
+
+impl<K, V, S> CacheBuilder<K, V, S> {
+    /// Returns the cache, which asks `clock` for the time. Allocates nothing yet, unless it was
+    /// asked for [room](CacheBuilder::with_capacity).
+    ///
+    /// # Errors
+    ///
+    /// Says which wish cannot be fulfilled.
+    pub fn build_with_clock<C: Clock>(self, clock: C) -> Result<Cache<K, V, C, S>, ConfigError>
+    where
+        K: Hash + Eq,
+        S: BuildHasher,
+    {
+        let capacity = self.capacity()?;
+        if self.default_ttl.is_zero() {
+            return Err(ConfigError::DefaultTtl);
+        }
+        let (mut slots, mut pairs) = (Slots::new(self.kind, capacity), Pairs::new(self.hasher));
+        if self.takes_room {
+            slots.reserve(capacity.entries);
+            pairs.reserve(capacity.entries);
+        }
+        Ok(Cache {
+            slots,
+            pairs,
+            clock: SteadyClock::new(clock),
+            pass: None,
+            alarm: Alarm::new(),
+            stamp: self.first_stamp,
+            uses: UseLog::new(),
+            default_ttl: self.default_ttl,
+            sliding: self.sliding.then(Vec::new),
+            weigher: self.weigher,
+            listener: self.listener.map(Exclusive::new),
+            left: Vec::new(),
+        })
+    }
 }
 
 impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
-    pub(super) fn new(
-        kind: PolicyKind,
-        capacity: Capacity,
-        clock: C,
-        wishes: CacheBuilder<K, V, S>,
-    ) -> Self {
-        Self {
-            slots: Slots::new(kind, capacity),
-            pairs: Pairs::new(wishes.hasher),
-            latest: Cell::new(Instant::ORIGIN),
-            clock,
-            stamp: wishes.first_stamp,
-            uses: Uses::new(),
-            default_ttl: wishes.default_ttl,
-            sliding: wishes.sliding.then(Vec::new),
-            weigher: wishes.weigher,
-            listener: wishes.listener,
-            left: Vec::new(),
-        }
-    }
-
     /// Holds `value` for `key` for the default time to live; false if the two are heavier than the
     /// cache may be, or than its policy admits. An older value leaves as replaced either way, a
     /// refused pair as refused. Amortised O(1).
@@ -110,7 +131,8 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
     }
 
     /// Holds `value` for `key` for `ttl`, otherwise as [`Cache::insert`]. With a `ttl` of zero the
-    /// entry is dead from the start; with [`Duration::MAX`] it does not expire.
+    /// pair leaves at once, as expired, and no other goes for it; with [`Duration::MAX`] it does
+    /// not expire.
     pub fn insert_with_ttl(&mut self, key: K, value: V, ttl: Duration) -> bool {
         let put = self.put(key, value, ttl);
         let held = put.is_ok();
@@ -145,7 +167,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
     ) -> Result<(), TooHeavy<K, V>> {
         let put = self.put(key, value, ttl);
         self.tell();
-        put
+        put.map(|_| ())
     }
 
     /// Removes `key`'s entry; false if it has none that lives. O(1).
@@ -156,7 +178,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
     {
         self.settle();
         let hash = self.pairs.hash(key);
-        let living = self.living(self.now(), hash, key);
+        let living = self.living(hash, key);
         if let Some(slot) = living {
             self.slots.remove(slot);
             self.give_up(slot, hash, RemovalReason::Deleted);
@@ -173,37 +195,15 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         Q: Hash + Eq + ?Sized,
     {
         self.settle();
-        let now = self.now();
-        let living = self.living(now, self.pairs.hash(key), key);
+        let living = self.living(self.pairs.hash(key), key);
         if let Some(slot) = living {
-            self.slots.set_deadline(slot, now + ttl);
+            let deadline = self.clock.start_of(ttl) + ttl;
+            self.slots.set_deadline(slot, deadline);
+            self.alarm.note(deadline);
             self.note_ttl(slot, ttl);
         }
         self.tell();
         living.is_some()
-    }
-
-    /// Removes every entry and returns the memory to the allocator; the counters go on. O(n).
-    pub fn clear(&mut self) {
-        self.settle();
-        self.slots.clear();
-        let pairs = self.pairs.clear();
-        if self.listener.is_some() {
-            let cleared = |pair: Pair<K, V>| (pair.key, pair.value, RemovalReason::Cleared);
-            self.left.extend(pairs.map(cleared));
-        }
-        self.tell();
-    }
-
-    /// Frees the dead among the next [`SWEEP_SLOTS`](super::SWEEP_SLOTS) slots and returns whether
-    /// there may be more: bounded work, for whoever has time to spare. Inserts do the same when
-    /// the clock has moved.
-    pub fn advance(&mut self) -> bool {
-        self.settle();
-        let more = self.slots.sweep(self.now());
-        self.collect();
-        self.tell();
-        more
     }
 
     /// Sets the counters back to zero.
@@ -212,25 +212,21 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         *self.slots.stats_mut() = Stats::default();
     }
 
-    /// Reads the clock, never back and never as far as [`Instant::NEVER`].
-    pub(super) fn now(&self) -> Instant {
-        let (now, latest) = (self.clock.now(), self.latest.get());
-        if now <= latest {
-            return latest;
-        }
-        let now = now.min(LAST_MOMENT);
-        self.latest.set(now);
-        now
-    }
-
-    fn put(&mut self, key: K, value: V, ttl: Duration) -> Result<(), TooHeavy<K, V>> {
+    /// Returns the slot of the new entry; without a time to live it has none.
+    pub(super) fn put(&mut self, key: K, value: V, ttl: Duration) -> Result<u32, TooHeavy<K, V>> {
         self.settle();
-        let now = self.now();
-        let weight = self.weigher.as_ref().map_or(0, |weigh| weigh(&key, &value));
+        self.shrink();
         let hash = self.pairs.hash(&key);
+        if ttl.is_zero() {
+            self.pass_through(hash, key, value);
+            return Ok(NO_SLOT);
+        }
+        let weight = self.weigher.as_mut().map_or(0, |weigh| weigh.weigh(&key, &value));
+        let now = self.clock.start_of(ttl);
         let (stamp, deadline) = (self.stamps(1), now + ttl);
         let created = Created::at(now);
-        if let Some(slot) = self.living(now, hash, &key) {
+        self.alarm.note(deadline);
+        if let Some(slot) = self.living(hash, &key) {
             if !self.slots.replace(slot, stamp, now, deadline, weight) {
                 self.give_up(slot, hash, RemovalReason::Replaced);
                 return Err(TooHeavy { key, value, weight });
@@ -240,25 +236,54 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
                 self.left.push((old.key, old.value, RemovalReason::Replaced));
             }
             self.collect();
-        } else {
-            let claimed = self.slots.insert_hashed(hash, stamp, now, deadline, weight);
-            let Some(slot) = claimed else {
-                self.collect();
-                return Err(TooHeavy { key, value, weight });
-            };
-            self.note_ttl(slot, ttl);
-            self.place(slot, hash, Pair { key, value, created });
+            return Ok(slot);
         }
-        Ok(())
+        let claimed = self.slots.insert_hashed(hash, stamp, now, deadline, weight);
+        let Some(slot) = claimed else {
+            self.collect();
+            return Err(TooHeavy { key, value, weight });
+        };
+        self.note_ttl(slot, ttl);
+        self.place(slot, Pair { key, value, created });
+        Ok(slot)
+    }
+
+    /// Lets a pair that is dead on arrival leave, after the one that it replaces.
+    #[cold]
+    fn pass_through(&mut self, hash: u32, key: K, value: V) {
+        if let Some(slot) = self.living(hash, &key) {
+            self.slots.remove(slot);
+            self.give_up(slot, hash, RemovalReason::Replaced);
+        }
+        self.slots.stats_mut().expirations += 1;
+        self.left.push((key, value, RemovalReason::Expired));
+    }
+
+    /// Weighs the entry in `slot` again, which gives up others for it, or leaves as refused if it
+    /// is heavier than the cache may be.
+    pub(super) fn weigh_again(&mut self, slot: u32) {
+        let (Some(weigh), Some(pair)) = (&mut self.weigher, self.pairs.get(slot)) else { return };
+        let weight = weigh.weigh(&pair.key, &pair.value);
+        if weight == self.slots.weight_of(slot) {
+            return;
+        }
+        self.settle();
+        let (stamp, now) = (self.stamps(1), self.clock.recent());
+        let (deadline, hash) = (self.slots.deadline(slot), self.slots.slab().hash(slot));
+        if !self.slots.replace(slot, stamp, now, deadline, weight) {
+            self.give_up(slot, hash, RemovalReason::Refused);
+        }
+        self.collect();
     }
 
     /// Puts a pair into the slot that it was given, and takes out those that had to go for it.
-    fn place(&mut self, slot: u32, hash: u32, pair: Pair<K, V>) {
+    fn place(&mut self, slot: u32, pair: Pair<K, V>) {
         if let &[Removal { slot: left, reason, hash: old }] = self.slots.removals()
             && left == slot
         {
             self.slots.forget_removals();
-            let old = self.pairs.exchange(slot, old, hash, pair);
+            let limit = self.slots.trim(slot);
+            let old = self.pairs.exchange(self.slots.slab(), (slot, old), pair, limit);
             // With nobody to tell and nothing else to drop it is dropped here: this is the way of
             // most inserts, and the cache is whole.
             if let Some(old) = old
@@ -277,13 +302,13 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
     /// Returns the slot of `key` if its entry lives; a dead one is freed on the way. The caller
     /// tells the listener.
     #[inline]
-    fn living<Q>(&mut self, now: Instant, hash: u32, key: &Q) -> Option<u32>
+    fn living<Q>(&mut self, hash: u32, key: &Q) -> Option<u32>
     where
         K: Borrow<Q>,
         Q: Eq + ?Sized,
     {
         let slot = self.pairs.find(hash, key)?;
-        if self.slots.deadline(slot) > now {
+        if self.clock.is_before(self.slots.deadline(slot)) {
             return Some(slot);
         }
         self.expire(slot, hash);
@@ -321,7 +346,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
     }
 
     /// Takes the pairs out of the slots that were given up on the way.
-    fn collect(&mut self) {
+    pub(super) fn collect(&mut self) {
         if self.slots.removals().is_empty() {
             return;
         }
@@ -332,7 +357,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         self.slots.forget_removals();
     }
 
-    fn give_up(&mut self, slot: u32, hash: u32, reason: RemovalReason) {
+    pub(super) fn give_up(&mut self, slot: u32, hash: u32, reason: RemovalReason) {
         if let Some(pair) = self.pairs.take(slot, hash) {
             self.left.push((pair.key, pair.value, reason));
         }
@@ -345,6 +370,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
             return;
         }
         if let Some(listener) = &mut self.listener {
+            let listener = listener.get_mut();
             for (key, value, reason) in self.left.drain(..) {
                 listener(key, value, reason);
             }
@@ -363,12 +389,11 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
     pub fn validate(&self) {
         self.slots.validate();
         self.pairs.validate(self.slots.slab());
-        assert!(self.slots.removals().is_empty() && self.left.is_empty(), "all left were told");
+        let is_lent = |(.., reason): &(K, V, _)| *reason == RemovalReason::Refused;
+        let all_told = self.slots.removals().is_empty() && self.left.iter().all(is_lent);
+        assert!(all_told, "all left were told");
     }
 }
 
 /// Memory for so many pairs that left is kept for the next ones.
 const LEFT_MAX: usize = 16;
-
-/// The latest moment a cache knows, so that what never expires does not expire then.
-const LAST_MOMENT: Instant = Instant::from_nanos(Instant::NEVER.as_nanos() - 1);

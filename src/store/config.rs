@@ -13,10 +13,13 @@ pub struct Capacity {
     pub weight: u64,
 }
 
+/// The most entries: half as many as there are stamps, so that giving new numbers to all of them is
+/// rare enough to cost nothing.
+const ENTRIES_MAX: u32 = STAMP_LIMIT / 2;
+
 impl Capacity {
-    /// As much as can be told apart: half as many entries as there are stamps, so that giving new
-    /// numbers to all of them is rare enough to cost nothing.
-    pub const UNLIMITED: Self = Self { entries: STAMP_LIMIT / 2, weight: u64::MAX };
+    /// As much as can be told apart.
+    pub const UNLIMITED: Self = Self { entries: ENTRIES_MAX, weight: u64::MAX };
 }
 
 impl Default for Capacity {
@@ -37,6 +40,8 @@ pub enum ConfigError {
     NoWeigher,
     /// The default time to live is zero.
     DefaultTtl,
+    /// Loads are to run in the background, and nothing says how.
+    NoSpawner,
 }
 
 impl fmt::Display for ConfigError {
@@ -56,6 +61,9 @@ impl fmt::Display for ConfigError {
             Self::DefaultTtl => {
                 out.write_str("default_ttl is zero; give more, or leave it out for no expiry")
             }
+            Self::NoSpawner => out.write_str(
+                "stale_while_revalidate, refresh_ahead and soft_timeout need a spawner; give one",
+            ),
         }
     }
 }

@@ -18,7 +18,7 @@ use crate::index::Moment;
 pub const SWEEP_SLOTS: u32 = 4096;
 
 /// Where the sweep is and what it knows.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Expiry<T> {
     /// Never later than the first deadline held.
     earliest: T,

@@ -2,7 +2,7 @@
 
 use core::slice;
 
-use crate::index::Record;
+use crate::index::SlotRecord;
 use crate::time::Instant;
 
 use super::pairs::Pair;
@@ -12,7 +12,7 @@ use super::slots::Slots;
 #[derive(Debug)]
 pub struct Iter<'a, K, V> {
     pairs: slice::Iter<'a, Option<Pair<K, V>>>,
-    records: slice::Iter<'a, Record<Instant>>,
+    records: slice::Iter<'a, SlotRecord<Instant>>,
     now: Instant,
 }
 

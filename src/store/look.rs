@@ -19,7 +19,9 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         K: Borrow<Q>,
         Q: Hash + Eq + ?Sized,
     {
-        self.entry(key).map(|entry| entry.value)
+        let slot = self.pairs.find(self.pairs.hash(key), key)?;
+        let lives = self.clock.is_before(self.slots.deadline(slot));
+        self.pairs.get(slot).filter(|_| lives).map(|pair| &pair.value)
     }
 
     /// Returns what there is to know about `key`'s entry, without a mark or a count. O(1).
@@ -28,8 +30,8 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         K: Borrow<Q>,
         Q: Hash + Eq + ?Sized,
     {
-        let now = self.now();
         let slot = self.pairs.find(self.pairs.hash(key), key)?;
+        let now = self.clock.now();
         let deadline = self.slots.deadline(slot);
         let pair = self.pairs.get(slot).filter(|_| deadline > now)?;
         let (key, value, created) = (&pair.key, &pair.value, pair.created.moment());
@@ -42,18 +44,22 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         K: Borrow<Q>,
         Q: Hash + Eq + ?Sized,
     {
-        self.entry(key).is_some()
+        self.peek(key).is_some()
     }
 
     /// Returns how many entries are alive. O(1) until the first deadline that was ever set has
     /// come, then O(n) until an insert or [`Cache::advance`] has swept.
     pub fn len(&self) -> usize {
-        self.slots.alive(self.now()) as usize
+        if self.clock.is_before(self.slots.next_deadline()) {
+            return self.slots.held() as usize;
+        }
+        self.slots.alive(self.clock.now()) as usize
     }
 
-    /// Whether no entry is alive. As [`Cache::len`].
+    /// Whether no entry is alive. O(1), and one for each dead entry before the first that lives.
     pub fn is_empty(&self) -> bool {
-        self.len() == 0
+        self.slots.held() == 0
+            || !self.clock.is_before(self.slots.next_deadline()) && self.iter().next().is_none()
     }
 
     /// Returns the weight held, that of dead entries still unswept included. O(1).
@@ -63,7 +69,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
 
     /// Returns the living entries in no particular order; no marks, no counts.
     pub fn iter(&self) -> Iter<'_, K, V> {
-        Iter::new(self.pairs.of_slots(), &self.slots, self.now())
+        Iter::new(self.pairs.of_slots(), &self.slots, self.clock.now())
     }
 
     /// Returns the keys of the living entries in no particular order.
@@ -72,11 +78,18 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
     }
 
     /// Returns the moment at which [`Cache::advance`] is wanted, `None` if no entry can expire. It
-    /// is never later than the first deadline held, and may be earlier if that entry has left.
-    /// O(1).
+    /// is never later than the first deadline held, and may be earlier if that entry has left. It
+    /// is a moment of the cache's clock. O(1).
     pub fn next_deadline(&self) -> Option<Instant> {
         let next = self.slots.next_deadline();
-        (next != Instant::NEVER).then_some(next)
+        (next != Instant::NEVER).then(|| self.clock.to_clock(next))
+    }
+
+    /// Returns how long it is until [`Cache::next_deadline`], for whoever has not the cache's
+    /// clock. O(1).
+    pub fn time_to_deadline(&self) -> Option<Duration> {
+        let next = self.slots.next_deadline();
+        (next != Instant::NEVER).then(|| next.saturating_since(self.clock.now()))
     }
 
     /// Tells `timer` the one moment at which [`Cache::advance`] is wanted next. O(1).

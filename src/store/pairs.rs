@@ -14,7 +14,7 @@ use crate::index::{Slab, Table};
 use crate::time::Instant;
 
 /// What the native cache keeps of one entry beside its slot.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Pair<K, V> {
     pub(super) key: K,
     pub(super) value: V,
@@ -27,11 +27,13 @@ pub(super) struct Created(NonZero<u64>);
 
 impl Created {
     /// Returns `moment`, which is not the last of all.
+    #[inline]
     pub(super) const fn at(moment: Instant) -> Self {
         Self(NonZero::<u64>::MIN.saturating_add(moment.as_nanos()))
     }
 
     /// Returns the moment.
+    #[inline]
     pub(super) const fn moment(self) -> Instant {
         Instant::from_nanos(self.0.get() - 1)
     }
@@ -41,7 +43,7 @@ impl Created {
 const PLACES_MIN: usize = 4;
 
 /// The pairs of all slots.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Pairs<K, V, S> {
     index: Table,
     of_slot: Vec<Option<Pair<K, V>>>,
@@ -54,11 +56,13 @@ impl<K: Hash + Eq, V, S: BuildHasher> Pairs<K, V, S> {
     }
 
     /// Returns the hash that [`Pairs::find`] and [`Pairs::put`] ask for.
+    #[inline]
     pub(super) fn hash<Q: Hash + ?Sized>(&self, key: &Q) -> u32 {
         fold(self.hasher.hash_one(key))
     }
 
     /// Returns the slot that holds `key`. O(1).
+    #[inline]
     pub(super) fn find<Q>(&self, hash: u32, key: &Q) -> Option<u32>
     where
         K: Borrow<Q>,
@@ -76,21 +80,23 @@ impl<K: Hash + Eq, V, S: BuildHasher> Pairs<K, V, S> {
         }
         debug_assert!(self.of_slot[at].is_none(), "slot {slot} still holds a pair");
         self.of_slot[at] = Some(pair);
-        self.index.reserve(limit, |slot| slots.hash(slot));
+        self.index.reserve_for(slots.hash(slot), limit, |slot| slots.hash(slot));
         self.index.insert(slots.hash(slot), slot);
     }
 
-    /// Puts a pair whose key is not held into `slot` and returns the one that it held, whose key
-    /// had the hash `old`. O(1).
+    /// Puts a pair whose key is not held into `slot`, of at most `limit`, and returns the one that
+    /// it held, whose key had the hash `old`; `slots` know that of the new key. Amortised O(1).
     pub(super) fn exchange(
         &mut self,
-        slot: u32,
-        old: u32,
-        hash: u32,
+        slots: &Slab<Instant>,
+        (slot, old): (u32, u32),
         pair: Pair<K, V>,
+        limit: u32,
     ) -> Option<Pair<K, V>> {
         let was_there = self.index.remove(old, slot);
         debug_assert!(was_there, "the index led to slot {slot}");
+        let hash = slots.hash(slot);
+        self.index.reserve_for(hash, limit, |slot| slots.hash(slot));
         self.index.insert(hash, slot);
         self.of_slot[slot as usize].replace(pair)
     }
@@ -103,6 +109,24 @@ impl<K: Hash + Eq, V, S: BuildHasher> Pairs<K, V, S> {
             self.of_slot.reserve_exact(room.max(len) - self.of_slot.len());
         }
         self.of_slot.resize_with(len, || None);
+    }
+
+    /// Takes memory for so many pairs at once.
+    pub(super) fn reserve(&mut self, pairs: u32) {
+        self.of_slot.reserve_exact(pairs as usize);
+        self.index.reserve_all(pairs);
+    }
+
+    /// Moves the pairs in the slots of `order` to the slots 0, 1, 2… that `slots` has given them,
+    /// and gives back the memory for more.
+    pub(super) fn compact(&mut self, slots: &Slab<Instant>, order: &[u32]) {
+        let mut old = core::mem::take(&mut self.of_slot);
+        self.of_slot = order.iter().map(|&from| old[from as usize].take()).collect();
+        self.index = Table::new();
+        for slot in 0..slots.len() {
+            self.index.reserve_for(slots.hash(slot), slots.len(), |slot| slots.hash(slot));
+            self.index.insert(slots.hash(slot), slot);
+        }
     }
 
     /// Returns how many bytes the index and the places of the pairs take. O(1).
@@ -151,6 +175,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Pairs<K, V, S> {
 /// Hashers that multiply have keys at even distances, of which a product alone can put many into
 /// one place, so one half of it is mixed into the other. The factor is the best of 400 for the
 /// usual hashers.
+#[inline]
 const fn fold(hash: u64) -> u32 {
     let product = hash.wrapping_mul(0xa651_5d77_94cf_0a95);
     (product ^ product >> 32) as u32
@@ -158,6 +183,7 @@ const fn fold(hash: u64) -> u32 {
 
 impl<K, V, S> Pairs<K, V, S> {
     /// Returns the pair in `slot`. O(1).
+    #[inline]
     pub(super) fn get(&self, slot: u32) -> Option<&Pair<K, V>> {
         self.of_slot.get(slot as usize)?.as_ref()
     }

@@ -5,34 +5,17 @@
 //! has to find first (unless its life slides), which would keep the processor from going on with
 //! the next one meanwhile.
 
+use alloc::borrow::ToOwned;
 use core::borrow::Borrow;
+use core::convert::Infallible;
 use core::hash::{BuildHasher, Hash};
 
-use crate::time::{Clock, Instant};
+use crate::time::Clock;
 
 use super::cache::Cache;
-
-/// Slots whose entries were used since the policy was told of uses, in their order.
-#[derive(Debug)]
-pub(super) struct Uses {
-    slots: [u32; LOG_LEN],
-    len: usize,
-}
-
-/// How many uses there are when the policy is told at the latest.
-const LOG_LEN: usize = 64;
-
-impl Uses {
-    /// Returns no uses.
-    pub(super) const fn new() -> Self {
-        Self { slots: [0; LOG_LEN], len: 0 }
-    }
-
-    /// Returns how many there are.
-    pub(super) const fn len(&self) -> usize {
-        self.len
-    }
-}
+use super::refused::TooHeavy;
+use super::removal::RemovalReason;
+use super::use_log::LOG_LEN;
 
 impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
     /// Returns the value of `key` and marks it used; counts a hit or a miss. Amortised O(1).
@@ -47,7 +30,8 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
     }
 
     /// Returns the value of `key`, to be changed, and marks it used; counts a hit or a miss. The
-    /// entry keeps the weight it was inserted with. Amortised O(1).
+    /// entry keeps the weight it was inserted with: where there is a weigher and the change may
+    /// alter the weight, use [`Cache::update`]. Amortised O(1).
     pub fn get_mut<Q>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
@@ -55,6 +39,134 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
     {
         let slot = self.used(key)?;
         self.pairs.get_mut(slot).map(|pair| &mut pair.value)
+    }
+
+    /// Changes the value of `key` by `change`, whose answer it returns, and weighs the entry again;
+    /// marks it used and counts a hit or a miss. Others may have to go for one that has become
+    /// heavier, and one that is now heavier than the cache may be leaves as refused. Amortised
+    /// O(1).
+    ///
+    /// ```
+    /// use tidecache::Cache;
+    ///
+    /// let mut cache = Cache::builder()
+    ///     .max_weight(100)
+    ///     .weigher(|_, list: &Vec<u8>| list.len() as u64)
+    ///     .build()?;
+    /// cache.insert("log", vec![1, 2]);
+    /// assert_eq!(cache.update("log", |list| list.pop()), Some(Some(2)));
+    /// assert_eq!(cache.weight(), 1);
+    /// # Ok::<(), tidecache::ConfigError>(())
+    /// ```
+    pub fn update<Q, R>(&mut self, key: &Q, change: impl FnOnce(&mut V) -> R) -> Option<R>
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ?Sized,
+    {
+        let slot = self.used(key)?;
+        let answer = change(&mut self.pairs.get_mut(slot)?.value);
+        self.weigh_again(slot);
+        self.tell();
+        Some(answer)
+    }
+
+    /// Returns the value of `key`, marked used; on a miss it is what `make` returns, which is
+    /// inserted for the default time to live. Counts a hit or a miss. Amortised O(1).
+    ///
+    /// A value that the cache refuses ([`Cache::insert`]) is returned as well; it leaves with the
+    /// next operation that removes or inserts.
+    ///
+    /// ```
+    /// let mut cache = tidecache::Cache::with_capacity(1_000);
+    /// assert_eq!(cache.get_or_insert_with(7, || "Ada".to_string()), "Ada");
+    /// assert_eq!(cache.get_or_insert_with(7, || unreachable!("it is held")), "Ada");
+    /// ```
+    pub fn get_or_insert_with(&mut self, key: K, make: impl FnOnce() -> V) -> &V {
+        match self.try_get_or_insert_with(key, || Ok::<V, Infallible>(make())) {
+            Ok(value) => value,
+            Err(never) => match never {},
+        }
+    }
+
+    /// Returns the value of `key` as [`Cache::get_or_insert_with`], or the error of `make`, and
+    /// then nothing is inserted.
+    ///
+    /// # Errors
+    ///
+    /// That of `make`.
+    ///
+    /// # Panics
+    ///
+    /// Only if `make`, the weigher or the listener does.
+    pub fn try_get_or_insert_with<E>(
+        &mut self,
+        key: K,
+        make: impl FnOnce() -> Result<V, E>,
+    ) -> Result<&V, E> {
+        let found = self.used(&key);
+        self.found_or_made(found, || Ok((key, make()?)))
+    }
+
+    /// As [`Cache::get_or_insert_with`], with a borrowed key, which is cloned for a miss alone.
+    ///
+    /// ```
+    /// let mut cache = tidecache::Cache::<String, usize>::with_capacity(1_000);
+    /// assert_eq!(cache.get_or_load("four", || 4), &4);
+    /// assert_eq!(cache.get_or_load("four", || unreachable!("it is held")), &4);
+    /// ```
+    pub fn get_or_load<Q>(&mut self, key: &Q, load: impl FnOnce() -> V) -> &V
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
+    {
+        match self.try_get_or_load(key, || Ok::<V, Infallible>(load())) {
+            Ok(value) => value,
+            Err(never) => match never {},
+        }
+    }
+
+    /// As [`Cache::try_get_or_insert_with`], with a borrowed key, which is cloned for a new entry
+    /// alone.
+    ///
+    /// # Errors
+    ///
+    /// That of `load`.
+    pub fn try_get_or_load<Q, E>(
+        &mut self,
+        key: &Q,
+        load: impl FnOnce() -> Result<V, E>,
+    ) -> Result<&V, E>
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
+    {
+        let found = self.used(key);
+        self.found_or_made(found, || load().map(|value| (key.to_owned(), value)))
+    }
+
+    /// Returns the value in the slot that was `found`, or that of the pair that `make` returns,
+    /// which is inserted.
+    fn found_or_made<E>(
+        &mut self,
+        found: Option<u32>,
+        make: impl FnOnce() -> Result<(K, V), E>,
+    ) -> Result<&V, E> {
+        let held = if found.is_some() {
+            found
+        } else {
+            let (key, value) = make()?;
+            let put = self.put(key, value, self.default_ttl);
+            self.tell();
+            put.map_err(|TooHeavy { key, value, .. }| {
+                self.left.push((key, value, RemovalReason::Refused));
+            })
+            .ok()
+        };
+        let value = match held {
+            Some(slot) => self.pairs.get(slot).map(|pair| &pair.value),
+            None => self.left.last().map(|(_, value, _)| value),
+        };
+        Ok(value.expect("it is held or lent"))
     }
 
     /// Removes `key`'s entry and returns its value, which the listener does not get; counts a hit
@@ -78,10 +190,10 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         K: Borrow<Q>,
         Q: Hash + Eq + ?Sized,
     {
-        let (now, hash) = (self.now(), self.pairs.hash(key));
+        let hash = self.pairs.hash(key);
         let found = self.pairs.find(hash, key);
         if let Some(slot) = found
-            && self.slots.deadline(slot) > now
+            && self.clock.is_before(self.slots.deadline(slot))
         {
             if self.uses.len == LOG_LEN {
                 self.settle();
@@ -89,7 +201,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
             self.uses.slots[self.uses.len % LOG_LEN] = slot;
             self.uses.len += 1;
             if self.sliding.is_some() {
-                self.slide(slot, now);
+                self.slide(slot);
             }
             return Some(slot);
         }
@@ -110,9 +222,10 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
 
     /// Lets the entry in `slot` live for its own time again.
     #[inline(never)]
-    fn slide(&mut self, slot: u32, now: Instant) {
+    fn slide(&mut self, slot: u32) {
         if let Some(ttls) = &self.sliding {
-            self.slots.set_deadline(slot, now + ttls[slot as usize]);
+            let ttl = ttls[slot as usize];
+            self.slots.set_deadline(slot, self.clock.start_of(ttl) + ttl);
         }
     }
 

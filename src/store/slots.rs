@@ -1,5 +1,5 @@
-//! The core that the native cache and the JavaScript door share: slots with deadlines, weights, a
-//! policy and reasons.
+//! The core that the native and the JavaScript cache share: slots with deadlines, weights, a policy
+//! and removal reasons.
 //!
 //! Invariants, checked by `validate`:
 //! - no more entries and no more weight than the capacity;
@@ -14,7 +14,7 @@ use alloc::vec::Vec;
 
 use crate::index::{FREE, Moment, NO_SLOT, Slab};
 use crate::policy::{
-    AnyPolicy, Candidates, Newcomer, Policies, PolicyKind, STAMP_LIMIT, Settled, Share,
+    AnyPolicy, Candidates, NewEntry, Policies, PolicyKind, STAMP_LIMIT, Settled, Share,
     sort_by_mark,
 };
 
@@ -24,9 +24,10 @@ use super::removal::Removal;
 use super::stats::Stats;
 
 mod batch;
+mod compact;
 
 /// Slots that entries take, use and leave, with one of the policies `P`.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Slots<T, P = AnyPolicy> {
     slab: Slab<T>,
     policy: P,
@@ -90,7 +91,7 @@ impl<T: Moment, P: Policies> Slots<T, P> {
             return None;
         }
         self.sweep_on_the_way(now);
-        let newcomer = Newcomer { hash, weight, stamp };
+        let newcomer = NewEntry { hash, weight, stamp };
         if P::IS_FAST && self.is_only_full(weight) {
             return self.take_over(newcomer, now, deadline);
         }
@@ -332,7 +333,7 @@ impl<T: Moment, P: Policies> Slots<T, P> {
         self.removals.clear();
     }
 
-    /// Returns the slots' records, for the door's views.
+    /// Returns the slots' records, for the views of JavaScript.
     pub fn slab(&self) -> &Slab<T> {
         &self.slab
     }
@@ -364,8 +365,7 @@ impl<T: Moment, P: Policies> Slots<T, P> {
     /// Gives up one entry other than `slot`; false if there is none.
     fn give_up_one(&mut self, slot: u32, stamp: u32, now: T) -> bool {
         let victim = self.policy.get_mut().victim(&mut self.slab, slot, stamp);
-        // There is one: whatever is left alone in the cache fits. To say so by a panic would bring
-        // its machinery into the WebAssembly module.
+        // There is one: what is left alone fits. A panic is much code in a WebAssembly module.
         debug_assert!(victim.is_some(), "what is too full or too heavy holds another entry");
         if let Some(victim) = victim {
             self.evict(victim, now);

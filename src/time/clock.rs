@@ -1,20 +1,55 @@
 //! Who says what time it is.
 
+use alloc::boxed::Box;
 use alloc::rc::Rc;
-use core::cell::Cell;
+#[cfg(target_has_atomic = "ptr")]
+use alloc::sync::Arc;
 use core::time::Duration;
 
 use super::Instant;
+use super::number::SharedNumber;
 
-/// Says what time it is now. Readings should not go back; a cache that sees one that does keeps
-/// the latest it has seen, so nothing that died comes back to life.
+/// Says what time it is now.
+///
+/// Readings should not go back, and not leap. The time of a cache never goes back, so nothing that
+/// died comes back to life: after a step back of more than a second it goes on from where it was,
+/// at the clock's pace, and a leap forward counts as a century at most.
+///
+/// ```
+/// use std::sync::Arc;
+/// use tidecache::{Cache, SystemClock};
+///
+/// // What shares a clock can compare moments.
+/// let clock = Arc::new(SystemClock::new());
+/// let mut names = Cache::builder().build_with_clock(clock.clone())?;
+/// let mut ages = Cache::builder().build_with_clock(clock)?;
+/// names.insert(7, "Ada");
+/// ages.insert(7, 36);
+/// # Ok::<(), tidecache::ConfigError>(())
+/// ```
 pub trait Clock {
     /// Returns the present moment.
     fn now(&self) -> Instant;
+
+    /// Returns a moment that is cheap to read: never later than [`Clock::now`], and at most
+    /// [`Clock::lag`] earlier.
+    ///
+    /// A cache compares a deadline with this first. It reads the exact time only if the deadline
+    /// lies between this moment and `lag` after it.
+    #[inline]
+    fn recent(&self) -> Instant {
+        self.now()
+    }
+
+    /// Returns how far [`Clock::recent`] may be behind [`Clock::now`]. It does not change.
+    #[inline]
+    fn lag(&self) -> Duration {
+        Duration::ZERO
+    }
 }
 
 /// A clock that moves only when told to. Clones show the same time, so that one can be given to a
-/// cache and another kept to move it.
+/// cache and another kept to move it, in another thread where the target has 64-bit atomics.
 ///
 /// ```
 /// use std::time::Duration;
@@ -26,7 +61,20 @@ pub trait Clock {
 /// assert_eq!(same.now(), Instant::from_nanos(7));
 /// ```
 #[derive(Debug, Clone, Default)]
-pub struct ManualClock(Rc<Cell<u64>>);
+pub struct ManualClock(Shared<Hand>);
+
+#[derive(Debug, Default)]
+struct Hand {
+    nanos: SharedNumber,
+    /// Who waits for the clock to move.
+    #[cfg(feature = "std")]
+    waiting: std::sync::Mutex<alloc::vec::Vec<core::task::Waker>>,
+}
+
+#[cfg(target_has_atomic = "64")]
+type Shared<T> = Arc<T>;
+#[cfg(not(target_has_atomic = "64"))]
+type Shared<T> = Rc<T>;
 
 impl ManualClock {
     /// Returns a clock at [`Instant::ORIGIN`].
@@ -36,23 +84,110 @@ impl ManualClock {
 
     /// Moves the clock on by `span`.
     pub fn advance(&self, span: Duration) {
-        self.set(self.now() + span);
+        let mut now = self.now();
+        while !self.0.nanos.change(now.as_nanos(), (now + span).as_nanos()) {
+            now = self.now();
+        }
+        #[cfg(feature = "std")]
+        self.wake();
     }
 
     /// Sets the clock, also back.
     pub fn set(&self, now: Instant) {
-        self.0.set(now.as_nanos());
+        self.0.nanos.set(now.as_nanos());
+        #[cfg(feature = "std")]
+        self.wake();
+    }
+
+    /// Returns a future that is ready when the clock has moved on by `span`: virtual time for
+    /// [`sweep`](crate::sweep) and other tasks.
+    #[cfg(feature = "std")]
+    pub fn after(&self, span: Duration) -> impl Future<Output = ()> + use<> {
+        let (clock, end) = (self.clone(), self.now() + span);
+        core::future::poll_fn(move |context| {
+            let mut waiting = clock.waiting();
+            if clock.now() >= end {
+                return core::task::Poll::Ready(());
+            }
+            if !waiting.iter().any(|waker| waker.will_wake(context.waker())) {
+                waiting.push(context.waker().clone());
+            }
+            core::task::Poll::Pending
+        })
+    }
+
+    #[cfg(feature = "std")]
+    fn waiting(&self) -> std::sync::MutexGuard<'_, alloc::vec::Vec<core::task::Waker>> {
+        self.0.waiting.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+    }
+
+    #[cfg(feature = "std")]
+    fn wake(&self) {
+        for waker in core::mem::take(&mut *self.waiting()) {
+            waker.wake();
+        }
     }
 }
 
 impl Clock for ManualClock {
     fn now(&self) -> Instant {
-        Instant::from_nanos(self.0.get())
+        Instant::from_nanos(self.0.nanos.get())
     }
 }
 
-impl<C: Clock + ?Sized> Clock for &C {
-    fn now(&self) -> Instant {
-        (**self).now()
+/// A pointer to a clock shows the same time.
+macro_rules! clock_behind {
+    ($($(#[$when:meta])* $pointer:ty),+) => {$(
+        $(#[$when])*
+        impl<C: Clock + ?Sized> Clock for $pointer {
+            #[inline]
+            fn now(&self) -> Instant {
+                (**self).now()
+            }
+
+            #[inline]
+            fn recent(&self) -> Instant {
+                (**self).recent()
+            }
+
+            #[inline]
+            fn lag(&self) -> Duration {
+                (**self).lag()
+            }
+        }
+    )+};
+}
+
+clock_behind!(&C, Box<C>, Rc<C>, #[cfg(target_has_atomic = "ptr")] Arc<C>);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Its cheap reading is behind.
+    struct Coarse;
+
+    impl Clock for Coarse {
+        fn now(&self) -> Instant {
+            Instant::from_nanos(9)
+        }
+
+        fn recent(&self) -> Instant {
+            Instant::from_nanos(5)
+        }
+
+        fn lag(&self) -> Duration {
+            Duration::from_nanos(4)
+        }
+    }
+
+    #[test]
+    fn a_pointer_to_a_clock_has_all_of_its_readings() {
+        let readings = |clock: &dyn Clock| {
+            [clock.now(), clock.recent(), clock.recent() + clock.lag()].map(Instant::as_nanos)
+        };
+        let pointers: [&dyn Clock; 4] =
+            [&&Coarse, &Box::new(Coarse), &Rc::new(Coarse), &Arc::new(Coarse)];
+        assert_eq!(pointers.map(readings), [[9, 5, 9]; 4]);
     }
 }

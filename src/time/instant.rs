@@ -19,11 +19,13 @@ impl Instant {
     pub const NEVER: Self = Self(u64::MAX);
 
     /// Returns the moment `nanos` nanoseconds after the origin.
+    #[inline]
     pub const fn from_nanos(nanos: u64) -> Self {
         Self(nanos)
     }
 
     /// Returns the nanoseconds since the origin.
+    #[inline]
     pub const fn as_nanos(self) -> u64 {
         self.0
     }
@@ -38,6 +40,7 @@ impl Add<Duration> for Instant {
     type Output = Self;
 
     /// Returns the later moment; what would not fit is [`Instant::NEVER`].
+    #[inline]
     fn add(self, span: Duration) -> Self {
         // Not by `as_nanos`: its 128 bits are slow and long where words are short.
         if span.as_secs() >= SECONDS_MAX {
@@ -56,7 +59,7 @@ const SECONDS_MAX: u64 = u64::MAX / NANOS_PER_SECOND;
 impl Moment for Instant {
     const NEVER: Self = Self::NEVER;
 
-    /// A tick is a millisecond, as at the JavaScript door.
+    /// A tick is a millisecond, as at the interface to JavaScript.
     fn is_tick_after(self, earlier: Self) -> bool {
         self.saturating_since(earlier) >= Duration::from_millis(1)
     }

@@ -1,7 +1,7 @@
-//! Many messages in one frame.
+//! Collects messages into frames.
 //!
-//! A frame of a WebSocket, a body of a fetch, a message to a port: each costs more than the
-//! messages in it, so that whoever sends gathers what one turn of the event loop has to say.
+//! Each frame of a WebSocket, body of a fetch or message to a port has a cost of its own. So the
+//! sender collects the messages of one turn of the event loop.
 
 use alloc::vec::Vec;
 use core::{fmt, mem};
@@ -12,10 +12,10 @@ use super::limits::FRAME_BYTES_MAX;
 use super::message::Request;
 use super::nodes::KnownNodes;
 
-/// Gathers messages of RESP3 into frames of at most [`FRAME_BYTES_MAX`].
+/// Collects RESP3 messages into frames of at most [`FRAME_BYTES_MAX`].
 ///
-/// Each operation that adds returns the frame that had no more room, to be sent first. To read a
-/// frame, feed it to a [`Decoder`](super::Decoder) and [finish](super::Decoder::finish).
+/// Each method that adds a message returns the previous frame if it is full; send it first. To read
+/// a frame, pass it to a [`Decoder`](super::Decoder) and call [`finish`](super::Decoder::finish).
 #[derive(Default)]
 pub struct Batch {
     bytes: Vec<u8>,
@@ -31,18 +31,18 @@ impl Batch {
     ///
     /// # Errors
     ///
-    /// [`WireError::Request`] if it is longer than a node takes; the batch is unchanged.
+    /// [`WireError::Request`] if a key or value is too long; the batch is unchanged.
     pub fn request(&mut self, request: &Request) -> Result<Option<Vec<u8>>, WireError> {
         let start = self.bytes.len();
         request.encode(&mut self.bytes)?;
         Ok(self.split(start))
     }
 
-    /// Adds a greeting, and behind it which nodes the client knows.
+    /// Adds a greeting, followed by the nodes that the client knows.
     ///
     /// # Errors
     ///
-    /// None; a greeting is short.
+    /// Never in practice: greetings are short.
     pub fn greeting(
         &mut self,
         hello: &Request,
@@ -54,32 +54,31 @@ impl Batch {
         Ok(self.split(start))
     }
 
-    /// Adds what `write` writes: one message, or several that stay together. Only the writer can
-    /// make a frame too long, by one message that is.
-    #[must_use = "the frame that is full is to be sent"]
+    /// Adds what `write` writes: one message, or several that stay in one frame.
+    #[must_use = "send the full frame"]
     pub fn write(&mut self, write: impl FnOnce(&mut Encoder<'_>)) -> Option<Vec<u8>> {
         let start = self.bytes.len();
         write(&mut Encoder::new(&mut self.bytes, Protocol::Resp3));
         self.split(start)
     }
 
-    /// Returns the frame as it is and starts another; `None` if nothing is in it.
+    /// Returns the current frame and starts a new one; `None` if it is empty.
     pub fn take(&mut self) -> Option<Vec<u8>> {
         let bytes = mem::take(&mut self.bytes);
         (!bytes.is_empty()).then_some(bytes)
     }
 
-    /// Returns how many bytes wait to be taken. O(1).
+    /// Returns the length of the current frame in bytes. O(1).
     pub fn len(&self) -> usize {
         self.bytes.len()
     }
 
-    /// Whether nothing waits to be taken. O(1).
+    /// Whether the current frame is empty. O(1).
     pub fn is_empty(&self) -> bool {
         self.bytes.is_empty()
     }
 
-    /// Cuts before the newest message, at `start`, if the frame is too long with it.
+    /// Splits the frame before its last message, at `start`, if it is too long.
     fn split(&mut self, start: usize) -> Option<Vec<u8>> {
         if start == 0 || self.bytes.len() <= FRAME_BYTES_MAX {
             return None;
@@ -90,7 +89,7 @@ impl Batch {
 }
 
 impl fmt::Debug for Batch {
-    // What is in it may be a password.
+    // The content may include a password.
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.debug_struct("Batch").field("len", &self.len()).finish()
     }

@@ -1,11 +1,11 @@
-//! Commands: what a client may ask of a node, as it stands in the message.
+//! The commands that clients send to a node.
 //!
-//! Two families. The standard ones are Redis', so that its clients and tools work against a single
-//! node; they are lent, not copied. Those that start with `TC.` carry versions and are a
-//! [`Request`], owned, since a replica keeps what it is given.
+//! The standard commands are those of Redis [1], so that its clients and tools work with a single
+//! node. They borrow from the message. The commands that start with `TC.` have versions; they are
+//! parsed into an owned [`Request`], since a replica keeps its content.
 //!
-//! Names and options are the same in either case. What is not listed in [`Command`] is refused, an
-//! option like a command: a `SET` that ignored `KEEPTTL` would be another `SET`.
+//! Names and options ignore case. Commands that are not listed in [`Command`] are refused, and so
+//! are unknown options: a `SET` that ignored `KEEPTTL` would do something else.
 //!
 //! [1] "Redis commands", <https://redis.io/docs/latest/commands/>.
 
@@ -16,30 +16,33 @@ use super::encode::Protocol;
 #[cfg(feature = "node")]
 use super::engine::EngineCommand;
 use super::error::CommandError;
-use super::frame::{Frame, Words};
+use super::frame::{Frame, Words, checked, exactly, integer, keys};
 #[cfg(feature = "node")]
 use super::key_scan::KeyScan;
-use super::limits::KEY_BYTES_MAX;
 use super::message::Request;
 use super::nodes::KnownNodes;
-use super::number;
+use super::option::{Condition, NAME_BYTES_MAX, duration, upper};
+#[cfg(feature = "node")]
+use super::update::{Transaction, Update};
+#[cfg(feature = "node")]
+use super::{refused, update_words};
 
-/// One command. Keys are at most [`KEY_BYTES_MAX`] long.
+/// One command. Keys are at most [`KEY_BYTES_MAX`](super::limits::KEY_BYTES_MAX) long.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Command<'a> {
     /// `PING [message]`
     Ping {
-        /// What is to be sent back instead of `PONG`.
+        /// The text to return instead of `PONG`.
         message: Option<&'a [u8]>,
     },
     /// `HELLO [version [AUTH user password] [SETNAME name]]`
     Hello {
-        /// The version of the protocol to change to.
+        /// The protocol version to change to.
         protocol: Option<Protocol>,
-        /// Who it is.
+        /// The credentials.
         login: Option<Login<'a>>,
-        /// What the connection is to be called.
+        /// The name for the connection.
         name: Option<&'a [u8]>,
     },
     /// `AUTH [user] password`
@@ -55,12 +58,12 @@ pub enum Command<'a> {
         key: &'a [u8],
         /// The value.
         value: &'a [u8],
-        /// How long it lives, not zero; `None` leaves that to the node.
+        /// The TTL, not zero; `None` for the default of the node.
         ttl: Option<Duration>,
-        /// On what the write depends.
+        /// The condition of the write.
         condition: Condition,
     },
-    /// `DEL key...` or `UNLINK key...`, which is the same here
+    /// `DEL key...` or `UNLINK key...`, which does the same here
     Del {
         /// At least one.
         keys: Words<'a>,
@@ -77,22 +80,22 @@ pub enum Command<'a> {
     },
     /// `EXISTS key...`
     Exists {
-        /// At least one; a key counts as often as it is named.
+        /// At least one. A repeated key is counted each time.
         keys: Words<'a>,
     },
     /// `EXPIRE key seconds` or `PEXPIRE key milliseconds`
     Expire {
         /// The key.
         key: &'a [u8],
-        /// How long it lives from now on; zero or less, which is zero here, removes it.
+        /// The new TTL; zero removes the entry.
         ttl: Duration,
     },
-    /// `TTL key`: seconds, rounded; -1 without an end, -2 without an entry.
+    /// `TTL key`: in seconds, rounded; -1 without a deadline, -2 without an entry
     Ttl {
         /// The key.
         key: &'a [u8],
     },
-    /// `PTTL key`: milliseconds, else as `TTL`.
+    /// `PTTL key`: as `TTL`, in milliseconds
     PTtl {
         /// The key.
         key: &'a [u8],
@@ -100,18 +103,30 @@ pub enum Command<'a> {
     /// `SCAN cursor [MATCH pattern] [COUNT count] [TYPE type]`
     #[cfg(feature = "node")]
     Scan(KeyScan<'a>),
+    /// `KEYS pattern`
+    #[cfg(feature = "node")]
+    Keys(KeyScan<'a>),
+    /// A command that changes one entry depending on what it contains
+    #[cfg(feature = "node")]
+    Update(Update<'a>),
+    /// `MULTI`, `EXEC` or `DISCARD`
+    #[cfg(feature = "node")]
+    Transaction(Transaction),
+    /// `TIME`
+    #[cfg(feature = "node")]
+    Time,
     /// `DBSIZE`
     DbSize,
     /// `FLUSHDB [ASYNC | SYNC]`
     FlushDb,
     /// `INFO [section...]`
     Info {
-        /// Which parts; none for the usual ones.
+        /// The requested sections; none for the default ones.
         sections: Words<'a>,
     },
     /// `COMMAND [subcommand...]`
     Catalog {
-        /// `COUNT`, `DOCS` and the like; none for the whole list.
+        /// A subcommand such as `COUNT` or `DOCS`; none for the whole list.
         query: Words<'a>,
     },
     /// `CLIENT subcommand`
@@ -124,33 +139,21 @@ pub enum Command<'a> {
     Request(Request),
     /// `TC.NODES ids spread keep`
     Nodes(KnownNodes<'a>),
-    /// What only a gateway to an engine answers.
+    /// A command that only a gateway to an engine supports.
     #[cfg(feature = "node")]
     Engine(EngineCommand<'a>),
 }
 
-/// Who somebody says to be. Its `Debug` does not show the password.
+/// Credentials. `Debug` does not print the password.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Login<'a> {
-    /// The user; `default` if none is named.
+    /// The user; `default` if none was sent.
     pub user: &'a [u8],
-    /// The password or token. To be compared in constant time.
+    /// The password or token. Compare it in constant time.
     pub password: &'a [u8],
 }
 
-/// On what a write depends.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Condition {
-    /// On nothing.
-    #[default]
-    Always,
-    /// `NX`: there is no entry.
-    IfAbsent,
-    /// `XX`: there is one.
-    IfPresent,
-}
-
-/// What `CLIENT` does here: enough for the greetings of the usual clients.
+/// The supported `CLIENT` subcommands: those that common clients send when they connect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Client<'a> {
@@ -158,13 +161,13 @@ pub enum Client<'a> {
     Id,
     /// `CLIENT INFO`
     Info,
-    /// `CLIENT LIST`; filters are not known.
+    /// `CLIENT LIST`; filters are not supported.
     List,
     /// `CLIENT GETNAME`
     GetName,
     /// `CLIENT SETNAME name`
     SetName {
-        /// What the connection is to be called.
+        /// The name for the connection.
         name: &'a [u8],
     },
     /// `CLIENT SETINFO attribute value`
@@ -177,19 +180,23 @@ pub enum Client<'a> {
 }
 
 impl<'a> Command<'a> {
-    /// Returns the command of a message. O(n) in its words; only a [`Request`] allocates.
+    /// Parses the command in a message. O(n) in the number of words; only a [`Request`] allocates.
     ///
     /// # Errors
     ///
-    /// Why it is none, as it is to be answered. The connection goes on.
+    /// The error to answer if the message is not a valid command. The connection stays usable.
     pub fn parse(frame: Frame<'a>) -> Result<Self, CommandError> {
         let Some((name, words)) = frame.words()?.split_first() else {
             return Err(CommandError::Shape);
         };
         let mut buffer = [0; NAME_BYTES_MAX];
-        let name = upper(name, &mut buffer).ok_or(CommandError::Unknown)?;
+        let given = name;
+        let name = upper(given, &mut buffer).ok_or(CommandError::Unknown)?;
         match name {
             b"GET" => one_key("get", words).map(|key| Self::Get { key }),
+            #[cfg(feature = "node")]
+            b"SET" => set(words).or_else(|_| update_words::set(words).map(Self::Update)),
+            #[cfg(not(feature = "node"))]
             b"SET" => set(words),
             b"PING" => ping(words),
             b"DEL" => keys("del", words).map(|keys| Self::Del { keys }),
@@ -199,6 +206,8 @@ impl<'a> Command<'a> {
             b"MGET" => keys("mget", words).map(|keys| Self::MGet { keys }),
             b"EXISTS" => keys("exists", words).map(|keys| Self::Exists { keys }),
             b"MSET" => mset(words),
+            #[cfg(feature = "node")]
+            b"EXPIRE" | b"PEXPIRE" if words.len() > 2 => Self::parse_more(given, name, words),
             b"EXPIRE" => expire("expire", 1000, words),
             b"PEXPIRE" => expire("pexpire", 1, words),
             b"TTL" => one_key("ttl", words).map(|key| Self::Ttl { key }),
@@ -213,14 +222,38 @@ impl<'a> Command<'a> {
             b"AUTH" => auth(words),
             b"HELLO" => hello(words),
             b"TC.NODES" => KnownNodes::parse(words).map(Self::Nodes),
-            #[cfg(feature = "node")]
-            [b'T', b'C', b'.', name @ ..]
-                if let Some(engine) = EngineCommand::parse(name, words) =>
-            {
-                engine.map(Self::Engine)
+            [b'T', b'C', b'.', name @ ..] => {
+                #[cfg(feature = "node")]
+                if let Some(engine) = EngineCommand::parse(name, words) {
+                    return engine.map(Self::Engine);
+                }
+                Request::parse(name, words).map(Self::Request)
             }
-            [b'T', b'C', b'.', name @ ..] => Request::parse(name, words).map(Self::Request),
+            #[cfg(feature = "node")]
+            _ => Self::parse_more(given, name, words),
+            #[cfg(not(feature = "node"))]
             _ => Err(CommandError::Unknown),
+        }
+    }
+
+    /// Parses the commands that only the native server has; `name` is `given` in upper case.
+    #[cfg(feature = "node")]
+    fn parse_more(given: &[u8], name: &[u8], words: Words<'a>) -> Result<Self, CommandError> {
+        match name {
+            b"MULTI" => exactly("multi", words).map(|[]| Self::Transaction(Transaction::Multi)),
+            b"EXEC" => exactly("exec", words).map(|[]| Self::Transaction(Transaction::Exec)),
+            b"DISCARD" => {
+                exactly("discard", words).map(|[]| Self::Transaction(Transaction::Discard))
+            }
+            b"KEYS" => exactly("keys", words).map(|[pattern]| Self::Keys(KeyScan::all(pattern))),
+            b"TOUCH" => keys("touch", words).map(|keys| Self::Exists { keys }),
+            b"FLUSHALL" => flush(words),
+            b"ECHO" => exactly("echo", words).map(|[text]| Self::Ping { message: Some(text) }),
+            b"TIME" => exactly("time", words).map(|[]| Self::Time),
+            _ => match update_words::parse(name, words) {
+                Some(update) => update.map(Self::Update),
+                None => Err(refused::error_of(given)),
+            },
         }
     }
 }
@@ -258,7 +291,7 @@ fn set(words: Words<'_>) -> Result<Command<'_>, CommandError> {
             Some(name @ (b"EX" | b"PX")) if ttl.is_none() => {
                 let number = integer(rest.next().ok_or(CommandError::Syntax)?)?;
                 let unit_ms = if name == b"EX" { 1000 } else { 1 };
-                ttl = span(number, unit_ms).filter(|ttl| !ttl.is_zero());
+                ttl = duration(number, unit_ms).filter(|ttl| !ttl.is_zero());
                 if ttl.is_none() {
                     return Err(CommandError::Ttl("set"));
                 }
@@ -285,7 +318,7 @@ fn expire<'a>(
     words: Words<'a>,
 ) -> Result<Command<'a>, CommandError> {
     let [key, number] = exactly(name, words)?;
-    let ttl = span(integer(number)?, unit_ms).ok_or(CommandError::Ttl(name))?;
+    let ttl = duration(integer(number)?, unit_ms).ok_or(CommandError::Ttl(name))?;
     Ok(Command::Expire { key: checked(key)?, ttl })
 }
 
@@ -355,46 +388,4 @@ fn client(words: Words<'_>) -> Result<Client<'_>, CommandError> {
 fn one_key<'a>(name: &'static str, words: Words<'a>) -> Result<&'a [u8], CommandError> {
     let [key] = exactly(name, words)?;
     checked(key)
-}
-
-fn keys<'a>(name: &'static str, words: Words<'a>) -> Result<Words<'a>, CommandError> {
-    if words.is_empty() {
-        return Err(CommandError::Arity(name));
-    }
-    words.iter().try_for_each(|key| checked(key).map(drop))?;
-    Ok(words)
-}
-
-/// Returns a key that is not too long.
-pub(super) fn checked(key: &[u8]) -> Result<&[u8], CommandError> {
-    if key.len() <= KEY_BYTES_MAX { Ok(key) } else { Err(CommandError::Key) }
-}
-
-/// Returns the words of the command `name` if there are exactly so many.
-pub(super) fn exactly<'a, const N: usize>(
-    name: &'static str,
-    words: Words<'a>,
-) -> Result<[&'a [u8]; N], CommandError> {
-    words.all().ok_or(CommandError::Arity(name))
-}
-
-pub(super) fn integer(text: &[u8]) -> Result<i64, CommandError> {
-    number::signed(text).ok_or(CommandError::Integer)
-}
-
-/// Returns so many units as a span, zero for fewer than none; `None` if that is more milliseconds
-/// than Redis counts.
-fn span(number: i64, unit_ms: i64) -> Option<Duration> {
-    Some(Duration::from_millis(number.checked_mul(unit_ms)?.max(0) as u64))
-}
-
-/// The longest name of a command or an option.
-const NAME_BYTES_MAX: usize = 16;
-
-/// Returns `name` in capitals; `None` if it is longer than any that is known.
-fn upper<'a>(name: &[u8], buffer: &'a mut [u8; NAME_BYTES_MAX]) -> Option<&'a [u8]> {
-    let upper = buffer.get_mut(..name.len())?;
-    upper.copy_from_slice(name);
-    upper.make_ascii_uppercase();
-    Some(upper)
 }

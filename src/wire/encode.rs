@@ -1,7 +1,7 @@
-//! The encoder: values to bytes, in either version of the protocol.
+//! Encodes values in either version of the protocol.
 //!
-//! RESP2 lacks most types; a client that has not said `HELLO 3` gets what Redis would give it: a
-//! map as an array of keys and values, a null as a null string, a boolean as 0 or 1.
+//! RESP2 lacks most types of RESP3. Clients that have not sent `HELLO 3` get the same as from
+//! Redis: a map as an array of keys and values, null as a null string, a boolean as 0 or 1.
 
 use alloc::format;
 use alloc::string::String;
@@ -10,19 +10,20 @@ use alloc::vec::Vec;
 use super::limits::LINE_BYTES_MAX;
 use super::number::{self, Digits};
 
-/// What a client has asked for with `HELLO`.
+/// The version of the protocol, which a client selects with `HELLO`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Protocol {
-    /// What a connection starts with.
+    /// The version at the start of a connection.
     #[default]
     Resp2,
-    /// Maps, sets, nulls, doubles, booleans, pushes.
+    /// Adds maps, sets, nulls, doubles, booleans and pushes.
     Resp3,
 }
 
-/// Appends values to a buffer.
+/// Appends encoded values to a buffer.
 ///
-/// An aggregate is its header and then that many values: the encoder does not count them.
+/// Write the header of an array, set, map or push first and then as many values; the encoder does
+/// not count them.
 #[derive(Debug)]
 pub struct Encoder<'a> {
     out: &'a mut Vec<u8>,
@@ -35,7 +36,7 @@ impl<'a> Encoder<'a> {
         Self { out, protocol }
     }
 
-    /// Returns the version of the protocol it writes.
+    /// Returns the version of the protocol.
     pub const fn protocol(&self) -> Protocol {
         self.protocol
     }
@@ -45,13 +46,13 @@ impl<'a> Encoder<'a> {
         self.out.extend_from_slice(b"+OK\r\n");
     }
 
-    /// Writes a short text for programs; one that is no line goes as a bulk string.
+    /// Writes a short string; with line breaks or too long, as a bulk string.
     pub fn simple(&mut self, text: &[u8]) {
         if is_line(text) { self.line(b'+', text) } else { self.bulk(text) }
     }
 
-    /// Writes an error: a word in capitals and a sentence. One that is no line goes as a bulk
-    /// error; RESP2 has none, and gets its first line.
+    /// Writes an error: a code in capitals and a message. If it has line breaks or is too long, it
+    /// becomes a bulk error. RESP2 has none and gets only the first line.
     pub fn error(&mut self, text: &[u8]) {
         if is_line(text) {
             self.line(b'-', text);
@@ -72,7 +73,7 @@ impl<'a> Encoder<'a> {
         self.digits(number.unsigned_abs());
     }
 
-    /// Writes an integer; one that does not fit an `i64` goes as a big number.
+    /// Writes an integer; above the range of `i64`, as a big number.
     pub fn unsigned(&mut self, number: u64) {
         if let Ok(number) = i64::try_from(number) {
             return self.integer(number);
@@ -85,7 +86,7 @@ impl<'a> Encoder<'a> {
         self.string(b'$', bytes);
     }
 
-    /// Writes a string of text in one of the formats `txt` and `mkd`, for people.
+    /// Writes a text for people in the format `txt` or `mkd`.
     pub fn verbatim(&mut self, format: [u8; 3], text: &[u8]) {
         if self.protocol == Protocol::Resp2 {
             return self.bulk(text);
@@ -98,7 +99,7 @@ impl<'a> Encoder<'a> {
         self.out.extend_from_slice(b"\r\n");
     }
 
-    /// Writes that there is nothing.
+    /// Writes null.
     pub fn null(&mut self) {
         let null: &[u8] = if self.protocol == Protocol::Resp3 { b"_\r\n" } else { b"$-1\r\n" };
         self.out.extend_from_slice(null);
@@ -112,30 +113,30 @@ impl<'a> Encoder<'a> {
         self.line(b'#', if is_true { b"t" } else { b"f" });
     }
 
-    /// Writes a double: as many digits as it takes, no exponent.
+    /// Writes a double without an exponent.
     pub fn double(&mut self, number: f64) {
-        // `inf` and `-inf` are the protocol's words as well; Rust writes `NaN`.
+        // Rust writes `inf` and `-inf` as the protocol does, but `NaN` for `nan`.
         let text = if number.is_nan() { String::from("nan") } else { format!("{number}") };
         self.digits_or_bulk(b',', text.as_bytes());
     }
 
-    /// Writes an integer of any size, given as an optional sign and digits.
+    /// Writes an integer of any size, given as digits with an optional sign.
     pub fn big_number(&mut self, digits: &[u8]) {
         debug_assert!(number::is_big(digits), "a big number is digits");
         self.digits_or_bulk(b'(', digits);
     }
 
-    /// Starts an array of `len` values.
+    /// Writes the header of an array of `len` values.
     pub fn array(&mut self, len: usize) {
         self.header(b'*', len);
     }
 
-    /// Starts a set of `len` values.
+    /// Writes the header of a set of `len` values.
     pub fn set(&mut self, len: usize) {
         self.header(if self.protocol == Protocol::Resp3 { b'~' } else { b'*' }, len);
     }
 
-    /// Starts a map of `pairs` keys, each followed by its value.
+    /// Writes the header of a map of `pairs` keys, each followed by its value.
     pub fn map(&mut self, pairs: usize) {
         match self.protocol {
             Protocol::Resp3 => self.header(b'%', pairs),
@@ -143,12 +144,12 @@ impl<'a> Encoder<'a> {
         }
     }
 
-    /// Starts a push of `len` values, the first of which says what it is.
+    /// Writes the header of a push of `len` values; the first one is its type.
     pub fn push(&mut self, len: usize) {
         self.header(if self.protocol == Protocol::Resp3 { b'>' } else { b'*' }, len);
     }
 
-    /// Writes a command: its name and arguments.
+    /// Writes a command: its name and its arguments.
     pub fn command(&mut self, words: &[&[u8]]) {
         self.array(words.len());
         for word in words {
@@ -156,7 +157,7 @@ impl<'a> Encoder<'a> {
         }
     }
 
-    /// Writes a number as a string, as commands carry it.
+    /// Writes a number as a string, as in commands.
     pub fn bulk_digits(&mut self, number: u64) {
         self.bulk(Digits::of(number).as_bytes());
     }
@@ -188,7 +189,7 @@ impl<'a> Encoder<'a> {
     }
 }
 
-/// Whether a text can stand on a line of its own.
+/// Whether a text fits on one line.
 fn is_line(text: &[u8]) -> bool {
     text.len() < LINE_BYTES_MAX && !text.iter().any(|&byte| is_break(byte))
 }
@@ -201,7 +202,7 @@ fn is_break(byte: u8) -> bool {
 mod tests {
     use super::*;
 
-    /// Returns what both versions of the protocol make of the same value.
+    /// Returns the encoding of the same value in both versions.
     fn both(write: impl Fn(&mut Encoder<'_>)) -> [Vec<u8>; 2] {
         [Protocol::Resp2, Protocol::Resp3].map(|protocol| {
             let mut out = Vec::new();

@@ -1,26 +1,25 @@
-//! What a gateway is asked for beside the standard commands: entries of an existing engine, with
-//! their headers.
+//! The commands of a gateway: they read and write entries of an existing engine, with their
+//! headers.
 //!
 //! | command | answer |
 //! |---|---|
-//! | `TC.ENGINE protocol` | a map: what the engine is and can do |
-//! | `TC.FETCH key...` | an array: for each key null, or what is stored and how long it is kept |
+//! | `TC.ENGINE protocol` | a map: type and abilities of the engine |
+//! | `TC.FETCH key...` | an array: for each key null, or the stored bytes and their TTL |
 //! | `TC.STORE key stored ttl [NX \| IF version]` | 1, or 0 if the condition was not met |
-//! | `TC.EXTEND key ttl` | 1, or 0 if nothing was held |
-//! | `TC.CLAIM key token ttl` | 1, or 0 while somebody else has the right to load the key |
-//! | `TC.YIELD key token` | 1, or 0 if it was another's |
-//! | `TC.WIPE [prefix]` | OK: no key that begins so is held any more |
+//! | `TC.EXTEND key ttl` | 1, or 0 if there is no entry |
+//! | `TC.CLAIM key token ttl` | 1, or 0 while another client has the lock to load the key |
+//! | `TC.YIELD key token` | 1, or 0 if another client has the lock |
+//! | `TC.WIPE [prefix]` | OK: all keys with the prefix are removed |
 //! | `TC.WATCH ON \| OFF` | OK; then a push for each change |
 //!
-//! What is stored is a header of 20 bytes and the value (docs/engines.md). A `ttl` is milliseconds,
-//! -1 for no end.
+//! The stored bytes are a header of 20 bytes and the value (docs/engines.md). A `ttl` is in
+//! milliseconds, -1 for none.
 
-use super::command::{checked, exactly};
 use super::error::CommandError;
-use super::frame::Words;
+use super::frame::{Words, checked, exactly, keys};
 use super::number;
 
-/// The version of these commands that is spoken here.
+/// The version of these commands.
 pub const ENGINE_PROTOCOL: u64 = 1;
 
 /// A command of a gateway's client.
@@ -29,7 +28,7 @@ pub const ENGINE_PROTOCOL: u64 = 1;
 pub enum EngineCommand<'a> {
     /// `TC.ENGINE protocol`
     Hello {
-        /// The version of these commands that the client speaks.
+        /// The version that the client speaks.
         protocol: u64,
     },
     /// `TC.FETCH key...`
@@ -43,63 +42,63 @@ pub enum EngineCommand<'a> {
         key: &'a [u8],
         /// Header and value.
         stored: &'a [u8],
-        /// How long it lives, in milliseconds, not zero; `None` for no end.
+        /// The TTL in milliseconds, not zero; `None` for no deadline.
         ttl_ms: Option<u64>,
-        /// On what it depends.
+        /// The condition of the write.
         condition: StoreCondition,
     },
     /// `TC.EXTEND key ttl`
     Extend {
         /// The key.
         key: &'a [u8],
-        /// How long it lives from now on, in milliseconds, not zero; `None` for no end.
+        /// The new TTL in milliseconds, not zero; `None` for no deadline.
         ttl_ms: Option<u64>,
     },
     /// `TC.CLAIM key token ttl`
     Claim {
         /// The key.
         key: &'a [u8],
-        /// By what it is given back.
+        /// Identifies the owner of the lock.
         token: &'a [u8],
-        /// How long it is held at most, in milliseconds, not zero.
+        /// When the lock ends, in milliseconds from now; not zero.
         ttl_ms: u64,
     },
     /// `TC.YIELD key token`
     Yield {
         /// The key.
         key: &'a [u8],
-        /// What it was claimed with.
+        /// The token of the `TC.CLAIM`.
         token: &'a [u8],
     },
     /// `TC.WIPE [prefix]`
     Wipe {
-        /// How the keys begin that are removed; empty for all.
+        /// The prefix of the keys to remove; empty for all keys.
         prefix: &'a [u8],
     },
     /// `TC.WATCH ON` or `TC.WATCH OFF`
     Watch {
-        /// Whether changes are to be pushed from now on.
+        /// Whether changes are pushed from now on.
         is_on: bool,
     },
 }
 
-/// On what a `TC.STORE` depends.
+/// The condition of a `TC.STORE`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StoreCondition {
-    /// On nothing.
+    /// No condition.
     Always,
-    /// `NX`: nothing is held.
+    /// `NX`: the key has no entry.
     IfAbsent,
-    /// `IF version`: what is held has this version.
+    /// `IF version`: the entry has this version.
     IfVersion([u8; 16]),
 }
 
 impl<'a> EngineCommand<'a> {
-    /// Returns the command of this name, without its `TC.`; `None` if it is none of these.
+    /// Parses the command `name`, without its `TC.`; `None` if it is not one of these.
     pub(super) fn parse(name: &[u8], words: Words<'a>) -> Option<Result<Self, CommandError>> {
         Some(match name {
             b"ENGINE" => hello(words),
-            b"FETCH" => fetch(words),
+            b"FETCH" => keys("tc.fetch", words).map(|keys| EngineCommand::Fetch { keys }),
             b"STORE" => store(words),
             b"EXTEND" => extend(words),
             b"CLAIM" => claim(words),
@@ -115,14 +114,6 @@ fn hello(words: Words<'_>) -> Result<EngineCommand<'_>, CommandError> {
     let [protocol] = exactly("tc.engine", words)?;
     let protocol = number::unsigned(protocol).ok_or(CommandError::Integer)?;
     Ok(EngineCommand::Hello { protocol })
-}
-
-fn fetch(keys: Words<'_>) -> Result<EngineCommand<'_>, CommandError> {
-    if keys.is_empty() {
-        return Err(CommandError::Arity("tc.fetch"));
-    }
-    keys.iter().try_for_each(|key| checked(key).map(drop))?;
-    Ok(EngineCommand::Fetch { keys })
 }
 
 fn store(words: Words<'_>) -> Result<EngineCommand<'_>, CommandError> {
@@ -141,19 +132,19 @@ fn store(words: Words<'_>) -> Result<EngineCommand<'_>, CommandError> {
     Ok(EngineCommand::Store {
         key: checked(key)?,
         stored,
-        ttl_ms: life("tc.store", ttl)?,
+        ttl_ms: ttl_ms("tc.store", ttl)?,
         condition,
     })
 }
 
 fn extend(words: Words<'_>) -> Result<EngineCommand<'_>, CommandError> {
     let [key, ttl] = exactly("tc.extend", words)?;
-    Ok(EngineCommand::Extend { key: checked(key)?, ttl_ms: life("tc.extend", ttl)? })
+    Ok(EngineCommand::Extend { key: checked(key)?, ttl_ms: ttl_ms("tc.extend", ttl)? })
 }
 
 fn claim(words: Words<'_>) -> Result<EngineCommand<'_>, CommandError> {
     let [key, token, ttl] = exactly("tc.claim", words)?;
-    let ttl_ms = life("tc.claim", ttl)?.ok_or(CommandError::Ttl("tc.claim"))?;
+    let ttl_ms = ttl_ms("tc.claim", ttl)?.ok_or(CommandError::Ttl("tc.claim"))?;
     Ok(EngineCommand::Claim { key: checked(key)?, token: checked(token)?, ttl_ms })
 }
 
@@ -178,8 +169,8 @@ fn watch(words: Words<'_>) -> Result<EngineCommand<'_>, CommandError> {
     Ok(EngineCommand::Watch { is_on })
 }
 
-/// Returns a life in milliseconds; `None` for one without an end.
-fn life(name: &'static str, text: &[u8]) -> Result<Option<u64>, CommandError> {
+/// Parses a TTL in milliseconds; `None` for no deadline.
+fn ttl_ms(name: &'static str, text: &[u8]) -> Result<Option<u64>, CommandError> {
     match number::signed(text).ok_or(CommandError::Integer)? {
         -1 => Ok(None),
         ttl_ms if ttl_ms > 0 => Ok(Some(ttl_ms as u64)),
@@ -208,10 +199,10 @@ mod tests {
             ("TC.EXTEND a -2\n", Err(CommandError::Ttl("tc.extend"))),
             ("TC.EXTEND a x\n", Err(CommandError::Integer)),
         ] {
-            with_command(line, |told| {
+            with_command(line, |parsed| {
                 let expected = expected
                     .map(|ttl_ms| Command::Engine(EngineCommand::Extend { key: b"a", ttl_ms }));
-                assert_eq!(told, expected, "{line}");
+                assert_eq!(parsed, expected, "{line}");
             });
         }
     }
@@ -233,11 +224,11 @@ mod tests {
             ("TC.STORE a b\n".into(), None),
         ] {
             let line: String = line;
-            with_command(&line, |told| match (told, expected) {
+            with_command(&line, |parsed| match (parsed, expected) {
                 (Ok(Command::Engine(EngineCommand::Store { condition, .. })), Some(expected)) => {
                     assert_eq!(condition, expected, "{line}");
                 }
-                (told, expected) => assert!(told.is_err() && expected.is_none(), "{line}"),
+                (parsed, expected) => assert!(parsed.is_err() && expected.is_none(), "{line}"),
             });
         }
     }
@@ -256,7 +247,7 @@ mod tests {
             "TC.WIPE a b\n".to_owned(),
             "TC.ENGINE\n".to_owned(),
         ] {
-            with_command(&line, |told| assert!(told.is_err(), "{line}"));
+            with_command(&line, |parsed| assert!(parsed.is_err(), "{line}"));
         }
     }
 }

@@ -1,50 +1,49 @@
-//! What is wrong with the bytes, and with a command.
+//! Errors in messages and in commands.
 
 use alloc::format;
 use core::fmt;
 
 use super::encode::Encoder;
 use super::limits::{ARGUMENTS_MAX, DEPTH_MAX, KEY_BYTES_MAX, LINE_BYTES_MAX, VALUE_BYTES_MAX};
-use super::request::WIRE_PROTOCOL;
+use super::message::WIRE_PROTOCOL;
 
-/// Why bytes are not a message.
+/// Why bytes are not a valid message.
 ///
-/// Where a variant says that the stream ends, nobody can tell where the next message starts: the
-/// decoder has let go of what it held and repeats the error, the messages before it stand, and the
-/// connection is to be closed.
+/// For most variants the stream ends, because the start of the next message is unknown. The decoder
+/// frees its memory and returns the same error from then on. Earlier messages remain valid. Close
+/// the connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum WireError {
-    /// This byte starts nothing that is allowed where it stands. The stream ends.
+    /// This byte cannot start a value here. The stream ends.
     Type(u8),
     /// A line is longer than [`LINE_BYTES_MAX`] or does not end with CR LF. The stream ends.
     Line,
-    /// A number, a boolean or a null is not written as one. The stream ends.
+    /// A number, boolean or null is malformed. The stream ends.
     Number,
-    /// A length is not a number, or is `?`: parts of unknown length are not spoken here. The
-    /// stream ends.
+    /// A length is not a number. Streamed strings and aggregates (length `?`) are not supported.
+    /// The stream ends.
     Length,
-    /// A string or a message is longer than its limit. Nothing was reserved for it; the stream
+    /// A string or message is longer than its limit. No memory was allocated for it. The stream
     /// ends.
     TooLong,
-    /// An aggregate or a message has more elements than its limit. Nothing was reserved for them;
-    /// the stream ends.
+    /// An aggregate or message has more elements than its limit. No memory was allocated for them.
+    /// The stream ends.
     TooMany,
-    /// Aggregates nest deeper than [`DEPTH_MAX`]. The stream ends.
+    /// Aggregates are nested deeper than [`DEPTH_MAX`]. The stream ends.
     TooDeep,
     /// A string is not followed by CR LF. The stream ends.
     Ending,
-    /// An inline command opens a quote that it does not close. The stream ends.
+    /// A quote in an inline command is not closed. The stream ends.
     Quotes,
-    /// A browser speaks HTTP to a port that speaks RESP, perhaps not by its user's will. The
-    /// stream ends.
+    /// A browser sent an HTTP request, perhaps for an attacker. The stream ends.
     Http,
-    /// The frame ended in the middle of a message. The messages before it stand.
+    /// The frame ended within a message. Earlier messages are valid.
     Truncated,
-    /// The message is whole and is neither a reply nor a push that is known here. The stream goes
-    /// on, but replies can no longer be matched with requests by their order.
+    /// The message is complete, but no known reply or push. The stream continues, but replies can
+    /// no longer be matched with requests by their order.
     Reply,
-    /// The request has a key or a value that is longer than its limit. Nothing was written.
+    /// The key or value of a request is too long. Nothing was written.
     Request,
 }
 
@@ -74,40 +73,42 @@ impl fmt::Display for WireError {
 impl core::error::Error for WireError {}
 
 impl WireError {
-    /// Writes the error as a server says it before it closes the connection.
+    /// Writes the error that a server sends before it closes the connection.
     pub fn encode(self, encoder: &mut Encoder<'_>) {
         encoder.error(format!("ERR Protocol error: {self}").as_bytes());
     }
 }
 
-/// Why a message is not a command. The connection goes on, and nothing was changed.
+/// Why a message is not a valid command. Nothing was changed, and the connection stays usable.
 ///
-/// Its text is what Redis says, where Redis has such an error; it never repeats an argument, which
+/// The texts are those of Redis where it has such an error. They never contain an argument, which
 /// might be a token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum CommandError {
     /// The message is not an array of strings.
     Shape,
-    /// There is no such command.
+    /// The command is unknown.
     Unknown,
-    /// There is no such subcommand.
+    /// Redis has the command, named here, and this server does not, for this reason.
+    Unsupported(&'static str, &'static str),
+    /// The subcommand is unknown.
     Subcommand,
-    /// The command, named here, has another number of arguments.
+    /// The command, named here, has the wrong number of arguments.
     Arity(&'static str),
-    /// An option is unknown, is there twice or excludes another.
+    /// An option is unknown, repeated or excluded by another one.
     Syntax,
-    /// An argument is not a number, or too great a one.
+    /// An argument is not a number, or out of range.
     Integer,
-    /// The command, named here, cannot give such a time to live.
+    /// The command, named here, got an invalid TTL.
     Ttl(&'static str),
-    /// There is only database 0.
+    /// The database is not 0, the only one.
     Database,
-    /// Another version of the protocol is asked for.
+    /// The version of RESP is not supported.
     Protocol,
-    /// A client greets in this version of the versioned commands, which is another one.
+    /// The client speaks this version of the `TC.` commands, which is not supported.
     Greeting(usize),
-    /// A version is not of 16 bytes.
+    /// A version does not have 16 bytes.
     Version,
     /// The key is longer than [`KEY_BYTES_MAX`].
     Key,
@@ -118,6 +119,9 @@ impl fmt::Display for CommandError {
         let line = match self {
             Self::Arity(name) => {
                 return write!(out, "ERR wrong number of arguments for '{name}' command");
+            }
+            Self::Unsupported(name, why) => {
+                return write!(out, "ERR unknown command '{name}': {why}");
             }
             Self::Ttl(name) => return write!(out, "ERR invalid expire time in '{name}' command"),
             Self::Greeting(client) => {
@@ -145,7 +149,7 @@ const _: () = assert!(WIRE_PROTOCOL == 1, "as the refusal of a greeting says");
 impl core::error::Error for CommandError {}
 
 impl CommandError {
-    /// Writes the error as a server answers it.
+    /// Writes the error as a reply.
     pub fn encode(self, encoder: &mut Encoder<'_>) {
         encoder.error(format!("{self}").as_bytes());
     }

@@ -1,23 +1,23 @@
-//! One whole message, still in the bytes it came in.
+//! A complete message, in the bytes in which it arrived.
 //!
-//! The scanner leaves a flat list of tokens, in the order of the bytes: an aggregate is its token
-//! and then those of its elements. So a command is read without building anything, and a tree is
-//! built only where one is wanted.
+//! The scanner returns a flat list of elements in their order; an aggregate is followed by its
+//! elements. So commands are parsed without a tree, which [`Frame::value`] builds if needed.
 
 use core::fmt;
 
 use super::error::{CommandError, WireError};
+use super::limits::KEY_BYTES_MAX;
 use super::number;
 use super::version::Version;
 
-/// Where a text lies in the bytes of its message.
+/// The position of a text in its message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Span {
+pub(super) struct TextSpan {
     pub(super) start: u32,
     pub(super) end: u32,
 }
 
-impl Span {
+impl TextSpan {
     pub(super) fn new(start: usize, end: usize) -> Self {
         Self { start: start as u32, end: end as u32 }
     }
@@ -27,42 +27,42 @@ impl Span {
     }
 }
 
-/// One element: 16 bytes.
+/// An element of a message, in 16 bytes.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub(super) enum Token {
-    Bulk(Span),
-    Simple(Span),
-    Error(Span),
-    Verbatim(Span),
-    Double(Span),
-    Big(Span),
+pub(super) enum Element {
+    Bulk(TextSpan),
+    Simple(TextSpan),
+    Error(TextSpan),
+    Verbatim(TextSpan),
+    Double(TextSpan),
+    Big(TextSpan),
     Integer(i64),
     Boolean(bool),
     Null,
     Array(u32),
     Set(u32),
     Push(u32),
-    /// Counted in pairs.
+    /// The number of pairs.
     Map(u32),
 }
 
-/// One whole message; [`Frame::value`] builds the tree of it.
+/// A complete message.
 ///
-/// Its `Debug` shows only its size: commands carry passwords.
+/// `Debug` prints only its size, since commands may contain passwords.
 #[derive(Clone, Copy)]
 pub struct Frame<'a> {
     bytes: &'a [u8],
-    tokens: &'a [Token],
+    tokens: &'a [Element],
 }
 
 impl<'a> Frame<'a> {
-    pub(super) const fn new(bytes: &'a [u8], tokens: &'a [Token]) -> Self {
+    pub(super) const fn new(bytes: &'a [u8], tokens: &'a [Element]) -> Self {
         Self { bytes, tokens }
     }
 
-    /// Whether it came without being asked for, and answers nothing.
+    /// Whether this is a push, which answers no request.
     pub fn is_push(self) -> bool {
-        matches!(self.tokens.first(), Some(Token::Push(_)))
+        matches!(self.tokens.first(), Some(Element::Push(_)))
     }
 
     /// Returns the words of a command.
@@ -71,22 +71,22 @@ impl<'a> Frame<'a> {
     ///
     /// [`CommandError::Shape`] if it is not an array of strings with at least one.
     pub fn words(self) -> Result<Words<'a>, CommandError> {
-        let Some((Token::Array(_), tokens)) = self.tokens.split_first() else {
+        let Some((Element::Array(_), tokens)) = self.tokens.split_first() else {
             return Err(CommandError::Shape);
         };
-        let is_flat = tokens.iter().all(|token| matches!(token, Token::Bulk(_)));
+        let is_flat = tokens.iter().all(|token| matches!(token, Element::Bulk(_)));
         if tokens.is_empty() || !is_flat {
             return Err(CommandError::Shape);
         }
         Ok(Words { bytes: self.bytes, tokens })
     }
 
-    /// Appends the command to `out` as it has come, an inline one as others are.
+    /// Appends the command to `out` as it arrived; an inline command in the normal format.
     #[cfg(feature = "node")]
     pub fn append_to(self, out: &mut alloc::vec::Vec<u8>) {
-        // Before the first word of an array there is its length.
+        // In a normal command, the length of the array precedes the first word.
         match self.tokens.get(1) {
-            Some(Token::Bulk(first)) if first.start == 0 => {
+            Some(Element::Bulk(first)) if first.start == 0 => {
                 let words: alloc::vec::Vec<_> = self.words().iter().flat_map(Words::iter).collect();
                 super::Encoder::new(out, super::Protocol::Resp3).command(&words);
             }
@@ -94,8 +94,8 @@ impl<'a> Frame<'a> {
         }
     }
 
-    pub(super) fn reader(self) -> Reader<'a> {
-        Reader { bytes: self.bytes, tokens: self.tokens }
+    pub(super) fn reader(self) -> FrameReader<'a> {
+        FrameReader { bytes: self.bytes, tokens: self.tokens }
     }
 }
 
@@ -108,47 +108,47 @@ impl fmt::Debug for Frame<'_> {
     }
 }
 
-/// Some of the words of a command, borrowed from its message.
+/// Words of a command, borrowed from its message.
 ///
-/// Its `Debug` shows only how many there are.
+/// `Debug` prints only their number.
 #[derive(Clone, Copy)]
 pub struct Words<'a> {
     bytes: &'a [u8],
-    tokens: &'a [Token],
+    tokens: &'a [Element],
 }
 
 impl<'a> Words<'a> {
-    /// Returns how many there are. O(1).
+    /// Returns the number of words. O(1).
     pub const fn len(&self) -> usize {
         self.tokens.len()
     }
 
-    /// Whether there are none. O(1).
+    /// Whether there are no words. O(1).
     pub const fn is_empty(&self) -> bool {
         self.tokens.is_empty()
     }
 
-    /// Returns word `at`. O(1).
+    /// Returns the word at index `at`. O(1).
     pub fn get(&self, at: usize) -> Option<&'a [u8]> {
         match self.tokens.get(at) {
-            Some(Token::Bulk(span)) => Some(span.of(self.bytes)),
+            Some(Element::Bulk(span)) => Some(span.of(self.bytes)),
             _ => None,
         }
     }
 
-    /// Returns the words in their order.
+    /// Returns an iterator over the words.
     pub fn iter(&self) -> impl Iterator<Item = &'a [u8]> + use<'a> {
         let words = *self;
         (0..words.len()).map_while(move |at| words.get(at))
     }
 
-    /// Returns the first word and those after it.
+    /// Returns the first word and the others.
     pub(super) fn split_first(self) -> Option<(&'a [u8], Self)> {
         let first = self.get(0)?;
         Some((first, Self { tokens: &self.tokens[1..], ..self }))
     }
 
-    /// Returns the words if there are exactly so many.
+    /// Returns the words as an array if there are exactly `N`.
     pub(super) fn all<const N: usize>(self) -> Option<[&'a [u8]; N]> {
         if self.len() != N {
             return None;
@@ -167,46 +167,47 @@ impl fmt::Debug for Words<'_> {
     }
 }
 
-/// Takes a message apart, element by element. What is not as asked is [`WireError::Reply`].
+/// Reads the elements of a message in order. Any other element than the expected one is a
+/// [`WireError::Reply`].
 #[derive(Clone, Copy)]
-pub(super) struct Reader<'a> {
+pub(super) struct FrameReader<'a> {
     bytes: &'a [u8],
-    tokens: &'a [Token],
+    tokens: &'a [Element],
 }
 
-impl<'a> Reader<'a> {
-    pub(super) fn token(&mut self) -> Result<Token, WireError> {
+impl<'a> FrameReader<'a> {
+    pub(super) fn token(&mut self) -> Result<Element, WireError> {
         let (first, rest) = self.tokens.split_first().ok_or(WireError::Reply)?;
         self.tokens = rest;
         Ok(*first)
     }
 
-    pub(super) fn text_of(&self, span: Span) -> &'a [u8] {
+    pub(super) fn text_of(&self, span: TextSpan) -> &'a [u8] {
         span.of(self.bytes)
     }
 
-    /// Returns a string, short or long.
+    /// Returns a string.
     pub(super) fn text(&mut self) -> Result<&'a [u8], WireError> {
         match self.token()? {
-            Token::Bulk(span) | Token::Simple(span) => Ok(self.text_of(span)),
+            Element::Bulk(span) | Element::Simple(span) => Ok(self.text_of(span)),
             _ => Err(WireError::Reply),
         }
     }
 
-    /// Returns a string, `None` for a null.
+    /// Returns a string, or `None` for null.
     pub(super) fn text_or_null(&mut self) -> Result<Option<&'a [u8]>, WireError> {
         match self.token()? {
-            Token::Bulk(span) | Token::Simple(span) => Ok(Some(self.text_of(span))),
-            Token::Null => Ok(None),
+            Element::Bulk(span) | Element::Simple(span) => Ok(Some(self.text_of(span))),
+            Element::Null => Ok(None),
             _ => Err(WireError::Reply),
         }
     }
 
-    /// Returns a number, as an integer or as digits.
+    /// Returns a number that was sent as an integer or as digits.
     pub(super) fn unsigned(&mut self) -> Result<u64, WireError> {
         let number = match self.token()? {
-            Token::Integer(number) => number.try_into().ok(),
-            Token::Big(span) | Token::Bulk(span) => number::unsigned(self.text_of(span)),
+            Element::Integer(number) => number.try_into().ok(),
+            Element::Big(span) | Element::Bulk(span) => number::unsigned(self.text_of(span)),
             _ => None,
         };
         number.ok_or(WireError::Reply)
@@ -217,15 +218,42 @@ impl<'a> Reader<'a> {
         Ok(Version::from_bytes(bytes))
     }
 
-    /// Passes over what is left.
+    /// Ignores the remaining elements.
     pub(super) fn skip(&mut self) {
         self.tokens = &[];
     }
 
-    /// Checks that nothing is left.
+    /// Checks that no elements remain.
     pub(super) fn end(&self) -> Result<(), WireError> {
         if self.tokens.is_empty() { Ok(()) } else { Err(WireError::Reply) }
     }
+}
+
+/// Returns `key` unless it is too long.
+pub(super) fn checked(key: &[u8]) -> Result<&[u8], CommandError> {
+    if key.len() <= KEY_BYTES_MAX { Ok(key) } else { Err(CommandError::Key) }
+}
+
+/// Returns the arguments of the command `name` if they are one or more keys.
+pub(super) fn keys<'a>(name: &'static str, words: Words<'a>) -> Result<Words<'a>, CommandError> {
+    if words.is_empty() {
+        return Err(CommandError::Arity(name));
+    }
+    words.iter().try_for_each(|key| checked(key).map(drop))?;
+    Ok(words)
+}
+
+/// Returns the arguments of the command `name` if there are exactly `N`.
+pub(super) fn exactly<'a, const N: usize>(
+    name: &'static str,
+    words: Words<'a>,
+) -> Result<[&'a [u8]; N], CommandError> {
+    words.all().ok_or(CommandError::Arity(name))
+}
+
+/// Parses an argument as a number.
+pub(super) fn integer(text: &[u8]) -> Result<i64, CommandError> {
+    number::signed(text).ok_or(CommandError::Integer)
 }
 
 #[cfg(test)]
@@ -234,6 +262,6 @@ mod tests {
 
     #[test]
     fn a_token_is_sixteen_bytes() {
-        assert_eq!(size_of::<Token>(), 16);
+        assert_eq!(size_of::<Element>(), 16);
     }
 }

@@ -1,31 +1,30 @@
-//! Patterns of keys, as Redis has them: `*`, `?`, `[a-z]`, `[^a-z]`, and `\` before what is meant
-//! to the letter.
+//! Key patterns as in Redis: `*`, `?`, `[a-z]`, `[^a-z]`, and `\` before a literal character.
 
-/// Whether `text` is what `pattern` says. O(pattern) a byte of the text at most: after a `*` that
-/// has taken too little, the last one takes more.
+/// Whether `text` matches `pattern`. O(pattern × text): after a mismatch, only the last `*` is
+/// extended.
 pub(super) fn matches(pattern: &[u8], text: &[u8]) -> bool {
     let (mut pattern, mut text) = (pattern, text);
-    // What is behind the last `*`, and what is left of the text if it takes a byte more.
-    let mut again: Option<(&[u8], &[u8])> = None;
+    // The pattern after the last `*`, and the rest of the text if that `*` matches one more byte.
+    let mut retry: Option<(&[u8], &[u8])> = None;
     loop {
         if let [b'*', rest @ ..] = pattern {
             pattern = rest;
-            again = text.get(1..).map(|more| (rest, more));
+            retry = text.get(1..).map(|more| (rest, more));
             continue;
         }
         match (text, step(pattern, text.first().copied())) {
             ([], _) if pattern.is_empty() => return true,
             ([_, rest_of_text @ ..], Some(rest)) => (pattern, text) = (rest, rest_of_text),
             _ => {
-                let Some((after, more)) = again else { return false };
+                let Some((after, more)) = retry else { return false };
                 (pattern, text) = (after, more);
-                again = more.get(1..).map(|more| (after, more));
+                retry = more.get(1..).map(|more| (after, more));
             }
         }
     }
 }
 
-/// Whether all that a pattern can match begins with `prefix`.
+/// Whether every match of the pattern starts with `prefix`.
 pub(super) fn begins_with(mut pattern: &[u8], prefix: &[u8]) -> bool {
     prefix.iter().all(|&byte| {
         let literal = match pattern {
@@ -38,7 +37,8 @@ pub(super) fn begins_with(mut pattern: &[u8], prefix: &[u8]) -> bool {
     })
 }
 
-/// Returns what is left of a pattern whose first part, which is no `*`, matches a byte.
+/// Matches one byte with the first part of the pattern, which is not `*`. Returns the rest of the
+/// pattern.
 fn step(pattern: &[u8], byte: Option<u8>) -> Option<&[u8]> {
     let byte = byte?;
     match pattern {
@@ -56,8 +56,8 @@ fn step(pattern: &[u8], byte: Option<u8>) -> Option<&[u8]> {
     }
 }
 
-/// Returns whether a set has a byte, and what is behind the set; one without its `]` ends with the
-/// pattern.
+/// Returns whether a set contains a byte, and the pattern after the set. A missing `]` ends the set
+/// with the pattern.
 fn set_has(mut set: &[u8], byte: u8) -> (bool, &[u8]) {
     let mut has = false;
     loop {

@@ -1,23 +1,24 @@
-//! Inline commands: what people type into telnet.
+//! Inline commands, as typed into telnet.
 //!
-//! Words are parted by blanks; a word may have quoted parts. Between `"` the escapes `\n \r \t \b
-//! \a` and `\xHH` count, between `'` only `\'`. These are the rules of Redis' `sdssplitargs`.
+//! Words are separated by white space and may have quoted parts. The escapes `\n \r \t \b \a` and
+//! `\xHH` are valid within `"`, and `\'` within `'`. These are the rules of `sdssplitargs` in
+//! Redis.
 
 use alloc::vec::Vec;
 
 use super::error::WireError;
-use super::frame::{Span, Token};
+use super::frame::{Element, TextSpan};
 use super::limits::ARGUMENTS_MAX;
 
-/// Appends the words of `line` to `out` and their tokens, after that of their array, to `tokens`.
-/// Allocates no more than the line is long, and 16 bytes a word.
+/// Appends the words of `line` to `out` and their elements, after that of their array, to `tokens`.
+/// Allocates at most the length of the line and 16 bytes for each word.
 pub(super) fn split(
     line: &[u8],
     out: &mut Vec<u8>,
-    tokens: &mut Vec<Token>,
+    tokens: &mut Vec<Element>,
 ) -> Result<(), WireError> {
     out.reserve(line.len());
-    tokens.push(Token::Array(0));
+    tokens.push(Element::Array(0));
     let mut rest = line.trim_ascii_start();
     while !rest.is_empty() {
         if tokens.len() > ARGUMENTS_MAX {
@@ -25,21 +26,21 @@ pub(super) fn split(
         }
         let start = out.len();
         rest = word(rest, out)?.trim_ascii_start();
-        tokens.push(Token::Bulk(Span::new(start, out.len())));
+        tokens.push(Element::Bulk(TextSpan::new(start, out.len())));
     }
-    if let Some(Token::Bulk(first)) = tokens.get(1) {
-        // A page can make a browser send a form to any port, with commands in its body [1].
+    if let Some(Element::Bulk(first)) = tokens.get(1) {
+        // Web pages can make a browser send a form with commands in its body to any port [1].
         // [1] J. Topf, "The HTML Form Protocol Attack", 2001.
         let first = first.of(out);
         if first.eq_ignore_ascii_case(b"POST") || first.eq_ignore_ascii_case(b"HOST:") {
             return Err(WireError::Http);
         }
     }
-    tokens[0] = Token::Array(tokens.len() as u32 - 1);
+    tokens[0] = Element::Array(tokens.len() as u32 - 1);
     Ok(())
 }
 
-/// Appends the first word of `text` and returns what comes after it.
+/// Appends the first word of `text` to `out` and returns the text after it.
 fn word<'a>(mut text: &'a [u8], out: &mut Vec<u8>) -> Result<&'a [u8], WireError> {
     loop {
         match text {
@@ -84,7 +85,7 @@ fn single_quoted<'a>(mut text: &'a [u8], out: &mut Vec<u8>) -> Result<&'a [u8], 
     }
 }
 
-/// A closing quote ends its word.
+/// Checks that the word ends after its closing quote.
 fn after_quote(rest: &[u8]) -> Result<&[u8], WireError> {
     match rest.first() {
         Some(byte) if !byte.is_ascii_whitespace() => Err(WireError::Quotes),
@@ -122,7 +123,7 @@ mod tests {
         let (mut out, mut tokens) = (Vec::new(), Vec::new());
         split(line, &mut out, &mut tokens)?;
         let words = tokens[1..].iter().map(|token| match token {
-            Token::Bulk(span) => span.of(&out).to_vec(),
+            Element::Bulk(span) => span.of(&out).to_vec(),
             other => panic!("{other:?} is not a word"),
         });
         Ok(words.collect())

@@ -1,20 +1,19 @@
-//! `SCAN`: which keys are asked for, and from where on.
+//! The arguments of `SCAN`.
 
-use super::command::{checked, integer};
 use super::error::CommandError;
-use super::frame::Words;
+use super::frame::{Words, checked, integer};
 use super::{glob, number};
 
 /// `SCAN cursor [MATCH pattern] [COUNT count] [TYPE type]`
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct KeyScan<'a> {
-    /// Where it goes on: 0 at first, then what the answer before has said.
+    /// Where to continue: 0 at first, then the cursor of the last answer.
     pub cursor: u64,
-    /// What the keys are like; `None` for all.
+    /// The pattern of the keys; `None` for all.
     pub pattern: Option<&'a [u8]>,
-    /// About how many keys are looked at, at least one.
+    /// About how many keys to examine, at least one.
     pub count: usize,
-    /// Whether strings are wanted: there is nothing else.
+    /// Whether strings are requested; no entry has another type.
     pub has_strings: bool,
 }
 
@@ -44,16 +43,24 @@ impl<'a> KeyScan<'a> {
         Ok(scan)
     }
 
-    /// Whether a key is like the pattern.
+    /// Returns a scan of all keys that match `pattern`.
+    pub(super) const fn all(pattern: &'a [u8]) -> Self {
+        Self { cursor: 0, pattern: Some(pattern), count: ALL, has_strings: true }
+    }
+
+    /// Whether `key` matches the pattern.
     pub fn matches(&self, key: &[u8]) -> bool {
         self.pattern.is_none_or(|pattern| glob::matches(pattern, key))
     }
 
-    /// Whether it finds no key that does not begin with `prefix`.
+    /// Whether every key that matches the pattern starts with `prefix`.
     pub fn is_below(&self, prefix: &[u8]) -> bool {
         glob::begins_with(self.pattern.unwrap_or_default(), prefix)
     }
 }
 
-/// How many keys are looked at unless it is said.
+/// How many keys to examine at a time for all of them.
+const ALL: usize = 1000;
+
+/// The default for `count`.
 const COUNT: usize = 10;

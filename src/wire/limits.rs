@@ -1,34 +1,36 @@
-//! How much a stranger may ask for.
+//! Limits for input from the network.
 //!
-//! A declared length is compared with these before anything is reserved for it, and what is
-//! reserved grows with what has arrived: a peer pays for memory with bytes. All together a decoder
-//! holds at most [`DECODER_BYTES_MAX`]. They are constants because both ends have to agree on them;
-//! `TC.HELLO` tells those that a client can meet.
+//! Lengths are checked before memory is allocated, and allocations grow with the bytes received. A
+//! decoder holds at most [`DECODER_BYTES_MAX`]. The limits are constants because both ends must
+//! have the same. `TC.HELLO` returns those that matter to clients.
 
-/// The longest key. Longer ones fail the command, not the connection.
+/// The longest key in bytes. A longer one fails the command, not the connection.
 pub const KEY_BYTES_MAX: usize = 1024;
 
-/// The longest value, and the longest string of any kind.
+/// The longest value and the longest string, in bytes.
 pub const VALUE_BYTES_MAX: usize = 1 << 20;
 
-/// The longest message: the longest value, its key, and room for the words around them. Frames of
-/// a transport that has frames are not longer either.
+/// The longest message: the longest value with its key and the other words. Also the longest frame
+/// of a transport that has frames.
 pub const FRAME_BYTES_MAX: usize = VALUE_BYTES_MAX + 4096;
 
-/// As many arguments as a command has, its name included, and as many elements as any aggregate
-/// has; a map has two a pair. More than a message has room for, if they are keys of 24 bytes: who
-/// clears a cache names all keys at once.
+/// The longest reply to `MGET`. That of the native server is longer than a frame, as Redis' clients
+/// expect.
+pub const VALUES_BYTES_MAX: usize = if cfg!(feature = "node") { 16 << 20 } else { FRAME_BYTES_MAX };
+
+/// The maximum number of words in a command and of elements in an aggregate; a pair of a map counts
+/// as two. With keys of 24 bytes or more, [`FRAME_BYTES_MAX`] is reached first, so one command can
+/// delete as many keys as fit in a message.
 pub const ARGUMENTS_MAX: usize = 1 << 15;
 
-/// As many elements as one message has, nested ones and aggregates included.
+/// The maximum number of elements in a message, with nested ones and aggregates.
 pub const ELEMENTS_MAX: usize = 2 * ARGUMENTS_MAX;
 
-/// As deep as aggregates nest.
+/// The maximum depth of nested aggregates.
 pub const DEPTH_MAX: usize = 8;
 
-/// The longest line: an inline command, a simple string, an error.
+/// The longest line, which may be an inline command, a simple string or an error.
 pub const LINE_BYTES_MAX: usize = 64 << 10;
 
-/// The most a decoder ever holds: one message that has not arrived whole, and 16 bytes for each of
-/// its elements.
+/// The maximum memory of a decoder: one incomplete message, and 16 bytes for each of its elements.
 pub const DECODER_BYTES_MAX: usize = FRAME_BYTES_MAX + 16 * ELEMENTS_MAX;

@@ -1,155 +1,161 @@
-//! What a coordinator asks of a replica, and what it hears.
+//! The requests of a coordinator and the replies of a replica.
 
 use alloc::vec::Vec;
 
 use super::Version;
 
-/// What is asked of one node. Times are milliseconds since the Unix epoch, corrected to the node's
-/// clock by whoever asks.
+/// The version of the `TC.` commands.
+pub const WIRE_PROTOCOL: u64 = 1;
+
+/// A request to one node. Times are in milliseconds since 1970 by the clock of the node; the sender
+/// corrects for the difference to its own.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Request {
-    /// Says who is there and in which epoch; answered by [`Reply::Hello`].
+    /// Greets the node; answered by [`Reply::Hello`].
     Hello {
-        /// The configuration that the asker knows.
+        /// The configuration epoch of the client.
         epoch: u64,
-        /// Whether the asker keeps copies and wants to hear of each write, as a [`Push`].
+        /// Whether the client has a near cache and needs a [`Push`] for each write.
         ///
         /// [`Push`]: super::Push
         pushes: bool,
     },
-    /// Reads what the node knows of a key; with `digest` without the value, unless that is short
+    /// Reads the record of a key. With `digest`, without its value, unless that is short
     /// ([`DIGEST_VALUE_BYTES_MAX`]).
     Get {
         /// The key.
         key: Vec<u8>,
-        /// Whether the version is enough.
+        /// Whether the version is sufficient.
         digest: bool,
     },
-    /// Writes a record: a plain write, a hint, a repair, all by one rule. Answered by
-    /// [`Reply::Applied`] or, of a delete that ended a living record, [`Reply::Removed`].
+    /// Writes a record: a normal write, a hint or a repair. Answered by [`Reply::Applied`], or by
+    /// [`Reply::Removed`] if a delete removed a live record.
     Put {
         /// The key.
         key: Vec<u8>,
-        /// Orders this write among all of the key.
+        /// The version of the record.
         version: Version,
-        /// When the record dies.
+        /// The deadline.
         expires_at_ms: u64,
-        /// What the codec needs to read the value.
+        /// The encoding of the value.
         flags: u32,
-        /// The value; `None` is a delete.
+        /// The value; `None` for a delete.
         value: Option<Vec<u8>>,
     },
-    /// Gives a record of exactly this version a later end; answered by [`Reply::Applied`] if it is
-    /// held, else by what is known: gone, superseded or forgot.
+    /// Extends the deadline of a record with exactly this version. Answered by [`Reply::Applied`],
+    /// or by the state of the key if it has no such record: gone, superseded or forgot.
     Touch {
         /// The key.
         key: Vec<u8>,
-        /// The version that is to live on.
+        /// The version of the record.
         version: Version,
-        /// When the record dies.
+        /// The new deadline.
         expires_at_ms: u64,
     },
-    /// Raises the floor of a namespace. Answered by [`Reply::Applied`], or by [`Reply::Superseded`]
-    /// if it is raised and the node has seen a version above it.
+    /// Raises the floor of a namespace, which removes its records. Answered by [`Reply::Applied`],
+    /// or by [`Reply::Superseded`] if it is raised and the node has seen a higher version.
     Clear {
-        /// What stands before the first `:` of the keys; empty for all keys.
+        /// The part of the keys before the first `:`; empty for all keys.
         namespace: Vec<u8>,
-        /// Records at or below it are forgotten.
+        /// Records up to this version are removed.
         version: Version,
     },
-    /// Asks to be the one that loads a key.
+    /// Asks for the lease to load a key.
     Lease {
         /// The key.
         key: Vec<u8>,
-        /// Who asks.
+        /// The client that asks.
         holder: u64,
-        /// How long the lease is to last.
+        /// The duration of the lease.
         ttl_ms: u64,
     },
 }
 
-/// The longest value that comes with the answer to a digest: it costs less than asking again.
+/// The longest value that is returned despite `digest`, since that costs less than a second
+/// request.
 pub const DIGEST_VALUE_BYTES_MAX: usize = 4096;
 
-/// A record as a replica holds it.
+/// A record of a replica.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Held {
-    /// Orders it among all writes of the key.
+pub struct ReplicaRecord {
+    /// The version of the record.
     pub version: Version,
-    /// When it dies.
+    /// The deadline.
     pub expires_at_ms: u64,
-    /// What the codec needs to read the value.
+    /// The encoding of the value.
     pub flags: u32,
-    /// The value; `None` in the answer to a digest if it is long.
+    /// The value; `None` if it is long and only a digest was requested.
     pub value: Option<Vec<u8>>,
 }
 
-/// What one node answers.
+/// The reply of one node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reply {
-    /// Who it is and what it allows.
+    /// The settings of the node.
     Hello {
-        /// The configuration that the node is in.
+        /// The configuration epoch of the node.
         epoch: u64,
-        /// The node's clock.
+        /// The clock of the node.
         wall_ms: u64,
-        /// The longest life it gives a record.
+        /// The longest TTL that the node accepts.
         max_ttl_ms: u64,
-        /// The longest an operation may take.
+        /// The longest timeout that the node accepts.
         max_op_ms: u64,
-        /// How far ahead of its clock a version may be.
+        /// How far the version of a write may be ahead of the node's clock.
         max_drift_ms: u64,
-        /// What the clock has to pass before the node takes every new version: it may have
-        /// forgotten what it acknowledged before its start.
+        /// The node refuses new versions up to this time: it may have lost writes that it
+        /// acknowledged before its last start.
         floor_ms: u64,
     },
-    /// It holds a record.
-    Held(Held),
-    /// It knows the version and holds no value: evicted, or dead (deleted or expired).
+    /// The record of the key.
+    Held(ReplicaRecord),
+    /// The version of the key is known, but there is no value: it was evicted, deleted or expired.
     Gone {
-        /// The last version it knew.
+        /// The last known version.
         version: Version,
-        /// When that record died or would have.
+        /// The deadline of that record.
         expires_at_ms: u64,
-        /// Whether it is dead, not only evicted.
+        /// Whether the record was deleted or has expired; false if it was evicted.
         dead: bool,
     },
-    /// It knows nothing above this floor of the key's cell.
+    /// Nothing is known of the key, except that the node may have forgotten versions up to the
+    /// floor.
     Forgot {
-        /// No version at or below it is known not to have been written.
+        /// The highest version that may have been forgotten.
         floor: Version,
     },
-    /// The write is applied, or was already.
+    /// The write was applied, now or earlier.
     Applied,
-    /// The delete is applied, and there was a living record to remove.
+    /// The delete was applied and removed a live record.
     Removed,
-    /// A newer version is known exactly.
+    /// The key has a newer version.
     Superseded {
-        /// That version.
+        /// The newer version.
         version: Version,
     },
-    /// The version is too far ahead of the node's clock; nothing changed.
+    /// The version is too far ahead of the node's clock. Nothing was changed.
     Clock {
-        /// The node's clock.
+        /// The clock of the node.
         wall_ms: u64,
     },
-    /// The lease is granted.
+    /// The lease was granted.
     Granted,
-    /// Somebody else holds the lease.
+    /// Another client has the lease.
     Denied {
         /// When that lease ends at the latest.
         until_ms: u64,
     },
-    /// It has too much to do; nothing changed.
+    /// The node is overloaded. Nothing was changed.
     Busy,
-    /// It is in another epoch; nothing changed.
+    /// The node has another configuration epoch. Nothing was changed.
     Epoch {
-        /// The configuration that the node is in.
+        /// The configuration epoch of the node.
         epoch: u64,
     },
-    /// It refuses: a limit, a right, a command it does not know; nothing changed.
+    /// The node refuses the request because of a limit, missing rights or an unknown command.
+    /// Nothing was changed.
     Refused {
-        /// Why, in a word and a sentence.
+        /// The reason: a code and a message.
         reason: Vec<u8>,
     },
 }

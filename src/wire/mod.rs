@@ -1,10 +1,8 @@
-//! What nodes and clients say to each other: typed messages, and their bytes.
+//! The protocol between nodes and clients: typed messages, and their encoding.
 //!
-//! Bytes from outside never panic here and never make anybody allocate more than a stated limit; a
-//! message that does not parse is a typed error.
+//! Input from the network never causes a panic, nor allocations above the stated [limits]. Invalid
+//! messages are returned as errors.
 
-#[cfg(feature = "node")]
-mod ahead;
 mod batch;
 mod command;
 mod encode;
@@ -21,18 +19,27 @@ pub mod limits;
 mod message;
 mod nodes;
 mod number;
+mod option;
+#[cfg(feature = "node")]
+mod pipeline;
 mod push;
+#[cfg(feature = "node")]
+mod refused;
 mod reply;
 mod request;
 mod resp;
 mod scan;
+#[cfg(feature = "node")]
+mod update;
+#[cfg(feature = "node")]
+mod update_words;
 mod value;
 mod version;
 
-#[cfg(feature = "node")]
-pub use ahead::keys_ahead;
+#[allow(deprecated)]
+pub use crate::deprecated::Held;
 pub use batch::Batch;
-pub use command::{Client, Command, Condition, Login};
+pub use command::{Client, Command, Login};
 pub use encode::{Encoder, Protocol};
 #[cfg(feature = "node")]
 pub use engine::{ENGINE_PROTOCOL, EngineCommand, StoreCondition};
@@ -40,11 +47,18 @@ pub use error::{CommandError, WireError};
 pub use frame::{Frame, Words};
 #[cfg(feature = "node")]
 pub use key_scan::KeyScan;
-pub use message::{DIGEST_VALUE_BYTES_MAX, Held, Reply, Request};
+pub use message::{DIGEST_VALUE_BYTES_MAX, ReplicaRecord, Reply, Request, WIRE_PROTOCOL};
 pub use nodes::KnownNodes;
+pub use option::Condition;
+#[cfg(feature = "node")]
+pub use pipeline::keys_ahead;
 pub use push::Push;
 pub use reply::{NO_AUTH, NO_PERM, WRONG_PASS};
-pub use request::WIRE_PROTOCOL;
 pub use resp::Decoder;
+#[cfg(feature = "node")]
+pub use update::{
+    Change, NewTtl, SetReply, StoredValue, Transaction, TtlCondition, Update, UpdateAction,
+    UpdateReply,
+};
 pub use value::Value;
 pub use version::Version;

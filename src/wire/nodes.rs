@@ -1,35 +1,34 @@
-//! `TC.NODES ids spread keep`: which nodes a client knows, and how it spreads keys over them.
+//! `TC.NODES ids spread keep`: the nodes that a client knows, and how it distributes keys over
+//! them.
 //!
-//! Clients that know different nodes may look for a key in different places. So each says behind
-//! its greeting what it knows, and a node refuses who differs from the others. Nodes of 0.1.0 do
-//! not know the command; their refusal is passed over. How both are written never changes, since
-//! they are compared; a later version may append words, which are passed over.
+//! Clients with different nodes would look for the same key in different places. So each sends its
+//! nodes after its greeting, and a node refuses clients that differ from the others. Nodes of
+//! version 0.1.0 refuse the command, which clients ignore. The format never changes, since nodes
+//! compare the bytes. Later versions may add words, which are ignored.
 
 use alloc::vec::Vec;
 
-use super::command::checked;
 use super::encode::Encoder;
 use super::error::CommandError;
-use super::frame::Words;
+use super::frame::{Words, checked};
 use super::number::{self, Digits};
 use crate::index::hash;
 
-/// What a client says of the nodes that it knows.
+/// The nodes that a client knows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct KnownNodes<'a> {
-    /// Their ids, [joined](Self::join).
+    /// The ids, [joined](Self::join).
     pub ids: &'a [u8],
-    /// A number for how keys are spread over them, in the order of their ids: clients that look for
-    /// all keys in the same places have the same.
+    /// A hash of how keys are distributed over the nodes. Clients that place all keys the same have
+    /// the same number.
     pub spread: u64,
-    /// For how many milliseconds it holds when the connection has ended: where each frame is a
-    /// connection, the client is still there between two of them.
+    /// How long the information is valid after the connection has ended, in milliseconds. With some
+    /// transports each frame is a connection, and the client is still active between two of them.
     pub keep_ms: u64,
 }
 
 impl<'a> KnownNodes<'a> {
-    /// Returns sorted ids as they are compared, with commas between them. Of more than a kilobyte
-    /// the end is a hash of all.
+    /// Joins sorted ids with commas. Beyond a kilobyte, the rest is replaced by a hash of all ids.
     pub fn join<'b>(ids: impl Iterator<Item = &'b [u8]>) -> Vec<u8> {
         let mut text = Vec::new();
         for id in ids {
@@ -55,7 +54,7 @@ impl<'a> KnownNodes<'a> {
         encoder.bulk_digits(self.keep_ms);
     }
 
-    /// Returns what stands behind the command's name.
+    /// Parses the arguments of the command.
     pub(super) fn parse(words: Words<'a>) -> Result<Self, CommandError> {
         let (Some(ids), Some(spread), Some(keep)) = (words.get(0), words.get(1), words.get(2))
         else {
@@ -66,7 +65,7 @@ impl<'a> KnownNodes<'a> {
     }
 }
 
-/// With the hash behind them ids are no longer than a key may be.
+/// The joined ids, with a hash at the end, are no longer than a key may be.
 const IDS_BYTES_MAX: usize = 1000;
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
-//! Numbers as digits.
+//! Converts numbers from and to decimal digits.
 //!
-//! By hand: the format machinery of `core` would be a third of the cluster's WebAssembly.
+//! `core::fmt` would add half to the size of the cluster's WebAssembly module.
 
-/// Returns the number that `digits` write, `None` if they are not only digits or too many.
+/// Parses `digits`; `None` if there are other characters or it overflows.
 pub(super) fn unsigned(digits: &[u8]) -> Option<u64> {
     if digits.is_empty() {
         return None;
@@ -13,7 +13,7 @@ pub(super) fn unsigned(digits: &[u8]) -> Option<u64> {
     })
 }
 
-/// Returns the number that an optional sign and digits write.
+/// Parses digits with an optional sign.
 pub(super) fn signed(text: &[u8]) -> Option<i64> {
     match text {
         [b'-', digits @ ..] => 0_i64.checked_sub_unsigned(unsigned(digits)?),
@@ -21,14 +21,14 @@ pub(super) fn signed(text: &[u8]) -> Option<i64> {
     }
 }
 
-/// Whether this is an optional sign and digits, however many.
+/// Whether `text` is a number of any length with an optional sign.
 pub(super) fn is_big(text: &[u8]) -> bool {
     let (whole, rest) = digits(unsign(text));
     whole > 0 && rest.is_empty()
 }
 
-/// Whether this is a double as RESP3 writes it: digits, perhaps a fraction and an exponent, or
-/// `inf`, `-inf`, `nan`.
+/// Whether `text` is a double in RESP3: digits with an optional fraction and exponent, or `inf`,
+/// `-inf`, `nan`.
 pub(super) fn is_double(text: &[u8]) -> bool {
     if matches!(text, b"inf" | b"-inf" | b"nan") {
         return true;
@@ -48,13 +48,13 @@ pub(super) fn is_double(text: &[u8]) -> bool {
     }
 }
 
-/// Returns the double of a text that [`is_double`].
+/// Parses a text for which [`is_double`] is true.
 pub(super) fn double(text: &[u8]) -> f64 {
     let text = core::str::from_utf8(text).unwrap_or("nan");
     text.parse().unwrap_or(f64::NAN)
 }
 
-/// A number in decimal digits; allocates nothing.
+/// A number as decimal digits, without an allocation.
 pub(super) struct Digits {
     digits: [u8; 20],
     start: usize,
@@ -83,7 +83,7 @@ fn unsign(text: &[u8]) -> &[u8] {
     text.strip_prefix(b"-").or(text.strip_prefix(b"+")).unwrap_or(text)
 }
 
-/// Returns how many digits there are at the start, and what comes after them.
+/// Returns the number of leading digits and the text after them.
 fn digits(text: &[u8]) -> (usize, &[u8]) {
     let count = text.iter().position(|byte| !byte.is_ascii_digit()).unwrap_or(text.len());
     (count, &text[count..])

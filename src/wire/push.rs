@@ -1,40 +1,40 @@
-//! Pushes: what a node says without being asked, to bytes and back.
+//! Pushes: messages that a node sends without a request.
 //!
-//! A near cache counts them: a gap in `seq` is a push that was lost, and ends what it holds of that
-//! node.
+//! Each has a sequence number. If one is missing, the near cache drops its copies from that node.
 
 use alloc::vec::Vec;
 
 use super::encode::Encoder;
 use super::error::WireError;
-use super::frame::{Frame, Token};
+use super::frame::{Element, Frame};
 use super::version::Version;
 
-/// A message that nobody asked for: what a near cache has to forget.
+/// A message for near caches about a change.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Push {
     /// `>invalidate key version seq`: a key was written.
     Invalidate {
         /// The key.
         key: Vec<u8>,
-        /// The version that it was written with.
+        /// The version of the write.
         version: Version,
-        /// One more than that of the push before, on the same connection.
+        /// The sequence number on this connection; each is one higher than the last.
         seq: u64,
     },
     /// `>clear namespace version seq`: a namespace was cleared.
     Clear {
         /// The namespace; empty for all keys.
         namespace: Vec<u8>,
-        /// The version up to which its records are forgotten.
+        /// Records up to this version are removed.
         version: Version,
-        /// One more than that of the push before, on the same connection.
+        /// The sequence number on this connection; each is one higher than the last.
         seq: u64,
     },
 }
 
 impl Push {
-    /// Writes the push. Only a client that has said `HELLO 3` can tell it from a reply.
+    /// Writes the push. The client must have sent `HELLO 3`; otherwise it cannot tell pushes from
+    /// replies.
     pub fn encode(&self, encoder: &mut Encoder<'_>) {
         let (name, key, version, seq): (&[u8], _, _, _) = match self {
             Self::Invalidate { key, version, seq } => (b"invalidate", key, version, seq),
@@ -47,14 +47,14 @@ impl Push {
         encoder.unsigned(*seq);
     }
 
-    /// Returns the push of a message.
+    /// Parses a push.
     ///
     /// # Errors
     ///
-    /// [`WireError::Reply`] if it is none that is known here; the connection goes on.
+    /// [`WireError::Reply`] if it is unknown; the connection stays usable.
     pub fn decode(frame: Frame<'_>) -> Result<Self, WireError> {
         let mut reader = frame.reader();
-        let Token::Push(4) = reader.token()? else { return Err(WireError::Reply) };
+        let Element::Push(4) = reader.token()? else { return Err(WireError::Reply) };
         let name = reader.text()?;
         let (key, version, seq) = (reader.text()?.to_vec(), reader.version()?, reader.unsigned()?);
         reader.end()?;

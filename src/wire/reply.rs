@@ -1,4 +1,4 @@
-//! What a node answers: [`Reply`] to bytes and back, and the errors of the standard commands.
+//! Encodes and decodes [`Reply`], and defines the errors of the standard commands.
 //!
 //! | reply | bytes |
 //! |---|---|
@@ -16,28 +16,28 @@
 //! | [`Reply::Epoch`] | `-EPOCH epoch` |
 //! | [`Reply::Refused`] | `-WORD sentence`, else `-ERR reason` |
 //!
-//! The last three of `hello` are the node's limits in bytes; what a later version appends is passed
-//! over. Arrays rather than maps: half the bytes, and the same in both versions of the protocol.
+//! The last three of `hello` are the node's limits in bytes; further elements from later versions
+//! are ignored. Arrays take half the bytes of maps and are the same in both versions of RESP.
 //!
-//! A refusal is the error line itself, so that a node in front of another engine can hand errors
-//! on. One that could be read as something else goes behind `ERR`, which is taken off again.
+//! A refusal is sent as an error line, so a gateway can pass on the errors of its engine. If the
+//! line could be mistaken for another reply, it gets the prefix `ERR`, which the client removes.
 
 use super::encode::Encoder;
 use super::error::WireError;
-use super::frame::{Frame, Reader, Token};
+use super::frame::{Element, Frame, FrameReader};
 use super::limits::{FRAME_BYTES_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX};
-use super::message::{Held, Reply};
+use super::message::{ReplicaRecord, Reply, WIRE_PROTOCOL};
 use super::number::{self, Digits};
-use super::request::WIRE_PROTOCOL;
+
 use super::version::Version;
 
-/// The answer to whoever has not said who it is, as Redis gives it.
+/// The error for clients without valid credentials, as in Redis.
 pub const NO_AUTH: &[u8] = b"NOAUTH Authentication required.";
 
-/// The answer to a wrong password or token; it is not repeated.
+/// The error for a wrong password or token, which it does not repeat.
 pub const WRONG_PASS: &[u8] = b"WRONGPASS invalid username-password pair or user is disabled.";
 
-/// The answer to whoever may not do this.
+/// The error for clients without the right to run a command.
 pub const NO_PERM: &[u8] = b"NOPERM this user has no permissions to access the key or command";
 
 impl Reply {
@@ -47,8 +47,9 @@ impl Reply {
             Self::Hello { epoch, wall_ms, max_ttl_ms, max_op_ms, max_drift_ms, floor_ms } => {
                 start(encoder, b"hello", 10);
                 let limits = [KEY_BYTES_MAX, VALUE_BYTES_MAX, FRAME_BYTES_MAX].map(|it| it as u64);
-                let told = [max_ttl_ms, max_op_ms, max_drift_ms, floor_ms];
-                for number in [WIRE_PROTOCOL, epoch, wall_ms].into_iter().chain(told).chain(limits)
+                let settings = [max_ttl_ms, max_op_ms, max_drift_ms, floor_ms];
+                for number in
+                    [WIRE_PROTOCOL, epoch, wall_ms].into_iter().chain(settings).chain(limits)
                 {
                     encoder.unsigned(number);
                 }
@@ -75,22 +76,22 @@ impl Reply {
         }
     }
 
-    /// Returns the reply of a message.
+    /// Parses a reply.
     ///
     /// # Errors
     ///
-    /// [`WireError::Reply`] if it is none that is known here.
+    /// [`WireError::Reply`] if it is unknown.
     pub fn decode(frame: Frame<'_>) -> Result<Self, WireError> {
         let mut reader = frame.reader();
         let reply = match reader.token()? {
-            Token::Array(_) => decode_array(&mut reader)?,
-            Token::Simple(text) | Token::Bulk(text) => match reader.text_of(text) {
+            Element::Array(_) => decode_array(&mut reader)?,
+            Element::Simple(text) | Element::Bulk(text) => match reader.text_of(text) {
                 b"OK" => Self::Applied,
                 b"REMOVED" => Self::Removed,
                 b"GRANTED" => Self::Granted,
                 _ => return Err(WireError::Reply),
             },
-            Token::Error(line) => decode_error(reader.text_of(line)),
+            Element::Error(line) => decode_error(reader.text_of(line)),
             _ => return Err(WireError::Reply),
         };
         reader.end()?;
@@ -112,7 +113,7 @@ fn encode_version(name: &[u8], version: Version, encoder: &mut Encoder<'_>) {
     encoder.bulk(&version.to_bytes());
 }
 
-fn encode_held(held: &Held, encoder: &mut Encoder<'_>) {
+fn encode_held(held: &ReplicaRecord, encoder: &mut Encoder<'_>) {
     start(encoder, b"held", 4);
     encoder.bulk(&held.version.to_bytes());
     encoder.unsigned(held.expires_at_ms);
@@ -153,10 +154,10 @@ fn decode_error(line: &[u8]) -> Reply {
     Reply::Refused { reason: line.strip_prefix(ERR).unwrap_or(line).to_vec() }
 }
 
-/// Reads the rest of an array; the caller checks that it ends there.
-fn decode_array(reader: &mut Reader<'_>) -> Result<Reply, WireError> {
+/// Parses the elements of an array. The caller checks that none remain.
+fn decode_array(reader: &mut FrameReader<'_>) -> Result<Reply, WireError> {
     Ok(match reader.text()? {
-        b"held" => Reply::Held(Held {
+        b"held" => Reply::Held(ReplicaRecord {
             version: reader.version()?,
             expires_at_ms: reader.unsigned()?,
             flags: reader.unsigned()?.try_into().map_err(|_| WireError::Reply)?,
@@ -175,14 +176,14 @@ fn decode_array(reader: &mut Reader<'_>) -> Result<Reply, WireError> {
     })
 }
 
-fn decode_hello(reader: &mut Reader<'_>) -> Result<Reply, WireError> {
+fn decode_hello(reader: &mut FrameReader<'_>) -> Result<Reply, WireError> {
     if reader.unsigned()? != WIRE_PROTOCOL {
         return Err(WireError::Reply);
     }
     let (epoch, wall_ms) = (reader.unsigned()?, reader.unsigned()?);
     let (max_ttl_ms, max_op_ms) = (reader.unsigned()?, reader.unsigned()?);
     let (max_drift_ms, floor_ms) = (reader.unsigned()?, reader.unsigned()?);
-    // With such a clock or such limits nothing could be stored, by way of no other node either.
+    // No write could succeed with other values for the clock or the limits.
     let is_sane = wall_ms < 1 << Version::MS_BITS && max_ttl_ms > 0 && max_op_ms > 0;
     if !is_sane {
         return Err(WireError::Reply);

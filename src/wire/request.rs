@@ -1,4 +1,4 @@
-//! The versioned commands: [`Request`] to bytes and back.
+//! Encodes and decodes [`Request`], the commands with versions.
 //!
 //! | command | what it is |
 //! |---|---|
@@ -8,38 +8,34 @@
 //! | `TC.TOUCH key version expires` | [`Request::Touch`] |
 //! | `TC.CLEAR namespace version` | [`Request::Clear`] |
 //! | `TC.LEASE key holder ttl` | [`Request::Lease`] |
-//! | `TC.NODES ids spread keep` | [`KnownNodes`](super::KnownNodes), behind a greeting |
+//! | `TC.NODES ids spread keep` | [`KnownNodes`](super::KnownNodes), after a greeting |
 //!
-//! A version is its 16 bytes, numbers are decimal, times milliseconds.
+//! A version is 16 bytes, numbers are decimal, and times are in milliseconds.
 //!
-//! # How it grows
+//! # Compatibility
 //!
-//! Nodes and clients of different releases talk to each other, so none of this changes, and nothing
-//! is added to these commands or their answers but at the end of `hello`, which every client passes
-//! over. There a node says what more it can do; then a client may use other commands. A node that
-//! is asked for what it does not know refuses it and goes on. One that speaks more versions of the
-//! protocol answers each client in the one that it has greeted in.
+//! Nodes and clients of different releases work together. So these commands and their answers never
+//! change, except that `hello` may get more elements at its end, which clients ignore. There a node
+//! can announce abilities, and a client may then use other commands. A node refuses unknown
+//! commands and keeps the connection. A node that speaks several versions of the protocol answers
+//! each client in the version of its greeting.
 
 use alloc::vec::Vec;
 
-use super::command::{checked, exactly};
 use super::encode::{Encoder, Protocol};
 use super::error::{CommandError, WireError};
-use super::frame::Words;
+use super::frame::{Words, checked, exactly};
 use super::limits::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
-use super::message::Request;
+use super::message::{Request, WIRE_PROTOCOL};
 use super::number;
 use super::version::Version;
 
-/// The version of the versioned commands that is spoken here.
-pub const WIRE_PROTOCOL: u64 = 1;
-
 impl Request {
-    /// Appends the request to `out`, as a command.
+    /// Appends the request to `out` as a command.
     ///
     /// # Errors
     ///
-    /// [`WireError::Request`] if its key or value is longer than a node takes; nothing is written.
+    /// [`WireError::Request`] if the key or value is too long; then nothing is written.
     pub fn encode(&self, out: &mut Vec<u8>) -> Result<(), WireError> {
         let (key, value) = match self {
             Self::Hello { .. } => (&[][..], None),
@@ -101,7 +97,7 @@ impl Request {
         Ok(())
     }
 
-    /// Returns the request of a command's name, without its `TC.`, and words.
+    /// Parses the command `name`, without its `TC.`.
     pub(super) fn parse(name: &[u8], words: Words<'_>) -> Result<Self, CommandError> {
         match name {
             b"GET" => get(words),
@@ -167,7 +163,7 @@ fn put(words: Words<'_>) -> Result<Request, CommandError> {
     })
 }
 
-/// Starts a command of `words` words after its name.
+/// Writes the header and name of a command with `words` arguments.
 fn start(encoder: &mut Encoder<'_>, name: &[u8], words: usize) {
     encoder.array(1 + words);
     encoder.bulk(name);

@@ -1,15 +1,16 @@
-//! RESP3 without I/O: bytes in, whole messages out, however the bytes are cut.
+//! Decodes RESP3 [1] without I/O: it takes bytes in pieces of any size and returns complete
+//! messages.
 //!
-//! A message that lies whole in what was fed is lent from there: nothing is copied, and but for the
-//! tokens (16 bytes an element, in memory that is used again) nothing is allocated. Of a message
-//! that is cut the decoder keeps the part that has arrived and adds to it only what the message
-//! still lacks, so that it holds at most [`DECODER_BYTES_MAX`](super::limits::DECODER_BYTES_MAX)
-//! and at most twice what has arrived, whatever lengths are declared. Each byte is looked at once.
+//! A message that is complete in the input is borrowed from there: nothing is copied, and only the
+//! list of elements may allocate (16 bytes for each, in memory that is reused). Of an incomplete
+//! message the decoder stores the part received so far, and later adds only the missing bytes. So
+//! it holds at most [`DECODER_BYTES_MAX`](super::limits::DECODER_BYTES_MAX), and at most twice what
+//! was received, whatever lengths the message declares. Each byte is read once.
 //!
-//! Attributes are read and dropped, as the specification allows; streamed strings and aggregates,
-//! which no server sends, are refused. Nulls of all three kinds are one. A server's decoder takes
-//! only commands, that is arrays of strings and inline commands, so that a stranger cannot make it
-//! keep anything else.
+//! Attributes are ignored, as the specification allows. Streamed strings and aggregates, which no
+//! server sends, are refused. The three kinds of null are equal. A server's decoder accepts only
+//! commands, that is arrays of strings and inline commands, so clients cannot make it store
+//! anything else.
 //!
 //! [1] S. Sanfilippo, "RESP3 specification", <https://github.com/redis/redis-specifications>.
 
@@ -19,9 +20,9 @@ use core::{fmt, mem};
 use super::error::WireError;
 use super::frame::Frame;
 use super::limits::FRAME_BYTES_MAX;
-use super::scan::{Scan, Scanner};
+use super::scan::{ScanProgress, Scanner};
 
-/// Takes a stream of bytes apart into messages.
+/// Splits a stream of bytes into messages.
 ///
 /// ```
 /// use tidecache::wire::{Command, Decoder};
@@ -37,26 +38,27 @@ use super::scan::{Scan, Scanner};
 /// ```
 pub struct Decoder {
     scanner: Scanner,
-    /// What has arrived of a message that is not whole, or an inline command without its quotes.
+    /// The received part of an incomplete message, or an inline command after its quotes were
+    /// removed.
     partial: Vec<u8>,
-    /// Whether the caller has got the message that the scanner has scanned.
+    /// Whether the current message was returned to the caller.
     is_delivered: bool,
     failed: Option<WireError>,
 }
 
-/// Where a whole message lies.
+/// The place of a complete message.
 enum Whole<'a> {
     Input(&'a [u8]),
     Partial,
 }
 
 impl Decoder {
-    /// Returns a server's decoder: arrays of strings, and inline commands.
+    /// Returns a decoder for servers: arrays of strings, and inline commands.
     pub fn of_commands() -> Self {
         Self::new(Scanner::new(true))
     }
 
-    /// Returns a client's decoder: values of all types.
+    /// Returns a decoder for clients: values of all types.
     pub fn of_replies() -> Self {
         Self::new(Scanner::new(false))
     }
@@ -65,13 +67,13 @@ impl Decoder {
         Self { scanner, partial: Vec::new(), is_delivered: false, failed: None }
     }
 
-    /// Returns the next whole message and moves `input` behind it; `None` once all of `input` is
-    /// taken and more is needed. Allocates as the essay of the module says.
+    /// Returns the next complete message and removes it from `input`; `None` when `input` is
+    /// consumed and more is needed. The module's documentation says what is allocated.
     ///
     /// # Errors
     ///
-    /// The first thing that is wrong with the stream, and the same again each time after that:
-    /// where the next message would start is unknown. The memory is given back.
+    /// The first error in the stream. Later calls return it again, since the start of the next
+    /// message is unknown. The memory is freed.
     pub fn decode<'a, 'b: 'a>(
         &'a mut self,
         input: &mut &'b [u8],
@@ -92,11 +94,11 @@ impl Decoder {
         }
     }
 
-    /// Checks that no message is cut, where a frame or the stream ends.
+    /// Checks that no message is incomplete, at the end of a frame or stream.
     ///
     /// # Errors
     ///
-    /// [`WireError::Truncated`] if one is, or what is wrong with the stream; it changes nothing.
+    /// [`WireError::Truncated`] if one is, or the error of the stream. The state does not change.
     pub fn finish(&self) -> Result<(), WireError> {
         match self.failed {
             Some(error) => Err(error),
@@ -105,14 +107,14 @@ impl Decoder {
         }
     }
 
-    /// Returns how many bytes of memory it holds. O(1).
+    /// Returns the allocated memory in bytes. O(1).
     pub fn bytes(&self) -> usize {
         self.partial.capacity() + self.scanner.bytes()
     }
 
     fn advance<'b>(&mut self, input: &mut &'b [u8]) -> Result<Option<Whole<'b>>, WireError> {
         if mem::take(&mut self.is_delivered) {
-            self.forget();
+            self.reset();
         }
         loop {
             let is_partial = !self.partial.is_empty();
@@ -124,31 +126,31 @@ impl Decoder {
             }
             let scan = self.scanner.scan(if is_partial { &self.partial } else { input })?;
             match scan {
-                Scan::Whole(end) => {
+                ScanProgress::Whole(end) => {
                     let whole =
                         if is_partial { Whole::Partial } else { Whole::Input(take(input, end)) };
                     if !self.scanner.is_empty_command() {
                         self.is_delivered = true;
                         return Ok(Some(whole));
                     }
-                    self.forget();
+                    self.reset();
                 }
-                Scan::Inline(end) => {
+                ScanProgress::Inline(end) => {
                     let line = if is_partial {
                         mem::take(&mut self.partial)
                     } else {
                         take(input, end).to_vec()
                     };
-                    self.forget();
+                    self.reset();
                     self.scanner.split(&line, &mut self.partial)?;
                     if !self.scanner.is_empty_command() {
                         self.is_delivered = true;
                         return Ok(Some(Whole::Partial));
                     }
-                    self.forget();
+                    self.reset();
                 }
-                Scan::Line | Scan::Body if is_partial => {}
-                Scan::Line | Scan::Body => {
+                ScanProgress::Line | ScanProgress::Body if is_partial => {}
+                ScanProgress::Line | ScanProgress::Body => {
                     let rest = take(input, input.len());
                     self.grow(rest);
                     return Ok(None);
@@ -157,7 +159,8 @@ impl Decoder {
         }
     }
 
-    /// Adds what the message lacks, as far as it is there: never a byte of the next one.
+    /// Adds the missing bytes of the message, as far as they are in `input`, but none of the next
+    /// message.
     fn add(&mut self, input: &mut &[u8]) {
         let held = self.partial.len();
         let wanted = if let Some(missing) = self.scanner.missing(held) {
@@ -171,7 +174,7 @@ impl Decoder {
         self.grow(more);
     }
 
-    /// Doubles the room when it is used up, but never beyond one frame.
+    /// Doubles the capacity when needed, up to the size of one frame.
     fn grow(&mut self, more: &[u8]) {
         let wanted = self.partial.len() + more.len();
         if wanted > self.partial.capacity() {
@@ -181,7 +184,7 @@ impl Decoder {
         self.partial.extend_from_slice(more);
     }
 
-    fn forget(&mut self) {
+    fn reset(&mut self) {
         self.scanner.reset();
         self.partial.clear();
         if self.partial.capacity() > KEPT_BYTES_MAX {
@@ -190,8 +193,8 @@ impl Decoder {
     }
 }
 
-/// Memory of a cut message up to this size is used for the next one; a connection that once
-/// carried a large value does not keep its room.
+/// Up to this capacity, the buffer is kept for the next incomplete message. Larger ones are freed,
+/// so that one large value does not cost memory for the rest of the connection.
 const KEPT_BYTES_MAX: usize = 4096;
 
 fn take<'b>(input: &mut &'b [u8], len: usize) -> &'b [u8] {
@@ -201,7 +204,7 @@ fn take<'b>(input: &mut &'b [u8], len: usize) -> &'b [u8] {
 }
 
 impl fmt::Debug for Decoder {
-    // What is cut may be a password.
+    // The content may include a password.
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.debug_struct("Decoder")
             .field("partial", &self.partial.len())

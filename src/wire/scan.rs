@@ -1,66 +1,65 @@
-//! The scanner: from bytes to tokens, as far as the bytes go.
+//! Splits the bytes of a message into elements.
 //!
-//! It looks at each byte once, however they are cut: it remembers where it stopped, how many
-//! elements every open aggregate still lacks, and in a long line how far there was no end of it. It
-//! keeps no bytes; whoever calls it shows it the message from its first byte each time.
+//! Each byte is read once, however the input is divided: the scanner stores its position, the
+//! number of missing elements of each open aggregate, and how far it has searched for the end of a
+//! line. It stores no bytes; the caller passes the message from its first byte each time.
 
 use alloc::vec::Vec;
 
 use super::error::WireError;
-use super::frame::{Span, Token};
+use super::frame::{Element, TextSpan};
 use super::inline;
 use super::limits::{
     ARGUMENTS_MAX, DEPTH_MAX, ELEMENTS_MAX, FRAME_BYTES_MAX, LINE_BYTES_MAX, VALUE_BYTES_MAX,
 };
 use super::number;
 
-/// Room for so many tokens is kept from one message to the next.
+/// The capacity of the element list that is kept between messages.
 const TOKENS_KEPT: usize = 1024;
 
-/// How far a look at the bytes has come.
+/// The result of a scan.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Scan {
-    /// The message is whole and this long.
+pub(super) enum ScanProgress {
+    /// The message is complete and has this length.
     Whole(usize),
-    /// An inline command is whole and this long, its line end included.
+    /// An inline command is complete and has this length, with the line break.
     Inline(usize),
     /// The end of a line is missing.
     Line,
-    /// Bytes of a string are missing.
+    /// A part of a string is missing.
     Body,
 }
 
-/// An aggregate that lacks elements.
+/// An aggregate with missing elements.
 #[derive(Debug, Clone, Copy, Default)]
-struct Open {
+struct OpenAggregate {
     missing: usize,
-    /// Where the tokens of an attribute start: they are dropped when it ends, and the value that it
-    /// describes follows.
+    /// For an attribute, the index of its first element. Its elements are dropped when it is
+    /// complete; the value that it describes follows.
     attribute: Option<u32>,
 }
 
-/// A string whose length is known.
+/// A string whose length has been read.
 #[derive(Debug, Clone, Copy)]
-struct Body {
+struct StringBody {
     kind: u8,
     start: usize,
     len: usize,
 }
 
-/// Where the scanner stopped.
 #[derive(Debug, Default)]
 pub(super) struct Scanner {
-    /// Whether it takes only commands: arrays of strings, and inline ones.
+    /// Whether it accepts only commands: arrays of strings, and inline commands.
     takes_commands: bool,
-    tokens: Vec<Token>,
-    open: [Open; DEPTH_MAX],
+    tokens: Vec<Element>,
+    open: [OpenAggregate; DEPTH_MAX],
     depth: usize,
-    /// The first byte that is not part of a token yet.
+    /// The position after the last element.
     at: usize,
-    /// Up to here there is no end of the line that starts at `at`.
+    /// There is no line break between `at` and this position.
     searched: usize,
-    body: Option<Body>,
-    /// As `tokens.len()`, the dropped ones included.
+    body: Option<StringBody>,
+    /// The number of elements, with those that were dropped.
     elements: usize,
 }
 
@@ -69,7 +68,7 @@ impl Scanner {
         Self { takes_commands, ..Self::default() }
     }
 
-    pub(super) fn tokens(&self) -> &[Token] {
+    pub(super) fn tokens(&self) -> &[Element] {
         &self.tokens
     }
 
@@ -77,18 +76,17 @@ impl Scanner {
         self.takes_commands
     }
 
-    /// Returns how many bytes of a string are missing if `held` are there; `None` if it is the end
-    /// of a line that is missing.
+    /// Returns how many bytes of a string are missing after the first `held`; `None` if the end of
+    /// a line is missing.
     pub(super) fn missing(&self, held: usize) -> Option<usize> {
         self.body.map(|body| (body.start + body.len + 2).saturating_sub(held))
     }
 
-    /// Returns how many bytes the tokens take, room for more included.
     pub(super) fn bytes(&self) -> usize {
-        self.tokens.capacity() * size_of::<Token>()
+        self.tokens.capacity() * size_of::<Element>()
     }
 
-    /// Makes ready for the next message; gives memory back that few messages need.
+    /// Prepares for the next message, and frees memory that few messages need.
     pub(super) fn reset(&mut self) {
         self.tokens.clear();
         if self.tokens.capacity() > TOKENS_KEPT {
@@ -98,52 +96,54 @@ impl Scanner {
         (self.body, self.elements) = (None, 0);
     }
 
-    /// Whether what was scanned asks for nothing: Redis passes over empty commands.
+    /// Whether the message is an empty command, which is ignored as in Redis.
     pub(super) fn is_empty_command(&self) -> bool {
-        self.takes_commands && matches!(self.tokens[..], [Token::Array(0) | Token::Null])
+        self.takes_commands && matches!(self.tokens[..], [Element::Array(0) | Element::Null])
     }
 
-    /// Splits an inline command into `out`, its words becoming the tokens.
+    /// Splits an inline command into words: their text goes to `out`, their elements to the list.
     pub(super) fn split(&mut self, line: &[u8], out: &mut Vec<u8>) -> Result<(), WireError> {
         inline::split(line, out, &mut self.tokens)
     }
 
-    /// Goes on where it stopped; `bytes` start with the message's first byte.
-    pub(super) fn scan(&mut self, bytes: &[u8]) -> Result<Scan, WireError> {
+    /// Continues the scan. `bytes` starts with the first byte of the message.
+    pub(super) fn scan(&mut self, bytes: &[u8]) -> Result<ScanProgress, WireError> {
         loop {
             let is_element = if let Some(body) = self.body {
                 if self.missing(bytes.len()) > Some(0) {
-                    return Ok(Scan::Body);
+                    return Ok(ScanProgress::Body);
                 }
                 self.end_body(bytes, body)?;
                 true
             } else {
-                let Some(&kind) = bytes.get(self.at) else { return Ok(Scan::Line) };
+                let Some(&kind) = bytes.get(self.at) else { return Ok(ScanProgress::Line) };
                 let is_inline = self.allow(kind)?;
-                let Some(line) = self.line(bytes, is_inline)? else { return Ok(Scan::Line) };
+                let Some(line) = self.line(bytes, is_inline)? else {
+                    return Ok(ScanProgress::Line);
+                };
                 if is_inline {
-                    return Ok(Scan::Inline(self.at));
+                    return Ok(ScanProgress::Inline(self.at));
                 }
                 self.element(kind, line, bytes)?
             };
             if is_element && self.close() {
-                return Ok(Scan::Whole(self.at));
+                return Ok(ScanProgress::Whole(self.at));
             }
         }
     }
 
-    /// Returns where the line that is being scanned has to end at the latest.
+    /// Returns the position at which the current line must have ended.
     pub(super) fn line_limit(&self) -> usize {
         (self.at + LINE_BYTES_MAX).min(FRAME_BYTES_MAX)
     }
 
-    /// Whether `kind` starts an inline command.
+    /// Checks that `kind` may start a value here; returns whether it starts an inline command.
     fn allow(&self, kind: u8) -> Result<bool, WireError> {
         let is_top = self.depth == 0;
         let is_allowed = match kind {
             _ if self.takes_commands && is_top => return Ok(kind != b'*'),
             b'$' => true,
-            // A push stands between replies, never inside one.
+            // Pushes arrive between replies, not inside them.
             b'>' => is_top,
             b'+' | b'-' | b':' | b'*' | b'_' | b'#' | b',' | b'(' | b'!' | b'=' | b'%' | b'~'
             | b'|' => !self.takes_commands,
@@ -152,9 +152,9 @@ impl Scanner {
         if is_allowed { Ok(false) } else { Err(WireError::Type(kind)) }
     }
 
-    /// Returns what stands between the first byte and the end of the line at `self.at`, which moves
-    /// behind it.
-    fn line(&mut self, bytes: &[u8], is_inline: bool) -> Result<Option<Span>, WireError> {
+    /// Returns the text of the line at `self.at`, without its first byte and its line break, and
+    /// moves `self.at` behind it. `None` if the end of the line is missing.
+    fn line(&mut self, bytes: &[u8], is_inline: bool) -> Result<Option<TextSpan>, WireError> {
         let limit = self.line_limit();
         let seen = &bytes[..bytes.len().min(limit)];
         let from = self.searched.max(self.at).min(seen.len());
@@ -170,29 +170,29 @@ impl Scanner {
         let start = self.at + 1;
         self.at = from + length + 1;
         if is_inline {
-            return Ok(Some(Span::new(0, 0)));
+            return Ok(Some(TextSpan::new(0, 0)));
         }
         match line {
             [_, text @ .., b'\r'] if !text.contains(&b'\r') => {
-                Ok(Some(Span::new(start, start + text.len())))
+                Ok(Some(TextSpan::new(start, start + text.len())))
             }
             _ => Err(WireError::Line),
         }
     }
 
-    /// Takes in one line; false if an element is not complete with it.
-    fn element(&mut self, kind: u8, line: Span, bytes: &[u8]) -> Result<bool, WireError> {
+    /// Processes one line; returns whether it completes an element.
+    fn element(&mut self, kind: u8, line: TextSpan, bytes: &[u8]) -> Result<bool, WireError> {
         let text = line.of(bytes);
         let token = match kind {
             b'$' | b'=' | b'!' => return self.start_body(kind, text),
             b'*' | b'~' | b'>' | b'%' | b'|' => return self.start_aggregate(kind, text),
-            b'+' => Token::Simple(line),
-            b'-' => Token::Error(line),
-            b':' => Token::Integer(number::signed(text).ok_or(WireError::Number)?),
-            b',' if number::is_double(text) => Token::Double(line),
-            b'(' if number::is_big(text) => Token::Big(line),
-            b'#' if text == b"t" || text == b"f" => Token::Boolean(text == b"t"),
-            b'_' if text.is_empty() => Token::Null,
+            b'+' => Element::Simple(line),
+            b'-' => Element::Error(line),
+            b':' => Element::Integer(number::signed(text).ok_or(WireError::Number)?),
+            b',' if number::is_double(text) => Element::Double(line),
+            b'(' if number::is_big(text) => Element::Big(line),
+            b'#' if text == b"t" || text == b"f" => Element::Boolean(text == b"t"),
+            b'_' if text.is_empty() => Element::Null,
             _ => return Err(WireError::Number),
         };
         self.push(token)?;
@@ -201,7 +201,7 @@ impl Scanner {
 
     fn start_body(&mut self, kind: u8, length: &[u8]) -> Result<bool, WireError> {
         if kind == b'$' && length == b"-1" && !self.takes_commands {
-            self.push(Token::Null)?;
+            self.push(Element::Null)?;
             return Ok(true);
         }
         let len = number::unsigned(length).ok_or(WireError::Length)?;
@@ -209,29 +209,29 @@ impl Scanner {
         if is_long || self.at + len as usize + 2 > FRAME_BYTES_MAX {
             return Err(WireError::TooLong);
         }
-        self.body = Some(Body { kind, start: self.at, len: len as usize });
+        self.body = Some(StringBody { kind, start: self.at, len: len as usize });
         Ok(false)
     }
 
-    fn end_body(&mut self, bytes: &[u8], body: Body) -> Result<(), WireError> {
+    fn end_body(&mut self, bytes: &[u8], body: StringBody) -> Result<(), WireError> {
         let end = body.start + body.len;
-        let text = Span::new(body.start, end);
+        let text = TextSpan::new(body.start, end);
         if bytes[end..end + 2] != *b"\r\n" {
             return Err(WireError::Ending);
         }
         self.body = None;
         self.at = end + 2;
         self.push(match body.kind {
-            b'$' => Token::Bulk(text),
-            b'!' => Token::Error(text),
-            _ if text.of(bytes).get(3) == Some(&b':') => Token::Verbatim(text),
+            b'$' => Element::Bulk(text),
+            b'!' => Element::Error(text),
+            _ if text.of(bytes).get(3) == Some(&b':') => Element::Verbatim(text),
             _ => return Err(WireError::Length),
         })
     }
 
     fn start_aggregate(&mut self, kind: u8, length: &[u8]) -> Result<bool, WireError> {
         if kind == b'*' && length == b"-1" {
-            self.push(Token::Null)?;
+            self.push(Element::Null)?;
             return Ok(true);
         }
         let len = number::unsigned(length).ok_or(WireError::Length)?;
@@ -246,23 +246,23 @@ impl Scanner {
         let start = self.tokens.len() as u32;
         let attribute = (kind == b'|').then_some(start);
         self.push(match kind {
-            b'~' => Token::Set(len),
-            b'>' => Token::Push(len),
-            b'%' => Token::Map(len),
-            b'*' => Token::Array(len),
-            _ => Token::Null,
+            b'~' => Element::Set(len),
+            b'>' => Element::Push(len),
+            b'%' => Element::Map(len),
+            b'*' => Element::Array(len),
+            _ => Element::Null,
         })?;
         if missing == 0 {
-            // An empty attribute is nothing at all.
+            // An empty attribute is dropped.
             self.tokens.truncate(attribute.map_or(usize::MAX, |start| start as usize));
             return Ok(attribute.is_none());
         }
-        self.open[self.depth] = Open { missing, attribute };
+        self.open[self.depth] = OpenAggregate { missing, attribute };
         self.depth += 1;
         Ok(false)
     }
 
-    fn push(&mut self, token: Token) -> Result<(), WireError> {
+    fn push(&mut self, token: Element) -> Result<(), WireError> {
         if self.elements == ELEMENTS_MAX {
             return Err(WireError::TooMany);
         }
@@ -271,7 +271,7 @@ impl Scanner {
         Ok(())
     }
 
-    /// Counts one complete element; true if the message is complete with it.
+    /// Counts a complete element; returns whether the message is complete.
     fn close(&mut self) -> bool {
         while self.depth > 0 {
             let open = &mut self.open[self.depth - 1];

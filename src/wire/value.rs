@@ -1,19 +1,19 @@
-//! The tree of a message, for whoever does not know beforehand what it holds.
+//! A message as a tree, for callers that do not know its structure.
 
 use alloc::vec::Vec;
 
 use super::encode::Encoder;
-use super::frame::{Frame, Reader, Token};
+use super::frame::{Element, Frame, FrameReader};
 use super::number;
 
-/// A value of RESP3. Two doubles that are not numbers differ, as doubles do.
+/// A value of RESP3. `NaN` is not equal to itself.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Value {
     /// A string.
     Bulk(Vec<u8>),
-    /// A short string for programs, without line breaks.
+    /// A short string without line breaks.
     Simple(Vec<u8>),
-    /// An error: a word in capitals and a sentence.
+    /// An error: a code in capitals and a message.
     Error(Vec<u8>),
     /// A text for people.
     Verbatim {
@@ -24,21 +24,21 @@ pub enum Value {
     },
     /// An integer.
     Integer(i64),
-    /// An integer of any size: an optional sign and digits.
+    /// An integer of any size, as digits with an optional sign.
     Big(Vec<u8>),
     /// A floating-point number.
     Double(f64),
     /// A boolean.
     Boolean(bool),
-    /// Nothing.
+    /// Null.
     Null,
-    /// Values in their order.
+    /// An array.
     Array(Vec<Value>),
-    /// Values in no order.
+    /// A set.
     Set(Vec<Value>),
-    /// Keys and their values; whether a key is there twice nobody has checked.
+    /// Keys and their values. Repeated keys are kept.
     Map(Vec<(Value, Value)>),
-    /// What came without being asked for; the first value says what it is.
+    /// A message without a request; the first value is its type.
     Push(Vec<Value>),
 }
 
@@ -85,36 +85,35 @@ fn encode_all(values: &[Value], encoder: &mut Encoder<'_>) {
 }
 
 impl Frame<'_> {
-    /// Returns the message as a tree. O(n), and allocates as much as has arrived: every element of
-    /// an aggregate is there.
+    /// Returns the message as a tree. O(n). Allocates in proportion to the bytes received.
     pub fn value(self) -> Value {
         build(&mut self.reader())
     }
 }
 
-/// Builds the next value. Recursive as deep as aggregates nest, which the scanner has bounded.
-fn build(reader: &mut Reader<'_>) -> Value {
-    // The scanner has seen every element that a header announces, so that there is a token.
+/// Builds the next value. The recursion is as deep as the nesting, which the scanner limits.
+fn build(reader: &mut FrameReader<'_>) -> Value {
+    // Cannot fail: the scanner has counted the elements.
     let Ok(token) = reader.token() else { return Value::Null };
     match token {
-        Token::Bulk(span) => Value::Bulk(reader.text_of(span).to_vec()),
-        Token::Simple(span) => Value::Simple(reader.text_of(span).to_vec()),
-        Token::Error(span) => Value::Error(reader.text_of(span).to_vec()),
-        Token::Verbatim(span) => match reader.text_of(span) {
+        Element::Bulk(span) => Value::Bulk(reader.text_of(span).to_vec()),
+        Element::Simple(span) => Value::Simple(reader.text_of(span).to_vec()),
+        Element::Error(span) => Value::Error(reader.text_of(span).to_vec()),
+        Element::Verbatim(span) => match reader.text_of(span) {
             [a, b, c, _, text @ ..] => {
                 Value::Verbatim { format: [*a, *b, *c], text: text.to_vec() }
             }
             other => Value::Bulk(other.to_vec()),
         },
-        Token::Double(span) => Value::Double(number::double(reader.text_of(span))),
-        Token::Big(span) => Value::Big(reader.text_of(span).to_vec()),
-        Token::Integer(number) => Value::Integer(number),
-        Token::Boolean(is_true) => Value::Boolean(is_true),
-        Token::Null => Value::Null,
-        Token::Array(len) => Value::Array((0..len).map(|_| build(reader)).collect()),
-        Token::Set(len) => Value::Set((0..len).map(|_| build(reader)).collect()),
-        Token::Push(len) => Value::Push((0..len).map(|_| build(reader)).collect()),
-        Token::Map(pairs) => {
+        Element::Double(span) => Value::Double(number::double(reader.text_of(span))),
+        Element::Big(span) => Value::Big(reader.text_of(span).to_vec()),
+        Element::Integer(number) => Value::Integer(number),
+        Element::Boolean(is_true) => Value::Boolean(is_true),
+        Element::Null => Value::Null,
+        Element::Array(len) => Value::Array((0..len).map(|_| build(reader)).collect()),
+        Element::Set(len) => Value::Set((0..len).map(|_| build(reader)).collect()),
+        Element::Push(len) => Value::Push((0..len).map(|_| build(reader)).collect()),
+        Element::Map(pairs) => {
             Value::Map((0..pairs).map(|_| (build(reader), build(reader))).collect())
         }
     }

@@ -1,49 +1,49 @@
-//! Versions: a hybrid logical clock and the writer that drew it, totally ordered.
+//! Versions: timestamps of a hybrid logical clock [1], combined with the id of the writer.
 //!
 //! [1] S. Kulkarni et al., "Logical Physical Clocks", OPODIS 2014.
 
-/// What orders the writes of one key: 48 bits of milliseconds, a 16-bit counter for writes of the
-/// same millisecond, and the writer's 64-bit id, which makes versions of different writers unique.
+/// A version, which orders the writes of a key. It has 48 bits of milliseconds, a 16-bit counter
+/// for writes in the same millisecond, and the writer's 64-bit id, which makes it unique.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Version {
-    /// Milliseconds since the Unix epoch in the upper 48 bits, the counter in the lower 16.
+    /// Milliseconds since 1970 in the upper 48 bits, the counter in the lower 16.
     clock: u64,
     writer: u64,
 }
 
 impl Version {
-    /// Milliseconds have fewer than so many bits.
+    /// The number of bits for milliseconds.
     pub const MS_BITS: u32 = 48;
-    /// Before every version that was ever drawn.
+    /// A version below all others.
     pub const ZERO: Self = Self { clock: 0, writer: 0 };
 
-    /// Returns the version of `writer` at `ms` milliseconds and `counter`; only 48 bits of `ms`
-    /// count.
+    /// Returns the version of `writer` at `ms` milliseconds and `counter`; the upper 16 bits of
+    /// `ms` are dropped.
     pub const fn new(ms: u64, counter: u16, writer: u64) -> Self {
         Self { clock: ms << 16 | counter as u64, writer }
     }
 
-    /// Returns its milliseconds since the Unix epoch.
+    /// Returns the milliseconds since 1970.
     pub const fn ms(self) -> u64 {
         self.clock >> 16
     }
 
-    /// Returns its counter within the millisecond.
+    /// Returns the counter within the millisecond.
     pub const fn counter(self) -> u16 {
         self.clock as u16
     }
 
-    /// Returns who drew it.
+    /// Returns the id of the writer.
     pub const fn writer(self) -> u64 {
         self.writer
     }
 
-    /// Returns its 16 bytes, big-endian: they order as versions do.
+    /// Returns the version as 16 bytes in big-endian order, which sort like versions.
     pub const fn to_bytes(self) -> [u8; 16] {
         ((self.clock as u128) << 64 | self.writer as u128).to_be_bytes()
     }
 
-    /// Returns the version of 16 bytes.
+    /// Returns the version from its 16 bytes.
     pub const fn from_bytes(bytes: [u8; 16]) -> Self {
         let all = u128::from_be_bytes(bytes);
         Self { clock: (all >> 64) as u64, writer: all as u64 }

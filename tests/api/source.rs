@@ -8,6 +8,8 @@ pub(crate) struct File {
     pub(crate) items: Vec<Item>,
     /// What it takes from elsewhere and shows: the name, and its path as written.
     pub(crate) uses: Vec<(String, String)>,
+    /// What it takes from elsewhere for itself.
+    pub(crate) imports: Vec<(String, String)>,
     /// Its public modules.
     pub(crate) modules: Vec<String>,
 }
@@ -33,7 +35,8 @@ impl File {
             let code = line.trim();
             let indent = line.len() - line.trim_start().len();
             at += 1;
-            if code.is_empty() || code.starts_with("//") {
+            // With bounds in lines of their own the head of an `impl` ends at the margin.
+            if code.is_empty() || code.starts_with("//") || ["where", "{"].contains(line) {
                 continue;
             }
             if code.starts_with("#[") {
@@ -57,6 +60,9 @@ impl File {
     fn outer(&mut self, code: &str, lines: &[&str]) -> Owner {
         if code.starts_with("impl") {
             return implemented(&head(lines, &['{'])).map_or(Owner::None, Owner::Impl);
+        }
+        if code.starts_with("use ") {
+            self.imports.extend(used(&head(lines, &[';'])));
         }
         let Some(rest) = code.strip_prefix("pub ") else { return Owner::None };
         if let Some(name) = rest.strip_prefix("mod ") {
@@ -211,9 +217,9 @@ fn implemented(head: &str) -> Option<String> {
     (!rest.contains(" for ")).then(|| name.into())
 }
 
-/// Returns the names that a `pub use` shows, and what they stand for.
+/// Returns the names that a `use` brings, and what they stand for.
 fn used(head: &str) -> Vec<(String, String)> {
-    let path = head.trim_start_matches("pub use ");
+    let path = head.trim_start_matches("pub ").trim_start_matches("use ");
     let (start, names) = match path.split_once('{') {
         Some((start, names)) => (start, names.trim_end_matches('}')),
         None => path.rsplit_once("::").map_or(("", path), |(start, _)| {

@@ -7,7 +7,7 @@ use std::path::Path;
 use super::source::{File, Item};
 
 /// The doors and the server are no interface.
-const OTHERS: [&str; 4] = ["src/js", "src/node", "src/bin", "src/ts"];
+const OTHERS: [&str; 4] = ["src/wasm", "src/node", "src/bin", "src/ts"];
 
 /// An item by the module that has it and its name.
 type Place = (String, String);
@@ -78,18 +78,26 @@ impl Surface {
         let is_own = file.items.iter().any(|item| item.is_whole && item.owner == name);
         let own = is_own.then(|| (module.to_string(), name.to_string()));
         let uses = file.uses.iter().filter(|(shown, _)| shown == name);
-        let others = uses.flat_map(|(_, path)| {
-            let (start, name) = path.rsplit_once("::").unwrap_or(("", path));
-            match start.strip_prefix("crate") {
-                Some(rest) => self.places(rest.trim_start_matches("::"), name),
-                None => self.places(&join(module, start), name),
-            }
-        });
-        own.into_iter().chain(others).collect()
+        own.into_iter().chain(uses.flat_map(|(_, path)| self.follow(module, path))).collect()
     }
 
-    /// Returns where the type of a member is: as near to the member as there is one of that name.
+    /// Returns what the path of a `use` in a module stands for.
+    fn follow(&self, module: &str, path: &str) -> Vec<Place> {
+        let (start, name) = path.rsplit_once("::").unwrap_or(("", path));
+        match start.strip_prefix("crate") {
+            Some(rest) => self.places(rest.trim_start_matches("::"), name),
+            None => self.places(&join(module, start), name),
+        }
+    }
+
+    /// Returns where the type of a member is: what the member's file has taken from another room,
+    /// or as near to the member as there is one of that name.
     fn place_of(&self, module: &str, item: &Item) -> Option<Place> {
+        let imports = self.0.get(module).into_iter().flat_map(|file| &file.imports);
+        let mut types = imports.filter(|(name, _)| *name == item.owner);
+        if let Some(place) = types.find_map(|(_, path)| self.follow(module, path).pop()) {
+            return Some(place);
+        }
         let with_type = self.0.iter().filter(|(_, file)| {
             file.items.iter().any(|other| other.is_whole && other.owner == item.owner)
         });

@@ -253,10 +253,8 @@ e2e('lengths are limited, and too long is an error of its own', {}, async (world
   assert.ok((await cache.get('whole', 0, { consistency: 'all' })) === whole);
   for (const value of [`${whole}v`, new Uint8Array((1 << 20) + 1)]) {
     await assert.rejects(cache.set('k', value), { ...tooLarge, name: 'CacheConnectionError' });
-    await assert.rejects(
-      cache.getOrSet('k', () => value),
-      tooLarge,
-    );
+    // It has been loaded, so its caller gets it.
+    assert.equal(await cache.getOrSet('k', () => value), value);
   }
   assert.equal(await cache.get('k'), undefined);
   // Many long ones at once share no frame that is too long.

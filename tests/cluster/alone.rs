@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use tidecache::Instant;
 use tidecache::cluster::{
-    Action, Config, Consistency, Coordinator, Error, Input, NodeConfig, NodeState, Now, Outcome,
-    Output, QuorumError, Request, Why,
+    Action, ClientRequest, Config, Consistency, Coordinator, Error, Input, NodeConfig, NodeState,
+    Now, Outcome, Output, Purpose, QuorumError,
 };
-use tidecache::wire::{Held, Reply, Request as Message, Version};
+use tidecache::wire::{ReplicaRecord, Reply, Request as Message, Version};
 
 pub(crate) const WALL_MS: u64 = 1_700_000_000_000;
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(1);
@@ -16,7 +16,7 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) struct Alone {
     pub(crate) coordinator: Coordinator,
     pub(crate) ms: u64,
-    pub(crate) sent: Vec<(u32, u64, Why, Message)>,
+    pub(crate) sent: Vec<(u32, u64, Purpose, Message)>,
     pub(crate) sent_at: Vec<u64>,
     pub(crate) done: Vec<(u64, Outcome)>,
     pub(crate) dropped: Vec<Vec<u8>>,
@@ -64,7 +64,7 @@ impl Alone {
     }
 
     pub(crate) fn ask(&mut self, id: u64, action: Action) {
-        self.handle(Input::Request(Request { id, timeout: TIMEOUT, action }));
+        self.handle(Input::Request(ClientRequest { id, timeout: TIMEOUT, action }));
     }
 
     pub(crate) fn get(&mut self, id: u64, consistency: Consistency) {
@@ -79,7 +79,7 @@ impl Alone {
     }
 
     /// Returns how many messages of a kind were sent.
-    pub(crate) fn count(&self, why: Why) -> usize {
+    pub(crate) fn count(&self, why: Purpose) -> usize {
         self.sent.iter().filter(|sent| sent.2 == why).count()
     }
 
@@ -124,5 +124,5 @@ pub(crate) fn version(ms: u64) -> Version {
 
 pub(crate) fn held(ms: u64) -> Reply {
     let (version, value) = (version(ms), Some(b"value".to_vec()));
-    Reply::Held(Held { version, expires_at_ms: WALL_MS + 60_000, flags: 0, value })
+    Reply::Held(ReplicaRecord { version, expires_at_ms: WALL_MS + 60_000, flags: 0, value })
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidecache::cluster::{Action, Consistency, Error, Input, Outcome, Quorum, Rules, Why};
+use tidecache::cluster::{Action, Consistency, Error, Input, Outcome, Purpose, Quorum, Rules};
 use tidecache::wire::Reply;
 
 use super::alone::{Alone, TIMEOUT, held};
@@ -11,11 +11,8 @@ use super::sim::plan::Plan;
 use super::sim::world::World;
 use super::{KEY, is_hit, is_stored, put, three};
 
-/// A program that begins a thousand operations at once expects all of them to work.
-#[test]
-fn whatever_is_begun_at_once_waits_for_its_turn() {
-    let mut world = three();
-    assert!(is_stored(&put(&mut world, 0)));
+/// Begins a thousand reads and a thousand writes of one key at once, and returns their numbers.
+fn burst(world: &mut World) -> (Vec<usize>, Vec<usize>) {
     let get = Action::Get { key: KEY.to_vec(), consistency: Consistency::Quorum };
     let reads: Vec<usize> = (0..1_000).map(|_| world.request(0, get.clone())).collect();
     let writes: Vec<usize> = (0..1_000)
@@ -25,12 +22,42 @@ fn whatever_is_begun_at_once_waits_for_its_turn() {
             world.request(0, Action::Put { key: KEY.to_vec(), value, flags: 0, ttl })
         })
         .collect();
+    (reads, writes)
+}
+
+/// A program that begins a thousand operations at once expects all of them to work.
+#[test]
+fn whatever_is_begun_at_once_waits_for_its_turn() {
+    let mut world = three();
+    assert!(is_stored(&put(&mut world, 0)));
+    let (reads, writes) = burst(&mut world);
     world.run_for(1_100);
     assert_eq!(world.history.violations, Vec::<String>::new());
     let outcome = |id: &usize| world.history.ops[*id].outcome.clone().expect("it has ended");
     assert!(reads.iter().all(|id| is_hit(&outcome(id))));
     assert!(writes.iter().all(|id| is_stored(&outcome(id))));
     assert_eq!(world.clients[0].coordinator.stats().busy, 0);
+}
+
+/// What waited for the lost node goes to the others, which have much to answer already.
+#[test]
+fn a_burst_loses_nothing_when_one_node_is_lost_before_it_or_during_it() {
+    for is_before in [true, false] {
+        let mut world = three();
+        assert!(is_stored(&put(&mut world, 0)));
+        if is_before {
+            world.crash(0);
+            world.run_for(50);
+        }
+        let (reads, writes) = burst(&mut world);
+        if !is_before {
+            world.crash(0);
+        }
+        world.run_for(1_100);
+        let outcome = |id: &usize| world.history.ops[*id].outcome.clone().expect("it has ended");
+        assert_eq!(reads.iter().filter(|id| !is_hit(&outcome(id))).count(), 0, "{is_before}");
+        assert_eq!(writes.iter().filter(|id| !is_stored(&outcome(id))).count(), 0, "{is_before}");
+    }
 }
 
 /// Two silent nodes of seven have all that they can have under way: other keys do not wait.
@@ -86,7 +113,7 @@ fn put_long(alone: &mut Alone, id: u64, kib: usize) {
 
 /// Has three nodes answer the write that was the `nth` to begin.
 fn apply(alone: &mut Alone, nth: usize) {
-    let writes = alone.sent.iter().filter(|sent| sent.2 == Why::Write);
+    let writes = alone.sent.iter().filter(|sent| sent.2 == Purpose::Write);
     let asked: Vec<(u32, u64)> =
         writes.skip(3 * nth).take(3).map(|sent| (sent.0, sent.1)).collect();
     for (node, id) in asked {
@@ -101,13 +128,13 @@ fn a_megabyte_of_values_is_under_way_to_a_node_and_the_longest_goes_alone() {
     put_long(&mut alone, 4, 1024);
     put_long(&mut alone, 5, 1);
     for (nth, begun) in [2, 3, 4, 4, 5, 6].into_iter().enumerate() {
-        assert_eq!(alone.count(Why::Write), begun * 3, "after {nth}");
+        assert_eq!(alone.count(Purpose::Write), begun * 3, "after {nth}");
         apply(&mut alone, nth);
     }
     assert_eq!(alone.done.len(), 6);
     (6..9).for_each(|id| put_long(&mut alone, id, 1024));
     alone.get(9, Consistency::Quorum);
-    assert_eq!(alone.count(Why::Read), 2, "a read has nothing to wait for");
+    assert_eq!(alone.count(Purpose::Read), 2, "a read has nothing to wait for");
 }
 
 /// Else a short value that was set later would be there first, and be overwritten.
@@ -116,7 +143,7 @@ fn a_write_does_not_overtake_the_values_that_wait() {
     let mut alone = Alone::greeted(3, 0);
     (0..3).for_each(|id| put_long(&mut alone, id, 600));
     alone.ask(3, Action::Delete { key: b"k".to_vec() });
-    assert_eq!(alone.count(Why::Write), 3);
+    assert_eq!(alone.count(Purpose::Write), 3);
 }
 
 #[test]

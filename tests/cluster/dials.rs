@@ -1,6 +1,6 @@
 //! Lost links that are tried again for who needs them.
 
-use tidecache::cluster::{Action, Cause, Consistency, Input, NodeState, Outcome, Why};
+use tidecache::cluster::{Action, Cause, Consistency, Input, NodeState, Outcome, Purpose};
 use tidecache::wire::Reply;
 
 use super::alone::{Alone, TIMEOUT, held};
@@ -36,9 +36,9 @@ fn a_call_without_a_quorum_has_lost_links_dialed_once_and_waits() {
     assert_eq!(alone.states()[0], NodeState::Down);
     alone.answer_last(2, held(0));
     assert_eq!(alone.done, []);
-    let writes = alone.count(Why::Write);
+    let writes = alone.count(Purpose::Write);
     alone.greet(0);
-    assert_eq!(alone.count(Why::Write), writes + 1, "what has waited is sent");
+    assert_eq!(alone.count(Purpose::Write), writes + 1, "what has waited is sent");
 }
 
 #[test]

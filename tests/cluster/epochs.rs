@@ -1,6 +1,6 @@
 //! What a new epoch does with what is under way.
 
-use tidecache::cluster::{Action, ConfigError, Consistency, Input, NodeState, Outcome, Why};
+use tidecache::cluster::{Action, ConfigError, Consistency, Input, NodeState, Outcome, Purpose};
 use tidecache::wire::{Reply, Request as Message};
 
 use super::alone::{Alone, TIMEOUT, config, held};
@@ -20,8 +20,8 @@ fn a_new_epoch_begins_requests_anew_with_what_is_left_of_their_time() {
     alone.greet(0);
     let greeting = Message::Hello { epoch: 2, pushes: true };
     assert_eq!(alone.sent.iter().filter(|sent| sent.3 == greeting).count(), 1);
-    assert_eq!((alone.count(Why::Read), alone.count(Why::Write)), (1, 1));
-    let write = alone.sent.iter().find(|sent| sent.2 == Why::Write).expect("it is sent").1;
+    assert_eq!((alone.count(Purpose::Read), alone.count(Purpose::Write)), (1, 1));
+    let write = alone.sent.iter().find(|sent| sent.2 == Purpose::Write).expect("it is sent").1;
     alone.handle(Input::Reply { node: 0, id: write, reply: Reply::Applied });
     alone.ms += 600;
     alone.handle(Input::Wake);

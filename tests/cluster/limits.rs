@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidecache::cluster::{Action, Cause, Consistency, Error, Input, Outcome, Why};
+use tidecache::cluster::{Action, Cause, Consistency, Error, Input, Outcome, Purpose};
 use tidecache::wire::Reply;
 
 use super::alone::{Alone, TIMEOUT, WALL_MS, held, hello_of};
@@ -37,7 +37,7 @@ fn one_node_that_allows_nothing_fails_no_call() {
         assert!(alone.sent.iter().all(|sent| sent.0 != odd as u32), "it is sent nothing too long");
         let open: Vec<_> = alone.sent.iter().map(|sent| (sent.0, sent.1, sent.2)).collect();
         for (node, id, why) in open {
-            let reply = if why == Why::Write { Reply::Applied } else { held(0) };
+            let reply = if why == Purpose::Write { Reply::Applied } else { held(0) };
             alone.handle(Input::Reply { node, id, reply });
         }
         assert!(matches!(alone.done[0], (1, Outcome::Stored { .. })), "{:?}", alone.done);
@@ -75,10 +75,10 @@ fn what_waits_for_a_greeting_that_allows_less_is_not_sent() {
     let greeting = alone.sent.iter().find(|sent| sent.0 == 1).expect("it is greeted").1;
     let reply = hello_of(WALL_MS, 1, 5_000);
     alone.handle(Input::Reply { node: 1, id: greeting, reply });
-    assert!(alone.sent.iter().all(|sent| sent.0 != 1 || sent.2 == Why::Hello));
+    assert!(alone.sent.iter().all(|sent| sent.0 != 1 || sent.2 == Purpose::Hello));
     alone.greet(2);
     for node in [0, 2] {
-        let write = alone.sent.iter().find(|sent| sent.0 == node && sent.2 == Why::Write);
+        let write = alone.sent.iter().find(|sent| sent.0 == node && sent.2 == Purpose::Write);
         let id = write.expect("it is sent").1;
         alone.handle(Input::Reply { node, id, reply: Reply::Applied });
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidecache::cluster::{Action, Cause, Consistency, Error, Input, NodeState, Outcome, Why};
+use tidecache::cluster::{Action, Cause, Consistency, Error, Input, NodeState, Outcome, Purpose};
 use tidecache::wire::{Reply, Version};
 
 use super::alone::{Alone, TIMEOUT, WALL_MS, held, hello};
@@ -16,7 +16,7 @@ fn a_request_waits_for_the_links_that_are_on_their_way_up() {
     alone.greet(1);
     alone.greet(2);
     for node in 0..3 {
-        if alone.sent.iter().any(|sent| sent.0 == node && sent.2 == Why::Read) {
+        if alone.sent.iter().any(|sent| sent.0 == node && sent.2 == Purpose::Read) {
             alone.answer_last(node, held(0));
         }
     }
@@ -48,14 +48,14 @@ fn a_greeting_that_is_refused_fails_what_waits_for_it_with_its_cause() {
         let mut alone = Alone::new(1, 0);
         alone.greet(0);
         alone.handle(Input::Up { node: 0 });
-        let greetings = alone.count(Why::Hello);
+        let greetings = alone.count(Purpose::Hello);
         let greeting = alone.sent.last().expect("it was greeted").1;
         alone.get(1, Consistency::Quorum);
         let reply = Reply::Refused { reason: reason.to_vec() };
         alone.handle(Input::Reply { node: 0, id: greeting, reply });
         assert_eq!(alone.only_failure().causes[0].cause, cause);
         assert_eq!(alone.states(), [NodeState::Down]);
-        assert_eq!(alone.count(Why::Hello), greetings, "it is not asked again and again");
+        assert_eq!(alone.count(Purpose::Hello), greetings, "it is not asked again and again");
     }
 }
 
@@ -100,11 +100,11 @@ fn a_link_that_is_slow_for_all_is_greeted_in_the_end() {
 fn a_burst_of_requests_asks_for_the_time_once() {
     let mut alone = Alone::greeted(3, 0);
     alone.ms += 31_000;
-    let before = alone.count(Why::Hello);
+    let before = alone.count(Purpose::Hello);
     for id in 0..50 {
         alone.get(id, Consistency::One);
     }
-    assert_eq!(alone.count(Why::Hello) - before, 3, "each node once");
+    assert_eq!(alone.count(Purpose::Hello) - before, 3, "each node once");
 }
 
 #[test]
@@ -113,14 +113,14 @@ fn a_full_link_and_one_with_too_much_under_way_are_asked_for_nothing_more() {
     for id in 0..256 {
         alone.get(id, Consistency::Quorum);
     }
-    assert_eq!(alone.count(Why::Read), 192, "those that have begun may need another message");
+    assert_eq!(alone.count(Purpose::Read), 192, "those that have begun may need another message");
     alone.answer_last(0, held(0));
-    assert_eq!((alone.count(Why::Read), alone.done.len()), (193, 1));
+    assert_eq!((alone.count(Purpose::Read), alone.done.len()), (193, 1));
     alone.handle(Input::Congested { node: 0, is_full: true });
     alone.answer_last(0, held(0));
-    assert_eq!((alone.count(Why::Read), alone.done.len()), (193, 2));
+    assert_eq!((alone.count(Purpose::Read), alone.done.len()), (193, 2));
     alone.handle(Input::Congested { node: 0, is_full: false });
-    assert_eq!(alone.count(Why::Read), 194);
+    assert_eq!(alone.count(Purpose::Read), 194);
     alone.handle(Input::Congested { node: 0, is_full: true });
     alone.done.clear();
     alone.ms += 1_000;
@@ -149,12 +149,12 @@ fn an_answer_to_an_earlier_read_of_a_load_is_not_taken_for_one_to_a_later() {
     let third = alone.sent.last().expect("the silent one is replaced").0;
     alone.answer_last(third, forgot());
     let (lender, ..) = *alone.sent.last().expect("a lease is asked for");
-    assert_eq!(alone.count(Why::Lease), 1);
+    assert_eq!(alone.count(Purpose::Lease), 1);
     alone.answer_last(lender, Reply::Denied { until_ms: u64::MAX });
     alone.sent.clear();
     alone.ms += 70;
     alone.handle(Input::Wake);
-    assert_eq!(alone.count(Why::Read), 2, "it reads again");
+    assert_eq!(alone.count(Purpose::Read), 2, "it reads again");
     alone.handle(Input::Reply { node: silent, id: question, reply: held(0) });
     let (node, ..) = alone.sent[1];
     alone.answer_last(node, held(0));
@@ -174,10 +174,10 @@ fn a_replica_whose_clock_is_behind_gets_the_write_in_the_end() {
     alone.answer_last(0, Reply::Applied);
     alone.answer_last(1, Reply::Applied);
     assert!(matches!(alone.done[..], [(1, Outcome::Stored { .. })]));
-    assert_eq!(alone.count(Why::Write), 3);
+    assert_eq!(alone.count(Purpose::Write), 3);
     alone.ms += 21;
     alone.handle(Input::Wake);
-    assert_eq!(alone.count(Why::Write), 4);
+    assert_eq!(alone.count(Purpose::Write), 4);
     alone.answer_last(2, Reply::Applied);
     assert_eq!(alone.coordinator.load(), [0, 0, 0]);
 }
@@ -190,14 +190,14 @@ fn a_hint_that_comes_too_early_is_brought_again_after_a_while() {
     alone.answer_last(0, Reply::Applied);
     alone.answer_last(1, Reply::Applied);
     alone.greet(2);
-    assert_eq!(alone.count(Why::Hint), 1);
+    assert_eq!(alone.count(Purpose::Hint), 1);
     alone.answer_last(2, Reply::Clock { wall_ms: WALL_MS - 600 });
     alone.ms += 10;
     alone.handle(Input::Wake);
-    assert_eq!(alone.count(Why::Hint), 1, "not again and again");
+    assert_eq!(alone.count(Purpose::Hint), 1, "not again and again");
     alone.ms += 1_000;
     alone.handle(Input::Wake);
-    assert_eq!(alone.count(Why::Hint), 2);
+    assert_eq!(alone.count(Purpose::Hint), 2);
     alone.answer_last(2, Reply::Applied);
     assert_eq!(alone.coordinator.load(), [0, 0, 0]);
 }
@@ -218,14 +218,14 @@ fn a_hint_that_is_refused_is_not_brought_again_at_once() {
         for _ in 0..10 {
             alone.answer_last(2, reply.clone());
         }
-        assert_eq!(alone.count(Why::Hint), 1, "{reply:?}");
+        assert_eq!(alone.count(Purpose::Hint), 1, "{reply:?}");
         alone.ms += 1_000;
         alone.handle(Input::Wake);
-        assert_eq!((alone.count(Why::Hint), alone.coordinator.load()[2]), (brought, 0));
+        assert_eq!((alone.count(Purpose::Hint), alone.coordinator.load()[2]), (brought, 0));
         alone.answer_last(2, reply.clone());
         alone.ms += 999;
         alone.handle(Input::Wake);
-        assert_eq!(alone.count(Why::Hint), brought, "{reply:?}");
+        assert_eq!(alone.count(Purpose::Hint), brought, "{reply:?}");
         assert_eq!(alone.coordinator.load()[0], left);
     }
 }
@@ -253,7 +253,7 @@ fn a_node_that_turns_slow_is_asked_last_before_it_has_answered() {
     let (slow, ..) = *alone.sent.last().expect("one is asked");
     alone.ms += 20;
     alone.handle(Input::Wake);
-    assert_eq!(alone.count(Why::Hedge), 1);
+    assert_eq!(alone.count(Purpose::Hedge), 1);
     alone.get(61, Consistency::One);
     let (next, ..) = *alone.sent.last().expect("one is asked");
     assert_ne!(next, slow);

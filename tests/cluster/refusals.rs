@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidecache::cluster::{Action, Cause, Consistency, Input, Outcome, QuorumError, Why};
+use tidecache::cluster::{Action, Cause, Consistency, Input, Outcome, Purpose, QuorumError};
 use tidecache::wire::Reply;
 
 use super::alone::{Alone, TIMEOUT, WALL_MS, cold, held, hello};
@@ -91,7 +91,7 @@ fn a_client_that_one_node_refuses_for_its_nodes_asks_nothing_of_any() {
     assert!(!alone.coordinator.is_apart());
     alone.done.clear();
     alone.ask(9, Action::Delete { key: b"k".to_vec() });
-    assert_eq!((alone.count(Why::Write), alone.done.len()), (3, 0));
+    assert_eq!((alone.count(Purpose::Write), alone.done.len()), (3, 0));
 }
 
 /// So it is with ports, which could not be had again.
@@ -100,12 +100,12 @@ fn a_node_that_refuses_a_client_over_a_link_that_stays_is_greeted_with_the_next_
     let mut alone = Alone::new(1, 0);
     alone.handle(Input::Up { node: 0 });
     alone.answer_last(0, Reply::Refused { reason: b"NODES others".to_vec() });
-    let greetings = alone.count(Why::Hello);
+    let greetings = alone.count(Purpose::Hello);
     for id in 1..4 {
         alone.get(id, Consistency::Quorum);
     }
     assert_eq!(alone.done.len(), 3, "each fails at once");
-    assert_eq!(alone.count(Why::Hello), greetings + 1, "one greeting is under way");
+    assert_eq!(alone.count(Purpose::Hello), greetings + 1, "one greeting is under way");
     alone.answer_last(0, hello(WALL_MS));
     alone.get(4, Consistency::Quorum);
     alone.answer_last(0, held(0));
@@ -171,5 +171,5 @@ fn a_node_that_has_just_started_says_when_it_takes_every_write() {
     alone.ms += 451;
     assert_eq!(alone.coordinator.warm_at(alone.now()), None);
     alone.ask(1, Action::Put { key: b"k".to_vec(), value: vec![], flags: 0, ttl: TIMEOUT });
-    assert_eq!(alone.count(Why::Write), 3);
+    assert_eq!(alone.count(Purpose::Write), 3);
 }

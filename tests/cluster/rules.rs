@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tidecache::cluster::{
-    Action, Config, Consistency, Coordinator, Input, Outcome, Quorum, Ticket, Why,
+    Action, Config, Consistency, Coordinator, Input, LoadLease, Outcome, Purpose, Quorum,
 };
 use tidecache::wire::{Reply, Request as Message, Version};
 
@@ -15,7 +15,7 @@ fn put(alone: &mut Alone, id: u64) {
 
 /// Returns the version of the last write to `node`.
 fn written(alone: &Alone, node: u32) -> Version {
-    let last = alone.sent.iter().rfind(|sent| sent.0 == node && sent.2 == Why::Write);
+    let last = alone.sent.iter().rfind(|sent| sent.0 == node && sent.2 == Purpose::Write);
     match &last.expect("it was sent one").3 {
         Message::Put { version, .. } => *version,
         other => unreachable!("{other:?} is no put"),
@@ -32,7 +32,7 @@ fn a_floor_is_not_observed_while_the_others_make_a_quorum() {
     alone.answer_last(2, Reply::Forgot { floor });
     alone.answer_last(0, Reply::Superseded { version: version(3) });
     alone.answer_last(1, Reply::Superseded { version: version(4) });
-    assert_eq!(alone.count(Why::Write), 6, "a second round");
+    assert_eq!(alone.count(Purpose::Write), 6, "a second round");
     assert!((version(4)..floor).contains(&written(&alone, 0)), "{:?}", written(&alone, 0));
     put(&mut alone, 2);
     assert!(written(&alone, 0) < floor, "nor is it later");
@@ -45,7 +45,7 @@ fn a_floor_is_observed_if_there_is_no_quorum_without_its_node() {
     put(&mut alone, 1);
     let floor = version(400);
     alone.answer_last(2, Reply::Forgot { floor });
-    assert_eq!(alone.count(Why::Write), 2, "the third may yet answer");
+    assert_eq!(alone.count(Purpose::Write), 2, "the third may yet answer");
     alone.answer_last(0, Reply::Applied);
     assert!(written(&alone, 2) > floor, "{:?}", written(&alone, 2));
 }
@@ -58,11 +58,11 @@ fn a_third_of_the_deadline_is_as_long_as_the_first_round_waits() {
     alone.answer_last(1, Reply::Superseded { version: version(3) });
     alone.ms += 333;
     alone.handle(Input::Wake);
-    assert_eq!(alone.count(Why::Write), 3, "the third node may make it");
+    assert_eq!(alone.count(Purpose::Write), 3, "the third node may make it");
     alone.ms += 1;
     assert!(alone.coordinator.deadline() <= Some(alone.now().instant));
     alone.handle(Input::Wake);
-    assert_eq!(alone.count(Why::Write), 6);
+    assert_eq!(alone.count(Purpose::Write), 6);
     alone.answer_last(0, Reply::Applied);
     alone.answer_last(1, Reply::Applied);
     assert!(matches!(alone.done[..], [(1, Outcome::Stored { rounds: 2, .. })]));
@@ -78,10 +78,10 @@ fn a_floor_that_rises_during_a_round_costs_one_more() {
         alone.answer_last(0, Reply::Applied);
         let floor = Version::new(written(&alone, 1).ms() + 10, 0, 9);
         alone.answer_last(1, Reply::Forgot { floor });
-        assert_eq!(alone.count(Why::Write), 3 * round, "the third node may make it");
+        assert_eq!(alone.count(Purpose::Write), 3 * round, "the third node may make it");
         alone.ms = ends_ms;
         alone.handle(Input::Wake);
-        assert_eq!(alone.count(Why::Write), 3 * round + 3);
+        assert_eq!(alone.count(Purpose::Write), 3 * round + 3);
         assert!(written(&alone, 1) > floor);
     }
     alone.answer_last(0, Reply::Applied);
@@ -103,7 +103,7 @@ fn a_read_of_half_the_replicas_waits_for_no_repair() {
         let [first, second] = [0, 1].map(|at: usize| alone.sent[at].0);
         alone.answer_last(first, held(5));
         alone.answer_last(second, held(2));
-        assert_eq!(alone.count(Why::Repair), 1);
+        assert_eq!(alone.count(Purpose::Repair), 1);
         assert_eq!(alone.done.is_empty(), waits, "{read} of {replicas}");
         alone.answer_last(second, Reply::Applied);
         assert!(matches!(alone.done[..], [(1, Outcome::Hit(_))]));
@@ -116,7 +116,7 @@ fn what_was_loaded_lives_from_when_it_is_stored() {
     let day_ms = 86_400_000;
     for (ttl_ms, ends_ms) in [(100, 250), (day_ms, day_ms), (day_ms - 50, day_ms)] {
         let mut alone = Alone::greeted(3, 0);
-        let ticket = Ticket { key: b"k".to_vec(), version: version(0) };
+        let ticket = LoadLease { key: b"k".to_vec(), version: version(0) };
         alone.ms = 150;
         let ttl = Duration::from_millis(ttl_ms);
         alone.ask(1, Action::Fill { ticket, value: vec![], flags: 0, ttl });
@@ -135,12 +135,12 @@ fn the_next_replica_lends_what_the_first_one_cannot() {
         let replicas = alone.coordinator.replicas(b"k");
         alone.ask(1, Action::Load { key: b"k".to_vec() });
         for &node in &replicas {
-            if alone.sent.iter().any(|sent| sent.0 == node && sent.2 == Why::Read) {
+            if alone.sent.iter().any(|sent| sent.0 == node && sent.2 == Purpose::Read) {
                 alone.answer_last(node, Reply::Forgot { floor: Version::ZERO });
             }
         }
         let lenders = |alone: &Alone| -> Vec<u32> {
-            alone.sent.iter().filter(|sent| sent.2 == Why::Lease).map(|sent| sent.0).collect()
+            alone.sent.iter().filter(|sent| sent.2 == Purpose::Lease).map(|sent| sent.0).collect()
         };
         assert_eq!(lenders(&alone), replicas[..1]);
         if is_silent {
@@ -168,7 +168,7 @@ fn whoever_is_denied_a_lease_asks_ever_less_often_and_when_it_ends() {
             leases = at + 1;
             let (node, id, why, _) = alone.sent[at].clone();
             let reply = match why {
-                Why::Lease => Reply::Denied { until_ms },
+                Purpose::Lease => Reply::Denied { until_ms },
                 _ => Reply::Forgot { floor: Version::ZERO },
             };
             asked_at = alone.ms;
@@ -177,11 +177,90 @@ fn whoever_is_denied_a_lease_asks_ever_less_often_and_when_it_ends() {
         alone.ms += 1;
         alone.handle(Input::Wake);
     }
-    assert!((4..=14).contains(&alone.count(Why::Lease)), "{}", alone.count(Why::Lease));
+    assert!((4..=14).contains(&alone.count(Purpose::Lease)), "{}", alone.count(Purpose::Lease));
     assert!(
         (471..=480).contains(&asked_at),
         "it ended at 471, the last question was at {asked_at}"
     );
+}
+
+/// Eight processes that need one report ask the database for it once, however long it takes.
+#[test]
+fn a_load_waits_for_another_one_as_long_as_its_lease_is_renewed() {
+    let mut alone = Alone::greeted(3, 0);
+    alone.sent.clear();
+    alone.ask(1, Action::Load { key: b"k".to_vec() });
+    let mut at = 0;
+    while alone.done.is_empty() && alone.ms < 20_000 {
+        while let Some((node, id, why, _)) = alone.sent.get(at).cloned() {
+            at += 1;
+            let until_ms = WALL_MS + alone.ms + 1_500;
+            let reply = match why {
+                Purpose::Hello => hello(WALL_MS + alone.ms),
+                Purpose::Lease if alone.ms < 9_000 => Reply::Denied { until_ms },
+                Purpose::Lease => Reply::Granted,
+                _ if alone.ms < 9_000 => Reply::Forgot { floor: Version::ZERO },
+                _ => held(0),
+            };
+            alone.handle(Input::Reply { node, id, reply });
+        }
+        alone.ms += 5;
+        alone.handle(Input::Wake);
+    }
+    assert!(matches!(alone.done[..], [(1, Outcome::Hit(_))]), "{:?}", alone.done);
+    assert!((9_000..9_300).contains(&alone.ms), "{}", alone.ms);
+}
+
+/// The first one may be lost while the load runs.
+#[test]
+fn a_lease_is_renewed_on_all_replicas() {
+    let mut alone = Alone::greeted(3, 0);
+    alone.ask(1, Action::Renew { key: b"k".to_vec() });
+    let renews = |sent: &&(u32, u64, Purpose, Message)| {
+        matches!(sent.3, Message::Lease { ttl_ms: 2_000, .. })
+    };
+    assert_eq!(alone.sent.iter().filter(renews).count(), 3);
+    assert_eq!(alone.done, [(1, Outcome::Released)]);
+}
+
+/// The value was stored, and the lease given back, between its last read and its question.
+#[test]
+fn whoever_has_waited_for_a_load_reads_again_before_it_loads() {
+    for is_stored in [true, false] {
+        let mut alone = Alone::greeted(3, 0);
+        alone.sent.clear();
+        alone.ask(1, Action::Load { key: b"k".to_vec() });
+        let (mut at, mut leases, mut released) = (0, 0, 0);
+        while alone.ms < 400 {
+            while let Some((node, id, why, _)) = alone.sent.get(at).cloned() {
+                at += 1;
+                let reply = match why {
+                    Purpose::Lease if !alone.done.is_empty() => {
+                        released += 1;
+                        Reply::Granted
+                    }
+                    Purpose::Lease if leases == 0 => {
+                        leases += 1;
+                        Reply::Denied { until_ms: u64::MAX }
+                    }
+                    Purpose::Lease => {
+                        leases += 1;
+                        Reply::Granted
+                    }
+                    _ if leases == 2 && is_stored => held(0),
+                    _ => Reply::Forgot { floor: Version::ZERO },
+                };
+                alone.handle(Input::Reply { node, id, reply });
+            }
+            alone.ms += 1;
+            alone.handle(Input::Wake);
+        }
+        match &alone.done[..] {
+            [(1, Outcome::Hit(_))] => assert!(is_stored && released == 3, "{released} know of it"),
+            [(1, Outcome::Load(_))] => assert!(!is_stored && released == 0),
+            done => panic!("{done:?}"),
+        }
+    }
 }
 
 /// Whoever only reads hears of the node that is asked last by greetings alone.
@@ -192,7 +271,7 @@ fn a_node_that_was_slow_once_is_asked_again_by_who_only_reads() {
     for id in 0..200 {
         alone.sent.clear();
         alone.get(id, Consistency::Quorum);
-        if alone.sent.iter().any(|sent| Some(sent.0) == slow && sent.2 == Why::Read) {
+        if alone.sent.iter().any(|sent| Some(sent.0) == slow && sent.2 == Purpose::Read) {
             assert!(alone.ms > 31_000, "it was slow a moment ago");
             return;
         }
@@ -200,7 +279,7 @@ fn a_node_that_was_slow_once_is_asked_again_by_who_only_reads() {
         let mut sent = alone.sent.clone();
         let late = (id == 30).then(|| sent.remove(0));
         for (node, id, why, _) in sent {
-            let reply = if why == Why::Hello { hello(WALL_MS + alone.ms) } else { held(0) };
+            let reply = if why == Purpose::Hello { hello(WALL_MS + alone.ms) } else { held(0) };
             alone.handle(Input::Reply { node, id, reply });
         }
         if let Some((node, id, ..)) = late {

@@ -3,21 +3,21 @@
 use std::time::Duration;
 
 use tidecache::Instant;
-use tidecache::cluster::{Action, Consistency, Input, NodeState, Now, Outcome, Ticket, Why};
+use tidecache::cluster::{Action, Consistency, Input, LoadLease, NodeState, Now, Outcome, Purpose};
 use tidecache::wire::Reply;
 
 use super::alone::{Alone, TIMEOUT, WALL_MS, held, version};
 
 /// Returns the nodes that were last asked for a value.
 fn readers(alone: &Alone) -> Vec<u32> {
-    alone.sent.iter().filter(|sent| sent.2 == Why::Read).map(|sent| sent.0).collect()
+    alone.sent.iter().filter(|sent| sent.2 == Purpose::Read).map(|sent| sent.0).collect()
 }
 
 /// Whoever waits for the loaded value waits for this too.
 #[test]
 fn a_fill_that_one_node_refuses_waits_a_third_of_its_time_for_a_silent_one() {
     let mut alone = Alone::greeted(3, 0);
-    let ticket = Ticket { key: b"k".to_vec(), version: version(0) };
+    let ticket = LoadLease { key: b"k".to_vec(), version: version(0) };
     alone.ask(1, Action::Fill { ticket, value: vec![], flags: 0, ttl: TIMEOUT });
     alone.answer_last(0, Reply::Applied);
     alone.answer_last(1, Reply::Superseded { version: version(1) });
@@ -39,10 +39,10 @@ fn a_read_whose_repair_one_node_refuses_is_a_miss_while_another_is_silent() {
     let third = 3 - first - second;
     alone.answer_last(first, held(5));
     alone.answer_last(second, held(2));
-    assert_eq!(alone.count(Why::Repair), 1);
+    assert_eq!(alone.count(Purpose::Repair), 1);
     alone.ms += 250;
     alone.handle(Input::Wake);
-    assert_eq!(alone.count(Why::Repair), 2);
+    assert_eq!(alone.count(Purpose::Repair), 2);
     alone.answer_last(third, Reply::Forgot { floor: version(9) });
     assert_eq!(alone.done, [(1, Outcome::Miss)]);
 }
@@ -84,7 +84,7 @@ fn an_ack_that_is_handled_after_the_deadline_by_either_clock_does_not_count() {
         let instant = Instant::ORIGIN + Duration::from_millis(monotonic_ms);
         let now = Now { instant, wall_ms: WALL_MS + wall_ms };
         for (node, id, why, _) in alone.sent.clone() {
-            if why == Why::Write {
+            if why == Purpose::Write {
                 alone.coordinator.handle(now, Input::Reply { node, id, reply: Reply::Applied });
             }
         }

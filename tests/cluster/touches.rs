@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidecache::cluster::{Action, Input, Outcome, Why};
+use tidecache::cluster::{Action, Input, Outcome, Purpose};
 use tidecache::wire::{Reply, Version};
 
 use super::alone::{Alone, WALL_MS, held, version};
@@ -55,7 +55,7 @@ fn a_value_that_one_replica_evicted_is_touched_while_another_is_silent() {
 
 /// Returns the nodes that were asked for the value.
 fn readers(alone: &Alone) -> Vec<u32> {
-    alone.sent.iter().filter(|sent| sent.2 == Why::Read).map(|sent| sent.0).collect()
+    alone.sent.iter().filter(|sent| sent.2 == Purpose::Read).map(|sent| sent.0).collect()
 }
 
 /// The third might still make it a yes, but not for longer than a quarter of the time.

@@ -1,7 +1,7 @@
 //! What was promised, kept so that worlds which differ only in their past are one state: sets of
 //! requests instead of times.
 
-use tidecache::cluster::{Know, Outcome};
+use tidecache::cluster::{KnownVersion, Outcome};
 use tidecache::wire::Version;
 
 /// The requests so far.
@@ -70,7 +70,7 @@ impl History {
     }
 
     /// Notes what a replica knows: it never falls, not even over a restart.
-    pub(crate) fn note_known(&mut self, node: usize, know: Know) {
+    pub(crate) fn note_known(&mut self, node: usize, know: KnownVersion) {
         if know.version() < self.known[node] {
             self.wrong.push(format!("node {node} knew {:?}, now {know:?}", self.known[node]));
         }

@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use tidecache::Instant;
 use tidecache::cluster::{
-    Config, Coordinator, Input, Know, NodeConfig, Now, Outcome, Output, Replica, ReplicaConfig,
-    Rules,
+    Config, Coordinator, Input, KnownVersion, NodeConfig, Now, Outcome, Output, Replica,
+    ReplicaConfig, Rules,
 };
 use tidecache::wire::{Reply, Request as Message};
 
@@ -118,12 +118,12 @@ impl Node {
         &self,
         wall_ms: u64,
         message: &Letter<Message>,
-    ) -> (Arc<Self>, (Letter<Reply>, Know)) {
+    ) -> (Arc<Self>, (Letter<Reply>, KnownVersion)) {
         let step = (self.digest, wall_ms, message.digest);
         NODES.after(step, || self.walk(wall_ms, message.body.as_ref().clone()))
     }
 
-    fn walk(&self, wall_ms: u64, message: Message) -> (Arc<Self>, (Letter<Reply>, Know)) {
+    fn walk(&self, wall_ms: u64, message: Message) -> (Arc<Self>, (Letter<Reply>, KnownVersion)) {
         let mut replica = self.replica();
         let mut after = self.clone();
         after.inputs.push((wall_ms, message.clone()));
@@ -133,7 +133,7 @@ impl Node {
     }
 
     /// Returns what it knows of the one key.
-    pub(crate) fn know(&self) -> Know {
+    pub(crate) fn know(&self) -> KnownVersion {
         self.replica().know(self.started_ms, KEY)
     }
 
@@ -200,7 +200,7 @@ impl<Part, Effect: Clone> Walked<Part, Effect> {
 }
 
 static CLIENTS: Walked<Client, Arc<[Did]>> = Walked::new();
-static NODES: Walked<Node, (Letter<Reply>, Know)> = Walked::new();
+static NODES: Walked<Node, (Letter<Reply>, KnownVersion)> = Walked::new();
 
 /// Returns the hash of all that the fields of `value` say.
 fn digest_of(value: &impl Debug) -> [u64; 2] {

@@ -5,7 +5,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidecache::cluster::{Action, Consistency, Input, Know, Request, Rules};
+use tidecache::cluster::{Action, ClientRequest, Consistency, Input, KnownVersion, Rules};
 use tidecache::wire::{Reply, Request as Message};
 
 use super::history::History;
@@ -199,7 +199,7 @@ impl World {
             Do::Get => Action::Get { key, consistency: Consistency::Quorum },
         };
         let timeout = Duration::from_secs(1);
-        self.handle(client, Input::Request(Request { id, timeout, action }));
+        self.handle(client, Input::Request(ClientRequest { id, timeout, action }));
     }
 
     fn handle(&mut self, client: usize, input: Input) {
@@ -222,7 +222,7 @@ impl World {
         }
     }
 
-    fn note(&mut self, node: usize, know: Know) {
+    fn note(&mut self, node: usize, know: KnownVersion) {
         self.rest.history.note_known(node, know);
     }
 }

@@ -3,7 +3,7 @@
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import path from 'node:path';
 import { after, before, test } from 'node:test';
@@ -80,14 +80,15 @@ async function visit(name, options) {
 for (const name of PAGES) {
   for (const colorScheme of ['light', 'dark']) {
     test(`${name} reads well in ${colorScheme}, wide and narrow`, async () => {
+      const viewport = { width: 1280, height: 800 };
+      const { page, wrong, close } = await visit(name, { colorScheme, viewport });
+      await page.evaluate(AXE);
       for (const width of [1280, 360]) {
-        const viewport = { width, height: 800 };
-        const { page, wrong, close } = await visit(name, { colorScheme, viewport });
+        await page.setViewportSize({ ...viewport, width });
         const overflow = await page.evaluate(
           () => document.documentElement.scrollWidth - document.documentElement.clientWidth,
         );
         assert.ok(overflow <= 0, `${overflow} pixels too wide at ${width}`);
-        await page.evaluate(AXE);
         const violations = await page.evaluate(async () => {
           // What surrounds the text is the theme's; a table's first heading may be empty.
           const found = await globalThis.axe.run('#VPContent');
@@ -96,32 +97,99 @@ for (const name of PAGES) {
         });
         assert.deepEqual(violations, []);
         assert.deepEqual(wrong, []);
-        await close();
       }
+      await close();
     });
   }
 }
 
-test('the playground works inside its page', async () => {
-  const { page, wrong, close } = await visit('playground', {});
-  const inside = page.frameLocator('iframe.playground');
-  await inside.getByRole('link', { name: 'Which policy', exact: true }).click();
+test('the playground works inside its page, has its colours, and leads back to the guides', async () => {
+  const { page, wrong, close } = await visit('playground', { colorScheme: 'light' });
+  const inside = page.frameLocator('iframe[title="The playground"]');
+  await inside.getByRole('link', { name: 'Eviction policies', exact: true }).click();
   await inside.locator('policies-panel h1').waitFor();
+  assert.equal(await inside.locator('html.dark').count(), 0);
+  await page.getByRole('switch').first().click();
+  await inside.locator('html.dark').waitFor();
+  await inside.getByRole('link', { name: 'Documentation', exact: true }).click();
+  await page.waitForURL(/\/start\.html$/);
   assert.deepEqual(wrong, []);
   await close();
 });
 
-test('its search finds a page, without a server', async () => {
-  const { page, wrong, close } = await visit('start', {});
+test('the first page has a first example that can be copied', async () => {
+  const { page, close } = await visit('index', {
+    permissions: ['clipboard-read', 'clipboard-write'],
+  });
+  const example = page.locator('.first-example div[class*=language-js]');
+  await example.hover();
+  await example.getByRole('button', { name: 'Copy' }).click();
+  await page.waitForFunction(async () => (await navigator.clipboard.readText()) !== '');
+  const text = await page.evaluate(() => navigator.clipboard.readText());
+  assert.match(text, /^import \{ TTLCache \} from 'tidecache';\n/);
+  await close();
+});
+
+test('the index of the API has a line for each name, by task', async () => {
+  const { page, close } = await visit('api/index', {});
+  const tasks = await page.locator('.vp-doc h2').allInnerTexts();
+  assert.ok(tasks.length > 5, `${tasks}`);
+  const rows = await page.locator('.vp-doc tbody tr').evaluateAll((rows) =>
+    rows.map(({ cells }) => {
+      const { pathname, hash } = new URL(cells[0].querySelector('a').href);
+      return { address: pathname + hash, line: cells[1].textContent.trim() };
+    }),
+  );
+  assert.deepEqual(
+    rows.filter(({ line }) => line.length < 5),
+    [],
+  );
+  const [found] = rows.filter(({ address }) => /TTLCache\.html#getorset$/.test(address));
+  assert.match(found.line, /loader/);
+  await close();
+});
+
+test('no link has the name of a file for its text', async () => {
+  const names = (await readdir(site)).filter((name) => name.endsWith('.html'));
+  const links = names.flatMap((name) => {
+    const text = readFileSync(path.join(site, name), 'utf8');
+    return (text.match(/<a [^>]*>(?:<code>)?[^<]*\.md(?:<\/code>)?<\/a>/g) ?? []).map(
+      (link) => `${name}: ${link}`,
+    );
+  });
+  assert.deepEqual(links, []);
+});
+
+/** Opens the search; resolves with the addresses that it finds for some words, the best first. */
+async function search(page, words) {
   // The key does nothing until the page's script has listened for it.
   const input = page.locator('#localsearch-input');
   while (!(await input.isVisible())) {
     await page.keyboard.press('/');
     await page.waitForTimeout(100);
   }
-  await input.fill('quorum');
+  await input.fill('');
+  await page.waitForFunction(() => document.querySelector('.results .result') === null);
+  await input.fill(words);
+  const found = page.locator('.results .result');
+  await found.first().waitFor();
+  return found.evaluateAll((results) => results.map(({ pathname }) => pathname));
+}
+
+test('its search has guides first, and the API where no guide fits', async () => {
+  const { page, close } = await visit('start', {});
+  for (const words of ['stale', 'TTLCache', 'evictionPolicy', 'service worker']) {
+    const [first] = await search(page, words);
+    assert.match(first, /^\/(?:guides\/|start)/, words);
+  }
+  assert.match((await search(page, 'UndiciStoreOptions'))[0], /^\/api\//);
+  await close();
+});
+
+test('its search finds a page, without a server', async () => {
+  const { page, wrong, close } = await visit('start', {});
+  await search(page, 'quorum');
   const found = page.locator('.results .result').first();
-  await found.waitFor();
   assert.match(await found.innerText(), /quorum|cluster/i);
   await found.click();
   await page.waitForURL(/\.html/);

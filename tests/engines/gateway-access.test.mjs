@@ -81,7 +81,8 @@ test('values are at most 1 MiB with their header, by every door', LIMIT, async (
   assert.equal(await one(client, 'TC.STORE', 'long', bytes, -1), 1);
   assert.deepEqual(await one(client, 'TC.FETCH', 'long'), [[read, -1]]);
   assert.equal(word(await one(client, 'TC.FETCH', 'long', 'long')), 'ERR');
-  assert.equal(word(await one(client, 'MGET', 'long', 'long')), 'ERR');
+  assert.equal((await one(client, 'MGET', 'long', 'long')).length, 2);
+  assert.equal(word(await one(client, 'MGET', ...Array(17).fill('long'))), 'ERR');
   // With the header it would be longer than any client reads.
   assert.equal(word(await one(client, 'SET', 'longer', 'x'.repeat((1 << 20) - 19))), 'ERR');
   assert.equal(await one(client, 'SET', 'whole', 'x'.repeat((1 << 20) - 20)), 'OK');

@@ -45,6 +45,13 @@ function open(t, { url = gateway.ws, prefix, token, WebSocket: opener, ...option
   return cache;
 }
 
+test('a thousand calls at once wait for room on the connection', async (t) => {
+  const cache = open(t);
+  const keys = Array.from({ length: 1000 }, (_, at) => `burst${at}`);
+  await Promise.all(keys.map((key) => cache.set(key, key)));
+  assert.deepEqual(await Promise.all(keys.map((key) => cache.get(key))), keys);
+});
+
 test('a client of Redis and a page behind the gateway share one cache', async (t) => {
   const client = createClient({ socket: { host: '127.0.0.1', port: servers.port } });
   const direct = new DistributedCache({ engine: redisEngine({ client }), timeout: '10s' });

@@ -177,3 +177,14 @@ test('what is no client, or one that cannot serve, is refused when the engine is
     maxValueBytes: 2 ** 20,
   });
 });
+
+test('getOrSet returns what it has loaded while the server takes no writes', async (t) => {
+  const cache = open(t, 'ioredis', { prefix: 'full:' });
+  await cache.set('held', 1);
+  await server.ask('CONFIG', 'SET', 'maxmemory', '1');
+  t.after(() => server.ask('CONFIG', 'SET', 'maxmemory', '0'));
+  assert.equal(await cache.getOrSet('held', () => assert.fail('loads')), 1);
+  assert.equal(await cache.getOrSet('page', () => 'made'), 'made');
+  assert.equal(cache.getStats().unstored, 1);
+  await assert.rejects(cache.set('page', 1), { code: 'ERR_CACHE_CONNECTION' });
+});

@@ -14,14 +14,27 @@ import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const LIMIT = { timeout: 240_000 };
 const REQUESTS = 6;
+/** How many requests run at once, and how often. */
+const [CROWD, CROWDS] = [24, 3];
 
-/** A worker that counts its requests in a cache, and asks for more than one key at a time. */
+/**
+ * A worker that counts its requests in a cache, and asks for more than one key at a time. Requests
+ * with an id have a key of their own, and one that all load.
+ */
 const worker = (options) => `
 import { DistributedCache } from 'tidecache/cluster';
 import { redisEngine } from 'tidecache/redis';
-const cache = new DistributedCache({ timeout: '5s', token: async () => 'r1ght-s3cret', ${options} });
+const cache = new DistributedCache({ timeout: '20s', token: async () => 'r1ght-s3cret', ${options} });
+const load = () => new Promise((resolve) => setTimeout(resolve, 20, 'made'));
 export default {
-  async fetch() {
+  async fetch(request) {
+    const id = new URL(request.url).searchParams.get('id');
+    if (id !== null) {
+      const before = await cache.get(id, 'none');
+      await cache.set(id, id);
+      const shared = await cache.getOrSet('shared' + Math.floor(id / ${CROWD}), load);
+      return Response.json([before, shared, await cache.get(id)]);
+    }
     await cache.connect();
     const count = ((await cache.get('count')) ?? 0) + 1;
     await cache.set('count', count);
@@ -32,7 +45,10 @@ export default {
 };
 `;
 
-/** Runs a worker with these options and resolves with what it answers, request by request. */
+/**
+ * Runs a worker with these options and resolves with what it answers: request by request, then many
+ * at once.
+ */
 async function ask(name, options) {
   const project = await makeProject(`workerd-${name}`, { 'app.js': worker(options) });
   const scriptPath = path.join(project, 'bundled/app.js');
@@ -54,13 +70,18 @@ async function ask(name, options) {
     modulesRules: [{ type: 'CompiledWasm', include: ['**/*.wasm'] }],
     scriptPath,
   });
+  const request = async (search = '') => {
+    const answer = await miniflare.dispatchFetch(`http://localhost/${search}`);
+    const text = await answer.text();
+    assert.equal(answer.status, 200, text);
+    return JSON.parse(text);
+  };
   try {
     const answers = [];
-    while (answers.length < REQUESTS) {
-      const answer = await miniflare.dispatchFetch('http://localhost/');
-      const text = await answer.text();
-      assert.equal(answer.status, 200, text);
-      answers.push(JSON.parse(text));
+    while (answers.length < REQUESTS) answers.push(await request());
+    for (let crowd = 0; crowd < CROWDS; crowd++) {
+      const ids = Array.from({ length: CROWD }, (_, at) => crowd * CROWD + at);
+      answers.push(...(await Promise.all(ids.map((id) => request(`?id=${id}`)))));
     }
     return answers;
   } finally {
@@ -68,16 +89,19 @@ async function ask(name, options) {
   }
 }
 
-const EXPECTED = Array.from({ length: REQUESTS }, (_, at) => [at + 1, 1, [at + 1, 1, null]]);
+const EXPECTED = [
+  ...Array.from({ length: REQUESTS }, (_, at) => [at + 1, 1, [at + 1, 1, null]]),
+  ...Array.from({ length: CROWD * CROWDS }, (_, id) => ['none', 'made', String(id)]),
+];
 const env = { TIDECACHE_TOKENS: 'r1ght-s3cret' };
 
-test('a cache on nodes serves request after request, whatever their addresses', LIMIT, () =>
-  withNative({ env }, async (native) => {
+test('a cache on nodes serves all requests, also many at once', LIMIT, () =>
+  withNative({ env, flags: ['--max-timeout', '20s'] }, async (native) => {
     assert.deepEqual(await ask('nodes', `nodes: ['${native.ws}']`), EXPECTED);
   }),
 );
 
-test('a cache behind a gateway serves request after request', LIMIT, async () => {
+test('a cache behind a gateway serves all requests, also many at once', LIMIT, async () => {
   const servers = await RedisServers.start(PROGRAMS.redis);
   const gateway = await startGateway(of('redis', servers.ports), { env });
   try {

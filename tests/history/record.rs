@@ -19,7 +19,7 @@ use std::str::{FromStr, SplitWhitespace};
 use std::time::Duration;
 
 use tidecache::cluster::{
-    Action, Cause, Consistency, Error, Missing, Quorum, QuorumError, Rules, Ticket,
+    Action, Cause, Consistency, Error, LoadLease, Missing, Quorum, QuorumError, Rules,
 };
 use tidecache::wire::Version;
 
@@ -156,8 +156,8 @@ impl Answer {
 }
 
 /// Returns a ticket by which a fill finds its load; nobody is told the real one.
-pub(crate) fn ticket(key: &[u8], lease: u64) -> Ticket {
-    Ticket { key: key.to_vec(), version: Version::new(0, 0, lease) }
+pub(crate) fn ticket(key: &[u8], lease: u64) -> LoadLease {
+    LoadLease { key: key.to_vec(), version: Version::new(0, 0, lease) }
 }
 
 fn parse_plan(line: &str) -> Plan {

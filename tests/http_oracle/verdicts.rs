@@ -6,7 +6,7 @@ use http::{Request, Response};
 use http_cache_semantics::{BeforeRequest, CacheOptions, CachePolicy};
 use tidecache::http::plan::plan;
 use tidecache::http::storable::storable;
-use tidecache::http::{Options, Reason, Stored, Times, Verdict};
+use tidecache::http::{Options, Reason, StoredResponse, Times, Verdict};
 
 use super::case::{Case, Lines, RECEIVED_AT};
 
@@ -33,7 +33,7 @@ pub(crate) fn ours(case: &Case) -> Answer {
     let received_at_ms = RECEIVED_AT.cast_signed() * 1_000;
     let reason =
         storable((case.method, URL, &request), (case.status, &response), &options, received_at_ms);
-    let stored = Stored {
+    let stored = StoredResponse {
         method: case.method,
         request: &request,
         status: case.status,

@@ -4,11 +4,11 @@ use tidecache::http::fields::{Fields, HEAD_BYTES_MAX, HEAD_LINES_MAX};
 use tidecache::http::plan::plan;
 use tidecache::http::storable::storable;
 use tidecache::http::update::{freshen, headers_to_store};
-use tidecache::http::{Options, Reason, Stored, Times, Verdict};
+use tidecache::http::{Options, Reason, StoredResponse, Times, Verdict};
 
 fn reasons(request: &str, response: &str) -> (Reason, Reason) {
     let times = Times { requested_at_ms: i64::MIN / 4, received_at_ms: i64::MAX / 4 };
-    let stored = Stored { method: "GET", request, status: 200, headers: response, times };
+    let stored = StoredResponse { method: "GET", request, status: 200, headers: response, times };
     let options = Options { targets: vec!["cdn-cache-control".into()], ..Options::default() };
     let plan = plan(("GET", request), stored, &options, 0);
     (storable(("GET", "", request), (200, response), &options, 0), plan.reason)
@@ -94,7 +94,8 @@ fn random_bytes_panic_nowhere_and_grow_nothing() {
 #[test]
 fn a_clock_at_its_end_decides_something() {
     let times = Times { requested_at_ms: i64::MAX, received_at_ms: i64::MIN };
-    let stored = Stored { method: "GET", request: "", status: 200, headers: "age:1\n", times };
+    let stored =
+        StoredResponse { method: "GET", request: "", status: 200, headers: "age:1\n", times };
     let plan = plan(("GET", ""), stored, &Options::default(), i64::MAX);
     assert_ne!(plan.verdict, Verdict::Fresh);
 }

@@ -1,6 +1,6 @@
 //! Messages that the tables are written with.
 
-use tidecache::http::{Options, Plan, Reason, Stored, Times, plan, storable};
+use tidecache::http::{Options, Plan, Reason, StoredResponse, Times, plan, storable};
 
 /// Sun, 06 Nov 1994 08:49:37 GMT.
 pub(crate) const NOW: i64 = 784_111_777_000;
@@ -50,7 +50,7 @@ pub(crate) fn planned_as(
     options: &Options,
     after_ms: i64,
 ) -> Plan {
-    let stored = Stored {
+    let stored = StoredResponse {
         method: "GET",
         request: &lines(stored_request),
         status,

@@ -75,9 +75,17 @@ impl Pair {
     pub(crate) fn apply(&mut self, op: Op) {
         self.serial += 1;
         // Like the cache, the twin learns the time only from operations that read the clock.
-        let blind =
-            matches!(op, Op::Wait { .. } | Op::StepBack { .. } | Op::Clear | Op::ResetStats);
-        if !blind {
+        let reads = match op {
+            Op::Wait { .. } | Op::StepBack { .. } | Op::Clear | Op::ResetStats => false,
+            Op::Get { key }
+            | Op::Change { key }
+            | Op::Take { key }
+            | Op::Remove { key }
+            | Op::Touch { key, .. }
+            | Op::Look { key } => self.twin.holds(key),
+            Op::Insert { .. } | Op::LookAtAll | Op::Advance => true,
+        };
+        if reads {
             self.twin.now = self.twin.now.max(self.clock.now());
         }
         self.act(op);

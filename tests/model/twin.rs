@@ -44,6 +44,8 @@ pub(crate) struct Twin {
     setup: Setup,
     held: Vec<Held>,
     step: u64,
+    /// When the pass of the sweep began that is not over.
+    pass: Option<Instant>,
 }
 
 impl Twin {
@@ -57,6 +59,7 @@ impl Twin {
             setup: setup.clone(),
             held: Vec::new(),
             step: 0,
+            pass: None,
         }
     }
 
@@ -143,8 +146,10 @@ impl Twin {
 
     pub(crate) fn advance(&mut self, more: bool) {
         self.accept_swept();
-        let dead = self.held.iter().any(|held| held.deadline <= self.now);
-        assert!(more || !dead, "an advance that has seen all has freed all");
+        let began = self.pass.unwrap_or(self.now);
+        self.pass = more.then_some(began);
+        let dead = self.held.iter().any(|held| held.deadline <= began);
+        assert!(more || !dead, "a pass has freed all that were dead when it began");
         assert!(!more || !self.is_small, "a small cache is seen in one step");
     }
 
@@ -155,6 +160,11 @@ impl Twin {
         let cleared =
             self.held.drain(..).map(|held| (held.key, held.value, RemovalReason::Cleared));
         assert!(cleared.eq(events), "everything was cleared");
+    }
+
+    /// Whether there is an entry of `key`, dead or not.
+    pub(crate) fn holds(&self, key: u16) -> bool {
+        self.held.iter().any(|held| held.key == key)
     }
 
     pub(crate) fn living(&self, key: u16) -> Option<&Held> {

@@ -1,4 +1,4 @@
-/** Clients that know different nodes: who comes later hears so, and nobody reads what is old. */
+/** Clients with different lists of nodes: later ones are refused, and no client reads old values. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 
@@ -10,7 +10,7 @@ import { Native, until } from './lib/native.mjs';
 
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');
 
-/** Returns a client that waits as long as a busy machine may take. */
+/** Returns a client with timeouts for a busy machine. */
 const open = (options) => new DistributedCache({ timeout: '5s', ...options });
 
 const startScript = async (nodes) => {
@@ -31,12 +31,12 @@ const KINDS = {
   'tidecache-node of three threads': startNative('3'),
 };
 
-/** Starts so many nodes; returns their URLs and what makes clients that are closed with the test. */
+/** Starts nodes; returns their URLs and a function that creates clients for the time of the test. */
 async function begin(t, start, count, told) {
   const nodes = await Promise.all(Array.from({ length: count }, () => start(told)));
   t.after(() => Promise.all(nodes.map((node) => node.end())));
   const urls = nodes.map(({ url }) => url);
-  /** Returns a client that calls each node by its number behind `name`. */
+  /** Returns a client with the ids `name` and the number of each node. */
   const client = (name, options) => {
     const named = urls.map((address, at) => ({ address, id: `${name}${at}` }));
     const cache = open({ nodes: named, WebSocket: ws.WebSocket, ...options });
@@ -99,7 +99,7 @@ describe(
         const { client } = await begin(t, start, 3, ['n2', 'n0', 'n1']);
         await assert.rejects(client('x').get('k'), isRefused('x0,x1,x2', 'was told n0,n1,n2'));
         assert.equal(await client('n').set('k', 1), true);
-        // Another cache of the same nodes may have other replicas.
+        // Another cache on the same nodes may use other replicas.
         const fewer = client('n', { replicationFactor: 1 });
         assert.equal(await fewer.set('other', 1), true);
       });
@@ -109,7 +109,7 @@ describe(
         const clients = ['n', 'x'].map((name) => client(name));
         const failed = [0, 0];
         let [round, isLast] = [0, false];
-        // What a client reads is what was written last by whoever was let in.
+        // A client reads the last write of any accepted client.
         while (!isLast) {
           round++;
           const done = [];

@@ -1,4 +1,4 @@
-/** Caches between a program and the server: they keep an entry, and ask before each use. */
+/** HTTP caches between a program and the server: they revalidate an entry before each use. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -9,7 +9,7 @@ import { withNative } from './lib/native.mjs';
 
 const { createCache } = await load('tidecache/http');
 
-test('no cache serves an old value after somebody else has written or removed it', () =>
+test('HTTP caches never serve a value that was replaced or removed', () =>
   withNative({}, async (native) => {
     const url = `${native.http}/v1/kv/price`;
     const others = (method, body) => native.fetch('/v1/kv/price', { method, body });
@@ -33,7 +33,7 @@ test('no cache serves an old value after somebody else has written or removed it
     await own.close();
   }));
 
-test('an answer names the origin as what it depends on, whether or not it has one', () =>
+test('every response varies by origin, also without one', () =>
   withNative({ flags: ['--origins', 'https://app.example'] }, async (native) => {
     await native.fetch('/v1/kv/a', { method: 'PUT', body: 'v' });
     const etag = (await native.fetch('/v1/kv/a')).headers.get('etag');

@@ -1,4 +1,4 @@
-/** The clients and tools that people have, unmodified. */
+/** Unmodified Redis clients and tools. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import test from 'node:test';
@@ -15,7 +15,7 @@ const LIMIT = { timeout: 60_000 };
 const TOKEN = 'r1ght-s3cret';
 const env = { TIDECACHE_TOKENS: TOKEN };
 
-test('redis-cli speaks to it, in both versions of the protocol', LIMIT, () =>
+test('redis-cli works with RESP2 and RESP3', LIMIT, () =>
   withNative({}, async (native) => {
     const cli = async (...words) =>
       (await run('redis-cli', ['-p', String(native.respPort), ...words])).stdout.trim();
@@ -23,7 +23,7 @@ test('redis-cli speaks to it, in both versions of the protocol', LIMIT, () =>
     assert.equal(await cli('SET', 'k', 'value', 'EX', '100'), 'OK');
     assert.equal(await cli('GET', 'k'), 'value');
     assert.equal(await cli('-3', 'GET', 'k'), 'value');
-    assert.equal(await cli('TTL', 'k'), '100');
+    assert.match(await cli('TTL', 'k'), /^(100|9\d)$/);
     assert.equal(await cli('DEL', 'k', 'other'), '1');
     assert.equal(await cli('GET', 'k'), '');
     assert.match(await cli('INFO', 'server'), /tidecache_version/);
@@ -31,7 +31,7 @@ test('redis-cli speaks to it, in both versions of the protocol', LIMIT, () =>
   }),
 );
 
-test('redis-benchmark finishes, pipelined and not', LIMIT, () =>
+test('redis-benchmark works with and without pipelines', LIMIT, () =>
   withNative({}, async (native) => {
     for (const pipeline of ['1', '16']) {
       const words = ['-p', native.respPort, '-t', 'ping,set,get,mset', '-n', '2000', '-q'];

@@ -1,4 +1,4 @@
-/** The packed package's cluster over three native nodes, one of which is killed by -9. */
+/** The packed package's cluster over three native nodes, one of which gets a SIGKILL. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -7,16 +7,15 @@ import { Load } from '../cluster-e2e/lib/load.mjs';
 import { World } from '../cluster-e2e/lib/world.mjs';
 import { Native, until } from './lib/native.mjs';
 
-/** Nodes that are the native server. */
+/** A cluster of native servers. */
 class NativeWorld extends World {
   async startNode(id) {
-    const port = this.nodes.get(id)?.port ?? 0;
+    const port = await this.portOf(id);
     const web = `127.0.0.1:${port}`;
     const native = await Native.start({ resp: 'off', web, flags: ['--id', id] });
     const { child } = native;
     child.ended = native.ended;
-    const url = native.ws;
-    this.nodes.set(id, { id, child, native, url, port: Number(new URL(url).port) });
+    this.nodes.set(id, { id, child, native, url: native.ws, port });
   }
 
   async ask(id) {
@@ -36,7 +35,7 @@ async function withWorld(t, work) {
   }
 }
 
-test('32 clients see nothing wrong while a native node is killed', { timeout: 60_000 }, (t) =>
+test('32 clients see a consistent history while a node is killed', { timeout: 60_000 }, (t) =>
   withWorld(t, async (world) => {
     const load = await Load.start(world, 'native-kill');
     await pause(700);

@@ -1,4 +1,4 @@
-/** Strangers, and clients that are slow, broken or mean: none of them keeps the node from others. */
+/** Clients without a login, and slow, broken or malicious ones: the node keeps serving others. */
 import assert from 'node:assert/strict';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,7 +11,7 @@ import { until, withNative } from './lib/native.mjs';
 
 const LIMIT = { timeout: 60_000 };
 
-test('what is no RESP, too long, too deep or too much ends its connection', LIMIT, () =>
+test('invalid, too long and too deep RESP closes the connection', LIMIT, () =>
   withNative({}, async (native) => {
     const cases = [
       'GET / HTTP/1.1\r\nhost: a\r\n\r\n',
@@ -49,7 +49,7 @@ test('keys and values are bytes, valid UTF-8 or not', LIMIT, () =>
   }),
 );
 
-test('JSON that nests deep is refused', LIMIT, () =>
+test('deeply nested JSON is refused', LIMIT, () =>
   withNative({}, async (native) => {
     const body = `${'['.repeat(100_000)}${']'.repeat(100_000)}`;
     const response = await native.fetch('/', { method: 'POST', body });
@@ -57,7 +57,7 @@ test('JSON that nests deep is refused', LIMIT, () =>
   }),
 );
 
-test('a stranger has five seconds to log in', LIMIT, () =>
+test('a client has five seconds to log in', LIMIT, () =>
   withNative({ env: { TIDECACHE_TOKENS: 'r1ght-s3cret' } }, async (native) => {
     const start = performance.now();
     const silent = native.connect();
@@ -71,7 +71,7 @@ test('a stranger has five seconds to log in', LIMIT, () =>
   }),
 );
 
-test('a WebSocket whose peer is gone is asked now and then whether it is there', LIMIT, () =>
+test('a silent WebSocket is pinged every 20 seconds', LIMIT, () =>
   withNative({}, async (native) => {
     const port = Number(new URL(native.http).port);
     const wire = native
@@ -92,7 +92,7 @@ test('a WebSocket whose peer is gone is asked now and then whether it is there',
   }),
 );
 
-test('frames over the limit and text end a WebSocket with the code for it', LIMIT, () =>
+test('too long messages close a WebSocket with 1009, and text with 1003', LIMIT, () =>
   withNative({}, async (native) => {
     for (const [data, code] of [
       [Buffer.alloc((1 << 20) + 4097), 1009],
@@ -105,7 +105,7 @@ test('frames over the limit and text end a WebSocket with the code for it', LIMI
   }),
 );
 
-test('a WebSocket that its client closes is closed with the same code', LIMIT, () =>
+test('the server answers a close frame with its code', LIMIT, () =>
   withNative({}, async (native) => {
     const client = await Client.open(native.ws);
     client.socket.close(1000);
@@ -113,7 +113,7 @@ test('a WebSocket that its client closes is closed with the same code', LIMIT, (
   }),
 );
 
-test('ten thousand idle connections are open, and others are served', { timeout: 120_000 }, () =>
+test('others are served while ten thousand connections are idle', { timeout: 120_000 }, () =>
   withNative({}, async (native) => {
     const program = fileURLToPath(new URL('children/idle.mjs', import.meta.url));
     const child = fork(program, [String(native.respPort), '10000']);

@@ -1,4 +1,4 @@
-/** Entries over HTTP, who may ask, and what is refused. */
+/** Entries over HTTP, access control, and refused requests. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { writeFileSync, mkdtempSync } from 'node:fs';
@@ -10,12 +10,15 @@ import test from 'node:test';
 import { Redis } from '@upstash/redis';
 
 import { Client, FRAMES_TYPE, PROTOCOL } from '../js/lib/node-clients.mjs';
+import { load } from '../js/lib/package.mjs';
 import { commands, replies } from '../js/lib/resp.mjs';
 import { Native, until, withNative } from './lib/native.mjs';
 
+const { DistributedCache } = await load('tidecache/cluster');
+
 const LIMIT = { timeout: 60_000 };
 
-/** The tokens of most tests: one for all, one to read `user:`, one to write it, one that is over. */
+/** The tokens of most tests: with all rights, to read `user:`, to write it, and an expired one. */
 function configured(text = '') {
   const folder = mkdtempSync(path.join(tmpdir(), 'tidecache-'));
   const file = path.join(folder, 'node.toml');
@@ -29,12 +32,12 @@ function configured(text = '') {
   return { flags: ['--config', file] };
 }
 
-/** What a browser sends by itself. */
+/** The headers that a browser adds. */
 const BROWSERS = new Set(['accept-encoding', 'connection', 'content-length', 'host', 'user-agent']);
 
 const bearer = (token) => ({ authorization: `Bearer ${token}` });
 
-test('an entry has a tag, an age, and conditions', LIMIT, () =>
+test('an entry has an ETag and a max-age, and obeys preconditions', LIMIT, () =>
   withNative({}, async (native) => {
     const url = '/v1/kv/user%3A1';
     assert.equal((await native.fetch(url)).status, 404);
@@ -53,6 +56,7 @@ test('an entry has a tag, an age, and conditions', LIMIT, () =>
     assert.equal(again.status, 304);
     const head = await native.fetch(url, { method: 'HEAD' });
     assert.equal(head.status, 200);
+    assert.equal(head.headers.get('content-length'), '5');
     const status = async (method, headers) =>
       (await native.fetch(url, { method, headers, body: method === 'PUT' ? 'x' : null })).status;
     assert.equal(await status('PUT', { 'if-none-match': '*' }), 412);
@@ -78,7 +82,7 @@ test('values are at most 1 MiB and keys at most 1 KiB', LIMIT, () =>
     assert.equal(await put('k', (1 << 20) + 1), 413);
     assert.equal(await put('k'.repeat(1024), 1), 204);
     assert.equal(await put('k'.repeat(1025), 1), 400);
-    // A body of unknown length, and one that claims to be long.
+    // A body of unknown length, and one with a long `Content-Length`.
     const port = Number(new URL(native.http).port);
     const chunk = `10000\r\n${'x'.repeat(1 << 16)}\r\n`.repeat(17);
     for (const rest of [
@@ -92,7 +96,7 @@ test('values are at most 1 MiB and keys at most 1 KiB', LIMIT, () =>
   }),
 );
 
-test('nothing of a request gets into the head of a response', LIMIT, () =>
+test('response headers repeat nothing of a request', LIMIT, () =>
   withNative({ flags: ['--origins', 'https://app.test'] }, async (native) => {
     const port = Number(new URL(native.http).port);
     const raw = async (text) => {
@@ -122,7 +126,7 @@ test('nothing of a request gets into the head of a response', LIMIT, () =>
   }),
 );
 
-test('tokens open what they say, and are neither told nor logged', LIMIT, () =>
+test('tokens open their scope, and appear in no response or log', LIMIT, () =>
   withNative(configured(), async (native) => {
     const status = async (token, method, key, body) =>
       (await native.fetch(`/v1/kv/${key}`, { method, body, headers: token && bearer(token) }))
@@ -153,7 +157,7 @@ test('tokens open what they say, and are neither told nor logged', LIMIT, () =>
   }),
 );
 
-test('whoever guesses tokens is told to wait', LIMIT, () =>
+test('an address with too many wrong tokens gets 429', LIMIT, () =>
   withNative(configured(), async (native) => {
     const statuses = [];
     for (let at = 0; at < 25; at++) {
@@ -166,7 +170,7 @@ test('whoever guesses tokens is told to wait', LIMIT, () =>
   }),
 );
 
-test('whoever guesses by commands is told to wait, too, whatever the token', LIMIT, () =>
+test('after too many failed AUTH commands an address gets BUSY', LIMIT, () =>
   withNative(configured(), async (native) => {
     const guesses = Array.from({ length: 30 }, (_, at) => `AUTH guess-${at}\r\n`).join('');
     const wire = native.connect().say(`${guesses}AUTH all-s3cret\r\n`);
@@ -182,7 +186,39 @@ test('whoever guesses by commands is told to wait, too, whatever the token', LIM
   }),
 );
 
-test('whoever guesses inside a WebSocket is told to wait, too', LIMIT, () =>
+/** A pod that still has yesterday's token asks again and again, from the address of all pods. */
+test('a wrong token that is repeated locks out nobody, and the log names its address', LIMIT, () =>
+  withNative(configured(), async (native) => {
+    for (let at = 0; at < 30; at++) {
+      const response = await native.fetch('/v1/kv/k', { headers: bearer('old-s3cret') });
+      assert.equal(response.status, 401);
+      const wire = native.connect().say('AUTH old-s3cret\r\n');
+      assert.match(await wire.heard('\r\n'), /^-WRONGPASS /);
+      wire.end();
+    }
+    const response = await native.fetch('/v1/kv/k', { headers: bearer('all-s3cret') });
+    assert.equal(response.status, 404);
+    const refused = native.lines.filter((line) => line.includes('wrong-token'));
+    assert.match(refused[0], /"from":"127\.0\.0\.1"/);
+    assert.ok(refused.length < 10, 'one line for each token in ten seconds');
+    assert.doesNotMatch(native.lines.join('\n'), /s3cret/);
+  }),
+);
+
+test('a cluster client that is locked out is told why', LIMIT, () =>
+  withNative(configured(), async (native) => {
+    for (let at = 0; at < 20; at++) {
+      await native.fetch('/v1/kv/k', { headers: bearer(`guess-${at}`) });
+    }
+    for (const url of [native.ws, native.ws.replace('ws:', 'http:')]) {
+      const cache = new DistributedCache({ nodes: [url], token: 'all-s3cret' });
+      await assert.rejects(cache.get('k'), /too many wrong tokens came from its address/);
+      await cache.close();
+    }
+  }),
+);
+
+test('failed logins inside a WebSocket are limited, too', LIMIT, () =>
   withNative(configured(), async (native) => {
     const client = await Client.open(native.ws);
     const guesses = Array.from({ length: 30 }, (_, at) => ['AUTH', `guess-${at}`]);
@@ -193,7 +229,7 @@ test('whoever guesses inside a WebSocket is told to wait, too', LIMIT, () =>
   }),
 );
 
-test('a ticket opens one WebSocket as far as its token does', LIMIT, () =>
+test('a ticket opens one WebSocket with the scope of its token', LIMIT, () =>
   withNative(configured(), async (native) => {
     assert.equal((await native.fetch('/v1/tickets', { method: 'POST' })).status, 401);
     const headers = bearer('reader-s3cret');
@@ -210,12 +246,12 @@ test('a ticket opens one WebSocket as far as its token does', LIMIT, () =>
     const [refused] = await again.ask(['GET', 'user:1']);
     assert.equal(refused.word, 'WRONGPASS');
     await again.close();
-    // It is no token of HTTP.
+    // This is not a valid token in HTTP.
     assert.equal((await native.fetch('/v1/kv/user:1', { headers: bearer(ticket) })).status, 401);
   }),
 );
 
-test('only pages of listed origins are let in', LIMIT, () =>
+test('only pages of listed origins may connect', LIMIT, () =>
   withNative({ flags: ['--origins', 'https://app.test'] }, async (native) => {
     const open = (origin) => Client.open(native.ws, { origin });
     await (await open('https://app.test')).close();
@@ -237,7 +273,7 @@ test('only pages of listed origins are let in', LIMIT, () =>
   }),
 );
 
-test('a page may send what an unmodified @upstash/redis sends', LIMIT, () =>
+test('CORS allows the headers of @upstash/redis', LIMIT, () =>
   withNative({ flags: ['--origins', 'https://app.test'] }, async (native) => {
     const sent = new Set();
     const server = http.createServer((request, response) => {
@@ -258,14 +294,14 @@ test('a page may send what an unmodified @upstash/redis sends', LIMIT, () =>
     });
     const allowed = preflight.headers.get('access-control-allow-headers').split(', ');
     for (const name of sent) {
-      // The star never means the token's field.
+      // `*` does not include `authorization`.
       const isMeant = name !== 'authorization' && allowed.includes('*');
       assert.ok(isMeant || allowed.includes(name) || BROWSERS.has(name), name);
     }
   }),
 );
 
-test('frames come as bodies, and replies that are long as a stream', LIMIT, () =>
+test('frames are request bodies, and long replies are streamed', LIMIT, () =>
   withNative({}, async (native) => {
     const post = (body, headers = {}) => {
       const all = { 'content-type': FRAMES_TYPE, ...headers };
@@ -285,7 +321,7 @@ test('frames come as bodies, and replies that are long as a stream', LIMIT, () =
   }),
 );
 
-test('there is room for so many connections', LIMIT, async () => {
+test('connections beyond max_connections are refused', LIMIT, async () => {
   const native = await Native.start({ flags: ['--max-connections', '3'] });
   try {
     const wires = [native.connect(), native.connect(), native.connect()];

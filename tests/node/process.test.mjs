@@ -1,4 +1,4 @@
-/** The process: its configuration, and its end. */
+/** The process: configuration and shutdown. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
@@ -6,12 +6,13 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 
+import { PROGRAMS, RedisServers } from '../engines/lib/redis-servers.mjs';
 import { Client } from '../js/lib/node-clients.mjs';
-import { program, root, withNative } from './lib/native.mjs';
+import { program, root, until, withNative } from './lib/native.mjs';
 
 const LIMIT = { timeout: 60_000 };
 
-test('a wrong setting is named before anything listens, without a secret', LIMIT, () => {
+test('errors for invalid settings name them and show no secret', LIMIT, () => {
   const check = (flags, env = {}) =>
     spawnSync(program, ['--check', ...flags], {
       env: { ...process.env, ...env },
@@ -20,9 +21,9 @@ test('a wrong setting is named before anything listens, without a secret', LIMIT
   assert.equal(check(['--listen', '127.0.0.1:0']).status, 0);
   const wrong = [
     [['--listen', '6379'], /^tidecache-node: listen: `6379`/],
-    [[], /nothing to listen at/],
-    [['--listen', '127.0.0.1:0', '--policy', 'best'], /policy: `best` is none of lru, /],
-    [['--no-such', 'x'], /there is no flag --no-such/],
+    [[], /no listener: set listen/],
+    [['--listen', '127.0.0.1:0', '--policy', 'best'], /policy: `best` is not one of lru, /],
+    [['--no-such', 'x'], /unknown flag --no-such/],
     [['--listen', '127.0.0.1:0', '--tls-cert', 'x'], /tls_cert and tls_key belong together/],
     [['--config', '/does/not/exist'], /exist/],
   ];
@@ -36,7 +37,7 @@ test('a wrong setting is named before anything listens, without a secret', LIMIT
   assert.doesNotMatch(stderr, /hush/);
 });
 
-test('the unit hands the service all files that the example of the configuration names', () => {
+test('the systemd unit passes all files that the example configuration names', () => {
   const packaged = (name) => readFileSync(path.join(root, 'packaging', name), 'utf8');
   const unit = packaged('tidecache-node.service');
   const folder = mkdtempSync(path.join(tmpdir(), 'tidecache-'));
@@ -52,7 +53,7 @@ test('the unit hands the service all files that the example of the configuration
   assert.equal(status, 0, stderr);
 });
 
-test('SIGTERM: what was asked is answered, and then it ends', LIMIT, () =>
+test('after SIGTERM the server answers what has arrived and exits', LIMIT, () =>
   withNative({ flags: ['--drain', '5s'] }, async (native) => {
     const idle = native.connect().say('PING\r\n');
     await idle.heard('+PONG\r\n');
@@ -70,3 +71,26 @@ test('SIGTERM: what was asked is answered, and then it ends', LIMIT, () =>
     assert.match(native.lines.at(-1), /"event":"stopped"/);
   }),
 );
+
+test('a gateway logs when its engine is lost and when it is back', LIMIT, async (t) => {
+  const redis = await RedisServers.start(PROGRAMS.redis);
+  t.after(() => redis.stop());
+  const env = { TIDECACHE_ENGINE: `redis://127.0.0.1:${redis.port}`, TIDECACHE_THREADS: '1' };
+  await withNative({ env }, async (native) => {
+    const events = () => native.lines.map((line) => JSON.parse(line));
+    const states = () => events().filter(({ event }) => event === 'engine');
+    await until(() => states().length === 1, 'logged that the engine is there');
+    await redis.servers[0].stop();
+    await until(() => states().length === 2, 'logged that the engine is lost');
+    await redis.servers[0].start();
+    await until(() => states().length === 3, 'logged that the engine is back');
+    assert.deepEqual(
+      states().map(({ level, up }) => [level, up]),
+      [
+        ['info', true],
+        ['warn', false],
+        ['info', true],
+      ],
+    );
+  });
+});

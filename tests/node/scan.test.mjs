@@ -1,4 +1,4 @@
-/** What clients of Redis do to find, remove and keep apart keys. */
+/** How Redis clients list and remove keys, and select databases. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import test from 'node:test';
@@ -24,7 +24,7 @@ async function gathered(steps) {
   return all.sort();
 }
 
-/** Opens a client of ioredis that ends with the test. */
+/** Opens an ioredis client for the time of the test. */
 function open(t, port, options = {}) {
   const redis = new IoRedis({ port, ...options });
   redis.on('error', () => undefined);
@@ -60,7 +60,7 @@ test('clients find all keys by SCAN, and remove them by UNLINK', LIMIT, (t) =>
   }),
 );
 
-test('a command names as many keys as somebody who clears a cache has', LIMIT, (t) =>
+test('a command may name 16,000 keys', LIMIT, (t) =>
   withNative({}, async (native) => {
     const redis = open(t, native.respPort);
     const keys = Array.from({ length: 16_000 }, (_, at) => `shop:session:${at}`);
@@ -78,7 +78,7 @@ test('a command names as many keys as somebody who clears a cache has', LIMIT, (
   }),
 );
 
-test('a pattern finds what it finds in Redis', LIMIT, async (t) => {
+test('MATCH finds the same keys as in Redis', LIMIT, async (t) => {
   const redis = await RedisServers.start(PROGRAMS.redis);
   t.after(() => redis.stop());
   await forSeeds(1, (chance) =>
@@ -99,7 +99,7 @@ test('a pattern finds what it finds in Redis', LIMIT, async (t) => {
   );
 });
 
-test('who selects another database changes nothing in this one', LIMIT, (t) =>
+test('commands in another database change nothing in database 0', LIMIT, (t) =>
   withNative({}, async (native) => {
     const shop = open(t, native.respPort);
     await shop.mset(Object.fromEntries(names.slice(0, 100).map((name) => [name, 'full'])));

@@ -1,4 +1,4 @@
-/** No secret is in what the server says, however it was given; what people have is taken. */
+/** The server never prints a secret, and accepts keys and tokens in all common forms. */
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
@@ -21,7 +21,7 @@ function file(name, content) {
   return at(name);
 }
 
-/** Returns what the program says of settings, and its status. */
+/** Returns the program's output for settings, and its exit status. */
 function check(flags, variables = {}) {
   const env = { ...Object.fromEntries(own), ...variables };
   const all = ['--check', '--listen', '127.0.0.1:0', ...flags];
@@ -29,7 +29,7 @@ function check(flags, variables = {}) {
   return { status, said: stdout + stderr };
 }
 
-/** Fails if any ten characters of a secret, or all of a shorter one, are in a text, in any form. */
+/** Fails if a text contains ten characters of a secret, or all of a shorter one, in any encoding. */
 function hides(said, secret, how) {
   for (let start = 0; start === 0 || start + 10 <= secret.length; start += 5) {
     const part = secret.slice(start, start + 10);
@@ -51,7 +51,7 @@ openssl(
 );
 const [cert, key] = ['cert.pem', 'key.pem'].map((name) => readFileSync(at(name), 'utf8'));
 const base64 = (text) => Buffer.from(text).toString('base64');
-/** PEM text as it arrives by mail, editors, variables, CI and clusters. */
+/** PEM text after mail, editors, environment variables, CI and clusters. */
 const WRITTEN = {
   'without line ends': (pem) => pem.replaceAll('\n', ''),
   'with blanks for line ends': (pem) => pem.replaceAll('\n', ' '),
@@ -63,7 +63,7 @@ const WRITTEN = {
   'with blanks at the ends of lines': (pem) => pem.replaceAll('\n', '  \n'),
 };
 
-test('a key and a certificate are read as people have them', LIMIT, async (t) => {
+test('keys and certificates are read whatever their line breaks are', LIMIT, async (t) => {
   for (const [how, written] of Object.entries(WRITTEN)) {
     const files = ['--tls-cert', file('c', written(cert)), '--tls-key', file('k', written(key))];
     assert.deepEqual([how, check(files).status], [how, 0]);
@@ -83,7 +83,7 @@ test('a key and a certificate are read as people have them', LIMIT, async (t) =>
   hides(native.lines.join('\n'), key, 'a key in a variable');
 });
 
-test('a key that cannot be used is called what it is, and is not shown', LIMIT, () => {
+test('errors name the type of an unusable key and do not show it', LIMIT, () => {
   const encrypted = openssl(
     'pkey',
     '-in',
@@ -97,11 +97,11 @@ test('a key that cannot be used is called what it is, and is not shown', LIMIT, 
   for (const [text, said] of [
     [encrypted, /encrypted/],
     [elliptic, /another certificate/],
-    [cert, /here is a certificate/],
-    [openssl('pkey', '-in', at('key.pem'), '-pubout').toString(), /here is a public key/],
+    [cert, /this is a certificate/],
+    [openssl('pkey', '-in', at('key.pem'), '-pubout').toString(), /this is a public key/],
     [key.slice(0, -60), /cut off/],
     [key.replace('-----\n', '---\n'), /-----BEGIN/],
-    [key.replace(body, body.slice(0, 400)), /cut off|no key/],
+    [key.replace(body, body.slice(0, 400)), /cut off|not an RSA/],
     [body, /-----BEGIN/],
   ]) {
     for (const value of [text, text.replaceAll('\n', '\\n'), text.replaceAll('\n', '')]) {
@@ -120,7 +120,7 @@ test('a key that cannot be used is called what it is, and is not shown', LIMIT, 
   hides(asFlag.said, body, 'a key as a flag');
 });
 
-/** Passwords that people have; none of their parts is in anything that the server says. */
+/** Realistic passwords; the server prints no part of them. */
 const SECRETS = [
   'hunter2',
   'Correct Horse',
@@ -168,7 +168,7 @@ test('a secret in the wrong place is not repeated', LIMIT, () => {
   }
 });
 
-test('a token and a password are taken with what tools add to them', LIMIT, async () => {
+test('line breaks, quotes and byte order marks around tokens are ignored', LIMIT, async () => {
   const bytes = Buffer.from('\ufefft0ken\r\n', 'utf16le');
   for (const [how, flags, variables] of [
     ['a line end', [], { TIDECACHE_TOKENS: 't0ken\r\n' }],
@@ -194,7 +194,7 @@ test('a token and a password are taken with what tools add to them', LIMIT, asyn
   }
 });
 
-test('whoever shows a wrong token or asks wrongly does not read it in the answer', LIMIT, () =>
+test('errors for wrong tokens and invalid commands do not repeat them', LIMIT, () =>
   withNative({ env: { TIDECACHE_TOKENS: 'r1ght' }, flags: ['--log', 'debug'] }, async (native) => {
     const secret = 'wr0ng-s3cret';
     const wire = native.connect();

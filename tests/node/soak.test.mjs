@@ -1,6 +1,6 @@
 /**
- * Full load on `tidecache-node`, by clients that stay and clients that leave in the middle of a
- * word: its memory stays as large as it was. `MINUTES=10` for a long run (`cargo xtask soak node`).
+ * Full load on `tidecache-node`, by lasting connections and by ones that close within a command:
+ * its memory does not grow. `MINUTES=10` for a long run (`cargo xtask soak node`).
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -12,16 +12,16 @@ import { withNative } from './lib/native.mjs';
 
 const MINUTES = Number(process.env.MINUTES ?? 0.05);
 const SEED = Number(process.env.SEED ?? 1);
-/** So many connections say so many commands at a time. */
+/** The number of connections, and of commands in a batch. */
 const [TALKERS, BATCH] = [16, 200];
 const KEYS = 200_000;
 const FLAGS = ['--max-entries', '20000', '--max-weight', '8MiB', '--max-ttl', '1m'];
-/** After so many commands it has been full, and has given up more than it holds. */
+/** After this many commands the node is full and has evicted more entries than it holds. */
 const WARM = 200_000;
-/** What an allocator may keep from one moment to the next. */
+/** Memory that the allocator may keep. */
 const SLACK_BYTES = 8 << 20;
 
-/** One batch of commands that nothing answers with an error. */
+/** A batch of commands without errors. */
 function commands(below) {
   let text = '';
   for (let at = 0; at < BATCH; at++) {
@@ -40,7 +40,7 @@ function commands(below) {
   return text;
 }
 
-/** Says batches until `isOver`, each once the one before is answered; returns how many. */
+/** Sends batches until `isOver`, one after the other; returns how many. */
 async function talk(native, below, counts, isOver) {
   const wire = native.connect();
   while (!isOver()) {
@@ -54,7 +54,7 @@ async function talk(native, below, counts, isOver) {
   wire.end();
 }
 
-/** Comes and goes: a command that is cut, a page that hears of changes, an entry by HTTP. */
+/** Short connections: half a command, a subscriber, and an entry over HTTP. */
 async function visit(native, below, counts, isOver) {
   while (!isOver()) {
     const wire = native.connect().say('PING\r\n*3\r\n$3\r\nSET\r\n$1\r\na\r\n$500\r\nhalf');

@@ -1,4 +1,4 @@
-/** A node of several threads answers as one of one thread does, whoever has the keys. */
+/** A node with several threads gives the same replies as one with a single thread. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -13,10 +13,10 @@ const threads = (count, ...more) => ({ flags: ['--threads', String(count), ...mo
 const KEYS = 40;
 const ROUNDS = 60;
 
-/** Longer than what a shard of four may answer at once, and four of them than a message may be. */
+/** Longer than the replies of one of four shards at once; four of them exceed a message. */
 const LONG = 'x'.repeat(300_000);
 
-/** Draws a standard command. */
+/** Returns a random standard command. */
 function standard(random) {
   const key = () => `key:${random.below(KEYS)}`;
   const keys = () => Array.from({ length: 1 + random.below(6) }, key);
@@ -51,7 +51,7 @@ function standard(random) {
   return random.happens(0.1) ? rare() : usual();
 }
 
-/** Draws a command of a cluster's client; `ms` is about now. */
+/** Returns a random command of a cluster's client; `ms` is about now. */
 function versioned(random, ms) {
   const key = `${random.pick(['a', 'b'])}:${random.below(KEYS)}`;
   const drawn = version(ms + random.below(200), random.below(3));
@@ -68,7 +68,7 @@ function versioned(random, ms) {
   ]);
 }
 
-/** Returns what of an answer does not depend on when it was given, or on whose connection it was. */
+/** Removes the parts of a reply that depend on the time or the connection. */
 function lasting([name], answer) {
   if (name === 'TTL') return Math.sign(answer);
   if (name === 'HELLO') return answer.filter((_, at) => at !== answer.indexOf('id') + 1);
@@ -77,7 +77,7 @@ function lasting([name], answer) {
   return answer;
 }
 
-/** Says commands at once, cut somewhere; resolves with the answers. */
+/** Sends commands in two parts; resolves with the replies. */
 async function ask(wire, random, list) {
   const bytes = Buffer.concat([...list, ['PING', 'the end']].map(command));
   const cut = random.below(bytes.length);
@@ -91,13 +91,13 @@ async function ask(wire, random, list) {
   return list.map((words, at) => lasting(words, answers[at]));
 }
 
-/** Says the same to nodes of one and of four threads. */
+/** Sends the same commands to nodes with one and with four threads. */
 function compare(greetings, draw) {
-  // No lease ends meanwhile: it would end a moment earlier at one of them.
+  // No lease may expire during the test, since it would expire at different moments.
   const flags = ['--max-timeout', '10m'];
   return withNative(threads(1, ...flags), (one) =>
     withNative(threads(4, ...flags), async (four) => {
-      // The versions of clients are above the floors that a node starts with.
+      // The versions must be higher than the lowest that a new node accepts.
       await pause(600);
       await forSeeds(4, async (random) => {
         const wires = [one.connect(), four.connect()];
@@ -126,7 +126,7 @@ test('versioned commands have the same answers, in the same order', LIMIT, () =>
   compare([['TC.HELLO', '1', '1']], versioned),
 );
 
-test('what is cleared is gone for every connection once that is acknowledged', LIMIT, () =>
+test('after a clear is acknowledged no connection reads an old entry', LIMIT, () =>
   withNative(threads(3), async (native) => {
     const clients = await Promise.all(Array.from({ length: 6 }, () => Client.open(native.ws)));
     const keys = Array.from({ length: 100 }, (_, at) => `app:${at}`);
@@ -138,13 +138,13 @@ test('what is cleared is gone for every connection once that is acknowledged', L
       assert.deepEqual(await client.ask(clear), ['OK']);
       const told = await Promise.all(clients.map((one) => one.ask(['MGET', ...keys])));
       assert.ok(told.flat(2).every((value) => value === null));
-      // Above the version that has cleared.
+      // Higher than the version of the clear.
       await pause(110);
     }
   }),
 );
 
-test('whoever listens hears of each change of a key in its order, from every thread', LIMIT, () =>
+test('subscribers receive the changes of a key in order, from every thread', LIMIT, () =>
   withNative(threads(3), async (native) => {
     const [first, second, ...writers] = await Promise.all(
       Array.from({ length: 6 }, () => Client.open(native.ws, { textOf: (text) => text })),
@@ -176,7 +176,7 @@ test('whoever listens hears of each change of a key in its order, from every thr
   }),
 );
 
-test('of many that store what is not there one does, on whichever thread the key is', LIMIT, () =>
+test('of many parallel SET NX one succeeds, on any thread', LIMIT, () =>
   withNative(threads(3), async (native) => {
     for (let at = 0; at < 10; at++) {
       const put = { method: 'PUT', body: 'x', headers: { 'if-none-match': '*' } };
@@ -187,7 +187,7 @@ test('of many that store what is not there one does, on whichever thread the key
   }),
 );
 
-test('a connection that reads nothing does not keep threads from others', LIMIT, () =>
+test('a client that reads nothing does not block other clients', LIMIT, () =>
   withNative(threads(3), async (native) => {
     const wire = native.connect();
     const keys = Array.from({ length: 8 }, (_, at) => `long:${at}`);
@@ -206,7 +206,7 @@ test('a connection that reads nothing does not keep threads from others', LIMIT,
   }),
 );
 
-test('threads need memory to share out, and a gateway has one', LIMIT, async () => {
+test('threads need memory for each, and a gateway has one thread', LIMIT, async () => {
   const start = (count, ...flags) =>
     withNative({ flags: ['--threads', count, ...flags] }, () => undefined);
   await assert.rejects(start('4', '--max-weight', '128KiB'), /threads: each has its part of/);

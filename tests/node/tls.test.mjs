@@ -1,4 +1,4 @@
-/** Every listener speaks TLS where there is a certificate. */
+/** With a certificate, every listener uses TLS. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync } from 'node:fs';
@@ -33,7 +33,7 @@ test('RESP, HTTP and WebSockets over TLS', { timeout: 60_000 }, () => {
     const client = await Client.open(native.ws.replace('ws:', 'wss:'), { ca });
     assert.deepEqual(await client.ask(['GET', 'k']), ['v']);
     await client.close();
-    // Who speaks no TLS gets no answer that is one of RESP.
+    // Without TLS there is no RESP reply.
     const plain = native.connect().say('PING\r\n');
     await plain.closed;
     assert.doesNotMatch(plain.text, /PONG/);

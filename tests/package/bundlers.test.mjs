@@ -71,7 +71,7 @@ for (const { runtime, bundle } of BUNDLERS.filter(({ runtime }) => runtime !== '
     const file = await bundle({ ...options, format: 'esm' });
     assert.deepEqual(await runAlone(file), ONE);
     const text = await readFile(file, 'utf8');
-    // What every module begins with, as src/ts/module-text.ts writes it.
+    // What every module begins with, as src/ts/wasm/module-text.ts writes it.
     assert.equal(text.split('#}+}=}7$###').length - 1, 1, 'the module is inside once');
   });
 }

@@ -4,6 +4,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { test } from 'node:test';
 
+import { declarationsIn } from '../released/api/lib/entries.mjs';
 import {
   ADAPTER_NAMES,
   BYTES_NAMES,
@@ -84,12 +85,14 @@ const isGlobalCall = (names) => (node) =>
 
 /** The optional peer that an entry needs, by its files. */
 const PEERS = { 'nats.js': '@nats-io/nats-core', 'nats.cjs': '@nats-io/nats-core' };
+/** The scripts that are another one, which has the module inside. */
+const SAME = { 'slim.cjs': './index.cjs', 'http-slim.cjs': './http.cjs' };
 const isOwnPeer = (file, { callee, arguments: given }) =>
-  callee?.name === 'require' && file in PEERS && given[0].value === PEERS[file];
+  callee?.name === 'require' && [PEERS[file], SAME[file]].includes(given[0].value);
 
 test('the tarball holds what the exports map names, the papers and nothing else', () => {
   const licenses = ['LICENSE-APACHE', 'LICENSE-MIT', 'LICENSE-THIRD-PARTY'];
-  const papers = ['CHANGELOG.md', ...licenses, 'README.md'];
+  const papers = ['CHANGELOG.md', ...licenses, 'README.md', 'llms.txt'];
   const named = targets(manifest.exports).map((target) => target.slice(2));
   assert.deepEqual(files, [...new Set([...papers, ...named])].sort());
   for (const field of ['main', 'module', 'types']) {
@@ -138,6 +141,27 @@ test('the package needs no other and runs nothing when it is installed', () => {
 test('what is taken from others comes with their license', async () => {
   const licenses = await read('LICENSE-THIRD-PARTY');
   assert.match(licenses, /devalue[^]+Permission is hereby granted, free of charge/);
+});
+
+test('llms.txt names every entry, and files that are there', async () => {
+  const text = await read('llms.txt');
+  const entries = Object.keys(manifest.exports).filter((name) => !/\.(json|wasm)$/.test(name));
+  for (const entry of entries) {
+    assert.ok(text.includes(`\`tidecache${entry.slice(1)}\``), `${entry} is not there`);
+  }
+  const links = [...text.matchAll(/\]\(([^)]+)\)/g)].map(([, file]) => file);
+  assert.deepEqual(
+    links.filter((file) => !files.includes(file)),
+    [],
+  );
+});
+
+test('the README links to what readers on npm can open', async () => {
+  const links = [...(await read('README.md')).matchAll(/\]\(([^)]+)\)/g)].map(([, to]) => to);
+  assert.deepEqual(
+    links.filter((to) => !/^(https:|#)/.test(to)),
+    [],
+  );
 });
 
 test('the version is that of the crate', async () => {
@@ -208,9 +232,11 @@ test('every entry of a face exports the same names', async () => {
 test('every entry of a face has the same declarations', async () => {
   const declarations = files.filter((file) => /\.d\.c?ts$/.test(file));
   for (const face of Object.keys(FACES)) {
-    const texts = declarations.filter((file) => faceOf(file) === face).map(read);
-    assert.ok(texts.length >= 2);
-    assert.equal(new Set(await Promise.all(texts)).size, 1);
+    const own = declarations.filter((file) => faceOf(file) === face);
+    assert.ok(own.length >= 2);
+    const texts = new Set(own.map((file) => declarationsIn(inPackage(file))));
+    assert.equal(texts.size, 1);
+    assert.match([...texts][0], /^export \{/m);
   }
 });
 

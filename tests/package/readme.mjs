@@ -1,5 +1,5 @@
 /**
- * Runs the examples in README.md and docs/ with the packed package; lib/examples.mjs says what an
+ * Runs the examples in both READMEs and docs/ with the packed package; lib/examples.mjs says what an
  * example is and how it shows a result. Those in TypeScript are type-checked, too.
  *
  *     node tests/package/readme.mjs [FILE.md ...]
@@ -18,7 +18,7 @@ const LIMIT_MS = 30_000;
 async function papers() {
   const docs = await readdir(inRoot('docs'), { recursive: true });
   const papers = docs.filter((name) => name.endsWith('.md'));
-  return ['README.md', ...papers.map((name) => `docs/${name}`)];
+  return ['README.md', 'packaging/README.md', ...papers.map((name) => `docs/${name}`)];
 }
 
 /** Returns an example as a module that Node 20 reads, with its checks. */

@@ -142,14 +142,14 @@ async function main() {
   };
   await Promise.all(Array.from({ length: Math.min(4, availableParallelism()) }, work));
   const missing = [
-    'index.d.ts',
-    'cluster.d.ts',
-    'http.d.ts',
-    'persist.d.ts',
-    'channel.d.ts',
-    'nats.d.ts',
-    'redis.d.ts',
-    'redis-node.d.ts',
+    'index.d.cts',
+    'cluster.d.cts',
+    'http.d.cts',
+    'persist.d.cts',
+    'channel.d.cts',
+    'nats.d.cts',
+    'redis.d.cts',
+    'redis-node.d.cts',
   ].flatMap((file) => undocumented(path.join(project, 'node_modules/tidecache', file)));
   console.log(
     missing.length === 0

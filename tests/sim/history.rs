@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use tidecache::cluster::{
-    Action, Consistency, Error, Hit, Outcome, QuorumError, ReadRepair, Ticket,
+    Action, Consistency, Error, Hit, LoadLease, Outcome, QuorumError, ReadRepair,
 };
 use tidecache::wire::Version;
 
@@ -175,8 +175,8 @@ impl History {
     /// A touch may move the end until its own deadline, even if it fails, and what was loaded lives
     /// from when it is stored; of a client whose clock was set, as far as the nodes allow.
     fn note_touch(&mut self, now: u64, action: &Action) {
-        if let Action::Touch { key, ttl } | Action::Fill { ticket: Ticket { key, .. }, ttl, .. } =
-            action
+        if let Action::Touch { key, ttl }
+        | Action::Fill { ticket: LoadLease { key, .. }, ttl, .. } = action
         {
             let until_ms = EPOCH_MS + now / MS + self.plan.timeout_ms;
             let until_ms = until_ms + ttl.as_millis() as u64 + self.slack_ms();
@@ -318,7 +318,8 @@ pub(crate) fn key_of(action: &Action) -> Option<&[u8]> {
         | Action::Delete { key }
         | Action::Touch { key, .. }
         | Action::Load { key }
-        | Action::Release { key } => Some(key),
+        | Action::Release { key }
+        | Action::Renew { key } => Some(key),
         Action::Fill { ticket, .. } => Some(&ticket.key),
         Action::Clear { .. } => None,
     }

@@ -103,13 +103,17 @@ impl World {
             Outcome::Hit(hit) => Some(hit),
             _ => None,
         };
-        self.clients[client as usize].shelf.end(id, hit);
+        // A load reads again after it has waited for another one, and has its timeout for that.
+        let waited = self.waited_for_load(id);
+        let earliest = if waited { self.now.saturating_sub(self.plan.timeout_ms * MS) } else { 0 };
+        self.clients[client as usize].shelf.end(id, hit, earliest);
         self.history.end(self.now, id, outcome);
         self.check_excuse(client, id, outcome);
         let Op { begun, .. } = self.history.ops[id];
         let is_awake = self.clients[client as usize].paused_until + MS < self.now;
         let late = (self.now - begun).saturating_sub(self.plan.timeout_ms * MS);
-        if late > MS && is_awake && self.clients[client as usize].paused_until < begun {
+        let was_awake = is_awake && self.clients[client as usize].paused_until < begun;
+        if late > MS && was_awake && !waited {
             self.history
                 .violations
                 .push(format!("request {id} ended {late} ns after its deadline"));
@@ -118,6 +122,17 @@ impl World {
             let delay = self.dice.below(100 * MS);
             self.schedule(delay, Event::Loaded { client, load: id });
         }
+    }
+
+    /// Whether request `id` is a load whose timeout began again when another one had the lease.
+    fn waited_for_load(&self, id: usize) -> bool {
+        let Action::Load { key } = &self.history.ops[id].action else { return false };
+        // Leases last two seconds by the clocks of the nodes, and the timeout runs after that.
+        let longest = (2_000 + self.plan.timeout_ms + 1_000) * MS;
+        self.history.ops.iter().any(|op| {
+            matches!(&op.outcome, Some(Outcome::Load(lease)) if lease.key == *key)
+                && op.ended.is_some_and(|ended| ended + longest >= self.now)
+        })
     }
 
     /// Stores what was loaded.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tidecache::cluster::{Know, Replica, Rule};
+use tidecache::cluster::{KnownVersion, Replica, Rule};
 use tidecache::wire::{Reply, Request as Message, Version};
 
 use super::history::History;
@@ -10,7 +10,7 @@ use super::transport::key_of;
 
 /// What a replica knew before a message.
 #[derive(Debug)]
-pub(crate) struct Before(Option<Know>);
+pub(crate) struct Before(Option<KnownVersion>);
 
 /// What nodes have known, over all their lives.
 #[derive(Debug)]
@@ -95,11 +95,11 @@ impl History {
         let (Message::Put { version, .. }, Some(before)) = (request, before) else { return };
         let is_applied = matches!(reply, Reply::Applied | Reply::Removed);
         if is_applied {
-            let is_known = matches!(know, Know::Exact(known) if known >= *version);
+            let is_known = matches!(know, KnownVersion::Exact(known) if known >= *version);
             if !is_known && rules.holds(Rule::Memory) {
                 self.violations.push(format!("node {node} acks {version:?}, knows {know:?}"));
             }
-            if before.version() >= *version && before != Know::Exact(*version) {
+            if before.version() >= *version && before != KnownVersion::Exact(*version) {
                 let what = format!("node {node} applies {version:?} and knew {before:?}");
                 self.violations.push(what);
             }

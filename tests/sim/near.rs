@@ -65,7 +65,7 @@ impl Shelf {
         }
         let is_about = |key: &[u8]| match action {
             Action::Clear { namespace } => is_in(key, namespace),
-            Action::Touch { .. } | Action::Release { .. } => false,
+            Action::Touch { .. } | Action::Release { .. } | Action::Renew { .. } => false,
             _ => key_of(action) == Some(key),
         };
         // Whatever is drawn now is above all that was seen; what was drawn before a load is not.
@@ -131,8 +131,9 @@ impl Shelf {
         self.next_seq.fill(1);
     }
 
-    /// Notes that a read has ended, and keeps what it may.
-    pub(crate) fn end(&mut self, id: usize, hit: Option<&Hit>) {
+    /// Notes that a read has ended, and keeps what it may. It found what it did at `earliest`, if
+    /// it began before.
+    pub(crate) fn end(&mut self, id: usize, hit: Option<&Hit>, earliest: u64) {
         let Some(reading) = self.readings.remove(&id) else { return };
         let Some(hit) = hit.filter(|hit| hit.may_keep) else { return };
         let wrong = if reading.broken & 1 << hit.node != 0 {
@@ -143,7 +144,7 @@ impl Shelf {
             None
         };
         let Hit { version, expires_at_ms, node, .. } = *hit;
-        let (begun, writes) = (reading.begun, reading.writes);
+        let (begun, writes) = (reading.begun.max(earliest), reading.writes);
         let copy = Copy { version, expires_at_ms, begun, wrong, writes, node };
         self.copies.insert(reading.key, copy);
     }

@@ -1,6 +1,6 @@
 //! What is between clients and nodes: links with generations, and messages that take their time.
 
-use tidecache::cluster::Why;
+use tidecache::cluster::Purpose;
 use tidecache::wire::{Push, Reply, Request};
 
 /// Something that happens at a moment. Nodes have the world's numbers here, not those by which a
@@ -8,7 +8,7 @@ use tidecache::wire::{Push, Reply, Request};
 #[derive(Debug, Clone)]
 pub(crate) enum Event {
     /// A message arrives at a node.
-    ToNode { link: Link, id: u64, why: Why, request: Request },
+    ToNode { link: Link, id: u64, why: Purpose, request: Request },
     /// An answer arrives at a client.
     ToClient { link: Link, id: u64, reply: Reply },
     /// A push arrives at a client.

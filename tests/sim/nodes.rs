@@ -1,6 +1,6 @@
 //! Nodes that start, stop, and are found again.
 
-use tidecache::cluster::{Input, Know, Replica, ReplicaConfig, Rule};
+use tidecache::cluster::{Input, KnownVersion, Replica, ReplicaConfig, Rule};
 use tidecache::wire::Version;
 
 use super::network::{Event, Link, MS};
@@ -127,7 +127,7 @@ impl World {
     }
 
     /// Returns what a node knows of a key, if it runs.
-    pub(crate) fn know(&mut self, node: u32, key: &[u8]) -> Option<Know> {
+    pub(crate) fn know(&mut self, node: u32, key: &[u8]) -> Option<KnownVersion> {
         let wall_ms = self.wall_of(node);
         Some(self.nodes[node as usize].replica.as_mut()?.know(wall_ms, key))
     }

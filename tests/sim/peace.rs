@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidecache::cluster::{Action, Consistency, Know, Outcome, ReadRepair};
+use tidecache::cluster::{Action, Consistency, KnownVersion, Outcome, ReadRepair};
 use tidecache::wire::{DIGEST_VALUE_BYTES_MAX, Version};
 
 use super::history::value_of;
@@ -110,7 +110,7 @@ impl World {
     fn expect_known(&mut self, replicas: &[u32], key: &[u8], version: Version) {
         for &node in replicas {
             let know = self.know(node, key);
-            if know.is_some_and(|know: Know| know.version() < version) {
+            if know.is_some_and(|know: KnownVersion| know.version() < version) {
                 let what = format!("node {node} knows {know:?} of {key:?}, not {version:?}");
                 self.history.violations.push(what);
             }

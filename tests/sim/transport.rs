@@ -1,6 +1,6 @@
 //! Messages on their way: lost, late, doubled, broken, held up, or there.
 
-use tidecache::cluster::{Input, Why};
+use tidecache::cluster::{Input, Purpose};
 use tidecache::wire::{Push, Reply, Request as Message};
 
 use super::bytes;
@@ -10,13 +10,13 @@ use super::world::World;
 
 impl World {
     /// Sends a message of a client to a node.
-    pub(crate) fn send(&mut self, client: u32, node: u32, id: u64, why: Why, request: Message) {
+    pub(crate) fn send(&mut self, client: u32, node: u32, id: u64, why: Purpose, request: Message) {
         self.note(&[3, u64::from(client), u64::from(node), id]);
         *self.sent.entry(name_of(why)).or_default() += 1;
         let wire = *self.wire(client, node);
         let link = Link { client, node, generation: wire.generation };
         if wire.cuts_requests || !wire.is_up || self.is_lost() {
-            return self.lost(link, why == Why::Hello);
+            return self.lost(link, why == Purpose::Hello);
         }
         self.hold_up(link);
         if self.is_faulty && self.dice.chance(self.plan.faults.duplicate_ppm) {
@@ -52,7 +52,7 @@ impl World {
     }
 
     /// A message is at a node.
-    pub(crate) fn at_node(&mut self, link: Link, id: u64, why: Why, mut request: Message) {
+    pub(crate) fn at_node(&mut self, link: Link, id: u64, why: Purpose, mut request: Message) {
         let node = link.node as usize;
         let until = self.nodes[node].paused_until;
         if until > self.now {
@@ -61,7 +61,7 @@ impl World {
             return;
         }
         if self.nodes[node].replica.is_none() || !self.is_current(link) {
-            return self.lost(link, why == Why::Hello);
+            return self.lost(link, why == Purpose::Hello);
         }
         if self.plan.has_bytes {
             let breaks = self.is_broken().then_some(&mut self.dice);
@@ -81,7 +81,7 @@ impl World {
             replica.reject_next();
         }
         let before = History::before(replica, wall_ms, &request);
-        let reply = replica.handle_as(wall_ms, request.clone(), why == Why::Repair);
+        let reply = replica.handle_as(wall_ms, request.clone(), why == Purpose::Repair);
         self.history.after(link.node, replica, wall_ms, &request, &reply, before);
         #[cfg(debug_assertions)]
         if self.plan.validates {
@@ -97,7 +97,7 @@ impl World {
         let is_strange = matches!(reply, Reply::Epoch { .. });
         let is_cut = self.wire(link.client, link.node).cuts_replies || self.is_lost();
         if is_strange || is_cut {
-            self.lost(link, why == Why::Hello);
+            self.lost(link, why == Purpose::Hello);
         }
         if is_cut {
             return;
@@ -228,16 +228,16 @@ pub(crate) fn key_of(request: &Message) -> Option<&[u8]> {
     }
 }
 
-fn name_of(why: Why) -> &'static str {
+fn name_of(why: Purpose) -> &'static str {
     match why {
-        Why::Hello => "hello",
-        Why::Read => "read",
-        Why::Failover => "failover",
-        Why::Hedge => "hedge",
-        Why::Write => "write",
-        Why::Repair => "repair",
-        Why::Hint => "hint",
-        Why::Lease => "lease",
+        Purpose::Hello => "hello",
+        Purpose::Read => "read",
+        Purpose::Failover => "failover",
+        Purpose::Hedge => "hedge",
+        Purpose::Write => "write",
+        Purpose::Repair => "repair",
+        Purpose::Hint => "hint",
+        Purpose::Lease => "lease",
     }
 }
 

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use tidecache::Instant;
 use tidecache::cluster::{
-    Action, Config, Coordinator, Error, Input, NodeConfig, Now, Outcome, Output, Replica, Request,
+    Action, ClientRequest, Config, Coordinator, Error, Input, NodeConfig, Now, Outcome, Output,
+    Replica,
 };
 use tidecache::wire::Version;
 
@@ -135,7 +136,7 @@ impl World {
         let id = self.history.begin(self.now, client, &action);
         self.note(&[1, u64::from(client), id as u64]);
         self.clients[client as usize].shelf.begin(self.now, id, &action);
-        self.feed(client, Input::Request(Request { id: id as u64, timeout, action }));
+        self.feed(client, Input::Request(ClientRequest { id: id as u64, timeout, action }));
         id
     }
 

@@ -1,10 +1,11 @@
 //! The rules, each with a sample that breaks it.
 
+use super::imports;
 use super::source::{Language, Source};
 
 /// The rooms and their ranks. Those of rank 6 are the shells: only they know a platform. Programs
 /// stand on all of them.
-const RANKS: [(&str, u32); 14] = [
+const RANKS: [(&str, u32); 16] = [
     ("index", 0),
     ("bytes", 1),
     ("time", 1),
@@ -15,10 +16,27 @@ const RANKS: [(&str, u32); 14] = [
     ("near", 4),
     ("cluster", 5),
     ("engine", 5),
-    ("js", 6),
+    ("wasm", 6),
     ("native", 6),
     ("node", 6),
-    ("bin", 7),
+    ("sync", 7),
+    ("future", 8),
+    ("bin", 9),
+];
+
+/// The folders and files of `src/node`, and their ranks: the table at the top of its `mod.rs`.
+const SERVER_RANKS: [(&str, u32); 11] = [
+    ("access", 0),
+    ("base64", 0),
+    ("clock", 0),
+    ("log", 1),
+    ("config", 2),
+    ("engine", 3),
+    ("shards", 4),
+    ("net", 5),
+    ("http", 6),
+    ("server", 7),
+    ("mod", 8),
 ];
 
 const FILE_LINES_MAX: usize = 400;
@@ -42,6 +60,23 @@ pub(crate) fn ranks(source: &Source) -> Vec<String> {
                 complaints
                     .push(format!("{number}: `{room}` knows `{other}`, which is not below it"));
             }
+        }
+    }
+    complaints
+}
+
+/// The same within the server, whose folders have an order, too.
+pub(crate) fn server_ranks(source: &Source) -> Vec<String> {
+    let rank = |folder: &str| SERVER_RANKS.iter().find(|(name, _)| *name == folder);
+    let Some(path) = source.path.strip_prefix("src/node/") else { return Vec::new() };
+    let own = path.split(['/', '.']).next().unwrap_or_default();
+    let Some((_, own_rank)) = rank(own) else { return vec![format!("1: `{own}` has no rank")] };
+    let mut complaints = Vec::new();
+    for (number, path) in imports::named(source) {
+        let [node, other, ..] = &path[..] else { continue };
+        let is_above = rank(other).is_some_and(|(_, rank)| rank >= own_rank);
+        if node == "node" && other != own && is_above {
+            complaints.push(format!("{number}: `{own}` knows `{other}`, which is not below it"));
         }
     }
     complaints
@@ -202,10 +237,20 @@ mod tests {
         assert_eq!(store("use crate::index::Slab;\nuse crate::store::Slots;"), 0);
         assert_eq!(store("use crate::cluster::Tally;"), 1);
         assert_eq!(store("use crate::{index::Slab, native::SystemClock};"), 1);
-        assert_eq!(store("fn a() -> super::super::js::Millis"), 1);
-        assert_eq!(store("// crate::js is a comment"), 0);
+        assert_eq!(store("fn a() -> super::super::wasm::Millis"), 1);
+        assert_eq!(store("// crate::wasm is a comment"), 0);
         assert_eq!(complaints(ranks, "src/wire/a.rs", "use crate::near::Near;"), 1);
         assert_eq!(complaints(ranks, "src/attic/a.rs", ""), 1);
+    }
+
+    #[test]
+    fn an_import_from_above_within_the_server_is_caught() {
+        let net = |text| complaints(server_ranks, "src/node/net/tcp.rs", text);
+        assert_eq!(net("use super::session::Session;\nuse crate::node::config::Config;"), 0);
+        assert_eq!(net("use crate::node::{\n    http::Body,\n    server,\n};"), 2);
+        assert_eq!(complaints(server_ranks, "src/node/log.rs", "use super::net::tcp;"), 1);
+        assert_eq!(complaints(server_ranks, "src/node/attic.rs", ""), 1);
+        assert_eq!(complaints(server_ranks, "src/wire/a.rs", "use crate::node::Config;"), 0);
     }
 
     #[test]

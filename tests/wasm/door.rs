@@ -3,7 +3,7 @@
 mod twin;
 mod view;
 
-use tidecache::js::LocalCore;
+use tidecache::wasm::LocalCore;
 
 pub(crate) use twin::Twin;
 pub(crate) use view::memory_bytes;
@@ -22,7 +22,7 @@ pub(crate) const NEVER: f64 = f64::INFINITY;
 pub(crate) const EVICTED: u32 = 0;
 pub(crate) const EXPIRED: u32 = 1;
 
-/// Stamps stay below this, and a full log is drained, as in `src/ts/slot-table.ts`.
+/// Stamps stay below this, and a full log is drained, as in `src/ts/slots/slot-table.ts`.
 const STAMP_LIMIT: u32 = 1 << 30;
 pub(crate) const HIT_LOG: u32 = 64;
 const RECORD_BYTES: u32 = 16;

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use js_sys::{Array, Object, Reflect};
-use tidecache::js::{ClientCore, NodeCore};
+use tidecache::wasm::{ClientCore, NodeCore};
 use wasm_bindgen::{JsCast, JsValue};
 
 /// How long operations may take.

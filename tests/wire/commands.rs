@@ -7,6 +7,8 @@ use tidecache::wire::{
     Client, Command, CommandError, Condition, Decoder, Encoder, Login, Protocol, Reply, Request,
     Version, WireError,
 };
+#[cfg(feature = "node")]
+use tidecache::wire::{NewTtl, SetReply, Update, UpdateAction};
 
 /// Calls `see` with what the words of `line`, sent as an inline command and as an array, parse to.
 fn parse(line: &str, see: impl Fn(Result<Command<'_>, CommandError>)) {
@@ -79,10 +81,22 @@ fn set_takes_its_four_options_in_any_order() {
     is("set k v ex 3", &set(Some(3000), Condition::Always));
     is("SET k v PX 3 NX", &set(Some(3), Condition::IfAbsent));
     is("SET k v XX EX 1", &set(Some(1000), Condition::IfPresent));
-    for line in
-        ["NX XX", "EX 1 PX 1", "EX", "KEEPTTL", "GET", "EXAT 9", "ex1", "a-very-long-option"]
-    {
+    for line in ["NX XX", "EX 1 PX 1", "EX", "EXAT", "KEEPTTL EX 1", "ex1", "a-very-long-option"] {
         fails(&format!("SET k v {line}"), CommandError::Syntax);
+    }
+    // The native server has these options, too.
+    #[cfg(not(feature = "node"))]
+    for line in ["KEEPTTL", "GET", "EXAT 9"] {
+        fails(&format!("SET k v {line}"), CommandError::Syntax);
+    }
+    #[cfg(feature = "node")]
+    for (line, ttl, reply) in [
+        ("KEEPTTL", NewTtl::Kept, SetReply::Ok),
+        ("GET", NewTtl::None, SetReply::Former),
+        ("EXAT 9", NewTtl::Until(9000), SetReply::Ok),
+    ] {
+        let action = UpdateAction::Set { value: b"v", ttl, condition: Condition::Always, reply };
+        is(&format!("SET k v {line}"), &Command::Update(Update { key: b"k", action }));
     }
     for line in ["EX 0", "PX -1", "EX 9223372036854775807"] {
         fails(&format!("SET k v {line}"), CommandError::Ttl("set"));
@@ -149,6 +163,10 @@ fn versioned_commands_can_be_typed() {
 
 #[test]
 fn what_is_no_command_is_answered_as_redis_answers_it() {
+    fails("NOSUCH k v", CommandError::Unknown);
+    #[cfg(feature = "node")]
+    fails("LPUSH k v", CommandError::Unsupported("lpush", "the values of this cache are strings"));
+    #[cfg(not(feature = "node"))]
     fails("LPUSH k v", CommandError::Unknown);
     fails("a-name-longer-than-any", CommandError::Unknown);
     fails("''", CommandError::Unknown);

@@ -9,7 +9,7 @@ use proptest::prop_oneof;
 use proptest::sample::Index;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use tidecache::wire::limits::{DEPTH_MAX, KEY_BYTES_MAX};
-use tidecache::wire::{Encoder, Held, Protocol, Push, Reply, Request, Value, Version};
+use tidecache::wire::{Encoder, Protocol, Push, ReplicaRecord, Reply, Request, Value, Version};
 
 /// Runs `rule` on `cases` random inputs. A failure prints the shortest input that fails and the
 /// seed; `SEED=7 cargo test --test wire` runs that one.
@@ -124,7 +124,7 @@ pub(crate) fn reply() -> impl Strategy<Value = Reply> {
             Reply::Hello { epoch, wall_ms, max_ttl_ms, max_op_ms, max_drift_ms, floor_ms }
         }),
         held.prop_map(|(version, expires_at_ms, flags, value)| {
-            Reply::Held(Held { version, expires_at_ms, flags, value })
+            Reply::Held(ReplicaRecord { version, expires_at_ms, flags, value })
         }),
         (version(), number(), any::<bool>()).prop_map(|(version, expires_at_ms, dead)| {
             Reply::Gone { version, expires_at_ms, dead }

@@ -14,8 +14,9 @@ async function act(page, name, pattern) {
   return newest(page).textContent();
 }
 
-/** Opens a cluster of three, every key on each node. */
+/** Opens a cluster of three, every key on each node, where nothing happens by itself. */
 async function openThree(page) {
+  await button(page, 'Repeat').click();
   await slide(page, 'nodes', 3);
   await page.waitForFunction(() => {
     const cells = [...document.querySelectorAll('.nodes tbody td:nth-child(2)')];
@@ -56,13 +57,13 @@ test('without a node reads and writes go on, without two they fail and say why',
     await writeFirst(page);
     await waitForHeld(page, ['v1', 'v1', 'v1']);
     await act(page, 'Kill a', /killed/);
-    await waitForText(page, '.holds', /^One node is out of reach: every read still/);
+    await waitForText(page, '.holds', /^One node is out of reach: every read or write still/);
     assert.match(await act(page, 'Write', /^write v2/), /: 2 of 3 have it/);
     assert.match(await act(page, 'Read', /^read: /), /^read: v2/);
     await act(page, 'Kill b', /killed/);
     assert.match(await act(page, 'Read', /^read: /), /ERR_CACHE_QUORUM, [01] of 2 answered/);
     await waitForText(page, '.failed', /^1$/);
-    await waitForHeld(page, ['no memory', 'no memory', 'v2']);
+    await waitForHeld(page, ['stopped', 'stopped', 'v2']);
   });
 });
 
@@ -71,10 +72,10 @@ test('a node that was cut off is old, and the hint or a read brings it up to dat
     await openThree(page);
     await writeFirst(page);
     await waitForHeld(page, ['v1', 'v1', 'v1']);
-    await act(page, 'Cut c', /cut off/);
+    await act(page, 'Cut off c', /cut off/);
     await act(page, 'Write', /^write v2: 2 of 3/);
     await waitForHeld(page, ['v2', 'v2', 'v1']);
-    await act(page, 'Heal c', /reached again/);
+    await act(page, 'Rejoin c', /connected again/);
     await act(page, 'Read', /^read: v2/);
     await waitForHeld(page, ['v2', 'v2', 'v2']);
     await waitForText(page, '.wrong', /^0$/);
@@ -89,7 +90,7 @@ test('a paused node answers late, and goes on', async () => {
     await act(page, 'Pause b', /paused/);
     assert.match(await act(page, 'Write', /^write v2/), /2 of 3 have it/);
     await waitForHeld(page, ['v2', 'v1', 'v2']);
-    await act(page, 'Go on b', /goes on/);
+    await act(page, 'Resume b', /resumed/);
     await act(page, 'Read', /^read: v2/);
     await waitForHeld(page, ['v2', 'v2', 'v2']);
   });
@@ -117,16 +118,20 @@ test('a node that is started anew is empty, and the next read fills it', async (
 test('quorums that do not meet are refused, in words', async () => {
   await visit('cluster', async (page) => {
     await slide(page, 'read', 1);
-    await waitForText(page, '.holds', /^There is no such cluster: ERR_CACHE_/);
+    await waitForText(page, '.holds', /^These quorums are refused: ERR_CACHE_/);
     await slide(page, 'write', 3);
-    await page.getByText('Any 1 of 3 nodes').waitFor();
+    await page.getByText('any 1 of the 3 replicas').waitFor();
   });
 });
 
 test('messages travel where motion is welcome, and nowhere else', async () => {
   const watch = async (page) => {
-    await button(page, 'Keep going').click();
-    await page.waitForTimeout(1_500);
+    // Writes and reads begin by themselves.
+    await page
+      .locator('.log li')
+      .filter({ hasText: /^read: v/ })
+      .first()
+      .waitFor();
     return page.evaluate(async () => {
       let most = 0;
       for (let frame = 0; frame < 90; frame++) {
@@ -142,6 +147,7 @@ test('messages travel where motion is welcome, and nowhere else', async () => {
 
 test('the nodes of a key are marked, and they are those that hold it', async () => {
   await visit('cluster', async (page) => {
+    await button(page, 'Repeat').click();
     await page.waitForFunction(() => {
       const cells = [...document.querySelectorAll('.nodes tbody td:nth-child(2)')];
       return cells.length === 5 && cells.every(({ textContent }) => textContent === 'up');

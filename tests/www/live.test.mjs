@@ -1,5 +1,6 @@
 /** The live cache: what it counts, what its controls do, and what its table lists. */
 import assert from 'node:assert/strict';
+import { writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
 
 import { slide, visit, waitForText } from './visit.mjs';
@@ -32,13 +33,13 @@ test('the cache fills, hits are counted and both rates are shown', async () => {
   });
 });
 
-test('more room holds more, another policy keeps the entries', async () => {
+test('a larger capacity holds more, another policy keeps the entries', async () => {
   await visit('live', async (page) => {
     await waitForCount(page, 'evictions', 50);
     await page.getByRole('button', { name: 'Pause' }).click();
     const held = await count(page, 'items');
     await slide(page, 'size', 45);
-    await page.getByLabel('Who leaves when there is no room').selectOption('fifo');
+    await page.getByLabel('Eviction policy').selectOption('fifo');
     await waitForText(page, '[data-count="hits"]', /^0$/);
     await waitForCount(page, 'items', Math.ceil(held / 2));
     const kept = await count(page, 'items');
@@ -47,16 +48,48 @@ test('more room holds more, another policy keeps the entries', async () => {
   });
 });
 
-test('a short life ends, and the page counts it', async () => {
+test('a short lifetime ends, and the page counts it', async () => {
   await visit('live', async (page) => {
     await slide(page, 'ttl', 0);
     await waitForCount(page, 'expirations', 5);
   });
 });
 
+test('the code is that of the sliders, is copied, and runs', async () => {
+  const code = await visit('live', async (page) => {
+    await page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
+    const read = () => page.textContent('.code pre');
+    assert.match(
+      await read(),
+      /maxSize: 320,\n {2}defaultTtl: '20s',\n {2}evictionPolicy: 'adaptive'/,
+    );
+    await slide(page, 'size', 60);
+    await slide(page, 'ttl', 9);
+    await page.getByLabel('Eviction policy').selectOption('w-tinylfu');
+    await page.getByLabel('Renew the lifetime at each use').check();
+    await page.getByRole('button', { name: 'Copy' }).click();
+    await waitForText(page, '.code .note', /^Copied$/);
+    assert.equal(await page.evaluate(() => navigator.clipboard.readText()), await read());
+    return read();
+  });
+  assert.match(
+    code,
+    /maxSize: 10_000,\n {2}defaultTtl: Infinity,\n {2}evictionPolicy: 'w-tinylfu',/,
+  );
+  assert.match(code, /sliding: true/);
+  // Beside the package as it is packed, the program finds it as any other would.
+  const file = new URL('../../target/www/shown.mjs', import.meta.url);
+  const given = "const [url, load] = ['/', async () => 'a page'];";
+  await writeFile(file, code.replace('\n\n', `\n${given}\n`) + '\nexport { pages };\n');
+  const { pages } = await import(file);
+  assert.equal(pages.maxSize, 10_000);
+  assert.equal(pages.size, 1);
+  await pages.close();
+});
+
 test('scans lower the hit rate of LRU', async () => {
   await visit('live', async (page) => {
-    await page.getByLabel('Who leaves when there is no room').selectOption('lru');
+    await page.getByLabel('Eviction policy').selectOption('lru');
     await slide(page, 'scan', 90);
     await waitForCount(page, 'misses', 1_000);
     const rate = (await count(page, 'hits')) / (await count(page, 'misses'));
@@ -74,7 +107,7 @@ test('the table filters, sorts and deletes', async () => {
       return !['page/1', ''].includes(document.querySelector('.window tbody td').textContent);
     });
     assert.equal(await page.locator('th[aria-sort=descending]').count(), 1);
-    await page.getByLabel('Only keys with').fill('page/1');
+    await page.getByLabel('Keys that contain').fill('page/1');
     await page.getByText(/^\d+ listed$/).waitFor();
     await page.waitForFunction(() => {
       const keys = [...document.querySelectorAll('.window tr:not([hidden]) td:first-child')];
@@ -111,7 +144,7 @@ test('the places of a policy are shown, counted, and change with it', async () =
     await slide(page, 'speed', 75);
     await waitForCount(page, 'evictions', 50);
     for (const [policy, expected] of Object.entries(names)) {
-      await page.getByLabel('Who leaves when there is no room').selectOption(policy);
+      await page.getByLabel('Eviction policy').selectOption(policy);
       await waitForText(page, '.places .legend span', new RegExp(`^${expected[0]}$`));
       // All pages that are held have a place, as many as there are entries.
       await page.waitForFunction(() => {
@@ -135,7 +168,7 @@ test('the places of a policy are shown, counted, and change with it', async () =
 test('the window of W-TinyLFU is the hundredth that it is said to be', async () => {
   await visit('live', async (page) => {
     await slide(page, 'speed', 80);
-    await page.getByLabel('Who leaves when there is no room').selectOption('w-tinylfu');
+    await page.getByLabel('Eviction policy').selectOption('w-tinylfu');
     await waitForCount(page, 'evictions', 500);
     await page.getByRole('button', { name: 'Pause' }).click();
     await page.locator('.places summary').click();

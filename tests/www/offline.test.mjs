@@ -1,5 +1,4 @@
 /** The page without a network: its own service worker serves every panel. */
-import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
 import { endServer, visit } from './visit.mjs';
@@ -18,6 +17,6 @@ test('once loaded, every panel works without its server', async () => {
       await page.locator(`${panel === '' ? 'start' : panel}-panel`).waitFor();
     }
     await page.reload();
-    assert.equal(await page.locator('benchmarks-panel').count(), 1);
+    await page.locator('benchmarks-panel').waitFor();
   });
 });

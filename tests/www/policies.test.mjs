@@ -22,16 +22,27 @@ async function numbers(page) {
   });
 }
 
+test('the panel opens with a run, and has the code of the policy that it recommends', async () => {
+  await visit('policies', async (page) => {
+    await ended(page);
+    assert.equal((await numbers(page)).length, 8);
+    const verdict = await page.textContent('.verdict');
+    const [, label] = /^(?:Take|Stay with) ([\w-]+)\./.exec(verdict);
+    const code = await page.textContent('.code pre');
+    assert.ok(code.includes(`evictionPolicy: '${label.toLowerCase()}'`), `${verdict}\n${code}`);
+  });
+});
+
 test('a loop of ten keys has the misses that can be counted by hand', async () => {
   await visit('policies', async (page) => {
     const lines = ['key', ...Array.from({ length: 1_000 }, (_, at) => `"k${at % 10}",x`)];
     const file = { name: 'loop.csv', mimeType: 'text/csv', buffer: Buffer.from(lines.join('\n')) };
     await page.getByLabel('A file').setInputFiles(file);
-    await ended(page);
     await waitForText(page, '.told', /^loop\.csv: 1,000 requests, 10 keys\.$/);
+    await ended(page);
     const rows = await numbers(page);
     assert.deepEqual(
-      rows.map(({ room }) => room),
+      rows.map(({ capacity }) => capacity),
       [1, 2, 3, 5, 8],
     );
     // In a loop that is longer than the cache, LRU and FIFO always miss.
@@ -41,7 +52,7 @@ test('a loop of ten keys has the misses that can be counted by hand', async () =
     for (const row of rows) {
       const least = Math.min(
         ...Object.entries(row)
-          .filter(([name]) => name !== 'room')
+          .filter(([name]) => name !== 'capacity')
           .map(([, share]) => share),
       );
       assert.equal(row.Belady, least);
@@ -75,11 +86,11 @@ test('a trace that is dragged over the panel and dropped there runs', async () =
       // Out of the panel, over the head of the page, and in again.
       await drag('dragOver', width / 2, 20 - y);
       await waitForTaking(false);
-      await waitForText(page, '.told', /^$/);
+      await waitForText(page, '.told', /^zipf: /);
       await drag('dragOver', width - 20);
       await drag('drop', width - 20);
-      await ended(page);
       await waitForText(page, '.told', /^dropped\.csv: 500 requests, 20 keys\.$/);
+      await ended(page);
       await waitForTaking(false);
       const rows = await numbers(page);
       assert.ok(rows.length > 0 && rows.every(({ Belady, LRU }) => Belady <= LRU));
@@ -108,7 +119,7 @@ test('numbers of 32 bits are the same trace as their text', async () => {
     }
     // Two policies draw at random; the exact ones have to agree.
     const exact = (rows) =>
-      rows.map(({ room, Belady, LRU, FIFO, SIEVE }) => [room, Belady, LRU, FIFO, SIEVE]);
+      rows.map(({ capacity, Belady, LRU, FIFO, SIEVE }) => [capacity, Belady, LRU, FIFO, SIEVE]);
     assert.deepEqual(exact(found[0]), exact(found[1]));
   });
 });
@@ -150,6 +161,6 @@ test('a run can be cancelled, and says so', async () => {
     await page.getByRole('button', { name: 'Cancel' }).click();
     await waitForText(page, '.told', /^Cancelled\.$/);
     await page.waitForTimeout(500);
-    await waitForText(page, '.verdict', /^Nothing has run to its end/);
+    await waitForText(page, '.verdict', /^The run has not finished/);
   });
 });

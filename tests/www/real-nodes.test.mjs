@@ -25,8 +25,8 @@ async function startNode(context, ...words) {
 
 /** Fills the form in and sends it. */
 async function connect(page, addresses, token = '') {
-  await page.getByLabel('Addresses, with spaces between them').fill(addresses.join('  '));
-  await page.getByLabel('Token, if they want one').fill(token);
+  await page.getByLabel('Addresses, separated by spaces').fill(addresses.join('  '));
+  await page.getByLabel('Token, if the nodes need one').fill(token);
   await page.getByRole('button', { name: 'Connect' }).click();
 }
 
@@ -49,7 +49,7 @@ test('three processes are connected to, and one that dies is seen to be down', a
   const addresses = nodes.map(({ address }) => address);
   const work = async (page) => {
     await connect(page, addresses);
-    await waitForText(page, STATUS, /^Enough of them answer\.$/);
+    await waitForText(page, STATUS, /^Connected\.$/);
     const rows = await health(page, ['up', 'up', 'up']);
     rows.forEach(([name, , answers], at) => {
       assert.ok(addresses[at].includes(name), `${name} at ${addresses[at]}`);
@@ -73,7 +73,7 @@ test('tidecache-node lets the page in with its token, and not without', async (c
     await connect(page, [native.ws], 'wr0ng-s3cret');
     await waitForText(page, STATUS, /^ERR_CACHE_/);
     await connect(page, [native.ws], 't1de-s3cret');
-    await waitForText(page, STATUS, /^Enough of them answer\.$/);
+    await waitForText(page, STATUS, /^Connected\.$/);
     const [[, state, answers]] = await health(page, ['up']);
     assert.equal(state, 'up');
     assert.match(answers, /^\d+\.\d ms$/);
@@ -99,7 +99,7 @@ test('a connection given up before it is open leaves the console quiet', async (
     await connect(page, [`ws://127.0.0.1:${slow.address().port}`]);
     await asked;
     await connect(page, [native.ws]);
-    await waitForText(page, STATUS, /^Enough of them answer\.$/);
+    await waitForText(page, STATUS, /^Connected\.$/);
   });
 });
 

@@ -19,7 +19,7 @@ test('a response is fresh, then served stale, then asked about, as time moves', 
     });
     await says(page, /^Served from the cache, stale/);
     await slide(page, 'later', 60);
-    await says(page, /asked whether it still holds, and it does/);
+    await says(page, /asked whether it has changed. It has not/);
     await waitForText(page, '.asked', /if-none-match: "tide-7"/);
     const rows = await page.locator('response-panel tbody tr').allTextContents();
     assert.deepEqual(rows.slice(0, 3), [
@@ -30,10 +30,10 @@ test('a response is fresh, then served stale, then asked about, as time moves', 
   });
 });
 
-test('an origin that is down is stood in for within its window only', async () => {
+test('a stale response is served for a server that is down, within its window only', async () => {
   await visit('response', async (page) => {
     await slide(page, 'later', 60);
-    await page.getByLabel('The origin is down by then').check();
+    await page.getByLabel('The server is down by then').check();
     await says(page, /^Served from the cache, stale/);
     await page.getByLabel('Response', { exact: true }).fill('200 OK\nCache-Control: no-store');
     await says(page, /the request fails/);
@@ -43,8 +43,8 @@ test('an origin that is down is stood in for within its window only', async () =
 
 test('why something is not stored is said with the section', async () => {
   await visit('response', async (page) => {
-    await page.getByLabel('Begin with').selectOption('Must not be stored');
-    await says(page, /^Sent to the origin/);
+    await page.getByLabel('Example').selectOption('Must not be stored');
+    await says(page, /^Sent to the server/);
     await waitForText(page, '.reasons', /refused: .*no-store.*\d\.\d/);
   });
 });

@@ -12,33 +12,43 @@ import { assertAccessible, slide, visit } from './visit.mjs';
 const FOLDER = new URL('../../docs/screens/', import.meta.url);
 const PICTURE_BYTES_MIN = 10_000;
 
+const isWritten = process.env.SCREENS === 'write';
+
+/** Lets a panel draw; a picture that people look at shows more of it. */
+const draw = (page, ms) => page.waitForTimeout(isWritten ? ms : 1_500);
+
 const press = (page, name) => page.getByRole('button', { name, exact: true }).click();
 
 /** What each panel does before its picture is taken. */
 const ACTS = {
-  start: (page) => page.waitForTimeout(5_000),
+  start: (page) => draw(page, 5_000),
   live: async (page) => {
     await slide(page, 'scan', 20);
-    await page.waitForTimeout(6_000);
+    await draw(page, 6_000);
   },
   policies: async (page) => {
-    await press(page, 'Run');
     await page
       .locator('.verdict')
       .filter({ hasText: /^(?:Take|Stay)/ })
       .waitFor();
   },
   cluster: async (page) => {
-    await page.waitForTimeout(1_000);
-    await press(page, 'Keep going');
+    await page
+      .locator('.log li')
+      .filter({ hasText: /^read: v/ })
+      .first()
+      .waitFor();
     await page.waitForTimeout(3_000);
-    await press(page, 'Cut b');
+    await press(page, 'Cut off b');
     await press(page, 'Kill c');
     await page.waitForTimeout(2_500);
   },
   response: (page) => page.locator('.time-line').waitFor(),
   benchmarks: async (page) => {
-    await press(page, 'Run');
+    if (!isWritten) {
+      await page.getByLabel('Entries').selectOption('1000');
+      await press(page, 'Run again');
+    }
     await page.getByText('7 rounds;').waitFor({ timeout: 60_000 });
   },
 };
@@ -46,7 +56,7 @@ const ACTS = {
 /** Checks a picture, and writes it if that is wanted. */
 async function keep(picture, name) {
   assert.ok(picture.length >= PICTURE_BYTES_MIN, `${name}: ${picture.length} bytes`);
-  if (process.env.SCREENS === 'write') {
+  if (isWritten) {
     await mkdir(FOLDER, { recursive: true });
     await writeFile(new URL(`${name}.png`, FOLDER), picture);
   }

@@ -6,7 +6,9 @@ import { firstLoad, gzipBytes } from '../../xtask/js/www.mjs';
 import { assertAccessible, assertKeyboardReachesAll, visit } from './visit.mjs';
 
 const PANELS = ['', 'live', 'policies', 'cluster', 'response', 'benchmarks'];
-const FIRST_LOAD_BYTES_MAX = 150_000;
+const FIRST_LOAD_BYTES_MAX = 47_700;
+/** What browsers' makers call good is 0.1; only digits that change their width are allowed here. */
+const LAYOUT_SHIFT_MAX = 0.01;
 
 for (const panel of PANELS) {
   test(`#/${panel}: axe finds nothing, all is reached by keyboard, 320 to 2560 pixels fit`, async () => {
@@ -21,7 +23,11 @@ for (const panel of PANELS) {
       await assertAccessible(page);
       await page.emulateMedia({ colorScheme: 'dark' });
       // Colours take a moment from one to the other.
-      await page.waitForTimeout(400);
+      await page.waitForTimeout(100);
+      await page.evaluate(async () => {
+        const changes = document.getAnimations().filter((one) => one instanceof CSSTransition);
+        await Promise.allSettled(changes.map(({ finished }) => finished));
+      });
       await assertAccessible(page);
       await assertKeyboardReachesAll(page);
     };
@@ -50,10 +56,78 @@ test('the first screen shows a hit rate that rises from nothing', async () => {
   await visit('', async (page) => {
     await page.waitForFunction(() => Number(document.querySelector('.rate').textContent) > 30);
     assert.match(await page.getAttribute('.surface', 'd'), /^M[\d.]+ [\d.]+/);
-    await page.getByText('The same as a table').click();
+    await page.getByText('Show as a table').click();
     await page.waitForFunction(() => document.querySelectorAll('.numbers tbody tr').length > 0);
     await page.getByRole('button', { name: 'Pause' }).click();
     assert.equal(await page.getAttribute('.pause', 'aria-pressed'), 'true');
+  });
+});
+
+for (const panel of PANELS) {
+  test(`#/${panel}: nothing moves while it fills, and a phone shows the results first`, async () => {
+    const watch = async (page) => {
+      await page.waitForTimeout(3_000);
+      return page.evaluate(async () => {
+        const shifts = [];
+        const observer = new PerformanceObserver((list) => shifts.push(...list.getEntries()));
+        observer.observe({ type: 'layout-shift', buffered: true });
+        await new Promise((resolve) => setTimeout(resolve, 100));
+        const top = (selector) => document.querySelector(selector)?.getBoundingClientRect().top;
+        return {
+          shift: shifts.reduce((sum, { value }) => sum + value, 0),
+          chart: top('.line, .chart, .curves svg, svg.cluster, .time-line, .bars svg'),
+          form: top('.beside > form') ?? Infinity,
+        };
+      });
+    };
+    const look = async ([width, height]) => {
+      const { shift, chart, form } = await visit(panel, watch, { viewport: { width, height } });
+      assert.ok(shift <= LAYOUT_SHIFT_MAX, `${shift} at ${width}`);
+      assert.ok(chart < 0.6 * height, `the chart begins at ${chart} of ${height}`);
+      if (width === 390) assert.ok(chart < form, `the form is at ${form}, the chart at ${chart}`);
+    };
+    const sizes = [
+      [1280, 900],
+      [390, 844],
+    ];
+    await Promise.all(sizes.map(look));
+  });
+}
+
+test('the page has the colours that the reader chose on the site, at once and when they change', async () => {
+  const name = 'vitepress-theme-appearance';
+  const isDark = (page) => page.evaluate(() => document.documentElement.matches('.dark'));
+  // Another document of the same origin chooses, as the site around the playground does.
+  const choose = (page, choice) =>
+    page.evaluate(
+      ([name, choice]) => {
+        const frame = document.body.appendChild(document.createElement('iframe'));
+        frame.contentWindow.localStorage.setItem(name, choice);
+      },
+      [name, choice],
+    );
+  const work = async (page) => {
+    assert.equal(await isDark(page), false);
+    const light = await page.evaluate(() => getComputedStyle(document.body.parentElement).color);
+    await choose(page, 'dark');
+    await page.waitForFunction(() => document.documentElement.matches('.dark'));
+    const dark = await page.evaluate(() => getComputedStyle(document.body.parentElement).color);
+    assert.notEqual(dark, light);
+    await page.reload();
+    assert.equal(await isDark(page), true);
+    await choose(page, 'auto');
+    await page.waitForFunction(() => !document.documentElement.matches('.dark'));
+  };
+  await visit('', work, { colorScheme: 'light' });
+});
+
+test('the documentation is a link away, from below its site and from the demonstration', async () => {
+  await visit('', async (page) => {
+    const link = page.getByRole('link', { name: 'Documentation', exact: true });
+    const address = await link.getAttribute('href');
+    for (const place of ['https://site.example/play/index.html', 'https://site.example/']) {
+      assert.equal(new URL(address, place).href, 'https://site.example/start.html');
+    }
   });
 });
 

@@ -11,7 +11,7 @@ const PANELS: Readonly<Record<string, { title: string; load: () => Promise<strin
     load: async () => (await import('./live/live-panel')).LivePanel.tag,
   },
   policies: {
-    title: 'Which policy for me?',
+    title: 'Eviction policies',
     load: async () => (await import('./policies/policies-panel')).PoliciesPanel.tag,
   },
   cluster: {
@@ -49,6 +49,8 @@ async function show(): Promise<void> {
   for (const link of document.querySelectorAll<HTMLAnchorElement>('nav a')) {
     if (link.hash === `#/${name}`) {
       link.setAttribute('aria-current', 'page');
+      // On a phone the list of panels is wider than the page.
+      link.scrollIntoView({ block: 'nearest', inline: 'nearest' });
     } else {
       link.removeAttribute('aria-current');
     }

@@ -1,8 +1,9 @@
 /**
  * The pages of the site: docs/ as it is, and the few files elsewhere that people read.
  *
- * The texts stay as they are read in the repository. Only links that leave docs/ are changed: to the
- * page that the file became, or to a copy of it below files/.
+ * The texts stay as they are in the repository. Only links are changed: what leaves docs/ leads to
+ * the page that the file became, or to a copy of it below files/. A link whose text is the name of
+ * a file gets the title of its page.
  */
 import { copyFile, mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -17,9 +18,10 @@ const ELSEWHERE = {
   'SECURITY.md': 'security.md',
 };
 
-const LINK = /(\]\()([^()\s]+)(\))/g;
+const LINK = /(?:\[([^[\]]*))?\]\(([^()\s]+)\)/g;
+const FILE_NAME = /^`?[\w./-]+\.md`?$/;
 
-/** Writes all pages below `folder` and returns their names. */
+/** Writes all pages below `folder`; returns the title of each by its name, without `.md`. */
 export async function writePages(folder) {
   const found = await readdir(inRoot('docs'), { recursive: true, withFileTypes: true });
   const names = found
@@ -28,6 +30,12 @@ export async function writePages(folder) {
     .map((name) => name.split(path.sep).join('/'));
   const pages = new Map(names.map((name) => [`docs/${name}`, name]));
   for (const [file, page] of Object.entries(ELSEWHERE)) pages.set(file, page);
+  const titles = new Map();
+  for (const [file, page] of pages) {
+    if (!page.endsWith('.md')) continue;
+    titles.set(page.slice(0, -3), titleOf(await readFile(inRoot(file), 'utf8')));
+  }
+  titles.set('overview', 'Overview');
   for (const [file, page] of pages) {
     const target = path.join(folder, page);
     await mkdir(path.dirname(target), { recursive: true });
@@ -36,13 +44,26 @@ export async function writePages(folder) {
       continue;
     }
     const text = await readFile(inRoot(file), 'utf8');
-    await writeFile(target, await withLinks(text, { file, page, pages, folder }));
+    await writeFile(target, await withLinks(text, { file, page, pages, folder, titles }));
   }
-  return [...pages.values()];
+  return titles;
+}
+
+/** Returns a page's first heading as plain text. */
+function titleOf(text) {
+  return /^# (.+)$/m.exec(text)?.[1].replaceAll('`', '') ?? '';
+}
+
+/** Returns how to install the package and its first example, as docs/start.md has them. */
+export async function firstExample() {
+  const text = await readFile(inRoot('docs/start.md'), 'utf8');
+  const blocks = text.match(/^```(?:sh|js)\n.*?^```$/gms) ?? [];
+  if (blocks.length < 2) throw new Error('docs/start.md: no command and example to begin with');
+  return `${blocks.slice(0, 2).join('\n\n')}\n`;
 }
 
 /** Returns `text` with its links as they have to be from `page`. */
-async function withLinks(text, { file, page, pages, folder }) {
+async function withLinks(text, { file, page, pages, folder, titles }) {
   const edits = [];
   for (const match of text.matchAll(LINK)) {
     const [address, hash = ''] = match[2].split('#');
@@ -52,7 +73,12 @@ async function withLinks(text, { file, page, pages, folder }) {
     if (target === undefined) throw new Error(`${file}: ${match[2]} is not there`);
     let relative = path.posix.relative(path.posix.dirname(page), target);
     if (!relative.startsWith('.')) relative = `./${relative}`;
-    const by = `](${relative}${hash && `#${hash}`})`;
+    const title = titles.get(target.replace(/\.md$/, ''));
+    const isNamed = title !== undefined && FILE_NAME.test(match[1] ?? '');
+    const words = isNamed
+      ? [title, hash.replaceAll('-', ' ')].filter(Boolean).join(': ')
+      : match[1];
+    const by = `${words === undefined ? '' : `[${words}`}](${relative}${hash && `#${hash}`})`;
     edits.push({ from: match.index, to: match.index + match[0].length, by });
   }
   return edits.reduceRight(

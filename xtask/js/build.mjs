@@ -9,9 +9,6 @@
  *    is of the local caches gets short names (names.mjs) and goes through terser. One file a thing,
  *    so that no bundler, resolver or service worker has to find a second one.
  * 4. The modules, the papers and package.json are put beside them; npm packs the folder.
- *
- * A declaration for `require` is a twin by the name `.d.cts`: TypeScript takes the module format
- * from the name, and a declaration that imports nothing may be copied as it is.
  */
 import { execFile } from 'node:child_process';
 import { copyFile, mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
@@ -25,6 +22,7 @@ import { rollup } from 'rollup';
 import { dts } from 'rollup-plugin-dts';
 import { minify } from 'terser';
 
+import { packageManifest, readVersion } from './manifest.mjs';
 import { writeModuleText, writePackedText } from './module-text.mjs';
 import { findOwnNames } from './names.mjs';
 import {
@@ -32,66 +30,55 @@ import {
   fieldsAreSet,
   markOf,
   moduleComesLater,
-  moduleOfWorkerd,
   moduleStaysOutside,
+  takeVariants,
 } from './plugins.mjs';
 
 /**
- * Entry below src/ts/entry, the file it becomes in pkg/, its format, and its declaration unless
- * that of another serves.
+ * Entries below src/ts/entry with the files that each becomes in pkg/, and whose declarations they
+ * have. With `same` the file for `require` is that of another entry, which has the module inside:
+ * to `require` a smaller file saves nobody a download. Of the files in `variants` each replaces the
+ * one without its last word.
  */
 const ENTRIES = [
-  { entry: 'default', output: 'index.js', format: 'esm', types: 'index.d.ts' },
-  { entry: 'default', output: 'index.cjs', format: 'cjs', types: 'index.d.cts' },
-  { entry: 'workerd', output: 'workerd.js', format: 'esm', types: 'workerd.d.ts' },
-  { entry: 'slim', output: 'slim.js', format: 'esm', types: 'slim.d.ts' },
-  { entry: 'slim', output: 'slim.cjs', format: 'cjs', types: 'slim.d.cts' },
-  { entry: 'slim', hasNoWasm: true, output: 'js.js', format: 'esm', types: 'js.d.ts' },
-  { entry: 'slim', hasNoWasm: true, output: 'js.cjs', format: 'cjs', types: 'js.d.cts' },
-  { entry: 'bytes', output: 'bytes.js', format: 'esm', types: 'bytes.d.ts' },
-  { entry: 'bytes', output: 'bytes.cjs', format: 'cjs', types: 'bytes.d.cts' },
-  {
-    entry: 'bytes-workerd',
-    output: 'bytes-workerd.js',
-    format: 'esm',
-    types: 'bytes-workerd.d.ts',
-  },
-  { entry: 'lru', output: 'lru.js', format: 'esm', types: 'lru.d.ts' },
-  { entry: 'lru', output: 'lru.cjs', format: 'cjs', types: 'lru.d.cts' },
-  { entry: 'lru-workerd', output: 'lru-workerd.js', format: 'esm', types: 'lru-workerd.d.ts' },
-  { entry: 'cluster', output: 'cluster.js', format: 'esm', types: 'cluster.d.ts' },
-  { entry: 'cluster', output: 'cluster.cjs', format: 'cjs', types: 'cluster.d.cts' },
+  { entry: 'default', outputs: ['index.js', 'index.cjs'], types: 'index' },
+  { entry: 'workerd', outputs: ['workerd.js'], types: 'index' },
+  { entry: 'slim', outputs: ['slim.js', 'slim.cjs'], types: 'index', same: 'index' },
+  { entry: 'slim', outputs: ['js.js', 'js.cjs'], types: 'index', hasNoWasm: true },
+  { entry: 'bytes', outputs: ['bytes.js', 'bytes.cjs'], types: 'bytes' },
+  { entry: 'bytes-workerd', outputs: ['bytes-workerd.js'], types: 'bytes' },
+  { entry: 'lru', outputs: ['lru.js', 'lru.cjs'], types: 'lru' },
+  { entry: 'lru-workerd', outputs: ['lru-workerd.js'], types: 'lru' },
+  { entry: 'cluster', outputs: ['cluster.js', 'cluster.cjs'], types: 'cluster' },
   {
     entry: 'cluster',
-    isWorkerd: true,
-    output: 'cluster-workerd.js',
-    format: 'esm',
-    types: 'cluster-workerd.d.ts',
+    outputs: ['cluster-workerd.js'],
+    types: 'cluster',
+    variants: ['client-source-workerd', 'node-source-workerd'],
   },
-  { entry: 'http', output: 'http.js', format: 'esm', types: 'http.d.ts' },
-  { entry: 'http', output: 'http.cjs', format: 'cjs', types: 'http.d.cts' },
-  { entry: 'http-browser', output: 'http-browser.js', format: 'esm' },
-  { entry: 'http-slim', output: 'http-slim.js', format: 'esm', types: 'http-slim.d.ts' },
-  { entry: 'http-slim', output: 'http-slim.cjs', format: 'cjs', types: 'http-slim.d.cts' },
-  { entry: 'metrics', output: 'metrics.js', format: 'esm', types: 'metrics.d.ts' },
-  { entry: 'metrics', output: 'metrics.cjs', format: 'cjs', types: 'metrics.d.cts' },
-  { entry: 'http-workerd', output: 'http-workerd.js', format: 'esm', types: 'http-workerd.d.ts' },
-  { entry: 'persist', output: 'persist.js', format: 'esm', types: 'persist.d.ts' },
-  { entry: 'persist', output: 'persist.cjs', format: 'cjs', types: 'persist.d.cts' },
-  { entry: 'channel', output: 'channel.js', format: 'esm', types: 'channel.d.ts' },
-  { entry: 'channel', output: 'channel.cjs', format: 'cjs', types: 'channel.d.cts' },
-  { entry: 'nats', output: 'nats.js', format: 'esm', types: 'nats.d.ts' },
-  { entry: 'nats', output: 'nats.cjs', format: 'cjs', types: 'nats.d.cts' },
-  { entry: 'redis', output: 'redis.js', format: 'esm', types: 'redis.d.ts' },
-  { entry: 'redis', output: 'redis.cjs', format: 'cjs', types: 'redis.d.cts' },
-  { entry: 'redis-node', output: 'redis-node.js', format: 'esm', types: 'redis-node.d.ts' },
-  { entry: 'redis-node', output: 'redis-node.cjs', format: 'cjs', types: 'redis-node.d.cts' },
+  { entry: 'http', outputs: ['http.js', 'http.cjs'], types: 'http' },
+  { entry: 'http', outputs: ['http-browser.js'], variants: ['node-files-none', 'slot-index-none'] },
+  {
+    entry: 'http',
+    outputs: ['http-slim.js', 'http-slim.cjs'],
+    types: 'http',
+    same: 'http',
+    variants: ['http-source-none', 'slot-index-none'],
+  },
+  {
+    entry: 'http',
+    outputs: ['http-workerd.js'],
+    types: 'http',
+    variants: ['http-source-workerd', 'slot-index-none'],
+  },
+  ...['metrics', 'persist', 'channel', 'nats', 'redis', 'redis-node'].map(inBothFormats),
   // Adapters are given a cache and hold no module: the same for every runtime.
-  ...['apollo', 'fastify', 'hono', 'keyv', 'next', 'unstorage'].flatMap((entry) => [
-    { entry, output: `${entry}.js`, format: 'esm', types: `${entry}.d.ts` },
-    { entry, output: `${entry}.cjs`, format: 'cjs', types: `${entry}.d.cts` },
-  ]),
+  ...['apollo', 'fastify', 'hono', 'keyv', 'next', 'unstorage'].map(inBothFormats),
 ];
+
+function inBothFormats(entry) {
+  return { entry, outputs: [`${entry}.js`, `${entry}.cjs`], types: entry };
+}
 
 /**
  * The WebAssembly modules by the name of their folder below target/wasm. Packed ones are unpacked by
@@ -111,7 +98,8 @@ const MODULES = [
 
 /** Files that are copied as they are. */
 const COPIES = [
-  ['README.md', 'README.md'],
+  ['packaging/README.md', 'README.md'],
+  ['packaging/llms.txt', 'llms.txt'],
   ['CHANGELOG.md', 'CHANGELOG.md'],
   ['LICENSE-MIT', 'LICENSE-MIT'],
   ['LICENSE-APACHE', 'LICENSE-APACHE'],
@@ -121,7 +109,7 @@ const COPIES = [
 /** Optional peers that an entry imports; whoever takes the entry has them. */
 const PEERS = ['@nats-io/nats-core'];
 
-/** Entries that Jest's jsdom never loads: what `hidden.ts` looks for is there. */
+/** Entries that Jest's jsdom never loads: what `jsdom-globals.ts` looks for is there. */
 const AT_HOME = /browser|workerd|fastify/;
 
 /** As small as can be; classes that people see keep their names by themselves (`named`). */
@@ -130,7 +118,8 @@ const BUNDLING = {
   charset: 'utf8',
   legalComments: 'none',
   logLevel: 'warning',
-  minify: true,
+  minifyIdentifiers: true,
+  minifySyntax: true,
   // An uncaught error makes Node print the line it was thrown in.
   lineLimit: 500,
   platform: 'neutral',
@@ -142,14 +131,6 @@ const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..')
 const inRoot = (...parts) => path.join(root, ...parts);
 const inPackage = (...parts) => inRoot('pkg', ...parts);
 const run = promisify(execFile);
-
-/** Returns the version of the package, which is that of the crate. */
-async function readVersion() {
-  const cargo = await readFile(inRoot('Cargo.toml'), 'utf8');
-  const version = /^version = "([^"]+)"$/m.exec(cargo)?.[1];
-  if (version === undefined) throw new Error('Cargo.toml has no version');
-  return version;
-}
 
 /**
  * Returns a module with a custom section `tidecache` that says its version: who brings the module
@@ -216,13 +197,16 @@ async function checkTypes() {
 
 /** The entries that are a whole cache, by the part whose names they may shorten; see names.mjs. */
 const WHOLE = {
-  local: ['default', 'slim', 'workerd', 'lru', 'lru-workerd'],
+  local: ['default', 'slim', 'workerd', 'lru', 'lru-workerd', 'bytes', 'bytes-workerd'],
   cluster: ['cluster'],
-  http: ['http', 'http-browser', 'http-slim', 'http-workerd'],
+  http: ['http'],
 };
 
 /** By this Node finds the names of a CommonJS file; it looks like dead code. */
 const CJS_NAMES = /0&&\(module\.exports=\{[^}]*\}\);?/;
+
+/** Annotations that no bundler needs. */
+const KNOWN_AS_PURE = /\/\* @__PURE__ \*\/ ?(?=new (?:Weak)?(?:Map|Set)\b)/g;
 
 /** Makes a bundle smaller by what esbuild leaves. */
 async function minifyMore(code, format) {
@@ -240,12 +224,14 @@ async function minifyMore(code, format) {
     sequences: false,
   };
   const isModule = format === 'esm';
-  const { code: small } = await minify(code, {
+  const { code: small } = await minify(code.replace(KNOWN_AS_PURE, ''), {
     compress,
     ecma: 2022,
     format: {
       comments: false,
       max_line_len: BUNDLING.lineLimit,
+      // What bundlers of users may leave out.
+      preserve_annotations: true,
       semicolons: false,
       quote_style: 1,
     },
@@ -256,15 +242,24 @@ async function minifyMore(code, format) {
   return names === undefined ? small : `${small}\n${names}\n`;
 }
 
-/** Bundles one entry's code; `mangleProps` are the names that it may shorten, if any. */
-async function bundleCode({ entry, output, format, isWorkerd, hasNoWasm }, mangleProps) {
+/** Writes a script that is the one of another entry; Node finds the names in its last line. */
+async function writeSame(output, other) {
+  const names = CJS_NAMES.exec(await readFile(inPackage(`${other}.cjs`), 'utf8'))[0];
+  await writeFile(inPackage(output), `module.exports=require('./${other}.cjs')\n${names}\n`);
+}
+
+/** Bundles an entry's code to one file; `mangleProps` are the names that it may shorten, if any. */
+async function bundleCode({ entry, variants = [], hasNoWasm }, output, mangleProps) {
+  const format = output.endsWith('.cjs') ? 'cjs' : 'esm';
   await bundle({
     ...BUNDLING,
     absWorkingDir: root,
     entryPoints: [inRoot('src/ts/entry', `${entry}.ts`)],
     external: PEERS,
     format,
-    inject: AT_HOME.test(output) ? [] : [inRoot('src/ts/hidden.ts')],
+    // Without white space esbuild leaves out `@__PURE__`, by which bundlers drop unused modules.
+    minifyWhitespace: entry !== 'http' || format === 'cjs',
+    inject: AT_HOME.test(output) ? [] : [inRoot('src/ts/base/jsdom-globals.ts')],
     outfile: inPackage(output),
     // For Node before 20.19 and 22.12, whose `import` finds the names in this note at the end.
     ...(format === 'cjs' && { platform: 'node' }),
@@ -273,7 +268,7 @@ async function bundleCode({ entry, output, format, isWorkerd, hasNoWasm }, mangl
     ...(hasNoWasm && { supported: { 'class-static-blocks': false } }),
     define: { PACKAGE_VERSION: JSON.stringify(await readVersion()) },
     plugins: [
-      ...(isWorkerd ? [moduleOfWorkerd] : []),
+      takeVariants(variants),
       ...(hasNoWasm ? [coreIsScript] : []),
       moduleStaysOutside,
       fieldsAreSet,
@@ -302,27 +297,32 @@ async function bundleTypes({ entry, types }) {
     input: inRoot('target/ts/entry', `${entry}.d.ts`),
     plugins: [dts({ tsconfig: inRoot('target/xtask/tsconfig.build.json') })],
     onwarn: (warning) => {
-      throw new Error(`pkg/${types}: ${warning.message}`);
+      throw new Error(`${entry}.d.ts: ${warning.message}`);
     },
   });
   // A page's or worker's types alone do not know `AsyncDisposable`.
   const banner = '/// <reference lib="esnext.disposable" />';
-  await declarations.write({ file: inPackage(types), format: 'es', banner });
+  const file = inPackage(`${types}.d.cts`);
+  await declarations.write({ file, format: 'es', banner });
   await declarations.close();
-  const text = await readFile(inPackage(types), 'utf8');
-  if (/from '\.|import\('\./.test(text)) {
-    throw new Error(`pkg/${types} still imports a file that is not in the package`);
+  if (/from '\.|import\('\./.test(await readFile(file, 'utf8'))) {
+    throw new Error(`${file} still imports a file that is not in the package`);
   }
 }
 
-/** Writes package.json from pkg.json, with the version that Cargo.toml has. */
-async function writeManifest() {
-  const manifest = JSON.parse(await readFile(inRoot('pkg.json'), 'utf8'));
-  const version = await readVersion();
-  // The version goes where readers expect it: after the name.
-  const { name, ...rest } = manifest;
-  const written = { name, version, ...rest };
-  await writeFile(inPackage('package.json'), `${JSON.stringify(written, undefined, 2)}\n`);
+/**
+ * Writes the declarations of all entries. Those of a face are in its `.d.cts`, which modules may
+ * import as well as scripts; the other files pass them on.
+ */
+async function writeTypes() {
+  const faces = ENTRIES.filter(({ outputs, types }) => outputs.includes(`${types}.cjs`));
+  for (const face of faces) await bundleTypes(face);
+  for (const { outputs, types } of ENTRIES.filter((entry) => entry.types !== undefined)) {
+    for (const output of outputs.filter((name) => name !== `${types}.cjs`)) {
+      const file = inPackage(output.replace(/(c?)js$/, 'd.$1ts'));
+      await writeFile(file, `export * from './${types}.cjs';\n`);
+    }
+  }
 }
 
 /** Packs pkg/ to target/package/tidecache.tgz and returns the line that sums it up. */
@@ -344,27 +344,32 @@ async function pack() {
 async function main() {
   await rm(inPackage(), { recursive: true, force: true });
   await mkdir(inPackage(), { recursive: true });
+  // Below target/ `tidecache` is what a test has installed there, not this folder.
+  await writeFile(inRoot('target/package.json'), '{ "private": true, "type": "module" }\n');
   for (const module of MODULES) await writeInline(module);
   await checkTypes();
-  const typed = ENTRIES.filter(({ types }) => types !== undefined);
-  for (const entry of typed) await bundleTypes(entry);
+  await writeTypes();
   const ownNames = {};
   for (const part of Object.keys(WHOLE)) {
     // What other entries give a local cache they know by its seams.
-    const told = typed.filter(({ entry }) => part !== 'local' || WHOLE.local.includes(entry));
-    const declarations = told.map(({ types }) => inPackage(types));
+    const told = ENTRIES.filter(({ entry }) => part !== 'local' || WHOLE.local.includes(entry));
+    const faces = new Set(told.map(({ types }) => types).filter(Boolean));
+    const declarations = [...faces].map((types) => inPackage(`${types}.d.cts`));
     ownNames[part] = await findOwnNames(root, declarations, part);
   }
   for (const entry of ENTRIES) {
     const part = Object.keys(WHOLE).find((name) => WHOLE[name].includes(entry.entry));
-    await bundleCode(entry, ownNames[part]);
+    for (const output of entry.outputs) {
+      const isSame = entry.same !== undefined && output.endsWith('.cjs');
+      await (isSame ? writeSame(output, entry.same) : bundleCode(entry, output, ownNames[part]));
+    }
   }
   for (const { name, isInside, isSmall } of MODULES) {
     if (isInside || isSmall) continue;
     await writeFile(inPackage(`${name}.wasm`), await readStamped(name));
   }
   for (const [from, to] of COPIES) await copyFile(inRoot(from), inPackage(to));
-  await writeManifest();
+  await writeFile(inPackage('package.json'), await packageManifest());
   console.log(await pack());
 }
 

@@ -16,7 +16,7 @@ const PLAYGROUND = ['www/source/**/*.ts'];
 const SCRIPT_FILES = ['{xtask,tests,benches,examples,www}/**/*.{js,mjs,cjs}'];
 
 export default [
-  { ignores: ['target/**', 'pkg/**', 'www/dist/**', '**/node_modules/**', 'fuzz/**'] },
+  { ignores: ['**/target/**', '**/pkg/**', 'www/dist/**', '**/node_modules/**', 'fuzz/**'] },
   ...configs.strictTypeChecked.map((config) => ({
     ...config,
     files: ['src/ts/**/*.ts', ...PLAYGROUND],

@@ -2,13 +2,13 @@
 
 const DIGITS = 91;
 const SINGLES = 89;
-/** The most digits: the room of src/js/digits.rs. */
+/** The most digits: the room of src/wasm/digits.rs. */
 const ROOM = 2 ** 17;
 
 /** Returns the character of a digit: printable ASCII without quotes and the backslash. */
 const characterOf = (digit) => String.fromCharCode(digit + (digit >= 57 ? 0x24 : 0x23));
 
-/** Returns `bytes` in 91 digits; src/js/digits.rs reads them; src/ts/module-text.ts says why. */
+/** Returns `bytes` in 91 digits; src/wasm/digits.rs reads them; src/ts/wasm/module-text.ts says why. */
 export function writeModuleText(bytes) {
   const digits = [];
   for (const byte of bytes) {
@@ -23,7 +23,7 @@ export function writeModuleText(bytes) {
   return digits.map(characterOf).join('');
 }
 
-/** Returns `bytes` in 64 digits, four for three bytes; src/js/unpack.rs reads them. */
+/** Returns `bytes` in 64 digits, four for three bytes; src/wasm/unpack.rs reads them. */
 export function writePackedText(bytes) {
   const digits = [];
   for (let at = 0; at < bytes.length; at += 3) {

@@ -13,24 +13,29 @@ export const moduleStaysOutside = {
   },
 };
 
-/** Takes the source of a module that workerd has, where there are two. */
-export const moduleOfWorkerd = {
-  name: 'module-of-workerd',
+/** Takes each file of `variants` for the one without its last word: `a-none.ts` for `a.ts`. */
+export const takeVariants = (variants) => ({
+  name: 'take-variants',
   setup({ onResolve }) {
-    onResolve({ filter: /(client|node)-source\.js$/ }, ({ path: from, resolveDir }) => ({
-      path: path.join(resolveDir, from.replace('.js', '-workerd.ts')),
-    }));
+    for (const variant of variants) {
+      const name = variant.replace(/-\w+$/, '');
+      onResolve({ filter: new RegExp(`/${name}\\.js$`) }, ({ path: from, resolveDir }) => ({
+        path: path.join(resolveDir, from.replace(`${name}.js`, `${variant}.ts`)),
+      }));
+    }
   },
-};
+});
 
 /** Takes the core that is JavaScript, for runtimes without WebAssembly. */
 export const coreIsScript = {
   name: 'core-is-script',
   setup({ onResolve }) {
-    onResolve({ filter: /\/wasm\.js$/ }, () => ({
-      path: path.join(root, 'src/ts/without-wasm.ts'),
+    onResolve({ filter: /^\.\/core\.js$|\.\/wasm\/core\.js$/ }, () => ({
+      path: path.join(root, 'src/ts/wasm/without-wasm.ts'),
     }));
-    onResolve({ filter: /\/core\.js$/ }, () => ({ path: path.join(root, 'target/wasm/js/js.js') }));
+    onResolve({ filter: /\/core\/core\.js$/ }, () => ({
+      path: path.join(root, 'target/wasm/js/js.js'),
+    }));
   },
 };
 

@@ -23,7 +23,7 @@ const NPM_LIST = 'packaging/npm-files.txt';
 const CRATE_PAPERS = [
   ...['.cargo_vcs_info.json', 'CHANGELOG.md', 'Cargo.lock', 'Cargo.toml', 'Cargo.toml.orig'],
   ...['LICENSE-APACHE', 'LICENSE-MIT', 'LICENSE-THIRD-PARTY', 'docs/rust.md'],
-  'examples/native.rs',
+  ...['examples/hit_ratio.rs', 'examples/native.rs'],
 ];
 
 const failures = [];

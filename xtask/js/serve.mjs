@@ -1,18 +1,25 @@
 /**
  * Serves the playground: www/dist, and the built package below /pkg/ and the examples below /examples/.
+ * Beside the playground are the pages of the documentation, if `cargo xtask docs` has built them.
  * Loopback only.
  *
- *     node xtask/js/serve.mjs [PORT]         0 takes any free port; 8080 is the default
+ *     node xtask/js/serve.mjs [PORT [PATH]]  0 takes any free port; 8080 is the default
+ *
+ * With PATH, such as examples/page/, it names that page alone.
  *
  * A module must come as application/wasm or no browser compiles it while it streams, and nothing
  * may be kept by the browser, or a rebuilt package would not show.
  */
+import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..');
+
+const playground = path.join(root, 'www/dist');
+const documentation = path.join(root, 'target/docs');
 
 const TYPES = {
   '.cjs': 'text/javascript; charset=utf-8',
@@ -33,7 +40,8 @@ export function fileOf(pathname) {
   const wanted = path.posix.normalize(decodeURIComponent(pathname));
   if (wanted.includes('\0')) return undefined;
   const name = wanted.endsWith('/') ? `${wanted}index.html` : wanted;
-  const folder = /^\/(?:pkg|examples)\//.test(name) ? root : path.join(root, 'www/dist');
+  const folders = /^\/(?:pkg|examples)\//.test(name) ? [root] : [playground, documentation];
+  const folder = folders.find((one) => existsSync(path.join(one, name))) ?? folders[0];
   const file = path.join(folder, name);
   // `..` cannot climb out of a normalised absolute path; this holds if that ever changes.
   return file.startsWith(folder + path.sep) ? file : undefined;
@@ -55,12 +63,12 @@ async function answer(request, response) {
     response.end(content);
   } catch {
     response.writeHead(404, { 'content-type': TYPES['.txt'] });
-    response.end('not found\n');
+    response.end('not found; `cargo xtask docs` builds the documentation\n');
   }
 }
 
-/** Starts the server and prints where it is. */
-function main([port = '8080']) {
+/** Starts the server and prints where it is, or where the page `only` is. */
+function main([port = '8080', only]) {
   const server = createServer(answer);
   server.on('error', (error) => {
     console.error(`cannot serve on port ${port}: ${error.message}`);
@@ -68,9 +76,14 @@ function main([port = '8080']) {
   });
   server.listen(Number(port), '127.0.0.1', () => {
     const url = `http://127.0.0.1:${server.address().port}/`;
+    if (only !== undefined) {
+      console.log(`the page is at ${url}${only} (Ctrl-C ends it)`);
+      return;
+    }
     console.log(`the playground is at ${url} (Ctrl-C ends it)`);
     console.log(`a cluster of three workers is at ${url}examples/three-workers/`);
     console.log(`a page that works without a network is at ${url}examples/service-worker/`);
+    console.log('`cargo xtask demo --page` compiles and serves a page in Rust');
   });
 }
 

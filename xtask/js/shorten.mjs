@@ -1,5 +1,6 @@
 /**
- * Shortens the names by which a module and its glue know each other.
+ * Shortens the names by which a module and its glue know each other. `tidecache` is 0.2 kB smaller
+ * for it, and `tidecache/cluster` 0.8 (gzip).
  *
  *     node xtask/js/shorten.mjs MODULE.wasm GLUE.js
  *

@@ -1,7 +1,7 @@
 //! From source to the complete npm package in `pkg/`.
 //!
 //! ```text
-//! cargo rustc   src/**/*.rs          -> target/modules/PROFILE/…/tidecache.wasm
+//! cargo rustc   src/**/*.rs          -> target/modules/LINE/…/tidecache.wasm
 //! wasm-bindgen                       -> target/wasm/NAME/NAME.js NAME.d.ts NAME_bg.wasm
 //! wasm-opt                           -> target/wasm/NAME/NAME.wasm
 //! xtask/js/shorten.mjs               shorter names in NAME.wasm and NAME.js
@@ -31,22 +31,26 @@ use crate::stamp::{Stamp, fingerprint};
 
 /// Builds the WebAssembly modules, the package and the playground, one line each.
 pub(crate) fn run(project: &Project, compiler: WasmCompiler) -> Result<(), Failure> {
+    package(project, compiler)?;
+    let _alone = Lock::acquire(project)?;
+    part("build: www", || playground(project))
+}
+
+/// Builds the WebAssembly modules and the package.
+pub(crate) fn package(project: &Project, compiler: WasmCompiler) -> Result<(), Failure> {
     let _alone = Lock::acquire(project)?;
     remove_former_modules(project)?;
-    // Most of the time one compiler works on one core, so two modules are made at once; not two of
-    // one profile, which share a folder.
-    let line = |is_of_it: fn(&Module) -> bool| {
+    // Most of the time one compiler works on one core, so two modules are made at once. Those of a
+    // line share a folder, and so what cargo has compiled for macros.
+    let line = |name| {
         move || {
-            MODULES.iter().filter(|module| is_of_it(module)).try_for_each(|module| {
+            MODULES.iter().filter(|module| module.line() == name).try_for_each(|module| {
                 part(&format!("build: {}.wasm", module.name), || module.build(project, compiler))
             })
         }
     };
-    let packed = line(|module| module.profile == "wasm-small");
-    let others = line(|module| module.profile != "wasm-small");
-    at_once(&[&packed, &others])?;
-    part("build: pkg", || package(project))?;
-    part("build: www", || playground(project))
+    at_once(&[&line(PACKED), &line(OTHERS)])?;
+    part("build: pkg", || pack(project))
 }
 
 /// Returns the modules at which rustc had something to say when they were last compiled: each has
@@ -78,11 +82,11 @@ fn remove_former_modules(project: &Project) -> Result<(), Failure> {
 impl Module {
     /// Makes `target/wasm/NAME/NAME.wasm` and its glue; returns the sizes in words.
     fn build(&self, project: &Project, compiler: WasmCompiler) -> Result<String, Failure> {
-        let Self { name, profile, way, .. } = self;
+        let Self { name, way, .. } = self;
         let cargo = self.cargo();
         let (folder, out_name) = (self.path(""), format!("--out-name={name}"));
-        let target = format!("target/modules/{profile}");
-        let built = format!("{target}/wasm32-unknown-unknown/{profile}/tidecache.wasm");
+        let target = format!("target/modules/{}", self.line());
+        let built = format!("{target}/wasm32-unknown-unknown/wasm/tidecache.wasm");
         let out_dir = format!("--out-dir={folder}");
         let bindgen = [BINDGEN, &[&out_dir, &out_name, &built]].concat();
         let has_glue = *way != Way::Bare;
@@ -130,6 +134,11 @@ impl Module {
         Ok(measured)
     }
 
+    /// Returns the name of its line.
+    fn line(&self) -> &'static str {
+        if self.way == Way::Packed { PACKED } else { OTHERS }
+    }
+
     /// Returns the flags of rustc.
     fn rust_flags(&self) -> String {
         format!("{} {}", flags_that_hide_paths(), self.flags).trim().to_string()
@@ -137,7 +146,8 @@ impl Module {
 
     /// Returns the arguments of cargo.
     fn cargo(&self) -> Vec<String> {
-        let own = [format!("--profile={}", self.profile), format!("--features={}", self.feature)];
+        let level = format!("--config=profile.wasm.opt-level={}", self.opt_level);
+        let own = [level, format!("--features={}", self.feature)];
         CARGO.iter().map(ToString::to_string).chain(own).collect()
     }
 
@@ -191,7 +201,7 @@ fn measure(project: &Project, bound: &str, optimised: &str) -> Result<String, Fa
 }
 
 /// Makes `pkg/` and the tarball of it; returns what the script says of them.
-fn package(project: &Project) -> Result<String, Failure> {
+fn pack(project: &Project) -> Result<String, Failure> {
     let wanted = fingerprint(project, PACKAGE_INPUTS, &[]);
     let stamp = Stamp::of(project, "package");
     let summary = Stamp::of(project, "package-summary");
@@ -228,12 +238,17 @@ fn playground(project: &Project) -> Result<String, Failure> {
     Ok(measured.to_string())
 }
 
+/// The two lines of modules.
+const PACKED: &str = "packed";
+const OTHERS: &str = "others";
+
 const RUST_INPUTS: &[&str] = &[
     "src",
     "Cargo.toml",
     "Cargo.lock",
     "rust-toolchain.toml",
-    "package-lock.json",
+    // The version of wasm-opt.
+    "node_modules/binaryen/package.json",
     "xtask/js/shorten.mjs",
     "xtask/js/without-wasm.mjs",
     "xtask/src/press.rs",
@@ -246,6 +261,7 @@ const CARGO: &[&str] = &[
     "--crate-type=cdylib",
     "--target=wasm32-unknown-unknown",
     "--no-default-features",
+    "--profile=wasm",
 ];
 
 /// `web` is the one glue that every runtime can load; without `import.meta` in it, it also bundles
@@ -279,7 +295,7 @@ const PLAYGROUND_INPUTS: &[&str] = &[
     "docs/benchmarks.md",
     "xtask/js/www.mjs",
     "tsconfig.json",
-    "package-lock.json",
+    "xtask/npm/package-lock.json",
 ];
 
 const PACKAGE_INPUTS: &[&str] = &[
@@ -307,11 +323,16 @@ const PACKAGE_INPUTS: &[&str] = &[
     "target/wasm/digits/digits.wasm",
     "src/ts",
     "xtask/js/build.mjs",
+    "xtask/js/manifest.mjs",
+    "xtask/js/module-text.mjs",
+    "xtask/js/names.mjs",
+    "xtask/js/plugins.mjs",
     "tsconfig.json",
-    "package-lock.json",
+    "package.json",
+    "packaging/README.md",
+    "packaging/llms.txt",
     "pkg.json",
     "Cargo.toml",
-    "README.md",
     "CHANGELOG.md",
     "LICENSE-MIT",
     "LICENSE-APACHE",

@@ -6,9 +6,13 @@ use crate::setup::{self, Depth};
 use crate::shell::{Failure, Tool};
 
 /// Runs the demonstration in Node, caches first and then a cluster, and serves the pages until
-/// interrupted, unless `--once`. With `--engine` it is that of an existing engine.
+/// interrupted, unless `--once`. With `--engine` it is that of an existing engine, with `--page` it
+/// is the page in Rust.
 pub(crate) fn demo(project: &Project, arguments: &[String]) -> Result<(), Failure> {
     let options = parse(arguments)?;
+    if options.page {
+        return page(project, options.once);
+    }
     let compiler = setup::run(project, Depth::Build)?;
     build::run(project, compiler)?;
     if let Some(script) = options.engine {
@@ -23,6 +27,15 @@ pub(crate) fn demo(project: &Project, arguments: &[String]) -> Result<(), Failur
     script.inherited()?;
     Tool::new(project, "node").arg(CLUSTER).inherited()?;
     if options.once { Ok(()) } else { Tool::new(project, "node").arg(SERVER).inherited() }
+}
+
+/// Compiles the page in Rust, and serves it unless `once`. It needs nothing of the npm package.
+fn page(project: &Project, once: bool) -> Result<(), Failure> {
+    let compiler = setup::run(project, Depth::Package)?;
+    compiler.cargo(project).args(PAGE.split(' ')).inherited()?;
+    Tool::new(project, "wasm-bindgen").args(PAGE_BINDGEN.split(' ')).inherited()?;
+    let server = Tool::new(project, "node").args([SERVER, "8080", "examples/page/"]);
+    if once { Ok(()) } else { server.inherited() }
 }
 
 /// Runs the benchmarks in Node with `arguments` as they are.
@@ -42,6 +55,7 @@ pub(crate) fn docs(project: &Project) -> Result<(), Failure> {
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Options<'a> {
     once: bool,
+    page: bool,
     trace: Option<&'a str>,
     /// The example that shows the engine.
     engine: Option<&'static str>,
@@ -53,6 +67,7 @@ fn parse(arguments: &[String]) -> Result<Options<'_>, Failure> {
     while let Some(argument) = rest.next() {
         match argument {
             "--once" => options.once = true,
+            "--page" => options.page = true,
             "--trace" => {
                 let file = rest.next().ok_or_else(|| Failure::new("--trace needs a file"))?;
                 options.trace = Some(file);
@@ -66,9 +81,8 @@ fn parse(arguments: &[String]) -> Result<Options<'_>, Failure> {
                 options.engine = Some(script);
             }
             unknown => {
-                let message =
-                    format!("demo: no argument `{unknown}` (--once, --trace FILE, --engine NAME)");
-                return Err(Failure::new(message));
+                let known = "--once, --page, --trace FILE, --engine NAME";
+                return Err(Failure::new(format!("demo: no argument `{unknown}` ({known})")));
             }
         }
     }
@@ -82,6 +96,12 @@ const ENGINES: [(&str, &str); 2] =
 const CLUSTER: &str = "examples/three-nodes/main.mjs";
 const SERVER: &str = "xtask/js/serve.mjs";
 
+/// What has cargo compile the page in Rust.
+const PAGE: &str = "build --manifest-path examples/page/Cargo.toml --target-dir target \
+                    --target wasm32-unknown-unknown";
+const PAGE_BINDGEN: &str = "--target web --no-typescript --out-dir examples/page/pkg \
+     --out-name page target/wasm32-unknown-unknown/debug/tidecache-page.wasm";
+
 #[cfg(test)]
 mod tests {
     use super::{ENGINES, Options, parse};
@@ -89,7 +109,7 @@ mod tests {
     #[test]
     fn demo_takes_a_trace_and_once_in_any_order() {
         let arguments = ["--trace", "a.zst", "--once"].map(String::from);
-        let expected = Options { once: true, trace: Some("a.zst"), engine: None };
+        let expected = Options { once: true, trace: Some("a.zst"), ..Options::default() };
         assert_eq!(parse(&arguments).ok(), Some(expected));
         assert!(parse(&["--trace".to_string()]).is_err());
         assert!(parse(&["--twice".to_string()]).is_err());

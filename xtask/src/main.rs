@@ -3,11 +3,13 @@
 //! ```text
 //! setup   what the others need: the wasm32 target, wasm-bindgen, Node packages, browsers
 //! build   set-up, then the complete npm package in pkg/
+//! package  the same for npm's `prepare`: with the Node packages that are there, and no playground
 //! test    set-up, build, then every step of the table in test/steps.rs
 //! demo    set-up, build, then the demonstration in Node and the playground in a browser
 //! bench   set-up, build, then the benchmarks in Node
 //! sim     seeds of the cluster's simulator
 //! soak    kills while something is written, and loads, many times
+//! numbers  the constants of TypeScript that Rust has
 //! docs    set-up, build, then the site of the documentation in target/docs
 //! release  set-up, build, then what has to hold before a version is published
 //! hit-ratio  how often each policy finds what is asked for, on traces
@@ -23,6 +25,7 @@ mod hit_ratio;
 mod levels;
 mod lock;
 mod modules;
+mod numbers;
 mod press;
 mod project;
 mod release;
@@ -76,6 +79,11 @@ fn run(command: &str, arguments: &[String]) -> Result<bool, Failure> {
             let compiler = setup::run(&project, Depth::Build)?;
             build::run(&project, compiler)?;
         }
+        "package" => {
+            reject_all(arguments)?;
+            let compiler = setup::run(&project, Depth::Package)?;
+            build::package(&project, compiler)?;
+        }
         "test" => return test::run(&project, arguments),
         "demo" => demo::demo(&project, arguments)?,
         "bench" => demo::bench(&project, arguments)?,
@@ -83,6 +91,10 @@ fn run(command: &str, arguments: &[String]) -> Result<bool, Failure> {
         "docs" => {
             reject_all(arguments)?;
             demo::docs(&project)?;
+        }
+        "numbers" => {
+            reject_all(arguments)?;
+            numbers::run(&project)?;
         }
         "release" => release::run(&project, arguments)?,
         "soak" => soak::run(&project, arguments)?,
@@ -103,12 +115,14 @@ fn reject_all(arguments: &[String]) -> Result<(), Failure> {
 const USAGE: &str = "\
 usage: cargo xtask setup
        cargo xtask build
+       cargo xtask package
        cargo xtask test [--only NAME[,NAME] | --changed [COMMIT] | --list]
-       cargo xtask demo [--once] [--trace FILE | --engine NAME]
+       cargo xtask demo [--once] [--trace FILE | --engine NAME | --page]
        cargo xtask bench [ARGUMENTS OF benches/js/main.mjs]
        cargo xtask sim [--seeds N] [--seed S] [--without RULE] [--swarm] | --states
        cargo xtask soak http|persist [--kills N] [--seed S] | loads [--loads N]
        cargo xtask soak node [--minutes N] [--seed S]
+       cargo xtask numbers
        cargo xtask docs
        cargo xtask release [--dry-run]
        cargo xtask hit-ratio --traces DIR | --generate all | --help";

@@ -8,8 +8,8 @@ pub(crate) struct Module {
     pub(crate) name: &'static str,
     /// The features of the crate that it is built with.
     pub(crate) feature: &'static str,
-    /// A profile of Cargo.toml.
-    pub(crate) profile: &'static str,
+    /// How rustc optimises, as Cargo.toml writes it.
+    pub(crate) opt_level: &'static str,
     /// How wasm-opt optimises.
     pub(crate) level: &'static [&'static str],
     /// What rustc is told beside the profile.
@@ -37,7 +37,7 @@ pub(crate) const MODULES: &[Module] = &[
     Module {
         name: "core",
         feature: "js-core,bare",
-        profile: "wasm",
+        opt_level: "\"s\"",
         level: LEAST,
         flags: LESS_INLINING,
         way: Way::Plain,
@@ -46,7 +46,7 @@ pub(crate) const MODULES: &[Module] = &[
     Module {
         name: "bytes",
         feature: "js-bytes,bare",
-        profile: "wasm-fast",
+        opt_level: "3",
         level: FAST,
         flags: "",
         way: Way::Plain,
@@ -55,7 +55,7 @@ pub(crate) const MODULES: &[Module] = &[
     Module {
         name: "http",
         feature: "js-http,bare",
-        profile: "wasm-least",
+        opt_level: "\"z\"",
         level: LEAST,
         flags: LESS_INLINING,
         way: Way::Plain,
@@ -63,15 +63,16 @@ pub(crate) const MODULES: &[Module] = &[
     Module {
         name: "slots",
         feature: "js-slots,bare",
-        profile: "wasm-least",
+        opt_level: "\"z\"",
         level: LEAST,
         flags: LESS_INLINING,
         way: Way::Plain,
     },
+    // These two wait for networks: most of the speed for some of the size.
     Module {
         name: "client",
         feature: "js-client,bare",
-        profile: "wasm-small",
+        opt_level: "\"s\"",
         level: FLATTENED,
         flags: LESS_INLINING,
         way: Way::Packed,
@@ -79,7 +80,7 @@ pub(crate) const MODULES: &[Module] = &[
     Module {
         name: "node",
         feature: "js-node,bare",
-        profile: "wasm-small",
+        opt_level: "\"s\"",
         level: SMALL,
         flags: LESS_INLINING,
         way: Way::Packed,
@@ -88,7 +89,7 @@ pub(crate) const MODULES: &[Module] = &[
     Module {
         name: "js",
         feature: "js-core,bare",
-        profile: "wasm-script",
+        opt_level: "\"s\"",
         level: LOWERED,
         flags: "-Ctarget-cpu=mvp",
         way: Way::Script,
@@ -97,7 +98,7 @@ pub(crate) const MODULES: &[Module] = &[
     Module {
         name: "unpack",
         feature: "js-unpack,bare",
-        profile: "wasm-least",
+        opt_level: "\"z\"",
         level: FLATTENED,
         flags: "-Cllvm-args=-inline-threshold=10 -Clink-arg=-zstack-size=32768",
         way: Way::Bare,
@@ -106,7 +107,7 @@ pub(crate) const MODULES: &[Module] = &[
     Module {
         name: "digits",
         feature: "js-digits,bare",
-        profile: "wasm-least",
+        opt_level: "\"z\"",
         level: FLATTENED,
         flags: "-Clink-arg=-zstack-size=32768",
         way: Way::Bare,

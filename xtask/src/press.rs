@@ -1,4 +1,6 @@
-//! A module as its entry carries it: LZMA, which `src/js/unpack.rs` unpacks.
+//! Packs the modules of the cluster's entry by LZMA; `src/wasm/unpack.rs` unpacks them.
+//!
+//! A page that uses `DistributedCache` downloads 64 kB instead of 70 for it (gzip).
 
 use std::fs;
 use std::io::Write as _;
@@ -8,7 +10,7 @@ use lzma_rust2::{LzmaOptions, LzmaWriter};
 use crate::project::Project;
 use crate::shell::Failure;
 
-/// The most bytes that may be packed, and that may come of them: the room of `src/js/unpack.rs`.
+/// The most bytes that may be packed, and that may come of them: the room of `src/wasm/unpack.rs`.
 const ROOM: usize = 1 << 17;
 
 /// Writes what is in `from` to the file `to`, packed: its length in three bytes, then LZMA without
@@ -27,7 +29,7 @@ pub(crate) fn press(project: &Project, from: &str, to: &str) -> Result<(), Failu
     fs::write(project.path(to), packed).map_err(failed)
 }
 
-/// The parameters that `src/js/unpack.rs` has built in, and as much effort as there is.
+/// The parameters that `src/wasm/unpack.rs` has built in, and as much effort as there is.
 fn options() -> LzmaOptions {
     let mut options = LzmaOptions::with_preset(9);
     (options.lc, options.lp, options.pb) = (3, 0, 0);

@@ -28,7 +28,7 @@ const SOAKS: &[Soak] = &[
         variable: "KILLS",
         times: "1000",
         has_package: true,
-        files: &["tests/browser/http-kills.test.mjs", "tests/js/http-crashes.test.mjs"],
+        files: &["tests/browser/http-kills.test.mjs", "tests/js/http/crashes.test.mjs"],
     },
     // A page in Chromium, and a process in Node.
     Soak {
@@ -37,7 +37,7 @@ const SOAKS: &[Soak] = &[
         variable: "KILLS",
         times: "200",
         has_package: true,
-        files: &["tests/browser/persist.test.mjs", "tests/js/persist-kills.test.mjs"],
+        files: &["tests/browser/persist.test.mjs", "tests/js/extend/persist-kills.test.mjs"],
     },
     Soak {
         what: "loads",
@@ -45,7 +45,7 @@ const SOAKS: &[Soak] = &[
         variable: "LOADS",
         times: "10000000",
         has_package: true,
-        files: &["tests/js/loads-memory.test.mjs"],
+        files: &["tests/js/cache/loads-memory.test.mjs"],
     },
     Soak {
         what: "node",

@@ -1,35 +1,30 @@
-//! What the nodes allow: each for itself, and together.
+//! The limits of the nodes: of each one, and for the whole cluster.
 //!
-//! One node alone sets no limit for a call: what counts is what as many nodes share as any quorum
-//! needs, whichever the key. A node that allows less is asked for nothing that is longer, and has
-//! refused it then.
+//! A single node does not limit the requests of a client: the cluster's limit is what enough nodes
+//! allow for a quorum of any key. A node with a lower limit gets no request above it, and counts as
+//! having refused it.
 
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use crate::cluster::config::Config;
-use crate::cluster::event::{Cause, Output, Why};
-use crate::cluster::node::Allowed;
+use crate::cluster::event::{Cause, Output, Purpose};
+use crate::cluster::node::NodeLimits;
 use crate::index::sort_few;
-use crate::wire::Request as Message;
+use crate::wire::Request;
 
 use super::Exchange;
 
-/// What a call may ask for.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::cluster) struct Limits {
-    /// The longest life of a record.
     pub(in crate::cluster) ttl: Duration,
-    /// The longest read.
     pub(in crate::cluster) read: Duration,
-    /// The longest write.
     pub(in crate::cluster) write: Duration,
-    /// How far two clocks may be apart.
     pub(in crate::cluster) drift_ms: u64,
 }
 
 impl Limits {
-    /// Returns what holds until a node says what it allows.
+    /// Returns the limits that apply until the nodes have sent theirs.
     pub(super) const fn of(config: &Config) -> Self {
         let Config { max_ttl: ttl, max_op, .. } = *config;
         Self { ttl, read: max_op, write: max_op, drift_ms: DRIFT_MS }
@@ -37,8 +32,8 @@ impl Limits {
 }
 
 impl Exchange {
-    /// Takes what a node allows, and sends what has waited for that.
-    pub(super) fn take_limits(&mut self, node: u32, allowed: Allowed) {
+    /// Records the limits of a node, and sends the messages that waited for them.
+    pub(super) fn take_limits(&mut self, node: u32, allowed: NodeLimits) {
         let state = &mut self.nodes[node as usize];
         state.allowed = Some(allowed);
         for (id, output) in state.queue.drain(..) {
@@ -56,20 +51,20 @@ impl Exchange {
         self.share_limits();
     }
 
-    /// Whether `node` takes a message of the operation that has the word.
-    pub(super) fn is_allowed(&self, node: u32, why: Why, message: &Message) -> bool {
+    /// Whether the limits of `node` allow a message of the current operation.
+    pub(super) fn is_allowed(&self, node: u32, why: Purpose, message: &Request) -> bool {
         let Some(allowed) = self.nodes[node as usize].allowed else { return true };
-        // Greetings and hints are our own, and as short as they can be.
-        let is_ours = matches!(why, Why::Hello | Why::Hint);
+        // Greetings and hints have timeouts of their own, which are short.
+        let is_ours = matches!(why, Purpose::Hello | Purpose::Hint);
         (is_ours || self.current.timeout <= allowed.op) && !allowed.is_too_long(message)
     }
 
-    /// Works out what calls may ask for. O(n log n) for a few nodes.
+    /// Computes the limits for requests. O(n log n) for a few nodes.
     pub(super) fn share_limits(&mut self) {
         let quorum = self.config.quorum;
-        let ttls = self.told(self.config.max_ttl, |allowed| allowed.ttl);
-        let ops = self.told(self.config.max_op, |allowed| allowed.op);
-        // Of any N nodes so many allow at least that.
+        let ttls = self.sorted_limits(self.config.max_ttl, |allowed| allowed.ttl);
+        let ops = self.sorted_limits(self.config.max_op, |allowed| allowed.op);
+        // Of any N nodes, a quorum allows at least this.
         let shared = |sorted: &[Duration], needed| sorted[(quorum.replicas - needed) as usize];
         let mut drifts: Vec<u64> =
             self.nodes.iter().filter_map(|node| Some(node.allowed?.drift_ms)).collect();
@@ -82,14 +77,15 @@ impl Exchange {
         };
     }
 
-    /// Returns what every node has told, the least first; `unsaid` of those that have not.
-    fn told(&self, unsaid: Duration, of: fn(Allowed) -> Duration) -> Vec<Duration> {
-        let mut told: Vec<Duration> =
-            self.nodes.iter().map(|node| node.allowed.map_or(unsaid, of)).collect();
-        sort_few(&mut told, |&span| span);
-        told
+    /// Returns a limit of every node in ascending order, with `default` for those that have not
+    /// sent theirs.
+    fn sorted_limits(&self, default: Duration, of: fn(NodeLimits) -> Duration) -> Vec<Duration> {
+        let mut sorted_limits: Vec<Duration> =
+            self.nodes.iter().map(|node| node.allowed.map_or(default, of)).collect();
+        sort_few(&mut sorted_limits, |&span| span);
+        sorted_limits
     }
 }
 
-/// The largest drift until a node says what it is.
+/// The maximum clock difference until the nodes have sent theirs.
 const DRIFT_MS: u64 = 500;

@@ -1,4 +1,4 @@
-//! The nodes as the exchange sees them: links, health, and what each has missed.
+//! The connections to the nodes, with their health and hints.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -7,81 +7,83 @@ use core::time::Duration;
 use crate::cluster::clock::Now;
 use crate::cluster::event::Cause;
 use crate::cluster::health::{NodeHealth, NodeState};
-use crate::cluster::hint::{Hint, Missed};
-use crate::cluster::node::{IN_FLIGHT_MAX, Link, Node};
+use crate::cluster::hint::{Hint, MissedWrite};
+use crate::cluster::node::{IN_FLIGHT_MAX, LinkState, Node};
 use crate::index::sort_few;
 use crate::time::Instant;
 
 use super::Exchange;
 
-/// Whether this client knows the same nodes as the other clients of these.
+/// Whether this client has the same nodes configured as the other clients.
 #[derive(Debug, Default)]
-pub(super) struct Accord {
-    /// Whether all nodes have taken it at one time, and most still do.
+pub(super) struct NodeListAgreement {
+    /// Whether all nodes have accepted the client at the same time, and most still do.
     is_settled: bool,
-    /// Whether it is [apart](Exchange::is_apart).
+    /// See [`Exchange::is_apart`].
     pub(super) is_apart: bool,
 }
 
 impl Exchange {
-    /// Whether there is a node of this number; after a new epoch an old link may name one less.
+    /// Whether the node exists. After a change of epoch, an event may still name an old one.
     pub(in crate::cluster) fn has_node(&self, node: u32) -> bool {
         (node as usize) < self.nodes.len()
     }
 
-    /// Notes a new link; the caller greets.
+    /// Records a new connection. The caller sends the greeting.
     pub(in crate::cluster) fn link_up(&mut self, node: u32) {
         let state = &mut self.nodes[node as usize];
-        state.link = Link::Greeted;
+        state.link = LinkState::Greeted;
         state.is_full = false;
         self.near.relink(node);
     }
 
-    /// Notes that a node has answered the greeting.
+    /// Records that a node accepted the greeting.
     pub(super) fn link_greeted(&mut self, node: u32) {
         let state = &mut self.nodes[node as usize];
-        (state.greetings, state.link, state.is_unlike) = (0, Link::Up, false);
+        (state.greetings, state.link, state.refuses_nodes) = (0, LinkState::Up, false);
         self.compare();
     }
 
-    /// Notes a lost link, which is dialed for who asks for it if it `has_dialer`, and returns the
-    /// messages that go with it.
+    /// Records a lost connection and returns its unanswered messages. `has_dialer`: it can be
+    /// restored on request.
     pub(in crate::cluster) fn link_down(&mut self, node: u32, has_dialer: bool) -> Vec<u64> {
         let state = &mut self.nodes[node as usize];
         state.has_dialer = has_dialer;
         let cause = match state.link {
-            Link::Refused(cause @ (Cause::Auth | Cause::Nodes)) => cause,
+            LinkState::Refused(cause @ (Cause::Auth | Cause::Nodes)) => cause,
             _ => Cause::Down,
         };
-        state.link = Link::Down(cause);
-        state.is_unlike &= cause == Cause::Nodes;
+        state.link = LinkState::Down(cause);
+        state.refuses_nodes &= cause == Cause::Nodes;
         state.queue.clear();
         self.near.relink(node);
         self.compare();
         self.of_node(node)
     }
 
-    /// Whether this client knows other nodes than other clients of the same ones, so that nothing
-    /// may be asked: what the two write and read would lie in different places.
+    /// Whether this client has other nodes configured than the other clients. Then it sends no
+    /// requests, since it would look for keys on other replicas.
     ///
-    /// Each node takes whom it hears first, and what one of them refuses another may have taken. So
-    /// one refusal is enough, but for a client that all nodes have taken before: a node that
-    /// starts anew may hear the one that is wrong first, and is no more than missing then.
+    /// Each node accepts the list of nodes that it receives first, so some nodes may accept a list
+    /// that others refuse. Therefore one refusal is enough. A client that all nodes have accepted
+    /// before goes on: a restarted node may have received a wrong list first, and only counts as
+    /// missing.
     pub(in crate::cluster) const fn is_apart(&self) -> bool {
-        self.accord.is_apart
+        self.agreement.is_apart
     }
 
-    /// Works that out, after a node has taken or refused this client, or was lost.
+    /// Updates the result, after a node has accepted or refused this client or was lost.
     fn compare(&mut self) {
-        let Accord { is_settled, is_apart } = &mut self.accord;
-        let unlike = self.nodes.iter().filter(|node| node.is_unlike).count();
+        let NodeListAgreement { is_settled, is_apart } = &mut self.agreement;
+        let unlike = self.nodes.iter().filter(|node| node.refuses_nodes).count();
         *is_settled &= 2 * unlike <= self.nodes.len();
-        *is_settled |= self.nodes.iter().all(|node| node.link == Link::Up);
+        *is_settled |= self.nodes.iter().all(|node| node.link == LinkState::Up);
         *is_apart = unlike > 0 && !*is_settled;
     }
 
-    /// Has the link to `node` dialed, if it is lost and that has not failed since the operation
-    /// that has the word began. Whether what is sent there will be answered, or fail with the dial.
+    /// Requests a new connection to `node` if it was lost, unless that has failed since the current
+    /// operation began. Returns whether a message to the node will get an answer or fail with the
+    /// connection.
     pub(in crate::cluster) fn dial(&mut self, node: u32) -> bool {
         if self.is_apart() {
             return false;
@@ -89,63 +91,63 @@ impl Exchange {
         let begun = self.current.started.instant;
         let state = &mut self.nodes[node as usize];
         let is_new = state.dialed.is_none_or(|dialed| dialed < begun);
-        if state.has_dialer && is_new && state.link == Link::Down(Cause::Down) {
-            state.link = Link::Dialed;
+        if state.has_dialer && is_new && state.link == LinkState::Down(Cause::Down) {
+            state.link = LinkState::Dialed;
             state.dialed = Some(self.now.instant);
             self.dials |= 1 << node;
         }
-        state.has_dialer && matches!(state.link, Link::Dialed | Link::Greeted | Link::Up)
+        state.has_dialer
+            && matches!(state.link, LinkState::Dialed | LinkState::Greeted | LinkState::Up)
     }
 
-    /// Has all lost links dialed.
     pub(in crate::cluster) fn dial_all(&mut self) {
         self.current.started = self.now;
         (0..self.nodes.len() as u32).for_each(|node| _ = self.dial(node));
     }
 
-    /// Returns the nodes whose links are to be dialed, a bit each; says so once.
+    /// Returns the nodes to connect to, one bit each, and clears the list.
     pub(in crate::cluster) fn take_dials(&mut self) -> u32 {
         core::mem::take(&mut self.dials)
     }
 
-    /// Notes that a node refuses its greeting: what waits for the answer will have none.
+    /// Records that a node refused the greeting. Messages that wait for it fail.
     pub(in crate::cluster) fn link_refused(&mut self, node: u32, cause: Cause) {
         let state = &mut self.nodes[node as usize];
-        state.link = Link::Refused(cause);
-        state.is_unlike = cause == Cause::Nodes;
+        state.link = LinkState::Refused(cause);
+        state.refuses_nodes = cause == Cause::Nodes;
         let ids = state.queue.drain(..).map(|(id, _)| id);
         self.refused.extend(ids.map(|id| (node, id, cause)));
         self.compare();
     }
 
-    /// Returns a message that was refused with its greeting.
+    /// Returns a message that failed because the greeting was refused.
     pub(in crate::cluster) fn take_refused(&mut self) -> Option<(u32, u64, Cause)> {
         self.refused.pop()
     }
 
-    /// Returns the messages to `node` that have no answer. O(messages under way).
+    /// Returns the unanswered messages to `node`. O(messages in flight).
     pub(in crate::cluster) fn of_node(&self, node: u32) -> Vec<u64> {
         let pending = self.pending.iter().filter(|(_, pending)| pending.node == node);
         pending.map(|(id, _)| id).collect()
     }
 
-    /// Notes whether a link's send buffer is full.
+    /// Records whether the send buffer of a connection is full.
     pub(in crate::cluster) fn set_full(&mut self, node: u32, is_full: bool) {
         self.nodes[node as usize].is_full = is_full;
     }
 
-    /// Notes that a node is later than an operation can wait.
+    /// Records that a node did not answer in time.
     pub(in crate::cluster) fn blame(&mut self, node: u32) {
-        self.nodes[node as usize].health.failed(self.now.instant, &mut self.dice);
+        self.nodes[node as usize].health.failed(self.now.instant, &mut self.random);
     }
 
-    /// Orders `replicas` as a read asks them: fast ones first, broken ones last, else as placed.
+    /// Sorts `replicas` for a read: fast nodes first, failing ones last, and otherwise as placed.
     pub(in crate::cluster) fn order(&self, replicas: &mut [u32]) {
         sort_few(replicas, |&node| self.nodes[node as usize].order());
     }
 
-    /// Whether what `node` was asked `at` is later than it mostly is. If so the next reads ask
-    /// others first, without waiting for the answer: many are begun until that comes.
+    /// Whether `node`, which was asked `at`, takes longer than usual. If so, the next reads prefer
+    /// other nodes from now on, without waiting for this answer.
     pub(in crate::cluster) fn is_slow(&mut self, node: u32, at: Instant) -> bool {
         let waited = self.now.instant.saturating_since(at);
         let is_slow = waited >= self.late_after(node);
@@ -155,13 +157,13 @@ impl Exchange {
         is_slow
     }
 
-    /// Returns after how long `node` is later than it mostly is.
+    /// Returns the time after which an answer of `node` is later than usual.
     pub(in crate::cluster) fn late_after(&self, node: u32) -> Duration {
         self.nodes[node as usize].health.late_after()
     }
 
-    /// Keeps a write or a clear for a node that missed it.
-    pub(in crate::cluster) fn hint(&mut self, node: u32, missed: &Arc<Missed>) {
+    /// Stores a write or clear for a node that missed it.
+    pub(in crate::cluster) fn hint(&mut self, node: u32, missed: &Arc<MissedWrite>) {
         if self.config.hints {
             let wall_ms = self.wall_ms();
             self.nodes[node as usize].hints.push(wall_ms, Arc::clone(missed));
@@ -175,75 +177,80 @@ impl Exchange {
         self.nodes[node as usize].hints.take(wall_ms)
     }
 
-    /// Keeps a write that could not be brought to `node`.
+    /// Stores a hint again that could not be delivered.
     pub(in crate::cluster) fn keep_hint(&mut self, node: u32, hint: Hint) {
         self.nodes[node as usize].hints.keep(hint);
     }
 
-    /// Returns how many writes are kept for `node`.
     pub(in crate::cluster) fn hints(&self, node: u32) -> usize {
         self.nodes[node as usize].hints.len()
     }
 
-    /// Whether the greeting of `node` was answered and its breaker is closed.
+    /// Whether `node` accepted the greeting and its circuit breaker is closed.
     pub(in crate::cluster) fn is_up(&self, node: u32) -> bool {
         let state = &self.nodes[node as usize];
-        state.link == Link::Up && !state.health.is_open()
+        state.link == LinkState::Up && !state.health.is_open()
     }
 
-    /// Returns the nodes that have room for a value of so many bytes, or no link to wait for; a bit
-    /// each.
-    pub(in crate::cluster) fn roomy(&self, bytes: usize) -> u32 {
-        let has_room = |node: &Node| {
-            let is_there = !matches!(node.link, Link::Down(_));
-            !is_there || (node.in_flight < ROOM && !node.is_full && node.has_room_for(bytes))
-        };
-        let nodes = (0..).zip(&self.nodes).filter(|(_, node)| has_room(node));
-        nodes.fold(0, |roomy, (at, _)| roomy | 1 << at)
+    /// Returns the nodes that have room for a value of `bytes`, or no connection; one bit each.
+    pub(in crate::cluster) fn with_room(&self, bytes: usize) -> u32 {
+        self.those(|node| {
+            is_lost(node) || (node.in_flight < ROOM && !node.is_full && node.has_room_for(bytes))
+        })
     }
 
-    /// Whether `needed` of `nodes` have answered anything after `since`.
+    /// Returns the nodes without a connection, one bit each.
+    pub(in crate::cluster) fn lost(&self) -> u32 {
+        self.those(is_lost)
+    }
+
+    fn those(&self, are: impl Fn(&Node) -> bool) -> u32 {
+        let nodes = (0..).zip(&self.nodes).filter(|(_, node)| are(node));
+        nodes.fold(0, |bits, (at, _)| bits | 1 << at)
+    }
+
+    /// Whether at least `needed` of `nodes` have answered a message after `since`.
     pub(in crate::cluster) fn has_heard(&self, nodes: u32, needed: u32, since: Instant) -> bool {
         let ours = (0..).zip(&self.nodes).filter(|(at, _)| nodes & 1 << at != 0);
-        let heard = ours.filter(|(_, node)| node.health.heard() > Some(since));
+        let heard = ours.filter(|(_, node)| node.health.last_answer() > Some(since));
         heard.count() as u32 >= needed.max(1)
     }
 
-    /// Returns why `node` has not answered what it may not even have been sent.
+    /// Returns why `node` has not answered, which may not even have been sent a message.
     pub(in crate::cluster) fn why_silent(&self, node: u32) -> Cause {
         match self.nodes[node as usize].link {
             _ if self.is_apart() => Cause::Nodes,
-            Link::Down(cause) | Link::Refused(cause) => cause,
-            Link::Dialed => Cause::Down,
-            Link::Opening | Link::Greeted | Link::Up => Cause::Timeout,
+            LinkState::Down(cause) | LinkState::Refused(cause) => cause,
+            LinkState::Dialed => Cause::Down,
+            LinkState::Opening | LinkState::Greeted | LinkState::Up => Cause::Timeout,
         }
     }
 
-    /// Returns the same for the operation that has the word, which may have time left.
+    /// As [`why_silent`](Self::why_silent), for the current operation, which may have time left.
     pub(in crate::cluster) fn why_missing(&self, node: u32) -> Cause {
         match self.why_silent(node) {
             Cause::Timeout if !self.is_past((1, 1)) => Cause::Pending,
-            // It has never had its turn.
-            Cause::Timeout if self.current.sent == 0 && self.roomy(0) & 1 << node == 0 => {
+            // It had no room for the request the whole time.
+            Cause::Timeout if self.current.sent == 0 && self.with_room(0) & 1 << node == 0 => {
                 Cause::Busy
             }
             cause => cause,
         }
     }
 
-    /// Whether so many nodes do not take who asks that there is no quorum of any kind to be had.
-    pub(in crate::cluster) fn is_hopeless(&self) -> bool {
+    /// Whether so many nodes refuse this client that no quorum is possible.
+    pub(in crate::cluster) fn has_no_quorum(&self) -> bool {
         let nodes = 0..self.nodes.len() as u32;
         let left = nodes.filter(|&node| self.why_silent(node) != Cause::Auth).count();
         self.is_apart() || left < self.config.quorum.read.min(self.config.quorum.write) as usize
     }
 
-    /// Returns when the last of the nodes that are up will take every new version, if one does not
-    /// yet: for a moment after its start it may have forgotten what it acknowledged. One whose
-    /// clock is far off is not waited for.
+    /// Returns when all connected nodes accept every new version. For a moment after its start, a
+    /// node refuses some, since it may have forgotten writes that it acknowledged. Nodes whose
+    /// clock is far off are ignored.
     pub(in crate::cluster) fn warm_at(&self, now: Now) -> Option<Instant> {
         let wall_ms = self.clock.wall_ms(now);
-        let cold = self.nodes.iter().filter(|node| node.link == Link::Up);
+        let cold = self.nodes.iter().filter(|node| node.link == LinkState::Up);
         let left_ms =
             cold.filter_map(|node| node.allowed?.floor_ms.saturating_add(1).checked_sub(wall_ms));
         let left_ms =
@@ -251,33 +258,34 @@ impl Exchange {
         (left_ms > 0).then(|| now.instant + Duration::from_millis(left_ms))
     }
 
-    /// Returns how every node is doing.
     pub(in crate::cluster) fn health(&self) -> Vec<NodeHealth> {
         let health = |node: &Node| NodeHealth {
             state: match node.link {
                 _ if self.is_apart() => NodeState::Down,
-                Link::Down(_) | Link::Dialed | Link::Refused(_) => NodeState::Down,
-                Link::Up if !node.health.is_open() => NodeState::Up,
-                Link::Up | Link::Greeted | Link::Opening => NodeState::Suspect,
+                LinkState::Down(_) | LinkState::Dialed | LinkState::Refused(_) => NodeState::Down,
+                LinkState::Up if !node.health.is_open() => NodeState::Up,
+                LinkState::Up | LinkState::Greeted | LinkState::Opening => NodeState::Suspect,
             },
             round_trip: node.health.round_trip(),
         };
         self.nodes.iter().map(health).collect()
     }
 
-    /// Returns the nodes to which there is a link.
+    /// Returns the nodes that can be sent a greeting.
     pub(in crate::cluster) fn linked(&self) -> Vec<u32> {
         (0..).zip(&self.nodes).filter(|(_, node)| node.link.is_there()).map(|(at, _)| at).collect()
     }
 
-    /// Returns the nodes that refuse this client for the nodes it knows, and are asked nothing.
+    /// Returns the nodes that refused this client because of its list of nodes and have no message
+    /// in flight.
     pub(in crate::cluster) fn refusing(&self) -> Vec<u32> {
-        let is_idle = |node: &Node| node.link == Link::Refused(Cause::Nodes) && node.in_flight == 0;
+        let is_idle =
+            |node: &Node| node.link == LinkState::Refused(Cause::Nodes) && node.in_flight == 0;
         (0..).zip(&self.nodes).filter(|(_, node)| is_idle(node)).map(|(at, _)| at).collect()
     }
 
-    /// Returns how long to wait for the answer to a greeting that is about to be sent: longer each
-    /// time, so that a link that is slow for all is greeted in the end.
+    /// Returns how long to wait for the answer to the next greeting: longer each time, so that it
+    /// succeeds on slow connections too.
     pub(in crate::cluster) fn greeting_patience(&mut self, node: u32) -> Duration {
         let state = &mut self.nodes[node as usize];
         let patience = GREETING_PATIENCE * (1 << state.greetings.min(GREETING_DOUBLINGS_MAX));
@@ -285,13 +293,13 @@ impl Exchange {
         patience
     }
 
-    /// Whether `node` has not answered the greeting of its link and no probe will greet it again.
+    /// Whether `node` has not answered its greeting and no probe will send another one.
     pub(in crate::cluster) fn wants_greeting(&self, node: u32) -> bool {
         let state = &self.nodes[node as usize];
-        state.link == Link::Greeted && !state.health.is_open()
+        state.link == LinkState::Greeted && !state.health.is_open()
     }
 
-    /// Returns a node whose open breaker asks for a probe now; it is sent one.
+    /// Returns a node that is due for a probe, and records the probe.
     pub(in crate::cluster) fn take_probe(&mut self) -> Option<u32> {
         let now = self.now.instant;
         let is_due = |node: &Node| {
@@ -302,19 +310,24 @@ impl Exchange {
         Some(at as u32)
     }
 
-    /// Returns when the next probe is due.
     pub(in crate::cluster) fn next_probe(&self) -> Option<Instant> {
         let linked = self.nodes.iter().filter(|node| node.link.is_there());
         linked.filter_map(|node| node.health.probe_at()).min()
     }
 }
 
-/// No request begins that needs a node with as many messages under way: those that have begun may
-/// send it a few more.
-const ROOM: usize = IN_FLIGHT_MAX * 3 / 4;
+const fn is_lost(node: &Node) -> bool {
+    matches!(node.link, LinkState::Down(_))
+}
 
-/// After this an unanswered greeting is sent again; after twice as long the next time.
+/// Requests start only if their nodes have fewer messages in flight than this. The rest up to
+/// [`IN_FLIGHT_MAX`] is for further messages of requests that have started: when a connection is
+/// lost, all that waited there go to other nodes at once.
+const ROOM: usize = 192;
+const _: () = assert!(4 * ROOM < IN_FLIGHT_MAX);
+
+/// How long to wait for the answer to the first greeting. The time doubles with each further one.
 const GREETING_PATIENCE: Duration = Duration::from_millis(250);
 
-/// As often is it doubled at most: four seconds.
+/// The maximum number of doublings, which gives four seconds.
 const GREETING_DOUBLINGS_MAX: u32 = 4;

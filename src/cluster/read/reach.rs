@@ -1,33 +1,35 @@
-//! Which replicas a read can still ask.
+//! The replicas that a read can still ask.
 
-use crate::cluster::event::{Cause, Why};
+use super::replica::ReadReplica;
+use crate::cluster::event::{Cause, Purpose};
 use crate::cluster::exchange::Exchange;
-use crate::cluster::seat::Seat;
 
 use super::Read;
 
 impl Read {
-    /// Returns a replica that was not asked, the best one first.
+    /// Returns the best replica that was not asked yet.
     pub(super) fn idle(&self) -> Option<usize> {
-        self.seats.iter().position(|seat| seat.asked.is_none())
+        self.replicas.iter().position(|replica| replica.asked.is_none())
     }
 
     pub(super) fn has_idle(&self) -> bool {
         self.idle().is_some()
     }
 
-    /// Whether R replicas have answered or may; has lost links dialed if not.
-    pub(super) fn has_hope(&mut self, exchange: &mut Exchange) -> bool {
-        let is_enough =
-            |read: &Self| read.seats.iter().filter(|seat| seat.has_hope()).count() >= read.needed;
+    /// Whether R replicas have answered or may do so. If not, requests new connections to lost
+    /// nodes.
+    pub(super) fn can_reach_quorum(&mut self, exchange: &mut Exchange) -> bool {
+        let is_enough = |read: &Self| {
+            read.replicas.iter().filter(|replica| replica.may_answer()).count() >= read.needed
+        };
         if is_enough(self) {
             return true;
         }
-        for seat in 0..self.seats.len() {
-            let Seat { node, is_open, failure, .. } = self.seats[seat];
+        for replica in 0..self.replicas.len() {
+            let ReadReplica { node, is_open, failure, .. } = self.replicas[replica];
             let is_lost = !is_open && matches!(failure, Some((Cause::Down, _)));
             if is_lost && exchange.dial(node) {
-                self.ask(exchange, seat, Why::Failover);
+                self.ask(exchange, replica, Purpose::Failover);
             }
         }
         is_enough(self)

@@ -1,26 +1,25 @@
-//! Leases: who loads a key that nobody has.
+//! Leases: which client loads a missing key.
 //!
-//! A lease is a courtesy, not a lock: two loads are harmless, so a node that restarts or a list
-//! that is full grants at once.
+//! A lease is no lock, and two loads are harmless. So a node that has restarted or has too many
+//! leases grants every request.
 
-use crate::index::Named;
+use crate::index::NameMap;
 use crate::wire::Reply;
 
-/// The leases that one node has granted.
 #[derive(Debug, Default)]
 pub(super) struct Leases {
-    granted: Named<Lease>,
+    granted: NameMap<GrantedLease>,
 }
 
 #[derive(Debug)]
-struct Lease {
+struct GrantedLease {
     holder: u64,
     until_ms: u64,
 }
 
 impl Leases {
-    /// Grants the lease on `key` to `holder` until `until_ms`, unless another one has it. A holder
-    /// that asks for an end that has come gives its lease back. O(n).
+    /// Grants the lease for `key` to `holder` until `until_ms`, unless another client has it. A
+    /// holder returns its lease by asking for one that has already ended. O(n).
     pub(super) fn ask(&mut self, key: &[u8], holder: u64, now_ms: u64, until_ms: u64) -> Reply {
         let lease = self.granted.get(key).filter(|lease| lease.until_ms > now_ms);
         if let Some(lease) = lease.filter(|lease| lease.holder != holder) {
@@ -34,11 +33,11 @@ impl Leases {
             self.granted.retain(|lease| lease.until_ms > now_ms);
         }
         if self.granted.len() < LEASES_MAX {
-            self.granted.insert(key, Lease { holder, until_ms });
+            self.granted.insert(key, GrantedLease { holder, until_ms });
         }
         Reply::Granted
     }
 }
 
-/// Leases that a node remembers; with more, everybody may load.
+/// The maximum number of leases. Beyond that, every request is granted.
 const LEASES_MAX: usize = 1024;

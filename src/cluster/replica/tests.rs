@@ -1,4 +1,4 @@
-//! The replica alone, in virtual time.
+//! Tests of a single replica in virtual time.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -9,7 +9,7 @@ const WALL: u64 = 1_000_000;
 
 fn replica(entries: u32) -> Replica {
     let config = ReplicaConfig { entries, max_ttl_ms: 10_000, ..ReplicaConfig::default() };
-    // Empty since long ago, so that versions of now are above every floor.
+    // Started long ago, so that current versions are above every floor.
     Replica::new(config, 0)
 }
 
@@ -49,7 +49,7 @@ fn a_dead_key_stays_known_and_stays_dead() {
     let mut replica = replica(8);
     assert_eq!(put(&mut replica, "a", WALL, Some("value")), Reply::Applied);
     assert_eq!(replica.held(WALL + 5_000, b"a"), None, "dead at its deadline, not after it");
-    assert_eq!(replica.know(WALL, b"a"), Know::Exact(version(WALL)));
+    assert_eq!(replica.know(WALL, b"a"), KnownVersion::Exact(version(WALL)));
     assert_eq!(put(&mut replica, "a", WALL, Some("value")), Reply::Applied);
     assert_eq!(replica.held(WALL, b"a"), None);
 }
@@ -61,7 +61,7 @@ fn a_forgotten_key_leaves_a_floor_that_no_write_passes_under() {
         assert_eq!(put(&mut replica, key, WALL + at as u64, Some("value")), Reply::Applied);
     }
     let floor = version(WALL + 1);
-    assert_eq!(replica.know(WALL, b"a"), Know::Floor(floor), "a and b fell out of two");
+    assert_eq!(replica.know(WALL, b"a"), KnownVersion::Floor(floor), "a and b fell out of two");
     assert_eq!(put(&mut replica, "a", WALL, Some("old")), Reply::Forgot { floor });
     assert_eq!(put(&mut replica, "a", WALL + 9, Some("new")), Reply::Applied);
 }
@@ -81,7 +81,10 @@ fn a_version_ahead_of_the_clock_and_a_life_too_long_are_refused() {
     assert_eq!(put(&mut replica, "a", WALL + 501, Some("v")), Reply::Clock { wall_ms: WALL });
     let reply = put_until(&mut replica, "a", WALL, WALL + 10_001, Some("v"));
     assert!(matches!(reply, Reply::Refused { .. }));
-    assert_eq!(replica.know(WALL, b"a"), Know::Floor(Version::new(500, u16::MAX, u64::MAX)));
+    assert_eq!(
+        replica.know(WALL, b"a"),
+        KnownVersion::Floor(Version::new(500, u16::MAX, u64::MAX))
+    );
 }
 
 #[test]
@@ -105,7 +108,7 @@ fn a_clear_forgets_its_namespace_and_says_what_it_may_have_missed() {
     put(&mut replica, "page:1", WALL, Some("value"));
     let clear = Request::Clear { namespace: b"user".to_vec(), version: version(WALL - 1) };
     assert_eq!(replica.handle(WALL, clear), Reply::Superseded { version: version(WALL) });
-    assert_eq!(replica.know(WALL, b"user:1"), Know::Floor(version(WALL - 1)));
+    assert_eq!(replica.know(WALL, b"user:1"), KnownVersion::Floor(version(WALL - 1)));
     assert!(replica.held(WALL, b"page:1").is_some());
     let clear = Request::Clear { namespace: Vec::new(), version: version(WALL + 1) };
     assert_eq!(replica.handle(WALL, clear), Reply::Applied);
@@ -125,23 +128,23 @@ fn one_holder_has_a_lease_until_it_ends_or_is_given_back() {
     assert_eq!(ask(WALL + 1_003, 1, 1_000), Reply::Granted);
 }
 
-/// A key that has died of itself, and every record below its own, leaves no trace: a floor for it
-/// would refuse writes of others for nothing.
+/// When a key and all its older records have expired, no floor is needed. One would refuse writes
+/// of other keys without a reason.
 #[test]
 fn a_dead_key_that_falls_out_after_its_grace_raises_no_floor() {
-    // The longest life, twice the drift, the longest operation.
+    // The longest TTL, twice the maximum drift, and the longest timeout.
     let grace_ms = 10_000 + 2 * 500 + 5_000;
     for (late_ms, floor) in [(0, version(WALL)), (1, Version::new(500, u16::MAX, u64::MAX))] {
         let mut replica = replica(1);
         assert_eq!(put(&mut replica, "a", WALL, None), Reply::Applied);
         let now = WALL + grace_ms + late_ms;
-        // Of one entry two gone keys are remembered.
+        // With one entry, two keys without a value are remembered.
         for key in ["b", "c"] {
             let (key, version) = (key.into(), version(now));
             let request = Request::Put { key, version, expires_at_ms: now, flags: 0, value: None };
             assert_eq!(replica.handle(now, request), Reply::Applied);
         }
-        assert_eq!(replica.know(now, b"a"), Know::Floor(floor), "{late_ms} ms late");
+        assert_eq!(replica.know(now, b"a"), KnownVersion::Floor(floor), "{late_ms} ms late");
     }
 }
 

@@ -1,4 +1,4 @@
-//! Who may come in: tokens, compared in constant time, and what each of them opens.
+//! Authentication by tokens, which are compared in constant time.
 
 use alloc::vec::Vec;
 use core::{fmt, hint};
@@ -6,28 +6,28 @@ use core::{fmt, hint};
 use super::scope::Scope;
 use crate::wire::{Login, NO_AUTH, WRONG_PASS};
 
-/// What the transport knows of whoever opens a connection.
+/// The authentication of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Trust {
-    /// Nothing: they have to log in, if the node asks for that.
+    /// None yet. If the node has tokens, the client has to log in.
     #[default]
     Stranger,
-    /// They have shown a token that [`Host::permits`](super::Host::permits) and that opens
-    /// everything for good, or are of the same program.
+    /// A token without limits ([`Host::permits`](super::Host::permits)), or a client in the same
+    /// program.
     Known,
-    /// They have shown this token, whose [scope](Scope) has limits.
+    /// The token with this index, whose [scope](Scope) has limits.
     Scoped(u32),
-    /// They have shown a wrong token, and hear so, rather than that one is missing.
+    /// A wrong token.
     Refused,
 }
 
 impl Trust {
-    /// Whether they are let in.
+    /// Whether it may send commands.
     pub const fn is_admitted(self) -> bool {
         matches!(self, Self::Known | Self::Scoped(_))
     }
 
-    /// Returns what those are told who are not let in.
+    /// Returns the error for a connection that may not send commands.
     pub(super) const fn refusal(self) -> &'static [u8] {
         match self {
             Self::Refused => WRONG_PASS,
@@ -36,17 +36,16 @@ impl Trust {
     }
 }
 
-/// A secret, and what it opens. Its `Debug` does not show the secret.
+/// A secret with its scope. `Debug` does not print the secret.
 #[derive(Clone)]
 pub struct Token {
-    /// What a client has to show; not empty.
+    /// The password that a client sends; not empty.
     pub secret: Vec<u8>,
-    /// What it opens.
+    /// What clients may do with it.
     pub scope: Scope,
 }
 
 impl From<Vec<u8>> for Token {
-    /// Returns a token that opens everything.
     fn from(secret: Vec<u8>) -> Self {
         Self { secret, scope: Scope::ALL }
     }
@@ -58,28 +57,27 @@ impl fmt::Debug for Token {
     }
 }
 
-/// The tokens that open a node; none opens it to everybody.
+/// The tokens of a node. Without any, every client may do everything.
 #[derive(Debug, Clone)]
 pub(super) struct Tokens(Vec<Token>);
 
 impl Tokens {
-    /// Returns these tokens.
+    /// Returns a set of tokens.
     ///
     /// # Panics
     ///
-    /// Panics if one is empty: everybody has that one.
+    /// Panics if one is empty, since every client would have it.
     pub(super) fn new(tokens: Vec<Token>) -> Self {
         assert!(tokens.iter().all(|token| !token.secret.is_empty()), "a token is not empty");
         Self(tokens)
     }
 
-    /// Whether everybody may come in.
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Returns how far who shows `given` is trusted. How long that takes depends on the length of
-    /// `given` and on the number of tokens, never on what is in them.
+    /// Returns the trust for the token `given`. The duration depends on the length of `given` and
+    /// the number of tokens, not on their content.
     pub(super) fn trust(&self, wall_ms: u64, given: &[u8]) -> Trust {
         if self.is_empty() {
             return Trust::Known;
@@ -95,15 +93,14 @@ impl Tokens {
         }
     }
 
-    /// Returns how far a login is trusted. There is one user, `default`, whose password is any
-    /// token.
+    /// Returns the trust for a login. The only user is `default`, with any token as the password.
     pub(super) fn trust_login(&self, wall_ms: u64, login: Login<'_>) -> Trust {
-        // The name is no secret, the token is compared in any case.
+        // The token is compared even if the name is wrong, which is not a secret.
         let trust = self.trust(wall_ms, login.password);
         if login.user == b"default" { trust } else { Trust::Refused }
     }
 
-    /// Returns what a trust opens.
+    /// Returns the scope of a connection with this trust.
     pub(super) fn scope(&self, trust: Trust) -> &Scope {
         match trust {
             Trust::Scoped(at) => self.0.get(at as usize).map_or(&ALL, |token| &token.scope),
@@ -112,10 +109,10 @@ impl Tokens {
     }
 }
 
-/// What who needs no token has.
+/// The scope of a connection without a token.
 static ALL: Scope = Scope::ALL;
 
-/// Compares without stopping at the first difference.
+/// Compares all bytes, without stopping at a difference.
 fn is_equal(token: &[u8], given: &[u8]) -> bool {
     let mut difference = token.len() ^ given.len();
     for (&byte, &other) in given.iter().zip(token.iter().cycle()) {

@@ -1,4 +1,4 @@
-//! What the connections of a node share.
+//! The state that all connections of a node share: its replica, tokens, clock and subscribers.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -6,79 +6,56 @@ use core::{fmt, mem};
 
 use super::access::{Token, Tokens, Trust};
 use super::agreement::Agreement;
-use super::outbox::{News, Outbox};
+use super::outbox::{Invalidation, Outbox};
 #[cfg(feature = "node")]
 use super::shard::Shard;
-use super::talk::Session;
-use crate::cluster::clock::{Clock, Now};
+use super::stats::{HostStats, HostTotals};
+use crate::cluster::clock::{HybridClock, Now};
 use crate::cluster::replica::{Record, Replica, ReplicaConfig};
 use crate::index::Sequence;
 use crate::time::Instant;
-use crate::wire::{Protocol, Reply, Request, Version};
+use crate::wire::{Reply, Request, Version};
 
-/// What a node is told once. Its `Debug` shows no token.
+/// The configuration of a host. `Debug` prints no tokens.
 #[derive(Clone)]
 pub struct HostConfig {
-    /// What it remembers, and for how long.
+    /// The configuration of its replica.
     pub replica: ReplicaConfig,
-    /// What tools call it.
+    /// The name that `INFO` shows.
     pub id: Vec<u8>,
-    /// Makes the versions of its standard commands unique: 64 random bits, drawn for each process.
+    /// Makes the versions of standard commands unique: 64 random bits for each process.
     pub writer: u64,
-    /// What opens it, none of them empty; nothing opens it to everybody.
+    /// The tokens, which must not be empty. Without any, every client may do everything.
     pub tokens: Vec<Token>,
-    /// Connections it has at most.
+    /// The maximum number of connections.
     pub sessions_max: usize,
 }
 
-/// What a node has counted since it started.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct HostStats {
-    /// Connections that are open.
-    pub sessions: u64,
-    /// Connections that were opened.
-    pub opened: u64,
-    /// Connections that were turned away because there were too many.
-    pub turned_away: u64,
-    /// Commands that were answered, refused ones too.
-    pub commands: u64,
-    /// Logins with a wrong token.
-    pub wrong_logins: u64,
-    /// Reads that found a record.
-    pub hits: u64,
-    /// Reads that found none.
-    pub misses: u64,
-    /// Pushes that were queued.
-    pub pushes: u64,
-    /// Pushes that were left out because the subscriber did not read.
-    pub skipped: u64,
-}
-
-/// One connection as the others see it.
+/// The state of a connection on its host.
 #[derive(Debug, Default)]
 pub(super) struct Peer {
-    /// What it calls itself; empty for nothing.
+    /// The name that it has set; may be empty.
     pub(super) name: Vec<u8>,
     pub(super) opened_ms: u64,
-    /// Whether it has said which nodes it knows, and they are those of the others.
+    /// Whether it has sent the same list of nodes as the other clients.
     pub(super) has_joined: bool,
-    /// Why it is not served, if they are not.
+    /// The error for its commands, if it has sent another list of nodes.
     pub(super) refusal: Vec<u8>,
-    /// Where its pushes wait, once it has asked for them.
-    outbox: Option<Outbox>,
+    /// Its pushes, if it has subscribed.
+    pub(super) outbox: Option<Outbox>,
     is_waiting: bool,
 }
 
-/// One node: a replica, and what its connections share.
+/// A node: a replica and the state that its connections share.
 #[derive(Debug)]
 pub struct Host {
     config: HostConfig,
     tokens: Tokens,
     replica: Replica,
-    clock: Clock,
+    clock: HybridClock,
     peers: Sequence<Peer>,
     pub(super) subscribers: usize,
-    /// Who has pushes and has not been [popped](Self::pop_waiting) since they came.
+    /// Sessions with pushes that [`pop_waiting`](Self::pop_waiting) has not returned yet.
     waiting: VecDeque<u64>,
     stats: HostStats,
     started_ms: u64,
@@ -88,11 +65,11 @@ pub struct Host {
 }
 
 impl Host {
-    /// Returns a node that starts empty at `wall_ms`, milliseconds since the Unix epoch.
+    /// Returns a node that starts empty at `wall_ms`, in milliseconds since 1970.
     ///
-    /// In its first millisecond it refuses its own standard writes, whose versions would have to be
-    /// above its floors and not too far ahead of its clock. Where no earlier node of this place can
-    /// have answered in the present one, give the millisecond before.
+    /// In its first millisecond it refuses standard writes: their versions would have to be above
+    /// the floors, which is too far ahead of its clock. If no earlier process of this node can have
+    /// answered in this millisecond, pass the previous one.
     ///
     /// # Panics
     ///
@@ -101,7 +78,7 @@ impl Host {
         Self {
             tokens: Tokens::new(mem::take(&mut config.tokens)),
             replica: Replica::new(config.replica.clone(), wall_ms),
-            clock: Clock::new(config.writer),
+            clock: HybridClock::new(config.writer),
             peers: Sequence::default(),
             subscribers: 0,
             waiting: VecDeque::new(),
@@ -114,9 +91,8 @@ impl Host {
         }
     }
 
-    /// Returns the session of a new connection, which starts with this version of the protocol;
-    /// `None` if there are too many. To be [closed](Self::close).
-    pub fn open(&mut self, wall_ms: u64, trust: Trust, protocol: Protocol) -> Option<Session> {
+    /// Returns the number for a new connection; `None` if there are too many.
+    pub(super) fn register(&mut self, wall_ms: u64) -> Option<u64> {
         if self.peers.len() >= self.config.sessions_max {
             self.stats.turned_away += 1;
             return None;
@@ -126,20 +102,18 @@ impl Host {
         #[cfg(feature = "node")]
         let id = self.shard.number(id);
         self.peers.push(id, Peer { opened_ms: wall_ms, ..Peer::default() });
-        let trust = if self.tokens.is_empty() { Trust::Known } else { trust };
-        Some(Session::new(id, trust, protocol))
+        Some(id)
     }
 
-    /// Forgets a connection.
-    pub fn close(&mut self, session: &Session) {
-        self.leave(session.id());
-        let peer = self.peers.remove(session.id());
+    pub(super) fn unregister(&mut self, session: u64) {
+        self.leave(session);
+        let peer = self.peers.remove(session);
         self.subscribers -= usize::from(peer.is_some_and(|peer| peer.outbox.is_some()));
-        self.waiting.retain(|&id| id != session.id());
+        self.waiting.retain(|&id| id != session);
     }
 
-    /// Takes another epoch: an empty start, which ends all sessions. Versions go on rising. What
-    /// the clients have [agreed](Self::agree) on is forgotten.
+    /// Changes the epoch: the node starts empty, and all sessions end. Versions continue to rise.
+    /// The [agreement](Self::agree) on nodes is reset.
     pub fn restart(&mut self, wall_ms: u64, epoch: u64) {
         self.agreement = Agreement::default();
         self.config.replica.epoch = epoch;
@@ -150,23 +124,23 @@ impl Host {
         self.started_ms = wall_ms;
     }
 
-    /// Whether `token` opens the node, compared in constant time; always if it has no tokens. One
-    /// that does not is counted, unless it is empty.
+    /// Whether `token` is valid, compared in constant time; always true if the node has no tokens.
+    /// Wrong tokens are counted, unless they are empty.
     ///
-    /// For tokens that open everything for good; where some do not, [ask](Self::trust).
+    /// For tokens without an expiry. Otherwise use [`trust`](Self::trust).
     pub fn permits(&mut self, token: &[u8]) -> bool {
         self.trust(0, token).is_admitted()
     }
 
-    /// Returns how far who shows `token` is trusted at `wall_ms`, compared in constant time. A
-    /// wrong one is counted, unless it is empty.
+    /// Returns the trust for `token` at `wall_ms`, compared in constant time. Wrong tokens are
+    /// counted, unless they are empty.
     pub fn trust(&mut self, wall_ms: u64, token: &[u8]) -> Trust {
         let trust = self.tokens.trust(wall_ms, token);
         self.stats.wrong_logins += u64::from(!trust.is_admitted() && !token.is_empty());
         trust
     }
 
-    /// Returns the next session that has pushes to send, each once.
+    /// Returns the next session with new pushes, each once.
     pub fn pop_waiting(&mut self) -> Option<u64> {
         let id = self.waiting.pop_front()?;
         if let Some(peer) = self.peers.get_mut(id) {
@@ -175,40 +149,69 @@ impl Host {
         Some(id)
     }
 
-    /// Returns what is to be pushed to a session, as one frame of whole messages; empty for
-    /// nothing. A transport that still has much to send asks later: what waits is bounded.
-    pub fn pushes(&mut self, session: &Session) -> Vec<u8> {
-        let outbox = self.peers.get_mut(session.id()).and_then(|peer| peer.outbox.as_mut());
-        outbox.map(Outbox::take).unwrap_or_default()
-    }
-
-    /// Tells all who hear of changes that `key` has one, or with `None` that any may have: for who
-    /// keeps the entries elsewhere.
+    /// Sends all subscribers a change of `key`, or with `None` of all keys. For nodes that store
+    /// entries elsewhere.
     pub fn announce(&mut self, wall_ms: u64, key: Option<&[u8]>) {
         let version = Version::ZERO;
-        let news = match key {
-            Some(key) => News::Write { key: key.to_vec(), version },
-            None => News::Clear { namespace: Vec::new(), version },
+        let change = match key {
+            Some(key) => Invalidation::Write { key: key.to_vec(), version },
+            None => Invalidation::Clear { namespace: Vec::new(), version },
         };
-        self.publish(0, wall_ms, &news);
+        self.publish(0, wall_ms, &change);
     }
 
-    /// Returns what was counted.
+    /// Returns the statistics.
     pub fn stats(&self) -> HostStats {
         HostStats { sessions: self.peers.len() as u64, ..self.stats }
     }
 
-    /// Returns how many keys are held, and how many it knows that have no value. O(1).
+    /// Returns the statistics and the number of entries. O(1).
+    pub fn tally(&self) -> HostTotals {
+        let (held, gone) = self.counts();
+        let config = self.replica_config();
+        HostTotals {
+            stats: self.stats(),
+            held: held as u64,
+            gone: gone as u64,
+            entries: u64::from(config.entries),
+            weight: config.weight,
+        }
+    }
+
+    /// Returns the number of entries, and that of keys whose values are gone. O(1).
     pub fn counts(&self) -> (usize, usize) {
         self.replica.counts()
     }
 
-    /// Returns what the replica was told.
+    /// Returns the configuration of the replica.
     pub const fn replica_config(&self) -> &ReplicaConfig {
         &self.config.replica
     }
 
-    /// Returns what tools call it.
+    /// Sets how the clients' lists of nodes are checked from now on.
+    pub fn agree(&mut self, agreement: Agreement) {
+        self.agreement = agreement;
+    }
+
+    /// Removes a session from the agreement on nodes.
+    pub(super) fn leave(&mut self, session: u64) {
+        let joined = self.peer_mut(session).map(|peer| &mut peer.has_joined);
+        if joined.is_some_and(core::mem::take) {
+            self.with_agreement(Agreement::leave);
+        }
+    }
+
+    pub(super) fn with_agreement<T>(&mut self, work: impl FnOnce(&mut Agreement) -> T) -> T {
+        #[cfg(feature = "node")]
+        if let Some(shared) = &self.shard.agreement {
+            // A panic cannot have left it half changed.
+            let mut shared = shared.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+            return work(&mut shared);
+        }
+        work(&mut self.agreement)
+    }
+
+    /// Returns the name of the node.
     pub fn id(&self) -> &[u8] {
         &self.config.id
     }
@@ -225,12 +228,11 @@ impl Host {
         self.started_ms
     }
 
-    /// Whether the session has not been ended by another epoch.
+    /// Whether the session exists. A change of the epoch ends it.
     pub(super) fn knows(&self, session: u64) -> bool {
         self.peers.get(session).is_some()
     }
 
-    /// Returns the connections, by their numbers.
     pub(super) fn peers(&self) -> impl Iterator<Item = (u64, &Peer)> {
         self.peers.iter()
     }
@@ -239,7 +241,7 @@ impl Host {
         self.peers.get_mut(session)
     }
 
-    /// Pushes every write from now on to a session, as far as it may read; none with `None`.
+    /// Starts pushes to a session, limited by its trust, or stops them with `None`.
     pub(super) fn subscribe(&mut self, session: u64, trust: Option<Trust>) {
         let Some(peer) = self.peers.get_mut(session) else { return };
         if trust.is_some() == peer.outbox.is_some() {
@@ -252,41 +254,41 @@ impl Host {
         });
     }
 
-    /// Answers a versioned request of the session `from`, and tells the others of it.
+    /// Answers a versioned request of the session `from`, and sends the change to the others.
     pub(super) fn handle(&mut self, from: u64, wall_ms: u64, request: Request) -> Reply {
-        let news = if self.is_heard() { news_of(&request) } else { None };
+        let change = if self.is_heard() { Invalidation::of(&request) } else { None };
         let is_get = matches!(request, Request::Get { .. });
         let reply = self.replica.handle(wall_ms, request);
         if is_get {
             self.count_read(matches!(reply, Reply::Held(_)));
         }
-        let is_applied = match &news {
-            Some(News::Write { .. }) => matches!(reply, Reply::Applied | Reply::Removed),
-            // A floor is raised even if something above it has been seen.
-            Some(News::Clear { .. }) => {
+        let is_applied = match &change {
+            Some(Invalidation::Write { .. }) => matches!(reply, Reply::Applied | Reply::Removed),
+            // The floor is raised even if the node has seen a higher version.
+            Some(Invalidation::Clear { .. }) => {
                 matches!(reply, Reply::Applied | Reply::Superseded { .. })
             }
             None => false,
         };
-        if let Some(news) = news.filter(|_| is_applied) {
-            self.publish(from, wall_ms, &news);
+        if let Some(change) = change.filter(|_| is_applied) {
+            self.publish(from, wall_ms, &change);
         }
         reply
     }
 
-    /// Returns some living keys below a place, and where to go on.
+    /// Returns some live keys below an index, and the index to continue with.
     #[cfg(feature = "node")]
     pub(super) fn scan(&self, wall_ms: u64, end: usize, count: usize) -> (Vec<&[u8]>, usize) {
         self.replica.scan(wall_ms, end, count)
     }
 
-    /// Has the processor fetch what commands about `keys` will look at.
+    /// Prefetches the memory that commands for `keys` will read.
     #[cfg(feature = "node")]
     pub(super) fn warm(&self, keys: &[&[u8]]) {
         self.replica.warm(keys);
     }
 
-    /// Returns the living record of `key`: a read, which is counted.
+    /// Returns the live record of `key`. Counts as a use, and in the statistics.
     pub(super) fn read(&mut self, wall_ms: u64, key: &[u8]) -> Option<Record<'_>> {
         let Self { replica, stats, .. } = self;
         let record = replica.read(wall_ms, key);
@@ -295,13 +297,13 @@ impl Host {
         record
     }
 
-    /// Returns the living record of `key`: neither counted nor a use.
+    /// Returns the live record of `key`. Counts neither as a use nor in the statistics.
     pub(super) fn peek(&mut self, wall_ms: u64, key: &[u8]) -> Option<Record<'_>> {
         self.replica.peek(wall_ms, key)
     }
 
-    /// Writes for the session `from`, with a version of the node's own that is above all that it
-    /// knows of `key`, and tells the others of it.
+    /// Writes a record for the session `from`, with a version of the node above that of `key`, and
+    /// sends the change to the others.
     pub(super) fn write(
         &mut self,
         from: u64,
@@ -313,12 +315,12 @@ impl Host {
         let tick = |known| tick_above(clock, wall_ms, known);
         let (version, reply) = replica.write(wall_ms, key, record, tick);
         if self.is_heard() && matches!(reply, Reply::Applied | Reply::Removed) {
-            self.publish(from, wall_ms, &News::Write { key: key.to_vec(), version });
+            self.publish(from, wall_ms, &Invalidation::Write { key: key.to_vec(), version });
         }
         reply
     }
 
-    /// Returns a version of the node's own that is above all that was ever written here.
+    /// Returns a version of the node above all that were written here.
     pub(super) fn tick_above_all(&mut self, wall_ms: u64) -> Version {
         tick_above(&mut self.clock, wall_ms, self.replica.newest())
     }
@@ -328,7 +330,7 @@ impl Host {
         self.stats.misses += u64::from(!is_hit);
     }
 
-    /// Whether anybody hears of changes.
+    /// Whether any session has subscribed to changes.
     const fn is_heard(&self) -> bool {
         #[cfg(feature = "node")]
         if self.shard.is_heard_elsewhere {
@@ -337,28 +339,28 @@ impl Host {
         self.subscribers > 0
     }
 
-    /// Tells every subscriber but the one who wrote, of other hosts of the node too.
-    fn publish(&mut self, from: u64, wall_ms: u64, news: &News) {
-        self.tell(from, wall_ms, Some(news));
+    /// Sends a change to every subscriber but the session that made it, on all hosts of the node.
+    fn publish(&mut self, from: u64, wall_ms: u64, change: &Invalidation) {
+        self.tell(from, wall_ms, Some(change));
         #[cfg(feature = "node")]
         if self.shard.is_heard_elsewhere {
-            self.shard.tidings.push(from, news.clone());
+            self.shard.tidings.push(from, change.clone());
         }
     }
 
-    /// Queues a push for every subscriber of this host but the one who wrote; `None` if it is not
-    /// known any more what was written. O(connections).
-    pub(super) fn tell(&mut self, from: u64, wall_ms: u64, news: Option<&News>) {
+    /// Queues a push for every subscriber of this host but the session that made the change.
+    /// `None`: the change was lost. O(connections).
+    pub(super) fn tell(&mut self, from: u64, wall_ms: u64, change: Option<&Invalidation>) {
         let Self { peers, waiting, stats, .. } = self;
         peers.for_each_mut(|id, peer| {
-            let is_wanted = |outbox: &&mut Outbox| news.is_none_or(|news| outbox.wants(news));
+            let is_wanted = |outbox: &&mut Outbox| change.is_none_or(|change| outbox.wants(change));
             let outbox = peer.outbox.as_mut().filter(|_| id != from).filter(is_wanted);
             let Some(outbox) = outbox else { return };
             if outbox.is_empty() && !peer.is_waiting {
                 peer.is_waiting = true;
                 waiting.push_back(id);
             }
-            if outbox.add(wall_ms, news) {
+            if outbox.add(wall_ms, change) {
                 stats.pushes += 1;
             } else {
                 stats.skipped += 1;
@@ -367,23 +369,9 @@ impl Host {
     }
 }
 
-fn tick_above(clock: &mut Clock, wall_ms: u64, known: Version) -> Version {
+fn tick_above(clock: &mut HybridClock, wall_ms: u64, known: Version) -> Version {
     clock.observe(known);
     clock.tick(Now { instant: Instant::from_nanos(0), wall_ms })
-}
-
-/// Returns what the others have to hear if this request is applied. A touch is no news: who has a
-/// copy only drops it earlier than needed.
-fn news_of(request: &Request) -> Option<News> {
-    match request {
-        Request::Put { key, version, .. } => {
-            Some(News::Write { key: key.clone(), version: *version })
-        }
-        Request::Clear { namespace, version } => {
-            Some(News::Clear { namespace: namespace.clone(), version: *version })
-        }
-        _ => None,
-    }
 }
 
 impl fmt::Debug for HostConfig {

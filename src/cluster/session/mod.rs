@@ -1,57 +1,74 @@
-//! The sessions of a node: the bytes of one connection in, its replies out.
+//! The server side of connections: input bytes to replies.
 //!
-//! A [`Host`] is what all connections of a node share: one [`Replica`](super::Replica), the tokens
-//! that open it, and what is to be pushed to whom. A [`Session`] is one connection: it takes the
-//! bytes apart, knows who is there and which version of the protocol they speak, and answers. Both
-//! do no I/O and read no clock, so that a WebSocket of JavaScript and a TCP socket of the native
-//! node are hosts of the same sessions.
+//! A [`Host`] is the state that all connections of a node share: the [`Replica`](super::Replica),
+//! the tokens and the subscribers. A [`Session`] is one connection: it decodes commands,
+//! authenticates the client and writes replies. Neither does I/O or reads a clock, so nodes in
+//! JavaScript and the native server share this code.
 //!
-//! The transport's side of it:
-//! 1. [`Host::open`] a session, [trusted](Trust::Known) if a token was checked on the way;
-//! 2. [`Session::receive`] what has arrived, send what that wrote, until all of it is taken;
-//! 3. ask [`Host::pop_waiting`] which connections have pushes, and send [`Host::pushes`] there;
-//! 4. [`Host::close`] it. Timers are the transport's: nobody here knows how long a peer is silent.
+//! A transport does the following:
+//! 1. call [`Host::open`], with [`Trust::Known`] if it has already checked a token;
+//! 2. pass the input to [`Session::receive`] and send the replies, until all input is processed;
+//! 3. ask [`Host::pop_waiting`] which sessions have pushes, and send [`Host::pushes`] to them;
+//! 4. call [`Host::close`] at the end. Timeouts are up to the transport.
 //!
-//! # What may be asked when
+//! # Access
 //!
-//! Where the node has tokens, a stranger is answered `HELLO`, `AUTH`, `PING` and `QUIT`, and gets
-//! `NOAUTH` for all else. Versioned data commands wait for a `TC.HELLO` of the node's epoch, and
-//! are refused behind a `TC.NODES` that differs from what the clients [agree](Agreement) on. The
-//! standard commands need no epoch: they are for people and tools that talk to one node, and draw
-//! their versions from the node's own clock, so that a cluster's clients may read what they wrote.
+//! If the node has tokens, only `HELLO`, `AUTH`, `PING` and `QUIT` are allowed before the login;
+//! other commands get `NOAUTH`. Versioned commands need a `TC.HELLO` with the node's epoch, and are
+//! refused after a `TC.NODES` that differs from the [agreement](Agreement) of the clients. The
+//! standard commands need no epoch. They are for people and tools that use a single node, and get
+//! versions from the node's clock, so the clients of a cluster can read what they wrote.
 //!
-//! # What a stranger can cost
+//! # Limits
 //!
-//! Input: what a decoder holds, a tenth of it before the login. Output: one frame of
-//! [`FRAME_BYTES_MAX`](crate::wire::limits::FRAME_BYTES_MAX) and one message that had no room in
-//! it; the session takes no more input until the transport comes back. Pushes: 1 MiB, beyond which
-//! they are left out, and the gap in their numbers tells the subscriber.
+//! Input: the memory of a decoder, and a fraction of it before the login. Output: one frame of
+//! [`FRAME_BYTES_MAX`](crate::wire::limits::FRAME_BYTES_MAX) and one message that did not fit; then
+//! the session accepts no more input until the transport calls again. Pushes: 1 MiB. Further ones
+//! are dropped, which the subscriber notices by the missing sequence numbers.
 
 mod access;
 mod agreement;
-mod ahead;
-mod apart;
+mod commands;
+mod connection;
+#[cfg(feature = "node")]
+mod executor;
 mod host;
+mod info;
+mod interceptor;
+mod node_list;
 mod outbox;
+mod prefetch;
 #[cfg(feature = "node")]
 mod scan;
 mod scope;
 #[cfg(feature = "node")]
 mod shard;
-mod standard;
-mod talk;
-mod tally;
-mod text;
+mod stats;
+#[cfg(feature = "node")]
+mod transaction;
+#[cfg(feature = "node")]
+mod update;
 
+#[allow(deprecated)]
+pub use crate::deprecated::{Apart, Asked, Standing, Taken, Tally};
+#[cfg(feature = "node")]
+#[allow(deprecated)]
+pub use crate::deprecated::{Guest, Place, Tidings, Visit};
 pub use access::{Token, Trust};
 pub use agreement::Agreement;
-pub use apart::{Apart, Asked, Taken};
-pub use host::{Host, HostConfig, HostStats};
+pub use connection::{Session, SessionStatus};
+#[cfg(feature = "node")]
+pub use executor::{RemoteSession, Replies, ShardExecutor};
+pub use host::{Host, HostConfig};
+#[cfg(feature = "node")]
+pub(crate) use interceptor::NoInterceptor;
+pub use interceptor::{CommandContext, CommandInterceptor, Intercepted};
 pub use scope::Scope;
 #[cfg(feature = "node")]
-pub use shard::{Guest, Place, Replies, Tidings, Visit};
-pub use talk::{Session, Standing};
-pub use tally::Tally;
+pub use shard::{Invalidations, ShardPlacement};
+pub use stats::{HostStats, HostTotals};
+#[cfg(feature = "node")]
+pub(crate) use transaction::{Collector, OpenTransaction};
 
 #[cfg(test)]
 mod tests;

@@ -1,7 +1,7 @@
-//! What a token opens: some keys, to read or to write, until some time.
+//! Authorization: a token may be limited to some keys, to reading or writing, and in time.
 //!
-//! A command is allowed whole or not at all, before anything of it is done. Which keys it names is
-//! asked of the command as it was parsed, so that no spelling of it gets around.
+//! A command is allowed as a whole, or refused before it changes anything. The check uses the
+//! parsed command, so it cannot be bypassed by another spelling.
 
 use alloc::vec::Vec;
 
@@ -9,40 +9,36 @@ use alloc::vec::Vec;
 use crate::wire::EngineCommand;
 use crate::wire::{Client, Command, Request, Words};
 
-/// What a token opens.
+/// The permissions of a token.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Scope {
-    /// What every key has to begin with; empty for all keys.
+    /// The prefix that every key must have; empty for all keys.
     pub prefix: Vec<u8>,
-    /// Whether it may read.
+    /// Whether reading is allowed.
     pub reads: bool,
-    /// Whether it may write, delete and clear.
+    /// Whether writes, deletes and clears are allowed.
     pub writes: bool,
-    /// When it ends, in milliseconds since the Unix epoch; `u64::MAX` for never.
+    /// When the token expires, in milliseconds since 1970; `u64::MAX` for never.
     pub expires_ms: u64,
 }
 
 impl Scope {
-    /// Everything, for good.
+    /// A scope without limits.
     pub const ALL: Self =
         Self { prefix: Vec::new(), reads: true, writes: true, expires_ms: u64::MAX };
 
-    /// Whether its time is over.
     pub(super) const fn is_over(&self, wall_ms: u64) -> bool {
         self.expires_ms <= wall_ms
     }
 
-    /// Whether a key is among its keys.
     pub(super) fn has(&self, key: &[u8]) -> bool {
         key.starts_with(&self.prefix)
     }
 
-    /// Whether it writes any key.
     pub(super) const fn is_whole(&self) -> bool {
         self.writes && self.prefix.is_empty()
     }
 
-    /// Whether it allows a command. O(keys).
     pub(super) fn allows(&self, command: &Command<'_>) -> bool {
         match *command {
             Command::Get { key } | Command::Ttl { key } | Command::PTtl { key } => {
@@ -55,15 +51,22 @@ impl Scope {
                 self.writes && pairs.iter().step_by(2).all(|key| self.has(key))
             }
             Command::FlushDb => self.writes && self.prefix.is_empty(),
-            // The others' names, and how many keys there are, are not of its keys.
+            // These reveal the names of other clients and the total number of keys.
             Command::Client(Client::List) | Command::DbSize => self.reads && self.prefix.is_empty(),
-            // The names are keys that it may not read either, unless all of them are its own.
+            // Key names may only be read if all of them are in the scope.
             #[cfg(feature = "node")]
-            Command::Scan(ref scan) => self.reads && scan.is_below(&self.prefix),
+            Command::Scan(ref scan) | Command::Keys(ref scan) => {
+                self.reads && scan.is_below(&self.prefix)
+            }
+            #[cfg(feature = "node")]
+            Command::Update(ref update) => {
+                let is_open = (self.reads || !update.reads()) && (self.writes || !update.writes());
+                is_open && self.has(update.key)
+            }
             Command::Request(ref request) => self.allows_request(request),
             #[cfg(feature = "node")]
             Command::Engine(ref command) => self.allows_engine(command),
-            // Greetings, and what is the same for everybody.
+            // Greetings and general information.
             _ => true,
         }
     }
@@ -75,7 +78,7 @@ impl Scope {
             Request::Put { key, .. } | Request::Touch { key, .. } | Request::Lease { key, .. } => {
                 self.writes && self.has(key)
             }
-            // Every key of the namespace begins with its name and a colon.
+            // All keys of the namespace start with its name and a colon.
             Request::Clear { namespace, .. } => {
                 let is_within = namespace.iter().chain(b":").take(self.prefix.len());
                 let is_all = namespace.is_empty();
@@ -95,7 +98,7 @@ impl Scope {
             | EngineCommand::Claim { key, .. }
             | EngineCommand::Yield { key, .. } => self.writes && self.has(key),
             EngineCommand::Wipe { prefix } => self.writes && self.has(prefix),
-            // What is pushed is of its own keys.
+            // Only changes of keys in the scope are pushed.
             EngineCommand::Watch { .. } => self.reads,
         }
     }
@@ -105,8 +108,12 @@ impl Scope {
     }
 }
 
-/// Whether a command reads or writes entries, or counts them.
+/// Whether a command reads, writes or counts entries.
 pub(super) const fn is_about_entries(command: &Command<'_>) -> bool {
+    #[cfg(feature = "node")]
+    if matches!(command, Command::Time | Command::Transaction(_)) {
+        return false;
+    }
     !matches!(
         command,
         Command::Ping { .. }
@@ -140,6 +147,10 @@ mod tests {
             ("SCAN 0 MATCH user:*\n", true),
             ("SCAN 0 MATCH user*\n", false),
             ("SCAN 0 COUNT 10\n", false),
+            ("KEYS user:*\n", true),
+            ("KEYS *\n", false),
+            ("INCR user:1\n", true),
+            ("INCR page:1\n", false),
         ] {
             assert_eq!(allows(&scope, line), expected, "{line}");
         }
@@ -172,6 +183,17 @@ mod tests {
         }
         for line in ["SET a b\n", "DEL a\n", "PEXPIRE a 1\n", "MSET a b\n", "FLUSHDB\n"] {
             assert!(!allows(&reader, line) && allows(&writer, line), "{line}");
+        }
+        #[cfg(feature = "node")]
+        for (line, reads, writes) in [
+            ("STRLEN a\n", true, false),
+            ("SETEX a 1 b\n", false, true),
+            ("SET a b GET\n", false, false),
+            ("GETDEL a\n", false, false),
+            ("INCR a\n", false, false),
+        ] {
+            let allowed = (allows(&reader, line), allows(&writer, line));
+            assert_eq!(allowed, (reads, writes), "{line}");
         }
     }
 

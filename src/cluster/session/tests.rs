@@ -1,4 +1,4 @@
-//! Sessions in virtual time: bytes in, bytes out.
+//! Tests of sessions in virtual time.
 
 mod access;
 mod agreement;
@@ -16,12 +16,12 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::borrow::Borrow;
 
-use super::{Host, HostConfig, Scope, Session, Standing, Token, Trust};
+use super::{Host, HostConfig, Scope, Session, SessionStatus, Token, Trust};
 use crate::cluster::ReplicaConfig;
 use crate::wire::limits::FRAME_BYTES_MAX;
 use crate::wire::{Decoder, Protocol, Push, Reply, Request, Value, Version};
 
-/// When the node started, long enough before [`NOW`] for its floors to be below it.
+/// The start of the node, long enough before [`NOW`] for its floors to be below it.
 const START: u64 = 1_000_000;
 const NOW: u64 = START + 10_000;
 const EPOCH: u64 = 7;
@@ -39,12 +39,12 @@ fn guarded() -> Host {
     Host::new(HostConfig { tokens: vec![b"secret".to_vec().into()], ..config() }, START)
 }
 
-/// A connection of RESP3 that nobody vouches for.
+/// Opens a RESP3 connection without a token.
 fn stranger(host: &mut Host) -> Session {
     host.open(NOW, Trust::Stranger, Protocol::Resp3).expect("there is room")
 }
 
-/// A connection that has named the epoch.
+/// Opens a connection that has sent the epoch.
 fn peer(host: &mut Host, pushes: bool) -> Session {
     let mut session = host.open(NOW, Trust::Known, Protocol::Resp3).expect("there is room");
     let reply = ask(host, &mut session, Request::Hello { epoch: EPOCH, pushes });
@@ -52,20 +52,20 @@ fn peer(host: &mut Host, pushes: bool) -> Session {
     session
 }
 
-/// Returns all that a session answers to some bytes, and how it stands then.
-fn feed(host: &mut Host, session: &mut Session, mut bytes: &[u8]) -> (Vec<u8>, Standing) {
+/// Returns the replies of a session to some bytes, and its status after them.
+fn feed(host: &mut Host, session: &mut Session, mut bytes: &[u8]) -> (Vec<u8>, SessionStatus) {
     let mut all = Vec::new();
     loop {
         let mut frame = Vec::new();
         let standing = session.receive(host, NOW, &mut bytes, &mut frame);
         all.append(&mut frame);
-        if standing != Standing::More {
+        if standing != SessionStatus::More {
             return (all, standing);
         }
     }
 }
 
-/// Returns what a session answers to inline commands, as text.
+/// Returns the replies of a session to inline commands, as text.
 fn say(host: &mut Host, session: &mut Session, commands: &str) -> String {
     let (bytes, _) = feed(host, session, commands.as_bytes());
     String::from_utf8(bytes).expect("these commands have no other values")
@@ -90,7 +90,7 @@ fn put(key: &str, ms: u64) -> Request {
     }
 }
 
-/// Returns the values of a stream of replies.
+/// Returns the values in the replies.
 fn values(mut bytes: &[u8]) -> Vec<Value> {
     let mut decoder = Decoder::of_replies();
     let mut all = Vec::new();
@@ -101,7 +101,7 @@ fn values(mut bytes: &[u8]) -> Vec<Value> {
     all
 }
 
-/// Returns what waits to be pushed to a session.
+/// Returns the pushes for a session.
 fn pushed(host: &mut Host, session: &Session) -> Vec<Push> {
     let bytes = host.pushes(session);
     let mut input = &bytes[..];
@@ -136,14 +136,14 @@ fn a_frame_of_replies_is_bounded_and_ends_with_a_whole_message() {
     let set = [&b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$716800\r\n"[..], &value, b"\r\n"].concat();
     assert_eq!(feed(&mut host, &mut session, &set).0, b"+OK\r\n");
     let mut input = &b"GET a\r\nGET a\r\nPING\r\n"[..];
-    let (mut frames, mut standing) = (Vec::new(), Standing::More);
-    while standing == Standing::More {
+    let (mut frames, mut standing) = (Vec::new(), SessionStatus::More);
+    while standing == SessionStatus::More {
         let mut frame = Vec::new();
         standing = session.receive(&mut host, NOW, &mut input, &mut frame);
         assert!(frame.len() <= FRAME_BYTES_MAX);
         frames.push(values(&frame).len());
     }
-    assert_eq!((frames, standing), (vec![1, 2], Standing::Open));
+    assert_eq!((frames, standing), (vec![1, 2], SessionStatus::Open));
 }
 
 #[test]
@@ -151,8 +151,8 @@ fn a_quit_ends_the_session_and_what_comes_after_it_is_not_run() {
     let mut host = host();
     let mut session = stranger(&mut host);
     let (answer, standing) = feed(&mut host, &mut session, b"SET a 1\r\nQUIT\r\nSET a 2\r\n");
-    assert_eq!((&answer[..], standing), (&b"+OK\r\n+OK\r\n"[..], Standing::Ended));
-    assert_eq!(feed(&mut host, &mut session, b"PING\r\n"), (Vec::new(), Standing::Ended));
+    assert_eq!((&answer[..], standing), (&b"+OK\r\n+OK\r\n"[..], SessionStatus::Ended));
+    assert_eq!(feed(&mut host, &mut session, b"PING\r\n"), (Vec::new(), SessionStatus::Ended));
     let mut other = stranger(&mut host);
     assert_eq!(say(&mut host, &mut other, "GET a\r\n"), "$1\r\n1\r\n");
 }

@@ -1,38 +1,40 @@
-//! The texts of settings, and what they may be.
+//! Parsers for the values of settings.
 
-use super::name::is_plain;
+use super::names::is_plain;
 use crate::cluster::NODES_MAX;
-use crate::node::log::Level;
 use crate::policy::PolicyKind;
 
-/// Returns `HOST:PORT`, also of a URL that has nothing else, or nothing for `off`.
-pub(super) fn address(text: &str) -> Result<Option<String>, String> {
+/// Parses `HOST:PORT`, also from a URL without a path; `None` for `off`.
+pub(crate) fn address(text: &str) -> Result<Option<String>, String> {
     let bare = text.trim();
     if bare == "off" {
         return Ok(None);
     }
     let bare = bare.split_once("://").map_or(bare, |(_, rest)| rest.trim_end_matches('/'));
-    // What a URL may have besides is no host, and may be a login.
+    // Other parts of a URL are refused, since they may hold a login.
     let port =
         bare.rsplit_once(':').filter(|(host, _)| !host.is_empty() && !host.contains(['/', '@']));
     match port.map(|(_, port)| port.parse::<u16>()) {
         Some(Ok(_)) => Ok(Some(bare.into())),
-        _ => Err(format!("{} is not HOST:PORT, such as 127.0.0.1:6379, nor `off`", shown(text))),
+        _ => {
+            Err(format!("{} is neither HOST:PORT, such as 127.0.0.1:6379, nor `off`", shown(text)))
+        }
     }
 }
 
-/// Returns a node's name.
-pub(super) fn id(text: &str) -> Result<String, String> {
-    if (1..=255).contains(&text.len()) { Ok(text.into()) } else { Err("1 to 255 bytes".into()) }
+/// Checks the length of a node's id or a key prefix.
+pub(crate) fn name(text: &str) -> Result<String, String> {
+    let is_fit = (1..=255).contains(&text.len());
+    if is_fit { Ok(text.into()) } else { Err("must have 1 to 255 bytes".into()) }
 }
 
-/// Returns the ids of nodes, separated by commas, as clients have them.
-pub(super) fn nodes(text: &str) -> Result<Vec<String>, String> {
+/// Parses ids of nodes, separated by commas.
+pub(crate) fn nodes(text: &str) -> Result<Vec<String>, String> {
     let nodes: Vec<String> = text.split(',').map(|id| id.trim().into()).collect();
-    // An address may have a login.
+    // An address may hold a login, so it is not repeated.
     if let Some(at) = nodes.iter().position(|id| id.contains("://") || id.contains('@')) {
         return Err(format!(
-            "number {} is an address; give the id that clients know, such as a:5000",
+            "id {} is an address; give the id that clients know, such as a:5000",
             at + 1
         ));
     }
@@ -41,81 +43,84 @@ pub(super) fn nodes(text: &str) -> Result<Vec<String>, String> {
     }
     let is_twice = |at: &usize| nodes[..*at].contains(&nodes[*at]);
     if let Some(at) = (0..nodes.len()).find(is_twice) {
-        return Err(format!("number {} is named before", at + 1));
+        return Err(format!("id {} appears twice", at + 1));
     }
-    match nodes.iter().position(|text| id(text).is_err()) {
-        Some(at) => Err(format!("number {} is no id: 1 to 255 bytes", at + 1)),
+    match nodes.iter().position(|id| name(id).is_err()) {
+        Some(at) => Err(format!("id {} must have 1 to 255 bytes", at + 1)),
         None => Ok(nodes),
     }
 }
 
-/// Returns what stands before keys.
-pub(super) fn prefix(text: &str) -> Result<String, String> {
-    if (1..=255).contains(&text.len()) { Ok(text.into()) } else { Err("1 to 255 bytes".into()) }
-}
-
-/// Returns a name for a node that was given none.
-pub(super) fn random_id() -> String {
+/// Returns a random id for a node.
+pub(crate) fn random_id() -> String {
     let mut bytes = [0; 8];
-    // Names are no secrets: one that is not random is the worst that can happen.
+    // An id is no secret: without random bytes it is still valid.
     let _ = getrandom::fill(&mut bytes);
     format!("{:016x}", u64::from_ne_bytes(bytes))
 }
 
-/// Returns a whole number within its bounds.
-pub(super) fn within(text: &str, min: u64, max: u64) -> Result<u64, String> {
-    let number = text.replace('_', "").parse().ok();
+/// Returns the text between quotes; `None` if it is not in quotes, or empty.
+pub(crate) fn unquoted(text: &str) -> Option<&str> {
+    let between = |quote: char| text.strip_prefix(quote)?.strip_suffix(quote);
+    between('"').or_else(|| between('\'')).filter(|bare| !bare.is_empty())
+}
+
+/// Parses a whole number.
+pub(crate) fn within(text: &str, min: u64, max: u64) -> Result<u64, String> {
+    let number = text.trim().replace('_', "").parse().ok();
     number
         .filter(|number| (min..=max).contains(number))
         .ok_or_else(|| format!("{} is not a whole number from {min} to {max}", shown(text)))
 }
 
-/// Returns a number of bytes: digits, or digits and KiB, MiB, GiB.
-pub(super) fn bytes(text: &str, min: u64, max: u64) -> Result<u64, String> {
-    const UNITS: [(&str, u32); 4] = [("KiB", 10), ("MiB", 20), ("GiB", 30), ("", 0)];
-    let unit = UNITS.iter().find_map(|(unit, shift)| Some((text.strip_suffix(unit)?, shift)));
-    let number = unit.and_then(|(digits, shift)| {
-        digits.trim().replace('_', "").parse::<u64>().ok()?.checked_mul(1 << shift)
-    });
-    number
-        .filter(|number| (min..=max).contains(number))
-        .ok_or_else(|| format!("{} is not a size from {min} bytes on, such as 64MiB", shown(text)))
-}
-
-/// Returns a span in milliseconds: digits and ms, s, m, h or d; digits alone are milliseconds.
-pub(super) fn span(text: &str, max: u64) -> Result<u64, String> {
-    const UNITS: [(&str, u64); 6] =
-        [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000), ("", 1)];
-    let unit = UNITS.iter().find_map(|(unit, ms)| Some((text.strip_suffix(unit)?, ms)));
-    let number = unit.and_then(|(digits, ms)| {
-        digits.trim().replace('_', "").parse::<u64>().ok()?.checked_mul(*ms)
-    });
-    number.filter(|number| (1..=max).contains(number)).ok_or_else(|| {
-        format!("{} is not a span up to {max} ms, such as 500ms, 5s or 24h", shown(text))
+/// Parses a size in bytes, with an optional KiB, MiB or GiB.
+pub(crate) fn bytes(text: &str, min: u64, max: u64) -> Result<u64, String> {
+    let units = [("KiB", 1 << 10), ("MiB", 1 << 20), ("GiB", 1 << 30), ("", 1)];
+    let number = with_unit(text, &units).filter(|number| (min..=max).contains(number));
+    number.ok_or_else(|| {
+        format!("{} is not a size from {min} to {max} bytes, such as 64MiB", shown(text))
     })
 }
 
-/// Returns a policy by its name.
-pub(super) fn policy(text: &str) -> Result<PolicyKind, String> {
-    let found = POLICIES.iter().find(|(name, _)| *name == text);
-    let names = || POLICIES.map(|(name, _)| name).join(", ");
-    found.map(|(_, kind)| *kind).ok_or_else(|| format!("{} is none of {}", shown(text), names()))
+/// Parses a duration into milliseconds; without a unit it is milliseconds.
+pub(crate) fn duration(text: &str, max: u64) -> Result<u64, String> {
+    let units =
+        [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000), ("", 1)];
+    let number = with_unit(text, &units).filter(|number| (1..=max).contains(number));
+    number.ok_or_else(|| {
+        format!("{} is not a duration up to {max} ms, such as 500ms, 5s or 24h", shown(text))
+    })
 }
 
-/// Returns a level of the log by its name.
-pub(super) fn level(text: &str) -> Result<Level, String> {
-    let found = Level::NAMES.into_iter().find(|(name, _)| *name == text);
-    let names = || Level::NAMES.map(|(name, _)| name).join(", ");
-    found.map(|(_, level)| level).ok_or_else(|| format!("{} is none of {}", shown(text), names()))
+/// Returns the number of a duration that has no unit.
+pub(crate) fn duration_without_unit(text: &str) -> Option<u64> {
+    with_unit(text, &[("", 1)])
 }
 
-/// Returns exact origins, separated by commas.
-pub(super) fn origins(text: &str) -> Result<Vec<String>, String> {
+/// Parses a whole number and the first of these units that the text ends with.
+fn with_unit(text: &str, units: &[(&str, u64)]) -> Option<u64> {
+    let (digits, unit) =
+        units.iter().find_map(|(name, unit)| Some((text.trim().strip_suffix(name)?, unit)))?;
+    digits.trim().replace('_', "").parse::<u64>().ok()?.checked_mul(*unit)
+}
+
+/// Returns the value of a name, which may have capitals.
+pub(crate) fn choice<T: Copy>(text: &str, choices: &[(&str, T)]) -> Result<T, String> {
+    let found = choices.iter().find(|(name, _)| name.eq_ignore_ascii_case(text.trim()));
+    found.map(|(_, value)| *value).ok_or_else(|| {
+        let names: Vec<_> = choices.iter().map(|(name, _)| *name).collect();
+        format!("{} is not one of {}", shown(text), names.join(", "))
+    })
+}
+
+/// Parses exact origins, separated by commas.
+pub(crate) fn origins(text: &str) -> Result<Vec<String>, String> {
     let origins = text.split(',').map(str::trim).filter(|origin| !origin.is_empty());
     origins.map(origin).collect()
 }
 
-/// Returns an origin as browsers send it: scheme and host, a port if it is not the scheme's own.
+/// Checks that an origin has the form that browsers send: scheme, host, and a port other than the
+/// default.
 fn origin(text: &str) -> Result<String, String> {
     let is_exact = text.split_once("://").is_some_and(|(scheme, host)| {
         let own = match scheme {
@@ -136,11 +141,13 @@ fn origin(text: &str) -> Result<String, String> {
         return Ok(text.into());
     }
     let shown = shown(text);
-    Err(format!("{shown} is no origin, such as https://app.example, without path or own port"))
+    Err(format!(
+        "{shown} is not an origin such as https://app.example, without path and default port"
+    ))
 }
 
-/// Returns a value as an error repeats it: only if it is of plain words, looks like an address or
-/// begins with a digit, and has neither a login nor a word as tokens and UUIDs have.
+/// Quotes a value for an error, or returns `this` if it may be a secret. Quoted are plain words,
+/// and addresses and numbers without a login or a part that looks like a token or UUID.
 fn shown(text: &str) -> String {
     let is_usual = text.contains('.')
         || text.starts_with(|letter: char| "-*:[".contains(letter))
@@ -155,7 +162,7 @@ fn shown(text: &str) -> String {
     if is_plain(text) || is_usual && is_open { format!("`{text}`") } else { "this".into() }
 }
 
-const POLICIES: [(&str, PolicyKind); 7] = [
+pub(crate) const POLICIES: [(&str, PolicyKind); 7] = [
     ("lru", PolicyKind::Lru),
     ("lfu", PolicyKind::Lfu),
     ("fifo", PolicyKind::Fifo),
@@ -170,20 +177,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spans_and_sizes_have_units() {
-        let spans = ["500ms", "5s", "2m", "24h", "7d", "250"].map(|text| span(text, u64::MAX));
+    fn durations_and_sizes_have_units() {
+        let durations =
+            ["500ms", "5s", "2m", "24h", "7d", "250"].map(|text| duration(text, u64::MAX));
         let expected = [500, 5_000, 120_000, 86_400_000, 604_800_000, 250];
-        assert_eq!(spans, expected.map(Ok));
+        assert_eq!(durations, expected.map(Ok));
         assert_eq!(bytes("64MiB", 0, u64::MAX), Ok(64 << 20));
         assert_eq!(bytes("1_000", 0, u64::MAX), Ok(1_000));
         for wrong in ["", "5", "0", "-1s", "1.5s", "5 weeks", "99999999999999999999s"] {
-            assert!(span(wrong, 4).is_err(), "{wrong}");
+            assert!(duration(wrong, 4).is_err(), "{wrong}");
             assert!(bytes(wrong, 10, 20).is_err(), "{wrong}");
         }
     }
 
     #[test]
-    fn a_value_is_repeated_unless_it_may_be_a_secret() {
+    fn errors_quote_a_value_unless_it_may_be_a_secret() {
         for text in ["best", "5 min", "1.5GiB", "https://App.example", "127.0.0.1:99999", "*", "-1"]
         {
             assert_eq!(shown(text), format!("`{text}`"));
@@ -201,7 +209,13 @@ mod tests {
     }
 
     #[test]
-    fn origins_are_what_browsers_send() {
+    fn names_may_have_capitals() {
+        assert_eq!(choice("LRU", &POLICIES), Ok(PolicyKind::Lru));
+        assert!(choice("LR", &POLICIES).is_err());
+    }
+
+    #[test]
+    fn origins_have_the_form_that_browsers_send() {
         let good = "https://app.example, http://localhost:3000,app://x";
         assert_eq!(origins(good).map(|list| list.len()), Ok(3));
         let wrong = ["*", "https://a/", "https://a:443", "http://a:80", "HTTPS://a", "a.example"];

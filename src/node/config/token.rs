@@ -1,113 +1,130 @@
-//! Tokens of the configuration. No complaint repeats a secret.
+//! Tokens in settings. Errors never repeat a secret.
 
 use std::path::Path;
 
-use super::ConfigError;
+use super::error::ConfigError;
+use super::{files, text};
 use crate::cluster::session::{Scope, Token};
-use crate::node::files;
+use crate::node::clock::{utc_ms, wall_ms};
 
-/// Returns tokens that open everything. One in quotes, which some tools take off and others leave,
-/// opens it with and without them.
-pub(super) fn whole<'a>(
+/// Returns a token with all rights, and warns of what looks like a mistake. A secret in quotes,
+/// which some tools strip, is accepted with and without them.
+pub(crate) fn whole(
     place: &str,
-    secrets: impl Iterator<Item = &'a str>,
+    secret: &str,
+    warnings: &mut Vec<String>,
 ) -> Result<Vec<Token>, ConfigError> {
-    let bare = |secret: &'a str| {
-        let quoted = |quote: char| secret.strip_prefix(quote)?.strip_suffix(quote);
-        quoted('"').or_else(|| quoted('\'')).filter(|bare| !bare.is_empty())
-    };
-    let all = secrets.flat_map(|secret| [Some(secret), bare(secret)]).flatten();
-    all.map(|secret| Ok(Token::from(checked(place, secret)?))).collect()
+    let bare = text::unquoted(secret);
+    if bare.is_some() {
+        warnings.push(format!("{place} is in quotes; it is accepted with and without them"));
+    }
+    if is_named(bare.unwrap_or(secret)) {
+        warnings.push(format!("{place} begins with a name and =, which count as part of it"));
+    }
+    let all = [Some(secret), bare].into_iter().flatten();
+    let token = |secret| checked(secret).map(Token::from);
+    let error = |what| ConfigError(format!("{place}: {what}"));
+    all.map(|secret| token(secret).map_err(error)).collect()
 }
 
-/// Returns the tokens of a file, one a line, each of which opens everything.
-pub(super) fn list(path: &Path) -> Result<Vec<Token>, ConfigError> {
+/// Reads a file with one token per line, each with all rights.
+pub(crate) fn list(path: &Path, warnings: &mut Vec<String>) -> Result<Vec<Token>, ConfigError> {
     let text = files::read(path).map_err(|what| ConfigError(format!("tokens_file: {what}")))?;
-    let place = files::name_of(path);
-    // No token has a blank: this is a remark.
-    let is_remark = |line: &&str| line.starts_with("# ") || *line == "#";
-    let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
-    let tokens = whole(&place, lines.filter(|line| !is_remark(line)))?;
+    let name = files::name_of(path);
+    let mut tokens = Vec::new();
+    for (at, line) in text.lines().map(str::trim).enumerate() {
+        // Tokens have no spaces, so this is a comment.
+        if line.is_empty() || line.starts_with("# ") || line == "#" {
+            continue;
+        }
+        let place = format!("{name}: line {}", at + 1);
+        if line.starts_with('#') {
+            warnings.push(format!("{place} is a token; a comment has a space after the #"));
+        }
+        if line.contains(',') {
+            warnings.push(format!("{place} is one token with a comma; write one token per line"));
+        }
+        tokens.extend(whole(&place, line, warnings)?);
+    }
     if tokens.is_empty() {
-        return Err(ConfigError(format!("{place}: there is no token in it")));
+        return Err(ConfigError(format!("{name}: contains no token")));
     }
     Ok(tokens)
 }
 
-/// Returns a token of the file: its secret or where that is, and what it opens.
-pub(super) fn of_table(place: &str, table: &toml::Table) -> Result<Token, ConfigError> {
-    let said = |what: &str| ConfigError(format!("{place}: {what}"));
+/// Whether a secret begins as in `TOKEN=secret`. Base64 may only end with `=`.
+fn is_named(secret: &str) -> bool {
+    secret.split_once('=').is_some_and(|(name, rest)| {
+        let is_name = |byte: u8| byte.is_ascii_alphabetic() || byte == b'_';
+        !name.is_empty() && name.bytes().all(is_name) && !rest.trim_matches('=').is_empty()
+    })
+}
+
+/// Parses a token of the configuration file: its secret, or the file that holds it, and its rights.
+pub(crate) fn of_table(
+    place: &str,
+    table: &toml::Table,
+    warnings: &mut Vec<String>,
+) -> Result<Token, ConfigError> {
+    let error = |what: &str| ConfigError(format!("{place}{what}"));
     let text = |name: &str| match table.get(name) {
         None => Ok(None),
-        Some(value) => value.as_str().map(Some).ok_or_else(|| said(&format!("{name} is no text"))),
+        Some(value) => {
+            value.as_str().map(Some).ok_or_else(|| error(&format!("{name} must be a string")))
+        }
     };
     if table.keys().any(|name| !TOKEN_NAMES.contains(&name.as_str())) {
-        return Err(said(&format!("a token has nothing but {}", TOKEN_NAMES.join(", "))));
+        let names = TOKEN_NAMES.join(", ");
+        return Err(error(&format!(
+            "a token may only have {names}; settings stand above the first [[tokens]]"
+        )));
     }
     let secret = match (text("secret")?, text("file")?) {
-        (Some(secret), None) => checked(place, secret)?,
+        (Some(secret), None) => checked(secret).map_err(|what| error(&what))?,
         (None, Some(path)) => {
-            let text = files::read(Path::new(path)).map_err(|what| said(&what))?;
-            checked(place, text.trim())?
+            let text = files::read(Path::new(path)).map_err(|what| error(&what))?;
+            checked(text.trim()).map_err(|what| error(&what))?
         }
-        _ => return Err(said("a token has a secret or the file that it is in")),
+        _ => return Err(error("a token needs either secret or file")),
     };
     let (reads, writes) = match text("access")?.unwrap_or("all") {
         "all" => (true, true),
         "read" => (true, false),
         "write" => (false, true),
-        _ => return Err(said("access is all, read or write")),
+        _ => return Err(error("access must be all, read or write")),
     };
     let expires_ms = match table.get("expires") {
         None => u64::MAX,
-        Some(toml::Value::Datetime(at)) => {
-            utc_ms(at).ok_or_else(|| said("expires is a time of UTC: 2027-01-31T00:00:00Z"))?
+        Some(toml::Value::Datetime(at)) => utc_ms(at).ok_or_else(|| {
+            error("expires must end with Z for UTC, or an offset: 2027-01-31T00:00:00Z")
+        })?,
+        Some(_) => {
+            return Err(error(
+                "expires must be a date and time without quotes, such as 2027-01-31T00:00:00Z",
+            ));
         }
-        Some(_) => return Err(said("expires is a time without quotes: 2027-01-31T00:00:00Z")),
     };
     let prefix = text("prefix")?.unwrap_or_default().into();
+    if expires_ms <= wall_ms() {
+        warnings.push(format!("{place}this token has expired"));
+    }
     Ok(Token { secret, scope: Scope { prefix, reads, writes, expires_ms } })
 }
 
-/// Returns a secret that fits a header: printable ASCII without spaces.
-fn checked(place: &str, secret: &str) -> Result<Vec<u8>, ConfigError> {
+/// Checks that a secret fits into an HTTP header.
+fn checked(secret: &str) -> Result<Vec<u8>, String> {
     let is_long = secret.len() > SECRET_BYTES_MAX;
     if secret.is_empty() || is_long || !secret.bytes().all(|byte| byte.is_ascii_graphic()) {
-        let what = format!("a token is 1 to {SECRET_BYTES_MAX} printable ASCII characters");
-        return Err(ConfigError(format!("{place}: {what} without spaces")));
+        return Err(format!(
+            "a token is 1 to {SECRET_BYTES_MAX} printable ASCII characters without spaces"
+        ));
     }
     Ok(secret.into())
 }
 
-/// Returns the milliseconds since the Unix epoch of a time of UTC.
-pub(in crate::node) fn utc_ms(at: &toml::value::Datetime) -> Option<u64> {
-    let (date, time) = (at.date?, at.time?);
-    let is_utc = matches!(
-        at.offset,
-        Some(toml::value::Offset::Z | toml::value::Offset::Custom { minutes: 0 })
-    );
-    if !is_utc || date.year < 1970 {
-        return None;
-    }
-    let seconds = u64::from(time.hour) * 3600
-        + u64::from(time.minute) * 60
-        + u64::from(time.second.unwrap_or(0));
-    let days = days(u64::from(date.year), u64::from(date.month), u64::from(date.day));
-    let ms = u64::from(time.nanosecond.unwrap_or(0)) / 1_000_000;
-    Some((days * 86_400 + seconds) * 1000 + ms)
-}
-
-/// Returns the days from 1970-01-01 to a date of the Gregorian calendar.
-fn days(year: u64, month: u64, day: u64) -> u64 {
-    // Years that begin in March have their leap day at the end.
-    let (year, month) = if month < 3 { (year - 1, month + 9) } else { (year, month - 3) };
-    let leaps = year / 4 - year / 100 + year / 400;
-    365 * year + leaps + (153 * month + 2) / 5 + day - 1 - 719_468
-}
-
 const TOKEN_NAMES: [&str; 5] = ["secret", "file", "prefix", "access", "expires"];
 
-/// A token has to fit a header beside others.
+/// The token shares the header with others.
 const SECRET_BYTES_MAX: usize = 1024;
 
 #[cfg(test)]
@@ -115,26 +132,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn days_are_counted_over_leap_years() {
-        assert_eq!(days(1970, 1, 1), 0);
-        assert_eq!(days(2000, 2, 29), 11_016);
-        assert_eq!(days(2000, 3, 1), 11_017);
-        assert_eq!(days(2026, 11, 23), 20_780);
-    }
-
-    #[test]
-    fn a_token_says_what_it_opens() {
+    fn a_table_is_a_token_with_its_scope() {
         let table = "secret = 'abc'\nprefix = 'user:'\naccess = 'read'\n\
             expires = 1970-01-02T00:00:01Z";
         let table = table.parse().expect("a table");
-        let token = of_table("file", &table).expect("a token");
+        let token = of_table("file", &table, &mut Vec::new()).expect("a token");
         let scope =
             Scope { prefix: b"user:".to_vec(), reads: true, writes: false, expires_ms: 86_401_000 };
         assert_eq!((token.secret, token.scope), (b"abc".to_vec(), scope));
     }
 
     #[test]
-    fn what_is_wrong_is_said_without_the_secret() {
+    fn errors_do_not_contain_the_secret() {
         let wrong = [
             "secret = 'hush hush'",
             "secret = ''",
@@ -142,10 +151,10 @@ mod tests {
             "secret = 'hush'\nprefixes = 'a'",
             "secret = 'hush'\naccess = 'rw'",
             "secret = 'hush'\nexpires = '2027-01-01'",
-            "secret = 'hush'\nexpires = 2027-01-01T00:00:00+01:00",
+            "secret = 'hush'\nexpires = 2027-01-01T00:00:00",
         ];
         for text in wrong {
-            let error = of_table("file", &text.parse().expect("a table"));
+            let error = of_table("file", &text.parse().expect("a table"), &mut Vec::new());
             let error = error.expect_err(text).to_string();
             assert!(!error.contains("hush"), "{error}");
         }

@@ -1,163 +1,122 @@
-//! An existing engine behind this server: its clients reach Redis, Valkey or NATS through it, with
-//! the node's own tokens, scopes, origins and limits.
+//! Gateways: entries in Redis, Valkey or NATS, with this server's protocols, tokens, origins and
+//! limits.
 //!
-//! A [`Session`](crate::cluster::session::Session) hands over the commands that are about entries;
-//! each becomes a [`Call`] that runs by itself, and its answer goes out in its turn (`queue.rs`).
-//! What is stored is what `tidecache/redis` and `tidecache/nats` store, so that a server with a
-//! client of its own and a page behind this gateway share one cache (docs/engines.md).
+//! The [`Session`](crate::cluster::session::Session) passes on commands on entries. Each runs in a
+//! task of its own, and `replies.rs` puts the replies in order. The format of
+//! entries is that of the npm package, so that servers with `tidecache/redis` or `tidecache/nats`
+//! and clients of this gateway share one cache (docs/engines.md).
 //!
-//! The commands know no engine and the engines no commands: `store.rs` is what they have in common.
-//! Nothing is kept here: no copy of an entry, and no write that waits.
+//! `commands.rs` runs the commands on any [`EntryStore`]. A gateway keeps no copies of entries, and
+//! no writes that wait.
 
-mod address;
-mod call;
-mod greet;
-mod nats;
-mod news;
-mod perform;
-mod queue;
-mod redis;
-mod store;
-mod stored;
-mod turns;
+pub(crate) mod changes;
+pub(crate) mod commands;
+pub(crate) mod header;
+pub(crate) mod locks;
+pub(crate) mod nats;
+pub(crate) mod reconnect;
+pub(crate) mod redis;
+pub(crate) mod replies;
+pub(crate) mod status;
+pub(crate) mod store;
+pub(crate) mod updates;
 
-use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until, timeout};
 
+use crate::node::config::address::{Address, EngineKind};
+use crate::node::log::{Level, Log};
 use crate::wire::{Encoder, Protocol};
-
-pub use address::Address;
-use address::Place;
-pub(super) use call::{Call, PLAIN_BYTES_MAX};
+use locks::KeyLock;
+pub(crate) use locks::KeyLocks;
 use nats::Nats;
-pub(super) use queue::Queue;
 use redis::Redis;
-use store::{Refusal, Store};
-pub(super) use stored::{HEADER_BYTES, Versions};
-use turns::Turn;
-pub(super) use turns::Turns;
+pub(crate) use replies::ReplyQueue;
+use status::EngineStatus;
+use store::{EngineError, EntryStore};
 
-/// Takes the key of an entry that has changed, or nothing if any may have.
-type Tell = Rc<dyn Fn(Option<&[u8]>)>;
-
-/// An engine, and how it has been lately.
-#[derive(Debug)]
-pub(super) struct Engine {
-    name: &'static str,
-    /// What stands before the names of all keys.
-    prefix: Vec<u8>,
+/// An engine and its health.
+pub(crate) struct Engine {
+    pub(crate) status: EngineStatus,
     limit: Duration,
-    kind: Kind,
-    versions: RefCell<Versions>,
-    calls: Cell<u64>,
-    failures: Cell<u64>,
-    is_up: Cell<bool>,
+    backend: Backend,
 }
 
-/// What the entries are in. Each kind has the same calls ([`Store`]).
-#[derive(Debug)]
-enum Kind {
+/// The kinds of engines.
+enum Backend {
     Redis(Box<Redis>),
     Nats(Nats),
 }
 
 impl Engine {
-    /// Returns an engine that nothing has been asked of yet; `tell` takes the keys of entries that
-    /// have changed, or nothing if any may have.
-    pub(super) fn new(
+    /// Returns an engine that connects when it is first used. `publish` receives the keys of
+    /// changed entries, or `None` if any entry may have changed.
+    pub(crate) fn new(
         address: Address,
         prefix: &str,
         limit: Duration,
-        tell: impl Fn(Option<&[u8]>) + 'static,
+        publish: impl Fn(Option<&[u8]>) + 'static,
     ) -> Self {
-        let (name, tell) = (address.name(), Rc::new(tell));
-        let kind = match address.place.clone() {
-            Place::Redis(shape) => {
-                Kind::Redis(Box::new(Redis::new(address, shape, prefix, limit, tell)))
+        let (name, publish) = (address.name(), Rc::new(publish));
+        let backend = match address.kind.clone() {
+            EngineKind::Redis(topology) => {
+                Backend::Redis(Box::new(Redis::new(address, topology, prefix, limit, publish)))
             }
-            Place::Nats(bucket) => Kind::Nats(Nats::new(address, bucket, prefix, tell)),
+            EngineKind::Nats(bucket) => Backend::Nats(Nats::new(address, bucket, prefix, publish)),
         };
-        Self {
-            name,
-            prefix: prefix.into(),
-            limit,
-            kind,
-            versions: RefCell::default(),
-            calls: Cell::default(),
-            failures: Cell::default(),
-            is_up: Cell::default(),
-        }
+        let status = EngineStatus { name, prefix: prefix.into(), ..EngineStatus::default() };
+        Self { status, limit, backend }
     }
 
-    /// Returns the turn of a call of a connection: it begins when it has come.
-    pub(super) fn turn(turns: &Turns, call: &Call) -> Turn {
-        turns.take(&call.touch())
-    }
-
-    /// Returns the answer to a call, as one message; never later than the longest timeout.
-    pub(super) async fn perform(&self, call: Call, mut turn: Turn, protocol: Protocol) -> Vec<u8> {
-        self.calls.set(self.calls.get() + 1);
+    /// Runs the command in `frame` and returns its reply, within the longest timeout of operations.
+    pub(crate) async fn run(&self, frame: &[u8], mut lock: KeyLock, protocol: Protocol) -> Vec<u8> {
+        let status = &self.status;
+        status.calls.set(status.calls.get() + 1);
         let mut answer = Vec::new();
         let work = async {
-            turn.come().await;
-            match &self.kind {
-                Kind::Redis(redis) => self.answer(&**redis, call, protocol, &mut answer).await,
-                Kind::Nats(nats) => self.answer(nats, call, protocol, &mut answer).await,
+            lock.acquired().await;
+            match &self.backend {
+                Backend::Redis(redis) => {
+                    commands::run(status, &**redis, frame, protocol, &mut answer).await
+                }
+                Backend::Nats(nats) => {
+                    commands::run(status, nats, frame, protocol, &mut answer).await
+                }
             }
         };
         let done = timeout(self.limit, work).await;
-        let refusal = match done {
+        let error = match done {
             Ok(Ok(())) => return answer,
-            Ok(Err(refusal)) => refusal,
-            Err(_) => Refusal::failure(format!("no answer within {} ms", self.limit.as_millis())),
+            Ok(Err(error)) => error,
+            Err(_) => {
+                EngineError::failure(format!("no answer within {} ms", self.limit.as_millis()))
+            }
         };
-        self.failures.set(self.failures.get() + u64::from(refusal.is_failure));
+        status.failures.set(status.failures.get() + u64::from(error.is_failure));
         answer.clear();
-        Encoder::new(&mut answer, protocol).error(refusal.text.as_bytes());
+        Encoder::new(&mut answer, protocol).error(error.text.as_bytes());
         answer
     }
 
-    /// Asks the engine for ever whether it is there.
-    pub(super) async fn stay_awake(self: Rc<Self>) {
+    /// Checks the engine's health forever, and logs changes.
+    pub(crate) async fn poll_health(self: Rc<Self>, log: Log) {
+        let mut last = None;
         loop {
-            self.is_up.set(match &self.kind {
-                Kind::Redis(redis) => redis.is_awake().await,
-                Kind::Nats(nats) => nats.is_awake().await,
-            });
-            sleep_until(Instant::now() + ASK).await;
-        }
-    }
-
-    /// Returns what it is.
-    pub(super) const fn name(&self) -> &'static str {
-        self.name
-    }
-
-    /// Whether it answered when it was last asked. O(1).
-    pub(super) fn is_up(&self) -> bool {
-        self.is_up.get()
-    }
-
-    /// Returns how many calls there were, and how many of them failed. O(1).
-    pub(super) fn counts(&self) -> (u64, u64) {
-        (self.calls.get(), self.failures.get())
-    }
-}
-
-impl Kind {
-    /// Returns what clients are told that it is.
-    const fn name(&self) -> &'static str {
-        match self {
-            Self::Redis(_) => "redis",
-            Self::Nats(_) => "nats",
+            let is_up = match &self.backend {
+                Backend::Redis(redis) => redis.is_reachable().await,
+                Backend::Nats(nats) => nats.is_reachable().await,
+            };
+            self.status.is_up.set(is_up);
+            if last.replace(is_up) != Some(is_up) {
+                let level = if is_up { Level::Info } else { Level::Warn };
+                log.line(level, "engine", &[("up", is_up.into())]);
+            }
+            sleep_until(Instant::now() + HEALTH_INTERVAL).await;
         }
     }
 }
 
-/// How often the engine is asked whether it is there.
-const ASK: Duration = Duration::from_secs(1);
-/// How long it may take to say so, or to open or to close something.
-const PATIENCE: Duration = Duration::from_secs(2);
+/// The interval of health checks.
+const HEALTH_INTERVAL: Duration = Duration::from_secs(1);

@@ -1,80 +1,82 @@
-//! The seam between what clients ask for and the kinds of engines: the commands know no engine, and
-//! an engine knows no RESP.
+//! The interface between commands and engines: commands know no engine, and engines know no RESP.
 
 use std::rc::Rc;
+use std::time::Duration;
 
-use super::call::Scan;
-use super::stored::{FORMAT, newer_version};
-use crate::wire::{self, StoreCondition};
+use super::header::{FORMAT, newer_version};
+use crate::wire::{self, KeyScan, StoreCondition};
 
-/// The entries of one engine, by their keys: what is stored is a header and a value (`stored.rs`).
+/// Entries by key. Stored values begin with a header (`header.rs`).
 ///
-/// A call that may not be repeated fails rather than act twice; nothing here outlives the call.
-pub(super) trait Store {
-    /// Returns what is stored under a key; also what is none of ours.
-    async fn find(&self, key: &[u8]) -> Result<Option<Found>, Refusal>;
+/// Writes that must not happen twice fail rather than being repeated. Nothing continues after a
+/// call has returned.
+pub(crate) trait EntryStore {
+    /// Returns the entry of a key, even if another program has written it.
+    async fn find(&self, key: &[u8]) -> EngineResult<Option<StoredEntry>>;
 
-    /// Stores, for so many milliseconds or without an end; whether the condition was met.
-    async fn put(
-        &self,
-        key: &[u8],
-        stored: &[u8],
-        ttl_ms: Option<u64>,
-        condition: Condition,
-    ) -> Result<bool, Refusal>;
+    /// Stores a value; returns whether the condition was met.
+    async fn put(&self, key: &[u8], stored: &[u8], options: PutOptions) -> EngineResult<bool>;
 
-    /// Removes an entry; whether there was one.
-    async fn remove(&self, key: &[u8]) -> Result<bool, Refusal>;
+    /// Removes an entry; returns whether it existed.
+    async fn remove(&self, key: &[u8]) -> EngineResult<bool>;
 
-    /// Whether there is an entry.
-    async fn has(&self, key: &[u8]) -> Result<bool, Refusal>;
+    /// Whether the entry exists.
+    async fn has(&self, key: &[u8]) -> EngineResult<bool>;
 
-    /// Returns what is left of a life in milliseconds; -1 without an end, -2 without an entry.
-    async fn left(&self, key: &[u8]) -> Result<i64, Refusal>;
+    /// Returns the remaining lifetime in milliseconds: -1 for entries without an end, -2 for
+    /// missing ones.
+    async fn left(&self, key: &[u8]) -> EngineResult<i64>;
 
-    /// Gives an entry another life; whether there was one.
-    async fn extend(&self, key: &[u8], ttl_ms: Option<u64>) -> Result<bool, Refusal>;
+    /// Changes the lifetime of an entry; returns whether it exists.
+    async fn extend(&self, key: &[u8], ttl_ms: Option<u64>) -> EngineResult<bool>;
 
-    /// Takes the right to load a key; `false` while somebody else has it.
-    async fn claim(&self, key: &[u8], token: &[u8], ttl_ms: u64) -> Result<bool, Refusal>;
+    /// Takes the lease to load a key; returns `false` while another token holds it.
+    async fn claim(&self, key: &[u8], token: &[u8], ttl_ms: u64) -> EngineResult<bool>;
 
-    /// Gives it back; `false` if it was another's.
-    async fn give_back(&self, key: &[u8], token: &[u8]) -> Result<bool, Refusal>;
+    /// Releases a lease; returns `false` if another token holds it.
+    async fn release(&self, key: &[u8], token: &[u8]) -> EngineResult<bool>;
 
-    /// Removes the entries whose keys begin so, but no right to load one.
-    async fn wipe(&self, prefix: &[u8]) -> Result<(), Refusal>;
+    /// Removes all entries whose keys begin with `prefix`, but no leases.
+    async fn wipe(&self, prefix: &[u8]) -> EngineResult<()>;
 
-    /// Returns some keys, and where to go on: 0 at the end. Each that is there all the time is
-    /// returned on the way.
-    async fn scan(&self, asked: &Scan) -> Result<(u64, Vec<Vec<u8>>), Refusal>;
+    /// Returns some keys and the next position, 0 at the end. A full scan returns every key that
+    /// exists all the time.
+    async fn scan(&self, request: KeyScan<'_>) -> EngineResult<(u64, Vec<Vec<u8>>)>;
 
-    /// Resolves when every change from now on is told.
-    async fn listen(&self) -> Result<(), Refusal>;
+    /// Waits until every change is reported.
+    async fn listen(&self) -> EngineResult<()>;
 
-    /// Returns what the engine is; refuses one that cannot do what is needed.
-    async fn about(&self) -> Result<About, Refusal>;
+    /// Describes the engine; fails if it lacks a required feature.
+    async fn info(&self) -> EngineResult<EngineInfo>;
 
-    /// Whether it answers now; takes no longer than [`PATIENCE`](super::PATIENCE) to find out.
-    async fn is_awake(&self) -> bool;
+    /// Whether the engine responds within [`PING_TIMEOUT`].
+    async fn is_reachable(&self) -> bool;
 }
 
-/// What is stored under a key, and how long it is kept: milliseconds, -1 without an end.
-#[derive(Debug)]
-pub(super) struct Found {
-    pub(super) stored: Vec<u8>,
-    pub(super) left_ms: i64,
+/// A stored value and its remaining lifetime in milliseconds, -1 without an end.
+pub(crate) struct StoredEntry {
+    pub(crate) stored: Vec<u8>,
+    pub(crate) ttl_left_ms: i64,
 }
 
-/// On what a write depends; decided where the engine orders writes.
-#[derive(Debug, Clone, Copy)]
-pub(super) enum Condition {
+/// The options of [`EntryStore::put`].
+#[derive(Clone, Copy)]
+pub(crate) struct PutOptions {
+    /// The lifetime in milliseconds; `None` is forever.
+    pub(crate) ttl_ms: Option<u64>,
+    pub(crate) condition: WriteCondition,
+}
+
+/// The condition of a write, checked by the engine.
+#[derive(Clone, Copy)]
+pub(crate) enum WriteCondition {
     Always,
     IfAbsent,
     IfPresent,
     IfVersion([u8; 16]),
 }
 
-impl From<StoreCondition> for Condition {
+impl From<StoreCondition> for WriteCondition {
     fn from(condition: StoreCondition) -> Self {
         match condition {
             StoreCondition::Always => Self::Always,
@@ -84,7 +86,7 @@ impl From<StoreCondition> for Condition {
     }
 }
 
-impl From<wire::Condition> for Condition {
+impl From<wire::Condition> for WriteCondition {
     fn from(condition: wire::Condition) -> Self {
         match condition {
             wire::Condition::Always => Self::Always,
@@ -94,52 +96,69 @@ impl From<wire::Condition> for Condition {
     }
 }
 
-/// What an engine is and can do.
-#[derive(Debug)]
-pub(super) struct About {
-    pub(super) version: String,
-    /// The shortest life, in milliseconds.
-    pub(super) ttl_ms_min: u64,
+/// The properties of an engine.
+pub(crate) struct EngineInfo {
+    /// The engine's name for clients: `redis` or `nats`.
+    pub(crate) name: &'static str,
+    pub(crate) version: String,
+    /// The shortest lifetime, in milliseconds.
+    pub(crate) ttl_ms_min: u64,
     /// The longest value with its header, in bytes.
-    pub(super) stored_bytes_max: usize,
-    /// Those that take writes, and whether they answer.
-    pub(super) servers: Rc<[(String, bool)]>,
+    pub(crate) stored_bytes_max: usize,
+    /// The servers that accept writes, and whether they respond.
+    pub(crate) servers: Rc<[(String, bool)]>,
 }
 
-/// Why something was not done, as an error of RESP reads.
-#[derive(Debug, Clone)]
-pub(super) struct Refusal {
-    pub(super) text: String,
-    /// Whether the engine has failed; else it was asked for what it never does.
-    pub(super) is_failure: bool,
+/// The error of a call, as text of a RESP error.
+#[derive(Clone)]
+pub(crate) struct EngineError {
+    pub(crate) text: String,
+    /// Whether the engine has failed, rather than refused an unsupported call.
+    pub(crate) is_failure: bool,
 }
 
-impl Refusal {
-    /// Returns what is said where the engine has failed.
-    pub(super) fn failure(why: impl std::fmt::Display) -> Self {
-        Self { text: format!("ENGINE {why}"), is_failure: true }
+/// The result of a call.
+pub(crate) type EngineResult<T> = Result<T, EngineError>;
+
+impl EngineError {
+    /// The engine has failed. RESP errors have one line, so control characters are replaced.
+    pub(crate) fn failure(why: impl std::fmt::Display) -> Self {
+        let text = format!("ENGINE {why}").replace(char::is_control, " ");
+        Self { text: text.chars().take(ERROR_CHARS_MAX).collect(), is_failure: true }
     }
 
-    /// Returns what is said of what is never done; `text` begins with a code.
-    pub(super) fn never(text: impl Into<String>) -> Self {
+    /// The call is not supported; `text` begins with a code.
+    pub(crate) fn unsupported(text: impl Into<String>) -> Self {
         Self { text: text.into(), is_failure: false }
     }
 
-    /// Returns what is said of a value that this package has not written.
-    pub(super) fn foreign() -> Self {
-        Self::never(FOREIGN)
+    /// Another program has written the value.
+    pub(crate) fn foreign() -> Self {
+        Self::unsupported(FOREIGN)
     }
 
-    /// Returns what is said of a stored value that has no header of this version.
-    pub(super) fn of(stored: &[u8]) -> Self {
+    /// Returns the error for a value without a header of this format.
+    pub(crate) fn of(stored: &[u8]) -> Self {
         newer_version(stored).map_or_else(Self::foreign, |version| {
-            Self::never(format!(
-                "FOREIGN what is stored under this key is of version {version}, and this gateway \
-                 reads {FORMAT}: update tidecache-node, or give the cache a prefix of its own"
+            Self::unsupported(format!(
+                "FOREIGN the value of this key has a header of version {version}, and this gateway \
+                 reads {FORMAT}: update tidecache-node, or give the cache its own prefix"
             ))
         })
     }
 }
 
-const FOREIGN: &str = "FOREIGN what is stored under this key was written by another \
-    program; give the cache a prefix of its own";
+/// Returns the first three numbers of a server's version.
+pub(crate) fn version_numbers(text: &str) -> [u32; 3] {
+    let mut numbers = text.split(['.', '-']).map(|part| part.parse().unwrap_or(0));
+    std::array::from_fn(|_| numbers.next().unwrap_or(0))
+}
+
+/// The longest text of a failure.
+const ERROR_CHARS_MAX: usize = 300;
+
+const FOREIGN: &str = "FOREIGN the value of this key was written by another program; \
+    give the cache its own prefix";
+
+/// The timeout for health checks, and for opening and closing connections.
+pub(crate) const PING_TIMEOUT: Duration = Duration::from_secs(2);

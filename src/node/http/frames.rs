@@ -1,78 +1,61 @@
-//! Frames of RESP3 as bodies: what a cluster's client sends where it has no WebSocket.
+//! RESP3 over HTTP, for clients of a cluster without a WebSocket.
 
-use std::future::poll_fn;
+use std::mem::take;
 
+use http_body_util::channel::Channel;
 use hyper::header::{CACHE_CONTROL, CONTENT_TYPE};
 use hyper::{Method, Response, StatusCode};
+use tokio::task::spawn_local;
 
-use super::reply::{Body, busy, not_allowed, refused, set};
-use super::{Asked, Reply};
-use crate::node::link::Link;
+use super::reply::{
+    HandlerResult, ResponseBody, full, method_not_allowed, refusal, set_header, unavailable,
+    upgrade_required,
+};
+use super::request::RequestContext;
+use crate::node::net::session::ClientSession;
 use crate::wire::Protocol;
+use crate::wire::limits::FRAME_BYTES_MAX;
 
 const FRAMES_TYPE: &str = "application/vnd.tidecache.resp3";
 
-impl Asked {
-    /// Answers the commands of a body.
-    pub(super) async fn frames(self) -> Reply {
-        if *self.request.method() == Method::GET {
-            return refused(StatusCode::UPGRADE_REQUIRED);
-        }
-        if *self.request.method() != Method::POST {
-            return not_allowed("POST, GET");
-        }
-        let trust = match self.trust() {
-            Ok(trust) => trust,
-            Err(refusal) => return refusal,
-        };
-        let kind = self.request.headers().get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
-        let kind = kind.and_then(|kind| kind.split(';').next()).unwrap_or_default().trim();
-        if !kind.eq_ignore_ascii_case(FRAMES_TYPE) {
-            return refused(StatusCode::UNSUPPORTED_MEDIA_TYPE);
-        }
-        let hub = self.hub;
-        let body = match Self::body(self.request).await {
-            Ok(body) => body,
-            Err(refusal) => return refusal,
-        };
-        let Some(link) = Link::open(&hub, self.from.ip(), trust, Protocol::Resp3) else {
-            return busy();
-        };
-        let body = if hub.engine.is_some() {
-            answered_later(link, &body).await
-        } else {
-            answered(link, &body).await
-        };
-        let mut reply = Response::new(body);
-        set(&mut reply, CONTENT_TYPE, FRAMES_TYPE);
-        set(&mut reply, CACHE_CONTROL, "no-store");
-        reply
+/// Executes the commands of a request body. The response is complete if all replies fit one frame.
+pub(crate) async fn answer(context: RequestContext) -> HandlerResult {
+    match *context.request.method() {
+        Method::POST => {}
+        Method::GET => return Err(upgrade_required()),
+        _ => return Err(method_not_allowed("POST, GET")),
     }
-}
-
-/// Answers a body, whole if its replies fit a frame.
-async fn answered(mut link: Link, body: &[u8]) -> Body {
-    let mut out = Vec::new();
-    link.receive(body, &mut out);
-    while !link.is_settled() {
-        if !out.is_empty() {
-            return Body::Frames(Some(out.into()), Some(Box::new(link)));
-        }
-        poll_fn(|context| link.poll_news(context)).await;
-        link.receive(&[], &mut out);
+    let trust = context.trust()?;
+    let kind = context.request.headers().get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
+    let kind = kind.and_then(|kind| kind.split(';').next()).unwrap_or_default().trim();
+    if !kind.eq_ignore_ascii_case(FRAMES_TYPE) {
+        let why = format!("the content-type must be {FRAMES_TYPE}");
+        return Err(refusal(StatusCode::UNSUPPORTED_MEDIA_TYPE, &why));
     }
-    link.finish(&mut out);
-    Body::Whole(Some(out.into()))
-}
-
-/// Has an engine answer a body, whole if its replies fit a frame.
-async fn answered_later(mut link: Link, body: &[u8]) -> Body {
-    let mut out = Vec::new();
-    link.receive(body, &mut out);
-    link.settle(&mut out).await;
-    if !link.is_settled() {
-        return Body::Frames(Some(out.into()), Some(Box::new(link)));
-    }
-    link.finish(&mut out);
-    Body::Whole(Some(out.into()))
+    let (worker, from) = (context.worker, context.from.ip());
+    let body = RequestContext::body(context.request, FRAME_BYTES_MAX).await?;
+    let session = ClientSession::open(&worker, from, trust, Protocol::Resp3);
+    let (mut session, mut out) = (session.ok_or_else(unavailable)?, Vec::new());
+    session.receive(&body, &mut out);
+    session.settle(&mut out).await;
+    let body = if session.is_settled() {
+        session.finish(&mut out);
+        full(out)
+    } else {
+        let (mut sender, body) = Channel::new(1);
+        spawn_local(async move {
+            // Sending fails when the client has closed the connection.
+            while sender.send_data(take(&mut out).into()).await.is_ok() && !session.is_settled() {
+                session.settle(&mut out).await;
+                if session.is_settled() {
+                    session.finish(&mut out);
+                }
+            }
+        });
+        ResponseBody::Right(body)
+    };
+    let mut reply = Response::new(body);
+    set_header(&mut reply, CONTENT_TYPE, FRAMES_TYPE);
+    set_header(&mut reply, CACHE_CONTROL, "no-store");
+    Ok(reply)
 }

@@ -1,266 +1,151 @@
-//! Entries as resources: `/v1/kv/KEY`.
+//! Entries as HTTP resources: `/v1/kv/KEY`.
 //!
-//! A `GET` is 200 with the value, `ETag` (its version) and `Cache-Control: no-cache, max-age` (what
-//! is left of its life: caches in between keep it, and ask each time whether it is still the one),
-//! 304 if the client has that version, 404 for a miss. A `PUT` stores the body, for
-//! as long as `Cache-Control: max-age` says; `DELETE` removes. `If-Match` and `If-None-Match: *`
-//! are checked against this node alone and with nothing in between.
+//! `GET` returns the value with its version as `ETag`, and the remaining lifetime as
+//! `Cache-Control: no-cache, max-age`, so that caches keep it and revalidate it before each use. It
+//! returns 304 for a current `If-None-Match`, and 404 for a missing entry. `PUT` stores the body,
+//! for the time of `Cache-Control: max-age`. `DELETE` removes the entry. `If-Match` and
+//! `If-None-Match: *` are checked atomically, but on this node only.
 
 use std::rc::Rc;
 
-use hyper::header::{
-    CACHE_CONTROL, CONTENT_TYPE, ETAG, HeaderMap, HeaderName, HeaderValue, IF_MATCH, IF_NONE_MATCH,
-    X_CONTENT_TYPE_OPTIONS,
+use hyper::header::{HeaderMap, HeaderName, IF_MATCH, IF_NONE_MATCH};
+use hyper::{Method, StatusCode};
+use percent_encoding::percent_decode_str;
+
+use super::entry::{
+    Found, METHODS, check_reply, deleted, matches_tag, max_age, reply_error, stored, tag,
 };
-use hyper::{Method, Response, StatusCode};
+use super::kv_engine;
+use super::reply::{
+    HandlerResult, HttpResponse, error_response, method_not_allowed, refusal, unavailable,
+};
+use super::request::RequestContext;
+use crate::node::clock::wall_ms;
+use crate::node::net::session::ClientSession;
+use crate::node::shards::worker::Worker;
+use crate::wire::limits::{FRAME_BYTES_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX};
+use crate::wire::{Decoder, Protocol, ReplicaRecord, Reply as WireReply, Request};
 
-use super::reply::{Body, busy, empty, not_allowed, refused, set};
-use super::{Asked, Reply, kv_engine};
-use crate::node::hub::{Hub, wall_ms};
-use crate::node::link::Link;
-use crate::wire::limits::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
-use crate::wire::{Decoder, Encoder, Held, Protocol, Reply as Told, Request, Version};
-
-impl Asked {
-    /// Answers a request for one entry; `key` is as the path has it.
-    pub(super) async fn kv(self, key: &str) -> Reply {
-        let trust = match self.trust() {
-            Ok(trust) => trust,
-            Err(refusal) => return refusal,
-        };
-        let Some(key) = unescaped(key).filter(|key| key.len() <= KEY_BYTES_MAX) else {
-            return refused(StatusCode::BAD_REQUEST);
-        };
-        let (hub, method) = (self.hub, self.request.method().clone());
-        let headers = self.request.headers().clone();
-        let body = match method {
-            Method::PUT => match Self::body(self.request).await {
-                Ok(body) if body.len() > VALUE_BYTES_MAX => {
-                    return refused(StatusCode::PAYLOAD_TOO_LARGE);
-                }
-                Ok(body) => body,
-                Err(refusal) => return refusal,
-            },
-            _ => bytes::Bytes::new(),
-        };
-        let from = self.from.ip();
-        if hub.engine.is_some() {
-            let Some(link) = Link::open(&hub, from, trust, Protocol::Resp3) else {
-                return busy();
-            };
-            let entry = kv_engine::Entry { link, key, headers };
-            return entry.answer(&method, &body).await.unwrap_or_else(|refusal| refusal);
-        }
-        // On the thread that has the key nothing comes between a condition and what depends on it.
-        let place = key.clone();
-        let work = move |hub: &Rc<Hub>| {
-            let link = Link::open(hub, from, trust, Protocol::Resp3);
-            let entry = link.map(|link| Entry { link, epoch: hub.config().epoch, key, headers });
-            entry.map_or_else(busy, |entry| entry.answer(&method, &body)).map(Body::whole)
-        };
-        hub.at_key(&place, work).await.map_or_else(busy, |reply| reply.map(Body::Whole))
+/// Handles a request for one entry. `key` is escaped as in the path.
+pub(crate) async fn answer(context: RequestContext, key: &str) -> HandlerResult {
+    let trust = context.trust()?;
+    let key = unescaped(key).filter(|key| key.len() <= KEY_BYTES_MAX);
+    let key = key.ok_or_else(|| refusal(StatusCode::BAD_REQUEST, KEY))?;
+    let (worker, from) = (context.worker, context.from.ip());
+    let (method, headers) = (context.request.method().clone(), context.request.headers().clone());
+    let body = match method {
+        Method::PUT => RequestContext::body(context.request, FRAME_BYTES_MAX).await?,
+        _ => bytes::Bytes::new(),
+    };
+    if body.len() > VALUE_BYTES_MAX {
+        return Err(error_response(StatusCode::PAYLOAD_TOO_LARGE));
     }
+    if worker.engine.is_some() {
+        let session = ClientSession::open(&worker, from, trust, Protocol::Resp3);
+        let session = session.ok_or_else(unavailable)?;
+        return kv_engine::EngineEntry { session, key, headers }.answer(&method, &body).await;
+    }
+    // On the thread that owns the key, nothing runs between a check and the write.
+    let owned_key = key.clone();
+    let task = move |worker: &Rc<Worker>| {
+        let session = ClientSession::open(worker, from, trust, Protocol::Resp3);
+        let (session, epoch) = (session.ok_or_else(unavailable)?, worker.config().epoch);
+        NodeEntry { session, epoch, key, headers }.answer(&method, &body)
+    };
+    worker.run_at_key(&owned_key, task).await.ok_or_else(unavailable)?
 }
 
-/// One entry, as one request sees it.
-struct Entry {
-    link: Link,
+/// A request for an entry of this node.
+struct NodeEntry {
+    session: ClientSession,
     epoch: u64,
     key: Vec<u8>,
     headers: HeaderMap,
 }
 
-impl Entry {
-    fn answer(mut self, method: &Method, body: &[u8]) -> Reply {
-        let answer = match *method {
-            Method::GET => self.get(true),
-            Method::HEAD => self.get(false),
+impl NodeEntry {
+    fn answer(mut self, method: &Method, body: &[u8]) -> HandlerResult {
+        match *method {
+            Method::GET | Method::HEAD => {
+                let entry = self.read(false)?;
+                let entry = entry.ok_or_else(|| error_response(StatusCode::NOT_FOUND))?;
+                let found = Found {
+                    tag: tag(entry.version.to_bytes()),
+                    flags: entry.flags,
+                    ttl_seconds: entry.expires_at_ms.saturating_sub(wall_ms()) / 1000,
+                    value: entry.value.unwrap_or_default(),
+                };
+                Ok(found.response(&self.headers))
+            }
             Method::PUT => self.put(body),
-            Method::DELETE => self.delete(),
-            _ => Ok(not_allowed(METHODS)),
-        };
-        answer.unwrap_or_else(|refusal| refusal)
-    }
-
-    fn get(&mut self, has_body: bool) -> Result<Reply, Reply> {
-        let Some(held) = self.held(false)? else { return Ok(refused(StatusCode::NOT_FOUND)) };
-        let is_known = self.names(&IF_NONE_MATCH, held.version);
-        let value = held.value.unwrap_or_default();
-        let mut reply = if is_known {
-            empty(StatusCode::NOT_MODIFIED)
-        } else {
-            Response::new(Body::Whole(has_body.then(|| value.into())))
-        };
-        let kind = if held.flags == 1 { "text/plain; charset=utf-8" } else { BYTES };
-        set(&mut reply, CONTENT_TYPE, kind);
-        set(&mut reply, X_CONTENT_TYPE_OPTIONS, "nosniff");
-        set_life(&mut reply, held.expires_at_ms.saturating_sub(wall_ms()) / 1000);
-        let headers = reply.headers_mut();
-        headers.insert(ETAG, tag(held.version));
-        headers.insert(FLAGS, HeaderValue::from(held.flags));
-        Ok(reply)
-    }
-
-    fn put(&mut self, value: &[u8]) -> Result<Reply, Reply> {
-        self.check()?;
-        let ttl = max_age(&self.headers).map_err(|()| refused(StatusCode::BAD_REQUEST))?;
-        let key = self.key.clone();
-        let answer = match &ttl {
-            Some(ttl) => self.say(&[b"SET", &key, value, b"EX", ttl.as_bytes()]),
-            None => self.say(&[b"SET", &key, value]),
-        };
-        refusal_of(&answer)?;
-        let mut reply = empty(StatusCode::NO_CONTENT);
-        // A token that may not read hears no version.
-        if let Ok(Some(held)) = self.held(true) {
-            reply.headers_mut().insert(ETAG, tag(held.version));
+            Method::DELETE => {
+                self.check()?;
+                deleted(&self.session.run_now(Protocol::Resp3, &[b"DEL", &self.key]))
+            }
+            _ => Err(method_not_allowed(METHODS)),
         }
-        Ok(reply)
     }
 
-    fn delete(&mut self) -> Result<Reply, Reply> {
+    fn put(&mut self, value: &[u8]) -> HandlerResult {
         self.check()?;
-        let key = self.key.clone();
-        let answer = self.say(&[b"DEL", &key]);
-        refusal_of(&answer)?;
-        Ok(match answer.as_slice() {
-            b":0\r\n" => refused(StatusCode::NOT_FOUND),
-            _ => empty(StatusCode::NO_CONTENT),
-        })
+        let ttl = max_age(&self.headers)?.map(|seconds| seconds.to_string());
+        let mut words: Vec<&[u8]> = vec![b"SET", &self.key, value];
+        if let Some(ttl) = &ttl {
+            words.extend([&b"EX"[..], ttl.as_bytes()]);
+        }
+        check_reply(&self.session.run_now(Protocol::Resp3, &words))?;
+        // A token without the right to read gets no version.
+        let entry = self.read(true).ok().flatten();
+        Ok(stored(entry.map(|entry| tag(entry.version.to_bytes()))))
     }
 
-    /// Checks on what the request depends.
-    fn check(&mut self) -> Result<(), Reply> {
+    /// Checks the preconditions of a write.
+    fn check(&mut self) -> Result<(), HttpResponse> {
         if !self.headers.contains_key(IF_MATCH) && !self.headers.contains_key(IF_NONE_MATCH) {
             return Ok(());
         }
-        let version = self.held(true)?.map(|held| held.version);
-        let is_met = match version {
-            Some(version) => {
-                let is_wanted =
-                    !self.headers.contains_key(IF_MATCH) || self.names(&IF_MATCH, version);
-                is_wanted && !self.names(&IF_NONE_MATCH, version)
-            }
-            None => !self.headers.contains_key(IF_MATCH),
+        let tag = self.read(true)?.map(|entry| tag(entry.version.to_bytes()));
+        let is_named = |header: &HeaderName| {
+            tag.as_ref().is_some_and(|tag| matches_tag(&self.headers, header, tag))
         };
-        if is_met { Ok(()) } else { Err(refused(StatusCode::PRECONDITION_FAILED)) }
+        let is_met = (!self.headers.contains_key(IF_MATCH) || is_named(&IF_MATCH))
+            && !is_named(&IF_NONE_MATCH);
+        if is_met { Ok(()) } else { Err(error_response(StatusCode::PRECONDITION_FAILED)) }
     }
 
-    /// Whether a header names this version, or any.
-    fn names(&self, header: &HeaderName, version: Version) -> bool {
-        names(&self.headers, header, &tag(version))
-    }
-
-    /// Returns the record; with `digest` perhaps without its value.
-    fn held(&mut self, digest: bool) -> Result<Option<Held>, Reply> {
+    /// Reads the entry; with `digest`, the value may be left out.
+    fn read(&mut self, digest: bool) -> Result<Option<ReplicaRecord>, HttpResponse> {
         let mut bytes = Vec::new();
         let hello = Request::Hello { epoch: self.epoch, pushes: false };
         let get = Request::Get { key: self.key.clone(), digest };
         let encoded = hello.encode(&mut bytes).and_then(|()| get.encode(&mut bytes));
-        encoded.map_err(|_| refused(StatusCode::BAD_REQUEST))?;
-        let mut out = Vec::new();
-        self.link.receive(&bytes, &mut out);
-        // A value of the greatest length has no room beside the greeting.
-        while self.link.standing() == crate::cluster::session::Standing::More {
-            self.link.receive(&[], &mut out);
-        }
+        encoded.map_err(|_| error_response(StatusCode::BAD_REQUEST))?;
+        let out = self.session.execute(&bytes);
         let (mut decoder, mut input) = (Decoder::of_replies(), out.as_slice());
         let mut last = None;
         while let Ok(Some(frame)) = decoder.decode(&mut input) {
-            last = Told::decode(frame).ok();
+            last = WireReply::decode(frame).ok();
         }
         match last {
-            Some(Told::Held(held)) => Ok(Some(held)),
-            Some(Told::Gone { .. } | Told::Forgot { .. }) => Ok(None),
-            Some(Told::Refused { reason }) => Err(refusal(&reason)),
-            _ => Err(busy()),
+            Some(WireReply::Held(entry)) => Ok(Some(entry)),
+            Some(WireReply::Gone { .. } | WireReply::Forgot { .. }) => Ok(None),
+            Some(WireReply::Refused { reason }) => Err(reply_error(&reason)),
+            _ => Err(unavailable()),
         }
     }
-
-    /// Says one command and returns the answer.
-    fn say(&mut self, words: &[&[u8]]) -> Vec<u8> {
-        let (mut bytes, mut out) = (Vec::new(), Vec::new());
-        Encoder::new(&mut bytes, Protocol::Resp3).command(words);
-        self.link.receive(&bytes, &mut out);
-        out
-    }
 }
 
-/// Says how long an entry lives, and that whoever keeps a copy has to ask before each use: anybody
-/// may write it meanwhile, by ways that go past the copy.
-pub(super) fn set_life(reply: &mut Reply, seconds: u64) {
-    if let Ok(text) = HeaderValue::try_from(format!("no-cache, max-age={seconds}")) {
-        reply.headers_mut().insert(CACHE_CONTROL, text);
-    }
-}
-
-/// Whether a header names this tag, or any.
-pub(super) fn names(headers: &HeaderMap, header: &HeaderName, tag: &HeaderValue) -> bool {
-    let values = headers.get_all(header).into_iter();
-    let mut tags = values.flat_map(|value| value.as_bytes().split(|&byte| byte == b','));
-    tags.any(|text| {
-        let text = text.trim_ascii();
-        let text = text.strip_prefix(b"W/").unwrap_or(text);
-        text == b"*" || text == tag.as_bytes()
-    })
-}
-
-/// Turns an error of RESP into one of HTTP.
-pub(super) fn refusal_of(answer: &[u8]) -> Result<(), Reply> {
-    match answer.strip_prefix(b"-") {
-        Some(reason) => Err(refusal(reason)),
-        None => Ok(()),
-    }
-}
-
-pub(super) fn refusal(reason: &[u8]) -> Reply {
-    match reason.split(|&byte| byte == b' ').next().unwrap_or_default() {
-        b"NOPERM" => refused(StatusCode::FORBIDDEN),
-        b"NOAUTH" | b"WRONGPASS" => super::reply::unauthorized(),
-        b"TRYAGAIN" | b"BUSY" | b"ENGINE" => busy(),
-        _ => refused(StatusCode::BAD_REQUEST),
-    }
-}
-
-/// Returns the seconds of `Cache-Control: max-age`, as digits.
-pub(super) fn max_age(headers: &HeaderMap) -> Result<Option<String>, ()> {
-    let Some(text) = headers.get(CACHE_CONTROL) else { return Ok(None) };
-    let text = text.to_str().map_err(|_| ())?.to_ascii_lowercase();
-    let found = text.split(',').find_map(|part| part.trim().strip_prefix("max-age="));
-    match found {
-        None => Ok(None),
-        Some(digits) => match digits.parse::<u64>() {
-            Ok(seconds) if seconds > 0 => Ok(Some(seconds.to_string())),
-            _ => Err(()),
-        },
-    }
-}
-
-/// Returns a key as the path escapes it.
+/// Decodes a key of a path; `None` if it is empty or a `%` is without two digits.
 fn unescaped(text: &str) -> Option<Vec<u8>> {
-    let mut bytes = text.bytes();
-    let mut key = Vec::with_capacity(text.len());
-    while let Some(byte) = bytes.next() {
-        if byte != b'%' {
-            key.push(byte);
-            continue;
-        }
-        let digits = [bytes.next()?, bytes.next()?].map(|digit| char::from(digit).to_digit(16));
-        key.push((digits[0]? * 16 + digits[1]?) as u8);
-    }
-    (!key.is_empty()).then_some(key)
+    let key: Vec<u8> = percent_decode_str(text).collect();
+    // Each valid escape has made the text two bytes shorter.
+    let are_valid = text.len() - key.len() == 2 * text.matches('%').count();
+    (are_valid && !key.is_empty()).then_some(key)
 }
 
-fn tag(version: Version) -> HeaderValue {
-    let text = format!("\"{:032x}\"", u128::from_be_bytes(version.to_bytes()));
-    HeaderValue::try_from(text).unwrap_or_else(|_| HeaderValue::from_static("\"\""))
-}
+const KEY: &str = "the path must end with a key of 1 to 1024 bytes, escaped as in URLs";
 
-/// What may be asked of an entry.
-pub(super) const METHODS: &str = "GET, HEAD, PUT, DELETE";
-pub(super) const BYTES: &str = "application/octet-stream";
-/// How a cluster's client reads the value; 0 is bytes.
-pub(super) const FLAGS: HeaderName = HeaderName::from_static("tidecache-flags");
+const _: () = assert!(KEY_BYTES_MAX == 1024, "as the text says");
 
 #[cfg(test)]
 mod tests {

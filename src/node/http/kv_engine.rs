@@ -1,188 +1,122 @@
-//! Entries of an engine as resources: `/v1/kv/KEY`, as [`kv`](super::kv) has it.
+//! Entries of an engine as HTTP resources, with the interface of [`kv`](super::kv).
 //!
-//! `If-Match` and `If-None-Match: *` of a `PUT` are decided where the engine orders writes. A
-//! `DELETE` takes no conditions here: the engine has no such command.
+//! The engine checks `If-Match` and `If-None-Match: *` of a `PUT` atomically. `DELETE` with a
+//! precondition is refused, since engines have no such command.
 
-use hyper::header::{
-    CONTENT_TYPE, ETAG, HeaderMap, HeaderValue, IF_MATCH, IF_NONE_MATCH, X_CONTENT_TYPE_OPTIONS,
+use hyper::header::{HeaderMap, IF_MATCH, IF_NONE_MATCH};
+use hyper::{Method, StatusCode};
+
+use super::entry::{Found, METHODS, check_reply, deleted, max_age, reply_error, stored, tag};
+use super::reply::{
+    HandlerResult, HttpResponse, error_response, method_not_allowed, refusal, unavailable,
 };
-use hyper::{Method, Response, StatusCode};
+use crate::node::engine::header::{PLAIN_BYTES_MAX, VersionGenerator, decode};
+use crate::node::engine::store::WriteCondition;
+use crate::node::net::session::ClientSession;
+use crate::wire::{Decoder, Protocol, Value};
 
-use super::Reply;
-use super::kv::{BYTES, FLAGS, METHODS, max_age, names, refusal, refusal_of, set_life};
-use super::reply::{Body, busy, empty, not_allowed, refused, set};
-use crate::node::engine::{HEADER_BYTES, PLAIN_BYTES_MAX, Versions};
-use crate::node::link::Link;
-use crate::wire::{Decoder, Encoder, Protocol, Value};
-
-/// One entry, as one request sees it.
-pub(super) struct Entry {
-    pub(super) link: Link,
-    pub(super) key: Vec<u8>,
-    pub(super) headers: HeaderMap,
+/// A request for an entry of an engine.
+pub(crate) struct EngineEntry {
+    pub(crate) session: ClientSession,
+    pub(crate) key: Vec<u8>,
+    pub(crate) headers: HeaderMap,
 }
 
-/// What is held: header and value, and milliseconds of life, -1 without an end.
-struct Held {
-    stored: Vec<u8>,
-    left_ms: i64,
-}
-
-impl Entry {
-    /// Answers the request.
-    ///
-    /// # Errors
-    ///
-    /// The refusal.
-    pub(super) async fn answer(mut self, method: &Method, body: &[u8]) -> Result<Reply, Reply> {
+impl EngineEntry {
+    pub(crate) async fn answer(mut self, method: &Method, body: &[u8]) -> HandlerResult {
         match *method {
-            Method::GET => self.get(true).await,
-            Method::HEAD => self.get(false).await,
-            Method::PUT => self.put(body).await,
-            Method::DELETE => self.delete().await,
-            _ => Ok(not_allowed(METHODS)),
-        }
-    }
-
-    async fn get(&mut self, has_body: bool) -> Result<Reply, Reply> {
-        let Some(held) = self.held().await? else { return Ok(refused(StatusCode::NOT_FOUND)) };
-        let (header, value) = held.stored.split_at(HEADER_BYTES);
-        let tag = tag(&header[4..]);
-        let mut reply = if names(&self.headers, &IF_NONE_MATCH, &tag) {
-            empty(StatusCode::NOT_MODIFIED)
-        } else {
-            Response::new(Body::Whole(has_body.then(|| value.to_vec().into())))
-        };
-        let kind = if header[2] == 1 { "text/plain; charset=utf-8" } else { BYTES };
-        set(&mut reply, CONTENT_TYPE, kind);
-        set(&mut reply, X_CONTENT_TYPE_OPTIONS, "nosniff");
-        let headers = reply.headers_mut();
-        headers.insert(ETAG, tag);
-        headers.insert(FLAGS, HeaderValue::from(u32::from(header[2])));
-        // No end, which HTTP has no word for: a year, as long as any cache keeps anything.
-        let left = u64::try_from(held.left_ms).map_or(31_536_000, |left_ms| left_ms / 1000);
-        set_life(&mut reply, left);
-        Ok(reply)
-    }
-
-    async fn put(&mut self, value: &[u8]) -> Result<Reply, Reply> {
-        if value.len() > PLAIN_BYTES_MAX {
-            return Err(refused(StatusCode::PAYLOAD_TOO_LARGE));
-        }
-        let bad = || refused(StatusCode::BAD_REQUEST);
-        let ttl = max_age(&self.headers).map_err(|()| bad())?;
-        let ttl_ms = match ttl {
-            Some(seconds) => {
-                let seconds = seconds.parse::<u64>().map_err(|_| bad())?;
-                seconds.checked_mul(1000).ok_or_else(bad)?.to_string()
+            Method::GET | Method::HEAD => {
+                let found = self.read().await?;
+                let found = found.ok_or_else(|| error_response(StatusCode::NOT_FOUND))?;
+                Ok(found.1.response(&self.headers))
             }
+            Method::PUT => self.put(body).await,
+            Method::DELETE => match self.condition()? {
+                WriteCondition::Always => {
+                    deleted(&self.session.run(Protocol::Resp3, &[b"DEL", &self.key]).await)
+                }
+                _ => Err(refusal(
+                    StatusCode::BAD_REQUEST,
+                    "engines have no deletes with If-Match or If-None-Match",
+                )),
+            },
+            _ => Err(method_not_allowed(METHODS)),
+        }
+    }
+
+    async fn put(&mut self, value: &[u8]) -> HandlerResult {
+        if value.len() > PLAIN_BYTES_MAX {
+            return Err(error_response(StatusCode::PAYLOAD_TOO_LARGE));
+        }
+        let ttl_ms = match max_age(&self.headers)? {
+            Some(seconds) => seconds.get().saturating_mul(1000).to_string(),
             None => "-1".to_owned(),
         };
-        let (stored, version) = Versions::default().wrap(value);
-        let key = self.key.clone();
-        let mut words: Vec<&[u8]> = vec![b"TC.STORE", &key, &stored, ttl_ms.as_bytes()];
-        let condition = self.condition()?;
+        let failed = || error_response(StatusCode::PRECONDITION_FAILED);
+        let mut condition = self.condition()?;
+        if let WriteCondition::IfPresent = condition {
+            // `*` stands for any version, so use the current one.
+            condition = WriteCondition::IfVersion(self.read().await?.ok_or_else(failed)?.0);
+        }
+        let (bytes, version) = VersionGenerator::default().encode(value);
+        let mut words: Vec<&[u8]> = vec![b"TC.STORE", &self.key, &bytes, ttl_ms.as_bytes()];
         match &condition {
-            Some(Condition::Absent) => words.push(b"NX"),
-            Some(Condition::Version(version)) => words.extend([&b"IF"[..], version]),
-            Some(Condition::Held) => {
-                // Any version will do: that which is held now.
-                let Some(held) = self.held().await? else {
-                    return Err(refused(StatusCode::PRECONDITION_FAILED));
-                };
-                let version = held.stored[4..HEADER_BYTES].to_vec();
-                words.push(b"IF");
-                let answer = self.say(&[&words[..], &[&version[..]]].concat()).await;
-                return stored_as(&answer, &stored[4..HEADER_BYTES]);
-            }
-            None => {}
+            WriteCondition::IfAbsent => words.push(b"NX"),
+            WriteCondition::IfVersion(version) => words.extend([&b"IF"[..], version]),
+            WriteCondition::IfPresent | WriteCondition::Always => {}
         }
-        let answer = self.say(&words).await;
-        stored_as(&answer, &version)
+        let reply = self.session.run(Protocol::Resp3, &words).await;
+        check_reply(&reply)?;
+        if reply == b":0\r\n" { Err(failed()) } else { Ok(stored(Some(tag(version)))) }
     }
 
-    async fn delete(&mut self) -> Result<Reply, Reply> {
-        if self.condition()?.is_some() {
-            return Err(refused(StatusCode::BAD_REQUEST));
-        }
-        let key = self.key.clone();
-        let answer = self.say(&[b"DEL", &key]).await;
-        refusal_of(&answer)?;
-        Ok(match answer.as_slice() {
-            b":0\r\n" => refused(StatusCode::NOT_FOUND),
-            _ => empty(StatusCode::NO_CONTENT),
-        })
-    }
-
-    /// Returns on what a write depends.
-    fn condition(&self) -> Result<Option<Condition>, Reply> {
-        let bad = || refused(StatusCode::BAD_REQUEST);
+    /// Returns the condition of a write, from the request's headers.
+    fn condition(&self) -> Result<WriteCondition, HttpResponse> {
         match (self.headers.get(IF_MATCH), self.headers.get(IF_NONE_MATCH)) {
-            (None, None) => Ok(None),
-            (None, Some(value)) if value == "*" => Ok(Some(Condition::Absent)),
-            (Some(value), None) if value == "*" => Ok(Some(Condition::Held)),
+            (None, None) => Ok(WriteCondition::Always),
+            (None, Some(value)) if value == "*" => Ok(WriteCondition::IfAbsent),
+            (Some(value), None) if value == "*" => Ok(WriteCondition::IfPresent),
             (Some(value), None) => {
                 let digits = value.to_str().ok().and_then(|text| {
                     text.trim().strip_prefix('"')?.strip_suffix('"').filter(|it| it.len() == 32)
                 });
-                // One that is no version of ours names nothing that is held.
                 let version = digits.and_then(|digits| u128::from_str_radix(digits, 16).ok());
-                let version = version.ok_or_else(|| refused(StatusCode::PRECONDITION_FAILED))?;
-                Ok(Some(Condition::Version(version.to_be_bytes())))
+                // A tag that is no version matches nothing.
+                let version =
+                    version.ok_or_else(|| error_response(StatusCode::PRECONDITION_FAILED))?;
+                Ok(WriteCondition::IfVersion(version.to_be_bytes()))
             }
-            _ => Err(bad()),
+            _ => Err(refusal(
+                StatusCode::BAD_REQUEST,
+                "engines know If-Match with one tag or *, or If-None-Match: *",
+            )),
         }
     }
 
-    async fn held(&mut self) -> Result<Option<Held>, Reply> {
-        let key = self.key.clone();
-        let answer = self.say(&[b"TC.FETCH", &key]).await;
-        refusal_of(&answer)?;
-        let (mut decoder, mut input) = (Decoder::of_replies(), answer.as_slice());
-        let Ok(Some(frame)) = decoder.decode(&mut input) else { return Err(busy()) };
-        let Value::Array(found) = frame.value() else { return Err(busy()) };
-        match found.into_iter().next() {
-            Some(Value::Null) => Ok(None),
-            Some(Value::Error(reason)) => Err(refusal(&reason)),
-            Some(Value::Array(parts)) => match <[Value; 2]>::try_from(parts) {
-                Ok([Value::Bulk(stored), Value::Integer(left_ms)]) => {
-                    Ok(Some(Held { stored, left_ms }))
-                }
-                _ => Err(busy()),
-            },
-            _ => Err(busy()),
-        }
+    /// Reads the entry with its version.
+    async fn read(&mut self) -> Result<Option<([u8; 16], Found)>, HttpResponse> {
+        let reply = self.session.run(Protocol::Resp3, &[b"TC.FETCH", &self.key]).await;
+        check_reply(&reply)?;
+        let (mut decoder, mut input) = (Decoder::of_replies(), reply.as_slice());
+        let Ok(Some(frame)) = decoder.decode(&mut input) else { return Err(unavailable()) };
+        let Value::Array(entries) = frame.value() else { return Err(unavailable()) };
+        let parts = match entries.into_iter().next() {
+            Some(Value::Null) => return Ok(None),
+            Some(Value::Error(reason)) => return Err(reply_error(&reason)),
+            Some(Value::Array(parts)) => parts,
+            _ => return Err(unavailable()),
+        };
+        let [Value::Bulk(stored), Value::Integer(ttl_ms)] = &parts[..] else {
+            return Err(unavailable());
+        };
+        let entry = decode(stored).ok_or_else(unavailable)?;
+        let found = Found {
+            tag: tag(entry.version),
+            flags: entry.flags.into(),
+            // HTTP has no value for forever; caches keep nothing longer than a year.
+            ttl_seconds: u64::try_from(*ttl_ms).map_or(31_536_000, |ttl_ms| ttl_ms / 1000),
+            value: entry.value.to_vec(),
+        };
+        Ok(Some((entry.version, found)))
     }
-
-    /// Says one command and returns the answer.
-    async fn say(&mut self, words: &[&[u8]]) -> Vec<u8> {
-        let (mut bytes, mut out) = (Vec::new(), Vec::new());
-        Encoder::new(&mut bytes, Protocol::Resp3).command(words);
-        self.link.receive(&bytes, &mut out);
-        self.link.settle(&mut out).await;
-        out
-    }
-}
-
-/// On what a write depends.
-enum Condition {
-    Absent,
-    Held,
-    Version([u8; 16]),
-}
-
-fn stored_as(answer: &[u8], version: &[u8]) -> Result<Reply, Reply> {
-    refusal_of(answer)?;
-    if answer == b":0\r\n" {
-        return Err(refused(StatusCode::PRECONDITION_FAILED));
-    }
-    let mut reply = empty(StatusCode::NO_CONTENT);
-    reply.headers_mut().insert(ETAG, tag(version));
-    Ok(reply)
-}
-
-fn tag(version: &[u8]) -> HeaderValue {
-    let number = version.iter().fold(0, |number, &byte| number << 8 | u128::from(byte));
-    let text = format!("\"{number:032x}\"");
-    HeaderValue::try_from(text).unwrap_or_else(|_| HeaderValue::from_static("\"\""))
 }

@@ -1,151 +1,111 @@
-//! Responses, and bodies that are whole or come as somebody reads them.
-
-use std::convert::Infallible;
-use std::pin::Pin;
-use std::task::{Context, Poll, ready};
+//! Responses and their bodies.
 
 use bytes::Bytes;
-use hyper::body::{Frame, SizeHint};
+use http_body_util::channel::Channel;
+use http_body_util::{Either, Full};
 use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderName, HeaderValue, RETRY_AFTER};
 use hyper::{Response, StatusCode};
 
-use super::Reply;
-use crate::node::link::Link;
+pub(crate) type HttpResponse = Response<ResponseBody>;
 
-/// A body.
-pub(in crate::node) enum Body {
-    /// All of it, until it is taken.
-    Whole(Option<Bytes>),
-    /// The first frame of replies, and the session that has more, until it has given the last.
-    Frames(Option<Bytes>, Option<Box<Link>>),
+/// The response of a handler; `Err` if it has refused the request.
+pub(crate) type HandlerResult = Result<HttpResponse, HttpResponse>;
+
+/// A response body: complete, or sent while it is created.
+pub(crate) type ResponseBody = Either<Full<Bytes>, Channel<Bytes>>;
+
+/// Returns a complete body.
+pub(crate) fn full(bytes: impl Into<Bytes>) -> ResponseBody {
+    Either::Left(Full::new(bytes.into()))
 }
 
-impl Body {
-    /// Returns the bytes of a whole one.
-    pub(super) fn whole(self) -> Option<Bytes> {
-        if let Self::Whole(bytes) = self { bytes } else { None }
-    }
-}
-
-impl hyper::body::Body for Body {
-    type Data = Bytes;
-    type Error = Infallible;
-
-    fn poll_frame(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
-        let bytes = match self.get_mut() {
-            Self::Whole(bytes) => bytes.take(),
-            Self::Frames(first, _) if first.is_some() => first.take(),
-            Self::Frames(_, link) => ready!(next(link, context)),
-        };
-        Poll::Ready(bytes.map(|bytes| Ok(Frame::data(bytes))))
-    }
-
-    fn is_end_stream(&self) -> bool {
-        matches!(self, Self::Whole(None))
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        match self {
-            Self::Whole(bytes) => SizeHint::with_exact(bytes.as_ref().map_or(0, Bytes::len) as u64),
-            Self::Frames(..) => SizeHint::default(),
-        }
-    }
-}
-
-/// Answers the next frame of a body's commands; nothing behind the last.
-fn next(more: &mut Option<Box<Link>>, context: &Context<'_>) -> Poll<Option<Bytes>> {
-    let mut out = Vec::new();
-    while let Some(link) = more
-        && out.is_empty()
-    {
-        if link.is_settled() {
-            // What the body breaks off in the middle of is the last error.
-            link.finish(&mut out);
-            *more = None;
-        } else {
-            ready!(link.poll_news(context));
-            if link.hub.engine.is_some() {
-                link.pushes(&mut out);
-            } else {
-                link.receive(&[], &mut out);
-            }
-        }
-    }
-    Poll::Ready((!out.is_empty()).then(|| out.into()))
-}
-
-/// Returns a response with a body that nobody keeps.
-pub(super) fn told(status: StatusCode, kind: &'static str, body: impl Into<Bytes>) -> Reply {
-    let mut reply = Response::new(Body::Whole(Some(body.into())));
-    *reply.status_mut() = status;
-    set(&mut reply, CONTENT_TYPE, kind);
-    set(&mut reply, CACHE_CONTROL, "no-store");
+/// Returns a response that must not be cached.
+pub(crate) fn text_response(
+    status: StatusCode,
+    kind: &'static str,
+    body: impl Into<Bytes>,
+) -> HttpResponse {
+    let mut reply = empty_response(status);
+    *reply.body_mut() = full(body);
+    set_header(&mut reply, CONTENT_TYPE, kind);
     reply
 }
 
 /// Returns a response without a body.
-pub(super) fn empty(status: StatusCode) -> Reply {
-    let mut reply = Response::new(Body::Whole(None));
+pub(crate) fn empty_response(status: StatusCode) -> HttpResponse {
+    let mut reply = Response::new(full(Bytes::new()));
     *reply.status_mut() = status;
-    set(&mut reply, CACHE_CONTROL, "no-store");
+    set_header(&mut reply, CACHE_CONTROL, "no-store");
     reply
 }
 
-/// Returns a refusal, which says why for people.
-pub(in crate::node) fn refused(status: StatusCode) -> Reply {
+/// Returns an error response with this explanation.
+pub(crate) fn refusal(status: StatusCode, why: &str) -> HttpResponse {
+    let mut reply = error_response(status);
+    *reply.body_mut() = full(format!("{}\n", why.trim_end()));
+    reply
+}
+
+/// Returns an error response with the explanation of its status.
+pub(crate) fn error_response(status: StatusCode) -> HttpResponse {
     let why = match status {
-        StatusCode::BAD_REQUEST => "the request is not understood, see docs/node.md\n",
-        StatusCode::UNAUTHORIZED => "a token is missing or wrong\n",
-        StatusCode::FORBIDDEN => "this origin or token may not do this here\n",
-        StatusCode::NOT_FOUND => "there is nothing here\n",
-        StatusCode::METHOD_NOT_ALLOWED => "this method is not known here\n",
-        StatusCode::PAYLOAD_TOO_LARGE => "a value has at most 1 MiB\n",
-        StatusCode::UNSUPPORTED_MEDIA_TYPE => "the content type is not known here\n",
+        StatusCode::BAD_REQUEST => "invalid request, see docs/node.md\n",
+        StatusCode::UNAUTHORIZED => "the token is missing or wrong\n",
+        StatusCode::FORBIDDEN => "the setting origins does not list the origin of this page\n",
+        StatusCode::NOT_FOUND => "not found\n",
+        StatusCode::METHOD_NOT_ALLOWED => "this method is not allowed\n",
+        StatusCode::PAYLOAD_TOO_LARGE => "the body is too long; values have at most 1 MiB\n",
+        StatusCode::UNSUPPORTED_MEDIA_TYPE => "this content type is not supported\n",
         StatusCode::UPGRADE_REQUIRED => "open a WebSocket, or POST a frame\n",
-        StatusCode::PRECONDITION_FAILED => "the entry is another one\n",
-        _ => "not now\n",
+        StatusCode::PRECONDITION_FAILED => "the entry does not match the precondition\n",
+        _ => "try again later\n",
     };
-    told(status, "text/plain; charset=utf-8", why)
+    text_response(status, "text/plain; charset=utf-8", why)
 }
 
-/// Returns what those get who ask by another method than these.
-pub(super) fn not_allowed(methods: &'static str) -> Reply {
-    let mut reply = refused(StatusCode::METHOD_NOT_ALLOWED);
-    set(&mut reply, hyper::header::ALLOW, methods);
+/// Returns 426 with the protocol to use.
+pub(crate) fn upgrade_required() -> HttpResponse {
+    let mut reply = error_response(StatusCode::UPGRADE_REQUIRED);
+    set_header(&mut reply, hyper::header::UPGRADE, "websocket");
+    set_header(&mut reply, hyper::header::CONNECTION, "upgrade");
     reply
 }
 
-/// Returns what those get who have no right token.
-pub(super) fn unauthorized() -> Reply {
-    let mut reply = refused(StatusCode::UNAUTHORIZED);
-    set(&mut reply, hyper::header::WWW_AUTHENTICATE, "Bearer");
+/// Returns 405 with the allowed methods.
+pub(crate) fn method_not_allowed(methods: &'static str) -> HttpResponse {
+    let mut reply = error_response(StatusCode::METHOD_NOT_ALLOWED);
+    set_header(&mut reply, hyper::header::ALLOW, methods);
     reply
 }
 
-/// Returns what those get for whom there is no room now.
-pub(in crate::node) fn busy() -> Reply {
-    let mut reply = refused(StatusCode::SERVICE_UNAVAILABLE);
-    set(&mut reply, RETRY_AFTER, "1");
+/// Returns 401.
+pub(crate) fn unauthorized() -> HttpResponse {
+    let mut reply = error_response(StatusCode::UNAUTHORIZED);
+    set_header(&mut reply, hyper::header::WWW_AUTHENTICATE, "Bearer");
     reply
 }
 
-/// Returns what those get who guess.
-pub(super) fn too_many() -> Reply {
-    let mut reply = refused(StatusCode::TOO_MANY_REQUESTS);
-    set(&mut reply, RETRY_AFTER, "10");
+/// Returns 503.
+pub(crate) fn unavailable() -> HttpResponse {
+    let mut reply = error_response(StatusCode::SERVICE_UNAVAILABLE);
+    set_header(&mut reply, RETRY_AFTER, "1");
     reply
 }
 
-/// Returns what a browser asks before it sends a page's request; its origin is allowed.
-pub(super) fn preflight() -> Reply {
-    let mut reply = empty(StatusCode::NO_CONTENT);
+/// Returns 429.
+pub(crate) fn too_many_requests() -> HttpResponse {
+    let mut reply = error_response(StatusCode::TOO_MANY_REQUESTS);
+    set_header(&mut reply, RETRY_AFTER, "10");
+    reply
+}
+
+/// Returns the response to a CORS preflight request of an allowed origin.
+pub(crate) fn preflight() -> HttpResponse {
+    let mut reply = empty_response(StatusCode::NO_CONTENT);
     let headers = [
         ("access-control-allow-methods", "GET, HEAD, PUT, POST, DELETE"),
-        // Clients such as Upstash's send fields of their own, which change with their versions and
-        // mean nothing here; the token's field is never meant by the star.
+        // Clients such as Upstash's send varying headers of their own. `*` does not include
+        // `authorization`.
         (
             "access-control-allow-headers",
             "authorization, cache-control, content-type, if-match, if-none-match, *",
@@ -153,11 +113,11 @@ pub(super) fn preflight() -> Reply {
         ("access-control-max-age", "600"),
     ];
     for (name, value) in headers {
-        set(&mut reply, HeaderName::from_static(name), value);
+        set_header(&mut reply, HeaderName::from_static(name), value);
     }
     reply
 }
 
-pub(super) fn set(reply: &mut Reply, name: HeaderName, value: &'static str) {
+pub(crate) fn set_header(reply: &mut HttpResponse, name: HeaderName, value: &'static str) {
     reply.headers_mut().insert(name, HeaderValue::from_static(value));
 }

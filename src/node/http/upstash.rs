@@ -1,89 +1,82 @@
-//! Upstash's REST interface, as far as `@upstash/redis` uses it: commands as arrays of JSON.
+//! Upstash's REST interface, as far as `@upstash/redis` uses it: commands as JSON arrays.
 //!
-//! `POST /` is one command, answered `{"result": …}` or `{"error": …}`; `/pipeline` and
-//! `/multi-exec` are several, answered as an array, with nothing in between: a thread does one
-//! thing at a time; several threads, or an engine behind them, may do others' in between. With
-//! `Upstash-Encoding: base64` strings come as base64, `OK` excepted.
+//! `POST /` runs one command and returns `{"result": …}` or `{"error": …}`. `/pipeline` and
+//! `/multi-exec` run several and return an array. With one thread and no engine, no other command
+//! runs between them. With `Upstash-Encoding: base64`, strings except `OK` are returned as base64.
 
+use data_encoding::BASE64;
 use hyper::{Method, StatusCode};
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::reply::{busy, not_allowed, told};
-use super::{Asked, Reply};
-use crate::cluster::session::Standing;
-use crate::node::base64;
-use crate::node::link::Link;
-use crate::wire::limits::ARGUMENTS_MAX;
-use crate::wire::{Decoder, Encoder, Protocol, Value as Told};
+use super::reply::{HandlerResult, HttpResponse, method_not_allowed, text_response, unavailable};
+use super::request::RequestContext;
+use crate::node::net::session::ClientSession;
+use crate::wire::limits::{ARGUMENTS_MAX, FRAME_BYTES_MAX, VALUE_BYTES_MAX};
+use crate::wire::{Decoder, Protocol, Value as RespValue};
 
-impl Asked {
-    /// Answers the commands of a body.
-    pub(super) async fn upstash(self, path: &str) -> Reply {
-        if *self.request.method() != Method::POST {
-            return not_allowed("POST");
-        }
-        let trust = match self.trust() {
-            Ok(trust) => trust,
-            // Its client reads the reason as JSON.
-            Err(refusal) if refusal.status() == StatusCode::UNAUTHORIZED => {
-                return error(StatusCode::UNAUTHORIZED, "Unauthorized");
-            }
-            Err(refusal) => return refusal,
-        };
-        let is_base64 = self.request.headers().get("upstash-encoding");
-        let is_base64 = is_base64.is_some_and(|value| value.as_bytes() == b"base64");
-        let hub = self.hub;
-        let body = match Self::body(self.request).await {
-            Ok(body) => body,
-            Err(refusal) => return refusal,
-        };
-        // Deep nesting is refused by the parser.
-        let Ok(Value::Array(given)) = serde_json::from_slice(&body) else {
-            return error(StatusCode::BAD_REQUEST, "ERR a command is an array of JSON");
-        };
-        let Some(link) = Link::open(&hub, self.from.ip(), trust, Protocol::Resp2) else {
-            return busy();
-        };
-        let mut speaker = Speaker { link, is_base64 };
-        if path == "/" {
-            return match speaker.answer(&given).await {
-                Ok(result) => json(StatusCode::OK, &wrapped("result", result)),
-                Err(text) => error(StatusCode::BAD_REQUEST, &text),
-            };
-        }
-        if given.len() > COMMANDS_MAX {
-            let refusal = format!("ERR a pipeline has at most {COMMANDS_MAX} commands");
-            return error(StatusCode::BAD_REQUEST, &refusal);
-        }
-        let text = speaker.answer_all(&given).await;
-        told(StatusCode::OK, "application/json", text)
+/// Executes the commands of a request body.
+pub(crate) async fn answer(context: RequestContext, path: &str) -> HandlerResult {
+    if *context.request.method() != Method::POST {
+        return Err(method_not_allowed("POST"));
     }
+    // Upstash clients expect JSON.
+    let trust = context.trust().map_err(|response| match response.status() {
+        StatusCode::UNAUTHORIZED => error(StatusCode::UNAUTHORIZED, "Unauthorized"),
+        _ => response,
+    })?;
+    let is_base64 = context.request.headers().get("upstash-encoding");
+    let is_base64 = is_base64.is_some_and(|value| value.as_bytes() == b"base64");
+    let (worker, from) = (context.worker, context.from.ip());
+    let body = RequestContext::body(context.request, BODY_BYTES_MAX).await;
+    let body = body.map_err(|response| match response.status() {
+        StatusCode::PAYLOAD_TOO_LARGE => error(StatusCode::PAYLOAD_TOO_LARGE, LONG_BODY),
+        _ => response,
+    })?;
+    // The parser refuses deep nesting.
+    let Ok(Value::Array(given)) = serde_json::from_slice(&body) else {
+        return Err(error(StatusCode::BAD_REQUEST, "ERR a command must be a JSON array"));
+    };
+    let session = ClientSession::open(&worker, from, trust, Protocol::Resp2);
+    let mut runner = CommandRunner { session: session.ok_or_else(unavailable)?, is_base64 };
+    if path == "/" {
+        let result = runner.answer(&given).await;
+        let result = result.map_err(|text| error(StatusCode::BAD_REQUEST, &text))?;
+        return Ok(json_response(StatusCode::OK, &json!({ "result": result })));
+    }
+    if given.len() > COMMANDS_MAX {
+        let text = format!("ERR a pipeline has at most {COMMANDS_MAX} commands");
+        return Err(error(StatusCode::BAD_REQUEST, &text));
+    }
+    let text = runner.answer_all(&given).await;
+    Ok(text_response(StatusCode::OK, "application/json", text))
 }
 
-/// Says commands and reads the replies.
-struct Speaker {
-    link: Link,
+/// Runs commands of a request.
+struct CommandRunner {
+    session: ClientSession,
     is_base64: bool,
 }
 
-impl Speaker {
-    /// Answers commands as an array. What is longer together than a body may be is an error each.
+impl CommandRunner {
+    /// Runs several commands and returns a JSON array. When the replies exceed the limit, the other
+    /// commands return errors.
     async fn answer_all(&mut self, given: &[Value]) -> String {
         let mut text = String::from("[");
         for (at, command) in given.iter().enumerate() {
             let answer = match command {
                 _ if text.len() > REPLIES_BYTES_MAX => {
-                    Err("ERR the replies are longer than 4 MiB together, ask for fewer".into())
+                    Err("ERR the replies are longer than 4 MiB together; send fewer commands"
+                        .into())
                 }
                 Value::Array(words) => self.answer(words).await,
-                _ => Err("ERR a command is an array of JSON".into()),
+                _ => Err("ERR a command must be a JSON array".into()),
             };
             if at > 0 {
                 text.push(',');
             }
             let answer = match answer {
-                Ok(result) => wrapped("result", result),
-                Err(why) => wrapped("error", Value::String(why)),
+                Ok(result) => json!({ "result": result }),
+                Err(why) => json!({ "error": why }),
             };
             text.push_str(&answer.to_string());
         }
@@ -91,43 +84,45 @@ impl Speaker {
         text
     }
 
-    /// Answers one command; an error is its text.
+    /// Runs one command; the error is its text.
     async fn answer(&mut self, words: &[Value]) -> Result<Value, String> {
         let words: Option<Vec<Vec<u8>>> = words.iter().map(word).collect();
-        let words = words.ok_or("ERR a word of a command is a string, a number or a boolean")?;
+        let words =
+            words.ok_or("ERR the arguments of a command must be strings, numbers or booleans")?;
         if words.len() > ARGUMENTS_MAX {
-            return Err(format!("ERR a command has at most {ARGUMENTS_MAX} words"));
+            return Err(format!("ERR a command has at most {ARGUMENTS_MAX} arguments"));
+        }
+        // In RESP each word has a `$`, its length and two line breaks. A command that is too long
+        // would end the session, and with it the rest of the pipeline.
+        let encoded = words.iter().map(|word| word.len() + word.len().max(1).ilog10() as usize + 6);
+        let is_long = encoded.sum::<usize>() + LENGTH_BYTES > FRAME_BYTES_MAX;
+        if is_long || words.iter().any(|word| word.len() > VALUE_BYTES_MAX) {
+            return Err(LONG_COMMAND.into());
         }
         let borrowed: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
-        let (mut bytes, mut out) = (Vec::new(), Vec::new());
-        Encoder::new(&mut bytes, Protocol::Resp2).command(&borrowed);
-        self.link.receive(&bytes, &mut out);
-        while self.link.standing() == Standing::More {
-            self.link.receive(&[], &mut out);
-        }
-        self.link.settle(&mut out).await;
+        let out = self.session.run(Protocol::Resp2, &borrowed).await;
         let (mut decoder, mut input) = (Decoder::of_replies(), out.as_slice());
         match decoder.decode(&mut input) {
             Ok(Some(frame)) => self.json(frame.value()),
-            _ => Err("ERR there is no answer to this".into()),
+            _ => Err("ERR this command has no reply".into()),
         }
     }
 
-    fn json(&self, told: Told) -> Result<Value, String> {
-        Ok(match told {
-            Told::Error(text) => return Err(String::from_utf8_lossy(&text).into_owned()),
-            Told::Simple(text)
-            | Told::Bulk(text)
-            | Told::Big(text)
-            | Told::Verbatim { text, .. } => self.text(&text),
-            Told::Integer(number) => number.into(),
-            Told::Double(number) => number.into(),
-            Told::Boolean(is_true) => is_true.into(),
-            Told::Null => Value::Null,
-            Told::Array(values) | Told::Set(values) | Told::Push(values) => {
+    fn json(&self, reply: RespValue) -> Result<Value, String> {
+        Ok(match reply {
+            RespValue::Error(text) => return Err(String::from_utf8_lossy(&text).into_owned()),
+            RespValue::Simple(text)
+            | RespValue::Bulk(text)
+            | RespValue::Big(text)
+            | RespValue::Verbatim { text, .. } => self.text(&text),
+            RespValue::Integer(number) => number.into(),
+            RespValue::Double(number) => number.into(),
+            RespValue::Boolean(is_true) => is_true.into(),
+            RespValue::Null => Value::Null,
+            RespValue::Array(values) | RespValue::Set(values) | RespValue::Push(values) => {
                 values.into_iter().map(|value| self.json(value)).collect::<Result<_, _>>()?
             }
-            Told::Map(pairs) => {
+            RespValue::Map(pairs) => {
                 let flat = pairs.into_iter().flat_map(|(key, value)| [key, value]);
                 flat.map(|value| self.json(value)).collect::<Result<_, _>>()?
             }
@@ -136,13 +131,13 @@ impl Speaker {
 
     fn text(&self, text: &[u8]) -> Value {
         if self.is_base64 && text != b"OK" {
-            return Value::String(base64::encoded(text));
+            return Value::String(BASE64.encode(text));
         }
         String::from_utf8_lossy(text).into()
     }
 }
 
-/// Returns a word as RESP has it.
+/// Returns an argument as RESP encodes it.
 fn word(value: &Value) -> Option<Vec<u8>> {
     match value {
         Value::String(text) => Some(text.as_bytes().to_vec()),
@@ -152,19 +147,22 @@ fn word(value: &Value) -> Option<Vec<u8>> {
     }
 }
 
-fn wrapped(name: &str, value: Value) -> Value {
-    Value::Object([(name.to_string(), value)].into_iter().collect())
+fn error(status: StatusCode, text: &str) -> HttpResponse {
+    json_response(status, &json!({ "error": text }))
 }
 
-fn error(status: StatusCode, text: &str) -> Reply {
-    json(status, &wrapped("error", text.into()))
+fn json_response(status: StatusCode, value: &Value) -> HttpResponse {
+    text_response(status, "application/json", value.to_string())
 }
 
-fn json(status: StatusCode, value: &Value) -> Reply {
-    told(status, "application/json", value.to_string())
-}
+/// The longest body: a value in JSON is up to six times as long, and a pipeline has several.
+const BODY_BYTES_MAX: usize = 10 << 20;
+const LONG_BODY: &str = "ERR the commands of a request are longer than 10 MiB together; send fewer";
+/// The longest first line of a command in RESP.
+const LENGTH_BYTES: usize = 8;
+const LONG_COMMAND: &str = "ERR a command is longer than 1 MiB";
 
 const REPLIES_BYTES_MAX: usize = 4 << 20;
 
-/// As many commands as a pipeline has.
+/// The largest number of commands in a pipeline.
 const COMMANDS_MAX: usize = 1024;

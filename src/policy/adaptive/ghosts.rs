@@ -1,62 +1,56 @@
-//! How often, and when last, keys that left were asked for: 4 bytes a ghost, ten an entry.
+//! Use counts and last use times of evicted keys: 4 bytes a ghost, 10 for each entry of the cache.
 //!
-//! A table of sets of four cells. A cell has 12 bits of a key's hash, 4 of count, and the low 16
-//! of the tick of the last use. Where a set is full, the one goes that was used the longest ago,
-//! and what was counted often is taken for younger than it is. A key that never was here is taken
-//! for a ghost once in 1,000 times, which may cost it a better or a worse place than it deserves.
+//! A set-associative table with four cells a set. A cell has 12 bits of the key's hash, a count of
+//! 4 bits, and the low 16 bits of the tick of the last use. In a full set the ghost with the oldest
+//! use is replaced; each counted use makes a ghost look [`TICKS_PER_USE`] ticks younger. About one
+//! unknown key in 1,000 matches the ghost of another key and is placed by that key's uses.
 
 use alloc::vec;
 use alloc::vec::Vec;
 
 use crate::policy::sketch::mix;
 
-use super::nodes::{COUNT_MAX, TICK_MAX, Uses};
+use super::uses::{COUNT_MAX, TICK_MAX, Uses};
 
-/// A bounded memory of uses.
-#[derive(Debug, Default)]
-pub(super) struct Ghosts {
+/// A table of ghosts with their uses.
+#[derive(Debug, Clone, Default)]
+pub(super) struct GhostUses {
     sets: Vec<[u32; WAYS]>,
     /// How many cells are not [`EMPTY`].
     len: u32,
 }
 
-/// A cell without a ghost.
 const EMPTY: u32 = 0;
-/// How many cells may hold a key.
 const WAYS: usize = 4;
-/// The bits of a cell that are a tick's.
+/// The bits of a cell that hold the tick.
 const TICK: u32 = 0xffff;
-/// For each time that it was asked for, a key is taken for so many ticks younger than it is.
-const FAME: u32 = 256;
-/// How far a cell is shifted to see the count.
+/// Each counted use makes a ghost look this many ticks younger when one is replaced.
+const TICKS_PER_USE: u32 = 256;
 const COUNT_SHIFT: u32 = 16;
-/// How far a cell is shifted to see what it has of the hash, which is never 0.
-const PRINT_SHIFT: u32 = 20;
+/// The shift of the hash bits in a cell; they are never 0.
+const HASH_SHIFT: u32 = 20;
 
-impl Ghosts {
-    /// Returns how many are remembered. O(1).
+impl GhostUses {
     #[cfg(any(test, feature = "std"))]
     pub(super) const fn len(&self) -> u32 {
         self.len
     }
 
-    /// Returns how many bytes they take. O(1).
     pub(super) fn bytes(&self) -> usize {
         self.sets.capacity() * size_of::<[u32; WAYS]>()
     }
 
-    /// Remembers the uses of the key with `hash`, now being the tick `now`. Makes room for two and
-    /// a half times as many as `entries` if there is less, and then forgets those that were there.
-    /// Amortised O(1).
+    /// Remembers the uses of the key with `hash` at the tick `now`. The table has 2.5 cells for
+    /// each of `entries`; it forgets all ghosts when it has to grow. Amortised O(1).
     pub(super) fn put(&mut self, hash: u32, uses: Uses, now: u32, entries: u32) {
         let wanted = entries as usize * 5 / 2;
         if self.sets.len() * WAYS < wanted {
-            // An eighth more if it is not the first time: who grows by ones does not begin anew for
-            // each.
+            // An eighth more than needed, so that a cache that grows entry by entry seldom resets
+            // it.
             let grown = if self.sets.is_empty() { wanted } else { wanted + wanted / 8 };
             *self = Self { sets: vec![[EMPTY; WAYS]; grown.div_ceil(WAYS)], len: 0 };
         }
-        let (print, set) = self.set_of(hash);
+        let (hash_bits, set) = self.set_of(hash);
         let (mut nothing, mut age_most, mut is_new) = (EMPTY, 0, false);
         let mut oldest = &mut nothing;
         for cell in set.into_iter().flatten() {
@@ -64,41 +58,38 @@ impl Ghosts {
                 (oldest, is_new) = (cell, true);
                 break;
             }
-            // At least 1: what was used now and the most often is as young as can be.
-            let age = (now + FAME * COUNT_MAX).wrapping_sub(*cell) & TICK | 1;
+            // `| 1`: above `age_most` from the start, also for a cell of age 0.
+            let age = (now + TICKS_PER_USE * COUNT_MAX).wrapping_sub(*cell) & TICK | 1;
             if age > age_most {
                 (oldest, age_most) = (cell, age);
             }
         }
-        let until = (uses.last + FAME * uses.count) & TICK;
-        *oldest = print << PRINT_SHIFT | uses.count << COUNT_SHIFT | until;
+        let until = (uses.last + TICKS_PER_USE * uses.count) & TICK;
+        *oldest = hash_bits << HASH_SHIFT | uses.count << COUNT_SHIFT | until;
         self.len += u32::from(is_new);
     }
 
-    /// Forgets the key with `hash` and returns its uses, now being the tick `now`. O(1).
+    /// Removes the ghost of the key with `hash` and returns its uses. `now` is the current tick.
+    /// O(1).
     pub(super) fn take(&mut self, hash: u32, now: u32) -> Option<Uses> {
-        let (print, set) = self.set_of(hash);
-        let cell = set?.iter_mut().find(|cell| **cell >> PRINT_SHIFT == print)?;
+        let (hash_bits, set) = self.set_of(hash);
+        let cell = set?.iter_mut().find(|cell| **cell >> HASH_SHIFT == hash_bits)?;
         let cell = core::mem::replace(cell, EMPTY);
         self.len -= 1;
         let count = cell >> COUNT_SHIFT & COUNT_MAX;
-        let age = now.wrapping_add(FAME * count).wrapping_sub(cell) & TICK;
+        let age = now.wrapping_add(TICKS_PER_USE * count).wrapping_sub(cell) & TICK;
         Some(Uses { count, last: now.wrapping_sub(age) & TICK_MAX })
     }
 
-    /// Returns what a cell of the key with `hash` has of it, and the cells that may hold it.
+    /// Returns the hash bits that a cell stores for `hash`, and the set of its cells.
     fn set_of(&mut self, hash: u32) -> (u32, Option<&mut [u32; WAYS]>) {
         let spread = mix(hash ^ 0x5bd1_e995);
         let at = (u64::from(spread) * self.sets.len() as u64) >> 32;
-        let print = (spread << PRINT_SHIFT >> PRINT_SHIFT).max(1);
-        (print, self.sets.get_mut(at as usize))
+        let hash_bits = (spread << HASH_SHIFT >> HASH_SHIFT).max(1);
+        (hash_bits, self.sets.get_mut(at as usize))
     }
 
-    /// Checks the count.
-    ///
-    /// # Panics
-    ///
-    /// Panics if it is wrong.
+    /// Checks that `len` is the number of occupied cells.
     #[cfg(any(test, debug_assertions))]
     pub(super) fn validate(&self) {
         let held = self.sets.iter().flatten().filter(|&&cell| cell != EMPTY).count();
@@ -112,7 +103,7 @@ mod tests {
 
     #[test]
     fn a_ghost_is_there_once_with_its_uses() {
-        let mut ghosts = Ghosts::default();
+        let mut ghosts = GhostUses::default();
         assert_eq!(ghosts.take(7, 0), None);
         let uses = Uses { count: 3, last: TICK_MAX - 1 };
         ghosts.put(7, uses, TICK_MAX, 40);
@@ -123,7 +114,7 @@ mod tests {
 
     #[test]
     fn the_last_to_leave_are_remembered_and_the_often_asked_for_longer() {
-        let mut ghosts = Ghosts::default();
+        let mut ghosts = GhostUses::default();
         for hash in 0..30_000 {
             let count = if hash % 10 == 0 { 9 } else { 1 };
             // A quarter of a tick for each, as where every request is a miss.

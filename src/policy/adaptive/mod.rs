@@ -1,34 +1,34 @@
-//! `adaptive`: for a workload that nobody knows.
+//! `adaptive`: changes its eviction rules with the workload.
 //!
-//! No policy is the best everywhere: a window that is too small loses where what is new is used
-//! soon, LRU loses to scans and loops, and LIRS to what drifts. So this one has *settings* (see
-//! there), from LRU through `TinyLFU` [1] with windows of several sizes to LIRS [2] and FRD [3],
-//! all of them over the same three lists, and runs each on a small *shadow* of the cache that sees
-//! one in so many keys, as SHARDS [4] does. The *chooser* gives the cache the setting whose shadow
-//! has had the most hits lately, if that is worth what the change costs. A change moves nothing by
-//! itself: the entries find their places with the operations that follow.
+//! No policy is the best for every workload: `TinyLFU` with a small window misses new entries that
+//! are soon used again, LRU fails on scans and loops, and LIRS adapts slowly when the popular keys
+//! change. This policy has six *settings* (`setting.rs`), from LRU through `TinyLFU` [1] with
+//! windows of several sizes to LIRS [2] and FRD [3]. All of them work on the same three lists. Each
+//! setting also runs in a *shadow*, a small cache without values that sees a sample of the keys, as
+//! in SHARDS [4]. The *chooser* compares the hits of the shadows and changes the setting of the
+//! cache when the lead is worth the cost. Entries then move to their new regions during the
+//! operations that follow.
 //!
-//! All settings work on what a mark says of an entry, its count of uses and the tick of the last
-//! one, and on the same of *ghosts*, which are fingerprints with coarse time. Frequency is a
-//! property of what is held or was lately, so there is no sketch. LIRS needs no stack: an entry
-//! would be in it exactly if it was used after the tail of the main region.
+//! The mark of a slot holds the entry's use count and the tick of its last use; a *ghost* holds the
+//! same for an evicted key. So no frequency sketch is needed. LIRS needs no stack either: an entry
+//! would be in the stack exactly if it was used after the last entry of the main region.
 //!
-//! **Weights.** Shares are of the limits. Where the limit of weight presses, a candidate must have
-//! been asked for more often than all those together that would have to leave for it [5]; and what
-//! is heavier than an eighth of the limit is tested so before it enters, in every setting. The
-//! shadows weigh nothing.
+//! **Weights.** Regions are percentages of both limits. When the weight limit is reached, a
+//! candidate must have been used more often than all entries that it would displace together [5]. A
+//! new entry heavier than an eighth of the limit is tested like this before it enters, in every
+//! setting. The shadows ignore weights.
 //!
-//! Time passes by requests, as their stamps tell, and the policy does the same with uses told one
-//! by one or in batches. The use of an entry that has been asked for often, and just now, says
-//! nothing new: it changes nothing, so that an owner need not even tell of it. That is every second
-//! hit, and more with what is popular; it costs no hits on any trace we have.
-//! Whether a hash is sampled, and where its ghost is, nobody knows who does not know the seed of
-//! the owner's hashes; and an entry that loses by frequency stays once in 128 times if it was asked
-//! for often, so that nobody can hold the cache by fame alone.
+//! **Time** is counted in requests, by their stamps, so the result is the same whether uses are
+//! reported one by one or in batches. A use of an entry with a high count and a recent last use
+//! changes nothing, and the owner need not report it (see [`Settled`]). That is every second hit or
+//! more, and costs no hits on any measured trace.
 //!
-//! Cost: O(1), amortised only for arrays that grow. Bytes an entry: 8 of links, 10 of ghosts, and
-//! the shadows, which are 1 to 2 in a cache of 16,384 entries and more, 7 in one of 4,096, and 26
-//! in one of 1,000.
+//! **Attacks.** The sample and the ghost table depend on the seed of the owner's hashes, which
+//! attackers do not know. One in 128 popular entries that lose by frequency is kept anyway, so that
+//! entries with high counts cannot fill the cache for ever.
+//!
+//! Cost: O(1), amortised where arrays grow. Bytes an entry: 8 for links, 10 for ghosts, and for the
+//! shadows 1 to 2 in a cache of 16,384 entries or more, 7 in one of 4,096, and 26 in one of 1,000.
 //!
 //! [1] G. Einziger, R. Friedman, B. Manes, "`TinyLFU`: A Highly Efficient Cache Admission Policy",
 //! ACM Transactions on Storage 13(4), 2017.
@@ -43,83 +43,83 @@
 
 mod chooser;
 mod ghosts;
-mod nodes;
 mod regions;
 mod sampling;
 mod setting;
 mod shadows;
+mod uses;
 
 use crate::index::{Moment, NO_SLOT, Slab};
 
 use self::chooser::Chooser;
-use self::ghosts::Ghosts;
-use self::nodes::{Nodes, PERIOD_SHIFT, TICK_MAX, Uses};
+use self::ghosts::GhostUses;
 use self::regions::Regions;
 use self::setting::SETTINGS;
 use self::shadows::Shadows;
+use self::uses::{PERIOD_SHIFT, SlotUses, TICK_MAX, Uses};
 
 use super::region::Share;
-use super::segments::{Places, TESTED_FIRST};
+use super::segments::{SlotRegions, TESTED_FIRST};
 use super::sketch::mix;
-use super::{Newcomer, Policy, Settled};
+use super::{NewEntry, Policy, Settled};
 
-/// Evicts as the setting does that would have had the most hits lately.
-#[derive(Debug)]
+/// Evicts by the setting whose shadow has had the most hits lately.
+#[derive(Debug, Clone)]
 pub struct Adaptive {
     regions: Regions,
-    ghosts: Ghosts,
+    ghosts: GhostUses,
     shadows: Option<Shadows>,
     chooser: Chooser,
     room: Share,
-    /// One in so many keys is shown to the shadows, a power of two.
+    /// One in this many keys is sampled; a power of two.
     rate: u32,
-    /// Time, which passes by requests.
+    /// The current tick. Ticks count requests.
     tick: u32,
-    /// How many requests are left of this tick.
+    /// How many requests remain of this tick.
     left: u32,
-    /// The stamp of the last request, or [`NOT_YET`].
+    /// The stamp of the last request, or [`NO_STAMP`].
     seen: u32,
-    /// The uses of the key that is about to come.
-    coming: Uses,
+    /// The uses of the key of the new entry, between `admit` and `on_claim`.
+    incoming: Uses,
 }
 
-/// So many ticks pass while as many requests come as there are entries: a fade in ten such turns.
+/// Ticks in as many requests as there are entries. Counts are halved every ten such rounds.
 const TICKS_PER_TURN: u32 = 205;
-/// No stamp: there was no request, or the stamps have begun anew.
-const NOT_YET: u32 = u32::MAX;
-/// A cache with a limit of entries that is not below this has shadows of the size that it has when
-/// somebody has to go, and others when it has grown or shrunk by ..
+/// There was no request yet, or the stamps were renumbered.
+const NO_STAMP: u32 = u32::MAX;
+/// A cache with a higher entry limit than this counts as unlimited. Its shadows are sized by the
+/// entries held at an eviction, and rebuilt when that number has changed by [`RESIZE_FACTOR`].
 const NO_LIMIT: u32 = super::STAMP_LIMIT / 2;
-/// .. this factor.
-const REFIT: u32 = 4;
+/// See [`NO_LIMIT`].
+const RESIZE_FACTOR: u32 = 4;
 
 impl Adaptive {
-    /// Returns the policy of a cache that may hold `room`. Allocates nothing.
+    /// Returns the policy of a cache with the capacity `room`. Allocates nothing.
     pub(super) fn new(room: Share) -> Self {
         Self {
             regions: Regions::new(room, SETTINGS[0]),
-            ghosts: Ghosts::default(),
+            ghosts: GhostUses::default(),
             shadows: None,
             chooser: Chooser::new(0),
             room,
             rate: 1,
             tick: 0,
             left: 0,
-            seen: NOT_YET,
-            coming: Uses { count: 0, last: 0 },
+            seen: NO_STAMP,
+            incoming: Uses { count: 0, last: 0 },
         }
     }
 
-    /// Has room for so many entries from now on, which the next setting divides.
+    /// Changes the entry limit. The regions keep their sizes until the next change of the setting.
     pub(super) fn resize(&mut self, entries: u32) {
         self.room.entries = entries;
         self.regions.room.entries = entries;
     }
 
-    /// Lets the time pass of the requests up to that with `stamp`, of which the owner need not have
-    /// told: as many as the stamps have grown by.
-    fn pass(&mut self, stamp: u32) {
-        let passed = if self.seen == NOT_YET { 1 } else { stamp - self.seen };
+    /// Advances the time to the request with `stamp`, and counts the requests that the owner did
+    /// not report.
+    fn advance(&mut self, stamp: u32) {
+        let passed = if self.seen == NO_STAMP { 1 } else { stamp - self.seen };
         self.seen = stamp;
         if passed <= self.left {
             self.left -= passed;
@@ -131,12 +131,11 @@ impl Adaptive {
         self.left = ticks * span - 1 - over;
     }
 
-    /// Returns how many requests make a tick.
     fn span(&self) -> u32 {
         self.regions.entries() / TICKS_PER_TURN + 1
     }
 
-    /// Shows a request to the shadows, if the key is one that they see.
+    /// Passes a request to the shadows if its key is in the sample.
     fn observe(&mut self, hash: u32) {
         let Some(shadows) = &mut self.shadows else { return };
         if mix(hash ^ 0x2545_f491) & (self.rate - 1) != 0 {
@@ -148,11 +147,11 @@ impl Adaptive {
         }
     }
 
-    /// Makes shadows for a cache of `entries`, unless there are such already.
-    fn watch(&mut self, entries: u32) {
+    /// Makes shadows for a cache of `entries`, unless the present ones fit.
+    fn fit_shadows(&mut self, entries: u32) {
         if let Some(shadows) = &self.shadows {
             let watched = shadows.entries().saturating_mul(self.rate);
-            if entries / REFIT <= watched && watched / REFIT <= entries {
+            if entries / RESIZE_FACTOR <= watched && watched / RESIZE_FACTOR <= entries {
                 return;
             }
         }
@@ -163,21 +162,21 @@ impl Adaptive {
 }
 
 impl<T: Moment> Policy<T> for Adaptive {
-    fn admit(&mut self, slots: &Slab<T>, newcomer: Newcomer) -> bool {
-        let Newcomer { hash, weight, stamp } = newcomer;
-        self.pass(stamp);
+    fn admit(&mut self, slots: &Slab<T>, newcomer: NewEntry) -> bool {
+        let NewEntry { hash, weight, stamp } = newcomer;
+        self.advance(stamp);
         if self.shadows.is_none() && self.room.entries < NO_LIMIT {
-            self.watch(self.room.entries);
+            self.fit_shadows(self.room.entries);
         }
         let ghost = self.ghosts.take(hash, self.tick);
-        self.coming = ghost.unwrap_or(Uses { count: 0, last: self.tick }).and_one(self.tick);
+        self.incoming = ghost.unwrap_or(Uses { count: 0, last: self.tick }).and_one(self.tick);
         self.observe(hash);
         if weight > self.room.weight / TESTED_FIRST {
             let displaced = self.room.excess((slots.weight_held() as u64).saturating_add(weight));
-            let Uses { count, last } = self.coming;
+            let Uses { count, last } = self.incoming;
             if displaced > 0 && !self.regions.is_worth(slots, count, displaced, NO_SLOT, last) {
-                // The next time it is asked for, it has been asked for once more.
-                self.ghosts.put(hash, self.coming, last, slots.len());
+                // Counts this request, so that the key has a better chance next time.
+                self.ghosts.put(hash, self.incoming, last, slots.len());
                 return false;
             }
         }
@@ -186,12 +185,12 @@ impl<T: Moment> Policy<T> for Adaptive {
     }
 
     fn on_claim(&mut self, slots: &mut Slab<T>, slot: u32, _: u32) {
-        slots.set_mark(slot, self.coming.mark());
+        slots.set_mark(slot, self.incoming.mark());
         self.regions.claim(slots, slot);
     }
 
     fn on_hit(&mut self, slots: &mut Slab<T>, slot: u32, stamp: u32) {
-        self.pass(stamp);
+        self.advance(stamp);
         let (before, region) = (slots.uses(slot), slots.region(slot));
         if before.are_settled(self.tick) {
             return;
@@ -212,7 +211,7 @@ impl<T: Moment> Policy<T> for Adaptive {
 
     fn victim(&mut self, slots: &mut Slab<T>, except: u32, _: u32) -> Option<u32> {
         if self.room.entries >= NO_LIMIT {
-            self.watch(slots.len());
+            self.fit_shadows(slots.len());
         }
         let victim = self.regions.victim(slots, except, self.tick);
         if victim == NO_SLOT {
@@ -223,7 +222,7 @@ impl<T: Moment> Policy<T> for Adaptive {
     }
 
     fn on_renumber(&mut self) {
-        self.seen = NOT_YET;
+        self.seen = NO_STAMP;
     }
 
     fn settled(&self) -> Settled {

@@ -1,14 +1,14 @@
-//! The three lists, and what a setting makes of them.
+//! The three lists of `adaptive`, and how each setting moves entries between them.
 
 use crate::index::{Link, NO_SLOT};
 use crate::policy::region::Share;
-use crate::policy::segments::{Coming, PROBATION, PROTECTED, Segments, WINDOW};
+use crate::policy::segments::{IncomingEntry, PROBATION, PROTECTED, Segments, WINDOW};
 
-use super::nodes::{Nodes, Uses};
 use super::setting::{Mode, Setting};
+use super::uses::{SlotUses, Uses};
 
-/// Window, probation and protected entries of the cache or of one shadow.
-#[derive(Debug)]
+/// The window and the main region (probation and protected) of the cache or of one shadow.
+#[derive(Debug, Clone)]
 pub(super) struct Regions<L = u32> {
     segments: Segments<L>,
     pub(super) room: Share,
@@ -16,19 +16,18 @@ pub(super) struct Regions<L = u32> {
     main: Share,
     protected: Share,
     mode: Mode,
-    /// Numbers of little worth.
-    dice: u32,
+    /// The state of a small random number generator.
+    random: u32,
 }
 
-/// So many slots may change their region after an operation, to make up for a new setting.
+/// The most entries that move to another region during one operation.
 const MOVES: u32 = 4;
-/// A candidate counted more often than this that loses is admitted all the same ..
-const WARM: u32 = 5;
-/// .. once in so many times, so that nobody can hold the cache by making its entries famous.
-const CHANCE: u32 = 128;
+/// A candidate with a higher count than this that loses by frequency is admitted anyway ..
+const POPULAR: u32 = 5;
+/// .. once in this many times, so that entries with high counts cannot fill the cache for ever.
+const ADMIT_ONE_IN: u32 = 128;
 
 impl<L: Link> Regions<L> {
-    /// Returns lists without entries. Allocates nothing.
     pub(super) fn new(room: Share, setting: Setting) -> Self {
         let [window, main, protected] = setting.shares(room);
         Self {
@@ -38,46 +37,45 @@ impl<L: Link> Regions<L> {
             main,
             protected,
             mode: setting.mode,
-            dice: 1,
+            random: 1,
         }
     }
 
-    /// Behaves differently from now on. O(1): the entries move later, a few with each operation.
+    /// Changes the setting. O(1): entries move later, a few with each operation.
     pub(super) fn adopt(&mut self, setting: Setting) {
         [self.window, self.main, self.protected] = setting.shares(self.room);
         self.mode = setting.mode;
     }
 
-    /// Makes room for as many slots, and no more than it has to.
+    /// Allocates links for exactly this many slots.
     pub(super) fn reserve(&mut self, slots: usize) {
         self.segments.links.reserve(slots);
     }
 
-    /// Returns how many bytes the lists take. O(1).
     pub(super) fn bytes(&self) -> usize {
         self.segments.links.bytes()
     }
 
-    /// Returns how many entries are held. O(1).
     pub(super) fn entries(&self) -> u32 {
-        // One by one: as a loop it is four times as long, and every request comes past here.
+        // Written out because the loop compiles to four times the code, in the path of every
+        // request.
         let [window, probation, protected] = &self.segments.lists;
         window.entries + probation.entries + protected.entries
     }
 
-    /// Whether an entry of `weight` more would be too much.
+    /// Whether the limits leave no room for another entry of `weight`.
     pub(super) fn is_full_for(&self, weight: u64) -> bool {
         self.entries() >= self.room.entries
             || self.room.is_outweighed_by(self.segments.weight().saturating_add(weight))
     }
 
-    /// Makes up its mind where an entry of `weight` will be, whose key is a ghost with these uses.
-    /// What makes room must follow, then [`Regions::claim`]. O(1).
-    pub(super) fn expect<N: Nodes>(&mut self, nodes: &N, weight: u64, ghost: Option<Uses>) {
+    /// Decides which region an entry of `weight` will enter; `ghost` has the uses of its key if it
+    /// is a ghost. Call this before room is made and before [`Regions::claim`]. O(1).
+    pub(super) fn expect<S: SlotUses>(&mut self, slots: &S, weight: u64, ghost: Option<Uses>) {
         let is_hot = || {
             ghost.is_some_and(|ghost| {
                 let back = self.segments.main_back(NO_SLOT);
-                back != NO_SLOT && self.is_full_for(weight) && ghost.is_after(nodes.uses(back))
+                back != NO_SLOT && self.is_full_for(weight) && ghost.is_after(slots.uses(back))
             })
         };
         let region = match self.mode {
@@ -85,54 +83,52 @@ impl<L: Link> Regions<L> {
             Mode::Lirs | Mode::Frd if self.has_main_room(weight) || is_hot() => PROTECTED,
             _ => WINDOW,
         };
-        self.segments.coming = Some(Coming { weight, region });
+        self.segments.coming = Some(IncomingEntry { weight, region });
     }
 
-    /// Takes in the entry in `slot`. O(1).
-    pub(super) fn claim<N: Nodes>(&mut self, nodes: &mut N, slot: u32) {
+    /// Adds the new entry in `slot`. O(1).
+    pub(super) fn claim<S: SlotUses>(&mut self, slots: &mut S, slot: u32) {
         let region = self.segments.coming.take().map_or(WINDOW, |coming| coming.region);
-        self.segments.put(nodes, slot, region);
-        self.demote(nodes, region);
-        self.balance(nodes);
+        self.segments.put(slots, slot, region);
+        self.demote(slots, region);
+        self.balance(slots);
     }
 
-    /// Moves the entry in `slot`, which was used and had had these uses before. O(1).
-    pub(super) fn hit<N: Nodes>(&mut self, nodes: &mut N, slot: u32, before: Uses) {
-        let region = nodes.region(slot);
+    /// Moves the entry in `slot` after a use; `before` has its uses without this one. O(1).
+    pub(super) fn hit<S: SlotUses>(&mut self, slots: &mut S, slot: u32, before: Uses) {
+        let region = slots.region(slot);
         let to = match self.mode {
             Mode::Lru => WINDOW,
             _ if region != WINDOW => PROTECTED,
             Mode::Lirs | Mode::Frd => {
                 let back = self.segments.main_back(NO_SLOT);
-                let is_hot = back != NO_SLOT && before.is_after(nodes.uses(back));
-                if is_hot || self.has_main_room(nodes.weight(slot)) { PROTECTED } else { WINDOW }
+                let is_hot = back != NO_SLOT && before.is_after(slots.uses(back));
+                if is_hot || self.has_main_room(slots.weight(slot)) { PROTECTED } else { WINDOW }
             }
             _ => WINDOW,
         };
         if to == region {
-            self.segments.renew(nodes, slot);
+            self.segments.renew(slots, slot);
         } else {
-            self.segments.shift(nodes, slot, to);
+            self.segments.shift(slots, slot, to);
             if region == WINDOW {
-                self.demote(nodes, to);
+                self.demote(slots, to);
             }
         }
-        self.balance(nodes);
+        self.balance(slots);
     }
 
-    /// Notes that the entry in `slot` will weigh `weight`. O(1).
-    pub(super) fn reweigh<N: Nodes>(&mut self, nodes: &N, slot: u32, weight: u64) {
-        self.segments.reweigh(nodes, slot, weight);
+    /// Records that the weight of the entry in `slot` changes to `weight`. O(1).
+    pub(super) fn reweigh<S: SlotUses>(&mut self, slots: &S, slot: u32, weight: u64) {
+        self.segments.reweigh(slots, slot, weight);
     }
 
-    /// Lets go of `slot`. O(1).
-    pub(super) fn release<N: Nodes>(&mut self, nodes: &N, slot: u32) {
-        self.segments.release(nodes, slot);
+    pub(super) fn release<S: SlotUses>(&mut self, slots: &S, slot: u32) {
+        self.segments.release(slots, slot);
     }
 
-    /// Returns the slot that goes now, `except` not among the candidates; [`NO_SLOT`] if there is
-    /// no other. O(1).
-    pub(super) fn victim<N: Nodes>(&mut self, nodes: &mut N, except: u32, now: u32) -> u32 {
+    /// Returns the next victim other than `except`, or [`NO_SLOT`]. O(1).
+    pub(super) fn victim<S: SlotUses>(&mut self, slots: &mut S, except: u32, now: u32) -> u32 {
         let mut moves = 0;
         loop {
             let window = self.segments.lists[WINDOW as usize].back(&self.segments.links, except);
@@ -141,19 +137,19 @@ impl<L: Link> Regions<L> {
                 return if window == NO_SLOT { main } else { window };
             }
             let is_main = match self.mode {
-                Mode::Lru => nodes.uses(window).is_after(nodes.uses(main)),
+                Mode::Lru => slots.uses(window).is_after(slots.uses(main)),
                 Mode::Lirs => false,
                 Mode::Frd => self.segments.coming.is_some_and(|coming| coming.region == PROTECTED),
                 _ => !self.segments.is_window_over(self.window),
             };
             if !is_main && matches!(self.mode, Mode::Frequency | Mode::Reuse) {
-                if moves < MOVES && self.has_main_room(nodes.weight(window)) {
+                if moves < MOVES && self.has_main_room(slots.weight(window)) {
                     moves += 1;
-                    self.segments.shift(nodes, window, PROBATION);
+                    self.segments.shift(slots, window, PROBATION);
                     continue;
                 }
-                if self.is_admitted(nodes, window, except, now) {
-                    self.segments.shift(nodes, window, PROBATION);
+                if self.is_admitted(slots, window, except, now) {
+                    self.segments.shift(slots, window, PROBATION);
                     return main;
                 }
             }
@@ -161,45 +157,45 @@ impl<L: Link> Regions<L> {
         }
     }
 
-    /// Whether to be asked for `worth` times is worth what would be displaced, at the tick `now`;
-    /// [`Segments::is_worth`].
-    pub(super) fn is_worth<N: Nodes>(
+    /// Whether `worth` uses are more than those of the entries that would be displaced, at the tick
+    /// `now`; see [`Segments::is_worth`].
+    pub(super) fn is_worth<S: SlotUses>(
         &self,
-        nodes: &N,
+        slots: &S,
         worth: u32,
         displaced: u64,
         except: u32,
         now: u32,
     ) -> bool {
-        let count_of = |slot| nodes.uses(slot).count_at(now);
-        self.segments.is_worth(nodes, count_of, worth, displaced, except)
+        let count_of = |slot| slots.uses(slot).count_at(now);
+        self.segments.is_worth(slots, count_of, worth, displaced, except)
     }
 
-    /// Whether the tail of the window may stay at the cost of that of the main region.
-    fn is_admitted<N: Nodes>(&mut self, nodes: &N, window: u32, except: u32, now: u32) -> bool {
+    /// Whether the last entry of the window replaces the last one of the main region.
+    fn is_admitted<S: SlotUses>(&mut self, slots: &S, window: u32, except: u32, now: u32) -> bool {
         let held = self.segments.weight().saturating_add(self.segments.coming_weight());
         let presses = self.room.is_outweighed_by(held);
-        let displaced = if presses { nodes.weight(window) } else { 0 };
-        let worth = nodes.uses(window).count_at(now);
-        if self.is_worth(nodes, worth, displaced, except, now) {
+        let displaced = if presses { slots.weight(window) } else { 0 };
+        let worth = slots.uses(window).count_at(now);
+        if self.is_worth(slots, worth, displaced, except, now) {
             return true;
         }
-        self.dice = self.dice.wrapping_mul(0x915f_77f5).wrapping_add(1);
-        worth > WARM && self.dice >> 16 & (CHANCE - 1) == 0
+        self.random = self.random.wrapping_mul(0x915f_77f5).wrapping_add(1);
+        worth > POPULAR && self.random >> 16 & (ADMIT_ONE_IN - 1) == 0
     }
 
-    /// Moves the main tail to the window, if one that has just come to `region` has made the main
-    /// region too large.
-    fn demote<N: Nodes>(&mut self, nodes: &mut N, region: u32) {
+    /// Moves the last entry of the main region to the window, if an entry that has just entered
+    /// `region` made the main region too large.
+    fn demote<S: SlotUses>(&mut self, slots: &mut S, region: u32) {
         let is_lirs = matches!(self.mode, Mode::Lirs | Mode::Frd);
         if is_lirs && region == PROTECTED && self.is_main_over(0, 0) {
             let back = self.segments.main_back(NO_SLOT);
-            self.segments.shift(nodes, back, WINDOW);
+            self.segments.shift(slots, back, WINDOW);
         }
     }
 
-    /// Moves a few slots, so that the regions come closer to their shares.
-    fn balance<N: Nodes>(&mut self, nodes: &mut N) {
+    /// Moves up to [`MOVES`] entries towards the sizes that the setting gives the regions.
+    fn balance<S: SlotUses>(&mut self, slots: &mut S) {
         if self.mode == Mode::Lru {
             return;
         }
@@ -211,22 +207,22 @@ impl<L: Link> Regions<L> {
                 (self.segments.main_back(NO_SLOT), WINDOW)
             } else if window.entries > 1
                 && window.exceeds(self.window)
-                && self.has_main_room(nodes.weight(window.list.back))
+                && self.has_main_room(slots.weight(window.list.back))
             {
                 (window.list.back, PROBATION)
             } else {
                 break;
             };
-            self.segments.shift(nodes, slot, region);
+            self.segments.shift(slots, slot, region);
         }
     }
 
-    /// Whether the main region has room for an entry of `weight` more.
+    /// Whether the main region has room for another entry of `weight`.
     fn has_main_room(&self, weight: u64) -> bool {
         !self.is_main_over(1, weight)
     }
 
-    /// Whether the main region is too large with so much more.
+    /// Whether the main region would be too large with this much more.
     fn is_main_over(&self, entries: u32, weight: u64) -> bool {
         let [_, probation, protected] = &self.segments.lists;
         probation.entries + protected.entries + entries > self.main.entries || {
@@ -235,14 +231,10 @@ impl<L: Link> Regions<L> {
         }
     }
 
-    /// Checks that every slot is in the list of its region, and returns how many there are.
-    ///
-    /// # Panics
-    ///
-    /// Panics if one is not.
+    /// Checks that every slot is in the list of its region, and returns the number of slots.
     #[cfg(any(test, debug_assertions))]
-    pub(super) fn validate<N: Nodes>(&self, nodes: &N) -> u32 {
-        let entries = self.segments.validate(nodes);
+    pub(super) fn validate<S: SlotUses>(&self, slots: &S) -> u32 {
+        let entries = self.segments.validate(slots);
         assert!(!self.room.is_exceeded_by(entries, self.segments.weight()), "all have room");
         entries
     }

@@ -1,17 +1,17 @@
-//! Which keys the shadows see.
+//! The sampling rate of the shadow caches.
 
-/// The most keys of which one is seen ..
+/// The highest rate ..
 const RATE_MAX: u32 = 128;
-/// .. unless a shadow had more entries than this.
+/// .. as long as a shadow has at most this many entries.
 const ENTRIES_MAX: u32 = 4096;
-/// A shadow holds at least this many entries ..
+/// A shadow has at least this many entries ..
 const ENTRIES: u32 = 128;
-/// .. unless more than one in eight keys were seen for it; then at least this many.
+/// .. unless that would take a rate below [`RATE_CHEAP`]; then at least this many.
 const ENTRIES_MIN: u32 = 16;
-/// To see one in this many keys is cheap.
+/// Sampling one key in this many costs little.
 const RATE_CHEAP: u32 = 8;
 
-/// Returns the number of keys of which a shadow sees one, a power of two, for a cache of `entries`.
+/// Returns the rate for a cache of `entries`: one in this many keys is sampled, a power of two.
 pub(super) const fn rate(entries: u32) -> u32 {
     let mut rate = RATE_MAX;
     while entries / rate > ENTRIES_MAX {

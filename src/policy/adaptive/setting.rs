@@ -1,31 +1,32 @@
-//! What the cache and its shadows may be set to.
+//! The settings of the cache and its shadows.
 
 use crate::policy::region::Share;
 
-/// How the lists behave, and how large a part of the room the window has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Setting {
     pub(super) mode: Mode,
     pub(super) window_percent: u32,
 }
 
-/// What moves an entry, and who goes.
+/// How entries move between the regions, and which one is evicted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Mode {
-    /// One list in all but name: whoever was used the longest ago goes.
+    /// LRU over all entries.
     Lru,
-    /// `TinyLFU`: what leaves the window competes by frequency with the tail of the main region.
+    /// `TinyLFU`: the last entry of the window is compared by frequency with the last one of the
+    /// main region, and the loser is evicted.
     Frequency,
-    /// The same, but a ghost that was used after the main tail takes its place at once.
+    /// As [`Mode::Frequency`], but a key that comes back enters the main region at once if its
+    /// ghost was used after the last entry there.
     Reuse,
-    /// LIRS: what was used twice within the time since the main tail's last use is main; the tail
-    /// goes to the window, and the window's tail goes.
+    /// LIRS: an entry enters the main region if it is used twice since the last use of the last
+    /// entry there. That one moves to the window, and the last entry of the window is evicted.
     Lirs,
-    /// The same, but a ghost that comes back evicts the main tail.
+    /// As [`Mode::Lirs`], but a key that comes back evicts the last entry of the main region.
     Frd,
 }
 
-/// The settings, the one to begin with first.
+/// All settings. A cache starts with the first.
 pub(super) const SETTINGS: [Setting; 6] = [
     Setting { mode: Mode::Reuse, window_percent: 3 },
     Setting { mode: Mode::Lru, window_percent: 100 },
@@ -35,11 +36,11 @@ pub(super) const SETTINGS: [Setting; 6] = [
     Setting { mode: Mode::Frequency, window_percent: 1 },
 ];
 
-/// The protected part of the main region, where there is one on probation.
+/// The protected part of the main region, in the modes with a probation list.
 const PROTECTED_PERCENT: u32 = 80;
 
 impl Setting {
-    /// Returns what of `room` is the window's, the main region's, and the protected part of that.
+    /// Returns the window's share of `room`, that of the main region, and its protected part.
     pub(super) fn shares(self, room: Share) -> [Share; 3] {
         let window = room.part(self.window_percent, 1);
         let main = room.without(window);

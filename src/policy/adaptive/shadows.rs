@@ -1,64 +1,60 @@
-//! Small caches without values, one for each setting, that see some of the keys.
+//! Small caches without values, one for each setting, that see a sample of the keys.
 //!
-//! A key is seen by all shadows or by none, as its hash decides: one in R of them, and each shadow
-//! holds one in R of as many entries as the cache. So all of them share one *directory* of keys
-//! with their uses; a key that no shadow holds is a ghost for all of them, one of three
-//! times as many as a shadow has entries. Nothing is weighed: a shadow is as many entries as the
-//! cache holds, by the rate.
+//! At the rate R one in R keys is sampled, by its hash, and each shadow holds one in R of the
+//! cache's entries. All shadows share one table of keys with their uses. A key that no shadow holds
+//! is a ghost for all of them; there are three times as many ghosts as a shadow has entries.
+//! Weights are ignored.
 //!
-//! 40 bytes a key. There are at most nine for each entry of a shadow; with one in 128 keys seen and
-//! as many different ones as there can be, that is three bytes for each entry of the cache.
+//! A key takes 40 bytes. The table has at most nine keys for each entry of a shadow: at a rate of
+//! 128, three bytes for each entry of the cache.
 
 use alloc::vec;
 use alloc::vec::Vec;
 
 use crate::index::{Link, Links, NO_SLOT};
 use crate::policy::region::{Region, Share};
-use crate::policy::segments::Places;
+use crate::policy::segments::SlotRegions;
 
-use super::nodes::{Nodes, Uses};
 use super::regions::Regions;
 use super::setting::SETTINGS;
+use super::uses::{SlotUses, Uses};
 
-/// The shadows and the keys they know.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Shadows {
-    keys: Vec<Key>,
-    /// The first key of each bucket.
+    keys: Vec<ShadowKey>,
+    /// The first key of each bucket of the hash table.
     heads: Vec<u16>,
-    /// The first of the keys that are known to nobody.
+    /// The first unused place in `keys`.
     free: u32,
-    /// Keys that no shadow holds, in the order in which the last one gave them up.
+    /// Keys that no shadow holds; the one that was dropped last is in front.
     ghosts: Region,
     ghost_links: Links<u16>,
-    /// One for each setting.
     caches: Vec<Regions<u16>>,
-    /// How many entries each shadow holds.
     entries: u32,
 }
 
-/// A key by its hash.
+/// A key, identified by its hash.
 #[derive(Debug, Clone, Copy)]
-struct Key {
+struct ShadowKey {
     hash: u32,
-    /// Its uses, as in the mark of a slot.
+    /// Its uses, in the format of a slot's mark.
     mark: u32,
-    /// The next key of the bucket, or the next free one.
+    /// The next key of the bucket, or the next unused place.
     next: u16,
-    /// Two bits for each shadow: its region there.
+    /// Its region in each shadow, two bits each.
     regions: u16,
 }
 
-/// The region of a key that is not in a shadow.
+/// The region of a key that a shadow does not hold.
 const ABSENT: u32 = 3;
-/// The regions of a key that is in none of them.
+/// The regions of a key that no shadow holds.
 const NOWHERE: u16 = u16::MAX;
-/// Keys for each entry of a shadow that are remembered although no shadow holds them.
+/// Ghosts for each entry of a shadow.
 const GHOSTS: u32 = 3;
 
-/// The keys as one shadow sees them.
+/// The table of keys with the regions of one shadow.
 struct View<'a> {
-    keys: &'a mut [Key],
+    keys: &'a mut [ShadowKey],
     shift: u32,
 }
 
@@ -68,7 +64,7 @@ impl View<'_> {
     }
 }
 
-impl Places for View<'_> {
+impl SlotRegions for View<'_> {
     #[allow(clippy::inline_always)]
     #[inline(always)]
     fn region(&self, slot: u32) -> u32 {
@@ -87,7 +83,7 @@ impl Places for View<'_> {
     }
 }
 
-impl Nodes for View<'_> {
+impl SlotUses for View<'_> {
     #[allow(clippy::inline_always)]
     #[inline(always)]
     fn uses(&self, slot: u32) -> Uses {
@@ -96,7 +92,6 @@ impl Nodes for View<'_> {
 }
 
 impl Shadows {
-    /// Returns shadows of `entries` each.
     pub(super) fn new(entries: u32) -> Self {
         let room = Share { entries, weight: u64::MAX };
         Self {
@@ -110,23 +105,21 @@ impl Shadows {
         }
     }
 
-    /// Returns how many entries each shadow may hold.
     pub(super) const fn entries(&self) -> u32 {
         self.entries
     }
 
-    /// Returns how many bytes they take.
     pub(super) fn bytes(&self) -> usize {
-        self.keys.capacity() * size_of::<Key>()
+        self.keys.capacity() * size_of::<ShadowKey>()
             + self.heads.capacity() * size_of::<u16>()
             + self.ghost_links.bytes()
             + self.caches.iter().map(Regions::bytes).sum::<usize>()
     }
 
-    /// Shows a request for the key with `hash` at the tick `now` to each shadow, and returns a bit
-    /// for each in which it was a hit. O(1).
+    /// Passes a request for the key with `hash` at the tick `now` to every shadow. Returns one bit
+    /// for each shadow, set where it was a hit. O(1).
     pub(super) fn request(&mut self, hash: u32, now: u32) -> u32 {
-        let (slot, before) = self.known(hash, now);
+        let (slot, before) = self.count_use(hash, now);
         let mut hits = 0;
         for (which, shadow) in (0..).zip(&mut self.caches) {
             let mut view = View { keys: &mut self.keys, shift: which * 2 };
@@ -152,8 +145,9 @@ impl Shadows {
         hits
     }
 
-    /// Notes a use of the key with `hash`; returns its place, and its uses before if it was known.
-    fn known(&mut self, hash: u32, now: u32) -> (u32, Option<Uses>) {
+    /// Counts a use of the key with `hash`. Returns its place, and its uses before if it was in the
+    /// table.
+    fn count_use(&mut self, hash: u32, now: u32) -> (u32, Option<Uses>) {
         let bucket = hash as usize & (self.heads.len() - 1);
         let mut at = self.heads[bucket].slot();
         while at != NO_SLOT {
@@ -169,7 +163,7 @@ impl Shadows {
             at = key.next.slot();
         }
         let mark = Uses { count: 1, last: now }.mark();
-        let key = Key { hash, mark, next: self.heads[bucket], regions: NOWHERE };
+        let key = ShadowKey { hash, mark, next: self.heads[bucket], regions: NOWHERE };
         let slot = if self.free == NO_SLOT { self.grow(key) } else { self.free };
         let next = core::mem::replace(&mut self.keys[slot as usize], key).next;
         if slot == self.free {
@@ -179,8 +173,8 @@ impl Shadows {
         (slot, None)
     }
 
-    /// Adds a key and returns its place. Amortised O(1), with little room to spare.
-    fn grow(&mut self, key: Key) -> u32 {
+    /// Adds a key and returns its place. Amortised O(1), with little spare capacity.
+    fn grow(&mut self, key: ShadowKey) -> u32 {
         if self.keys.len() == self.keys.capacity() {
             let more = self.entries as usize / 2 + 1;
             self.keys.reserve_exact(more);
@@ -192,11 +186,11 @@ impl Shadows {
         self.keys.len() as u32 - 1
     }
 
-    /// Forgets the key that is a ghost for the longest time.
+    /// Removes the ghost that was dropped the longest ago.
     fn forget(&mut self) {
         let ghost = self.ghosts.list.back;
         self.ghosts.take(&mut self.ghost_links, ghost, 0);
-        let Key { hash, next, .. } = self.keys[ghost as usize];
+        let ShadowKey { hash, next, .. } = self.keys[ghost as usize];
         let bucket = hash as usize & (self.heads.len() - 1);
         let mut at = self.heads[bucket].slot();
         if at == ghost {
@@ -210,11 +204,7 @@ impl Shadows {
         self.keys[ghost as usize].next = u16::to(core::mem::replace(&mut self.free, ghost));
     }
 
-    /// Checks that every key is in the lists of the shadows that hold it, or a ghost, or free.
-    ///
-    /// # Panics
-    ///
-    /// Panics if one is not.
+    /// Checks that every key is in the lists of the shadows that hold it, a ghost, or unused.
     #[cfg(any(test, debug_assertions))]
     pub(super) fn validate(&self) {
         let held = self.keys.iter().filter(|key| key.regions != NOWHERE).count();

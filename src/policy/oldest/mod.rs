@@ -1,21 +1,21 @@
-//! The slots in the order of their marks, found in batches.
+//! Finds the slots with the oldest marks, in batches.
 //!
-//! Nothing is kept in order on a hit. When a victim is asked for and the queue is empty, a batch of
-//! the slots with the oldest marks is sorted into it. Marks only ever grow past the newest one in
-//! the queue (the *cut*), so a queued slot whose mark is above the cut has been used, freed or
-//! taken again since, and is skipped; the next one that is not *is* the oldest of all.
+//! A hit changes no order. When a victim is needed and the queue is empty, a batch of the slots
+//! with the oldest marks is sorted into it. Later operations write only marks above the newest one
+//! in the queue (`cut`). So a queued slot with a mark above the cut was used, released or claimed
+//! since, and is skipped; the next slot that was not is the oldest of all.
 //!
-//! All slots of a small table are one batch. Those of a large one come from buckets that a scan of
-//! all records has filled (see `scan.rs`), with every slot, a half or a quarter of them. There the
-//! next scan goes along with the batches of the second half of the buckets, so that no victim waits
-//! for a whole one but the first.
+//! Small tables are one batch. In large ones, a scan of all records (`scan.rs`) sorts the oldest
+//! slots into buckets: all slots, half of them or a quarter, by the size of the table. The next
+//! scan runs in steps while the second half of the buckets is used, so only the first victim waits
+//! for a whole scan.
 //!
-//! Cost: amortised O(1) for each victim, hit and release (each skips at most one queued slot), and
-//! bounded for large tables: to sort a batch of [`BATCH`] and look at 16 records for each of it,
-//! unless the marks are so uneven that a bucket holds more. A scan reads every record twice, also
-//! those of free slots: 32 MB for a million of them. A cache that has shrunk to less than an eighth
-//! has what comes next in the first slots, so that the others are forgotten once nobody from before
-//! is left behind them. 4 bytes an entry at most, and 16 for each of a batch.
+//! Cost: amortised O(1) for each victim, hit and release. In large tables the longest pause is also
+//! bounded: a batch of [`BATCH`] slots is sorted, and 16 records are read for each of them, unless
+//! marks are so uneven that a bucket is larger. A scan reads every record twice, also those of free
+//! slots: 32 MB for a million. When fewer than one slot in eight is in use, the entries are moved
+//! together and the rest of the table is freed. Memory: at most 4 bytes an entry, and 16 for each
+//! slot of a batch.
 
 mod scan;
 mod sort;
@@ -26,39 +26,37 @@ use crate::index::{FREE, Moment, NO_SLOT, Slab};
 
 use super::Candidates;
 
-use scan::{Buckets, Scan};
+use scan::{Buckets, MarkScan};
 pub(crate) use sort::sort_by_mark;
 
-/// The queue of the oldest slots.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Oldest {
     /// Slots by mark, the oldest last.
     queue: Vec<u32>,
-    /// The newest mark that a queued slot had when it was queued.
+    /// The highest mark of the batch in the queue, when it was sorted.
     cut: u32,
-    /// The slots that come next.
+    /// The slots for the next batches.
     found: Buckets,
-    /// How many of their places are used up.
+    /// How many places of `found` were already queued.
     places: usize,
-    /// The search for those that come after them.
-    scan: Scan,
+    /// The search for the slots after those in `found`.
+    scan: MarkScan,
 }
 
-/// Up to this many entries a scan finds all of them, when they are needed.
+/// Tables up to this size are sorted at once.
 const ALL_BELOW: u32 = 16 << 10;
-/// Up to this many it finds half of them, above it a quarter.
+/// Up to this size a scan finds half of the entries, above it a quarter.
 const HALF_BELOW: u32 = 256 << 10;
-/// Where fewer than one in so many slots are in use, they are brought together.
+/// The table is compacted when fewer than one in this many slots are in use.
 const SPARSE: u32 = 8;
-/// How many slots are sorted at once, at least.
 const BATCH: usize = 1024;
-/// How many records are looked at for each place that is used up: all of them twice while half of
-/// the places are, where these are a quarter of the records.
+/// Records that the next scan reads for each place that is queued. The scan has to read all records
+/// twice while half of the places are queued, which may be an eighth of the records.
 const RECORDS_A_PLACE: usize = 16;
 
 impl Oldest {
-    /// Returns the slot with the oldest mark, other than `except`, and forgets it: the caller has
-    /// to free it.
+    /// Returns the slot with the oldest mark other than `except`, and removes it from the queue:
+    /// the caller has to release it.
     pub(super) fn next<T: Moment>(
         &mut self,
         slots: &mut Slab<T>,
@@ -91,24 +89,23 @@ impl Oldest {
         Candidates { slots: &self.queue, cut: self.cut }
     }
 
-    /// Forgets all of the queue but the first `left`. O(1).
+    /// Removes all but the first `left` of the queue. O(1).
     pub(super) fn leave(&mut self, left: u32) {
         self.queue.truncate(left as usize);
     }
 
-    /// Returns how many bytes the queue and what fills it take. O(1).
     pub(super) fn bytes(&self) -> usize {
         self.queue.capacity() * size_of::<u32>()
             + self.found.slots.capacity() * size_of::<u32>()
             + self.scan.bytes()
     }
 
-    /// Forgets the queue, because every mark has changed or gone.
+    /// Empties the queue and the buckets: every mark or slot number has changed.
     pub(super) fn forget(&mut self) {
         *self = Self::default();
     }
 
-    /// Queues the next batch; false if all slots are queued. All marks are below `stamp` or free.
+    /// Queues the next batch; returns false if there is none. All marks are below `stamp` or free.
     #[cold]
     #[inline(never)]
     fn refill<T: Moment>(&mut self, slots: &Slab<T>, stamp: u32) -> bool {
@@ -139,17 +136,17 @@ impl Oldest {
         true
     }
 
-    /// Sorts the next batch into the empty queue; false if there is none left.
+    /// Sorts the next batch into the empty queue; returns false if none is left.
     fn sort_batch<T: Moment>(&mut self, slots: &Slab<T>) -> bool {
         let mut batch: Vec<u64> = Vec::new();
-        // Entries that came one after the other and were not used need not be sorted.
+        // Entries that were added in order and not used since are sorted already.
         let mut is_sorted = true;
         let mut last = None;
         let all = if slots.extent() <= ALL_BELOW { slots.extent() as usize } else { 0 };
         for place in self.places..all.max(self.found.slots.len()) {
-            // A small table has no places: each slot is its own.
+            // A small table has no buckets: its slots are read in order.
             let slot = self.found.slots.get(place).copied().unwrap_or(place as u32);
-            // One that was used, freed or taken since has a later mark now.
+            // A slot that was used, released or claimed since has a later mark now.
             let mark = slots.records().get(slot as usize).map_or(FREE, |record| record.mark);
             let bucket = self.found.bucket_of(mark);
             if bucket.is_some() {
@@ -172,12 +169,8 @@ impl Oldest {
         newest.is_some()
     }
 
-    /// Checks that the queue holds, in order, every slot whose mark is not above the cut, and that
-    /// the places left hold all others that the last scan has found.
-    ///
-    /// # Panics
-    ///
-    /// Panics if they do not.
+    /// Checks that the queue has every slot with a mark up to the cut, in order, and that the
+    /// places left have all others that the last scan has found.
     #[cfg(any(test, debug_assertions))]
     pub(super) fn validate<T: Moment>(&self, slots: &Slab<T>) {
         let held = |from: u32, until: u32| {

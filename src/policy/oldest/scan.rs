@@ -1,60 +1,57 @@
-//! A look at all records in small steps: which slots have the oldest marks, sorted coarsely.
+//! Finds the slots with the oldest marks in small steps, and sorts them into buckets.
 //!
-//! It counts marks in a histogram, finds the mark below which enough slots are, and goes over the
-//! records again to put those slots into buckets. Marks change meanwhile, but only to stamps drawn
-//! after the scan began, which it does not look for: no slot is missed, and no bucket gets more
-//! slots than were counted.
+//! The first pass over the records counts marks in a histogram, which gives the mark below which
+//! there are enough slots. The second pass puts those slots into buckets. Marks that change
+//! meanwhile get stamps from after the start of the scan, which it ignores: no slot is missed, and
+//! no bucket gets more slots than were counted.
 
 use alloc::vec::Vec;
 
 use crate::index::{Moment, NO_SLOT, Slab};
 
-/// There is a bucket for so many of the slots that are wanted, as a power of two.
+/// There is one bucket for this many wanted slots, as a power of two.
 const SLOTS_A_BUCKET_BITS: u32 = 6;
-/// The most buckets there are, as a power of two.
+/// The maximum number of buckets, as a power of two.
 const BUCKET_BITS_MAX: u32 = 12;
 
-/// Slots in buckets of rising marks; a bucket has no order of its own.
-#[derive(Debug, Default)]
+/// Slots in buckets by ascending marks; within a bucket they are unsorted.
+#[derive(Debug, Clone, Default)]
 pub(super) struct Buckets {
-    /// The slots, bucket by bucket, with [`NO_SLOT`] where a bucket was not filled.
+    /// The slots, bucket by bucket. An unused place has [`NO_SLOT`].
     pub(super) slots: Vec<u32>,
-    /// The first mark that was looked for.
+    /// The lowest mark that was searched for.
     pub(super) from: u32,
-    /// All slots with marks from there to below this were found.
+    /// All slots with marks from `from` to below this were found.
     pub(super) until: u32,
-    /// How far what a mark is past the first is shifted to find its bucket.
+    /// The bucket of a mark is its distance from `from`, shifted right by this.
     pub(super) shift: u32,
 }
 
-/// How far a scan is.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
-enum Phase {
-    /// It has not begun, or what it found was taken.
+enum ScanPhase {
+    /// No scan is running.
     #[default]
     Idle,
     Counting,
     Collecting,
 }
 
-/// A scan, under way or not.
-#[derive(Debug, Default)]
-pub(super) struct Scan {
-    /// What it has found once it is done.
+#[derive(Debug, Clone, Default)]
+pub(super) struct MarkScan {
+    /// The result, complete when the scan is.
     pub(super) found: Buckets,
-    /// While counting, how many marks each bucket has; then, where its next slot goes.
+    /// First the number of marks in each bucket; then the place of its next slot.
     buckets: Vec<u32>,
     wanted: u32,
-    /// The next record.
     at: usize,
-    phase: Phase,
+    phase: ScanPhase,
 }
 
-impl Scan {
-    /// Begins, unless it has, to look for the `wanted` slots with the oldest marks that are not
-    /// below `from`, but below `stamp`; whether it had not.
+impl MarkScan {
+    /// Starts a search for the `wanted` slots with the oldest marks from `from` to below `stamp`.
+    /// Returns false if a scan is running already.
     pub(super) fn begin(&mut self, from: u32, stamp: u32, wanted: u32) -> bool {
-        if self.phase != Phase::Idle {
+        if self.phase != ScanPhase::Idle {
             return false;
         }
         let bits = u32::BITS - (wanted >> SLOTS_A_BUCKET_BITS).leading_zeros();
@@ -64,11 +61,11 @@ impl Scan {
         self.wanted = wanted;
         self.buckets.clear();
         self.buckets.resize(((stamp - from) >> shift) as usize + 1, 0);
-        (self.at, self.phase) = (0, Phase::Counting);
+        (self.at, self.phase) = (0, ScanPhase::Counting);
         true
     }
 
-    /// Looks at the next `records`; whether that was all there is to do. O(records).
+    /// Reads the next `records`; returns whether the scan is complete. O(records).
     pub(super) fn step<T: Moment>(&mut self, slots: &Slab<T>, records: usize) -> bool {
         let all = slots.records();
         let start = self.at;
@@ -76,7 +73,7 @@ impl Scan {
         for (slot, record) in (start as u32..).zip(&all[start..self.at]) {
             let Some(bucket) = self.found.bucket_of(record.mark) else { continue };
             let bucket = &mut self.buckets[bucket as usize];
-            if self.phase == Phase::Collecting {
+            if self.phase == ScanPhase::Collecting {
                 self.found.slots[*bucket as usize] = slot;
             }
             *bucket += 1;
@@ -84,35 +81,34 @@ impl Scan {
         if self.at < all.len() {
             return false;
         }
-        let is_done = self.phase == Phase::Collecting;
+        let is_done = self.phase == ScanPhase::Collecting;
         if !is_done {
             self.cut();
         }
         is_done
     }
 
-    /// Swaps what a finished scan has found for `used`, whose memory the next one takes.
+    /// Swaps the result of a complete scan for `used`, whose memory the next scan reuses.
     pub(super) fn finish(&mut self, used: &mut Buckets) {
         core::mem::swap(&mut self.found, used);
-        self.phase = Phase::Idle;
+        self.phase = ScanPhase::Idle;
     }
 
-    /// Returns how many records it has looked at, each twice in the end.
+    /// Returns how many records were read; in the end each is read twice.
     #[cfg(test)]
     pub(super) fn looked<T: Moment>(&self, slots: &Slab<T>) -> usize {
         match self.phase {
-            Phase::Idle => 0,
-            Phase::Counting => self.at,
-            Phase::Collecting => self.at + slots.records().len(),
+            ScanPhase::Idle => 0,
+            ScanPhase::Counting => self.at,
+            ScanPhase::Collecting => self.at + slots.records().len(),
         }
     }
 
-    /// Returns how many bytes it takes. O(1).
     pub(super) fn bytes(&self) -> usize {
         (self.found.slots.capacity() + self.buckets.capacity()) * size_of::<u32>()
     }
 
-    /// Finds how many buckets hold as many slots as are wanted, and makes room for them.
+    /// Finds how many buckets have as many slots as are wanted, and allocates their places.
     fn cut(&mut self) {
         let (mut counted, mut ends) = (0, self.found.from);
         for count in &mut self.buckets {
@@ -125,19 +121,19 @@ impl Scan {
         }
         self.found.slots.clear();
         self.found.slots.resize(counted as usize, NO_SLOT);
-        (self.at, self.phase) = (0, Phase::Collecting);
+        (self.at, self.phase) = (0, ScanPhase::Collecting);
     }
 }
 
 impl Buckets {
-    /// Says that all slots with marks below `until`, and not below the last one, are found without
-    /// a look at them, in one bucket; whether there is none.
+    /// Covers all marks from the last `until` to below the new one with a single bucket, without a
+    /// scan. Returns whether there are none.
     pub(super) fn take_all(&mut self, until: u32) -> bool {
         (self.from, self.until, self.shift) = (self.until, until, u32::BITS - 1);
         self.from == until
     }
 
-    /// Returns the bucket of a mark, `None` if it was not looked for. O(1).
+    /// Returns the bucket of a mark; `None` if the mark is not covered. O(1).
     pub(super) fn bucket_of(&self, mark: u32) -> Option<u32> {
         let offset = mark.wrapping_sub(self.from);
         (offset < self.until - self.from).then_some(offset >> self.shift)

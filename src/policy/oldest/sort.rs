@@ -1,9 +1,9 @@
-//! Pairs of a mark and a slot, sorted by mark.
+//! Sorts pairs of a mark and a slot by mark.
 
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// Sorts `mark << 32 | slot` by mark, ascending: a radix sort of as many bytes as differ.
+/// Sorts `mark << 32 | slot` by mark, ascending: a radix sort that skips bytes without differences.
 pub(crate) fn sort_by_mark(pairs: &mut Vec<u64>) {
     let Some(&first) = pairs.first() else { return };
     let differing = pairs.iter().fold(0, |bits, pair| bits | (pair ^ first));

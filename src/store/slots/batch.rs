@@ -1,7 +1,7 @@
 //! What is done with slots and their policy in one go, compiled for each policy.
 
 use crate::index::{Moment, NO_SLOT, Slab};
-use crate::policy::{Newcomer, Policies, Policy, Visitor};
+use crate::policy::{NewEntry, Policies, Policy, Visitor};
 
 use super::super::removal::{Removal, RemovalReason};
 use super::Slots;
@@ -11,19 +11,20 @@ impl<T: Moment, P: Policies> Slots<T, P> {
     /// counts the hits. O(1) each.
     pub fn touch_all(&mut self, slots: &[u32], stamp: u32) {
         self.stats.hits += slots.len() as u64;
-        self.policy.welcome(Used { slab: &mut self.slab, slots, stamp });
+        self.policy.welcome(RecordUses { slab: &mut self.slab, slots, stamp });
     }
 
     /// Whether one entry has to go for a new one of this `weight`, and nothing is weighed. O(1).
+    #[inline]
     pub(super) fn is_only_full(&self, weight: u64) -> bool {
         self.slab.len() == self.capacity.entries && weight == 0 && self.slab.is_weightless()
     }
 
     /// Gives the slot of the entry that has to go to a new one, and reports it; `None` if the
     /// policy does not admit the new one. Amortised O(1).
-    pub(super) fn take_over(&mut self, newcomer: Newcomer, now: T, deadline: T) -> Option<u32> {
-        let passing = Passing { slab: &mut self.slab, newcomer, deadline };
-        let Left { slot, deadline: died, hash } = self.policy.welcome(passing)?;
+    pub(super) fn take_over(&mut self, newcomer: NewEntry, now: T, deadline: T) -> Option<u32> {
+        let passing = ReplaceVictim { slab: &mut self.slab, newcomer, deadline };
+        let Victim { slot, deadline: died, hash } = self.policy.welcome(passing)?;
         self.report(slot, hash, died <= now);
         self.expiry.note(deadline);
         Some(slot)
@@ -43,13 +44,13 @@ impl<T: Moment, P: Policies> Slots<T, P> {
 }
 
 /// Entries that were used, in their order, the first one at `stamp`.
-struct Used<'a, T> {
+struct RecordUses<'a, T> {
     slab: &'a mut Slab<T>,
     slots: &'a [u32],
     stamp: u32,
 }
 
-impl<T: Moment> Visitor<T> for Used<'_, T> {
+impl<T: Moment> Visitor<T> for RecordUses<'_, T> {
     type Answer = ();
 
     fn visit<P: Policy<T> + ?Sized>(self, policy: &mut P) {
@@ -60,30 +61,30 @@ impl<T: Moment> Visitor<T> for Used<'_, T> {
 }
 
 /// A new entry that takes over the slot of the one that has to go.
-struct Passing<'a, T> {
+struct ReplaceVictim<'a, T> {
     slab: &'a mut Slab<T>,
-    newcomer: Newcomer,
+    newcomer: NewEntry,
     deadline: T,
 }
 
 /// What there was to know of the entry that went.
-struct Left<T> {
+struct Victim<T> {
     slot: u32,
     deadline: T,
     hash: u32,
 }
 
-impl<T: Moment> Visitor<T> for Passing<'_, T> {
+impl<T: Moment> Visitor<T> for ReplaceVictim<'_, T> {
     /// `None` if the policy does not admit the new entry.
-    type Answer = Option<Left<T>>;
+    type Answer = Option<Victim<T>>;
 
-    fn visit<P: Policy<T> + ?Sized>(self, policy: &mut P) -> Option<Left<T>> {
+    fn visit<P: Policy<T> + ?Sized>(self, policy: &mut P) -> Option<Victim<T>> {
         let Self { slab, newcomer, deadline } = self;
         if !policy.admit(slab, newcomer) {
             return None;
         }
         let slot = policy.victim(slab, NO_SLOT, newcomer.stamp)?;
-        let left = Left { slot, deadline: slab.deadline(slot), hash: slab.hash(slot) };
+        let left = Victim { slot, deadline: slab.deadline(slot), hash: slab.hash(slot) };
         policy.on_release(slab, slot);
         slab.pass_on(slot, newcomer.stamp, deadline, newcomer.hash);
         policy.on_claim(slab, slot, newcomer.stamp);

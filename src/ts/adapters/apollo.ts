@@ -1,13 +1,13 @@
-/** Apollo's `KeyValueCache`: for `ApolloServer`'s option `cache`. */
+/** An adapter for Apollo Server's option `cache`, which takes a `KeyValueCache`. */
 
 import type { CacheLike } from './cache-like.js';
 
-/** How Apollo says how long: seconds, `null` for ever. */
+/** Apollo's options of `set`. The TTL is in seconds; `null`: no limit. */
 export interface ApolloSetOptions {
   ttl?: number | null;
 }
 
-/** What {@link apolloCache} returns: Apollo's `KeyValueCache<string>`. */
+/** Result of {@link apolloCache}: Apollo's `KeyValueCache<string>`. */
 export interface ApolloCache {
   get(key: string): Promise<string | undefined>;
   set(key: string, value: string, options?: ApolloSetOptions): Promise<void>;
@@ -15,13 +15,13 @@ export interface ApolloCache {
 }
 
 /**
- * Returns a cache for Apollo that keeps its texts in `cache`.
+ * Returns a cache for Apollo that stores its texts in `cache`.
  *
  * ```ts
  * const server = new ApolloServer({ typeDefs, resolvers, cache: apolloCache(new TTLCache()) });
  * ```
  *
- * Without a TTL the cache's `defaultTtl` counts; `null` is for ever, where the cache allows that.
+ * Without a TTL the cache's `defaultTtl` applies. `null` means no limit, if the cache allows that.
  */
 export function apolloCache(cache: CacheLike<string>): ApolloCache {
   return {

@@ -1,25 +1,25 @@
 /**
- * What the adapters ask of a cache: what `TTLCache` and `DistributedCache` have in common.
+ * The methods of a cache that the adapters use; `TTLCache` and `DistributedCache` have them.
  *
- * An adapter is given the cache rather than its options, so that it holds no engine of its own, and
- * whoever wants a cluster below another's interface gives a `DistributedCache`.
+ * An adapter takes a cache rather than options. So it contains no cache of its own and works with
+ * both classes.
  */
 
-/** A cache to adapt. */
+/** A cache for an adapter. */
 export interface CacheLike<V> {
   get(key: string): Promise<V | undefined>;
-  /** `ttl` is in milliseconds; without one the cache's own default counts. */
+  /** `ttl` is in milliseconds; without one the cache's default applies. */
   set(key: string, value: V, ttl?: number): Promise<boolean>;
   has(key: string): Promise<boolean>;
   delete(key: string): Promise<boolean>;
   clear(): Promise<void>;
   getMany?(keys: Iterable<string>): Promise<Map<string, V | undefined>>;
   deleteMany?(keys: Iterable<string>): Promise<number>;
-  /** Nodes do not list their keys: a `DistributedCache` has none of this. */
+  /** Missing in `DistributedCache`, because nodes do not list their keys. */
   keys?(): AsyncIterable<string>;
 }
 
-/** Returns the keys that begin with `start`. */
+/** Returns the keys with the prefix `start`. */
 export async function keysBelow(cache: CacheLike<unknown>, start: string): Promise<string[]> {
   if (cache.keys === undefined) {
     throw new TypeError('this cache does not list its keys; give a TTLCache');
@@ -33,7 +33,7 @@ export async function keysBelow(cache: CacheLike<unknown>, start: string): Promi
   return keys;
 }
 
-/** Removes the keys that begin with `start`, and all of them if that is empty. */
+/** Removes the keys with the prefix `start`; all keys if it is empty. */
 export async function clearBelow(cache: CacheLike<unknown>, start: string): Promise<void> {
   if (start === '') {
     await cache.clear();

@@ -1,10 +1,8 @@
 /**
- * The response cache around the handlers of a Fastify app.
- *
- * It is asked when all hooks before the handler have let a request pass, so whoever may not see a
- * response does not get the stored one either. What is not there is asked of the handler, by the
- * request itself: its reply is taken in `onSend`, and what the cache makes of it is sent. Only what
- * has no request of its own, such as renewing a stale response that was served, goes by `inject`.
+ * A response cache for the routes of a Fastify app. It runs after the hooks before the handler, so
+ * clients that these refuse get no stored response. Otherwise the handler runs, and `onSend` passes
+ * its reply to the cache, which returns the response to send. The cache's own requests, such as the
+ * renewal of a stale response, use `inject`.
  */
 
 import type { ResponseCacheLike } from './hono.js';
@@ -13,7 +11,7 @@ import { dropOwn, namesOf } from './own-fields.js';
 type RequestFields = Record<string, string | string[] | undefined>;
 type Fields = Record<string, number | string | string[] | undefined>;
 
-/** What the plugin asks of a request of Fastify. */
+/** The part of a Fastify request that the plugin uses. */
 export interface FastifyRequestLike {
   readonly method: string;
   readonly url: string;
@@ -26,7 +24,7 @@ export interface FastifyRequestLike {
   };
 }
 
-/** What the plugin asks of a reply of Fastify. */
+/** The part of a Fastify reply that the plugin uses. */
 export interface FastifyReplyLike {
   readonly statusCode: number;
   readonly raw: { once(event: 'close', listener: () => void): unknown };
@@ -37,7 +35,7 @@ export interface FastifyReplyLike {
   send(body?: unknown): unknown;
 }
 
-/** What the plugin asks of a Fastify app. */
+/** The part of a Fastify app that the plugin uses. */
 export interface FastifyLike {
   addHook(name: 'onRoute', hook: (route: { preHandler?: unknown }) => void): unknown;
   addHook(name: 'onRequest', hook: (request: FastifyRequestLike) => Promise<unknown>): unknown;
@@ -57,39 +55,39 @@ export interface FastifyLike {
   }): PromiseLike<unknown>;
 }
 
-/** The options of {@link responseCache}. */
+/** Options of {@link responseCache}. */
 export interface FastifyCacheOptions {
-  /** What `createCache` of `tidecache/http` returns. */
+  /** The result of `createCache` of `tidecache/http`. */
   cache: ResponseCacheLike;
 }
 
-/** A request whose handler answers the cache. */
+/** A request whose handler's reply goes to the cache. */
 interface Run {
-  /** Gives the cache what the handler has said. */
+  /** Passes the handler's response to the cache. */
   tell(response: Response): void;
-  /** What the cache makes of it for the client; there is none for a request of the cache's own. */
+  /** The cache's response for the client; missing in requests of the cache itself. */
   readonly answer?: Promise<Response>;
-  /** The fields that the cache has changed, as they were. */
+  /** Original values of the request fields that the cache has changed. */
   readonly before?: RequestFields;
-  /** What hooks have set for the reply before the handler's turn: it is this request's own. */
+  /** Reply fields that hooks set before the handler. They belong to this request only. */
   readonly own?: Headers;
-  /** What there was when the handler had answered, before hooks of its reply. */
+  /** Reply fields when the handler had answered, before `onSend` hooks. */
   said?: Headers;
 }
 
 const MARK = 'tidecache-inject';
 
 /**
- * A plugin of Fastify that answers GET from a cache.
+ * A Fastify plugin that answers GET requests from a cache.
  *
  * ```ts
  * await app.register(responseCache, { cache: createCache({ shared: true, storage: 'memory' }) });
  * ```
  *
- * Register it with `await`, before the routes that it is for and after plugins that add hooks to
- * routes: all hooks before a handler run for each request, also for those that the cache answers.
- * Responses say by `Cache-Control` what may be kept. Give the cache `shared: true` if it serves
- * more than one user.
+ * Register it with `await`, before the routes that it shall cache and after plugins that add hooks
+ * to routes. Hooks before the handler run for each request, also if the cache answers it.
+ * `Cache-Control` of a response determines whether it is stored. Set `shared: true` if the cache
+ * serves more than one user.
  */
 export async function responseCache(
   app: FastifyLike,
@@ -107,7 +105,7 @@ export async function responseCache(
       return undefined;
     }
     const url = urlOf(request);
-    // An upgrade is a GET, too.
+    // An upgrade is a GET request, too.
     if (request.method !== 'GET' || request.headers['upgrade'] !== undefined || url === undefined) {
       return undefined;
     }
@@ -149,17 +147,17 @@ export async function responseCache(
   });
 }
 
-// Its hooks are for the whole app, not for what is registered inside the plugin.
+// Makes the hooks apply to the whole app, not only to routes inside the plugin.
 Object.assign(responseCache, { [Symbol.for('skip-override')]: true });
 
-/** A request that the cache is asked for. */
+/** A request that the cache may answer. */
 interface Asked {
   readonly request: FastifyRequestLike;
   readonly reply: FastifyReplyLike;
   readonly url: string;
 }
 
-/** Resolves with what is stored, or with nothing when it is the handler's turn. */
+/** Resolves with the cache's response, or with `undefined` if the handler has to run. */
 function answerOf(
   cache: ResponseCacheLike,
   calls: Calls,
@@ -173,7 +171,8 @@ function answerOf(
     let isDecided = false;
     const ask = async (input: Request | string | URL): Promise<Response> => {
       const asked = new Request(input);
-      // A stale response is there before the call that renews it, by less than this.
+      // If a stale response is served, the cache returns it within this time after the call that
+      // renews it.
       await new Promise<void>((next) => setImmediate(next));
       if (isDecided || raw.socket.destroyed) {
         return calls.make(asked, request, remoteAddress);
@@ -183,7 +182,7 @@ function answerOf(
         const before = setConditions(raw.headers, asked.headers);
         begin(runs, request, reply, { tell, answer, before });
         reply.raw.once('close', () => {
-          // Others who wait for this response have to ask themselves.
+          // Other requests that wait for this response have to ask themselves.
           if (runs.delete(request)) {
             leaving.abort();
             fail(leaving.signal.reason as Error);
@@ -203,7 +202,9 @@ function answerOf(
   });
 }
 
-/** Has the handler answer the cache, and notes which fields are there before and after it. */
+/**
+ * Makes the handler's reply go to the cache, and records the fields before and after the handler.
+ */
 function begin(
   runs: WeakMap<FastifyRequestLike, Run>,
   request: FastifyRequestLike,
@@ -219,7 +220,7 @@ function begin(
   runs.set(request, run);
 }
 
-/** The cache's own requests, which come without a client and with a mark that nobody can guess. */
+/** Requests of the cache itself. They have no client and are identified by a random header. */
 class Calls {
   readonly #app: FastifyLike;
   readonly #coming = new Map<unknown, Run & { readonly encrypted: boolean }>();
@@ -228,7 +229,7 @@ class Calls {
     this.#app = app;
   }
 
-  /** Asks the app once more, in the name of the client who has asked. */
+  /** Sends a request to the app on behalf of the client. */
   make(
     asked: Request,
     { url, host }: FastifyRequestLike,
@@ -244,14 +245,14 @@ class Calls {
       Object.assign(headers, { host, [MARK]: mark });
       const end = (): void => {
         this.#coming.delete(mark);
-        // Nothing has, if it was told. What a hook says to one client is not for others.
+        // No effect if the handler has answered. A hook's answer to one client is not for others.
         fail(new Error('a hook has answered in place of the handler'));
       };
       this.#app.inject({ method: 'GET', url, headers, remoteAddress }).then(end, end);
     });
   }
 
-  /** Gives a call the kind of socket that the client has, for which `inject` has no option. */
+  /** Sets whether the connection is encrypted, for which `inject` has no option. */
   dress(mark: unknown, socket: object): void {
     const call = this.#coming.get(mark);
     if (call !== undefined) {
@@ -259,7 +260,7 @@ class Calls {
     }
   }
 
-  /** Returns a call that has come to its handler. */
+  /** Returns the call of a request that has reached its handler. */
   take(mark: unknown): Run | undefined {
     const call = this.#coming.get(mark);
     this.#coming.delete(mark);
@@ -267,7 +268,7 @@ class Calls {
   }
 }
 
-/** Forgets what a write has made invalid, before its client hears of it. */
+/** Removes responses that a write has made invalid, before the client gets its reply. */
 async function forget(
   cache: ResponseCacheLike,
   request: FastifyRequestLike,
@@ -276,12 +277,14 @@ async function forget(
   const url = urlOf(request, false);
   if (url !== undefined && !['GET', 'HEAD', 'OPTIONS', 'TRACE'].includes(request.method)) {
     const said = responseOf(reply, null);
-    // Whatever the method is: `Request` does not take all that Fastify does.
+    // The cache treats all writes alike, and `Request` does not accept all methods of Fastify.
     await cache.fetch(() => Promise.resolve(said))(new Request(url, { method: 'PUT' }));
   }
 }
 
-/** Returns what a response is kept by; nothing where that would name another than was asked for. */
+/**
+ * Returns the URL of a request. With `isExact`, `undefined` if normalising would change the path.
+ */
 function urlOf({ protocol, host, url }: FastifyRequestLike, isExact = true): string | undefined {
   const whole = `${protocol}://${host}${url}`;
   if (host.includes('@') || !URL.canParse(whole)) {
@@ -291,7 +294,7 @@ function urlOf({ protocol, host, url }: FastifyRequestLike, isExact = true): str
   return !isExact || pathname + search === url ? whole : undefined;
 }
 
-/** Gives a request the conditions that the cache asks by; returns what they were. */
+/** Sets the conditional fields of the cache's request. Returns their original values. */
 function setConditions(fields: RequestFields, asked: Headers): RequestFields {
   const changed = ['if-none-match', 'if-modified-since'].filter((name) => asked.has(name));
   const before = Object.fromEntries(changed.map((name) => [name, fields[name]]));
@@ -301,7 +304,7 @@ function setConditions(fields: RequestFields, asked: Headers): RequestFields {
   return before;
 }
 
-/** Makes `response` the reply; resolves with its body, as a stream or whole with its length. */
+/** Copies `response` to the reply. Resolves with its body, as a stream or as a whole. */
 async function fill(
   reply: FastifyReplyLike,
   response: Response,
@@ -318,11 +321,11 @@ async function fill(
   return body.byteLength === 0 ? null : Buffer.from(body);
 }
 
-/** Returns the fields of one hop's message that are for the next, too. */
+/** Returns the fields of a message without those that concern only one connection. */
 function headersOf(fields: Fields): Headers {
   const headers = new Headers();
   for (const [name, value] of Object.entries(fields)) {
-    // HTTP/2 has the request's line and host among the fields, behind colons.
+    // HTTP/2 has pseudo-fields such as `:path`.
     if (value !== undefined && !HOP.has(name) && !name.startsWith(':')) {
       for (const one of Array.isArray(value) ? value : [String(value)]) {
         headers.append(name, one);
@@ -332,7 +335,7 @@ function headersOf(fields: Fields): Headers {
   return headers;
 }
 
-/** Returns what a handler has said as the cache takes it. */
+/** Returns a reply as a `Response` for the cache. */
 function responseOf(reply: FastifyReplyLike, payload: unknown): Response {
   const { statusCode: status } = reply;
   const isEmpty = status === 204 || status === 205 || status === 304 || payload === undefined;
@@ -343,7 +346,7 @@ function responseOf(reply: FastifyReplyLike, payload: unknown): Response {
   });
 }
 
-/** Node's streams and the web's. */
+/** Whether a body is a stream of Node or of the web. */
 function isStream(payload: unknown): payload is AsyncIterable<Uint8Array | string> {
   return typeof payload === 'object' && payload !== null && Symbol.asyncIterator in payload;
 }
@@ -356,6 +359,6 @@ async function* bytesOf(stream: AsyncIterable<Uint8Array | string>): AsyncGenera
 
 const HOP = new Set(['connection', 'keep-alive', 'transfer-encoding', 'te', 'trailer', 'upgrade']);
 
-// This package knows no types of Node.
+// The package has no dependency on Node's types.
 declare const Buffer: { from(bytes: ArrayBuffer): Uint8Array };
 declare function setImmediate(work: () => void): unknown;

@@ -1,59 +1,57 @@
 /**
- * The response cache in front of a Hono app.
- *
- * The cache asks the app as it would ask an origin: conditionally, once for many who wait, and
- * again in the background when a stale response was served. So the app is called with the cache's
- * own request, and the middleware lets that one pass. What outer middleware says there is said to
- * the cache: it is not stored, and each client gets what it says to him.
+ * A response cache for a Hono app. The cache sends its own requests to the app, as to an origin:
+ * conditional ones, one for many clients, or one in the background to renew a stale response. The
+ * middleware passes these on. Fields that outer middleware adds to their responses are not stored;
+ * each client gets those of its own request.
  */
 
 import { dropOwn, namesOf } from './own-fields.js';
 
-/** A cache of responses: what `createCache` of `tidecache/http` returns. */
+/** A response cache: the result of `createCache` of `tidecache/http`. */
 export interface ResponseCacheLike {
   fetch(
     network: (input: Request | string | URL) => Promise<Response>,
   ): (input: Request) => Promise<Response>;
 }
 
-/** What the middleware asks of a context of Hono. */
+/** The part of a Hono context that the middleware uses. */
 export interface HonoContext {
   readonly req: { readonly raw: Request };
   readonly env: unknown;
-  /** Throws where the platform has none. */
+  /** Throws on platforms without one. */
   readonly executionCtx: unknown;
   res: Response;
-  /** Returns a response with the fields that are set so far. */
+  /** Returns a response with the fields that were set so far. */
   body?(data: null): Response;
 }
 
-/** The fields before and after what the cache stands in front of. */
+/** The response fields before and after the handlers that the cache covers. */
 type Moments = readonly [before: Headers, after: Headers];
 
-/** What the middleware asks of a Hono app. */
+/** The part of a Hono app that the middleware uses. */
 export interface HonoApp {
   fetch(request: Request, env?: never, executionCtx?: never): Response | Promise<Response>;
 }
 
-/** A middleware of Hono. */
+/** A Hono middleware. */
 export type HonoMiddleware = (
   context: HonoContext,
   next: () => Promise<void>,
 ) => Promise<Response | void>;
 
 /**
- * Returns a middleware that answers from `cache`, and asks `app` for what is not there.
+ * Returns a middleware that answers from `cache`, which gets missing responses from `app`.
  *
  * ```ts
  * const app = new Hono();
  * app.use(responseCache(app, createCache({ shared: true, storage: 'memory' })));
  * ```
  *
- * `app` is the one that requests come to, also where the middleware is used by one that is mounted
- * in it. Responses say by `Cache-Control` what may be kept. Give the cache `shared: true` if it
- * serves more than one user. Middleware that was added before runs for the request and once more
- * for each call of the app by the cache; what comes after does not run for a stored response.
- * Fields of the former, such as cookies and permissions of CORS, are each request's own.
+ * `app` is the outermost app, even if a mounted one uses the middleware. `Cache-Control` of a
+ * response determines whether it is stored. Set `shared: true` if the cache serves more than one
+ * user. Middleware that was added before this one runs for each request, and again for each request
+ * of the cache. Its fields, such as cookies and CORS headers, are not stored. Middleware that was
+ * added later does not run for stored responses.
  */
 export function responseCache(app: HonoApp, cache: ResponseCacheLike): HonoMiddleware {
   const passing = new WeakMap<Request, Moments | undefined>();
@@ -70,7 +68,7 @@ export function responseCache(app: HonoApp, cache: ResponseCacheLike): HonoMiddl
       passing.set(own, undefined);
       const said = await app.fetch(own, context.env as never, executionOf(context) as never);
       const moments = passing.get(own);
-      // Nobody can make an upgrade anew.
+      // A response to an upgrade cannot be copied.
       if (moments === undefined || said.status < 200) {
         return said;
       }
@@ -83,9 +81,9 @@ export function responseCache(app: HonoApp, cache: ResponseCacheLike): HonoMiddl
 }
 
 /**
- * Returns a response with the cookies and the `Vary` that are set for this request already. Hono
- * adds the rest of `own`, in place of what the response says: of that, only what it does not say is
- * left there.
+ * Returns a response with the cookies and the `Vary` that were already set for this request. Hono
+ * then adds the fields of `own`, which would replace those of the response, so these are removed
+ * from `own`.
  */
 function withOwn(response: Response, own: Headers): Response {
   if (response.status < 200) {

@@ -1,21 +1,21 @@
 /**
- * A store for Keyv 5, and so for everything that takes one, such as cache-manager 7.
+ * A store for Keyv 5 and for libraries that use Keyv, such as cache-manager 7.
  *
- * Keyv puts its namespace before each key by itself; the store needs it only to clear that. Keyv
- * tells a store of its namespace once, and not who asks to clear.
+ * Keyv adds its namespace to each key; the store needs it only for `clear`. Keyv sets the namespace
+ * once, and does not say which Keyv calls `clear`.
  */
 
-import { warnOnce } from '../warning.js';
+import { warnOnce } from '../base/warning.js';
 import { keysBelow, type CacheLike } from './cache-like.js';
 
-/** A pair as Keyv sets several. */
+/** An item of Keyv's `setMany`. */
 export interface KeyvPair {
   key: string;
   value: unknown;
   ttl?: number;
 }
 
-/** What {@link keyvStore} returns: Keyv's `KeyvStoreAdapter`. */
+/** Result of {@link keyvStore}: Keyv's `KeyvStoreAdapter`. */
 export interface KeyvStore {
   opts: Record<string, unknown>;
   namespace?: string | undefined;
@@ -29,7 +29,7 @@ export interface KeyvStore {
   deleteMany(keys: string[]): Promise<boolean>;
   clear(): Promise<void>;
   disconnect(): Promise<void>;
-  /** Yields keys, with their namespace, and what Keyv has stored. */
+  /** Yields keys with their namespace, and the values that Keyv has stored. */
   iterator<Value>(
     namespace?: string,
   ): AsyncGenerator<(string | Awaited<Value> | undefined)[], void>;
@@ -37,25 +37,25 @@ export interface KeyvStore {
 }
 
 /**
- * Returns a store that keeps what Keyv gives it in `cache`.
+ * Returns a store for Keyv that uses `cache`.
  *
  * ```ts
  * const keyv = new Keyv({ store: keyvStore(new TTLCache({ maxSize: 10_000 })) });
  * ```
  *
- * A `set` without a TTL has the cache's `defaultTtl`. The end of Keyv's connection is not the end
- * of the cache, which is the caller's. Give each Keyv a store of its own, over one cache or more:
- * `clear` empties the namespaces of all who have this one.
+ * A `set` without a TTL gets the cache's `defaultTtl`. `disconnect` does not close the cache. Give
+ * each Keyv a store of its own, even over the same cache: `clear` removes the entries of all Keyvs
+ * that share a store.
  */
 export function keyvStore(cache: CacheLike<unknown>): KeyvStore {
   const spaces = new Spaces(cache);
   const put = (key: string, value: unknown, ttl?: number): Promise<boolean> => {
     spaces.note(key);
-    // Keyv has 0 for none.
+    // Keyv uses 0 for no TTL.
     return ttl ? cache.set(key, value, ttl) : cache.set(key, value);
   };
   const store: KeyvStore = {
-    // Keyv looks for both to see whether it knows how to list the keys.
+    // Keyv requires both for stores that can list their keys.
     opts: { dialect: 'tidecache', url: '' },
     get namespace() {
       return spaces.last;
@@ -113,7 +113,7 @@ export function keyvStore(cache: CacheLike<unknown>): KeyvStore {
         }
       }
     },
-    // A cache tells of its errors by itself; but each Keyv that has this store asks.
+    // A cache reports its errors itself. Each Keyv calls this once, so the calls count the Keyvs.
     on: (event) => {
       spaces.keyvs += event === 'error' ? 1 : 0;
       return store;
@@ -122,14 +122,17 @@ export function keyvStore(cache: CacheLike<unknown>): KeyvStore {
   return store;
 }
 
-/** The namespaces of all Keyvs over a cache: a key of `a` may begin as those of `a:b` do. */
+/**
+ * The namespaces of all stores over a cache. They are needed because keys of `a:b` also begin with
+ * `a:`.
+ */
 const known = new WeakMap<object, Set<string>>();
 
-/** The namespaces of those who have one store. */
+/** The namespaces of the Keyvs that share one store. */
 class Spaces {
-  /** How many Keyvs have the store. */
+  /** Number of Keyvs that use the store. */
   keyvs = 0;
-  /** The namespace that was told last. */
+  /** The namespace that was set last. */
   last: string | undefined;
   readonly #all: Set<string>;
   /** `undefined` stands for keys without a namespace. */
@@ -142,7 +145,7 @@ class Spaces {
     this.#canList = cache.keys !== undefined;
   }
 
-  /** Adds the namespace of a Keyv, or changes that of the only one. */
+  /** Adds the namespace of a Keyv. If there is only one Keyv, it replaces the previous one. */
   add(name: string | undefined): void {
     if (this.keyvs < 2) {
       this.#own.clear();
@@ -154,14 +157,14 @@ class Spaces {
     }
   }
 
-  /** Notes a key that is used: with `useKeyPrefix: false` none has a namespace. */
+  /** Detects keys without a namespace, as with `useKeyPrefix: false`. */
   note(key: string): void {
     if (this.last !== undefined && !key.startsWith(`${this.last}:`) && this.of(key) === undefined) {
       this.#own.add(undefined);
     }
   }
 
-  /** Returns the namespace of a key: the longest that fits. */
+  /** Returns the namespace of a key: the longest one that matches. */
   of(key: string): string | undefined {
     for (let at = key.lastIndexOf(':'); at > 0; at = key.lastIndexOf(':', at - 1)) {
       if (this.#all.has(key.slice(0, at))) {
@@ -171,19 +174,19 @@ class Spaces {
     return undefined;
   }
 
-  /** Whether a key belongs to one of those who have the store. */
+  /** Whether a key belongs to a Keyv that uses the store. */
   has(key: string): boolean {
     return this.#own.has(this.of(key));
   }
 
-  /** Whether Keyvs with several namespaces have the store. */
+  /** Whether Keyvs with different namespaces use the store. */
   get isShared(): boolean {
     return this.keyvs > 1 && this.#own.size > 1;
   }
 
   /**
-   * Whether nobody else is known to have keys in the cache, or nobody can tell whose they are and
-   * no Keyv has a namespace: a cluster's other entries are not this one's to clear.
+   * Whether `clear` may clear the whole cache: no other namespaces are known, or there is no
+   * namespace and the cache cannot list its keys.
    */
   get isAll(): boolean {
     const isUnnamed = this.last === undefined && !this.#canList;

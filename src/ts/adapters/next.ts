@@ -1,13 +1,13 @@
 /**
  * A `cacheHandler` for Next.js 16.
  *
- * Next makes one handler for each request, so all handlers of a class share one cache, and when
- * each tag was revalidated. Next itself decides what is stale; what is kept here is kept whole.
+ * Next creates a handler for each request. All handlers of a class share one cache, which also has
+ * the times at which tags were revalidated. Next itself decides which entries are stale.
  */
 
 import type { CacheLike } from './cache-like.js';
 
-/** A value as the cache keeps it: what `set` was given, and when. */
+/** An entry as the cache stores it: the value, and the time of its `set`. */
 export interface NextEntry {
   lastModified: number;
   value: unknown;
@@ -15,23 +15,28 @@ export interface NextEntry {
   cacheControl?: unknown;
 }
 
-/** What Next says of what it looks for or brings. */
+/** Additional arguments that Next passes to `get` and `set`. */
 export interface NextContext {
   tags?: readonly string[];
   softTags?: readonly string[];
   cacheControl?: unknown;
 }
 
-/** What Next makes of {@link nextCacheHandler}'s class. */
+/** An instance of the class that {@link nextCacheHandler} returns. */
 export interface NextCacheHandler {
   get(key: string, context?: NextContext): Promise<NextEntry | null>;
   set(key: string, value: unknown, context?: NextContext): Promise<void>;
+  /**
+   * Has no entry served that is older and has one of the tags. That takes effect at once, also if
+   * `durations` would allow stale entries.
+   */
   revalidateTag(tags: string | readonly string[], durations?: { expire?: number }): Promise<void>;
   resetRequestCache(): void;
 }
 
 /**
- * Returns a class for `cacheHandler` in next.config.js, which names a module like this:
+ * Returns a class for the option `cacheHandler` in next.config.js, which is the path of a module
+ * such as this:
  *
  * ```ts
  * import { TTLCache } from 'tidecache';
@@ -42,9 +47,9 @@ export interface NextCacheHandler {
  * const CacheHandler = nextCacheHandler(cache);
  * ```
  *
- * Set `cacheMaxMemorySize: 0` beside it, so that Next keeps no copy. With a `DistributedCache` all
- * instances share what is kept. The moments at which tags were revalidated are kept in the cache,
- * too, and are read after each entry: under `'lru'` they outlive what they concern.
+ * Also set `cacheMaxMemorySize: 0`, so that Next keeps no copies. With a `DistributedCache` all
+ * instances share the entries. The times at which tags were revalidated are entries, too. They are
+ * read after each entry with the tag, so `'lru'` evicts them later than these.
  */
 export function nextCacheHandler(
   cache: CacheLike<NextEntry | number>,
@@ -84,7 +89,7 @@ export function nextCacheHandler(
     }
 
     resetRequestCache(): void {
-      // Nothing is kept for one request.
+      // There is no cache for single requests.
     }
   };
 }
@@ -92,7 +97,7 @@ export function nextCacheHandler(
 const KEY = 'next:';
 const TAG = 'next-tag:';
 
-/** Returns the tags of a page, which stand in its fields. */
+/** Returns the tags of a page, which are in its headers. */
 function tagsOf(value: unknown): string[] {
   const { headers } = value as { headers?: Record<string, unknown> };
   const tags = headers?.['x-next-cache-tags'];

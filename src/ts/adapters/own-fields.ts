@@ -1,16 +1,15 @@
 /**
- * Fields that middleware gives to each request: session cookies, request ids, what is left of a
- * rate limit, permissions of CORS. They are that request's own, so they are not stored with what
- * the handler has said.
+ * Separates response fields that middleware sets for one request from those of the handler. The
+ * former, such as session cookies, request ids, rate limits and CORS headers, are not stored.
  */
 
-/** Fields that say how a response is kept or read, whoever has set them. */
+/** Fields that concern caching or the body. They are stored, whoever has set them. */
 const OF_THE_RESPONSE =
   /control$|^content-|^cache-|^(age|date|etag|expires|last-modified|location|vary)$/;
 
 /**
- * Removes from a response's fields what was there before its handler ran, and what came after:
- * `before` and `after` are the fields at these moments.
+ * Removes fields from `headers` that were set before or after the handler. `before` and `after` are
+ * the fields at these times.
  */
 export function dropOwn(headers: Headers, before: Headers, after: Headers): void {
   for (const name of namesOf(headers)) {
@@ -31,7 +30,7 @@ export function dropOwn(headers: Headers, before: Headers, after: Headers): void
   }
 }
 
-/** Returns the names of all fields, which may go while they are looked at. */
+/** Returns the names of all fields. It is a copy, so fields may be removed during an iteration. */
 export function namesOf(headers: Headers): ReadonlySet<string> {
   const names = new Set<string>();
   headers.forEach((_, name) => names.add(name));

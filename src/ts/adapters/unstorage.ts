@@ -1,13 +1,13 @@
-/** A driver for unstorage 1, which is what Nitro and Nuxt keep things in. */
+/** A driver for unstorage 1, the storage layer of Nitro and Nuxt. */
 
 import { clearBelow, keysBelow, type CacheLike } from './cache-like.js';
 
-/** What unstorage passes on with a `set`: seconds, as its other drivers have it. */
+/** Options that unstorage passes to `setItem`. The TTL is in seconds, as in its other drivers. */
 export interface UnstorageSetOptions {
   ttl?: number;
 }
 
-/** What {@link unstorageDriver} returns: unstorage's `Driver`. */
+/** Result of {@link unstorageDriver}: unstorage's `Driver`. */
 export interface UnstorageDriver<C> {
   name: string;
   flags: { ttl: boolean };
@@ -23,15 +23,15 @@ export interface UnstorageDriver<C> {
 }
 
 /**
- * Returns a driver that keeps items in `cache`.
+ * Returns a driver that stores items in `cache`.
  *
  * ```ts
  * const storage = createStorage({ driver: unstorageDriver(new TTLCache({ maxSize: 10_000 })) });
  * await storage.setItem('user:ada', { name: 'Ada' }, { ttl: 60 }); // seconds
  * ```
  *
- * Without `ttl` the cache's `defaultTtl` counts. Listing and clearing need a cache that lists its
- * keys. unstorage's `dispose` leaves the cache open: it is the caller's.
+ * Without `ttl` the cache's `defaultTtl` applies. Listing needs a cache with `keys`, and so does
+ * clearing a part. unstorage's `dispose` does not close the cache.
  */
 export function unstorageDriver<C extends CacheLike<unknown>>(cache: C): UnstorageDriver<C> {
   const put = async (key: string, value: unknown, options?: UnstorageSetOptions): Promise<void> => {

@@ -1,53 +1,50 @@
 /**
- * Keys and values in WebAssembly memory, behind the door of `src/js/pairs.rs`.
+ * Keys and values in WebAssembly memory, through the interface of `src/wasm/pairs.rs`.
  *
- * A pair that fits the stage goes in by one call. A larger value is written where it will lie, a
- * piece at a time. Views are looked at anew after every call, since memory may have grown.
+ * A pair that fits into the stage, a buffer in that memory, is stored with one call. A larger value
+ * is copied piece by piece to its place. After each call the views are refreshed, because the
+ * memory may have grown.
  */
 
 import { ByteCore } from '../../../target/wasm/bytes/bytes.js';
-import { CacheError, describe, wrongKey } from '../errors.js';
-import { CacheSerializationError } from '../serialization-error.js';
-import type { PairStore } from '../storage.js';
+import { CacheError, describe, wrongKey } from '../base/errors.js';
+import { CacheSerializationError } from '../base/serialization-error.js';
+import type { PairStore } from '../base/storage.js';
+import {
+  KEY_LENGTH,
+  LENGTH,
+  NO_MEMORY,
+  NO_SLOT,
+  NOTHING,
+  PART,
+  PIECE_HEADER,
+  STAGE,
+  STAGE_BYTES,
+  TAG,
+  VALUE_LENGTH,
+} from '../wasm/numbers/pairs.js';
 import { bytes, refreshViews, words } from './module.js';
 import { bytesOfText, readText, writeText } from './text.js';
 
-/** No slot has this number. */
-const NO_SLOT = 2 ** 32 - 1;
-/** The answer that there is no memory. */
-const NO_MEMORY = NO_SLOT - 1;
-/** The bytes of the stage where nothing needs more, as in `src/js/pairs.rs`. */
-const STAGE = 4096;
-/** What a pair weighs beside its bytes, as in `src/bytes/chunks.rs`. */
-const HEADER = 8;
 /** Longer pairs have no lengths. */
 const LENGTH_MAX = 2 ** 31 - 32;
-
-/** The words of the board, in the order of `Board` in `src/js/pairs.rs`. */
-const STAGE_AT = 0;
-const PART_AT = 1;
-const PART_LENGTH = 2;
-const KEY_LENGTH = 3;
-const VALUE_LENGTH = 4;
-const TAG = 5;
 
 /** What a value was. */
 const IS_BYTES = 0;
 const IS_TEXT = 1;
-const NOTHING = 32;
 
-/** The pairs of one cache. */
+/** The keys and values of one cache. */
 export class BytePairs implements PairStore {
   found: number | undefined;
   readonly #core = new ByteCore(random32(), random32(), random32(), random32());
-  /** Where the board is, counted in words. */
+  /** Position of the board in memory, in units of 4 bytes. */
   readonly #board = this.#core.board() >>> 2;
-  #stageLength = STAGE;
+  #stageLength = STAGE_BYTES;
   /** The lengths and the tag of the pair on the stage. */
   #keyLength = 0;
   #valueLength = 0;
   #tag = 0;
-  /** The value of that pair, if it does not fit the stage. */
+  /** The value of the staged pair, if it does not fit into the stage. */
   #large: Uint8Array | undefined;
 
   find(key: string): number | undefined {
@@ -70,15 +67,15 @@ export class BytePairs implements PairStore {
       throw noMemory(payload);
     }
     this.found = slot === NO_SLOT ? undefined : slot;
-    return payload + HEADER;
+    return payload + PIECE_HEADER;
   }
 
   reserve(weights: readonly number[]): void {
     this.#resize(4 * weights.length);
     refreshViews();
-    const stage = words[this.#board + STAGE_AT]! >>> 2;
+    const stage = words[this.#board + STAGE]! >>> 2;
     weights.forEach((weight, at) => {
-      words[stage + at] = weight - HEADER;
+      words[stage + at] = weight - PIECE_HEADER;
     });
     if (!this.#core.reserve(weights.length)) {
       throw noMemory(weights.reduce((sum, weight) => sum + weight, 0));
@@ -138,7 +135,7 @@ export class BytePairs implements PairStore {
     this.#core.free();
   }
 
-  /** Returns a copy of the value that the board shows. */
+  /** Returns a copy of the value that the board describes. */
   #shown(slot: number): unknown {
     refreshViews();
     const board = this.#board;
@@ -154,10 +151,10 @@ export class BytePairs implements PairStore {
         : value;
   }
 
-  /** Returns `length` bytes of a pair: a view of what the board shows, or a copy of its pieces. */
+  /** Returns `length` bytes of a pair: a view if they are in one piece, else a copy. */
   #read(slot: number, from: number, length: number): Uint8Array {
-    const part = words[this.#board + PART_AT]!;
-    if (words[this.#board + PART_LENGTH]! >= length) {
+    const part = words[this.#board + PART]!;
+    if (words[this.#board + LENGTH]! >= length) {
       return bytes.subarray(part, part + length);
     }
     const whole = new Uint8Array(length);
@@ -167,7 +164,7 @@ export class BytePairs implements PairStore {
     return whole;
   }
 
-  /** Calls `use` with the views of `length` bytes of a pair. */
+  /** Calls `use` with views of `length` bytes of a pair. */
   #eachPart(
     slot: number,
     from: number,
@@ -177,27 +174,27 @@ export class BytePairs implements PairStore {
     for (let at = 0; at < length;) {
       this.#core.look(slot, from + at);
       refreshViews();
-      const start = words[this.#board + PART_AT]!;
-      const end = Math.min(words[this.#board + PART_LENGTH]!, length - at);
+      const start = words[this.#board + PART]!;
+      const end = Math.min(words[this.#board + LENGTH]!, length - at);
       use(bytes.subarray(start, start + end), at);
       at += end;
     }
   }
 
   #stageKey(key: string): void {
-    let written = writeText(key, bytes, words[this.#board + STAGE_AT]!, this.#stageLength);
+    let written = writeText(key, bytes, words[this.#board + STAGE]!, this.#stageLength);
     if (written < 0) {
       const encoded = bytesOfText(key);
       this.#resize(encoded.length);
       refreshViews();
-      bytes.set(encoded, words[this.#board + STAGE_AT]);
+      bytes.set(encoded, words[this.#board + STAGE]);
       written = encoded.length;
     }
     this.#keyLength = written;
   }
 
   #stageValue(value: unknown, key: string): void {
-    const start = words[this.#board + STAGE_AT]! + this.#keyLength;
+    const start = words[this.#board + STAGE]! + this.#keyLength;
     const room = this.#stageLength - this.#keyLength;
     this.#large = undefined;
     this.#tag = typeof value === 'string' ? IS_TEXT : IS_BYTES;
@@ -220,7 +217,7 @@ export class BytePairs implements PairStore {
     }
   }
 
-  /** Gives the stage room for `length` bytes. */
+  /** Enlarges the stage to at least `length` bytes. */
   #resize(length: number): void {
     if (length <= this.#stageLength) {
       return;
@@ -232,7 +229,7 @@ export class BytePairs implements PairStore {
   }
 }
 
-/** Returns a value as it may be kept: strings and copies of bytes. */
+/** Returns a value as the storage returns it: a string, or a copy of bytes. */
 export function copyOf<V>(value: V): V {
   if (typeof value === 'string') {
     return value;
@@ -243,7 +240,7 @@ export function copyOf<V>(value: V): V {
   return Uint8Array.from(value) as V;
 }
 
-/** Also one of another realm, which is no `instanceof`. */
+/** By name, because `instanceof` fails for arrays of another realm. */
 function isBytes(value: unknown): value is Uint8Array {
   return ArrayBuffer.isView(value) && (value as Uint8Array)[Symbol.toStringTag] === 'Uint8Array';
 }

@@ -1,12 +1,12 @@
-/** What the entries of bytes mode export. */
+/** The exports of the entries for bytes mode. */
 
-import type { PairStore, Storage } from '../storage.js';
+import type { PairStore, Storage } from '../base/storage.js';
 import { BytePairs, copyOf } from './byte-pairs.js';
-import { startBytes, startBytesSync } from './module.js';
+import { byteModule } from './module.js';
 
-export { CacheError } from '../errors.js';
-export { CacheSerializationError } from '../serialization-error.js';
-export type { PairStore, Storage } from '../storage.js';
+export { CacheError } from '../base/errors.js';
+export { CacheSerializationError } from '../base/serialization-error.js';
+export type { PairStore, Storage } from '../base/storage.js';
 
 /**
  * Returns a storage for caches of strings and `Uint8Array`s, which keeps them and their keys in
@@ -16,14 +16,14 @@ export type { PairStore, Storage } from '../storage.js';
  * const pages = new TTLCache<Uint8Array>({ storage: bytes(), maxWeight: 64 * 2 ** 20 });
  * ```
  *
- * A value is copied on its way in and out; one that is neither is a
- * {@link CacheSerializationError}. An entry weighs 8 and the bytes of its key and value:
- * docs/bytes.md says what that bounds.
+ * Values are copied when they are stored and returned. Other values cause a
+ * {@link CacheSerializationError}. The weight of an entry is 8 plus the bytes of its key and value;
+ * docs/bytes.md says how much memory that needs.
  */
 export function bytes(): Storage {
   return {
-    startSync: startBytesSync,
-    start: startBytes,
+    startSync: byteModule.compileSync,
+    start: byteModule.compileLater,
     open: (): PairStore => new BytePairs(),
     copy: copyOf,
   };

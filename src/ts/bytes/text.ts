@@ -1,20 +1,21 @@
 /**
- * Strings as bytes: UTF-8, and two bytes a character where a lone surrogate forbids it. The latter
- * begin with a byte that no UTF-8 has, so that no two strings are the same bytes.
+ * Strings as bytes: UTF-8, or UTF-16 for strings with a lone surrogate, which UTF-8 cannot express.
+ * The latter begin with a byte that UTF-8 never contains, so different strings have different
+ * bytes.
  */
 
 const encoder = new TextEncoder();
-/** Also a string that begins with U+FEFF is kept as it is. */
+/** Keeps U+FEFF at the beginning of a string. */
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
-/** The first byte of what is not UTF-8. */
+/** First byte of strings in UTF-16. */
 const TWO_BYTES = 0xff;
-/** As many characters as are faster one by one than by a call. */
+/** Strings up to this length are copied faster in a loop than by a call. */
 const SHORT = 40;
-/** Characters that one call may be given. */
+/** Most arguments of one call. */
 const BLOCK = 4096;
 
-/** Writes `text` to `target` from `at` on and returns its length; -1 if it may need more room. */
+/** Writes `text` to `target` at `at`. Returns its length, or -1 if `room` may not be enough. */
 export function writeText(text: string, target: Uint8Array, at: number, room: number): number {
   const { length } = text;
   if (length <= SHORT && length <= room) {
@@ -40,13 +41,13 @@ export function writeText(text: string, target: Uint8Array, at: number, room: nu
   return bytes.length;
 }
 
-/** Returns `text` as bytes of its own. */
+/** Returns `text` as a new array of bytes. */
 export function bytesOfText(text: string): Uint8Array {
   const bytes = encoder.encode(text);
   return bytes.length === text.length || !isIllFormed(text) ? bytes : twoBytes(text);
 }
 
-/** Returns the string that `bytes` are. */
+/** Returns the string of `bytes`. */
 export function readText(bytes: Uint8Array): string {
   const { length } = bytes;
   if (bytes[0] === TWO_BYTES) {

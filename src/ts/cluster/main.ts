@@ -1,20 +1,22 @@
 /** What every entry of the cluster exports. */
 
-export { CacheError, CacheKeyError, CacheLoadError } from '../errors.js';
-export { EvictionPolicy } from '../types.js';
-export type { Duration, Entry, Key, Operations, Version } from '../types.js';
-export { CacheSerializationError } from '../serialization-error.js';
-export { CacheConnectionError, CacheQuorumError } from './cluster-errors.js';
-export type { NodeCause, QuorumFailure } from './cluster-errors.js';
-export { CacheNode } from './cache-node.js';
-export type { CacheNodeStats, PlatformResponse } from './cache-node.js';
-export type { Engine, EngineOptions } from '../engines/engine.js';
-export { DistributedCache } from './distributed-cache.js';
-export type { ListenOptions, NodeAddressInfo } from './node-listen.js';
-export type { CacheNodeOptions } from './node-options.js';
+export { CacheError, CacheKeyError, CacheLoadError } from '../base/errors.js';
+export { EvictionPolicy } from '../base/types.js';
+export type { Duration, Entry, Key, Operations, Version } from '../base/types.js';
+export { CacheSerializationError } from '../base/serialization-error.js';
+export { CacheConnectionError, CacheQuorumError } from './links/cluster-errors.js';
+export type { NodeCause } from '../base/cluster-errors.js';
+export type { QuorumFailure } from './links/cluster-errors.js';
+export type { Codec } from '../base/codec.js';
+export type { WebSocketConstructor } from '../base/web-socket.js';
+export { CacheNode } from './node/cache-node.js';
+export type { CacheNodeStats, PlatformResponse } from './node/cache-node.js';
+export type { Engine, EngineOptions } from './client/engine.js';
+export { DistributedCache } from './client/distributed-cache.js';
+export type { ListenOptions, NodeAddressInfo } from './node/node-listen.js';
+export type { CacheNodeOptions } from './node/node-options.js';
 export type {
   CallOptions,
-  Codec,
   Consistency,
   DistributedEvents,
   DistributedOptions,
@@ -29,6 +31,5 @@ export type {
   PortLike,
   ReadOptions,
   Transport,
-  WebSocketConstructor,
   WriteOptions,
-} from './types.js';
+} from './links/types.js';

@@ -1,6 +1,5 @@
 /**
- * What an existing engine has to offer to stand behind `DistributedCache`: the seam between the
- * class, which knows keys, values and options, and the engines, which know commands.
+ * The commands that each engine offers; `engine-backend.ts` turns them into a backend.
  *
  * A value is stored behind a header of 20 bytes, the same in every engine and written by the native
  * gateway too (`docs/engines.md` has it as a table): 0xFF, the format (1), the codec's flags, 0,
@@ -9,7 +8,7 @@
  */
 
 /** What is held of a key. */
-export interface HeldValue {
+export interface StoredEntry {
   readonly bytes: Uint8Array;
   /** How the codec reads `bytes`. */
   readonly flags: number;
@@ -22,7 +21,7 @@ export interface HeldValue {
 }
 
 /** How a value is stored. */
-export interface EnginePut {
+export interface PutOptions {
   readonly flags: number;
   /** Its life in milliseconds, within what the capabilities say; `Infinity` without an end. */
   readonly ttlMs: number;
@@ -63,12 +62,12 @@ export interface EngineStore {
   /** Connects and probes versions and modules; rejects with what is missing and what to do. */
   connect(): Promise<void>;
   /** What is held of each key, in their order. */
-  read(keys: readonly string[], signal: AbortSignal): Promise<(HeldValue | undefined)[]>;
+  read(keys: readonly string[], signal: AbortSignal): Promise<(StoredEntry | undefined)[]>;
   /** Stores a value; the version it has got, or `undefined` where its condition was not met. */
   put(
     key: string,
     bytes: Uint8Array,
-    how: EnginePut,
+    how: PutOptions,
     signal: AbortSignal,
   ): Promise<string | undefined>;
   /** Removes keys; how many were held. */

@@ -1,18 +1,17 @@
 /** What makes an engine of a store: it checks a cache's options by what the store can do. */
 
-import { finite, readMethods, readTtl } from '../cluster/cluster-options.js';
-import { CacheError, wrongType } from '../errors.js';
-import { checkNames } from '../options.js';
-import { EngineOperations, type EngineConfig } from './engine-operations.js';
-import type { EngineCapabilities, EngineStore } from './engine-store.js';
+import { finite, readMethods, readTtl } from '../cluster/client/cluster-options.js';
+import { CacheError, wrongType } from '../base/errors.js';
+import { checkNames } from '../base/options.js';
+import type { CacheConfig } from '../cluster/client/backend.js';
 import {
-  OPERATE,
-  STORE,
+  BACKEND,
+  type BackendEngine,
   type Engine,
-  type EngineCache,
   type EngineOptions,
-  type WorkingEngine,
-} from './engine.js';
+} from '../cluster/client/engine.js';
+import { EngineBackend } from './engine-backend.js';
+import type { EngineCapabilities, EngineStore } from './engine-store.js';
 
 const NAMES: readonly (keyof EngineOptions<unknown>)[] = [
   'engine',
@@ -38,6 +37,9 @@ const OF_NODES = [
 /** Takes what opens the engine's gateway, where it has one. */
 type TakeToken = (token: EngineOptions<unknown>['token']) => void;
 
+/** By this symbol tests reach the store of an engine. */
+const STORE = Symbol.for('tidecache.engine');
+
 /** Returns an engine that works by `store`. */
 export function makeEngine(
   name: string,
@@ -46,25 +48,21 @@ export function makeEngine(
   takeToken?: TakeToken,
 ): Engine {
   let isTaken = false;
-  const engine: WorkingEngine = {
+  const engine: BackendEngine & { readonly [STORE]: EngineStore } = {
     name,
     capabilities: Object.freeze({ ...capabilities }),
     [STORE]: store,
-    [OPERATE]: (options) => {
+    [BACKEND]: (options) => {
       const config = readEngineOptions(name, capabilities, options, takeToken);
       if (isTaken) {
         throw wrongType('this engine has a cache already; make one for each');
       }
       takeToken?.(options.token);
       isTaken = true;
-      return cacheOn(store, config);
+      return { backend: new EngineBackend(name, capabilities, store), config };
     },
   };
   return Object.freeze(engine);
-}
-
-function cacheOn<V>(store: EngineStore, config: EngineConfig<V>): EngineCache<V> {
-  return { operations: new EngineOperations(store, config), defaults: config };
 }
 
 /**
@@ -76,7 +74,7 @@ function readEngineOptions<V>(
   capabilities: EngineCapabilities,
   options: EngineOptions<V>,
   takeToken: TakeToken | undefined,
-): EngineConfig<V> {
+): CacheConfig<V> {
   const given = Object.entries(options).filter(([, value]) => value !== undefined);
   const foreign = given.find(([option]) => OF_NODES.includes(option))?.[0];
   if (foreign !== undefined) {
@@ -91,8 +89,6 @@ function readEngineOptions<V>(
   }
   const { defaultTtl = '5m', timeout = '1s' } = options;
   return {
-    engine: name,
-    capabilities,
     defaultTtl: readTtl(defaultTtl, 'defaultTtl', capabilities.maxTtlMs),
     maxTtl: capabilities.maxTtlMs,
     canCompare: capabilities.compareAndSet,

@@ -1,7 +1,8 @@
 /** The header of 20 bytes in front of a value, as `engine-store.ts` has it. */
 
-import { FORMAT, newer } from '../format.js';
-import { CacheSerializationError } from '../serialization-error.js';
+import { toHex } from '../cluster/links/bytes.js';
+import { FORMAT, newer } from '../base/format.js';
+import { CacheSerializationError } from '../base/serialization-error.js';
 
 /** How long the header is. */
 export const HEADER_BYTES = 20;
@@ -83,8 +84,5 @@ export function versionBytes(version: string): Uint8Array | undefined {
 const MARK = 0xff;
 
 function versionIn(header: Uint8Array): string {
-  const hex = Array.from(header.subarray(4, HEADER_BYTES), (byte) =>
-    byte.toString(16).padStart(2, '0'),
-  );
-  return hex.join('');
+  return toHex(header.subarray(4, HEADER_BYTES));
 }

@@ -1,8 +1,8 @@
-/** Bytes mode in workerd and other isolates that compile nothing at run time. */
+/** `tidecache/bytes` for workerd and other runtimes that cannot compile WebAssembly at run time. */
 
 import module from './bytes.wasm';
-import { setByteSource } from '../bytes/module.js';
+import { byteModule } from '../bytes/module.js';
 
-setByteSource(() => module);
+byteModule.moduleSource = () => module;
 
 export * from '../bytes/main.js';

@@ -1,9 +1,9 @@
-/** Bytes mode for almost everybody: the module is inside, and compiled on first use. */
+/** `tidecache/bytes`. It contains its WebAssembly module, which is compiled at the first use. */
 
 import { text } from '../../../target/wasm/bytes/inline.js';
-import { setByteSource } from '../bytes/module.js';
-import { readModuleText } from '../module-text.js';
+import { byteModule } from '../bytes/module.js';
+import { readModuleText } from '../wasm/module-text.js';
 
-setByteSource(() => readModuleText(text));
+byteModule.moduleSource = () => readModuleText(text);
 
 export * from '../bytes/main.js';

@@ -1,3 +1,3 @@
-/** Caches of several tabs and threads that hear of one another's changes. */
+/** The entry `tidecache/channel`. */
 
-export * from '../channel/main.js';
+export * from '../extend/channel/main.js';

@@ -1,8 +1,8 @@
-/** The distributed cache; the build says where its modules come from (cluster/*-source.ts). */
+/** The entry `tidecache/cluster`. The build chooses the source of its WebAssembly modules. */
 
-// First of all, so that what is after the texts of the modules lies together: gzip looks back no
-// further than half of one.
-import '../cluster/client-source.js';
-import '../cluster/node-source.js';
+// These imports come first, so that the texts of the modules do not separate similar code: gzip
+// finds repetitions only within 32 kB.
+import '../cluster/client/client-source.js';
+import '../cluster/node/node-source.js';
 
 export * from '../cluster/main.js';

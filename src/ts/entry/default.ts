@@ -1,10 +1,12 @@
-/** The entry of almost everybody: the module is inside, and compiled on first use. */
+/**
+ * The entry `tidecache`. It contains its WebAssembly module, which is compiled at the first use.
+ */
 
 import { text } from '../../../target/wasm/core/inline.js';
-import { readModuleText } from '../module-text.js';
-import '../turn.js';
-import { setSource } from '../wasm.js';
+import { readModuleText } from '../wasm/module-text.js';
+import '../base/end-of-turn.js';
+import { core } from '../wasm/core.js';
 
-setSource(() => readModuleText(text));
+core.moduleSource = () => readModuleText(text);
 
-export * from '../main.js';
+export * from '../cache/main.js';

@@ -1,11 +1,6 @@
-/** The response cache for almost everybody: the modules are inside, and compiled on first use. */
+/**
+ * `tidecache/http`. It contains its WebAssembly module, which is compiled at the first use. The
+ * build replaces parts of it for browsers, for workerd and for `tidecache/http/slim`.
+ */
 
-import { text } from '../../../target/wasm/http/inline.js';
-import '../http/node-files.js';
-import '../http/slot-index.js';
-import { setHttpSource } from '../http/wasm.js';
-import { readModuleText } from '../module-text.js';
-
-setHttpSource(() => readModuleText(text));
-
-export * from '../http/main.js';
+export * from '../http/flow/main.js';

@@ -1,8 +1,8 @@
-/** `LRUCache` in workerd and other isolates that compile nothing at run time. */
+/** `tidecache/lru` for workerd and other runtimes that cannot compile WebAssembly at run time. */
 
 import module from './core.wasm';
-import { setSource } from '../wasm.js';
+import { core } from '../wasm/core.js';
 
-setSource(() => module);
+core.moduleSource = () => module;
 
 export * from '../lru/main.js';

@@ -1,9 +1,9 @@
-/** `LRUCache` for almost everybody: the module is inside, and compiled with the first cache. */
+/** `tidecache/lru`. It contains its WebAssembly module, which is compiled for the first cache. */
 
 import { text } from '../../../target/wasm/core/inline.js';
-import { readModuleText } from '../module-text.js';
-import { setSource } from '../wasm.js';
+import { readModuleText } from '../wasm/module-text.js';
+import { core } from '../wasm/core.js';
 
-setSource(() => readModuleText(text));
+core.moduleSource = () => readModuleText(text);
 
 export * from '../lru/main.js';

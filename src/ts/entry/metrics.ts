@@ -1,4 +1,4 @@
-/** The entry of those who watch their caches; it needs no module. */
+/** The entry `tidecache/metrics`. It needs no WebAssembly module. */
 
-export { instrument, metricsText, publish } from '../metrics/metrics.js';
-export type { Channels, Measured, OpenTelemetry } from '../metrics/metrics.js';
+export { instrument, metricsText, publish } from '../extend/metrics.js';
+export type { Channels, Measured, OpenTelemetry } from '../extend/metrics.js';

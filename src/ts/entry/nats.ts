@@ -1,4 +1,4 @@
-/** The engine of those who have NATS; it wants the package `@nats-io/nats-core`. */
+/** The entry `tidecache/nats`. It needs the package `@nats-io/nats-core`. */
 
 export { natsEngine } from '../engines/nats/nats-engine.js';
 export type {
@@ -13,4 +13,4 @@ export type {
   NatsMessage,
   NatsRequestOptions,
 } from '../engines/nats/nats-client.js';
-export type { Engine } from '../engines/engine.js';
+export type { Engine } from '../cluster/client/engine.js';

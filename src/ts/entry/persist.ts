@@ -1,3 +1,3 @@
-/** Snapshots of a cache, and caches that outlive their page or process. */
+/** The entry `tidecache/persist`. */
 
-export * from '../persist/main.js';
+export * from '../extend/persist/main.js';

@@ -1,5 +1,5 @@
-/** Servers of Redis or Valkey as nodes of a cluster. */
+/** The entry `tidecache/redis-node`. */
 
 export { redisNode } from '../engines/redis/redis-node.js';
 export type { RedisNodeOptions } from '../engines/redis/redis-node.js';
-export type { NodeOptions, Transport } from '../cluster/types.js';
+export type { NodeOptions, Transport } from '../cluster/links/types.js';

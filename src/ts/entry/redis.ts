@@ -1,6 +1,6 @@
-/** The engine of those who have Redis or Valkey, by a client that they have. */
+/** The entry `tidecache/redis`. */
 
 export { redisEngine } from '../engines/redis/redis-engine.js';
 export type { GatewayOptions } from '../engines/gateway/gateway-engine.js';
 export type { RedisClientOptions, RedisOptions } from '../engines/redis/redis-engine.js';
-export type { Engine } from '../engines/engine.js';
+export type { Engine } from '../cluster/client/engine.js';

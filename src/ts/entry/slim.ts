@@ -1,5 +1,5 @@
-/** The entry without the module: `await init(source)` brings it. */
+/** `tidecache` without its WebAssembly module, which `await init(source)` loads. */
 
-import '../turn.js';
+import '../base/end-of-turn.js';
 
-export * from '../main.js';
+export * from '../cache/main.js';

@@ -1,53 +1,57 @@
 /**
- * How old entries are, by slot: when each one's TTL began, and how long that is.
+ * Start and length of each entry's TTL, by slot.
  *
- * As in lru-cache: a TTL of 0 is none, an entry is stale when it is older than its TTL (not at its
- * end already), and one reading of the clock serves for `ttlResolution` milliseconds.
+ * As in lru-cache, a TTL of 0 is none, an entry is stale only when its age is greater than its TTL,
+ * and a reading of the clock is used for `ttlResolution` milliseconds.
  */
 
-import { DELAY_MAX_MS, setIdleTimer } from '../clock.js';
+import { DELAY_MAX_MS } from '../base/waiting.js';
+import { setIdleTimer } from '../base/clock.js';
 import type { Perf } from './types.js';
 
-/** The ages of one cache's entries. */
+/** The TTLs of one cache. */
 export class Ages {
-  /** Whether any entry has had a TTL yet. */
+  /** Whether an entry has ever had a TTL. */
   isTracking: boolean;
   readonly perf: Perf;
   readonly #purge: ((slot: number) => void) | undefined;
-  /** For each slot when its life began, then its TTL. */
+  /** For each slot the start of its TTL, then the TTL. */
   readonly #lives: number[] = [];
   #clearTimers: ((() => void) | undefined)[] = [];
   #kept = 0;
-  /** What `setTimeout` was when a reading was kept: fake timers that are gone ring no more. */
+  /**
+   * The function `setTimeout` when the reading was made. If fake timers are replaced, theirs never
+   * fire.
+   */
   #keptBy: unknown;
 
-  /** `purge` is called for an entry soon after it became stale, if there is such a thing. */
+  /** `purge` is called for each entry soon after it became stale, if it is given. */
   constructor(isTracking: boolean, perf: Perf, purge: ((slot: number) => void) | undefined) {
     this.isTracking = isTracking;
     this.perf = perf;
     this.#purge = purge;
   }
 
-  /** Begins a life in `slot`. */
+  /** Starts the TTL of `slot`. */
   begin(slot: number, ttl: number, start = this.perf.now()): void {
     this.#lives[2 * slot] = ttl === 0 ? 0 : start;
     this.#lives[2 * slot + 1] = ttl;
     this.#arm(slot, ttl);
   }
 
-  /** Begins the life in `slot` anew, if it has an end. */
+  /** Restarts the TTL of `slot`, if it has one. */
   renew(slot: number): void {
     if (this.isTracking) {
       this.begin(slot, this.#lives[2 * slot + 1] ?? 0);
     }
   }
 
-  /** Ends the life in `slot`; the next one there writes over what is known of it. */
+  /** Clears the timer of `slot`. The next `begin` replaces its TTL. */
   end(slot: number): void {
     this.#arm(slot, 0);
   }
 
-  /** Whether what is in `slot` is older than it may be. */
+  /** Whether the entry in `slot` is stale. */
   isStale(slot: number, resolution: number): boolean {
     if (!this.isTracking) {
       return false;
@@ -57,19 +61,19 @@ export class Ages {
     if (!ttl) {
       return false;
     }
-    // Without a call, which each hit would feel.
+    // Not through `#now`, because the call would make each hit slower.
     const isKept = this.#kept !== 0 && this.#keptBy === setTimeout;
     return (isKept ? this.#kept : this.#now(resolution)) - start > ttl;
   }
 
-  /** Returns what is left of the life in `slot`, `Infinity` if it has no end. */
+  /** Returns the rest of the TTL of `slot`, `Infinity` without one. */
   left(slot: number, resolution: number): number {
     const start = this.#lives[2 * slot]!;
     const ttl = this.#lives[2 * slot + 1];
     return ttl ? ttl - (this.#now(resolution) - start) : Infinity;
   }
 
-  /** Returns the TTL of `slot` and the age in it, by a new reading of the clock. */
+  /** Returns the TTL of `slot`, its start and the age, with a new reading of the clock. */
   of(slot: number): { ttl: number; start: number; age: number } {
     const [start = 0, ttl = 0] = this.#lives.slice(2 * slot, 2 * slot + 2);
     return { ttl, start, age: this.perf.now() - start };
@@ -101,15 +105,15 @@ export class Ages {
     }
   }
 
-  /** Looks at `slot` when `left` milliseconds are over, or as late as a timer can. */
+  /** Checks `slot` after `left` milliseconds, or after the longest delay of a timer. */
   #wait(slot: number, left: number): void {
     const look = (): void => {
       const passed = this.perf.now() - begun;
       if (this.isStale(slot, 0)) {
         this.#purge?.(slot);
       } else if (passed >= delay / 2 || passed < 0) {
-        // At the very end of its life it is not stale yet. Where the clock stands still, as beside
-        // fake timers, it would never be.
+        // Exactly at the end of its TTL an entry is not stale yet. If the clock stands still, as
+        // with fake timers, it never becomes stale, so no further timer is set.
         this.#wait(slot, this.left(slot, 0) || 1);
       }
     };

@@ -1,12 +1,10 @@
 /**
- * Key to slot for keys of any type.
- *
- * Strings go to the index that the other caches have; everything else to a `Map`, so that equal
- * means what it means there.
+ * An index from keys of any type to slots. Strings are in a hash table as in other caches; other
+ * keys are in a `Map`, which compares them as lru-cache does.
  */
 
-import { hashOf } from '../hash.js';
-import { HashIndex } from '../hash-index.js';
+import { hashOf } from '../base/hash.js';
+import { HashIndex } from '../slots/hash-index.js';
 
 /** An index of keys of any type. */
 export class AnyIndex extends HashIndex {
@@ -46,11 +44,14 @@ export class AnyIndex extends HashIndex {
   }
 }
 
-/** A number for each object that was a key, so that a policy knows it again. */
+/** A number for each object that was a key, so that policies recognise it. */
 const numbers = new WeakMap<object, number>();
 let numbered = 0;
 
-/** Returns what stands for a key that is no string. Two keys of one text only share a count. */
+/**
+ * Returns a text for a key that is not a string. If two keys have the same text, policies add up
+ * their uses.
+ */
 function textOf(key: unknown): string {
   if ((typeof key !== 'object' && typeof key !== 'function') || key === null) {
     return `${typeof key} ${String(key)}`;

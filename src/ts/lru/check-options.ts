@@ -1,13 +1,15 @@
-import { describe, wrongType } from '../errors.js';
+/** Checks the options of `LRUCache`. */
+
+import { describe, wrongType } from '../base/errors.js';
 import { isPositive } from './entries.js';
 import type { LRUOptions } from './types.js';
 
-/** Throws a `TypeError` where lru-cache does, and for a cache of bytes without a name for them. */
+/** Throws a `TypeError` for options that lru-cache refuses. */
 export function checkOptions<K, V, FC>(options: LRUOptions<K, V, FC>): void {
   const { max = 0, maxSize = 0, backgroundFetchSize = 1, perf, sizeCalculation } = options;
   const { maxEntrySize = 0, ttl = 0, staleFetchTimeout = 0 } = options;
   const limits = { max, maxSize, backgroundFetchSize };
-  // Of these lru-cache takes `false` and `null` for none.
+  // lru-cache accepts `false` and `null` for these options.
   const choices = { maxEntrySize, ttl, staleFetchTimeout };
   for (const [name, number] of Object.entries({ ...limits, ...choices })) {
     const isNone = number === 0 || (name in choices && !number && !Number.isNaN(number));

@@ -1,9 +1,9 @@
-/** What `LRUCache` tells of its entries in lru-cache's own format. */
+/** Entries of `LRUCache` in lru-cache's format. */
 
 import type { Entries } from './entries.js';
 import type { LRUEntry } from './types.js';
 
-/** Returns what is known of `key`: what is left of its TTL, as of now. */
+/** Returns the entry of `key` with the rest of its TTL. */
 export function infoOf<K, V>(entries: Entries<K, V>, key: K): LRUEntry<V> | undefined {
   const slot = entries.slots.find(key);
   if (slot === undefined) {
@@ -14,7 +14,7 @@ export function infoOf<K, V>(entries: Entries<K, V>, key: K): LRUEntry<V> | unde
   return entryAt(entries, slot, times);
 }
 
-/** Returns all entries, the one used longest ago first. */
+/** Returns all entries, the least recently used first. */
 export function dumpOf<K, V>(entries: Entries<K, V>): [K, LRUEntry<V>][] {
   const { ages, slots } = entries;
   const dumped: [K, LRUEntry<V>][] = [];

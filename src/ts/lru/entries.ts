@@ -1,20 +1,20 @@
 /**
- * What `LRUCache` does to its entries: slots, ages and sizes kept in step.
+ * The entries of `LRUCache`: keeps slots, TTLs and sizes consistent.
  *
- * A slot holds a value, or a {@link Pending} fetch that stands for the value it had before. All
- * options are given in full; which one comes first is the business of `lru-cache.ts`.
+ * A slot holds a value or a {@link Pending} fetch, which has the previous value. All options are
+ * complete here; `src/ts/lru/lru-cache.ts` adds the defaults.
  */
 
-import { wrongType } from '../errors.js';
-import type { EvictionPolicy } from '../types.js';
-import { startWasmSync } from '../wasm.js';
+import { wrongType } from '../base/errors.js';
+import type { EvictionPolicy } from '../base/types.js';
+import { core } from '../wasm/core.js';
 import { Ages } from './ages.js';
 import { LruSlots } from './lru-slots.js';
 import { Pending } from './pending.js';
-import { Told } from './told.js';
+import { Disposals } from './disposals.js';
 import type { DisposeReason, LRUOptions, SizeCalculator } from './types.js';
 
-/** The options of a `set`, each of them looked up. */
+/** The options of a `set`, with all defaults. */
 export interface AnySetOptions<K, V> {
   ttl: number;
   noDisposeOnSet: boolean;
@@ -28,11 +28,11 @@ export interface AnySetOptions<K, V> {
 export class Entries<K, V> {
   readonly slots: LruSlots;
   readonly ages: Ages;
-  readonly told: Told<K, V>;
-  /** The sum of all sizes. */
+  readonly told: Disposals<K, V>;
+  /** Total size of the entries. */
   weight = 0;
   readonly isSized: boolean;
-  /** A key that is not held: the one last asked for in vain, mostly the next to come. */
+  /** The last key that was not found, which is often stored next. */
   missed: K | undefined;
   readonly #sizes: number[] = [];
 
@@ -43,7 +43,7 @@ export class Entries<K, V> {
     isSized: boolean,
   ) {
     const { max = 0, maxSize = 0, ttl, ttlAutopurge } = options;
-    startWasmSync();
+    core.compileSync();
     this.isSized = isSized;
     const weighed = maxSize === 0 ? undefined : maxSize;
     this.slots = new LruSlots(max, weighed, policy, (slot) => {
@@ -53,19 +53,19 @@ export class Entries<K, V> {
       this.delete(this.keyAt(slot), 'expire');
     };
     this.ages = new Ages(!!ttl, perf, ttlAutopurge === true ? purge : undefined);
-    this.told = new Told(options.dispose, options.disposeAfter, options.onInsert);
+    this.told = new Disposals(options.dispose, options.disposeAfter, options.onInsert);
   }
 
   keyAt(slot: number): K {
     return this.slots.keyAt(slot) as K;
   }
 
-  /** Returns the value in `slot`; of a fetch under way the one before. */
+  /** Returns the value in `slot`; during a fetch the previous one. */
   valueAt(slot: number): V | undefined {
     return valueOf(this.keptAt(slot));
   }
 
-  /** Returns what is in `slot`. */
+  /** Returns the value or fetch in `slot`. */
   keptAt(slot: number): V | Pending<V> {
     return this.slots.valueAt(slot) as V | Pending<V>;
   }
@@ -74,7 +74,7 @@ export class Entries<K, V> {
     return this.#sizes[slot] ?? 0;
   }
 
-  /** Returns what a value weighs, 0 where nothing is weighed. */
+  /** Returns the size of a value, 0 if the cache has no sizes. */
   sizeOf(
     key: K,
     kept: V | Pending<V>,
@@ -108,7 +108,7 @@ export class Entries<K, V> {
     return calculated;
   }
 
-  /** Stores a value or a fetch of `size`; `ended` is the fetch that brings the value. */
+  /** Stores a value or fetch. `ended` is the fetch whose value is stored. */
   put(
     key: K,
     kept: V | Pending<V>,
@@ -142,7 +142,7 @@ export class Entries<K, V> {
     }
   }
 
-  /** Removes `key`; whether it was held. */
+  /** Removes `key`. Returns whether it was held. */
   delete(key: K, reason: DisposeReason): boolean {
     const slot = this.slots.find(key);
     if (slot !== undefined) {
@@ -153,7 +153,7 @@ export class Entries<K, V> {
     return slot !== undefined;
   }
 
-  /** Removes everything. */
+  /** Removes all entries. */
   clear(): void {
     this.missed = undefined;
     for (const slot of this.slots.inOrder()) {
@@ -163,7 +163,7 @@ export class Entries<K, V> {
     this.told.tell();
   }
 
-  /** Evicts who would be next and returns its value, or that of the one after it that has one. */
+  /** Evicts entries until one had a value, and returns that value. */
   pop(): V | undefined {
     let value: V | undefined;
     while (value === undefined && this.slots.held !== 0) {
@@ -173,7 +173,7 @@ export class Entries<K, V> {
     return value;
   }
 
-  /** Gives a held key another value; whether it is still held. */
+  /** Replaces the value of a key. Returns whether the key is still held. */
   #exchange(
     slot: number,
     key: K,
@@ -228,7 +228,7 @@ export class Entries<K, V> {
   }
 }
 
-/** Returns a value that is kept; of a fetch under way the one before. */
+/** Returns the value in a slot; during a fetch the previous one. */
 function valueOf<V>(kept: V | Pending<V>): V | undefined {
   return kept instanceof Pending ? kept.stale : kept;
 }

@@ -1,13 +1,13 @@
 /**
- * `fetch`: one load for all who ask for a key meanwhile, in lru-cache's order of precedence.
+ * `fetch` of `LRUCache`. Concurrent calls for a key share a load.
  *
- * While it lasts the fetch has the slot of its key, with the value before for those who take a
- * stale one. It is over for the cache when somebody else takes that slot: a set, a delete, an
- * eviction.
+ * During a load the slot of the key holds the fetch with the previous value, which callers may get
+ * if they accept stale ones. The result is not stored if a set, a delete or an eviction takes the
+ * slot meanwhile.
  */
 
-import { onAbort } from '../aborts.js';
-import { DELAY_MAX_MS, unref } from '../clock.js';
+import { DELAY_MAX_MS, onAbort } from '../base/waiting.js';
+import { unref } from '../base/clock.js';
 import type { AnySetOptions, Entries } from './entries.js';
 import { Pending } from './pending.js';
 import type { Fetcher, FetcherFetchOptions, FetcherOptions } from './types.js';
@@ -22,17 +22,14 @@ type Flags =
   | 'allowStaleOnFetchAbort'
   | 'staleFetchTimeout';
 
-/** The options of a fetch that are always given. */
+/** The options of a fetch that have defaults. */
 export type FullFetchOptions<K, V, FC> = AnySetOptions<K, V> &
   Required<Pick<FetcherFetchOptions<K, V, FC>, Flags>>;
 
-/** What a cache has for options that a fetch is not given. */
+/** Options of a cache that are the defaults of a fetch. */
 export type FetchDefaults<K, V, FC> = Omit<FullFetchOptions<K, V, FC>, 'start' | 'size'>;
 
-/**
- * Returns all options of a fetch, those of the cache where the caller gives none. A fetch method
- * may change them.
- */
+/** Returns the options of a fetch with all defaults. The fetch method may change them. */
 export function fullFetchOptions<K, V, FC>(
   cache: FetchDefaults<K, V, FC>,
   options: FetcherFetchOptions<K, V, FC>,
@@ -56,13 +53,13 @@ export function fullFetchOptions<K, V, FC>(
   };
 }
 
-/** One cache's entries, and how to store in them what a fetch has brought. */
+/** The entries of a cache, and the method that stores the result of a fetch. */
 export interface FetchHost<K, V> {
   readonly entries: Entries<K, V>;
   store(key: K, kept: V | Pending<V>, options: AnySetOptions<K, V>, ended?: Pending<V>): void;
 }
 
-/** Begins to load `key`, or returns the load under way. */
+/** Starts to load `key`, or returns the load in progress. */
 export function beginFetch<K, V, FC>(
   host: FetchHost<K, V>,
   method: Fetcher<K, V, FC>,
@@ -84,7 +81,7 @@ export function beginFetch<K, V, FC>(
   };
   const stopListening = signal && onAbort(signal, abort);
   if (stopListening !== undefined) {
-    // The signal may live longer than many fetches.
+    // The signal may be used for many more fetches.
     controller.signal.addEventListener('abort', stopListening);
   }
   if (signal?.aborted === true) {
@@ -99,9 +96,9 @@ export function beginFetch<K, V, FC>(
     }
   };
   pending.promise = load(host, key, options, pending, call);
-  // Whoever was given a stale value instead does not hear of a failure.
+  // A caller that got a stale value instead does not handle the error.
   pending.promise.catch(() => undefined);
-  // The method has begun and may have used the cache.
+  // The method has started and may have used the cache.
   const slot = before === undefined ? undefined : entries.slots.find(key);
   if (slot === undefined) {
     host.store(key, pending, options);
@@ -139,7 +136,7 @@ async function load<K, V, FC>(
   return value;
 }
 
-/** Resolves with what the method gives, or with nothing as soon as nobody is to wait for it. */
+/** Resolves with the result of the method, or with `undefined` as soon as callers need not wait. */
 function outcome<K, V, FC>(
   host: FetchHost<K, V>,
   key: K,
@@ -161,7 +158,7 @@ function outcome<K, V, FC>(
       }
     };
     const given = call();
-    // The method has begun, and may have changed its options.
+    // Now, because the method has started and may have changed its options.
     if (options.staleFetchTimeout && pending.stale !== undefined) {
       timer = setTimeout(leave, Math.min(options.staleFetchTimeout, DELAY_MAX_MS), true);
       unref(timer);
@@ -186,7 +183,7 @@ function outcome<K, V, FC>(
   });
 }
 
-/** Puts what a fetch has brought into its slot, if that is still its own. */
+/** Stores the result of a fetch, if the fetch still has its slot. */
 function settle<K, V>(
   { entries, store }: FetchHost<K, V>,
   key: K,
@@ -201,7 +198,7 @@ function settle<K, V>(
   }
 }
 
-/** Ends a fetch that has failed: returns the stale value, if it may, or throws. */
+/** Ends a failed fetch. Returns the stale value if the options allow it, else throws. */
 function failed<K, V, FC>(
   entries: Entries<K, V>,
   key: K,
@@ -216,12 +213,12 @@ function failed<K, V, FC>(
   return pending.stale;
 }
 
-/** Whether a value survives the failure of the fetch that was to replace it. */
+/** Whether the previous value stays in the cache if the fetch fails. */
 function keepsStale<K, V, FC>(options: FullFetchOptions<K, V, FC>): boolean {
   return options.allowStaleOnFetchRejection || options.noDeleteOnFetchRejection;
 }
 
-/** Takes a fetch that has brought nothing out of its slot; `keeps` what was there before. */
+/** Removes a fetch without a result from its slot. `keeps`: restores the previous value. */
 function withdraw<K, V>(entries: Entries<K, V>, key: K, pending: Pending<V>, keeps: boolean): void {
   const slot = slotOf(entries, key, pending);
   if (slot !== undefined && keeps && pending.stale !== undefined) {
@@ -231,7 +228,7 @@ function withdraw<K, V>(entries: Entries<K, V>, key: K, pending: Pending<V>, kee
   }
 }
 
-/** Returns the slot of `key` if `pending` has it. */
+/** Returns the slot of `key` if it holds `pending`. */
 function slotOf<K, V>(entries: Entries<K, V>, key: K, pending: Pending<V>): number | undefined {
   const slot = entries.slots.find(key);
   return slot !== undefined && entries.keptAt(slot) === pending ? slot : undefined;

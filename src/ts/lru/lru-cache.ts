@@ -1,13 +1,13 @@
 /**
- * `LRUCache`: the class of lru-cache 11, over this package's slots.
+ * `LRUCache`: the class of lru-cache 11, with this package's storage and eviction policies.
  *
- * The names, options and answers are lru-cache's, and random operations compare the two after each
- * step; docs/from-lru-cache.md lists what is not the same. What is new is `evictionPolicy`.
+ * Names, options and results are those of lru-cache. A test makes random operations on both and
+ * compares them. docs/from-lru-cache.md lists the differences.
  */
 
-import { named } from '../errors.js';
-import { checkFormat } from '../format.js';
-import { EvictionPolicy } from '../types.js';
+import { named } from '../base/errors.js';
+import { checkFormat } from '../base/format.js';
+import { EvictionPolicy } from '../base/types.js';
 import { checkOptions } from './check-options.js';
 import { dumpOf, infoOf } from './dump.js';
 import { Entries, isPositive, type AnySetOptions } from './entries.js';
@@ -28,10 +28,10 @@ import type {
   SetOptions,
   SizeCalculator,
 } from './types.js';
-import { freshPairs, freshSlots } from './walk.js';
+import { freshPairs, freshSlots } from './iteration.js';
 
 /**
- * A synchronous cache that lets go of what was used longest ago.
+ * A synchronous cache that evicts the least recently used entry.
  *
  * ```ts
  * const cache = new LRUCache<string, User>({ max: 500, ttl: 60_000 });
@@ -44,7 +44,7 @@ export class LRUCache<K, V, FC = unknown> {
   readonly maxSize: number;
   readonly fetchMethod: Fetcher<K, V, FC> | undefined;
   readonly memoMethod: Memoizer<K, V, FC> | undefined;
-  /** Who leaves when there is no room. */
+  /** Which entry is evicted when the cache is full. */
   readonly evictionPolicy: EvictionPolicy;
   ttl: number;
   ttlResolution: number;
@@ -72,8 +72,9 @@ export class LRUCache<K, V, FC = unknown> {
   }
 
   /**
-   * Makes a cache and, if it is the first of its process, compiles the WebAssembly module.
-   * @throws {TypeError} An option of the wrong type, or none of `max`, `maxSize` and `ttl`.
+   * Creates a cache. The first one of a process compiles the WebAssembly module.
+   * @throws {TypeError} An option has the wrong type, or `max`, `maxSize` and `ttl` are all
+   * missing.
    */
   constructor(options: LRUOptions<K, V, FC>) {
     checkOptions(options);
@@ -111,17 +112,17 @@ export class LRUCache<K, V, FC = unknown> {
     };
   }
 
-  /** How many entries are held, stale ones too. */
+  /** Number of entries, including stale ones. */
   get size(): number {
     return this.#entries.slots.held;
   }
 
-  /** The sum of the sizes of all entries. */
+  /** Total size of the entries. */
   get calculatedSize(): number {
     return this.#entries.weight;
   }
 
-  /** The clock. No field, or `JSON.stringify` would write all of `performance`. */
+  /** The clock. Not a field, because `JSON.stringify` would then include all of `performance`. */
   get perf(): Perf {
     return this.#entries.ages.perf;
   }
@@ -138,7 +139,9 @@ export class LRUCache<K, V, FC = unknown> {
     return this.#entries.told.onInsert;
   }
 
-  /** Returns the value of `key`, a use of it; `undefined` if there is none or it is stale. */
+  /**
+   * Returns the value of `key`; `undefined` if there is none or it is stale. A use of the entry.
+   */
   get(key: K, options?: GetOptions): V | undefined {
     const entries = this.#entries;
     const slot = entries.slots.find(key);
@@ -161,7 +164,7 @@ export class LRUCache<K, V, FC = unknown> {
     return value;
   }
 
-  /** Stores a value, which is a use of its key; `undefined` deletes it. */
+  /** Stores a value, which is a use of the entry. `undefined` removes the entry. */
   set(key: K, value: V | undefined, options?: SetOptions<K, V>): this {
     if (value === undefined) {
       this.delete(key);
@@ -178,7 +181,7 @@ export class LRUCache<K, V, FC = unknown> {
     return this;
   }
 
-  /** Whether `key` is held and not stale. No use of it. */
+  /** Whether `key` is held and not stale. Not a use. */
   has(key: K, { updateAgeOnHas = this.updateAgeOnHas }: HasOptions = {}): boolean {
     const entries = this.#entries;
     const slot = entries.slots.find(key);
@@ -192,7 +195,7 @@ export class LRUCache<K, V, FC = unknown> {
     return isHeld;
   }
 
-  /** Returns the value of `key`, which is no use of it. */
+  /** Returns the value of `key`. Not a use. */
   peek(key: K, { allowStale = this.allowStale }: PeekOptions = {}): V | undefined {
     const entries = this.#entries;
     const slot = entries.slots.find(key);
@@ -201,22 +204,22 @@ export class LRUCache<K, V, FC = unknown> {
       : entries.valueAt(slot);
   }
 
-  /** Removes `key`; whether it was held. */
+  /** Removes `key`. Returns whether it was held. */
   delete(key: K): boolean {
     return this.#entries.delete(key, 'delete');
   }
 
-  /** Removes everything. */
+  /** Removes all entries. */
   clear(): void {
     this.#entries.clear();
   }
 
-  /** Removes what would be evicted next (what was used longest ago), and returns it. */
+  /** Evicts the next victim of the policy, and returns its value. */
   pop(): V | undefined {
     return this.#entries.pop();
   }
 
-  /** Removes what is stale; whether anything was. */
+  /** Removes all stale entries. Returns whether there were any. */
   purgeStale(): boolean {
     const { slots, ages } = this.#entries;
     const stale = slots.inOrder().filter((slot) => ages.isStale(slot, this.ttlResolution));
@@ -225,25 +228,27 @@ export class LRUCache<K, V, FC = unknown> {
     return keys.length !== 0;
   }
 
-  /** Returns the milliseconds that `key` has left, `Infinity` without a TTL, 0 if not held. */
+  /**
+   * Returns the rest of the TTL in milliseconds, `Infinity` without one, 0 if `key` is not held.
+   */
   getRemainingTTL(key: K): number {
     const slot = this.#entries.slots.find(key);
     return slot === undefined ? 0 : this.#entries.ages.left(slot, this.ttlResolution);
   }
 
-  /** Returns what is known of `key`, also when it is stale. */
+  /** Returns the entry of `key`, even if it is stale. */
   info(key: K): LRUEntry<V> | undefined {
     return infoOf(this.#entries, key);
   }
 
-  /** Returns all entries as {@link load} takes them, the one used longest ago first. */
+  /** Returns all entries for {@link load}, the least recently used first. */
   dump(): [K, LRUEntry<V>][] {
     return dumpOf(this.#entries);
   }
 
   /**
-   * Replaces everything by what {@link dump} has returned.
-   * @throws {CacheError} `ERR_CACHE_FORMAT`: it is of a newer version; nothing has changed.
+   * Replaces all entries by those of a {@link dump}.
+   * @throws {CacheError} `ERR_CACHE_FORMAT`: the dump has a newer version; nothing has changed.
    */
   load(dumped: Iterable<[K, LRUEntry<V>]>): void {
     checkFormat((dumped as { version?: number }).version);
@@ -254,7 +259,9 @@ export class LRUCache<K, V, FC = unknown> {
     }
   }
 
-  /** Returns the first value for which `is` holds, the one used last first; a use of it. */
+  /**
+   * Returns the first value for which `is` returns true, the most recently used first. A use of it.
+   */
   find(is: (value: V, key: K, self: this) => boolean, options?: GetOptions): V | undefined {
     for (const slot of freshSlots(this.#entries, true, this)) {
       const value = this.#entries.valueAt(slot);
@@ -266,22 +273,22 @@ export class LRUCache<K, V, FC = unknown> {
     return undefined;
   }
 
-  /** Calls `visit` with each value, the one used last first. */
+  /** Calls `visit` for each value, the most recently used first. */
   forEach(visit: (value: V, key: K, self: this) => unknown, self: unknown = this): void {
     this.#visit(true, visit, self);
   }
 
-  /** Calls `visit` with each value, the one used longest ago first. */
+  /** Calls `visit` for each value, the least recently used first. */
   rforEach(visit: (value: V, key: K, self: this) => unknown, self: unknown = this): void {
     this.#visit(false, visit, self);
   }
 
-  /** Iterates over keys and values, what was used last first. */
+  /** Iterates over keys and values, the most recently used first. */
   entries(): Generator<[K, V], void, unknown> {
     return freshPairs(this.#entries, true, this);
   }
 
-  /** The same, what was used longest ago first. */
+  /** The same, the least recently used first. */
   rentries(): Generator<[K, V], void, unknown> {
     return freshPairs(this.#entries, false, this);
   }
@@ -306,7 +313,7 @@ export class LRUCache<K, V, FC = unknown> {
     return this.entries();
   }
 
-  /** Resolves with the value of `key`, loaded by `fetchMethod` unless it is held and fresh. */
+  /** Resolves with the value of `key`. `fetchMethod` loads it unless a fresh one is held. */
   async fetch(key: K, options: FetchOptions<K, V, FC> = {}): Promise<V | undefined> {
     const { fetchMethod } = this;
     if (fetchMethod === undefined) {
@@ -334,7 +341,7 @@ export class LRUCache<K, V, FC = unknown> {
     return allowStale && pending.stale !== undefined ? pending.stale : pending.promise;
   }
 
-  /** As {@link fetch}; rejects if that gives nothing. */
+  /** The same as {@link fetch}, but rejects if there is no value. */
   async forceFetch(key: K, options: FetchOptions<K, V, FC> = {}): Promise<V> {
     const value = await this.fetch(key, options);
     if (value === undefined) {
@@ -343,7 +350,7 @@ export class LRUCache<K, V, FC = unknown> {
     return value;
   }
 
-  /** Returns the value of `key`, computed by `memoMethod` unless it is held and fresh. */
+  /** Returns the value of `key`. `memoMethod` computes it unless a fresh one is held. */
   memo(key: K, options: MemoOptions<K, V, FC> = {}): V {
     if (this.memoMethod === undefined) {
       throw new Error('no memoMethod provided to constructor');
@@ -371,7 +378,7 @@ export class LRUCache<K, V, FC = unknown> {
     }
   }
 
-  /** Yields the slots that are not stale when it comes to them. */
+  /** Calls `visit` for each visible value. */
   #visit(
     isNewestFirst: boolean,
     visit: (value: V, key: K, self: this) => unknown,

@@ -1,27 +1,25 @@
 /**
- * The slots of one `LRUCache`: keys of any type, no deadlines.
+ * The slots of an `LRUCache`, with keys of any type and without deadlines.
  *
- * lru-cache keeps an entry that is stale until somebody meets it, and lets it be evicted in its
- * turn. So ages are the business of `ages.ts`, and as far as the engine knows all live for ever.
+ * lru-cache keeps stale entries until they are read or evicted in their turn. So
+ * `src/ts/lru/ages.ts` has the TTLs, and the entries in the slots never expire.
  */
 
-import { EVICT, LFU, NO_SLOT, REMOVALS, REMOVE } from '../board.js';
-import { Callbacks } from '../callbacks.js';
-import type { KeyIndex } from '../key-index.js';
-import { refreshViews, words } from '../memory.js';
-import { readOptions } from '../options.js';
-import { SlotTable } from '../slot-table.js';
-import { EvictionPolicy, type RemovalReason } from '../types.js';
+import { EVICT, LFU, NO_SLOT, REMOVALS, REMOVE } from '../slots/board.js';
+import type { KeyIndex } from '../base/key-index.js';
+import { refreshViews, words } from '../wasm/memory.js';
+import { readOptions } from '../base/options.js';
+import { SlotTable } from '../slots/slot-table.js';
+import { EvictionPolicy } from '../base/types.js';
 import { AnyIndex } from './any-index.js';
 
-/** What the slots tell of who leaves by the policy's choice; the slot still has its pair. */
-export type Leaving = (slot: number) => void;
+/** Called when the policy evicts the entry of a slot, before its key and value are dropped. */
+export type OnEviction = (slot: number) => void;
 
-/** Pairs in slots, in the order of their use. */
+/** Keys and values in slots, in the order of their use. */
 export class LruSlots extends SlotTable<unknown> {
-  /** How many pairs are held. */
+  /** Number of entries. */
   held = 0;
-  readonly #leaving: Leaving;
   readonly #isOrdered: boolean;
   readonly #marksOnly: boolean;
 
@@ -29,7 +27,7 @@ export class LruSlots extends SlotTable<unknown> {
     max: number,
     maxWeight: number | undefined,
     policy: EvictionPolicy,
-    leaving: Leaving,
+    leaving: OnEviction,
   ) {
     const config = readOptions({
       ...(max !== 0 && { maxSize: max }),
@@ -37,8 +35,13 @@ export class LruSlots extends SlotTable<unknown> {
       defaultTtl: Infinity,
       evictionPolicy: policy,
     });
-    super(config, new Callbacks(config));
-    this.#leaving = leaving;
+    super(config);
+    this.onRemoval = (slot, reason) => {
+      if (reason !== 'replaced') {
+        this.held--;
+        leaving(slot);
+      }
+    };
     this.#isOrdered = policy === EvictionPolicy.LRU || policy === EvictionPolicy.FIFO;
     this.#marksOnly = policy === EvictionPolicy.LRU && maxWeight === undefined;
   }
@@ -48,27 +51,17 @@ export class LruSlots extends SlotTable<unknown> {
     return this.index.find(key as string);
   }
 
-  /** Returns the key in `slot`, `undefined` if it is free. */
-  keyAt(slot: number): unknown {
-    return this.pairs[2 * slot];
-  }
-
-  /** Returns what is kept in `slot`. */
-  valueAt(slot: number): unknown {
-    return this.pairs[2 * slot + 1];
-  }
-
-  /** Puts something else into `slot`, which is no use of it. */
+  /** Replaces the value in `slot`. Not a use. */
   setValueAt(slot: number, value: unknown): void {
     this.pairs[2 * slot + 1] = value;
   }
 
-  /** Notes a use. */
+  /** Records a use. */
   useSlot(slot: number): void {
-    this.use(slot, 0);
+    this.use(slot);
   }
 
-  /** Gives a pair that is not held a slot; `undefined` if the policy refuses it. */
+  /** Stores a new entry. Returns its slot, `undefined` if the policy refuses it. */
   add(key: unknown, value: unknown, weight: number): number | undefined {
     const slot = this.insert(key as string, value, 0, Infinity, weight);
     if (slot === NO_SLOT) {
@@ -78,14 +71,14 @@ export class LruSlots extends SlotTable<unknown> {
     return slot;
   }
 
-  /** Gives a held pair another value and weight; whether the policy keeps it. */
+  /** Replaces the value and weight of an entry. Returns whether the policy keeps it. */
   exchange(slot: number, value: unknown, weight: number): boolean {
     if (this.#marksOnly) {
-      this.use(slot, 0);
+      this.use(slot);
       this.setValueAt(slot, value);
       return true;
     }
-    const key = this.keyAt(slot) as string;
+    const key = this.keyAt(slot);
     const kept = this.replace(key, value, slot, 0, Infinity, weight) !== NO_SLOT;
     if (!kept) {
       this.held--;
@@ -93,24 +86,24 @@ export class LruSlots extends SlotTable<unknown> {
     return kept;
   }
 
-  /** Frees `slot`; nobody is told. */
+  /** Frees `slot` without a callback. */
   free(slot: number): void {
-    const key = this.keyAt(slot) as string;
+    const key = this.keyAt(slot);
     this.core.act(REMOVE, slot, 0);
     this.index.delete(key, slot);
     this.forgetPair(slot);
     this.held--;
   }
 
-  /** Frees all slots; nobody is told. */
+  /** Frees all slots without callbacks. */
   freeAll(): void {
-    this.forgetAll();
+    this.clear();
     this.held = 0;
   }
 
   /**
-   * Returns the slots that are held, the one used longest ago first; in no order under a policy
-   * that has none. O(n log n).
+   * Returns the used slots, the least recently used first. Only LRU and FIFO have an order. O(n log
+   * n).
    */
   inOrder(): number[] {
     const slots: number[] = [];
@@ -120,13 +113,12 @@ export class LruSlots extends SlotTable<unknown> {
       }
     }
     if (this.#isOrdered) {
-      refreshViews();
-      slots.sort((one, other) => this.#markOf(one) - this.#markOf(other));
+      slots.sort((one, other) => this.markOf(one)! - this.markOf(other)!);
     }
     return slots;
   }
 
-  /** Lets the policy's victim go, and returns what was kept there. One has to be held. */
+  /** Evicts the policy's victim and returns its value. The cache must not be empty. */
   evict(): unknown {
     this.core.act(EVICT, this.nextStamp(), 0);
     refreshViews();
@@ -136,30 +128,7 @@ export class LruSlots extends SlotTable<unknown> {
     return kept;
   }
 
-  /** As far as the engine knows nothing slides. */
-  protected override rearm(): void {
-    // Ages are the business of `ages.ts`.
-  }
-
   protected override makeIndex(maxSize: number): KeyIndex {
     return new AnyIndex(maxSize, this.pairs, this.seed, this.policy > LFU ? undefined : this);
-  }
-
-  protected override dropEvicted(slot: number, hash: number): void {
-    const key = this.pairs[2 * slot] as string;
-    this.held--;
-    this.#leaving(slot);
-    this.index.delete(key, slot, hash);
-  }
-
-  protected override drop(key: string, slot: number, _: RemovalReason, hash: number): void {
-    this.held--;
-    this.#leaving(slot);
-    this.index.delete(key, slot, hash);
-    this.forgetPair(slot);
-  }
-
-  #markOf(slot: number): number {
-    return words[2 * (this.records + 2 * slot) + 2]!;
   }
 }

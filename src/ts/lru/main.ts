@@ -1,6 +1,6 @@
-/** What the entries of `tidecache/lru` export. */
+/** The exports of the entries for `tidecache/lru`. */
 
 export { LRUCache } from './lru-cache.js';
-export { CacheError } from '../errors.js';
-export { EvictionPolicy } from '../types.js';
+export { CacheError } from '../base/errors.js';
+export { EvictionPolicy } from '../base/types.js';
 export type * from './types.js';

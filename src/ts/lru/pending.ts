@@ -1,9 +1,9 @@
-/** A fetch under way, which holds the slot of its key until it has ended. */
+/** A fetch in progress. It is in the slot of its key until it ends. */
 export class Pending<V> {
   readonly controller = new AbortController();
-  /** What the key had before. */
+  /** The previous value of the key. */
   readonly stale: V | undefined;
-  /** Whether those who waited have gone, and what comes is for the cache alone. */
+  /** Whether the callers no longer wait, so that the result is only stored. */
   isLate = false;
   promise!: Promise<V | undefined>;
 

@@ -1,4 +1,4 @@
-/** The clock of caches that are given none. */
+/** The clock of caches without the option `perf`. */
 
 import type { Perf } from './types.js';
 
@@ -8,12 +8,12 @@ const own = /* @__PURE__ */ platform();
 let asked = own;
 let offset = 0;
 let latest = 0;
-/** What the platform's own clock said when a fake was asked last. */
+/** The time of the platform's own clock when a fake one was last read. */
 let ownLatest = 0;
 
 /**
- * `performance`, whichever there is at the moment. Fake timers put one in its place that begins at
- * 0, and take it away again: time goes on from where it was.
+ * The current `performance`. Fake timers replace it by one that starts at 0, and restore it later.
+ * In both cases the time continues from where it was.
  */
 export const platformPerf: Perf = {
   now() {

@@ -1,27 +1,27 @@
-/** The options of `LRUCache`, by the names that lru-cache has for them. */
+/** The options of `LRUCache`, with the names of lru-cache. */
 
-import type { EvictionPolicy } from '../types.js';
+import type { EvictionPolicy } from '../base/types.js';
 
-/** A clock: `performance`, or something like it. */
+/** A clock such as `performance`. */
 export interface Perf {
   now(): number;
 }
 
-/** Why a value has left. */
+/** Why a value was removed. */
 export type DisposeReason = 'evict' | 'set' | 'delete' | 'expire' | 'fetch';
-/** Is told of a value that has left. */
+/** Called for a removed value. */
 export type Disposer<K, V> = (value: V, key: K, reason: DisposeReason) => void;
-/** How a value came in. */
+/** How a value was stored. */
 export type InsertReason = 'add' | 'update' | 'replace';
-/** Is told of a value that has come in. */
+/** Called for a stored value. */
 export type Inserter<K, V> = (value: V, key: K, reason: InsertReason) => void;
-/** Says what an entry weighs: a whole number, at least 1. */
+/** Returns the size of an entry: a whole number, at least 1. */
 export type SizeCalculator<K, V> = (value: V, key: K) => number;
 
-/** What `fetchMethod` is given beside the key and the stale value. */
+/** Third argument of `fetchMethod`. */
 export interface FetcherOptions<K, V, FC> {
   signal: AbortSignal;
-  /** What to store the value with; the method may change it. */
+  /** The options with which the value will be stored; the method may change them. */
   options: FetcherFetchOptions<K, V, FC>;
   context: FC;
 }
@@ -33,9 +33,9 @@ export type Fetcher<K, V, FC = unknown> = (
   options: FetcherOptions<K, V, FC>,
 ) => Promise<V | undefined | void> | V | undefined | void;
 
-/** What `memoMethod` is given beside the key and the stale value. */
+/** Third argument of `memoMethod`. */
 export interface MemoizerOptions<K, V, FC> {
-  /** What to store the value with; the method may change it. */
+  /** The options with which the value will be stored; the method may change them. */
   options: SetOptions<K, V>;
   context: FC;
 }
@@ -49,7 +49,7 @@ export type Memoizer<K, V, FC = unknown> = (
 
 /** Options of `get`. */
 export interface GetOptions {
-  /** Gives a stale value, once. */
+  /** Returns a stale value, once. */
   allowStale?: boolean;
   updateAgeOnGet?: boolean;
   noDeleteOnStaleGet?: boolean;
@@ -67,9 +67,9 @@ export interface PeekOptions {
 
 /** Options of `set`. */
 export interface SetOptions<K, V> {
-  /** Milliseconds; 0 is for ever. */
+  /** Milliseconds; 0: no limit. */
   ttl?: number;
-  /** When the TTL began, on the cache's clock. */
+  /** Start of the TTL, on the cache's clock. */
   start?: number;
   size?: number;
   sizeCalculation?: SizeCalculator<K, V>;
@@ -77,50 +77,50 @@ export interface SetOptions<K, V> {
   noUpdateTTL?: boolean;
 }
 
-/** What a fetch is stored with. */
+/** Options of a fetch, and of storing its value. */
 export interface FetcherFetchOptions<K, V, FC> extends GetOptions, SetOptions<K, V> {
   noDeleteOnFetchRejection?: boolean;
   allowStaleOnFetchRejection?: boolean;
   ignoreFetchAbort?: boolean;
   allowStaleOnFetchAbort?: boolean;
   staleFetchTimeout?: number;
-  /** There for the type alone. */
+  /** Only for the type. */
   readonly context?: FC;
 }
 
 /** Options of `fetch`. */
 export interface FetchOptions<K, V, FC> extends FetcherFetchOptions<K, V, FC> {
   signal?: AbortSignal;
-  /** Loads also what is fresh. */
+  /** Loads even if the value is fresh. */
   forceRefresh?: boolean;
 }
 
 /** Options of `memo`. */
 export interface MemoOptions<K, V, FC> extends GetOptions, SetOptions<K, V> {
   context?: FC;
-  /** Computes also what is held. */
+  /** Computes even if a value is held. */
   forceRefresh?: boolean;
 }
 
-/** The options of a cache, of which it must have `max`, `maxSize` or `ttl`. */
+/** Options of a cache. One of `max`, `maxSize` and `ttl` is required. */
 export interface LRUOptions<K, V, FC = unknown> extends GetOptions, HasOptions {
-  /** Entries. */
+  /** Most entries. */
   max?: number;
-  /** The sum of the sizes of all entries. */
+  /** Greatest total size of all entries. */
   maxSize?: number;
   maxEntrySize?: number;
   sizeCalculation?: SizeCalculator<K, V>;
-  /** Milliseconds; 0 is for ever. */
+  /** Milliseconds; 0: no limit. */
   ttl?: number;
-  /** For how many milliseconds one reading of the clock serves. */
+  /** How many milliseconds a reading of the clock is used. */
   ttlResolution?: number;
-  /** Whether stale entries are removed by a timer each. */
+  /** Whether each stale entry is removed by a timer of its own. */
   ttlAutopurge?: boolean;
   noUpdateTTL?: boolean;
   noDisposeOnSet?: boolean;
-  /** Is told of each value that has left, after the operation by which it has. */
+  /** Called for each removed value, after the operation that removed it. */
   dispose?: Disposer<K, V>;
-  /** The same, after all of `dispose`. */
+  /** Called after `dispose`, likewise. */
   disposeAfter?: Disposer<K, V>;
   onInsert?: Inserter<K, V>;
   fetchMethod?: Fetcher<K, V, FC>;
@@ -129,16 +129,16 @@ export interface LRUOptions<K, V, FC = unknown> extends GetOptions, HasOptions {
   allowStaleOnFetchRejection?: boolean;
   allowStaleOnFetchAbort?: boolean;
   ignoreFetchAbort?: boolean;
-  /** Milliseconds after which a fetch gives the stale value, if there is one, and goes on. */
+  /** After so many milliseconds a fetch returns the stale value, if there is one, and continues. */
   staleFetchTimeout?: number;
-  /** What a fetch weighs that has no value yet. */
+  /** Size of a fetch that has no value yet. */
   backgroundFetchSize?: number;
   perf?: Perf;
-  /** Not of lru-cache: who leaves when there is no room. */
+  /** Not in lru-cache: which entry is evicted when the cache is full. */
   evictionPolicy?: EvictionPolicy;
 }
 
-/** An entry as `dump`, `load` and `info` have it. */
+/** An entry in the results of `dump` and `info`, and the argument of `load`. */
 export interface LRUEntry<V> {
   value: V;
   ttl?: number;

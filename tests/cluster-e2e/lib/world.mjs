@@ -11,6 +11,7 @@ import { WebSocket } from 'ws';
 import { Client, FRAMES_TYPE } from '../../js/lib/node-clients.mjs';
 import { load, project } from '../../js/lib/package.mjs';
 import { commands } from '../../js/lib/resp.mjs';
+import { reservePorts } from '../../lib/ports.mjs';
 import { Proxy } from './proxy.mjs';
 
 const { DistributedCache } = await load('tidecache/cluster');
@@ -71,9 +72,14 @@ export class World {
 
   /** Starts a node, empty, where it was before if it was. */
   async startNode(id, options = this.#options, shiftMs = 0) {
-    const port = this.nodes.get(id)?.port ?? 0;
+    const port = await this.portOf(id);
     const { child, told } = await start('node', { id, port, ...options }, shiftMs);
-    this.nodes.set(id, { id, child, url: told.url, port: Number(new URL(told.url).port) });
+    this.nodes.set(id, { id, child, url: told.url, port });
+  }
+
+  /** Resolves with the port that a node keeps: nobody else gets it while the node is away. */
+  async portOf(id) {
+    return this.nodes.get(id)?.port ?? (await reservePorts(1))[0];
   }
 
   /** Sends a signal to a node; resolves when a kill has been. */

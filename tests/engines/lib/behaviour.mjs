@@ -263,6 +263,7 @@ export function behaviour(name, open, { hasToken = false, hasNear = true } = {})
     await assert.rejects(loading, { code: 'ERR_CACHE_CLOSED' });
     await assert.rejects(cache.get('k'), { code: 'ERR_CACHE_CLOSED' });
     assert.throws(() => cache.getStats(), { code: 'ERR_CACHE_CLOSED' });
+    assert.throws(() => cache.on('node', () => {}), { code: 'ERR_CACHE_CLOSED' });
     await cache.close();
   });
 }

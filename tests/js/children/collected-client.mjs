@@ -11,7 +11,13 @@ const { url } = await node.listen();
 
 async function use() {
   const near = new TTLCache({ maxSize: 10 });
-  const cache = new DistributedCache({ nodes: [url], near });
+  const codec = {
+    encode: (value) => new TextEncoder().encode(JSON.stringify(value)),
+    decode: (bytes) => JSON.parse(new TextDecoder().decode(bytes)),
+  };
+  const cache = new DistributedCache({ nodes: [url], near, codec });
+  // As that of a class that has both.
+  codec.cache = cache;
   cache.on('node', () => undefined);
   await cache.set('k', 1);
   await cache.get('k', undefined, { consistency: 'one' });

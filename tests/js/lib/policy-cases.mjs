@@ -1,4 +1,4 @@
-/** Exchanges at random for tests/js/http-policy.test.mjs. */
+/** Exchanges at random for tests/js/http/policy.test.mjs. */
 
 /** Sun, 06 Nov 1994 08:49:37 GMT. */
 export const START = 784_111_777_000;

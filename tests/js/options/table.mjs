@@ -26,7 +26,7 @@ async function endOf(story, option, world) {
 /** Declares the test that every option of an entry has a story. */
 export function testNames(entry, table) {
   test(`each option of tidecache/${entry} has a story, and each story its option`, () => {
-    const declared = [...declaredOptions(packageFile(`${entry}.d.ts`))];
+    const declared = [...declaredOptions(packageFile(`${entry}.d.cts`))];
     const named = (pairs) =>
       pairs.flatMap(([name, options]) => options.map((option) => `${name}: ${option}`)).sort();
     const told = Object.entries(table).map(([name, stories]) => [name, Object.keys(stories)]);

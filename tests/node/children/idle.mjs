@@ -1,4 +1,4 @@
-/** Opens connections that say nothing, and says when they are open; ends with who started it. */
+/** Opens idle connections and reports when they are open; exits with its parent. */
 import { once } from 'node:events';
 import net from 'node:net';
 import process from 'node:process';

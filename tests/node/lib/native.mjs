@@ -1,4 +1,4 @@
-/** The native server in a process of its own: built, started, asked and ended. */
+/** Builds, starts, queries and stops native servers. */
 import { execFileSync, spawn } from 'node:child_process';
 import net from 'node:net';
 import path from 'node:path';
@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 
 export const root = fileURLToPath(new URL('../../..', import.meta.url));
 
-/** The program: `TIDECACHE_NODE`, or built here if need be. */
+/** The program: `TIDECACHE_NODE`, or else built here. */
 export const program = process.env.TIDECACHE_NODE ?? build();
 
 function build() {
@@ -24,11 +24,11 @@ function build() {
 const children = new Set();
 process.on('exit', () => children.forEach((child) => child.kill('SIGKILL')));
 
-/** A server that runs. */
+/** A running server. */
 export class Native {
-  /** Every line that it has logged. */
+  /** All lines of its log. */
   lines = [];
-  /** `HOST:PORT` by what is spoken there. */
+  /** `HOST:PORT` by protocol. */
   at = {};
 
   constructor(child) {
@@ -41,7 +41,7 @@ export class Native {
     });
   }
 
-  /** Starts one with these flags; it listens to RESP and, at one address, to all of HTTP. */
+  /** Starts a server with these flags. It has one listener for RESP and one for all of HTTP. */
   static async start({ flags = [], env = {}, web = '127.0.0.1:0', resp = '127.0.0.1:0' } = {}) {
     const all = ['--listen', resp, '--ws', web, '--http', web, ...flags];
     const child = spawn(program, all, {
@@ -71,7 +71,7 @@ export class Native {
     return fetch(`${this.http}${where}`, options);
   }
 
-  /** Resolves with its metrics by their names. */
+  /** Resolves with its metrics by name. */
   async metrics(token) {
     const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
     const text = await (await this.fetch('/metrics', { headers })).text();
@@ -109,7 +109,7 @@ export class Native {
   }
 }
 
-/** A TCP connection that says bytes and collects what is answered. */
+/** A TCP connection that sends bytes and collects the replies. */
 export class Wire {
   text = '';
 
@@ -130,7 +130,7 @@ export class Wire {
     return this;
   }
 
-  /** Resolves with what was answered once it ends with `end`. */
+  /** Resolves with all replies once they end with `end`. */
   async heard(end) {
     await until(() => this.text.endsWith(end), `heard ${JSON.stringify(end)}: ${this.text}`);
     return this.text;
@@ -141,7 +141,7 @@ export class Wire {
   }
 }
 
-/** Resolves when `holds` does; throws what it was after 10 s. */
+/** Waits until `holds` returns true; throws after `ms` milliseconds. */
 export async function until(holds, what, ms = 30_000) {
   const end = performance.now() + ms;
   while (!(await holds())) {
@@ -150,7 +150,7 @@ export async function until(holds, what, ms = 30_000) {
   }
 }
 
-/** Runs `work` with a server of these options, and ends it. */
+/** Runs `work` with a server, and stops the server. */
 export async function withNative(options, work) {
   const native = await Native.start(options);
   try {

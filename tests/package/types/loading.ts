@@ -34,7 +34,7 @@ export function loadersSayWhatTheyFind(
   is<Promise<{ value: User; status: Status }>>()(cache.getOrSetEntry('ada', () => db.user(7)));
   is<Promise<User>>()(cache.getOrSet<User>('ada', async () => JSON.parse('{}')));
   is<Promise<User | undefined>>()(cache.get<User>('ada'));
-  is<Promise<number>>()(counts.getOrSet('one', () => 1));
+  is<Promise<number>>()(counts.getOrSet('one', () => 1, { cacheErrors: false }));
   is<Promise<number>>()(counts.getOrSet('one', async () => 1));
   is<Promise<any>>()(any.getOrSet('one', async () => 1));
   is<ReturnType<typeof users.getOrSet>>()(Promise.resolve({ name: 'Ada' } as User));

@@ -35,4 +35,11 @@ export const CORRECTIONS = [
  * of removal that only a new option brings. `sentence` is what declarations.test.mjs says of it. It
  * takes nothing else here: what is gone or became narrower is a break, whatever the reason.
  */
-export const WIDENED = [];
+export const WIDENED = [
+  {
+    sentence:
+      'tidecache, tidecache/slim: `cacheErrors` of type LoadOptions can be false now: a program ' +
+      'that counts on Duration | ((error: unknown) => false | Duration) | undefined no longer works',
+    reason: 'an option that programs give: it is false only where they say so',
+  },
+];

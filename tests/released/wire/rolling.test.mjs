@@ -8,6 +8,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 
 import * as ws from 'ws';
 
+import { reservePorts } from '../../lib/ports.mjs';
 import { Native } from '../../node/lib/native.mjs';
 import { VALUES } from '../0.1.0/wire/values.mjs';
 import { Load } from './lib/load.mjs';
@@ -15,14 +16,12 @@ import { released, today } from './lib/packages.mjs';
 
 const PACKAGES = { '0.1.0': await released('cluster'), today: await today('cluster') };
 
-/** Starts a node at a port, 0 for any; resolves with its URL and what ends it. */
-const startScript =
-  (version) =>
-  async (id, port = 0) => {
-    const node = new PACKAGES[version].CacheNode({ id });
-    const { url } = await node.listen({ port, ws });
-    return { url, end: () => node[Symbol.asyncDispose]() };
-  };
+/** Starts a node at a port; resolves with its URL and what ends it. */
+const startScript = (version) => async (id, port) => {
+  const node = new PACKAGES[version].CacheNode({ id });
+  const { url } = await node.listen({ port, ws });
+  return { url, end: () => node[Symbol.asyncDispose]() };
+};
 
 const startNative = async (id, port) => {
   const native = await Native.start({ resp: 'off', web: `127.0.0.1:${port}`, flags: ['--id', id] });
@@ -35,7 +34,10 @@ class World {
   clients = {};
 
   async start() {
-    for (const id of ['a', 'b', 'c']) this.nodes.set(id, await startScript('0.1.0')(id));
+    const ports = await reservePorts(3);
+    for (const [at, id] of ['a', 'b', 'c'].entries()) {
+      this.nodes.set(id, await startScript('0.1.0')(id, ports[at]));
+    }
     const nodes = [...this.nodes].map(([id, { url }]) => ({ id, address: url }));
     for (const [version, { DistributedCache }] of Object.entries(PACKAGES)) {
       const options = { nodes, WebSocket: ws.WebSocket, timeout: '5s' };

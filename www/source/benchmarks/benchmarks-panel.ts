@@ -2,7 +2,7 @@
 
 import benchmarks from '../../../docs/benchmarks.md?raw';
 import { Panel } from '../shell/panel';
-import { shape } from '../shell/svg';
+import { shape, widthFor } from '../shell/svg';
 import { fillTable, write } from '../shell/table';
 import { CELLS, CONTESTANTS, type BenchJob, type Measured } from './bench-worker-types';
 import { elementsOf } from './document';
@@ -21,10 +21,9 @@ export class BenchmarksPanel extends Panel {
 
   protected readonly markup = `
     <header>
-      <h1>Benchmarks, here and now</h1>
-      <p class="lead">The synchronous calls beside <code>lru-cache</code>, both with a TTL, by turns
-        in a worker of your browser. A page has no CPU time, so this goes by the clock: other tabs
-        and the weather of the machine are in it. The spread says how much.</p>
+      <h1>Benchmarks</h1>
+      <p class="lead">The synchronous calls compared with <code>lru-cache</code>, both with a TTL,
+        in your browser. Other programs and tabs slow both down; the spread says how much.</p>
     </header>
     <section class="card" aria-labelledby="run-title">
       <h2 id="run-title">Your browser</h2>
@@ -33,10 +32,10 @@ export class BenchmarksPanel extends Panel {
         <select id="entries" name="entries"><option value="1000">1,000</option>
           <option value="10000" selected>10,000</option><option value="100000">100,000</option>
         </select>
-        <button type="submit" class="first">Run</button>
+        <button type="submit" class="first">Run again</button>
         <button type="button" class="cancel" disabled>Cancel</button>
       </form>
-      <p class="note told" role="status">Nothing has run yet.</p>
+      <p class="note told" role="status">Warming up.</p>
       <div class="bars" tabindex="0" role="region" aria-label="The figures"></div>
       <div class="scroll" tabindex="0" role="region" aria-label="What was measured">
         <table class="numbers"><caption class="unseen">Nanoseconds an operation</caption></table>
@@ -44,8 +43,8 @@ export class BenchmarksPanel extends Panel {
     </section>
     <section class="card written" aria-labelledby="written-title">
       <h2 id="written-title">What the project measured</h2>
-      <p class="note">Its record, docs/benchmarks.md: each table with its machine, date and
-        command, and whether it was a quick run or a whole one.</p>
+      <p class="note">From docs/benchmarks.md, with the machine, the date and the command of each
+        table.</p>
       <div class="document"></div>
     </section>`;
 
@@ -62,9 +61,17 @@ export class BenchmarksPanel extends Panel {
       this.#stop();
       write(this.find('.told'), 'Cancelled.');
     });
+    addEventListener(
+      'resize',
+      () => {
+        this.#show();
+      },
+      { signal },
+    );
     signal.addEventListener('abort', () => {
       this.#worker?.terminate();
     });
+    this.#run(Number(this.field('entries').value));
   }
 
   #run(size: number): void {
@@ -76,13 +83,17 @@ export class BenchmarksPanel extends Panel {
     const worker = new Worker(new URL('./bench-worker.ts', import.meta.url), { type: 'module' });
     this.#worker = worker;
     write(this.find('.told'), 'Warming up.');
+    // All that will be there has its place from the beginning.
+    this.#show();
     worker.onmessage = ({ data }: MessageEvent<Measured>) => {
       this.#measured.push(data);
       const done = this.#measured.length;
       write(this.find('.told'), `${done} of ${total} measurements.`);
+      this.#show();
       if (done === total) {
         this.#stop();
-        this.#show();
+        const said = `${ROUNDS} rounds; the table has the medians, the least and the greatest.`;
+        write(this.find('.told'), said);
       }
     };
     worker.onerror = ({ message }) => {
@@ -105,7 +116,8 @@ export class BenchmarksPanel extends Panel {
         const times = this.#timesOf(cell, who);
         const peer = this.#timesOf(cell, 'lru-cache');
         // A ratio compares two runs of the same round.
-        const ratios = sorted(times.map((time, round) => peer[round]! / time));
+        const rounds = times.slice(0, peer.length);
+        const ratios = sorted(rounds.map((time, round) => peer[round]! / time));
         return { cell, who, times: sorted(times), ratios };
       }),
     );
@@ -114,25 +126,23 @@ export class BenchmarksPanel extends Panel {
       ['nanoseconds an operation', 'median', 'spread', 'lru-cache / it', 'spread'],
       rows.map(({ cell, who, times, ratios }) => [
         `${who}: ${WHAT[cell]}`,
-        median(times).toFixed(0),
-        `${times[0]!.toFixed(0)} to ${times.at(-1)!.toFixed(0)}`,
-        who === 'lru-cache' ? '' : median(ratios).toFixed(2),
-        who === 'lru-cache' ? '' : `${ratios[0]!.toFixed(2)} to ${ratios.at(-1)!.toFixed(2)}`,
+        ...inWords(times, 0),
+        ...(who === 'lru-cache' ? ['', ''] : inWords(ratios, 2)),
       ]),
     );
-    const most = Math.max(...rows.map(({ times }) => times.at(-1)!));
-    this.find('.bars').replaceChildren(
+    const most = Math.max(1, ...rows.flatMap(({ times }) => times));
+    const place = this.find('.bars');
+    const width = widthFor(place);
+    place.replaceChildren(
       ...CELLS.map((cell) => {
         const figure = document.createElement('figure');
         const caption = document.createElement('figcaption');
         caption.textContent = `${WHAT[cell]}: shorter is faster`;
         const mine = rows.filter((row) => row.cell === cell);
-        figure.append(caption, drawBars(mine, most));
+        figure.append(caption, drawBars(mine, most, width));
         return figure;
       }),
     );
-    const said = `${ROUNDS} rounds; the table has the medians, the least and the greatest.`;
-    write(this.find('.told'), said);
   }
 
   #timesOf(cell: string, who: string): number[] {
@@ -147,26 +157,28 @@ export class BenchmarksPanel extends Panel {
 function drawBars(
   rows: readonly { who: string; times: readonly number[] }[],
   most: number,
+  width: number,
 ): SVGSVGElement {
-  const [width, step, left] = [720, 30, 130];
+  const [step, left] = [30, 110];
   const svg = shape('svg', {
     viewBox: `0 0 ${width} ${rows.length * step}`,
     role: 'img',
-    'aria-label': rows.map(({ who, times }) => `${who} ${median(times).toFixed(0)} ns`).join(', '),
+    'aria-label': rows.map(({ who, times }) => `${who} ${inWords(times, 0)[0]} ns`).join(', '),
   });
   const x = (time: number): number => (time / most) * (width - left - 10);
   rows.forEach(({ who, times }, at) => {
     const y = at * step;
+    const [least = 0, middle = 0, greatest = 0] = [times[0], median(times), times.at(-1)];
     svg.append(
       shape('text', { x: 0, y: y + 19 }, who),
       shape('rect', {
         x: left,
         y: y + 6,
-        width: x(median(times)),
+        width: x(middle),
         height: 18,
         class: who === 'lru-cache' ? 'peer' : 'ours',
       }),
-      shape('path', { d: `M${left + x(times[0]!)} ${y + 15}H${left + x(times.at(-1)!)}` }),
+      shape('path', { d: `M${left + x(least)} ${y + 15}H${left + x(greatest)}` }),
     );
   });
   return svg;
@@ -176,9 +188,19 @@ function sorted(numbers: readonly number[]): number[] {
   return [...numbers].sort((left, right) => left - right);
 }
 
-/** Returns the middle of sorted numbers. */
-function median(numbers: readonly number[]): number {
-  return numbers[Math.floor(numbers.length / 2)]!;
+/** Returns the middle of sorted numbers, if there are any. */
+function median(numbers: readonly number[]): number | undefined {
+  return numbers[Math.floor(numbers.length / 2)];
+}
+
+/** Returns the median of sorted numbers and their spread, with so many digits after the point. */
+function inWords(numbers: readonly number[], digits: number): [string, string] {
+  const [least, greatest] = [numbers[0], numbers.at(-1)];
+  if (least === undefined || greatest === undefined) {
+    return ['', ''];
+  }
+  const spread = `${least.toFixed(digits)} to ${greatest.toFixed(digits)}`;
+  return [median(numbers)!.toFixed(digits), spread];
 }
 
 customElements.define(BenchmarksPanel.tag, BenchmarksPanel);

@@ -2,14 +2,16 @@
 
 import { CacheQuorumError } from 'tidecache/cluster';
 
+import { callWith, copyOnClick } from '../shell/code';
 import { drawingMs, every, onFrames } from '../shell/frames';
 import { Panel } from '../shell/panel';
-import { sayMeaning, slider } from '../shell/slider';
+import { sayMeaning } from '../shell/slider';
 import { write } from '../shell/table';
 import { describe, showTrouble } from '../shell/trouble';
 import { ClusterDrawing, type NodeLook } from './cluster-drawing';
-import { guarantee, World, type Quorums, type WorldNode } from './cluster-world';
-import { REAL_NODES_MARKUP, watchRealNodes } from './real-nodes';
+import { CLUSTER_MARKUP } from './cluster-markup';
+import { guarantee, nodeName, World, type Quorums, type WorldNode } from './cluster-world';
+import { watchRealNodes } from './real-nodes';
 
 const LOG_LINES = 10;
 const PACE_MS = 700;
@@ -19,73 +21,7 @@ export class ClusterPanel extends Panel {
   /** The element's name. */
   static readonly tag = 'cluster-panel';
 
-  protected readonly markup = `
-    <header>
-      <h1>Cluster</h1>
-      <p class="lead">Every node is a worker of this page, and the wires between are message ports.
-        Kill a node and its memory is gone; pause it and its messages wait; cut it off and it keeps
-        what it has, which grows old.</p>
-    </header>
-    <div class="beside">
-      <form class="card" autocomplete="off">
-        <fieldset>
-          <legend>Copies and quorums</legend>
-          ${slider({ name: 'nodes', label: 'Nodes', min: 3, max: 7, value: 5 })}
-          ${slider({ name: 'copies', label: 'Copies', note: '(N)', min: 1, max: 5, value: 3 })}
-          ${slider({ name: 'read', label: 'Read by', note: '(R)', min: 1, max: 5, value: 2 })}
-          ${slider({ name: 'write', label: 'Written to', note: '(W)', min: 1, max: 5, value: 2 })}
-        </fieldset>
-        <fieldset>
-          <legend>By hand</legend>
-          <div class="field"><label for="key">Key</label>
-            <input id="key" name="key" value="tide" spellcheck="false" maxlength="64" /></div>
-          <div class="buttons">
-            <button type="button" class="first write-one">Write</button>
-            <button type="button" class="read-one">Read</button>
-            <button type="button" class="keep" aria-pressed="false">Keep going</button>
-          </div>
-        </fieldset>
-        <dl class="counts">
-          <div><dt>repairs</dt><dd class="repairs">0</dd></div>
-          <div><dt>hints</dt><dd class="hints">0</dd></div>
-          <div><dt>failed</dt><dd class="failed">0</dd></div>
-          <div><dt>old reads</dt><dd class="wrong">0</dd></div>
-        </dl>
-      </form>
-      <div>
-        <section class="card" aria-labelledby="holds-title">
-          <h2 id="holds-title">What holds now</h2>
-          <p class="holds" role="status"></p>
-        </section>
-        <div class="beside halves">
-          <section class="card" aria-labelledby="ring-title">
-            <h2 id="ring-title">The nodes</h2>
-            <ul class="legend"><li><i class="violet"></i>write</li><li><i class="sea"></i>read</li>
-              <li><i class="quiet"></i>other</li><li><i class="copy"></i>holds the key</li></ul>
-            <p class="note placed" role="status"></p>
-            <svg class="cluster" role="img" aria-label="The nodes"></svg>
-          </section>
-          <section class="card" aria-labelledby="nodes-title">
-            <h2 id="nodes-title">The same as a table</h2>
-            <div class="scroll" tabindex="0" role="region" aria-label="Nodes and what they hold">
-              <table class="nodes">
-                <thead><tr><th scope="col">node</th><th scope="col">state</th>
-                  <th scope="col">choice</th><th scope="col">holds</th>
-                  <th scope="col">do</th></tr></thead>
-                <tbody></tbody>
-              </table>
-            </div>
-            <p class="note">The state as the client sees it; which choice for the key it is; what it
-              holds, by a wire of its own.</p>
-          </section>
-        </div>
-        <section class="card" aria-labelledby="log-title">
-          <h2 id="log-title">What happened</h2>
-          <div role="log" aria-labelledby="log-title"><ol class="log"></ol></div>
-        </section>
-        <section class="card real-nodes" aria-labelledby="real-title">${REAL_NODES_MARKUP}</section>
-      </div>
-    </div>`;
+  protected readonly markup = CLUSTER_MARKUP;
 
   #world: World | undefined;
   #drawing: ClusterDrawing | undefined;
@@ -94,7 +30,9 @@ export class ClusterPanel extends Panel {
   readonly #acknowledged = new Map<string, number>();
   #underWay: { kind: string; label: string } = { kind: 'quiet', label: '' };
   #counts = { failed: 0, wrong: 0 };
-  #isKept = false;
+  /** Whether writes and reads go on by themselves; they begin when enough nodes are ready. */
+  #isRepeated = true;
+  #isReady = false;
 
   protected start(signal: AbortSignal): void {
     this.#open();
@@ -110,12 +48,14 @@ export class ClusterPanel extends Panel {
     this.listen('.write-one', 'click', () => void this.#write());
     this.listen('.read-one', 'click', () => void this.#read());
     this.listen('.keep', 'click', () => {
-      this.#isKept = !this.#isKept;
-      this.find('.keep').setAttribute('aria-pressed', String(this.#isKept));
+      this.#isRepeated = !this.#isRepeated;
+      this.find('.keep').setAttribute('aria-pressed', String(this.#isRepeated));
+      // What repeats by itself is not read out.
+      this.find('[role=log]').setAttribute('aria-live', this.#isRepeated ? 'off' : 'polite');
     });
     let turn = 0;
     every(PACE_MS, signal, () => {
-      if (this.#isKept && !document.hidden) {
+      if (this.#isRepeated && this.#isReady && !document.hidden) {
         void (turn++ % 2 === 0 ? this.#write() : this.#read());
       }
     });
@@ -123,9 +63,10 @@ export class ClusterPanel extends Panel {
     every(drawingMs(), signal, () => {
       this.#draw().catch(showTrouble);
     });
+    copyOnClick(this.find('.copy'), () => this.find('.code pre').textContent, signal);
     watchRealNodes(this.find('.real-nodes'), signal);
     signal.addEventListener('abort', () => {
-      this.#isKept = false;
+      this.#isRepeated = false;
       this.#world?.close();
       this.#world = undefined;
     });
@@ -138,15 +79,19 @@ export class ClusterPanel extends Panel {
     this.#world = undefined;
     this.#acknowledged.clear();
     this.#counts = { failed: 0, wrong: 0 };
+    this.#written = 0;
+    this.#isReady = false;
+    write(this.find('.code pre'), codeFor(quorums));
     try {
       this.#world = new World(quorums, (id, direction) => {
         const { kind, label } = this.#underWay;
         this.#drawing?.send(id, direction, kind, label);
       });
     } catch (error) {
-      write(this.find('.holds'), `There is no such cluster: ${describe(error)}`);
+      write(this.find('.holds'), `These quorums are refused: ${describe(error)}`);
       return;
     }
+    this.#showGuarantee(quorums, 0);
     const { nodes } = this.#world;
     const ids = nodes.map(({ id }) => id);
     this.#drawing = new ClusterDrawing(this.find<SVGSVGElement>('.cluster'), ids, (id) => {
@@ -154,21 +99,23 @@ export class ClusterPanel extends Panel {
     });
     this.find('.nodes tbody').replaceChildren(...ids.map((id) => this.#makeRow(id)));
     this.#log(`${nodes.length} empty nodes`);
-    const world = this.#world;
-    const say = (text: string, kind?: string): void => {
-      if (this.#world === world) {
-        this.#log(text, kind);
-      }
-    };
-    world.cache.connect().then(
-      () => {
-        say('enough of them answer');
-      },
-      (error: unknown) => {
-        say(describe(error), 'trouble');
-      },
-    );
+    void this.#connect(this.#world);
     void this.#draw();
+  }
+
+  /** Says when enough nodes answer, and lets the requests begin. */
+  async #connect(world: World): Promise<void> {
+    let [text, kind] = ['the nodes are ready', ''];
+    try {
+      // Where the machine is slow, the workers start later than the first call waits for them.
+      await world.cache.connect().catch(() => world.cache.connect());
+    } catch (error) {
+      [text, kind] = [describe(error), 'trouble'];
+    }
+    if (this.#world === world) {
+      this.#log(text, kind);
+      this.#isReady = true;
+    }
   }
 
   #makeRow(id: string): HTMLTableRowElement {
@@ -211,12 +158,12 @@ export class ClusterPanel extends Panel {
     if (act === 'kill' && fate === 'killed') {
       did(world.restart(node), 'is back, empty');
     } else if (act === 'kill') {
-      did(world.kill(node), 'is killed, and its memory gone');
+      did(world.kill(node), 'is killed, and its entries are gone');
     } else if (act === 'pause' && (fate === 'well' || fate === 'paused')) {
       world.setPaused(node, fate === 'well');
-      did(undefined, fate === 'well' ? 'is paused' : 'goes on');
+      did(undefined, fate === 'well' ? 'is paused' : 'is resumed');
     } else if (act === 'cut' && fate === 'cut off') {
-      did(world.heal(node), 'is reached again, with what it had');
+      did(world.heal(node), 'is connected again, with its old entries');
     } else if (act === 'cut' && fate === 'well') {
       world.cutOff(node);
       did(undefined, 'is cut off');
@@ -229,7 +176,9 @@ export class ClusterPanel extends Panel {
     const number = ++this.#written;
     await this.#operate(`write v${number}`, 'write', `v${number}`, async (world) => {
       await world.cache.set(key, number);
-      this.#acknowledged.set(key, Math.max(number, this.#acknowledged.get(key) ?? 0));
+      if (this.#world === world) {
+        this.#acknowledged.set(key, Math.max(number, this.#acknowledged.get(key) ?? 0));
+      }
       return `${world.quorums.write} of ${world.quorums.copies} have it`;
     });
   }
@@ -262,7 +211,10 @@ export class ClusterPanel extends Panel {
     const began = performance.now();
     const took = (): string => `${(performance.now() - began).toFixed(0)} ms`;
     try {
-      this.#log(`${what}: ${await work(world)}, ${took()}`);
+      const found = await work(world);
+      if (this.#world === world) {
+        this.#log(`${what}: ${found}, ${took()}`);
+      }
     } catch (error) {
       if (this.#world !== world) {
         return;
@@ -298,20 +250,24 @@ export class ClusterPanel extends Panel {
       const [, says, choice, holds, buttons] = rows[at]!.cells;
       write(says!, state);
       write(choice!, copy === 0 ? '' : String(copy));
-      write(holds!, fate === 'killed' ? 'no memory' : held || 'nothing');
+      write(holds!, fate === 'killed' ? 'stopped' : held || 'nothing');
       const [kill, pause, cut] = buttons!.querySelectorAll('button');
       name(kill!, fate === 'killed' ? 'Start' : 'Kill', id);
-      name(pause!, fate === 'paused' ? 'Go on' : 'Pause', id);
-      name(cut!, fate === 'cut off' ? 'Heal' : 'Cut', id);
+      name(pause!, fate === 'paused' ? 'Resume' : 'Pause', id);
+      name(cut!, fate === 'cut off' ? 'Rejoin' : 'Cut off', id);
       pause!.disabled = fate === 'killed' || fate === 'cut off';
       cut!.disabled = fate === 'killed' || fate === 'paused';
     });
     const missing = looks.filter(({ fate }) => fate !== 'well').length;
-    write(this.find('.holds'), guarantee(world.quorums, missing).replace(/\s+/g, ' '));
+    this.#showGuarantee(world.quorums, missing);
     const { repairs, hints } = world.cache.getStats();
     for (const [part, count] of Object.entries({ repairs, hints, ...this.#counts })) {
       write(this.find(`.${part}`), String(count));
     }
+  }
+
+  #showGuarantee(quorums: Quorums, missing: number): void {
+    write(this.find('.holds'), guarantee(quorums, missing).replace(/\s+/g, ' '));
   }
 
   /** Asks a node alone what it holds, by the wire that nothing is done to. */
@@ -366,7 +322,24 @@ function name(button: HTMLButtonElement, text: string, id: string): void {
 function placement(key: string, replicas: readonly string[]): string {
   const [first, ...others] = replicas;
   const rest = others.length === 0 ? '' : `, then to ${others.join(', ')}`;
-  return `"${key}" belongs to ${first}${rest}: the nodes that draw the highest numbers for it.`;
+  return `"${key}" belongs to ${first}${rest} (rendezvous hashing).`;
+}
+
+/** Returns a program that uses such a cluster. */
+function codeFor({ nodes, copies, read, write }: Quorums): string {
+  const urls = Array.from({ length: nodes }, (_, at) => `  'ws://${nodeName(at)}:5000',\n`);
+  const make = callWith('const cache = new DistributedCache', {
+    replicationFactor: copies,
+    readQuorum: read,
+    writeQuorum: write,
+  });
+  return `import { DistributedCache } from 'tidecache/cluster';
+
+const nodes = [\n${urls.join('')}];
+${make.replace('({', '({\n  nodes,')};
+
+await cache.set('tide', 1);
+await cache.get('tide');`;
 }
 
 function failure(error: unknown): string {

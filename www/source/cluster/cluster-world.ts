@@ -27,6 +27,11 @@ export interface WorldNode {
 
 const EPOCH = 1;
 
+/** Returns the name of a node by its place: a, b, c and so on. */
+export function nodeName(at: number): string {
+  return String.fromCharCode(97 + at);
+}
+
 /** The cluster of one setting of nodes and copies. */
 export class World {
   readonly nodes: readonly WorldNode[];
@@ -38,7 +43,7 @@ export class World {
   constructor(quorums: Quorums, seen: (id: string, direction: Direction) => void) {
     this.quorums = quorums;
     this.#seen = seen;
-    const ids = Array.from({ length: quorums.nodes }, (_, at) => String.fromCharCode(97 + at));
+    const ids = Array.from({ length: quorums.nodes }, (_, at) => nodeName(at));
     const relays = ids.map((id) => this.#relay(id));
     this.cache = new DistributedCache<number>({
       nodes: ids.map((id, at) => ({ id, address: relays[at]!.port })),
@@ -122,19 +127,21 @@ export class World {
 
 /** Returns what holds of these quorums while `missing` nodes cannot be reached. */
 export function guarantee({ copies, read, write }: Quorums, missing: number): string {
-  const overlap = `Any ${read} of ${copies} nodes that answer a read meet any ${write} that took a
-    write, so no hit is older than a write that was acknowledged before the read began.`;
+  const overlap = `No read returns an older value than the last write that was acknowledged before
+    it: any ${read} of the ${copies} replicas share a node with any ${write}.`;
   const spare = (quorum: number): string =>
     copies === quorum ? 'none' : `${copies - quorum} of the ${copies}`;
   if (missing === 0) {
-    return `${overlap} Reads go on without ${spare(read)} nodes of a key, writes without
+    return `${overlap} Of a key's replicas, reads can do without ${spare(read)}, writes without
       ${spare(write)}.`;
   }
   const able = (what: string, quorum: number): string =>
     missing <= copies - quorum
       ? `every ${what} still succeeds`
-      : `a ${what} fails, and says so, where more than ${copies - quorum} of the ${copies}
-        nodes of its key are missing`;
+      : `a ${what} fails if more than ${copies - quorum} of its key's ${copies} replicas are
+        missing`;
+  const result =
+    read === write ? able('read or write', read) : `${able('read', read)}; ${able('write', write)}`;
   const word = missing === 1 ? 'One node is' : `${missing} nodes are`;
-  return `${word} out of reach: ${able('read', read)}; ${able('write', write)}. ${overlap}`;
+  return `${word} out of reach: ${result}. ${overlap}`;
 }

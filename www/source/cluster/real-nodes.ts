@@ -10,14 +10,14 @@ const LOOK_MS = 1_000;
 
 /** Its markup. */
 export const REAL_NODES_MARKUP = `
-  <h2 id="real-title">Real nodes</h2>
-  <p class="note">Addresses of nodes that let this page in (their option <code>origins</code>). This
-    is the one thing here that leaves the page.</p>
+  <h2 id="real-title">Connect to your own nodes</h2>
+  <p class="note">The nodes must allow this page in their option <code>origins</code>. Only this
+    form connects to other machines.</p>
   <form class="real" autocomplete="off">
-    <div class="field"><label for="addresses">Addresses, with spaces between them</label>
+    <div class="field"><label for="addresses">Addresses, separated by spaces</label>
       <input id="addresses" name="addresses" placeholder="ws://127.0.0.1:5000" spellcheck="false" />
     </div>
-    <div class="field"><label for="token">Token, if they want one</label>
+    <div class="field"><label for="token">Token, if the nodes need one</label>
       <input id="token" name="token" spellcheck="false" /></div>
     <div class="buttons"><button type="submit">Connect</button>
       <span class="note" role="status"></span></div>
@@ -34,7 +34,7 @@ export function watchRealNodes(place: HTMLElement, signal: AbortSignal): void {
   const show = (): void => {
     const rows = cache?.nodes.map(({ id, state, rttMs }) => [id, state, `${rttMs.toFixed(1)} ms`]);
     if (rows !== undefined) {
-      fillTable(place.querySelector('table')!, ['node', 'state', 'answers in'], rows);
+      fillTable(place.querySelector('table')!, ['node', 'state', 'round trip'], rows);
     }
   };
   form.addEventListener('submit', (event) => {
@@ -53,7 +53,7 @@ export function watchRealNodes(place: HTMLElement, signal: AbortSignal): void {
     say('Connecting');
     cache.connect().then(
       () => {
-        say('Enough of them answer.');
+        say('Connected.');
         show();
       },
       (error: unknown) => {

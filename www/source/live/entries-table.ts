@@ -146,13 +146,13 @@ function stateOf(isHeld: boolean, left: number, whole: number): string {
   if (!isHeld) {
     return 'gone';
   }
-  return left < whole / 5 ? 'ends soon' : 'fresh';
+  return left < whole / 5 ? 'expires soon' : 'fresh';
 }
 
 /** Returns a span in words. */
 export function formatSpan(ms: number): string {
   if (ms === Infinity) {
-    return 'for ever';
+    return 'unlimited';
   }
   return ms < 60_000 ? `${Math.ceil(ms / 1000)} s` : `${Math.ceil(ms / 60_000)} min`;
 }

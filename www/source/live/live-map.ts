@@ -48,5 +48,5 @@ export function fillMapTable(table: HTMLTableElement, load: LiveLoad): void {
     const share = ((100 * held) / (until - from)).toFixed(0);
     rows.push([`${from + 1} to ${until}`, `${held}`, `${share} %`]);
   }
-  fillTable(table, ['pages by popularity', 'held', 'share'], rows);
+  fillTable(table, ['pages by popularity', 'cached', 'share'], rows);
 }

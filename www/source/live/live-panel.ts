@@ -3,6 +3,7 @@
 import type { Duration, EvictionPolicy } from 'tidecache';
 import { duration } from 'tidecache';
 
+import { callWith, copyOnClick } from '../shell/code';
 import { drawingMs, every, onFrames } from '../shell/frames';
 import { LiveChart } from '../shell/live-chart';
 import { Panel } from '../shell/panel';
@@ -72,7 +73,10 @@ export class LivePanel extends Panel {
         this.#samples = [];
       }
       load.change(next);
+      write(this.find('.code pre'), codeFor(next));
     });
+    write(this.find('.code pre'), codeFor(load.settings));
+    copyOnClick(this.find('.copy'), () => codeFor(load.settings), signal);
     this.listen('form', 'submit', (event) => {
       event.preventDefault();
     });
@@ -208,6 +212,21 @@ export class LivePanel extends Panel {
     }
     return settings;
   }
+}
+
+/** Returns a program with a cache of these settings. */
+function codeFor({ maxSize, ttl, policy, sliding }: LoadSettings): string {
+  const make = callWith('const pages = new TTLCache', {
+    maxSize,
+    defaultTtl: ttl,
+    evictionPolicy: policy,
+    sliding: sliding || undefined,
+  });
+  return `import { TTLCache } from 'tidecache';
+
+${make};
+
+await pages.getOrSet(url, () => load(url));`;
 }
 
 function percent(rate: number): string {

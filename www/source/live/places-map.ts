@@ -115,11 +115,11 @@ export class PlacesMap {
     });
     const details = this.#card.querySelector('details')!;
     if (details.open) {
-      const names = [...PLACES[settings.policy].names, 'not held'];
+      const names = [...PLACES[settings.policy].names, 'not cached'];
       const rows = names
         .map((name, place) => [name, `${counts[place]}`, share(counts[place]!, count)])
         .filter(([name]) => name !== '');
-      rows.push(['moved since the last look', `${moves}`, share(moves, count)]);
+      rows.push(['moved since the last update', `${moves}`, share(moves, count)]);
       fillTable(details.querySelector('table')!, ['place', 'pages', 'share'], rows);
     }
   }

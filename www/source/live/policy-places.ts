@@ -1,7 +1,7 @@
 /**
  * Where the policy has an entry, in words. The cache tells its extensions the word that the policy
- * keeps of an entry; what its bits mean is said in `src/ts/extension.ts` and tested in
- * `tests/js/policy-marks.test.mjs`.
+ * keeps of an entry; what its bits mean is said in `src/ts/base/extension.ts` and tested in
+ * `tests/js/slots/policy-marks.test.mjs`.
  */
 
 import type { EvictionPolicy, TTLCache } from 'tidecache';
@@ -39,9 +39,9 @@ const thirds: Places['placeOf'] = (mark, [second, third]) =>
 
 const REGIONS: Places = {
   names: ['window', 'probation', 'protected'],
-  note: `What comes enters the window. From there it moves to probation if it is worth more than
-    what would have to go for it, and by a use to the protected. The end of probation leaves
-    first.`,
+  note: `New entries begin in the window. From there an entry moves to probation if it is used more
+    often than the one it would replace, and at its next use to the protected region. The end of
+    probation is evicted first.`,
   placeOf: (mark) => mark & REGION,
   describe: (_, place) => REGIONS.names[place]!,
 };
@@ -50,40 +50,40 @@ const REGIONS: Places = {
 export const PLACES: Readonly<Record<EvictionPolicy, Places>> = {
   lru: {
     names: ['used longest ago', 'in between', 'used last'],
-    note: 'A use makes an entry the last to leave. Each third of the entries that are shown.',
+    note: 'The least recently used entry is evicted first. Each colour is a third of that order.',
     placeOf: thirds,
-    describe: (_, place) => ['leaves early', 'in between', 'leaves late'][place]!,
+    describe: (_, place) => ['evicted early', 'in between', 'evicted late'][place]!,
   },
   fifo: {
     names: ['came first', 'in between', 'came last'],
-    note: 'Entries leave in the order they came. Each third of the entries that are shown.',
+    note: 'Entries are evicted in the order they were added. Each colour is a third of that order.',
     placeOf: thirds,
-    describe: (_, place) => ['leaves early', 'in between', 'leaves late'][place]!,
+    describe: (_, place) => ['evicted early', 'in between', 'evicted late'][place]!,
   },
   lfu: {
     names: ['used once', 'up to 7 times', '8 times and more'],
-    note: 'What was used least often leaves first; the counts last as long as the entries.',
+    note: 'The least frequently used entry is evicted first.',
     placeOf: (mark) => (mark <= 1 ? 0 : mark < 8 ? 1 : 2),
     describe: (mark) => (mark <= 1 ? 'used once' : `used ${mark} times`),
   },
   sieve: {
     names: ['not used since', '', 'used since the hand passed'],
-    note: `A hand goes round. It spares what was used since it last came by, takes that credit, and
-      evicts the first entry without.`,
+    note: `A hand moves over the entries. It keeps those that were used since it last passed, and
+      evicts the first that was not.`,
     placeOf: (mark) => (mark === 0 ? 0 : 2),
     describe: (mark) => (mark === 0 ? 'no credit' : 'credit'),
   },
   's3-fifo': {
     names: ['small queue', 'main queue, no credit', 'main queue, credit'],
-    note: `What comes enters the small queue and leaves at its end, unless it was used twice: then
-      it moves to the main queue, where each use is a credit for one more round.`,
+    note: `New entries begin in the small queue and are evicted at its end, unless they were used
+      twice: then they move to the main queue, where each use is a credit for one more round.`,
     placeOf: (mark) => ((mark & MAIN) === 0 ? 0 : (mark & CREDIT) === 0 ? 1 : 2),
     describe: (mark) => `${(mark & MAIN) === 0 ? 'small' : 'main'}, credit ${mark & CREDIT}`,
   },
   'w-tinylfu': REGIONS,
   adaptive: {
     ...REGIONS,
-    note: `The same three regions as W-TinyLFU's, whose sizes and rules are those of the setting
-      that would have had the most hits lately; the end of the window may leave first, too.`,
+    note: `The regions of W-TinyLFU. Their sizes and rules follow whichever setting would have had
+      the most hits lately; the end of the window may be evicted first as well.`,
   },
 };

@@ -4,14 +4,16 @@ import { paletteColor } from '../shell/palette';
 import { pathThrough, shape } from '../shell/svg';
 import { LINES, type Results } from './results';
 
-const [WIDTH, HEIGHT] = [720, 400];
 const [LEFT, RIGHT, TOP, BOTTOM] = [52, 12, 12, 48];
+/** Narrower figures have every second number below. */
+const NARROW = 500;
 
-/** Returns the figure of what is there so far. */
-export function drawCurves(results: Results): SVGSVGElement {
+/** Returns the figure of what is there so far, `width` units wide. */
+export function drawCurves(results: Results, width = 720): SVGSVGElement {
+  const height = width < NARROW ? 300 : 400;
   const svg = shape('svg', {
     xmlns: 'http://www.w3.org/2000/svg',
-    viewBox: `0 0 ${WIDTH} ${HEIGHT}`,
+    viewBox: `0 0 ${width} ${height}`,
     role: 'img',
     'aria-label': 'The share of misses by cache size, a line a policy; the table has the numbers',
     'font-family': 'system-ui, sans-serif',
@@ -21,23 +23,24 @@ export function drawCurves(results: Results): SVGSVGElement {
   const [least, most] = [Math.log(sizes[0]!), Math.log(sizes.at(-1)!)];
   const x = (size: number): number => {
     const part = most === least ? 0.5 : (Math.log(size) - least) / (most - least);
-    return LEFT + part * (WIDTH - LEFT - RIGHT);
+    return LEFT + part * (width - LEFT - RIGHT);
   };
-  const y = (ratio: number): number => TOP + (1 - ratio) * (HEIGHT - TOP - BOTTOM);
+  const y = (ratio: number): number => TOP + (1 - ratio) * (height - TOP - BOTTOM);
   const [ink, line] = [paletteColor('soft'), paletteColor('line')];
   for (const ratio of [0, 0.25, 0.5, 0.75, 1]) {
-    const path = `M${LEFT} ${y(ratio)}H${WIDTH - RIGHT}`;
+    const path = `M${LEFT} ${y(ratio)}H${width - RIGHT}`;
     svg.append(shape('path', { d: path, stroke: line, fill: 'none' }));
     const at = { x: LEFT - 8, y: y(ratio) + 4, 'text-anchor': 'end', fill: ink };
     svg.append(shape('text', at, `${100 * ratio} %`));
   }
-  for (const size of sizes) {
+  const labelled = sizes.filter((_, at) => width >= NARROW || at % 2 === 1);
+  for (const size of labelled) {
     const anchor = size === sizes.at(-1) ? 'end' : 'middle';
-    const at = { x: x(size), y: HEIGHT - BOTTOM + 18, 'text-anchor': anchor, fill: ink };
+    const at = { x: x(size), y: height - BOTTOM + 18, 'text-anchor': anchor, fill: ink };
     svg.append(shape('text', at, size.toLocaleString('en')));
   }
-  const middle = { x: (LEFT + WIDTH) / 2, y: HEIGHT - 8, 'text-anchor': 'middle', fill: ink };
-  svg.append(shape('text', middle, 'room in entries; up: the share of requests that miss'));
+  const middle = { x: (LEFT + width) / 2, y: height - 8, 'text-anchor': 'middle', fill: ink };
+  svg.append(shape('text', middle, 'capacity (entries)'));
   // The last drawn lies on top: Belady below all, adaptive above all but it.
   for (const { policy, color, dash } of [...LINES].reverse()) {
     const points = sizes.flatMap((size) => {

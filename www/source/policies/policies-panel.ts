@@ -2,8 +2,11 @@
 
 import { EvictionPolicy } from 'tidecache';
 
+import { CODE_BOX, callWith, copyOnClick } from '../shell/code';
+import { onTheme } from '../shell/palette';
 import { Panel } from '../shell/panel';
 import { ratioScale, sayMeaning, slider } from '../shell/slider';
+import { widthFor } from '../shell/svg';
 import { fillTable, write } from '../shell/table';
 import { describe } from '../shell/trouble';
 import { drawCurves } from './curve';
@@ -24,27 +27,20 @@ export class PoliciesPanel extends Panel {
 
   protected readonly markup = `
     <header>
-      <h1>Which policy for me?</h1>
-      <p class="lead">Give a trace of your own, or take a workload. Every policy of the package runs
-        over it at eight sizes, in a worker of this page; the trace stays here.</p>
+      <h1>Compare eviction policies</h1>
+      <p class="lead">Every policy of the package runs on one list of requests at eight capacities,
+        in this page. Set a workload, or take your own request log: it is sent nowhere.</p>
     </header>
     <div class="beside">
+      <section class="card" aria-labelledby="curve-title">
+        <h2 id="curve-title">Miss rate by capacity</h2>
+        <ul class="legend">${legend}</ul>
+        <div class="curves"></div>
+        <p class="verdict" role="status">Running.</p>
+      </section>
       <form class="card" autocomplete="off">
         <fieldset>
-          <legend>Your trace</legend>
-          <div class="field">
-            <label for="file">A file: the log of a server, CSV, JSON lines, or a key a line</label>
-            <input id="file" name="file" type="file" />
-          </div>
-          <p class="note">Or drop it anywhere on this panel. A million requests at most.</p>
-          <div class="field">
-            <label for="column">The column with the key, where it is not the likely one</label>
-            <input id="column" name="column" type="text" />
-          </div>
-          <p class="note taken" role="status"></p>
-        </fieldset>
-        <fieldset>
-          <legend>Or a workload</legend>
+          <legend>Workload</legend>
           <div class="field"><label for="kind">Kind</label>
             <select id="kind" name="kind">
               <option value="zipf">Popular and rare keys (Zipf)</option>
@@ -54,7 +50,7 @@ export class PoliciesPanel extends Panel {
             </select></div>
           ${slider({ name: 'keys', label: 'Keys', min: 0, max: 100, value: 50 })}
           ${slider({ name: 'skew', label: 'Skew', min: 0, max: 1.4, step: 0.05, value: 0.8 })}
-          ${slider({ name: 'requests', label: 'Requests', min: 0, max: 100, value: 50 })}
+          ${slider({ name: 'requests', label: 'Requests', min: 0, max: 100, value: 35 })}
         </fieldset>
         <div class="buttons">
           <button type="submit" class="first run">Run</button>
@@ -62,16 +58,24 @@ export class PoliciesPanel extends Panel {
         </div>
         <progress value="0" max="1" aria-label="Runs that are over"></progress>
         <p class="note told" role="status"></p>
+        <fieldset>
+          <legend>Or your own requests</legend>
+          <div class="field">
+            <label for="file">A file: the log of a server, CSV, JSON lines, or one key per
+              line</label>
+            <input id="file" name="file" type="file" />
+          </div>
+          <p class="note">Or drop it anywhere on this panel. A million requests at most.</p>
+          <div class="field">
+            <label for="column">Column with the key, if it is not found</label>
+            <input id="column" name="column" type="text" />
+          </div>
+          <p class="note taken" role="status"></p>
+        </fieldset>
       </form>
       <div>
-        <section class="card" aria-labelledby="verdict-title">
-          <h2 id="verdict-title">The verdict</h2>
-          <p class="verdict" role="status">Nothing has run yet.</p>
-        </section>
-        <section class="card" aria-labelledby="curve-title">
-          <h2 id="curve-title">Misses by size</h2>
-          <ul class="legend">${legend}</ul>
-          <div class="curves" tabindex="0" role="region" aria-label="The figure"></div>
+        <section class="card" aria-labelledby="numbers-title">
+          <h2 id="numbers-title">The numbers</h2>
           <div class="scroll" tabindex="0" role="region" aria-label="The numbers of the figure">
             <table class="numbers"><caption>The share of requests that miss</caption></table>
           </div>
@@ -80,6 +84,10 @@ export class PoliciesPanel extends Panel {
             <button type="button" value="svg" disabled>Save as SVG</button>
             <button type="button" value="url" disabled>Copy the address</button>
           </div>
+        </section>
+        <section class="card" aria-labelledby="code-title">
+          <h2 id="code-title">The code for the best policy</h2>
+          ${CODE_BOX}
         </section>
       </div>
     </div>`;
@@ -92,15 +100,14 @@ export class PoliciesPanel extends Panel {
 
   protected start(signal: AbortSignal): void {
     this.#readAddress();
-    this.#workload();
     this.listen('form', 'input', () => {
       this.#workload();
     });
     this.listen('form', 'submit', (event) => {
       event.preventDefault();
-      this.#isGenerated = true;
-      this.#run(generate(this.#workload()));
+      this.#runWorkload();
     });
+    copyOnClick(this.find('.copy'), () => this.find('.code pre').textContent, signal);
     this.listen('[name=file]', 'change', () => {
       this.#runFile(this.field('file').files?.[0]);
     });
@@ -128,16 +135,20 @@ export class PoliciesPanel extends Panel {
     this.listen('.exports', 'click', ({ target }) => {
       this.#export((target as HTMLButtonElement).value);
     });
-    matchMedia('(prefers-color-scheme: dark)').addEventListener(
-      'change',
-      () => {
-        this.#draw();
-      },
-      { signal },
-    );
+    const again = (): void => {
+      this.#draw();
+    };
+    onTheme(signal, again);
+    addEventListener('resize', again, { signal });
     signal.addEventListener('abort', () => {
       this.#stop();
     });
+    this.#runWorkload();
+  }
+
+  #runWorkload(): void {
+    this.#isGenerated = true;
+    this.#run(generate(this.#workload()));
   }
 
   #runFile(file: File | undefined): void {
@@ -170,6 +181,9 @@ export class PoliciesPanel extends Panel {
     const counts = `${ids.length.toLocaleString('en')} requests, ${keys.toLocaleString('en')} keys`;
     write(this.find('.told'), `${name}: ${counts}${cut}.`);
     write(this.find('.verdict'), 'Running.');
+    write(this.find('.code pre'), codeFor('lru', sizes));
+    // All that will be there has its place from the beginning.
+    this.#draw();
     // Written like this, the bundler finds the worker's file.
     const worker = new Worker(new URL('./policies-worker.ts', import.meta.url), { type: 'module' });
     this.#worker = worker;
@@ -182,10 +196,9 @@ export class PoliciesPanel extends Panel {
       if (results.done === results.total) {
         this.#draw();
         this.#stop();
-        write(
-          this.find('.verdict'),
-          verdict(results).replace(/\s+/g, ' ').replaceAll(' %', '\u00a0%'),
-        );
+        const { policy, words } = verdict(results);
+        write(this.find('.verdict'), words.replace(/\s+/g, ' ').replaceAll(' %', '\u00a0%'));
+        write(this.find('.code pre'), codeFor(policy, sizes));
       }
     };
     worker.onerror = ({ message }) => {
@@ -206,7 +219,7 @@ export class PoliciesPanel extends Panel {
       this.find<HTMLButtonElement>('.cancel').disabled = true;
       const isWhole = this.#results !== undefined && this.#results.done === this.#results.total;
       if (!isWhole) {
-        write(this.find('.verdict'), 'Nothing has run to its end yet.');
+        write(this.find('.verdict'), 'The run has not finished.');
       }
     }
   }
@@ -221,8 +234,9 @@ export class PoliciesPanel extends Panel {
     const progress = this.find<HTMLProgressElement>('progress');
     progress.max = results.total;
     progress.value = results.done;
-    this.find('.curves').replaceChildren(drawCurves(results));
-    const heads = ['room', ...LINES.map(({ label }) => label)];
+    const place = this.find('.curves');
+    place.replaceChildren(drawCurves(results, widthFor(place)));
+    const heads = ['capacity', ...LINES.map(({ label }) => label)];
     const rows = results.sizes.map((size) => [
       size.toLocaleString('en'),
       ...LINES.map(({ policy }) => {
@@ -284,6 +298,13 @@ export class PoliciesPanel extends Panel {
     sayMeaning(this.field('requests'), workload.requests.toLocaleString('en'));
     return workload;
   }
+}
+
+/** Returns a cache with a policy, and the capacity in the middle of those that were tried. */
+function codeFor(evictionPolicy: string, sizes: readonly number[]): string {
+  const maxSize = sizes[sizes.length >> 1]!;
+  const make = callWith('const cache = new TTLCache', { maxSize, evictionPolicy });
+  return `import { TTLCache } from 'tidecache';\n\n${make};`;
 }
 
 /** Hands a text to the browser as a file. */

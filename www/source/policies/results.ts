@@ -61,27 +61,27 @@ export class Results {
 const CLOSE = 0.005;
 
 /** Returns which policy to take on this trace, and why. */
-export function verdict(results: Results): string {
+export function verdict(results: Results): { policy: string; words: string } {
   const online = LINES.filter(({ policy }) => policy !== 'opt')
     .map((line) => ({ ...line, mean: results.mean(line.policy) }))
     .sort((left, right) => left.mean - right.mean);
   const best = online[0]!;
   const lru = results.mean('lru');
   const adaptive = results.mean('adaptive');
-  const opt = results.mean('opt');
-  const limit = `Nobody could miss less than ${percent(opt)}: that takes knowing the future.`;
+  const limit = `The theoretical minimum (Belady) is ${percent(results.mean('opt'))}.`;
   if (lru - best.mean <= CLOSE) {
-    return `Stay with LRU. It misses ${percent(lru)} over these sizes, within half a point of the
-      best of the others, and it is the cheapest. ${limit}`;
+    const words = `Stay with LRU. It misses ${percent(lru)} over these capacities, within half a
+      point of the best of the others, and costs least. ${limit}`;
+    return { policy: 'lru', words };
   }
   const share = ((100 * (lru - best.mean)) / lru).toFixed(0);
-  const gain = `${best.label} misses ${percent(best.mean)} over these sizes where LRU misses
-    ${percent(lru)}: ${share} % fewer trips to the origin.`;
+  const gain = `It misses ${percent(best.mean)} over these capacities where LRU misses
+    ${percent(lru)}: ${share} % fewer misses.`;
   const other =
     best.policy !== 'adaptive' && adaptive - best.mean <= CLOSE
       ? ' Adaptive is within half a point of it, and follows when the load changes.'
       : '';
-  return `Take ${best.label}. ${gain}${other} ${limit}`;
+  return { policy: best.policy, words: `Take ${best.label}. ${gain}${other} ${limit}` };
 }
 
 /** Returns a share in per cent. */

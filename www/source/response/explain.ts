@@ -28,10 +28,10 @@ export interface Explanation {
 }
 
 const VERDICTS: Readonly<Record<string, string>> = {
-  hit: 'Served from the cache, fresh; the origin is not asked.',
+  hit: 'Served from the cache, fresh; the server is not asked.',
   stale: 'Served from the cache, stale.',
-  revalidated: 'The origin is asked whether it still holds, and it does: served from the cache.',
-  miss: 'Sent to the origin; the cache does not answer.',
+  revalidated: 'The server is asked whether it has changed. It has not: served from the cache.',
+  miss: 'Sent to the server; the cache does not answer.',
 };
 
 /** Returns what a private or shared cache does `laterSeconds` after the response came. */
@@ -100,7 +100,7 @@ export async function explain(
   const again = asked[1];
   const verdict =
     second === undefined
-      ? 'The origin is out of reach, and nothing that is stored may stand in: the request fails.'
+      ? 'The server is down, and nothing stored may be served instead: the request fails.'
       : (VERDICTS[type ?? 'miss'] ?? '');
   const policy = policyOf(pastedRequest, pastedResponse, options.shared, began);
   policy.now = () => now;

@@ -1,5 +1,6 @@
 /** Explain this response: what an RFC 9111 cache does with it, now and later, and why. */
 
+import { CODE_BOX, callWith, copyOnClick } from '../shell/code';
 import { Panel } from '../shell/panel';
 import { sayMeaning, slider } from '../shell/slider';
 import { fillTable, write } from '../shell/table';
@@ -12,16 +13,16 @@ const WAIT_MS = 150;
 
 /** Headers to begin with. */
 const EXAMPLES: Readonly<Record<string, readonly [string, string]>> = {
-  'An API with windows': [
+  'API with stale windows': [
     'GET /tides\nAccept: application/json',
     `200 OK\nCache-Control: max-age=600, stale-while-revalidate=300, stale-if-error=86400
 ETag: "tide-7"\nVary: Accept`,
   ],
-  'A file for ever': [
+  'Immutable file': [
     'GET /app.3f9a.js',
     '200 OK\nCache-Control: public, max-age=31536000, immutable\nETag: "3f9a"',
   ],
-  'Nobody said anything': [
+  'No Cache-Control header': [
     'GET /about.html',
     '200 OK\nDate: Mon, 02 Nov 2026 12:00:00 GMT\nLast-Modified: Fri, 23 Oct 2026 12:00:00 GMT',
   ],
@@ -39,43 +40,51 @@ export class ResponsePanel extends Panel {
 
   protected readonly markup = `
     <header>
-      <h1>Explain this response</h1>
-      <p class="lead">Paste a request and its response, then move time. A response cache of the
-        package is really asked, twice; what it says is shown.</p>
+      <h1>Explain a response</h1>
+      <p class="lead">What an HTTP cache does with a response when it is requested again later, and
+        why. Paste your own headers, or begin with an example.</p>
     </header>
     <div class="beside">
+      <section class="card" aria-labelledby="answer-title">
+        <h2 id="answer-title">What happens</h2>
+        <p class="verdict" role="status"></p>
+        <ul class="legend"><li><i class="sea"></i>fresh</li>
+          <li><i class="sky"></i>stale-while-revalidate</li>
+          <li><i class="sand"></i>stale-if-error</li>
+          <li><i class="ink"></i>requested again</li></ul>
+        <div class="life"></div>
+        <ul class="reasons"></ul>
+      </section>
       <form class="card" autocomplete="off">
-        <div class="field"><label for="example">Begin with</label>
+        <div class="field"><label for="example">Example</label>
           <select id="example" name="example">${options}</select></div>
         <div class="field"><label for="request">Request</label>
           <textarea id="request" name="request" rows="4" spellcheck="false"></textarea></div>
         <div class="field"><label for="response">Response</label>
           <textarea id="response" name="response" rows="8" spellcheck="false"></textarea></div>
-        ${slider({ name: 'later', label: 'Asked again after', min: 0, max: 100, value: 55 })}
+        ${slider({ name: 'later', label: 'Requested again after', min: 0, max: 100, value: 55 })}
         <label class="check"><input type="checkbox" name="shared" />
-          <span>The cache is shared, as a proxy is</span></label>
+          <span>A shared cache, such as a proxy</span></label>
         <label class="check"><input type="checkbox" name="down" />
-          <span>The origin is down by then</span></label>
+          <span>The server is down by then</span></label>
         <p class="trouble told" role="status"></p>
       </form>
       <div>
-        <section class="card" aria-labelledby="answer-title">
-          <h2 id="answer-title">What happens</h2>
-          <p class="verdict" role="status"></p>
-          <ul class="reasons"></ul>
-          <p class="note">The answer carries</p>
+        <section class="card" aria-labelledby="headers-title">
+          <h2 id="headers-title">Headers</h2>
+          <p class="note">The cache answers with</p>
           <pre class="status" tabindex="0" role="region" aria-label="Cache-Status"></pre>
-          <p class="note asked-title">The origin is asked with</p>
+          <p class="note">The cache asks the server with</p>
           <pre class="asked" tabindex="0" role="region" aria-label="Conditions"></pre>
         </section>
         <section class="card" aria-labelledby="life-title">
-          <h2 id="life-title">Its life</h2>
-          <ul class="legend"><li><i class="sea"></i>fresh</li>
-            <li><i class="sky"></i>stale-while-revalidate</li>
-            <li><i class="sand"></i>stale-if-error</li><li><i class="ink"></i>asked again</li></ul>
-          <div class="life"></div>
-          <div class="scroll"><table class="numbers"><caption class="unseen">Its life</caption>
-          </table></div>
+          <h2 id="life-title">Freshness by age</h2>
+          <div class="scroll">
+            <table class="numbers"><caption class="unseen">Freshness by age</caption></table></div>
+        </section>
+        <section class="card" aria-labelledby="code-title">
+          <h2 id="code-title">The code for this cache</h2>
+          ${CODE_BOX}
         </section>
       </div>
     </div>`;
@@ -84,7 +93,7 @@ export class ResponsePanel extends Panel {
   #asked = 0;
 
   protected start(signal: AbortSignal): void {
-    this.#take('An API with windows');
+    this.#take('API with stale windows');
     this.listen('[name=example]', 'change', () => {
       this.#take(this.field('example').value);
     });
@@ -98,6 +107,7 @@ export class ResponsePanel extends Panel {
     signal.addEventListener('abort', () => {
       clearTimeout(this.#due);
     });
+    copyOnClick(this.find('.copy'), () => this.find('.code pre').textContent, signal);
     void this.#explain();
   }
 
@@ -144,9 +154,10 @@ export class ResponsePanel extends Panel {
     );
     const answer = status === 0 ? 'no answer' : `${status}\nCache-Status: ${cacheStatus}`;
     write(this.find('.status'), answer);
-    this.find('.asked-title').hidden = asked === undefined;
-    this.find('.asked').hidden = asked === undefined;
-    write(this.find('.asked'), asked?.join('\n') || 'nothing more than the request has');
+    const nothing =
+      asked === undefined ? 'The server is not asked.' : 'The headers of the request.';
+    write(this.find('.asked'), asked?.join('\n') || nothing);
+    write(this.find('.code pre'), codeFor(this.field('shared').checked));
     this.find('.life').replaceChildren(drawTimeLine(explanation));
     const spans = spansOf(explanation).map(({ name, from, to }) => [
       name,
@@ -157,7 +168,7 @@ export class ResponsePanel extends Panel {
       this.find('table'),
       ['window', 'from the age of', 'to'],
       [
-        ...(spans.length === 0 ? [['none: it is never served without asking', '', '']] : spans),
+        ...(spans.length === 0 ? [['none: the server is always asked', '', '']] : spans),
         [`now: ${age < lifetime ? 'fresh' : 'stale'}`, inWords(age), ''],
       ],
     );
@@ -168,6 +179,20 @@ export class ResponsePanel extends Panel {
     const value = Number(this.field('later').value);
     return value === 0 ? 0 : Math.round(31_536_000 ** (value / 100));
   }
+}
+
+/** Returns a program with such a cache. */
+function codeFor(isShared: boolean): string {
+  const make = callWith('const cache = createCache', {
+    maxBytes: '50MB',
+    shared: isShared || undefined,
+  });
+  return `import { createCache } from 'tidecache/http';
+
+${make};
+
+const cachedFetch = cache.fetch(globalThis.fetch);
+const response = await cachedFetch(url);`;
 }
 
 customElements.define(ResponsePanel.tag, ResponsePanel);

@@ -3,7 +3,7 @@
 import Plot from 'uplot';
 import 'uplot/dist/uPlot.min.css';
 
-import { paletteColor } from './palette';
+import { onTheme, paletteColor } from './palette';
 
 /** A line of the chart. */
 export interface Line {
@@ -26,7 +26,7 @@ export class LiveChart {
     const again = (): void => {
       this.#make();
     };
-    matchMedia('(prefers-color-scheme: dark)').addEventListener('change', again, { signal });
+    onTheme(signal, again);
     const watch = new ResizeObserver(() => {
       this.#plot?.setSize({ width: place.clientWidth, height: place.clientHeight });
     });

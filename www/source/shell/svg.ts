@@ -18,6 +18,11 @@ export function shape<K extends keyof SVGElementTagNameMap>(
   return element;
 }
 
+/** Returns how wide a figure is drawn in `place`, so that its letters can be read on a phone. */
+export function widthFor(place: Element): number {
+  return Math.min(720, Math.max(300, place.clientWidth));
+}
+
 /** Returns a path through points. */
 export function pathThrough(points: readonly (readonly [number, number])[]): string {
   return points

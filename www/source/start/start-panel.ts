@@ -2,6 +2,7 @@
 
 import { TTLCache } from 'tidecache';
 
+import { copyOnClick } from '../shell/code';
 import { drawingMs, every, onFrames } from '../shell/frames';
 import { Panel } from '../shell/panel';
 import { pathThrough } from '../shell/svg';
@@ -12,7 +13,7 @@ import { seeded, zipf } from '../work/random';
 const SAMPLES = 120;
 const REQUESTS_A_FRAME = 12;
 const PAGES = 600;
-const ROOM = 120;
+const CAPACITY = 120;
 
 /** The panel at the address `#/`. */
 export class StartPanel extends Panel {
@@ -27,22 +28,11 @@ export class StartPanel extends Panel {
         <button type="button" class="copy">Copy</button>
         <span class="note" role="status"></span>
       </div>
-      <ul class="ways">
-        <li><a href="#/live">Steer a live cache</a>
-          <span>Turn the load, the policy and the room, and watch what stays.</span></li>
-        <li><a href="#/policies">Find your policy</a>
-          <span>Drop a trace: seven policies and Belady, in a worker.</span></li>
-        <li><a href="#/cluster">Break a cluster</a>
-          <span>Kill, pause and cut off nodes while reads and writes go on.</span></li>
-      </ul>
     </section>
     <section class="card tide" aria-labelledby="tide-title">
       <div class="reading">
         <h2 id="tide-title">Hit rate, now</h2>
         <p class="figure"><span class="rate">0.0</span><span class="unit">%</span></p>
-        <p class="note">A <code>TTLCache</code> with room for ${ROOM} of ${PAGES} pages, in this
-          page. Visitors ask by Zipf's law; what is not held is a miss.</p>
-        <button type="button" class="pause" aria-pressed="false">Pause</button>
       </div>
       <figure>
         <div class="plot">
@@ -53,17 +43,30 @@ export class StartPanel extends Panel {
         </svg><span aria-hidden="true">75 %</span><span aria-hidden="true">50 %</span>
           <span aria-hidden="true">25 %</span></div>
         <figcaption><span>30 s ago</span><span>now</span></figcaption>
-        <details><summary>The same as a table</summary>
+        <details><summary>Show as a table</summary>
           <table class="numbers"><caption class="unseen">Hit rate by time</caption></table>
         </details>
       </figure>
-    </section>`;
+      <div class="reading">
+        <p class="note">A <code>TTLCache</code> in this page with a capacity of ${CAPACITY} entries.
+          Requests ask for ${PAGES} pages, some much more often than others (Zipf's law).</p>
+        <button type="button" class="pause" aria-pressed="false">Pause</button>
+      </div>
+    </section>
+    <ul class="ways">
+      <li><a href="#/live">Tune a live cache</a>
+        <span>Set its capacity, lifetime and eviction policy, and copy the code.</span></li>
+      <li><a href="#/policies">Compare eviction policies</a>
+        <span>Run seven policies on a workload or on your own request log.</span></li>
+      <li><a href="#/cluster">Break a cluster</a>
+        <span>Kill, pause and disconnect nodes while reads and writes go on.</span></li>
+    </ul>`;
 
   #samples: number[] = [];
   #paused = false;
 
   protected start(signal: AbortSignal): void {
-    const cache = new TTLCache<string>({ maxSize: ROOM, evictionPolicy: 'adaptive' });
+    const cache = new TTLCache<string>({ maxSize: CAPACITY, evictionPolicy: 'adaptive' });
     const draw = zipf(PAGES, 0.9, seeded(7));
     const { sync } = cache;
     let counted = { hits: 0, misses: 0 };
@@ -99,27 +102,11 @@ export class StartPanel extends Panel {
       }
     });
     signal.addEventListener('abort', () => void cache.close());
-    this.#listenToButtons();
-  }
-
-  #listenToButtons(): void {
     this.listen('.pause', 'click', () => {
       this.#paused = !this.#paused;
       this.find('.pause').setAttribute('aria-pressed', String(this.#paused));
     });
-    this.listen('.copy', 'click', () => {
-      const say = (text: string): void => {
-        write(this.find('.install [role=status]'), text);
-      };
-      navigator.clipboard.writeText('npm install tidecache').then(
-        () => {
-          say('Copied');
-        },
-        () => {
-          say('The browser does not let the page copy');
-        },
-      );
-    });
+    copyOnClick(this.find('.copy'), () => 'npm install tidecache', signal);
   }
 
   #draw(): void {

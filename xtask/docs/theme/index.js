@@ -3,19 +3,28 @@ import { withBase } from 'vitepress';
 import DefaultTheme from 'vitepress/theme-without-fonts';
 import { h } from 'vue';
 
+// Both are written here by build.mjs.
+import FirstExample from './first-example.md';
+import './palette.css';
+
 import './own.css';
 
 /** The playground inside a page; where Markdown is shown elsewhere, its element shows nothing. */
 const LivePlayground = {
-  render: () =>
-    h('iframe', {
-      class: 'playground',
-      src: withBase('/play/index.html'),
-      title: 'The playground',
-    }),
+  render() {
+    const src = withBase('/play/index.html');
+    return h('div', { class: 'playground' }, [
+      h('iframe', { src, title: 'The playground' }),
+      h('p', h('a', { href: src, target: '_self' }, 'Open the playground on a page of its own')),
+    ]);
+  },
 };
+
+/** The first example beside the words of the home page. */
+const firstExample = () => h('div', { class: 'vp-doc first-example' }, h(FirstExample));
 
 export default {
   extends: DefaultTheme,
+  Layout: () => h(DefaultTheme.Layout, null, { 'home-hero-image': firstExample }),
   enhanceApp: ({ app }) => app.component('LivePlayground', LivePlayground),
 };

@@ -1,4 +1,4 @@
-//! The hash of a key, as `src/ts/hash.ts` has it, so that both ways give the same hits.
+//! The hash of a key, as `src/ts/base/hash.ts` has it, so that both ways give the same hits.
 
 use std::hash::{BuildHasher, Hasher};
 use std::sync::Arc;

@@ -29,7 +29,9 @@ pub(crate) use wasm_target::WasmCompiler;
 /// How much is brought: whoever only builds should not wait for browsers.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Depth {
-    /// The wasm32 target, wasm-bindgen and the Node packages.
+    /// The wasm32 target and wasm-bindgen; npm has brought the Node packages.
+    Package,
+    /// Those, and the Node packages.
     Build,
     /// Those, the tools of the tests, the browsers with their drivers, and the engines.
     Everything,
@@ -42,7 +44,7 @@ pub(crate) fn run(project: &Project, depth: Depth) -> Result<WasmCompiler, Failu
     let compiler = OnceLock::new();
     let target = || {
         part("setup: wasm32 target", || {
-            let (found, how) = wasm_target::ensure(project)?;
+            let (found, how) = wasm_target::ensure(project, depth != Depth::Package)?;
             compiler.get_or_init(|| found);
             Ok(how)
         })
@@ -56,7 +58,11 @@ pub(crate) fn run(project: &Project, depth: Depth) -> Result<WasmCompiler, Failu
     let engines = || engines(project);
     let all: [&Part<'_>; 8] =
         [&target, &bindgen, &node, &tools, &chromium, &firefox, &redis, &engines];
-    at_once(if depth == Depth::Build { &all[..3] } else { &all })?;
+    at_once(match depth {
+        Depth::Package => &all[..2],
+        Depth::Build => &all[..3],
+        Depth::Everything => &all,
+    })?;
     Ok(compiler.into_inner().expect("the first part has succeeded"))
 }
 

@@ -1,4 +1,6 @@
-//! Node, and the packages that package-lock.json names.
+//! Node, and the packages that xtask/npm/package-lock.json names: those of the build, and those
+//! that only tests, benchmarks and linters use. The manifest in the root is for npm, which builds
+//! the package by it when somebody installs it from git.
 
 use std::fs;
 use std::time::Duration;
@@ -7,19 +9,26 @@ use crate::project::Project;
 use crate::shell::{Failure, Tool};
 use crate::stamp::{Stamp, fingerprint};
 
-/// Runs `npm ci` when the lock file has changed since it last succeeded.
+/// Brings them to `node_modules` when the lock file has changed since, or npm has replaced them by
+/// those of the root's manifest.
 pub(super) fn ensure(project: &Project) -> Result<String, Failure> {
     unshadow(project);
     let version = node_version(project)?;
-    let wanted = fingerprint(project, &["package-lock.json", ".npmrc"], &[&version]);
+    let wanted = fingerprint(project, &["xtask/npm/package-lock.json"], &[&version]);
     let stamp = Stamp::of(project, "node-packages");
-    // npm writes this file last, so a half-finished installation does not have it.
-    let finished = project.path("node_modules/.package-lock.json").is_file();
-    if finished && stamp.is(&wanted) {
+    let (folder, installed) = (project.path("xtask/npm"), project.path("node_modules"));
+    let are_ours = fs::read_to_string(installed.join(".package-lock.json"))
+        .is_ok_and(|lock| lock.contains("\"name\": \"tidecache-dev\""));
+    if are_ours && stamp.is(&wanted) {
         return Ok(format!("as locked, Node {version}"));
     }
     println!("    npm ci");
-    Tool::new(project, "npm").arg("ci").logged(project, "npm-ci", Duration::from_mins(15))?;
+    // Mostly there is something to remove, and renaming says so if it stays.
+    let _ = fs::remove_dir_all(&installed);
+    let ci = Tool::new(project, "npm").arg("ci").folder(&folder);
+    ci.logged(project, "npm-ci", Duration::from_mins(15))?;
+    fs::rename(folder.join("node_modules"), &installed)
+        .map_err(|error| Failure::new(format!("cannot write to node_modules: {error}")))?;
     stamp.write(&wanted)?;
     unshadow(project);
     Ok(format!("installed, Node {version}"))

@@ -44,8 +44,12 @@ impl WasmCompiler {
     }
 }
 
-/// Returns the compiler to use and, in words, how it came to have the target.
-pub(crate) fn ensure(project: &Project) -> Result<(WasmCompiler, String), Failure> {
+/// Returns the compiler to use and, in words, how it came to have the target. Debian's is installed
+/// only if `may_install`: not for somebody who installs the package from git.
+pub(crate) fn ensure(
+    project: &Project,
+    may_install: bool,
+) -> Result<(WasmCompiler, String), Failure> {
     let forced = match env::var("TIDECACHE_WASM_TARGET").as_deref() {
         Ok("debian") => true,
         Ok(other) if !other.is_empty() => {
@@ -71,6 +75,9 @@ pub(crate) fn ensure(project: &Project) -> Result<(WasmCompiler, String), Failur
             Err(refusal) => refusal.to_string(),
         }
     };
+    if !may_install && !forced {
+        return Err(Failure::new(format!("{refusal}\n{ADVICE}")));
+    }
     println!("    {}", refusal.lines().next().unwrap_or_default());
     debian::install(project).map_err(|failure| Failure::new(format!("{failure}\n{ADVICE}")))?;
     Ok((WasmCompiler::Debian, format!("built for Debian's compiler, cargo +{}", debian::TOOLCHAIN)))

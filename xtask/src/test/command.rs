@@ -11,8 +11,13 @@
 //! - `{built:NAME}`: that program or example, as cargo has left it;
 //! - `{programs}`: what selects the native tests and programs, in one set of features;
 //! - `{cargo-test-wasm}`: cargo running tests/wasm*.rs by wasm-bindgen's runner;
+//! - `{wasm-runner}`: that runner alone;
 //! - `{wasm-tests}`: what selects those files and their features;
-//! - `{chromium-page}`: what has wasm-pack run them in Chromium.
+//! - `{wasm-features}`: those features alone, so that other tests share the compiled crate;
+//! - `{chromium-page}`: what has wasm-pack run them in Chromium;
+//! - `{page-tests}`, `{page}`: wasm-pack running the tests of examples/page, before and after the
+//!   browser's name;
+//! - `{linted}`: has clippy compile, so that a complaint fails the tests.
 //!
 //! A command that compiles for wasm32 runs under the compiler that has the target.
 
@@ -170,26 +175,32 @@ const SHORTHANDS: &[(&str, &str)] = &[
     // A file that hangs is ended before the whole step is.
     ("{node-test}", "node --test --test-reporter=spec --test-timeout=600000"),
     ("{programs}", "--workspace --features xtask/replay,node"),
-    (
-        "{cargo-test-wasm}",
-        "CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUNNER=wasm-bindgen-test-runner \
-         cargo test --target wasm32-unknown-unknown {wasm-tests}",
-    ),
+    ("{cargo-test-wasm}", "{wasm-runner} cargo test --target wasm32-unknown-unknown {wasm-tests}"),
+    ("{wasm-runner}", "CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUNNER=wasm-bindgen-test-runner"),
     (
         "{chromium-page}",
         "--headless --chrome --chromedriver {CHROMEDRIVER} --mode no-install . {wasm-tests}",
     ),
     (
-        "{wasm-tests}",
-        "--no-default-features --features js-core,js-cluster --test wasm --test wasm_cluster",
+        "{page-tests}",
+        "WASM_BINDGEN_TEST_WEBDRIVER_JSON=../../webdriver.json wasm-pack test --headless",
     ),
+    ("{page}", "--mode no-install examples/page --target-dir ../../target"),
+    // `cargo clippy` would compile all dependencies once more, for a minute.
+    ("{linted}", "RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=-Dwarnings"),
+    ("{wasm-tests}", "{wasm-features} --test wasm --test wasm_cluster"),
+    ("{wasm-features}", "--no-default-features --features js-core,js-cluster"),
 ];
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
+    use super::super::steps::STEPS;
     use super::{Invocation, is_test_file, test_files};
     use crate::project::Project;
     use crate::setup::WasmCompiler;
+    use crate::stamp::files_below;
 
     fn shown(compiler: WasmCompiler, line: &str) -> String {
         let parsed = Invocation::parse(&Project::locate(), compiler, line);
@@ -221,9 +232,24 @@ mod tests {
     fn files_are_chosen_by_the_beginnings_of_their_names() {
         let project = Project::locate();
         let chosen = |which| test_files(&project, which).expect("there are such files");
-        let (all, http) = (chosen("tests/js"), chosen("tests/js/http-"));
-        assert!(http.iter().all(|file| file.starts_with("tests/js/http-")));
-        assert_eq!(chosen("tests/js!http-").len(), all.len() - http.len());
+        let (all, http) = (chosen("tests/browser"), chosen("tests/browser/http-"));
+        assert!(http.iter().all(|file| file.starts_with("tests/browser/http-")));
+        assert_eq!(chosen("tests/browser!http-").len(), all.len() - http.len());
+    }
+
+    #[test]
+    fn every_test_file_of_node_is_run_by_a_step() {
+        let project = Project::locate();
+        let words = STEPS.iter().flat_map(|step| step.commands).flat_map(|line| line.split(' '));
+        let chosen = words.filter_map(|word| word.strip_prefix("{tests:")?.strip_suffix('}'));
+        let run: BTreeSet<String> =
+            chosen.flat_map(|which| test_files(&project, which).expect("it has files")).collect();
+        let idle = files_below(&project.path("tests"))
+            .into_iter()
+            .filter(|file| is_test_file(file))
+            .map(|file| file.strip_prefix(project.root()).expect("below it").display().to_string())
+            .filter(|file| !run.contains(file));
+        assert_eq!(idle.collect::<Vec<_>>(), Vec::<String>::new());
     }
 
     #[test]

@@ -16,7 +16,8 @@ mod sources;
 mod steps;
 
 use std::num::NonZero;
-use std::thread::available_parallelism;
+use std::panic::resume_unwind;
+use std::thread::{self, available_parallelism};
 use std::time::{Duration, Instant};
 
 use self::command::Invocation;
@@ -43,13 +44,18 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<bool, Failu
         Request::Changed(base) => changed::steps(project, base)?,
     };
     let started = Instant::now();
-    let compiler = setup::run(project, Depth::Everything)?;
-    let mut reports = vec![timed("set-up", started, Tally::default(), vec![])];
-    let (chosen, build) = build_for(project, compiler, chosen);
-    reports.push(build);
-    let mut chosen = chosen;
-    if chosen.iter().any(|step| step.cargo == Cargo::Programs) {
-        let mut programs = run_step(project, compiler, &PROGRAMS, &mut Output::Terminal);
+    let prepared = thread::scope(|scope| {
+        // Set-up waits for servers, and the last part of the build takes one core.
+        let programs = wants_programs(&chosen).then(|| scope.spawn(|| compile_programs(project)));
+        let compiler = setup::run(project, Depth::Everything)?;
+        let set_up = timed("set-up", started, Tally::default(), vec![]);
+        let (chosen, build) = build_for(project, compiler, chosen.clone());
+        let programs = programs.map(|thread| thread.join().unwrap_or_else(|it| resume_unwind(it)));
+        Ok((compiler, chosen, vec![set_up, build], programs))
+    });
+    let (compiler, mut chosen, mut reports, programs) = prepared?;
+    if let Some((mut programs, output)) = programs {
+        output.print();
         if programs.tally.failed > 0 {
             // What was built before is no longer what the sources say; `rust` tells what is wrong.
             let count = chosen.len();
@@ -76,6 +82,19 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<bool, Failu
         }
     });
     Ok(report::print(reports, started.elapsed()))
+}
+
+fn wants_programs(steps: &[&Step]) -> bool {
+    steps.iter().any(|step| step.cargo == Cargo::Programs)
+}
+
+/// Compiles what all steps of [`Cargo::Programs`] share. What that prints is kept: set-up and build
+/// print meanwhile.
+fn compile_programs(project: &Project) -> (Report, Output) {
+    let mut output = Output::log(project, "programs");
+    // The command is a native one.
+    let compiler = WasmCompiler::Pinned;
+    (run_step(project, compiler, &PROGRAMS, &mut output), output)
 }
 
 /// Builds the package and returns the steps that can run, with a report of the build.

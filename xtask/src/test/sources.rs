@@ -15,9 +15,15 @@ pub(super) const PACKAGE: &[&str] = &[
     "Cargo.lock",
     "rust-toolchain.toml",
     "pkg.json",
-    "package-lock.json",
+    "package.json",
     "tsconfig.json",
+    "packaging/README.md",
+    "packaging/llms.txt",
     "xtask/js/build.mjs",
+    "xtask/js/manifest.mjs",
+    "xtask/js/module-text.mjs",
+    "xtask/js/names.mjs",
+    "xtask/js/plugins.mjs",
     "xtask/js/shorten.mjs",
     "xtask/src/build.rs",
     "xtask/src/levels.rs",
@@ -26,8 +32,13 @@ pub(super) const PACKAGE: &[&str] = &[
 ];
 
 /// The tests that run in WebAssembly.
-pub(super) const WASM_TESTS: &[&str] =
-    &["tests/wasm.rs", "tests/wasm", "tests/wasm_cluster.rs", "tests/wasm_cluster"];
+pub(super) const WASM_TESTS: &[&str] = &[
+    "tests/wasm.rs",
+    "tests/wasm",
+    "tests/wasm_cluster.rs",
+    "tests/wasm_cluster",
+    "tests/wasm_future.rs",
+];
 
 /// What every step depends on: how steps are run, and the helpers of the tests, which lend one
 /// another a hand.
@@ -35,7 +46,7 @@ pub(super) const SHARED: &[&str] = &[
     ".cargo",
     ".ci",
     ".npmrc",
-    "package-lock.json",
+    "xtask/npm",
     "tests/cluster-e2e/lib",
     "tests/engines/lib",
     "tests/js/lib",

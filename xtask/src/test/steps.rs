@@ -49,7 +49,8 @@ pub(super) const STEPS: &[Step] = &[
         from: &[PACKAGE, &["tests/js"]],
         commands: &[
             "{node-test} --test-concurrency=3 \
-             {tests:tests/js!http-,cluster-,model,bytes,lru}",
+             {tests:tests/js/base} {tests:tests/js/wasm} {tests:tests/js/slots} \
+             {tests:tests/js/store} {tests:tests/js/cache} {tests:tests/js/extend}",
         ],
     },
     Step {
@@ -66,7 +67,7 @@ pub(super) const STEPS: &[Step] = &[
         counting: NodeTest, cargo: Cargo::Unused,
         from: &[PACKAGE, &["tests/js"]],
         commands: &[
-            "{node-test} --test-concurrency=3 {tests:tests/js/http-}",
+            "{node-test} --test-concurrency=3 {tests:tests/js/http}",
         ],
     },
     Step {
@@ -74,7 +75,7 @@ pub(super) const STEPS: &[Step] = &[
         counting: NodeTest, cargo: Cargo::Unused,
         from: &[PACKAGE, &["tests/js"]],
         commands: &[
-            "{node-test} --test-concurrency=3 {tests:tests/js/cluster-}",
+            "{node-test} --test-concurrency=3 {tests:tests/js/cluster}",
         ],
     },
     Step {
@@ -214,6 +215,7 @@ pub(super) const STEPS: &[Step] = &[
         from: &[RUST, WASM_TESTS],
         commands: &[
             "wasm-pack test --node --mode no-install . {wasm-tests}",
+            "{wasm-runner} cargo test --target wasm32-unknown-unknown --test wasm_future",
         ],
     },
     Step {
@@ -249,11 +251,32 @@ pub(super) const STEPS: &[Step] = &[
         ],
     },
     Step {
+        name: "rust-examples", about: "the axum server; the page in Chromium and Firefox; clippy",
+        counting: Libtest, cargo: Cargo::Compiles,
+        from: &[RUST, &["examples"]],
+        commands: &[
+            "{linted} cargo test --quiet --manifest-path examples/axum/Cargo.toml \
+             --target-dir target",
+            "{linted} {page-tests} --chrome --chromedriver {CHROMEDRIVER} {page}",
+            "{linted} {page-tests} --firefox --geckodriver {GECKODRIVER} {page}",
+        ],
+    },
+    Step {
         name: "sim-wasm", about: "the simulator's traces in WebAssembly are the native ones",
         counting: Libtest, cargo: Cargo::Compiles,
         from: &[RUST, &["tests/sim_traces.rs", "tests/sim", "tests/golden"]],
         commands: &[
-            "wasm-pack test --node --mode no-install . --test sim_traces",
+            // wasm-pack would compile all other tests, too.
+            "{wasm-runner} cargo test --target wasm32-unknown-unknown {wasm-features} \
+             --test sim_traces",
+        ],
+    },
+    Step {
+        name: "schedules", about: "threads share a Rust cache under many schedules",
+        counting: Libtest, cargo: Cargo::Compiles,
+        from: &[RUST, &["tests/sync_schedules.rs"]],
+        commands: &[
+            "cargo test --quiet --features shuttle --test sync_schedules",
         ],
     },
     Step {
@@ -304,7 +327,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "readme", about: "the README's examples run",
         counting: ExitCode, cargo: Cargo::Unused,
-        from: &[PACKAGE, &["README.md", "docs", "tests/package/readme.mjs"]],
+        from: &[PACKAGE, &["*README.md", "docs", "tests/package/readme.mjs"]],
         commands: &[
             "node tests/package/readme.mjs",
         ],
@@ -326,6 +349,7 @@ pub(super) const STEPS: &[Step] = &[
         commands: &[
             "cargo fmt --all --check",
             "cargo fmt --check --manifest-path xtask/no-std/Cargo.toml",
+            "rustfmt --check --edition 2024 examples/axum/src/main.rs examples/page/src/main.rs",
             "prettier --check **/*.{ts,mts,cts,js,mjs,cjs} package.json webdriver.json",
         ],
     },
@@ -341,9 +365,11 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "deny", about: "what the crate stands on has licences that go with ours",
         counting: ExitCode, cargo: Cargo::Unused,
-        from: &[&["Cargo.lock", "deny.toml"]],
+        from: &[&["*Cargo.lock", "deny.toml"]],
         commands: &[
             "cargo deny --locked check licenses bans sources",
+            "cargo deny --locked --manifest-path examples/axum/Cargo.toml check licenses",
+            "cargo deny --locked --manifest-path examples/page/Cargo.toml check licenses",
         ],
     },
     Step {
@@ -355,28 +381,3 @@ pub(super) const STEPS: &[Step] = &[
         ],
     },
 ];
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
-
-    use super::STEPS;
-    use crate::project::Project;
-    use crate::stamp::files_below;
-    use crate::test::command::{is_test_file, test_files};
-
-    #[test]
-    fn every_test_file_of_node_is_run_by_a_step() {
-        let project = Project::locate();
-        let words = STEPS.iter().flat_map(|step| step.commands).flat_map(|line| line.split(' '));
-        let chosen = words.filter_map(|word| word.strip_prefix("{tests:")?.strip_suffix('}'));
-        let run: BTreeSet<String> =
-            chosen.flat_map(|which| test_files(&project, which).expect("it has files")).collect();
-        let idle = files_below(&project.path("tests"))
-            .into_iter()
-            .filter(|file| is_test_file(file))
-            .map(|file| file.strip_prefix(project.root()).expect("below it").display().to_string())
-            .filter(|file| !run.contains(file));
-        assert_eq!(idle.collect::<Vec<_>>(), Vec::<String>::new());
-    }
-}

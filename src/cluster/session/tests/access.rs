@@ -1,11 +1,11 @@
-//! Who is answered what: logins, and epochs.
+//! Tests of logins and epochs.
 
 use super::*;
 
 const NO_AUTH: &str = "-NOAUTH Authentication required.\r\n";
 const WRONG: &str = "-WRONGPASS invalid username-password pair or user is disabled.\r\n";
 
-/// One command of each kind that a stranger must not get an answer to.
+/// One command of each type that needs a login.
 const GUARDED: [&str; 24] = [
     "GET a",
     "SET a 1",
@@ -90,7 +90,7 @@ fn who_has_guessed_too_often_is_not_told_which_token_is_right() {
         let all = format!("AUTH a\r\nAUTH b\r\n{login}\r\nAUTH secret\r\nDBSIZE\r\n");
         let (answer, standing) = feed(&mut host, &mut session, all.as_bytes());
         assert_eq!(String::from_utf8_lossy(&answer), format!("{WRONG}{WRONG}{busy}"), "{login}");
-        assert_eq!((standing, session.guesses()), (Standing::Ended, 0));
+        assert_eq!((standing, session.guesses()), (SessionStatus::Ended, 0));
         assert!(!session.is_admitted());
     }
 }
@@ -165,7 +165,7 @@ fn a_new_epoch_is_an_empty_start_that_ends_the_old_sessions() {
     assert_eq!(ask(&mut host, &mut old, put("a", NOW)), Reply::Applied);
     host.restart(NOW, EPOCH + 1);
     let (answer, standing) = feed(&mut host, &mut old, b"PING\r\n");
-    assert_eq!((&answer[..], standing), (&b"-EPOCH 8\r\n"[..], Standing::Ended));
+    assert_eq!((&answer[..], standing), (&b"-EPOCH 8\r\n"[..], SessionStatus::Ended));
     let mut new = stranger(&mut host);
     let hello = Request::Hello { epoch: EPOCH + 1, pushes: false };
     assert!(matches!(ask(&mut host, &mut new, hello), Reply::Hello { epoch: 8, .. }));

@@ -1,16 +1,16 @@
-//! Which nodes clients know, and who is refused for it.
+//! Tests of the comparison of the clients' lists of nodes.
 
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::{EPOCH, NOW, feed, host, say};
-use crate::cluster::session::{Agreement, Host, Session, Standing, Trust};
+use crate::cluster::session::{Agreement, Host, Session, SessionStatus, Trust};
 use crate::wire::Protocol;
 
 const GET: &str = "TC.GET k\r\n";
 
-/// Opens a connection that greets and says which nodes it knows; returns what it is answered.
+/// Opens a connection that sends a greeting and its nodes; returns the reply.
 fn join(host: &mut Host, said: &str) -> (Session, String) {
     let mut session = host.open(NOW, Trust::Known, Protocol::Resp3).expect("there is room");
     let words = format!("TC.HELLO 1 {EPOCH}\r\nTC.NODES {said}\r\n");
@@ -21,7 +21,7 @@ fn join(host: &mut Host, said: &str) -> (Session, String) {
 
 fn is_served(host: &mut Host, session: &mut Session) -> bool {
     let (answer, standing) = feed(host, session, GET.as_bytes());
-    assert_eq!(standing, Standing::Open);
+    assert_eq!(standing, SessionStatus::Open);
     answer.starts_with(b"*2\r\n+forgot")
 }
 
@@ -91,7 +91,7 @@ fn what_the_node_was_told_counts_for_all() {
     assert_eq!(join(&mut host, "x:1 5 0").1, "+OK", "the next set has other nodes");
 }
 
-/// Where each frame is a connection, a client is there between two of them.
+/// If each frame is a connection, a client is still active between two of them.
 #[test]
 fn a_client_of_requests_is_there_for_a_while_after_each() {
     let mut host = host();

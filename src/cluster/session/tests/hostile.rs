@@ -1,9 +1,9 @@
-//! Bytes of somebody who wants to harm.
+//! Tests with invalid and hostile input.
 
 use super::*;
-use crate::wire::limits::DECODER_BYTES_MAX;
+use crate::wire::limits::{DECODER_BYTES_MAX, VALUES_BYTES_MAX};
 
-/// Xorshift: enough to draw bytes.
+/// Xorshift, for random bytes.
 struct Noise(u64);
 
 impl Noise {
@@ -56,7 +56,7 @@ fn noise_never_panics_nor_costs_more_than_is_said() {
             let (answer, standing) = feed(&mut host, &mut session, &bytes);
             values(&answer);
             assert!(session.bytes() <= DECODER_BYTES_MAX + FRAME_BYTES_MAX, "seed {seed}");
-            if standing == Standing::Ended {
+            if standing == SessionStatus::Ended {
                 host.close(&session);
                 session = stranger(&mut host);
             }
@@ -75,7 +75,7 @@ fn what_is_no_command_ends_the_session_and_what_came_before_it_stands() {
         let mut session = stranger(&mut host);
         let (answer, standing) = feed(&mut host, &mut session, &[b"PING\r\n", garbage].concat());
         assert_eq!(answer, [&b"+PONG\r\n"[..], complaint.as_bytes()].concat());
-        assert_eq!(standing, Standing::Ended);
+        assert_eq!(standing, SessionStatus::Ended);
         host.close(&session);
     }
 }
@@ -88,7 +88,7 @@ fn a_frame_that_ends_in_the_middle_of_a_command_is_an_error() {
     session.finish(&mut answer);
     let complaint = b"-ERR Protocol error: the frame ends in the middle of a message\r\n";
     assert_eq!(answer, [&b"+PONG\r\n"[..], complaint].concat());
-    assert_eq!(feed(&mut host, &mut session, b"NG\r\n").1, Standing::Ended);
+    assert_eq!(feed(&mut host, &mut session, b"NG\r\n").1, SessionStatus::Ended);
 }
 
 #[test]
@@ -98,10 +98,10 @@ fn a_stranger_cannot_make_the_node_keep_a_long_message() {
     let long = [&header[..], &vec![b'x'; 100 << 10]].concat();
     let mut session = stranger(&mut host);
     let (answer, standing) = feed(&mut host, &mut session, &long);
-    assert_eq!(standing, Standing::Ended);
+    assert_eq!(standing, SessionStatus::Ended);
     assert!(answer.starts_with(b"-ERR Protocol error: log in"));
     let mut known = host.open(NOW, Trust::Known, Protocol::Resp3).expect("there is room");
-    assert_eq!(feed(&mut host, &mut known, &long), (Vec::new(), Standing::Open));
+    assert_eq!(feed(&mut host, &mut known, &long), (Vec::new(), SessionStatus::Open));
 }
 
 #[test]
@@ -112,9 +112,10 @@ fn a_short_command_cannot_ask_for_a_long_answer() {
     let set = [&b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1048576\r\n"[..], &value, b"\r\n"].concat();
     assert_eq!(feed(&mut host, &mut session, &set).0, b"+OK\r\n");
     assert_eq!(feed(&mut host, &mut session, b"MGET a b\r\n").0.len(), (1 << 20) + 19);
-    assert!(say(&mut host, &mut session, "MGET a a\r\n").starts_with("-ERR the values are longer"));
+    let many = format!("MGET{}\r\n", " a".repeat(VALUES_BYTES_MAX >> 20));
+    assert!(say(&mut host, &mut session, &many).starts_with("-ERR the values are longer"));
     let (mut input, mut out) = (&b"GET a\n".repeat(1000)[..], Vec::new());
-    assert_eq!(session.receive(&mut host, NOW, &mut input, &mut out), Standing::More);
+    assert_eq!(session.receive(&mut host, NOW, &mut input, &mut out), SessionStatus::More);
     assert!(out.len() <= FRAME_BYTES_MAX && session.bytes() <= 2 * FRAME_BYTES_MAX);
     assert_eq!(input.len(), 998 * 6, "it takes no more before it is asked");
 }

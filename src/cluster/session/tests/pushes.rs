@@ -1,4 +1,4 @@
-//! What is pushed to whom, and what is left out.
+//! Tests of which pushes a session gets.
 
 use super::*;
 

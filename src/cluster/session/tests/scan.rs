@@ -1,11 +1,11 @@
-//! `SCAN` comes to every key that is there all the time, whatever happens meanwhile.
+//! `SCAN` returns every key that exists all the time, whatever changes meanwhile.
 
 use alloc::collections::BTreeSet;
 
 use super::*;
-use crate::cluster::session::{Guest, Place, Visit};
+use crate::cluster::session::{RemoteSession, ShardExecutor, ShardPlacement};
 
-/// Returns where to go on and the keys of an answer.
+/// Returns the next cursor and the keys of a reply.
 fn read(answer: &[u8]) -> (String, Vec<String>) {
     let text = |value: &Value| match value {
         Value::Bulk(text) => String::from_utf8_lossy(text).into_owned(),
@@ -17,7 +17,7 @@ fn read(answer: &[u8]) -> (String, Vec<String>) {
     (text(next), keys.iter().map(text).collect())
 }
 
-/// Scans from the beginning to the end, and calls `meanwhile` before each step.
+/// Runs a complete scan, and calls `meanwhile` before each step.
 fn scanned(
     host: &mut Host,
     options: &str,
@@ -87,10 +87,10 @@ fn keys_that_stay_are_found_while_others_come_go_and_change() {
 
 #[test]
 fn hosts_that_share_out_the_keys_are_gone_through_one_after_the_other() {
-    let place = |at| Place { at, hosts: 3, hash_key: [1, 2] };
+    let place = |at| ShardPlacement { at, hosts: 3, hash_key: [1, 2] };
     let mut hosts = [large(), large(), large()];
     let (mut visit, mut guest) =
-        (Visit::default(), Guest { session: 9, protocol: Protocol::Resp3 });
+        (ShardExecutor::default(), RemoteSession { session: 9, protocol: Protocol::Resp3 });
     let mut said = |host: &mut Host, line: &str| -> Vec<u8> {
         let mut input = line.as_bytes();
         visit.receive(host, &mut guest, NOW, &mut input, usize::MAX).take().to_vec()

@@ -1,16 +1,16 @@
-//! Hosts that share out the keys of a node.
+//! Tests of hosts that share the keys of a node.
 
 use super::*;
-use crate::cluster::session::{Guest, Place, Replies, Tally, Visit};
+use crate::cluster::session::{HostTotals, RemoteSession, Replies, ShardExecutor, ShardPlacement};
 
 /// Returns the second of two hosts.
 fn second() -> Host {
     let mut host = host();
-    host.share_out(Place { at: 1, hosts: 2, hash_key: [1, 2] });
+    host.share_out(ShardPlacement { at: 1, hosts: 2, hash_key: [1, 2] });
     host
 }
 
-const GUEST: Guest = Guest { session: 2, protocol: Protocol::Resp2 };
+const GUEST: RemoteSession = RemoteSession { session: 2, protocol: Protocol::Resp2 };
 
 fn all(mut replies: Replies) -> Vec<String> {
     let mut all = Vec::new();
@@ -22,7 +22,7 @@ fn all(mut replies: Replies) -> Vec<String> {
 
 #[test]
 fn a_visit_does_commands_one_by_one_in_their_protocol() {
-    let (mut host, mut visit, mut guest) = (second(), Visit::default(), GUEST);
+    let (mut host, mut visit, mut guest) = (second(), ShardExecutor::default(), GUEST);
     let mut input = &b"SET a 1\r\nGET b\r\nHELLO 3\r\nGET b\r\nNOSUCH\r\nDEL a\r\n"[..];
     let replies = visit.receive(&mut host, &mut guest, NOW, &mut input, usize::MAX);
     let told = all(replies);
@@ -33,7 +33,7 @@ fn a_visit_does_commands_one_by_one_in_their_protocol() {
 
 #[test]
 fn a_visit_stops_where_its_replies_have_no_room() {
-    let (mut host, mut visit, mut guest) = (second(), Visit::default(), GUEST);
+    let (mut host, mut visit, mut guest) = (second(), ShardExecutor::default(), GUEST);
     let mut input = &b"SET a 12345\r\nGET a\r\nGET a\r\nGET a\r\n"[..];
     let mut replies = visit.receive(&mut host, &mut guest, NOW, &mut input, 10);
     assert_eq!(input, b"GET a\r\nGET a\r\n");
@@ -46,7 +46,7 @@ fn a_visit_stops_where_its_replies_have_no_room() {
 #[test]
 fn sessions_of_different_hosts_have_different_numbers() {
     let (mut one, mut other) = (host(), second());
-    one.share_out(Place { at: 0, hosts: 2, hash_key: [1, 2] });
+    one.share_out(ShardPlacement { at: 0, hosts: 2, hash_key: [1, 2] });
     let number = |host: &mut Host| {
         let session = host.open(NOW, Trust::Known, Protocol::Resp3);
         session.expect("there is room").id()
@@ -57,7 +57,7 @@ fn sessions_of_different_hosts_have_different_numbers() {
 
 #[test]
 fn keys_are_shared_out_evenly_and_each_host_knows_its_own() {
-    let place = Place { at: 1, hosts: 3, hash_key: [1, 2] };
+    let place = ShardPlacement { at: 1, hosts: 3, hash_key: [1, 2] };
     let names: Vec<String> = (0..3_000).map(|number| format!("key:{number}")).collect();
     let mut counts = [0; 3];
     for name in &names {
@@ -78,7 +78,7 @@ fn listeners_hear_of_changes_elsewhere_and_that_they_have_missed_some() {
     let (mut one, mut other) = (host(), second());
     let listener = peer(&mut one, true);
     other.set_heard_elsewhere(true);
-    let mut visit = Visit::default();
+    let mut visit = ShardExecutor::default();
     visit.receive(&mut other, &mut { GUEST }, NOW, &mut &b"SET a 1\r\nGET a\r\n"[..], usize::MAX);
     let tidings = other.take_tidings();
     assert!(tidings.len() == 1 && !other.has_tidings());
@@ -96,12 +96,13 @@ fn listeners_hear_of_changes_elsewhere_and_that_they_have_missed_some() {
 fn tallies_add_up_and_travel_as_bytes() {
     let (mut host, mut guest) = (second(), GUEST);
     let input = &mut &b"SET a 1\r\nGET a\r\nGET b\r\nINFO\r\n"[..];
-    let mut replies = Visit::default().receive(&mut host, &mut guest, NOW, input, usize::MAX);
+    let mut replies =
+        ShardExecutor::default().receive(&mut host, &mut guest, NOW, input, usize::MAX);
     for expected in [&b"+OK\r\n"[..], b"$1\r\n1\r\n", b"$-1\r\n"] {
         assert_eq!(replies.take(), expected);
     }
     let bytes = replies.take().strip_prefix(b"$104\r\n").expect("13 numbers").to_vec();
-    let mut sum = Tally::from_bytes(&bytes);
+    let mut sum = HostTotals::from_bytes(&bytes);
     assert_eq!(sum, host.tally());
     sum.add(host.tally());
     assert_eq!((sum.held, sum.stats.hits, sum.stats.misses, sum.entries), (2, 2, 2, 128));

@@ -1,8 +1,8 @@
-//! The standard commands, as Redis answers them.
+//! The standard commands reply as Redis does.
 
 use super::*;
 
-/// Says each command and compares its answer; `>` is a command, what follows is the answer.
+/// Runs each command after `>` and compares its reply with the lines that follow.
 fn dialogue(host: &mut Host, session: &mut Session, lines: &[(&str, &str)]) {
     for (command, answer) in lines {
         let said = say(host, session, &format!("{command}\r\n"));
@@ -36,7 +36,7 @@ fn values_are_set_read_counted_and_removed() {
             ("FLUSHDB", "+OK\r\n"),
             ("EXISTS b c d", ":0\r\n"),
             ("HELLO 4", "-NOPROTO unsupported protocol version\r\n"),
-            ("KEYS *", "-ERR unknown command\r\n"),
+            ("NOSUCH a", "-ERR unknown command\r\n"),
         ],
     );
     assert_eq!((host.stats().hits, host.stats().misses), (4, 2));
@@ -63,9 +63,15 @@ fn who_has_selected_another_database_reaches_no_entry_until_it_selects_this_one(
         "TC.CLEAR a 0123456789abcdef",
         #[cfg(feature = "node")]
         "SCAN 0",
+        #[cfg(feature = "node")]
+        "KEYS *",
+        #[cfg(feature = "node")]
+        "INCR cart",
+        #[cfg(feature = "node")]
+        "FLUSHALL",
     ];
     for select in ["SELECT 1", "select 16", "SELECT x", "SELECT -1", "SELECT"] {
-        // As clients have it who do not wait for an answer, in a transaction or not.
+        // As from clients that do not wait for the replies, in a transaction or not.
         let said =
             say(&mut host, &mut session, &format!("MULTI\r\n{select}\r\nFLUSHDB\r\nEXEC\r\n"));
         assert!(said.lines().all(|line| line.starts_with("-ERR ")), "{select}: {said}");
@@ -125,6 +131,35 @@ fn lives_are_told_lengthened_shortened_and_ended() {
     }
 }
 
+#[cfg(feature = "node")]
+#[test]
+fn an_entry_without_a_ttl_has_the_longest_one_and_counts_as_without() {
+    let mut host = host();
+    let mut session = stranger(&mut host);
+    dialogue(
+        &mut host,
+        &mut session,
+        &[
+            ("INCR a", ":1\r\n"),
+            ("PERSIST a", ":0\r\n"),
+            ("EXPIRE a 60 XX", ":0\r\n"),
+            ("EXPIRE a 60 NX", ":1\r\n"),
+            ("INCR a", ":2\r\n"),
+            ("TTL a", ":60\r\n"),
+            ("EXPIRE a 60 NX", ":0\r\n"),
+            ("PERSIST a", ":1\r\n"),
+            ("TTL a", ":86400\r\n"),
+            ("SET a 1 EXAT 1", "+OK\r\n"),
+            ("EXISTS a", ":0\r\n"),
+            ("LPUSH a b", "-ERR unknown command 'lpush': the values of this cache are strings\r\n"),
+        ],
+    );
+    for command in ["SETEX a 86401 1", "SET a 1 KEEPTTL EX 1", "SET a 1 PXAT 9223372036854775807"] {
+        let said = say(&mut host, &mut session, &format!("{command}\r\nEXISTS a\r\n"));
+        assert!(said.starts_with('-') && said.ends_with(":0\r\n"), "to {command}: {said}");
+    }
+}
+
 #[test]
 fn a_value_dies_at_its_deadline() {
     let mut host = host();
@@ -143,7 +178,7 @@ fn a_value_dies_at_its_deadline() {
 fn a_cluster_reads_what_a_tool_has_set_and_the_other_way_round() {
     let mut host = host();
     let (mut tool, mut client) = (stranger(&mut host), peer(&mut host, false));
-    // A client's clock may be ahead; the node's own versions go above what they have seen.
+    // A client's clock may be ahead; the versions of the node go above those that it has seen.
     assert_eq!(ask(&mut host, &mut client, put("a", NOW + 400)), Reply::Applied);
     assert_eq!(say(&mut host, &mut tool, "GET a\r\nSET a tool\r\n"), "$5\r\nvalue\r\n+OK\r\n");
     let get = Request::Get { key: b"a".into(), digest: false };

@@ -1,33 +1,31 @@
-//! What a message of a bucket says: an entry with its deadline, or that there is none.
+//! Messages of a bucket: entries with a deadline, or markers of removed ones.
 //!
-//! The server cuts a life to whole seconds (a `Nats-TTL` of 1500 ms ends after 1 s) and refuses
-//! less than one. So what is sent is rounded up, and what was meant stands beside it in
-//! `Tidecache-TTL`: the server's sweep frees memory, the reader decides. `natsEngine` writes and
-//! reads the same.
+//! The server truncates lifetimes to whole seconds (a `Nats-TTL` of 1500 ms ends after 1 s) and
+//! refuses shorter ones. So `Nats-TTL` is rounded up, and `Tidecache-TTL` holds the exact lifetime.
+//! The server frees memory; readers check the deadline. `natsEngine` does the same.
 
 use async_nats::HeaderMap;
 use serde_json::Value;
 use toml::value::Datetime;
 
 use crate::node::base64;
-use crate::node::config::utc_ms;
+use crate::node::clock::utc_ms;
 
-/// The newest message of a subject, as the server holds it.
+/// The newest message of a subject.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Held {
-    pub(super) sequence: u64,
-    /// Whether it stands for an entry: it is no marker of a deletion.
-    pub(super) is_entry: bool,
+pub(crate) struct BucketMessage {
+    pub(crate) sequence: u64,
+    /// Whether it is an entry rather than a marker.
+    pub(crate) is_entry: bool,
     /// The header of 20 bytes and the value.
-    pub(super) stored: Vec<u8>,
-    /// The server's clock at its deadline, in milliseconds; `None` without an end.
-    pub(super) deadline_ms: Option<u64>,
+    pub(crate) stored: Vec<u8>,
+    /// The deadline by the server's clock, in milliseconds; `None` without an end.
+    pub(crate) deadline_ms: Option<u64>,
 }
 
-impl Held {
-    /// Reads an answer to `STREAM.MSG.GET`; `age_ms_max` is the bucket's own limit, 0 for none.
-    /// `None` for what is no such answer.
-    pub(super) fn read(answer: &Value, age_ms_max: u64) -> Option<Self> {
+impl BucketMessage {
+    /// Parses a reply to `STREAM.MSG.GET`. `age_ms_max` is the bucket's limit, 0 for none.
+    pub(crate) fn read(answer: &Value, age_ms_max: u64) -> Option<Self> {
         let message = &answer["message"];
         let headers = message["hdrs"].as_str().map_or(Some(Vec::new()), base64::decoded)?;
         let headers = String::from_utf8_lossy(&headers);
@@ -43,62 +41,62 @@ impl Held {
     }
 }
 
-/// Returns the headers that give a message its life: milliseconds, `None` for no end.
-pub(super) fn life(ttl_ms: Option<u64>) -> HeaderMap {
+/// Returns the headers for a lifetime in milliseconds; `None` is forever.
+pub(crate) fn ttl_headers(ttl_ms: Option<u64>) -> HeaderMap {
     let mut headers = HeaderMap::new();
     let Some(ttl_ms) = ttl_ms else {
         headers.insert(TTL, "never");
         return headers;
     };
     let seconds = ttl_ms.div_ceil(1000);
-    if seconds > TOLD_SECONDS_MAX {
+    if seconds > TTL_SECONDS_MAX {
         headers.insert(TTL, "never");
     } else {
         headers.insert(TTL, format!("{seconds}s"));
     }
-    if seconds > TOLD_SECONDS_MAX || seconds * 1000 != ttl_ms {
+    if seconds > TTL_SECONDS_MAX || seconds * 1000 != ttl_ms {
         headers.insert(OWN_TTL, ttl_ms.to_string());
     }
     headers
 }
 
-/// Returns the headers of what says that a key was removed: it stays for a minute, longer than a
-/// watcher lags that has not lost its connection.
-pub(super) fn removal() -> HeaderMap {
-    let mut headers = mark();
+/// Returns the headers of a removal. Its marker stays for a minute, longer than a connected watcher
+/// may lag.
+pub(crate) fn removal_headers() -> HeaderMap {
+    let mut headers = marker_headers();
     headers.insert("KV-Operation", "PURGE");
     headers.insert("Nats-Rollup", "sub");
     headers
 }
 
-/// Returns the headers of what is there for watchers only.
-pub(super) fn mark() -> HeaderMap {
+/// Returns the headers of messages that only watchers need.
+pub(crate) fn marker_headers() -> HeaderMap {
     let mut headers = HeaderMap::new();
     headers.insert(TTL, "60s");
     headers
 }
 
-/// Returns a time that the server tells, in milliseconds since the Unix epoch.
-pub(super) fn time_ms(told: &Value) -> Option<u64> {
-    utc_ms(&told.as_str()?.parse::<Datetime>().ok()?)
+/// Parses a time of the server into milliseconds since the Unix epoch.
+pub(crate) fn time_ms(answer: &Value) -> Option<u64> {
+    utc_ms(&answer.as_str()?.parse::<Datetime>().ok()?)
 }
 
-/// Returns a life in milliseconds; its own goes before the bucket's.
+/// Returns the lifetime in milliseconds, from the message or else from the bucket.
 fn ttl_of(headers: &str, of_bucket: Option<u64>) -> Option<u64> {
     let own = field(headers, OWN_TTL).and_then(|text| text.parse::<f64>().ok());
     if let Some(own) = own.filter(|own| *own > 0.0) {
-        // Other writers may have meant a part of a millisecond.
+        // Other writers may use fractions.
         return Some(own.ceil() as u64);
     }
     match field(headers, TTL) {
         None => of_bucket,
         Some("never") => None,
-        Some(told) => Some(span_seconds(told) * 1000),
+        Some(answer) => Some(duration_seconds(answer) * 1000),
     }
 }
 
-/// Returns the whole seconds of a duration as Go writes it (`1h30m`), or of a number of them.
-fn span_seconds(text: &str) -> u64 {
+/// Returns the whole seconds of a Go duration such as `1h30m`, or of a number.
+fn duration_seconds(text: &str) -> u64 {
     let (mut seconds, mut rest) = (0.0, text);
     while !rest.is_empty() {
         let end = rest.find(|sign: char| !sign.is_ascii_digit() && sign != '.');
@@ -115,11 +113,11 @@ fn span_seconds(text: &str) -> u64 {
         seconds += count.parse::<f64>().unwrap_or_default() * unit;
         rest = after;
     }
-    // What is cut is cut as the server does.
+    // The server truncates, too.
     seconds as u64
 }
 
-/// Returns the value of a header, whatever the case of its name.
+/// Returns a header; names are case-insensitive.
 fn field<'a>(headers: &'a str, name: &str) -> Option<&'a str> {
     headers.lines().find_map(|line| {
         let (found, value) = line.split_once(':')?;
@@ -129,40 +127,41 @@ fn field<'a>(headers: &'a str, name: &str) -> Option<&'a str> {
 
 const TTL: &str = "Nats-TTL";
 const OWN_TTL: &str = "Tidecache-TTL";
-/// Beyond this the server is told no end: its clock counts nanoseconds in 64 bits.
-const TOLD_SECONDS_MAX: u64 = 1_000_000_000;
+/// The server counts nanoseconds in 64 bits, so longer lifetimes are sent as forever.
+const TTL_SECONDS_MAX: u64 = 1_000_000_000;
 
 #[cfg(test)]
 mod tests {
+    use data_encoding::BASE64;
     use serde_json::json;
 
     use super::*;
 
-    fn held(headers: &str, age_ms_max: u64) -> Held {
+    fn message(headers: &str, age_ms_max: u64) -> BucketMessage {
         let message = json!({
             "seq": 7,
             "time": "1970-01-01T00:00:01.5009Z",
-            "hdrs": base64::encoded(format!("NATS/1.0\r\n{headers}\r\n").as_bytes()),
+            "hdrs": BASE64.encode(format!("NATS/1.0\r\n{headers}\r\n").as_bytes()),
             "data": "dg==",
         });
-        Held::read(&json!({ "message": message }), age_ms_max).expect("an answer")
+        BucketMessage::read(&json!({ "message": message }), age_ms_max).expect("an answer")
     }
 
     #[test]
-    fn a_life_is_told_in_seconds_and_meant_in_milliseconds() {
-        let told = |ttl_ms| {
-            let headers = life(ttl_ms);
+    fn a_ttl_is_sent_in_whole_seconds_and_in_milliseconds() {
+        let answer = |ttl_ms| {
+            let headers = ttl_headers(ttl_ms);
             [TTL, OWN_TTL].map(|name| headers.get(name).map(|value| value.as_str().to_owned()))
         };
-        assert_eq!(told(None), [Some("never".into()), None]);
-        assert_eq!(told(Some(2000)), [Some("2s".into()), None]);
-        assert_eq!(told(Some(1001)), [Some("2s".into()), Some("1001".into())]);
+        assert_eq!(answer(None), [Some("never".into()), None]);
+        assert_eq!(answer(Some(2000)), [Some("2s".into()), None]);
+        assert_eq!(answer(Some(1001)), [Some("2s".into()), Some("1001".into())]);
         let long = 2_000_000_000_000;
-        assert_eq!(told(Some(long)), [Some("never".into()), Some(long.to_string())]);
+        assert_eq!(answer(Some(long)), [Some("never".into()), Some(long.to_string())]);
     }
 
     #[test]
-    fn a_deadline_is_the_entrys_own_or_the_buckets() {
+    fn the_deadline_comes_from_the_message_or_the_bucket() {
         for (headers, age_ms_max, deadline_ms) in [
             ("Nats-TTL: 2s\r\nTidecache-TTL: 1001\r\n", 0, Some(2501)),
             ("nats-ttl: 2s\r\n", 0, Some(3500)),
@@ -172,12 +171,12 @@ mod tests {
             ("", 5, Some(1505)),
             ("", 0, None),
         ] {
-            let found = held(headers, age_ms_max);
+            let found = message(headers, age_ms_max);
             assert_eq!((found.deadline_ms, found.is_entry), (deadline_ms, true), "{headers}");
             assert_eq!((found.sequence, &found.stored[..]), (7, &b"v"[..]));
         }
-        assert!(!held("KV-Operation: PURGE\r\nNats-TTL: 60s\r\n", 0).is_entry);
-        assert!(!held("Nats-Marker-Reason: MaxAge\r\n", 0).is_entry);
-        assert_eq!(Held::read(&json!({ "message": { "seq": 1 } }), 0), None);
+        assert!(!message("KV-Operation: PURGE\r\nNats-TTL: 60s\r\n", 0).is_entry);
+        assert!(!message("Nats-Marker-Reason: MaxAge\r\n", 0).is_entry);
+        assert_eq!(BucketMessage::read(&json!({ "message": { "seq": 1 } }), 0), None);
     }
 }

@@ -1,86 +1,65 @@
-//! All keys of a bucket, which tells them only all at once.
+//! `SCAN` over a bucket, which can only list all keys at once.
 //!
-//! `SCAN` goes through them in the order of their hashes, which is the same in every list: its
-//! cursor is the hash of the last one. Whoever begins has them listed anew, so that each key that
-//! is there all the time is in whichever list the scan goes on with.
+//! The order is that of the keys' hashes, which is the same in every listing, and the cursor is the
+//! hash of the last key. A scan that begins lists the keys anew. So every key that exists all the
+//! time is returned, whichever listing the scan continues with.
 
 use std::rc::Rc;
 
 use futures::future::join_all;
-use serde_json::json;
 
-use super::session::Session;
-use super::{AT_ONCE, Inner};
+use super::entries::{AT_ONCE, BucketEntries, KeyListing};
 use crate::index::hash;
-use crate::node::engine::call::Scan;
-use crate::node::engine::store::Refusal;
+use crate::node::engine::store::EngineResult;
+use crate::wire::KeyScan;
 
-/// Keys behind their hashes, sorted.
-pub(super) type Listed = Rc<[(u64, Vec<u8>)]>;
-
-impl Session {
-    /// Returns the names that begin with `prefix`, also of what has been removed lately.
-    pub(super) async fn names_below(&self, prefix: &[u8]) -> Result<Vec<Vec<u8>>, Refusal> {
-        let (mut names, mut seen) = (Vec::new(), 0);
-        loop {
-            let asked = json!({ "subjects_filter": self.subjects.keys(), "offset": seen });
-            let found = self.look(&asked).await?;
-            let Some(page) = found["state"]["subjects"].as_object() else { break };
-            let keys = page.keys().filter_map(|subject| self.subjects.key_of(subject));
-            names.extend(keys.filter(|name| name.starts_with(prefix)));
-            seen += page.len();
-            if page.is_empty() || seen as u64 >= found["total"].as_u64().unwrap_or(0) {
-                break;
-            }
+/// Returns some keys and the next cursor, 0 at the end.
+pub(crate) async fn scan(
+    entries: &BucketEntries,
+    request: KeyScan<'_>,
+) -> EngineResult<(u64, Vec<Vec<u8>>)> {
+    let cached = entries.listed.borrow().clone().filter(|_| request.cursor > 0);
+    let listed = match cached {
+        Some(listed) => listed,
+        None => list(entries).await?,
+    };
+    let (next, some) = page(&listed, request.cursor, request.count);
+    // Other scans under way list the keys again.
+    *entries.listed.borrow_mut() = (next > 0).then(|| Rc::clone(&listed));
+    let matching: Vec<_> = some.iter().filter(|(_, key)| request.matches(key)).collect();
+    let mut keys = Vec::new();
+    for some in matching.chunks(AT_ONCE) {
+        let messages = join_all(some.iter().map(|(_, key)| entries.message(key))).await;
+        for ((_, key), message) in some.iter().zip(messages) {
+            keys.extend(message?.map(|_| key.clone()));
         }
-        Ok(names)
     }
+    Ok((next, keys))
 }
 
-impl Inner {
-    /// Returns some keys, and where to go on: 0 at the end.
-    pub(super) async fn scan(&self, asked: &Scan) -> Result<(u64, Vec<Vec<u8>>), Refusal> {
-        let held = self.listed.borrow().clone().filter(|_| asked.cursor > 0);
-        let listed = match held {
-            Some(listed) => listed,
-            None => self.list().await?,
-        };
-        let (next, some) = page(&listed, asked.cursor, asked.count);
-        // Who has not come to the end yet lists them anew.
-        *self.listed.borrow_mut() = (next > 0).then(|| Rc::clone(&listed));
-        let wanted: Vec<_> = some.iter().filter(|(_, key)| asked.matches(key)).collect();
-        let mut keys = Vec::new();
-        for some in wanted.chunks(AT_ONCE) {
-            let held = join_all(some.iter().map(|(_, key)| self.held(key))).await;
-            for ((_, key), held) in some.iter().zip(held) {
-                keys.extend(held?.map(|_| key.clone()));
-            }
-        }
-        Ok((next, keys))
-    }
-
-    async fn list(&self) -> Result<Listed, Refusal> {
-        let names = self.session().await?.names_below(&self.prefix).await?;
-        let keys = names.into_iter().map(|mut name| {
-            let key = name.split_off(self.prefix.len());
-            (place_of(&key), key)
-        });
-        let mut listed: Vec<_> = keys.collect();
-        listed.sort_unstable();
-        Ok(listed.into())
-    }
+async fn list(entries: &BucketEntries) -> EngineResult<KeyListing> {
+    let names = entries.bucket().await?.names_with_prefix(&entries.prefix).await?;
+    let keys = names.into_iter().map(|mut name| {
+        let key = name.split_off(entries.prefix.len());
+        (cursor_of(&key), key)
+    });
+    let mut listed: Vec<_> = keys.collect();
+    listed.sort_unstable();
+    Ok(listed.into())
 }
 
-/// Returns `count` keys behind a place, or more if they share the last one's, and where to go on.
+/// Returns `count` keys behind a hash, or more if the last hash is shared, and the next cursor.
 fn page(listed: &[(u64, Vec<u8>)], behind: u64, count: usize) -> (u64, &[(u64, Vec<u8>)]) {
-    let rest = &listed[listed.partition_point(|(place, _)| *place <= behind)..];
-    let Some(&(last, _)) = rest.get(..count).and_then(<[_]>::last) else { return (0, rest) };
-    let (some, more) = rest.split_at(rest.partition_point(|(place, _)| *place <= last));
-    (if more.is_empty() { 0 } else { last }, some)
+    let rest = &listed[listed.partition_point(|(cursor, _)| *cursor <= behind)..];
+    let Some(&(last_cursor, _)) = rest.get(..count).and_then(<[_]>::last) else {
+        return (0, rest);
+    };
+    let (some, more) = rest.split_at(rest.partition_point(|(cursor, _)| *cursor <= last_cursor));
+    (if more.is_empty() { 0 } else { last_cursor }, some)
 }
 
-/// Returns where a key is in all lists: above 0, and a number that all clients can read.
-fn place_of(key: &[u8]) -> u64 {
+/// Returns the hash of a key as a cursor: above 0, and at most 53 bits for JavaScript.
+fn cursor_of(key: &[u8]) -> u64 {
     (hash([0; 2], key) >> 11).max(1)
 }
 
@@ -89,13 +68,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_scan_comes_to_each_key_though_others_come_and_go() {
+    fn a_scan_returns_each_key_while_others_are_added_and_removed() {
         let listed = |keys: &[u64]| -> Vec<_> {
-            keys.iter().map(|place| (*place, place.to_string().into_bytes())).collect()
+            keys.iter().map(|cursor| (*cursor, cursor.to_string().into_bytes())).collect()
         };
         let first = listed(&[1, 4, 4, 5, 9, 12]);
         let (next, some) = page(&first, 0, 2);
-        assert_eq!((next, some.len()), (4, 3), "those of one place are not parted");
+        assert_eq!((next, some.len()), (4, 3), "those of one cursor are not parted");
         let second = listed(&[2, 5, 8, 9, 12]);
         let (next, some) = page(&second, next, 2);
         assert_eq!((next, some), (8, &second[1..3]));

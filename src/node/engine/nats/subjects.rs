@@ -1,59 +1,61 @@
-//! Where things lie in a bucket, the same as `natsEngine` of the package has it: a key is one token
-//! of base64url without padding, in which `=` never stands; what begins with it is ours.
+//! The subjects of a bucket, as in `natsEngine` of the npm package.
+//!
+//! A key is one token of base64url without padding. Other tokens begin with `=`, which never occurs
+//! in keys.
+
+use data_encoding::BASE64URL_NOPAD;
 
 use crate::node::base64;
 
-/// The subjects of one bucket.
-#[derive(Debug)]
-pub(super) struct Subjects {
-    /// The stream that is the bucket.
-    pub(super) stream: String,
-    /// What stands before all of its subjects.
+pub(crate) struct Subjects {
+    /// The bucket's stream.
+    pub(crate) stream: String,
+    /// The prefix of all subjects.
     prefix: String,
 }
 
 impl Subjects {
-    pub(super) fn new(bucket: &str) -> Self {
+    pub(crate) fn new(bucket: &str) -> Self {
         Self { stream: format!("KV_{bucket}"), prefix: format!("$KV.{bucket}.") }
     }
 
-    /// Returns all subjects of the stream.
-    pub(super) fn all(&self) -> String {
+    /// Returns the pattern of all subjects.
+    pub(crate) fn all(&self) -> String {
         format!("{}>", self.prefix)
     }
 
-    /// Returns those of keys and of the marker of a clear: one token. Leases have two.
-    pub(super) fn keys(&self) -> String {
+    /// Returns the pattern of keys and the clear marker, which have one token. Leases have two.
+    pub(crate) fn keys(&self) -> String {
         format!("{}*", self.prefix)
     }
 
-    /// Returns what is published to when everything has been removed.
-    pub(super) fn cleared(&self) -> String {
+    /// Returns the subject of the marker that all entries were removed.
+    pub(crate) fn cleared(&self) -> String {
         format!("{}=clear", self.prefix)
     }
 
     /// Returns the subject of a key.
-    pub(super) fn of_key(&self, key: &[u8]) -> String {
+    pub(crate) fn of_key(&self, key: &[u8]) -> String {
         self.prefix.clone() + &token_of(key)
     }
 
-    /// Returns the subject of the right to load a key.
-    pub(super) fn of_lease(&self, key: &[u8]) -> String {
+    /// Returns the subject of the lease to load a key.
+    pub(crate) fn of_lease(&self, key: &[u8]) -> String {
         format!("{}=lease.{}", self.prefix, token_of(key))
     }
 
-    /// Returns the key of a subject; `None` if it is that of no key of ours.
-    pub(super) fn key_of(&self, subject: &str) -> Option<Vec<u8>> {
+    /// Returns the key of a subject; `None` for other subjects.
+    pub(crate) fn key_of(&self, subject: &str) -> Option<Vec<u8>> {
         let token = subject.strip_prefix(&self.prefix)?;
         if token == EMPTY { Some(Vec::new()) } else { base64::decoded(token) }
     }
 }
 
-/// The token of the empty key, for no token is empty.
+/// The empty key, since tokens cannot be empty.
 const EMPTY: &str = "=";
 
 fn token_of(key: &[u8]) -> String {
-    if key.is_empty() { EMPTY.into() } else { base64::encoded_for_url(key) }
+    if key.is_empty() { EMPTY.into() } else { BASE64URL_NOPAD.encode(key) }
 }
 
 #[cfg(test)]
@@ -61,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_is_found_again_by_its_subject() {
+    fn a_subject_is_decoded_to_its_key() {
         let subjects = Subjects::new("b");
         assert_eq!(subjects.of_key(b"a.b *"), "$KV.b.YS5iICo");
         assert_eq!(subjects.of_key(b"\xff\xff"), "$KV.b.__8");

@@ -1,203 +1,168 @@
-//! Redis and Valkey, one server or many: strings below a prefix, as `tidecache/redis` has them.
+//! Entries in Redis or Valkey: strings below a prefix, as `tidecache/redis` stores them.
 
-mod link;
-mod scan;
-mod script;
-mod servers;
-mod watch;
+pub(crate) mod connection;
+pub(crate) mod masters;
+pub(crate) mod scan;
+pub(crate) mod script;
+pub(crate) mod tracking;
 
-use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use redis::{Value, cmd, pipe};
+use redis::{Value, cmd};
 use tokio::time::timeout;
 
-use self::link::{Failure, Link};
-use self::script::Scripts;
-use self::servers::Seen;
-use self::watch::Watch;
-use super::address::{Address, Shape};
-use super::call::Scan;
-use super::store::{About, Condition, Found, Refusal, Store};
-use super::{PATIENCE, Tell};
+use super::changes::OnChange;
+use super::store::{
+    EngineError, EngineInfo, EngineResult, EntryStore, PING_TIMEOUT, PutOptions, StoredEntry,
+    WriteCondition,
+};
+use crate::node::config::address::{Address, RedisTopology};
+use crate::wire::KeyScan;
 use crate::wire::limits::VALUE_BYTES_MAX;
+use connection::{RedisClient, RedisFailure, RedisResult};
+use masters::Masters;
+use script::{KEEP, READ, RELEASE, REPLACE};
+use tracking::RedisTracking;
 
-/// The keys below a prefix.
-#[derive(Debug)]
-pub(super) struct Redis {
-    /// What stands before the names of all keys.
+/// The entries below a prefix.
+pub(crate) struct Redis {
+    /// The prefix of all keys.
     prefix: Vec<u8>,
-    link: Rc<Link>,
-    scripts: Scripts,
-    watch: Rc<Watch>,
-    seen: RefCell<Option<Seen>>,
+    client: Rc<RedisClient>,
+    tracking: Rc<RedisTracking>,
+    masters: Masters,
 }
 
 impl Redis {
-    pub(super) fn new(
+    pub(crate) fn new(
         address: Address,
-        shape: Shape,
+        topology: RedisTopology,
         prefix: &str,
         limit: Duration,
-        tell: Tell,
+        publish: OnChange,
     ) -> Self {
         let prefix = prefix.as_bytes().to_vec();
-        let link = Rc::new(Link::new(address, shape, limit));
-        let watch = Rc::new(Watch::new(Rc::clone(&link), prefix.clone(), tell));
-        Self { prefix, link, scripts: Scripts::new(), watch, seen: RefCell::default() }
+        let client = Rc::new(RedisClient::new(address, topology, limit));
+        let masters = Masters::new(Rc::clone(&client));
+        let tracking = Rc::new(RedisTracking::new(Rc::clone(&client), prefix.clone(), publish));
+        Self { prefix, client, tracking, masters }
     }
 
-    /// Returns the name of a key on the servers.
+    /// Returns the name of a key in Redis.
     fn name_of(&self, key: &[u8]) -> Vec<u8> {
         [&self.prefix, key].concat()
     }
 
-    /// Returns the name of the right to load a key: 0xFF is in no text, so no key has it.
+    /// Returns the name of the lease to load a key. Keys are UTF-8, which has no 0xFF.
     fn lease_of(&self, key: &[u8]) -> Vec<u8> {
         [&self.prefix, &b"\xfflease:"[..], key].concat()
     }
 
-    /// Asks one thing of a key that may be asked twice.
-    async fn ask_of(&self, command: &str, key: &[u8]) -> Result<i64, Failure> {
-        Ok(number(&self.link.ask_again(cmd(command).arg(self.name_of(key))).await?))
-    }
-
-    /// Removes the keys that begin with `prefix` on each master, but for leases.
-    async fn wipe_all(&self, prefix: &[u8]) -> Result<(), Failure> {
-        let pattern = pattern_of(&self.name_of(prefix), b"*");
-        let name_bytes = self.prefix.len();
-        for server in self.link.masters().await? {
-            let mut line = self.link.open_one(&server).await?;
-            let mut cursor = 0_u64;
-            loop {
-                let mut scan = cmd("SCAN");
-                scan.arg(cursor).arg("MATCH").arg(&pattern).arg("COUNT").arg(SCANNED);
-                let (next, names): (u64, Vec<Vec<u8>>) = scan.query_async(&mut line).await?;
-                let ours = names.iter().filter(|name| name.get(name_bytes) != Some(&0xff));
-                let mut unlink = pipe();
-                for name in ours {
-                    // One by one: in a cluster they have different slots.
-                    unlink.cmd("UNLINK").arg(name).ignore();
-                }
-                if !unlink.is_empty() {
-                    unlink.query_async::<()>(&mut line).await?;
-                }
-                cursor = next;
-                if cursor == 0 {
-                    break;
-                }
-            }
-        }
-        Ok(())
+    /// Runs a command with only a key; it may be repeated.
+    async fn query_key(&self, command: &str, key: &[u8]) -> RedisResult<i64> {
+        Ok(number(&self.client.query_with_retry(cmd(command).arg(self.name_of(key))).await?))
     }
 }
 
-impl Store for Redis {
-    async fn find(&self, key: &[u8]) -> Result<Option<Found>, Refusal> {
-        let told = self.scripts.read.run(&self.link, &self.name_of(key), &[]).await;
-        let told = match told {
-            // A list, say: nothing that has a header.
-            Err(Failure { code: Some(code), .. }) if code == "WRONGTYPE" => {
-                return Ok(Some(Found { stored: Vec::new(), left_ms: -1 }));
+impl EntryStore for Redis {
+    async fn find(&self, key: &[u8]) -> EngineResult<Option<StoredEntry>> {
+        let answer = self.client.run(&READ, &self.name_of(key), &[]).await;
+        let answer = match answer {
+            // The key holds another type, such as a list, which has no header.
+            Err(RedisFailure { text, .. }) if text.contains("WRONGTYPE") => {
+                return Ok(Some(StoredEntry { stored: Vec::new(), ttl_left_ms: -1 }));
             }
-            Err(Failure { text, .. }) if text.contains("WRONGTYPE") => {
-                return Ok(Some(Found { stored: Vec::new(), left_ms: -1 }));
-            }
-            told => told?,
+            answer => answer?,
         };
-        let Value::Array(parts) = told else { return Ok(None) };
+        let Value::Array(parts) = answer else { return Ok(None) };
         match <[Value; 2]>::try_from(parts) {
-            // What has no time left is not there.
+            // An entry without remaining lifetime has expired.
             Ok([_, Value::Int(0)]) => Ok(None),
-            Ok([Value::BulkString(stored), Value::Int(left_ms)]) => {
-                Ok(Some(Found { stored, left_ms: left_ms.max(-1) }))
+            Ok([Value::BulkString(stored), Value::Int(ttl_left_ms)]) => {
+                Ok(Some(StoredEntry { stored, ttl_left_ms: ttl_left_ms.max(-1) }))
             }
             _ => Ok(None),
         }
     }
 
-    async fn put(
-        &self,
-        key: &[u8],
-        stored: &[u8],
-        ttl_ms: Option<u64>,
-        condition: Condition,
-    ) -> Result<bool, Refusal> {
-        let name = self.name_of(key);
+    async fn put(&self, key: &[u8], stored: &[u8], options: PutOptions) -> EngineResult<bool> {
+        let (name, PutOptions { ttl_ms, condition }) = (self.name_of(key), options);
         let word = match condition {
-            Condition::Always => None,
-            Condition::IfAbsent => Some("NX"),
-            Condition::IfPresent => Some("XX"),
-            Condition::IfVersion(version) => {
-                let life = ttl_ms.map_or_else(String::new, |ttl_ms| life(ttl_ms).to_string());
-                let words = [&version[..], stored, life.as_bytes()];
-                return match number(&self.scripts.replace.run(&self.link, &name, &words).await?) {
-                    -1 => Err(Refusal::foreign()),
-                    told => Ok(told == 1),
+            WriteCondition::Always => None,
+            WriteCondition::IfAbsent => Some("NX"),
+            WriteCondition::IfPresent => Some("XX"),
+            WriteCondition::IfVersion(version) => {
+                let ttl = ttl_ms.map(|ttl_ms| clamped_ttl(ttl_ms).to_string()).unwrap_or_default();
+                let words = [&version[..], stored, ttl.as_bytes()];
+                return match number(&self.client.run(&REPLACE, &name, &words).await?) {
+                    -1 => Err(EngineError::foreign()),
+                    answer => Ok(answer == 1),
                 };
             }
         };
-        let mut asked = cmd("SET");
-        asked.arg(name).arg(stored);
+        let mut request = cmd("SET");
+        request.arg(name).arg(stored);
         if let Some(ttl_ms) = ttl_ms {
-            asked.arg("PX").arg(life(ttl_ms));
+            request.arg("PX").arg(clamped_ttl(ttl_ms));
         }
         if let Some(word) = word {
-            asked.arg(word);
+            request.arg(word);
         }
-        Ok(self.link.ask(&asked).await? != Value::Nil)
+        Ok(self.client.query(&request).await? != Value::Nil)
     }
 
-    async fn remove(&self, key: &[u8]) -> Result<bool, Refusal> {
-        Ok(self.ask_of("UNLINK", key).await? > 0)
+    async fn remove(&self, key: &[u8]) -> EngineResult<bool> {
+        Ok(self.query_key("UNLINK", key).await? > 0)
     }
 
-    async fn has(&self, key: &[u8]) -> Result<bool, Refusal> {
-        Ok(self.ask_of("EXISTS", key).await? > 0)
+    async fn has(&self, key: &[u8]) -> EngineResult<bool> {
+        Ok(self.query_key("EXISTS", key).await? > 0)
     }
 
-    async fn left(&self, key: &[u8]) -> Result<i64, Refusal> {
-        Ok(self.ask_of("PTTL", key).await?)
+    async fn left(&self, key: &[u8]) -> EngineResult<i64> {
+        Ok(self.query_key("PTTL", key).await?)
     }
 
-    async fn extend(&self, key: &[u8], ttl_ms: Option<u64>) -> Result<bool, Refusal> {
+    async fn extend(&self, key: &[u8], ttl_ms: Option<u64>) -> EngineResult<bool> {
         let name = self.name_of(key);
-        let told = match ttl_ms {
-            Some(ttl_ms) => self.link.ask(cmd("PEXPIRE").arg(name).arg(life(ttl_ms))).await?,
-            None => self.scripts.keep.run(&self.link, &name, &[]).await?,
+        let answer = match ttl_ms {
+            Some(ttl_ms) => {
+                self.client.query(cmd("PEXPIRE").arg(name).arg(clamped_ttl(ttl_ms))).await?
+            }
+            None => self.client.run(&KEEP, &name, &[]).await?,
         };
-        Ok(number(&told) == 1)
+        Ok(number(&answer) == 1)
     }
 
-    async fn claim(&self, key: &[u8], token: &[u8], ttl_ms: u64) -> Result<bool, Refusal> {
-        let mut asked = cmd("SET");
-        asked.arg(self.lease_of(key)).arg(token).arg("PX").arg(life(ttl_ms)).arg("NX");
-        Ok(self.link.ask(&asked).await? != Value::Nil)
+    async fn claim(&self, key: &[u8], token: &[u8], ttl_ms: u64) -> EngineResult<bool> {
+        let mut request = cmd("SET");
+        request.arg(self.lease_of(key)).arg(token).arg("PX").arg(clamped_ttl(ttl_ms)).arg("NX");
+        Ok(self.client.query(&request).await? != Value::Nil)
     }
 
-    async fn give_back(&self, key: &[u8], token: &[u8]) -> Result<bool, Refusal> {
-        let script = &self.scripts.release;
-        Ok(number(&script.run(&self.link, &self.lease_of(key), &[token]).await?) == 1)
+    async fn release(&self, key: &[u8], token: &[u8]) -> EngineResult<bool> {
+        Ok(number(&self.client.run(&RELEASE, &self.lease_of(key), &[token]).await?) == 1)
     }
 
-    async fn wipe(&self, prefix: &[u8]) -> Result<(), Refusal> {
-        Ok(self.wipe_all(prefix).await?)
+    async fn wipe(&self, prefix: &[u8]) -> EngineResult<()> {
+        Ok(scan::wipe(&self.client, &self.prefix, prefix).await?)
     }
 
-    async fn scan(&self, asked: &Scan) -> Result<(u64, Vec<Vec<u8>>), Refusal> {
-        Ok(self.scan_at(asked).await?)
+    async fn scan(&self, request: KeyScan<'_>) -> EngineResult<(u64, Vec<Vec<u8>>)> {
+        Ok(scan::scan(&self.client, &self.prefix, request).await?)
     }
 
-    async fn listen(&self) -> Result<(), Refusal> {
-        self.watch.listen().await
+    async fn listen(&self) -> EngineResult<()> {
+        self.tracking.listen().await
     }
 
-    async fn about(&self) -> Result<About, Refusal> {
-        let servers = self.servers().await?;
-        let version = servers::version_of(&servers)?;
+    async fn info(&self) -> EngineResult<EngineInfo> {
+        let servers = self.masters.all().await?;
+        let version = masters::version_of(&servers)?;
         let servers = servers.iter().map(|(name, version)| (name.clone(), version.is_some()));
-        Ok(About {
+        Ok(EngineInfo {
+            name: "redis",
             version,
             ttl_ms_min: 1,
             stored_bytes_max: VALUE_BYTES_MAX,
@@ -205,57 +170,31 @@ impl Store for Redis {
         })
     }
 
-    async fn is_awake(&self) -> bool {
-        // By a name of the prefix, so that a cluster has a server for it.
-        let answer = timeout(PATIENCE, self.ask_of("EXISTS", b"")).await;
+    async fn is_reachable(&self) -> bool {
+        // The prefix selects a server of a cluster.
+        let answer = timeout(PING_TIMEOUT, self.query_key("EXISTS", b"")).await;
         if answer.is_err() {
-            // A server that says nothing, on a connection that never ends.
-            self.link.forget();
+            // The connection hangs; open a new one next time.
+            self.client.close();
         }
         matches!(answer, Ok(Ok(_)))
     }
 }
 
-impl From<Failure> for Refusal {
-    fn from(failure: Failure) -> Self {
+impl From<RedisFailure> for EngineError {
+    fn from(failure: RedisFailure) -> Self {
         Self::failure(failure.text)
     }
 }
 
-/// Returns a pattern that means `prefix` to the letter, and what follows as another pattern says.
-fn pattern_of(prefix: &[u8], rest: &[u8]) -> Vec<u8> {
-    let mut pattern = Vec::with_capacity(prefix.len() + rest.len());
-    for &byte in prefix {
-        if br"*?[]\^-".contains(&byte) {
-            pattern.push(b'\\');
-        }
-        pattern.push(byte);
-    }
-    pattern.extend_from_slice(rest);
-    pattern
-}
-
-fn number(told: &Value) -> i64 {
-    match told {
+fn number(answer: &Value) -> i64 {
+    match answer {
         Value::Int(number) => *number,
         _ => 0,
     }
 }
 
-/// Returns a life that the servers can add to their clocks.
-fn life(ttl_ms: u64) -> u64 {
+/// Limits a lifetime to what the servers can add to their clocks.
+fn clamped_ttl(ttl_ms: u64) -> u64 {
     ttl_ms.min((1 << 53) - 1)
-}
-
-/// How many names a step of a scan looks at.
-const SCANNED: u32 = 1000;
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_prefix_is_meant_to_the_letter() {
-        assert_eq!(pattern_of(b"a*[b]-\\c:", b"*"), br"a\*\[b\]\-\\c:*");
-    }
 }

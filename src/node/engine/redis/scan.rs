@@ -1,42 +1,97 @@
-//! `SCAN` on every master, one after the other. A cursor is the master's own, and behind it, in the
-//! lowest bits, the master's number among their sorted addresses.
+//! `SCAN` on all masters, one after the other. The lowest bits of a cursor are the master's index
+//! among the sorted addresses, and the others are the master's own cursor.
 
-use redis::{Value, cmd, from_redis_value};
+use redis::{Value, cmd, from_redis_value, pipe};
 
-use super::link::Failure;
-use super::{Redis, pattern_of};
-use crate::node::engine::call::Scan;
+use super::connection::{RedisClient, RedisFailure, RedisResult};
+use crate::wire::KeyScan;
 use crate::wire::limits::KEY_BYTES_MAX;
 
-impl Redis {
-    /// Returns some keys, and where to go on: 0 at the end.
-    pub(super) async fn scan_at(&self, asked: &Scan) -> Result<(u64, Vec<Vec<u8>>), Failure> {
-        let mut masters = self.link.masters().await?;
-        masters.sort();
-        let at = (asked.cursor & ((1 << MASTER_BITS) - 1)) as usize;
-        let Some(master) = masters.get(at) else { return Ok((0, Vec::new())) };
-        let mut scan = cmd("SCAN");
-        scan.arg(asked.cursor >> MASTER_BITS)
-            .arg("MATCH")
-            .arg(pattern_of(&self.prefix, &asked.pattern))
-            .arg("COUNT")
-            .arg(asked.count);
-        let told: Value = self.link.ask_at(master, &scan).await?;
-        let (next, names): (u64, Vec<Vec<u8>>) =
-            from_redis_value(told).map_err(|_| Failure::of("no answer to SCAN"))?;
-        let keys = names.into_iter().filter_map(|name| {
-            let key = name.strip_prefix(&self.prefix[..])?;
-            // The right to load a key is no key, and one that is longer is none of ours.
-            (key.first() != Some(&0xff) && key.len() <= KEY_BYTES_MAX).then(|| key.to_vec())
-        });
-        let next = match next {
-            0 if at + 1 < masters.len() => at as u64 + 1,
-            0 => 0,
-            next => next << MASTER_BITS | at as u64,
-        };
-        Ok((next, keys.collect()))
+/// Returns some keys and the next cursor, 0 at the end.
+pub(crate) async fn scan(
+    client: &RedisClient,
+    prefix: &[u8],
+    request: KeyScan<'_>,
+) -> RedisResult<(u64, Vec<Vec<u8>>)> {
+    let mut masters = client.masters().await?;
+    masters.sort();
+    let at = (request.cursor & ((1 << MASTER_BITS) - 1)) as usize;
+    let Some(master) = masters.get(at) else { return Ok((0, Vec::new())) };
+    let mut scan = cmd("SCAN");
+    scan.arg(request.cursor >> MASTER_BITS)
+        .arg("MATCH")
+        .arg(pattern_of(prefix, request.pattern.unwrap_or(b"*")))
+        .arg("COUNT")
+        .arg(request.count);
+    let answer: Value = client.query_master(master, &scan).await?;
+    let (next, names): (u64, Vec<Vec<u8>>) =
+        from_redis_value(answer).map_err(|_| RedisFailure::of("the reply to SCAN is invalid"))?;
+    let keys = names.into_iter().filter_map(|name| {
+        let key = name.strip_prefix(prefix)?;
+        // Skips leases, and keys that are too long for an entry.
+        (key.first() != Some(&0xff) && key.len() <= KEY_BYTES_MAX).then(|| key.to_vec())
+    });
+    let next = match next {
+        0 if at + 1 < masters.len() => at as u64 + 1,
+        0 => 0,
+        next => next << MASTER_BITS | at as u64,
+    };
+    Ok((next, keys.collect()))
+}
+
+/// Removes all entries whose keys begin with `keys`, but no leases.
+pub(crate) async fn wipe(client: &RedisClient, prefix: &[u8], keys: &[u8]) -> RedisResult<()> {
+    let pattern = pattern_of(&[prefix, keys].concat(), b"*");
+    let name_bytes = prefix.len();
+    for server in client.masters().await? {
+        let mut connection = client.open_one(&server).await?;
+        let mut cursor = 0_u64;
+        loop {
+            let mut scan = cmd("SCAN");
+            scan.arg(cursor).arg("MATCH").arg(&pattern).arg("COUNT").arg(SCAN_COUNT);
+            let (next, names): (u64, Vec<Vec<u8>>) = scan.query_async(&mut connection).await?;
+            let ours = names.iter().filter(|name| name.get(name_bytes) != Some(&0xff));
+            let mut unlink = pipe();
+            for name in ours {
+                // One by one, since the keys of a cluster have different slots.
+                unlink.cmd("UNLINK").arg(name).ignore();
+            }
+            if !unlink.is_empty() {
+                unlink.query_async::<()>(&mut connection).await?;
+            }
+            cursor = next;
+            if cursor == 0 {
+                break;
+            }
+        }
     }
+    Ok(())
+}
+
+/// Returns a glob pattern for an exact prefix followed by another pattern.
+fn pattern_of(prefix: &[u8], rest: &[u8]) -> Vec<u8> {
+    let mut pattern = Vec::with_capacity(prefix.len() + rest.len());
+    for &byte in prefix {
+        if br"*?[]\^-".contains(&byte) {
+            pattern.push(b'\\');
+        }
+        pattern.push(byte);
+    }
+    pattern.extend_from_slice(rest);
+    pattern
 }
 
 /// A cluster has at most 1,000 masters.
 const MASTER_BITS: u32 = 10;
+/// How many keys a step of a scan examines.
+const SCAN_COUNT: u32 = 1000;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn glob_characters_of_a_prefix_are_escaped() {
+        assert_eq!(pattern_of(b"a*[b]-\\c:", b"*"), br"a\*\[b\]\-\\c:*");
+    }
+}

@@ -1,24 +1,25 @@
 /**
- * One WebSocket to a gateway: commands of a turn go in one frame, answers come in their order.
+ * One WebSocket to a gateway: the commands of a turn share a frame, replies come in their order.
  *
- * The token goes as a second subprotocol, as in `../../cluster/link-socket.ts`.
+ * The token goes as a second subprotocol, as in `cluster/links/link-socket.ts`.
  */
 
-import { base64url } from '../../base64url.js';
-import type { WebSocketConstructor } from '../../cluster/types.js';
-import { busy, errorOf, failure } from './refusal.js';
+import { joinBytes } from '../../cluster/links/bytes.js';
+import { connectionError } from '../../cluster/links/cluster-errors.js';
+import { base64url } from '../../base/base64url.js';
+import type { WebSocketConstructor } from '../../base/web-socket.js';
+import { busy, errorOf, lockedOut } from './refusal.js';
 import {
   decodeAll,
   encodeCommand,
   FRAME_BYTES_MAX,
-  joined,
   Push,
-  Refusal,
-  type Answer,
-  type Word,
+  ErrorReply,
+  type Reply,
+  type Argument,
 } from './resp.js';
 
-/** What is used of all WebSockets. */
+/** The part of a WebSocket that is used here. */
 interface Socket {
   binaryType: string;
   readonly bufferedAmount: number;
@@ -30,28 +31,36 @@ interface Socket {
   close(): void;
 }
 
-/** A command that waits for its answer. */
-interface Asked {
-  readonly resolve: (answer: Answer) => void;
+/** A command that waits for its reply, or to be sent. */
+interface PendingCommand {
+  readonly resolve: (answer: Reply) => void;
   readonly reject: (error: Error) => void;
+  readonly command: Uint8Array;
+  /** Aborts when nobody waits for it any more. */
+  readonly signal: AbortSignal | undefined;
 }
 
-/** As many commands are under way at once; as many bytes wait to be sent. */
+/** How many commands may wait for replies, and how many bytes to be sent. */
 const CALLS_MAX = 256;
 const BUFFERED_MAX = 2 ** 20;
-/** A connection that is not open after this is given up. */
+/** How many commands, and how many bytes of them, may wait until there is room. */
+const WAITING_MAX = 10_000;
+const WAITING_BYTES_MAX = 2 ** 26;
+/** How long opening a connection may take. */
 const HANDSHAKE_MS = 5000;
 
 /** A connection that is open. */
 export class Connection {
   readonly #socket: Socket;
-  readonly #asked: Asked[] = [];
+  readonly #pending: PendingCommand[] = [];
+  #waiting: PendingCommand[] = [];
+  #waitingBytes = 0;
   #unsent: Uint8Array[] = [];
   #isOver = false;
-  /** When something has last arrived, by `performance`. */
+  /** When the last message arrived, by `performance.now()`. */
   heardAt = performance.now();
-  /** Called with what is pushed, and once at the end. */
-  onPush: (parts: readonly Answer[]) => void = () => undefined;
+  /** `onPush` is called with each push, `onEnd` once. */
+  onPush: (parts: readonly Reply[]) => void = () => undefined;
   onEnd: () => void = () => undefined;
 
   private constructor(socket: Socket) {
@@ -60,7 +69,7 @@ export class Connection {
       this.#receive(data);
     };
     socket.onclose = socket.onerror = () => {
-      this.end(failure('the connection to the gateway was lost'));
+      this.end(connectionError('the connection to the gateway was lost'));
     };
   }
 
@@ -77,49 +86,52 @@ export class Connection {
       const fail = (error: Error): void => {
         clearTimeout(timer);
         socket.onopen = socket.onclose = null;
-        // `ws` tells of a socket that is closed before it is open by an error, which somebody has
-        // to listen to.
+        // `ws` emits an error if a socket is closed before it is open; without a listener that ends
+        // the process.
         socket.onerror = () => undefined;
         socket.close();
         reject(error);
       };
       const timer = setTimeout(() => {
-        fail(failure('the gateway did not answer'));
+        fail(connectionError('the gateway did not answer'));
       }, HANDSHAKE_MS);
       socket.onopen = () => {
         clearTimeout(timer);
         resolve(new Connection(socket));
       };
       socket.onclose = socket.onerror = ({ message }) => {
+        const status = / (40[13]|429)$/.exec(String(message))?.[1];
         fail(
-          / 40[13]$/.test(String(message))
-            ? errorOf(new Refusal('WRONGPASS'))
-            : failure('no connection to the gateway'),
+          status === undefined
+            ? connectionError('no connection to the gateway')
+            : status === '429'
+              ? lockedOut()
+              : errorOf(new ErrorReply('WRONGPASS')),
         );
       };
     });
   }
 
-  /** Asks; rejects with what the gateway refuses, or when the connection ends. */
-  ask(words: readonly Word[]): Promise<Answer> {
-    if (this.#asked.length >= CALLS_MAX || this.#socket.bufferedAmount > BUFFERED_MAX) {
+  /**
+   * Sends a command, as soon as there is room, and resolves with its reply; rejects when the
+   * connection ends. Once `signal` aborts, a command that still waits for room is not sent.
+   */
+  ask(args: readonly Argument[], signal?: AbortSignal): Promise<Reply> {
+    if (this.#isOver) {
+      return Promise.reject(connectionError('the connection to the gateway was lost'));
+    }
+    if (this.#waiting.length >= WAITING_MAX || this.#waitingBytes >= WAITING_BYTES_MAX) {
       return Promise.reject(busy());
     }
-    if (this.#isOver) {
-      return Promise.reject(failure('the connection to the gateway was lost'));
-    }
-    if (this.#unsent.length === 0) {
-      queueMicrotask(() => {
-        this.#send();
-      });
-    }
-    this.#unsent.push(encodeCommand(words));
+    const command = encodeCommand(args);
     return new Promise((resolve, reject) => {
-      this.#asked.push({ resolve, reject });
+      this.#waiting.push({ resolve, reject, command, signal });
+      this.#waitingBytes += command.length;
+      this.#admit();
     });
   }
 
-  /** Ends it; what waits for answers is rejected. */
+  /** Closes it, and rejects the commands that wait for replies. */
   end(error: Error): void {
     if (this.#isOver) {
       return;
@@ -128,13 +140,37 @@ export class Connection {
     this.#socket.onmessage = this.#socket.onclose = null;
     this.#socket.onerror = () => undefined;
     this.#socket.close();
-    for (const { reject } of this.#asked.splice(0)) {
+    for (const { reject } of [...this.#pending.splice(0), ...this.#waiting.splice(0)]) {
       reject(error);
     }
     this.onEnd();
   }
 
-  /** Sends what was asked in this turn, in as few frames as it fits. */
+  /** Takes the commands for which there is room out of the queue. */
+  #admit(): void {
+    const hasRoom = (): boolean =>
+      this.#pending.length === 0 ||
+      (this.#pending.length < CALLS_MAX && this.#socket.bufferedAmount <= BUFFERED_MAX);
+    let taken = 0;
+    while (taken < this.#waiting.length && hasRoom()) {
+      const next = this.#waiting[taken++]!;
+      this.#waitingBytes -= next.command.length;
+      if (next.signal?.aborted === true) {
+        next.reject(next.signal.reason as Error);
+        continue;
+      }
+      if (this.#unsent.length === 0) {
+        queueMicrotask(() => {
+          this.#send();
+        });
+      }
+      this.#unsent.push(next.command);
+      this.#pending.push(next);
+    }
+    this.#waiting.splice(0, taken);
+  }
+
+  /** Sends the commands of this turn in as few frames as possible. */
   #send(): void {
     const unsent = this.#unsent;
     this.#unsent = [];
@@ -156,9 +192,9 @@ export class Connection {
       return;
     }
     try {
-      this.#socket.send(joined(commands));
+      this.#socket.send(joinBytes(commands));
     } catch (error) {
-      this.end(failure('nothing can be sent to the gateway', error));
+      this.end(connectionError('nothing can be sent to the gateway', error));
     }
   }
 
@@ -168,7 +204,7 @@ export class Connection {
     try {
       answers = decodeAll(new Uint8Array(data as ArrayBuffer));
     } catch (error) {
-      this.end(failure('what the gateway says is not understood', error));
+      this.end(connectionError('what the gateway says is not understood', error));
       return;
     }
     for (const answer of answers) {
@@ -176,12 +212,13 @@ export class Connection {
         this.onPush(answer.parts);
         continue;
       }
-      const asked = this.#asked.shift();
-      if (asked === undefined) {
-        this.end(failure('the gateway answered what was not asked'));
+      const pending = this.#pending.shift();
+      if (pending === undefined) {
+        this.end(connectionError('the gateway answered what was not asked'));
         return;
       }
-      asked.resolve(answer);
+      pending.resolve(answer);
     }
+    this.#admit();
   }
 }

@@ -1,59 +1,61 @@
 /**
- * The way to a gateway by requests: `POST {url}/v1/frames`.
+ * Sends commands to a gateway over HTTP: `POST {url}/v1/frames`.
  *
- * For edge workers, where a socket ends with the request that opened it, and wherever else there is
- * no WebSocket. Nothing that belongs to one call is kept for another: commands of a turn share a
- * body, and a turn is of one request. Such a way brings no news of changes.
+ * For edge workers, where a socket ends with the request that opened it, and for other platforms
+ * without WebSockets. The commands of one turn of the event loop share a body, so no I/O of one
+ * request is used by another. Changes cannot be watched.
  *
- * After a failure the next gateway is asked, if there are several. What failed may have acted, so
- * it is not asked again.
+ * After a failure the next gateway is used, if there are several. The failed commands may have
+ * acted, so they are not repeated.
  */
 
-import { CacheError } from '../../errors.js';
-import { plainToken } from '../../token.js';
+import { onAbort } from '../../base/waiting.js';
+import { joinBytes } from '../../cluster/links/bytes.js';
+import { connectionError } from '../../cluster/links/cluster-errors.js';
+import { CacheError } from '../../base/errors.js';
+import { plainToken } from '../../base/token.js';
 import type { EngineServer } from '../engine-store.js';
-import { busy, checkEngine, errorOf, failure } from './refusal.js';
+import { busy, checkEngine, errorOf, lockedOut } from './refusal.js';
 import {
   decodeAll,
   encodeCommand,
   FRAME_BYTES_MAX,
   HELLO,
-  joined,
-  Refusal,
-  type Answer,
-  type Word,
+  ErrorReply,
+  type Reply,
+  type Argument,
 } from './resp.js';
-import type { GatewayWay, Place, Token } from './way.js';
+import type { GatewayTransport, GatewayAddress, Token } from './gateway-store.js';
 
-/** As many commands go in a body. */
+/** How many commands a body has at most. */
 const CALLS_MAX = 256;
-/** How long the gateway has to say what engine it has. */
+/** How long the first reply may take. */
 const PATIENCE_MS = 5000;
 
-/** Commands that go together. */
+/** The commands of one request. */
 interface Body {
   readonly commands: Uint8Array[];
   readonly signals: AbortSignal[];
-  readonly answers: Promise<readonly Answer[]>;
+  readonly answers: Promise<readonly Reply[]>;
   length: number;
 }
 
-/** The gateways as this client sees them. */
-export class FetchLink implements GatewayWay {
-  /** The first one is asked. */
-  readonly #places: Place[];
+/** The requests to one of several gateways. */
+export class FetchLink implements GatewayTransport {
+  /** The first one is in use. */
+  readonly #addresses: GatewayAddress[];
   #token: Token;
-  /** What a function has given as token, until it is refused. */
+  /** The token that a function has given, until it is rejected. */
   #given: string | undefined;
   #body: Body | undefined;
-  /** Whether the gateway has said that it is one. */
+  /** Whether the gateway has said which engine it has. */
   #isKnown = false;
   #state: EngineServer['state'] = 'suspect';
   #rttMs = 0;
   #isClosed = false;
 
-  constructor(places: readonly Place[], token: Token) {
-    this.#places = [...places];
+  constructor(addresses: readonly GatewayAddress[], token: Token) {
+    this.#addresses = [...addresses];
     this.#token = token;
   }
 
@@ -66,8 +68,8 @@ export class FetchLink implements GatewayWay {
     await this.ask(['PING'], AbortSignal.timeout(PATIENCE_MS));
   }
 
-  async ask(words: readonly Word[], signal: AbortSignal): Promise<Answer> {
-    const command = encodeCommand(words);
+  async ask(args: readonly Argument[], signal: AbortSignal): Promise<Reply> {
+    const command = encodeCommand(args);
     let body = this.#body;
     if (
       body === undefined ||
@@ -75,7 +77,7 @@ export class FetchLink implements GatewayWay {
       body.length + command.length > FRAME_BYTES_MAX
     ) {
       const [commands, signals]: [Uint8Array[], AbortSignal[]] = [[], []];
-      // Asked when this turn has said all that it has to say.
+      // Sent when this turn is over, with all its commands.
       const answers = Promise.resolve().then(() => {
         this.#body = undefined;
         return this.#send(commands, signals);
@@ -89,11 +91,11 @@ export class FetchLink implements GatewayWay {
   }
 
   watch(): Promise<never> {
-    return Promise.reject(failure('requests bring no news of changes'));
+    return Promise.reject(connectionError('requests bring no news of changes'));
   }
 
   server(): EngineServer {
-    return { id: this.#places[0]!.id, state: this.#state, rttMs: this.#rttMs };
+    return { id: this.#addresses[0]!.id, state: this.#state, rttMs: this.#rttMs };
   }
 
   close(): void {
@@ -104,44 +106,50 @@ export class FetchLink implements GatewayWay {
   async #send(
     commands: readonly Uint8Array[],
     signals: readonly AbortSignal[],
-  ): Promise<readonly Answer[]> {
+  ): Promise<readonly Reply[]> {
     if (this.#isClosed) {
-      throw failure('the engine is closed');
+      throw connectionError('the engine is closed');
     }
     const start = performance.now();
     const greeting = this.#isKnown ? [] : [encodeCommand(HELLO)];
-    const place = this.#places[0]!;
+    const address = this.#addresses[0]!;
     try {
-      const bytes = await this.#post(place, joined([...greeting, ...commands]), lastOf(signals));
-      const answers = decodeAll(bytes) as Answer[];
+      const bytes = await this.#post(
+        address,
+        joinBytes([...greeting, ...commands]),
+        lastOf(signals),
+      );
+      const answers = decodeAll(bytes) as Reply[];
       if (greeting.length > 0) {
         checkEngine(answers.shift());
         this.#isKnown = true;
       }
       if (answers.length !== commands.length) {
-        throw failure('the gateway did not answer all that was asked');
+        throw connectionError('the gateway did not answer all that was asked');
       }
       this.#state = 'up';
       this.#rttMs = performance.now() - start;
       return answers;
     } catch (error) {
       this.#state = 'down';
-      // Others may have failed there and gone on already.
-      if (this.#places.length > 1 && this.#places[0] === place) {
-        this.#places.push(this.#places.shift()!);
+      // Another call may have changed the gateway already.
+      if (this.#addresses.length > 1 && this.#addresses[0] === address) {
+        this.#addresses.push(this.#addresses.shift()!);
         this.#isKnown = false;
       }
-      throw error instanceof CacheError ? error : failure('no answer from the gateway', error);
+      throw error instanceof CacheError
+        ? error
+        : connectionError('no answer from the gateway', error);
     }
   }
 
-  async #post(place: Place, body: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+  async #post(address: GatewayAddress, body: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     for (;;) {
       const kept = this.#given;
       const given =
         typeof this.#token === 'function' ? (kept ?? (await this.#token())) : this.#token;
       const token = plainToken(given);
-      const response = await fetch(`${place.url}/v1/frames`, {
+      const response = await fetch(`${address.url}/v1/frames`, {
         method: 'POST',
         headers: {
           'content-type': 'application/vnd.tidecache.resp3',
@@ -149,7 +157,7 @@ export class FetchLink implements GatewayWay {
         },
         body: body as Uint8Array<ArrayBuffer>,
         signal,
-        // It would carry the token to somebody else's server.
+        // A redirect would send the token to another server.
         redirect: 'manual',
       });
       const bytes = new Uint8Array(await response.arrayBuffer());
@@ -158,7 +166,7 @@ export class FetchLink implements GatewayWay {
       if (status === 200) {
         return bytes;
       }
-      // A token that was good before may be over: another is asked for, once.
+      // The token may have expired: the function is called again, once.
       if (status !== 401 || kept === undefined || typeof this.#token !== 'function') {
         throw refusalOf(status);
       }
@@ -170,12 +178,13 @@ function refusalOf(status: number): CacheError {
   switch (status) {
     case 401:
     case 403:
-      return errorOf(new Refusal('WRONGPASS'));
+      return errorOf(new ErrorReply('WRONGPASS'));
     case 429:
+      return lockedOut();
     case 503:
       return busy();
     default:
-      return failure(`the gateway answers requests with ${status}`);
+      return connectionError(`the gateway answers requests with ${status}`);
   }
 }
 
@@ -184,7 +193,7 @@ function lastOf(signals: readonly AbortSignal[]): AbortSignal {
   const controller = new AbortController();
   let left = signals.length;
   for (const signal of signals) {
-    signal.addEventListener('abort', () => {
+    onAbort(signal, () => {
       left--;
       if (left === 0) {
         controller.abort(signal.reason);

@@ -1,16 +1,15 @@
 /** `redisEngine({ url })`: an engine by a gateway, which may also stand before NATS. */
 
-import { findWebSocket } from '../../cluster/web-socket.js';
-import type { WebSocketConstructor } from '../../cluster/types.js';
-import { describe, kindOf, wrongType } from '../../errors.js';
-import { checkNames } from '../../options.js';
+import { findWebSocket } from '../../base/web-socket.js';
+import type { WebSocketConstructor } from '../../base/web-socket.js';
+import { describe, kindOf, wrongType } from '../../base/errors.js';
+import { checkNames } from '../../base/options.js';
 import type { EngineCapabilities } from '../engine-store.js';
-import type { Engine } from '../engine.js';
+import type { Engine } from '../../cluster/client/engine.js';
 import { makeEngine } from '../make-engine.js';
 import { FetchLink } from './fetch-link.js';
 import { GatewayLink } from './gateway-link.js';
-import { GatewayStore } from './gateway-store.js';
-import type { Place, Token } from './way.js';
+import { GatewayStore, type GatewayAddress, type Token } from './gateway-store.js';
 
 /** How one reaches Redis, Valkey or NATS through `tidecache-node --engine`. */
 export interface GatewayOptions {
@@ -38,18 +37,24 @@ export function gatewayEngine(options: GatewayOptions, capabilities: EngineCapab
   if (token !== undefined && typeof token !== 'string' && typeof token !== 'function') {
     throw wrongType(`token is ${kindOf(token)}; give a text, or a function that resolves with one`);
   }
-  const places = [options.url].flat().map(readPlace);
-  const isOfSockets = places.every(({ url }) => url.startsWith('ws'));
-  if (places.length === 0 || (!isOfSockets && places.some(({ url }) => url.startsWith('ws')))) {
+  const addresses = [options.url].flat().map(readAddress);
+  const isOfSockets = addresses.every(({ url }) => url.startsWith('ws'));
+  if (
+    addresses.length === 0 ||
+    (!isOfSockets && addresses.some(({ url }) => url.startsWith('ws')))
+  ) {
     throw wrongType('url has no address, or both wss: and https:; give addresses of one kind');
   }
   const found = findWebSocket(options.WebSocket);
   const WebSocket = isOfSockets ? found : undefined;
-  const byRequests = ({ url, id }: Place): Place => ({ url: url.replace(/^ws/, 'http'), id });
+  const byRequests = ({ url, id }: GatewayAddress): GatewayAddress => ({
+    url: url.replace(/^ws/, 'http'),
+    id,
+  });
   const link =
     WebSocket === undefined
-      ? new FetchLink(places.map(byRequests), token)
-      : new GatewayLink(places, WebSocket, token);
+      ? new FetchLink(addresses.map(byRequests), token)
+      : new GatewayLink(addresses, WebSocket, token);
   const store = new GatewayStore(link, prefix);
   const known = { ...capabilities, watch: WebSocket !== undefined };
   return makeEngine('redis', known, store, (given: Token) => {
@@ -58,7 +63,7 @@ export function gatewayEngine(options: GatewayOptions, capabilities: EngineCapab
 }
 
 /** Returns where a gateway is, by one of its two kinds of addresses. */
-function readPlace(given: string | URL): Place {
+function readAddress(given: string | URL): GatewayAddress {
   let url: URL;
   try {
     url = new URL(String(given));

@@ -1,31 +1,34 @@
 /**
- * The way to a gateway: one connection, opened when something is asked, and again when it was lost;
- * to the next gateway, if there are several and the one does not answer.
+ * Sends commands to a gateway over one WebSocket, which is opened with the first command and again
+ * when it was lost; to the next gateway, if there are several and one does not answer.
  *
- * A connection is used once the gateway has said what engine it has. While it is watched it is kept
- * open, and asked whether it is alive.
+ * A connection is used once the gateway has said which engine it has. While changes are watched, it
+ * is kept open and pinged.
  */
 
-import { setIdleTimer } from '../../clock.js';
-import type { WebSocketConstructor } from '../../cluster/types.js';
-import { CacheError } from '../../errors.js';
+import { onAbort, within } from '../../base/waiting.js';
+import { connectionError } from '../../cluster/links/cluster-errors.js';
+import { setIdleTimer } from '../../base/clock.js';
+import type { WebSocketConstructor } from '../../base/web-socket.js';
+import { CacheError } from '../../base/errors.js';
 import type { EngineServer } from '../engine-store.js';
+import { meanOf } from '../opening.js';
 import { Connection } from './connection.js';
-import { checkEngine, errorOf, failure } from './refusal.js';
-import { HELLO, Refusal, type Answer, type Word } from './resp.js';
-import type { GatewayWay, Place, Token } from './way.js';
+import { checkEngine, errorOf } from './refusal.js';
+import { HELLO, ErrorReply, type Reply, type Argument } from './resp.js';
+import type { GatewayTransport, GatewayAddress, Token } from './gateway-store.js';
 
-/** Between attempts to connect, by chance: at least, and at most. */
+/** The shortest and the longest pause between attempts to connect. */
 const PAUSE_MIN_MS = 50;
 const PAUSE_MAX_MS = 5000;
-/** How often a watched connection is asked whether it is alive, and how long it has to say so. */
+/** How often a watched connection is pinged, and how long a reply may take. */
 const ASK_MS = 15_000;
 const PATIENCE_MS = 5000;
 
-/** The gateways as this client sees them. */
-export class GatewayLink implements GatewayWay {
+/** The connection to one of several gateways. */
+export class GatewayLink implements GatewayTransport {
   /** The first one is in use, or tried next. */
-  readonly #places: Place[];
+  readonly #addresses: GatewayAddress[];
   readonly #WebSocket: WebSocketConstructor;
   #token: Token;
   #connection: Connection | undefined;
@@ -35,10 +38,10 @@ export class GatewayLink implements GatewayWay {
   #rttMs = 0;
   #isClosed = false;
   #clearTimer: (() => void) | undefined;
-  #watch: { tell: (parts: readonly Answer[]) => void; lost: () => void } | undefined;
+  #watch: { tell: (parts: readonly Reply[]) => void; lost: () => void } | undefined;
 
-  constructor(places: readonly Place[], WebSocket: WebSocketConstructor, token: Token) {
-    this.#places = [...places];
+  constructor(addresses: readonly GatewayAddress[], WebSocket: WebSocketConstructor, token: Token) {
+    this.#addresses = [...addresses];
     this.#WebSocket = WebSocket;
     this.#token = token;
   }
@@ -47,29 +50,28 @@ export class GatewayLink implements GatewayWay {
     this.#token = token ?? this.#token;
   }
 
-  async ask(words: readonly Word[], signal: AbortSignal): Promise<Answer> {
+  async ask(args: readonly Argument[], signal: AbortSignal): Promise<Reply> {
     const connection = await this.open(signal);
     const start = performance.now();
-    const onAbort = (): void => {
-      // Nothing has come since: perhaps nobody is there any more.
+    const stop = onAbort(signal, () => {
+      // Nothing has arrived since: the connection may be dead.
       if (connection.heardAt < start) {
-        connection.end(failure('the gateway does not answer'));
+        connection.end(connectionError('the gateway does not answer'));
       }
-    };
-    signal.addEventListener('abort', onAbort);
+    });
     try {
-      const answer = await connection.ask(words);
+      const answer = await connection.ask(args, signal);
       this.#measure(performance.now() - start);
       return answer;
     } finally {
-      signal.removeEventListener('abort', onAbort);
+      stop();
     }
   }
 
-  /** Resolves with a connection; rejects if there is none to be had now. */
+  /** Resolves with an open connection. */
   async open(signal?: AbortSignal): Promise<Connection> {
     if (this.#isClosed) {
-      throw failure('the engine is closed');
+      throw connectionError('the engine is closed');
     }
     if (this.#connection !== undefined) {
       return this.#connection;
@@ -81,7 +83,7 @@ export class GatewayLink implements GatewayWay {
     return this.#opening;
   }
 
-  async watch(tell: (parts: readonly Answer[]) => void, lost: () => void): Promise<() => void> {
+  async watch(tell: (parts: readonly Reply[]) => void, lost: () => void): Promise<() => void> {
     this.#watch = { tell, lost };
     try {
       await this.#startWatch(await this.open());
@@ -98,14 +100,14 @@ export class GatewayLink implements GatewayWay {
   server(): EngineServer {
     const isUp = this.#connection !== undefined;
     const state = isUp ? 'up' : this.#failures > 0 ? 'down' : 'suspect';
-    return { id: this.#places[0]!.id, state, rttMs: this.#rttMs };
+    return { id: this.#addresses[0]!.id, state, rttMs: this.#rttMs };
   }
 
   close(): void {
     this.#isClosed = true;
     this.#watch = undefined;
     this.#clearTimer?.();
-    this.#connection?.end(failure('the engine is closed'));
+    this.#connection?.end(connectionError('the engine is closed'));
   }
 
   async #connect(): Promise<Connection> {
@@ -122,11 +124,13 @@ export class GatewayLink implements GatewayWay {
       this.#failures++;
       const most = Math.min(PAUSE_MAX_MS, PAUSE_MIN_MS * 2 ** this.#failures);
       this.#nextAt = performance.now() + PAUSE_MIN_MS + Math.random() * (most - PAUSE_MIN_MS);
-      throw error instanceof CacheError ? error : failure('no connection to the gateway', error);
+      throw error instanceof CacheError
+        ? error
+        : connectionError('no connection to the gateway', error);
     }
     if (this.#isClosed) {
-      connection.end(failure('the engine is closed'));
-      throw failure('the engine is closed');
+      connection.end(connectionError('the engine is closed'));
+      throw connectionError('the engine is closed');
     }
     this.#failures = 0;
     this.#connection = connection;
@@ -138,18 +142,18 @@ export class GatewayLink implements GatewayWay {
     return connection;
   }
 
-  /** Tries each gateway once; rejects as the last one did. */
+  /** Tries each gateway once; rejects with the error of the last. */
   async #connectToAny(): Promise<Connection> {
-    for (let left = this.#places.length - 1; ; left--) {
+    for (let left = this.#addresses.length - 1; ; left--) {
       let connection: Connection | undefined;
       try {
         const token = typeof this.#token === 'function' ? await this.#token() : this.#token;
-        connection = await Connection.open(this.#places[0]!.url, token, this.#WebSocket);
+        connection = await Connection.open(this.#addresses[0]!.url, token, this.#WebSocket);
         await this.#greet(connection);
         return connection;
       } catch (error) {
-        connection?.end(failure('the connection is given up'));
-        this.#places.push(this.#places.shift()!);
+        connection?.end(connectionError('the connection is given up'));
+        this.#addresses.push(this.#addresses.shift()!);
         if (left === 0 || this.#isClosed) {
           throw error;
         }
@@ -157,26 +161,26 @@ export class GatewayLink implements GatewayWay {
     }
   }
 
-  /** Asks what engine there is. */
+  /** Checks that there is an engine behind the connection. */
   async #greet(connection: Connection): Promise<void> {
     const start = performance.now();
-    const told = await within(connection, connection.ask(HELLO));
+    const reply = await prompt(connection, connection.ask(HELLO));
     this.#measure(performance.now() - start);
-    checkEngine(told);
+    checkEngine(reply);
   }
 
   async #startWatch(connection: Connection): Promise<void> {
     connection.onPush = (parts) => this.#watch?.tell(parts);
-    const told = await within(connection, connection.ask(['TC.WATCH', 'ON']));
-    if (told instanceof Refusal) {
-      throw errorOf(told);
+    const reply = await prompt(connection, connection.ask(['TC.WATCH', 'ON']));
+    if (reply instanceof ErrorReply) {
+      throw errorOf(reply);
     }
-    // What has changed before was not heard.
+    // Changes from before the watch were not reported.
     this.#watch?.lost();
     this.#look(connection);
   }
 
-  /** Asks now and then whether a connection is alive on which nothing is heard. */
+  /** Pings the connection when it has been silent for a while. */
   #look(connection: Connection): void {
     this.#clearTimer?.();
     this.#clearTimer = setIdleTimer(() => {
@@ -187,7 +191,7 @@ export class GatewayLink implements GatewayWay {
         this.#look(connection);
         return;
       }
-      within(connection, connection.ask(['PING'])).then(
+      prompt(connection, connection.ask(['PING'])).then(
         () => {
           this.#look(connection);
         },
@@ -196,7 +200,7 @@ export class GatewayLink implements GatewayWay {
     }, ASK_MS);
   }
 
-  /** Watches over another connection, as soon as there is one. */
+  /** Opens another connection and watches there. */
   #watchAgain(): void {
     this.#clearTimer?.();
     if (this.#watch === undefined || this.#isClosed) {
@@ -212,18 +216,15 @@ export class GatewayLink implements GatewayWay {
   }
 
   #measure(tookMs: number): void {
-    this.#rttMs += (tookMs - this.#rttMs) * (this.#rttMs === 0 ? 1 : 0.125);
+    this.#rttMs = meanOf(this.#rttMs, tookMs);
   }
 }
 
-/** Waits for an answer that comes soon; else the connection is at its end. */
-async function within(connection: Connection, answer: Promise<Answer>): Promise<Answer> {
-  const timer = setTimeout(() => {
-    connection.end(failure('the gateway does not answer'));
-  }, PATIENCE_MS);
-  try {
-    return await answer;
-  } finally {
-    clearTimeout(timer);
-  }
+/** Settles as the reply does; if it takes too long, the connection is closed. */
+function prompt(connection: Connection, reply: Promise<Reply>): Promise<Reply> {
+  return within(PATIENCE_MS, reply, () => {
+    const error = connectionError('the gateway does not answer');
+    connection.end(error);
+    throw error;
+  });
 }

@@ -3,13 +3,37 @@
  * `redisEngine({ client })` or `natsEngine` has, reached from where no client of theirs runs.
  */
 
-import { abortable } from '../../aborts.js';
-import { CacheError } from '../../errors.js';
-import type { EnginePut, EngineServer, EngineStore, HeldValue } from '../engine-store.js';
+import { connectionError } from '../../cluster/links/cluster-errors.js';
+import { abortable } from '../../base/waiting.js';
+import { CacheError } from '../../base/errors.js';
+import type { PutOptions, EngineServer, EngineStore, StoredEntry } from '../engine-store.js';
 import { unwrapValue, versionBytes, VersionSource, wrapValue } from '../stored-value.js';
-import { errorOf, failure } from './refusal.js';
-import { Refusal, textOf, type Answer, type Word } from './resp.js';
-import type { GatewayWay } from './way.js';
+import { errorOf } from './refusal.js';
+import { ErrorReply, textOf, type Reply, type Argument } from './resp.js';
+
+/** What opens a gateway. */
+export type Token = undefined | string | (() => Promise<string>);
+
+/** Where a gateway is, and its id. */
+export interface GatewayAddress {
+  readonly url: string;
+  readonly id: string;
+}
+
+/** Sends commands to the gateways of one engine, one of which is in use at a time. */
+export interface GatewayTransport {
+  /** Uses another token from now on, if one is given. */
+  takeToken(token: Token): void;
+  /** Resolves once the gateway has said what engine it has; rejects if it does not. */
+  open(): Promise<unknown>;
+  /** Sends a command; an error is a reply too. */
+  ask(args: readonly Argument[], signal: AbortSignal): Promise<Reply>;
+  /** Reports pushes, and each time when some may be lost, until what it returns is called. */
+  watch(tell: (parts: readonly Reply[]) => void, lost: () => void): Promise<() => void>;
+  /** The gateway in use, as known. */
+  server(): EngineServer;
+  close(): void;
+}
 
 /** How many keys are asked for at once. */
 const AT_ONCE = 128;
@@ -18,11 +42,11 @@ const YIELD_MS = 5000;
 
 /** The entries below a prefix, by a gateway. */
 export class GatewayStore implements EngineStore {
-  readonly #link: GatewayWay;
+  readonly #link: GatewayTransport;
   readonly #prefix: string;
   readonly #versions = new VersionSource();
 
-  constructor(link: GatewayWay, prefix: string) {
+  constructor(link: GatewayTransport, prefix: string) {
     this.#link = link;
     this.#prefix = prefix;
   }
@@ -31,8 +55,8 @@ export class GatewayStore implements EngineStore {
     await this.#link.open();
   }
 
-  async read(keys: readonly string[], signal: AbortSignal): Promise<(HeldValue | undefined)[]> {
-    const held: (HeldValue | undefined)[] = [];
+  async read(keys: readonly string[], signal: AbortSignal): Promise<(StoredEntry | undefined)[]> {
+    const held: (StoredEntry | undefined)[] = [];
     for (let at = 0; at < keys.length; at += AT_ONCE) {
       const some = keys.slice(at, at + AT_ONCE);
       held.push(...(await Promise.all(some.map((key) => this.#readOne(key, signal)))));
@@ -43,21 +67,21 @@ export class GatewayStore implements EngineStore {
   async put(
     key: string,
     bytes: Uint8Array,
-    how: EnginePut,
+    how: PutOptions,
     signal: AbortSignal,
   ): Promise<string | undefined> {
     const { stored, version } = wrapValue(bytes, how.flags, this.#versions);
-    const words: Word[] = ['TC.STORE', this.#prefix + key, stored, lifeText(how.ttlMs)];
+    const args: Argument[] = ['TC.STORE', this.#prefix + key, stored, lifeText(how.ttlMs)];
     if (how.ifVersion !== undefined) {
       const expected = versionBytes(how.ifVersion);
       if (expected === undefined) {
         return undefined;
       }
-      words.push('IF', expected);
+      args.push('IF', expected);
     } else if (how.ifAbsent === true) {
-      words.push('NX');
+      args.push('NX');
     }
-    return (await this.#ask(words, signal, key)) === 1 ? version : undefined;
+    return (await this.#ask(args, signal, key)) === 1 ? version : undefined;
   }
 
   async delete(keys: readonly string[], signal: AbortSignal): Promise<number> {
@@ -129,10 +153,10 @@ export class GatewayStore implements EngineStore {
     return Promise.resolve();
   }
 
-  async #readOne(key: string, signal: AbortSignal): Promise<HeldValue | undefined> {
-    const told = await this.#ask(['TC.FETCH', this.#prefix + key], signal, key);
-    const [found] = told as readonly Answer[];
-    if (found instanceof Refusal) {
+  async #readOne(key: string, signal: AbortSignal): Promise<StoredEntry | undefined> {
+    const reply = await this.#ask(['TC.FETCH', this.#prefix + key], signal, key);
+    const [found] = reply as readonly Reply[];
+    if (found instanceof ErrorReply) {
       throw errorOf(found, key);
     }
     if (found === null || found === undefined) {
@@ -142,17 +166,19 @@ export class GatewayStore implements EngineStore {
     return { ...unwrapValue(stored, key), remainingMs: left < 0 ? Infinity : left };
   }
 
-  async #ask(words: readonly Word[], signal: AbortSignal, key?: string): Promise<Answer> {
-    let told: Answer;
+  async #ask(args: readonly Argument[], signal: AbortSignal, key?: string): Promise<Reply> {
+    let reply: Reply;
     try {
-      told = await abortable(this.#link.ask(words, signal), signal);
+      reply = await abortable(this.#link.ask(args, signal), signal);
     } catch (error) {
-      throw error instanceof CacheError || signal.aborted ? error : failure('not done', error);
+      throw error instanceof CacheError || signal.aborted
+        ? error
+        : connectionError('not done', error);
     }
-    if (told instanceof Refusal) {
-      throw errorOf(told, key);
+    if (reply instanceof ErrorReply) {
+      throw errorOf(reply, key);
     }
-    return told;
+    return reply;
   }
 }
 

@@ -1,19 +1,12 @@
-/** What a gateway refuses, as the errors of this package. */
+/** Turns error replies of a gateway into errors of this package. */
 
-import { isError } from '../../realm.js';
-import { CacheConnectionError } from '../../cluster/cluster-errors.js';
-import { CacheError } from '../../errors.js';
-import { CacheSerializationError } from '../../serialization-error.js';
-import { Refusal, type Answer } from './resp.js';
+import { CacheConnectionError, connectionError } from '../../cluster/links/cluster-errors.js';
+import { CacheError } from '../../base/errors.js';
+import { CacheSerializationError } from '../../base/serialization-error.js';
+import { ErrorReply, type Reply } from './resp.js';
 
-/** Returns the error for what was not done. */
-export function failure(message: string, cause?: unknown): CacheConnectionError {
-  const why = isError(cause) ? `: ${cause.message}` : '';
-  return new CacheConnectionError('ERR_CACHE_CONNECTION', message + why, { cause });
-}
-
-/** Returns the error for a refusal. */
-export function errorOf(refusal: Refusal, key?: string): CacheError {
+/** Returns the error for an error reply. */
+export function errorOf(refusal: ErrorReply, key?: string): CacheError {
   const about = key === undefined ? {} : { key };
   switch (refusal.kind) {
     case 'FOREIGN':
@@ -37,17 +30,17 @@ export function errorOf(refusal: Refusal, key?: string): CacheError {
     case 'BUSY':
       return busy();
     default:
-      return failure(`the gateway says: ${refusal.text}`);
+      return connectionError(`the gateway says: ${refusal.text}`);
   }
 }
 
-/** Throws unless a gateway has said what engine it has. */
-export function checkEngine(told: Answer | undefined): void {
-  if (told instanceof Map) {
+/** Throws unless a reply says which engine a gateway has. */
+export function checkEngine(reply: Reply | undefined): void {
+  if (reply instanceof Map) {
     return;
   }
-  if (told instanceof Refusal && told.kind !== 'ERR') {
-    throw errorOf(told);
+  if (reply instanceof ErrorReply && reply.kind !== 'ERR') {
+    throw errorOf(reply);
   }
   throw new CacheError(
     'ERR_CACHE_UNSUPPORTED',
@@ -55,7 +48,14 @@ export function checkEngine(told: Answer | undefined): void {
   );
 }
 
-/** Returns the error for too much at once. */
+/** Returns the error for the status 429. */
+export function lockedOut(): CacheConnectionError {
+  return connectionError(
+    'the gateway got too many wrong tokens from this address; wait ten seconds',
+  );
+}
+
+/** Returns the error for too many calls at once. */
 export function busy(): CacheConnectionError {
   return new CacheConnectionError(
     'ERR_CACHE_BUSY',

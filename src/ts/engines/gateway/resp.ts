@@ -5,22 +5,24 @@
  *     <https://redis.io/docs/latest/develop/reference/protocol-spec/>.
  */
 
-/** A word of a command. */
-export type Word = string | Uint8Array;
+import { joinBytes } from '../../cluster/links/bytes.js';
+
+/** An argument of a command, or its name. */
+export type Argument = string | Uint8Array;
 
 /** An answer: bulk strings are bytes, the other texts are texts. */
-export type Answer =
+export type Reply =
   | null
   | boolean
   | number
   | string
   | Uint8Array
-  | Refusal
-  | readonly Answer[]
-  | ReadonlyMap<string, Answer>;
+  | ErrorReply
+  | readonly Reply[]
+  | ReadonlyMap<string, Reply>;
 
 /** What a server says instead of an answer. */
-export class Refusal {
+export class ErrorReply {
   /** What it has said. */
   readonly text: string;
 
@@ -37,9 +39,9 @@ export class Refusal {
 /** What a server says without being asked. */
 export class Push {
   /** What it is made of, its name first. */
-  readonly parts: readonly Answer[];
+  readonly parts: readonly Reply[];
 
-  constructor(parts: readonly Answer[]) {
+  constructor(parts: readonly Reply[]) {
     this.parts = parts;
   }
 }
@@ -48,7 +50,7 @@ export class Push {
 export class WireError extends Error {}
 
 /** Asks a gateway what engine it has, in the version of the commands that is spoken here. */
-export const HELLO: readonly Word[] = ['TC.ENGINE', '1'];
+export const HELLO: readonly Argument[] = ['TC.ENGINE', '1'];
 
 /** The longest frame. */
 export const FRAME_BYTES_MAX = 2 ** 20 + 4096;
@@ -61,33 +63,22 @@ const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
 /** Returns a command as an array of bulk strings. */
-export function encodeCommand(words: readonly Word[]): Uint8Array {
-  const parts: Uint8Array[] = [encoder.encode(`*${words.length}\r\n`)];
-  for (const word of words) {
+export function encodeCommand(args: readonly Argument[]): Uint8Array {
+  const parts: Uint8Array[] = [encoder.encode(`*${args.length}\r\n`)];
+  for (const word of args) {
     const bytes = typeof word === 'string' ? encoder.encode(word) : word;
     parts.push(encoder.encode(`$${bytes.length}\r\n`), bytes, END);
   }
-  return joined(parts);
-}
-
-/** Returns pieces as one. */
-export function joined(parts: readonly Uint8Array[]): Uint8Array {
-  const whole = new Uint8Array(parts.reduce((length, part) => length + part.length, 0));
-  let at = 0;
-  for (const part of parts) {
-    whole.set(part, at);
-    at += part.length;
-  }
-  return whole;
+  return joinBytes(parts);
 }
 
 /**
  * Returns the answers and pushes of a message.
  * @throws {WireError} it is not made of whole ones.
  */
-export function decodeAll(bytes: Uint8Array): (Answer | Push)[] {
+export function decodeAll(bytes: Uint8Array): (Reply | Push)[] {
   const reader = new Reader(bytes);
-  const all: (Answer | Push)[] = [];
+  const all: (Reply | Push)[] = [];
   while (!reader.isOver) {
     all.push(reader.message());
   }
@@ -112,7 +103,7 @@ class Reader {
     return this.#at === this.#bytes.length;
   }
 
-  message(): Answer | Push {
+  message(): Reply | Push {
     this.#elements = 0;
     if (this.#bytes[this.#at] === PUSH) {
       this.#at++;
@@ -121,7 +112,7 @@ class Reader {
     return this.#answer(0);
   }
 
-  #answer(depth: number): Answer {
+  #answer(depth: number): Reply {
     this.#elements++;
     if (depth > DEPTH_MAX || this.#elements > ELEMENTS_MAX) {
       throw new WireError('an answer is too deep or too long');
@@ -133,7 +124,7 @@ class Reader {
       case '+':
         return this.#line();
       case '-':
-        return new Refusal(this.#line());
+        return new ErrorReply(this.#line());
       case ':':
         return this.#number(this.#line());
       case '_':
@@ -163,13 +154,13 @@ class Reader {
     return this.#bytes.subarray(start, start + length);
   }
 
-  #array(depth: number): Answer[] {
+  #array(depth: number): Reply[] {
     const length = this.#length();
     return Array.from({ length }, () => this.#answer(depth));
   }
 
-  #map(depth: number): Map<string, Answer> {
-    const pairs = new Map<string, Answer>();
+  #map(depth: number): Map<string, Reply> {
+    const pairs = new Map<string, Reply>();
     for (let left = this.#length(); left > 0; left--) {
       pairs.set(textOf(this.#answer(depth)), this.#answer(depth));
     }
@@ -205,7 +196,7 @@ class Reader {
 const PUSH = '>'.charCodeAt(0);
 
 /** Returns the text of an answer, an empty one of what is none. */
-export function textOf(answer: Answer | undefined): string {
+export function textOf(answer: Reply | undefined): string {
   if (answer instanceof Uint8Array) return decoder.decode(answer);
   return typeof answer === 'string' ? answer : '';
 }

@@ -1,14 +1,14 @@
 /**
- * The bucket and the server, looked at before anything is stored: what would lose lives in silence
- * or show what was removed is refused.
+ * Checks the server and the bucket before anything is stored. Settings under which entries would
+ * not expire, or removed values would come back, are refused.
  */
 
-import { CacheConnectionError } from '../../cluster/cluster-errors.js';
+import { CacheConnectionError } from '../../cluster/links/cluster-errors.js';
 import { timeOf } from './nats-message.js';
-import { NO_STREAM, refusal, type Answer, type NatsLink } from './nats-link.js';
+import { NO_STREAM, refusal, type ApiReply, type NatsLink } from './nats-link.js';
 import type { NatsSubjects } from './nats-subjects.js';
 
-/** How a bucket that is not there is made; what is given is checked of one that is. */
+/** The settings of a new bucket; an existing one must have those that are given. */
 export interface BucketOptions {
   /** How many servers hold each entry: 1, 3 or 5. @defaultValue 1 for a new bucket */
   readonly replicas?: number;
@@ -18,11 +18,11 @@ export interface BucketOptions {
   readonly maxBytes?: number;
 }
 
-/** What a bucket is like. */
+/** What is known of an open bucket. */
 export interface Bucket {
-  /** How long it keeps what has no life of its own, in milliseconds; 0 without an end. */
+  /** The TTL of messages without one of their own, in milliseconds; 0 for none. */
   readonly maxAgeMs: number;
-  /** What the server's clock is ahead of `performance.now()`. */
+  /** The server's clock minus `performance.now()`. */
   readonly clockMs: number;
 }
 
@@ -42,7 +42,7 @@ interface StreamInfo {
   readonly ts: string;
 }
 
-/** The first version that keeps lives as they are needed here. */
+/** The first version whose TTLs work as they are needed here. */
 const VERSION: readonly number[] = [2, 12, 3];
 
 /** Refuses a server that is too old. */
@@ -58,7 +58,7 @@ export function checkServer(link: NatsLink): void {
   }
 }
 
-/** Makes the bucket unless it is there, and checks it. */
+/** Creates the bucket unless it exists, and checks it. */
 export async function openBucket(
   link: NatsLink,
   subjects: NatsSubjects,
@@ -67,7 +67,7 @@ export async function openBucket(
 ): Promise<Bucket> {
   let found = await lookAt(link, subjects, signal);
   if (found.error?.err_code === NO_STREAM) {
-    const made: Answer = await link.api(
+    const made: ApiReply = await link.api(
       `STREAM.CREATE.${subjects.stream}`,
       configOf(subjects, options),
       signal,
@@ -84,14 +84,14 @@ export async function openBucket(
   return { maxAgeMs: found.config.max_age / 1e6, clockMs: found.clockMs };
 }
 
-/** Two clients have made it at once, and not quite the same. */
+/** The error if two clients have created it at once with different settings. */
 const NAME_IN_USE = 10058;
 
 async function lookAt(
   link: NatsLink,
   { stream }: NatsSubjects,
   signal: AbortSignal,
-): Promise<Answer & StreamInfo & { clockMs: number }> {
+): Promise<ApiReply & StreamInfo & { clockMs: number }> {
   const start = performance.now();
   const info = await link.api<StreamInfo>(`STREAM.INFO.${stream}`, undefined, signal);
   const between = (start + performance.now()) / 2;
@@ -102,7 +102,7 @@ function configOf({ stream, all }: NatsSubjects, options: BucketOptions): object
   return {
     name: stream,
     subjects: [all],
-    // A second one would come to light again when the first ends.
+    // An older message would be read again when the newest one expires.
     max_msgs_per_subject: 1,
     max_bytes: options.maxBytes ?? -1,
     storage: options.storage ?? 'file',
@@ -110,7 +110,7 @@ function configOf({ stream, all }: NatsSubjects, options: BucketOptions): object
     discard: 'old',
     allow_msg_ttl: true,
     allow_rollup_hdrs: true,
-    // Any replica would answer those who read so, also with what is old.
+    // Direct reads are answered by any replica, which may be behind.
     allow_direct: false,
   };
 }

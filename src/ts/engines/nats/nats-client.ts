@@ -1,4 +1,4 @@
-/** What is used of the client of NATS, so that the declarations of this package need no other. */
+/** The part of the NATS client that is used here: the declarations need no other package. */
 
 /** Headers of a message. */
 export interface NatsHeaders {
@@ -24,7 +24,7 @@ export interface NatsMessage {
   respond(): boolean;
 }
 
-/** What a question or a publication is given. */
+/** The options of a request. */
 export interface NatsRequestOptions {
   /** How long an answer is waited for, in milliseconds. */
   timeout: number;

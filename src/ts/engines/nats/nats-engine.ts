@@ -1,60 +1,60 @@
-/** `natsEngine`: an engine over a key-value bucket of NATS JetStream, from servers and browsers. */
+/** `natsEngine`: an engine over a key-value bucket of NATS JetStream, for servers and browsers. */
 
+import { connectionError } from '../../cluster/links/cluster-errors.js';
 import { wsconnect } from '@nats-io/nats-core';
 
-import { findWebSocket } from '../../cluster/web-socket.js';
-import type { WebSocketConstructor } from '../../cluster/types.js';
-import { describe, kindOf, outOfRange, wrongType } from '../../errors.js';
-import type { Engine } from '../engine.js';
+import { findWebSocket } from '../../base/web-socket.js';
+import type { WebSocketConstructor } from '../../base/web-socket.js';
+import { describe, kindOf, outOfRange, wrongType } from '../../base/errors.js';
+import type { Engine } from '../../cluster/client/engine.js';
 import type { EngineCapabilities } from '../engine-store.js';
 import { makeEngine } from '../make-engine.js';
 import type { BucketOptions } from './nats-bucket.js';
 import type { NatsConnection } from './nats-client.js';
-import { failure } from './nats-link.js';
 import { MIN_TTL_MS } from './nats-message.js';
 import { NatsSession } from './nats-session.js';
 import { NatsStore, type SessionSource } from './nats-store.js';
 import { NatsSubjects } from './nats-subjects.js';
 
-/** Which bucket, and how it is made if it is not there. */
+/** Options of the bucket, also for creating it if it does not exist. */
 export interface NatsBucketOptions extends BucketOptions {
-  /** The bucket: letters, digits, `-` and `_`. Give each cache one of its own. */
+  /** Name of the bucket: letters, digits, `-` and `_`. Each cache needs a bucket of its own. */
   readonly bucket: string;
 }
 
-/** A bucket reached by a WebSocket that the engine opens. */
+/** Options of an engine that opens its own WebSocket to the servers. */
 export interface NatsServerOptions extends NatsBucketOptions {
-  /** The servers' WebSocket addresses: `wss://…` or `ws://…`. */
+  /** WebSocket addresses of the servers: `wss://…` or `ws://…`. */
   readonly servers: string | readonly string[];
   /**
-   * What opens connections.
+   * Constructor for connections.
    * @defaultValue the platform's own, else that of the package `ws` if it is installed
    */
   readonly WebSocket?: WebSocketConstructor;
-  /** A token that opens the servers. */
+  /** Token for the servers. */
   readonly token?: string;
-  /** A user's name. */
+  /** User name. */
   readonly user?: string;
-  /** And the password. */
+  /** Password. */
   readonly pass?: string;
-  /** What `credsAuthenticator` and its kin make. */
+  /** Result of `credsAuthenticator` or a similar function of the NATS client. */
   readonly authenticator?: unknown;
-  /** What else `wsconnect` is to be given, such as `{ ignoreClusterUpdates: true }`. */
+  /** More options for `wsconnect`, such as `{ ignoreClusterUpdates: true }`. */
   readonly client?: object;
 }
 
-/** A bucket reached by a connection that the program has, and closes by itself. */
+/** Options of an engine that uses the program's connection and never closes it. */
 export interface NatsConnectionOptions extends NatsBucketOptions {
-  /** From `wsconnect`, or from `connect` of `@nats-io/transport-node`. */
+  /** The result of `wsconnect`, or of `connect` of `@nats-io/transport-node`. */
   readonly connection: NatsConnection;
 }
 
-/** What one gives of NATS. */
+/** Options of `natsEngine`. */
 export type NatsOptions = NatsServerOptions | NatsConnectionOptions;
 
-/** What goes beside a value in a message of the greatest length: headers, and their frame. */
+/** Bytes of a message that are reserved for headers. */
 const HEADERS_BYTES = 1024;
-/** What servers take unless they are told otherwise (`max_payload`). */
+/** The servers' default for the size of a message (`max_payload`). */
 const PAYLOAD_BYTES = 1024 * 1024;
 
 const CAPABILITIES: EngineCapabilities = {
@@ -67,15 +67,15 @@ const CAPABILITIES: EngineCapabilities = {
 };
 
 /**
- * Returns an engine over a key-value bucket of NATS JetStream, which is made unless it is there.
- * Nothing is connected yet. `connect()` rejects if the server is older than 2.12.3 or the bucket
- * would lose what is needed.
+ * Returns an engine over a key-value bucket of NATS JetStream, which is created if it does not
+ * exist. It connects later: `connect()` rejects if the server is older than 2.12.3 or the bucket
+ * has unsuitable settings.
  *
  * ```ts
  * const engine = natsEngine({ servers: 'wss://nats.example.com', bucket: 'pages', replicas: 3 });
  * const cache = new DistributedCache({ engine });
  * ```
- * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: an option is not what it should be.
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: an option is invalid.
  */
 export function natsEngine(options: NatsOptions): Engine {
   const subjects = checkedSubjects(options);
@@ -100,7 +100,7 @@ function checkedSubjects({ bucket, replicas, storage, maxBytes }: NatsOptions): 
   return new NatsSubjects(bucket);
 }
 
-/** A bucket over the program's own connection. */
+/** Returns the source for the program's own connection. */
 function sourceOf(options: NatsConnectionOptions, subjects: NatsSubjects): SessionSource {
   const { connection } = options;
   if (typeof (connection as Partial<NatsConnection> | undefined)?.request !== 'function') {
@@ -116,7 +116,7 @@ function sourceOf(options: NatsConnectionOptions, subjects: NatsSubjects): Sessi
   };
 }
 
-/** A bucket over a connection that is opened when it is needed. */
+/** Returns the source for a connection that is opened when it is needed. */
 function sourceAt(options: NatsServerOptions, subjects: NatsSubjects): SessionSource {
   const { servers, WebSocket: given, client, token, user, pass, authenticator } = options;
   const credentials = Object.entries({
@@ -152,18 +152,18 @@ function sourceAt(options: NatsServerOptions, subjects: NatsSubjects): SessionSo
   };
 }
 
-/** Returns a word of a login; files end with a line end, and no login does. */
+/** Returns a credential without the line end that it has if it was read from a file. */
 function withoutEnd(word: string | undefined): string | undefined {
   return typeof word === 'string' ? word.replace(/[\r\n]+$/, '') : word;
 }
 
-/** Returns what a server is called: its address, but for a login and a query. */
+/** Returns the name of a server in messages: its address without credentials and query. */
 function nameOf(address: string): string {
   let protocol: string | undefined;
   try {
     ({ protocol } = new URL(address));
   } catch {
-    // Its error would show the address.
+    // The original error is not used, because it shows the address.
   }
   if (!/^wss?:$/.test(protocol ?? '')) {
     throw wrongType(
@@ -185,14 +185,16 @@ async function connect(
   const wsFactory = (url: string): Promise<{ socket: unknown; encrypted: boolean }> =>
     Promise.resolve({ socket: new Socket(url), encrypted: url.startsWith('wss:') });
   try {
-    // The servers come back: there is no number of times to try.
+    // Reconnects without a limit, because the servers may return at any time.
     return await wsconnect({ maxReconnectAttempts: -1, ...options, wsFactory });
   } catch (error) {
-    throw failure(`no connection to NATS at ${names.join(', ')}`, error);
+    throw connectionError(`no connection to NATS at ${names.join(', ')}`, error);
   }
 }
 
-/** Opens the bucket, if the server takes values as large as the capabilities say. */
+/**
+ * Opens the bucket; rejects if the server refuses messages as large as the capabilities promise.
+ */
 function openChecked(
   connection: NatsConnection,
   subjects: NatsSubjects,
@@ -201,7 +203,7 @@ function openChecked(
   const taken = connection.info?.max_payload ?? 0;
   return taken < PAYLOAD_BYTES
     ? Promise.reject(
-        failure(`the server takes messages of ${taken} bytes; raise max_payload to 1MB`),
+        connectionError(`the server takes messages of ${taken} bytes; raise max_payload to 1MB`),
       )
     : NatsSession.open(connection, subjects, options);
 }

@@ -1,17 +1,19 @@
 /**
- * Questions to JetStream over one connection. A stream without a leader, as for some seconds after
- * a server has died, answers nobody: what may be repeated is asked again until the caller gives up,
- * and other writes where nobody can have acted on them.
+ * Requests to JetStream over one connection. A stream without a leader, as for some seconds after a
+ * server has died, does not reply: idempotent requests are repeated until the caller gives up,
+ * other writes only if no server can have received them.
  */
 
-import { isError } from '../../realm.js';
+import { abortable } from '../../base/waiting.js';
 import { headers, NoRespondersError } from '@nats-io/nats-core';
 
-import { CacheConnectionError } from '../../cluster/cluster-errors.js';
+import type { CacheConnectionError } from '../../cluster/links/cluster-errors.js';
+import { connectionError } from '../../cluster/links/cluster-errors.js';
+import { meanOf } from '../opening.js';
 import type { NatsConnection } from './nats-client.js';
 
-/** An answer of JetStream, or its refusal. */
-export interface Answer {
+/** A reply of JetStream, which may be an error. */
+export interface ApiReply {
   readonly error?: {
     readonly code: number;
     readonly err_code: number;
@@ -19,130 +21,110 @@ export interface Answer {
   };
 }
 
-/** How a question is asked. */
-interface Asking {
+/** A request to JetStream. */
+interface ApiRequest {
   readonly payload?: Uint8Array | string;
   readonly headers?: readonly (readonly [string, string])[];
-  /** Whether to do it twice is to do it once. */
+  /** Whether it is idempotent. */
   readonly mayRepeat?: boolean;
 }
 
-/** The connection has gone before the answer came. */
-class LostError extends Error {}
+/** The connection was lost before the reply came. */
+class ConnectionLostError extends Error {}
 
-/** What a server says that has no leader to ask. */
+/** The status while the stream has no leader. */
 const UNAVAILABLE = 503;
-/** JetStream's numbers of what is no failure here. */
+/** Error codes of JetStream that are no failures here. */
 export const NO_MESSAGE = 10037;
 export const NO_STREAM = 10059;
 export const WRONG_SEQUENCE: readonly number[] = [10071, 10164];
 
-/** A connection that JetStream is asked over. */
+/** Sends requests over one connection. */
 export class NatsLink {
   readonly connection: NatsConnection;
   #isUp = true;
-  /** Ends each question under way: its answer does not come any more. */
-  readonly #ends = new Set<(error: Error) => void>();
-  /** How long answers take, smoothed, in milliseconds; 0 before the first. */
+  /** Aborts the requests under way when the connection is lost: their answers are lost too. */
+  #lost = new AbortController();
+  /** The smoothed round-trip time in milliseconds; 0 before the first reply. */
   rttMs = 0;
 
   constructor(connection: NatsConnection) {
     this.connection = connection;
   }
 
-  /** Whether there is a connection: what is sent without one is sent when nobody waits any more. */
+  /** Whether it is connected. Otherwise the client would send requests when it is too late. */
   get isUp(): boolean {
     return this.#isUp;
   }
 
-  /** Says that the connection is there, or that it is not. */
+  /** To be set when the connection is lost or back. */
   set isUp(isUp: boolean) {
     this.#isUp = isUp;
     if (!isUp) {
-      for (const end of this.#ends) {
-        end(new LostError('the connection was lost'));
-      }
+      this.#lost.abort(new ConnectionLostError('the connection was lost'));
+      this.#lost = new AbortController();
     }
   }
 
-  /** Asks the API; what it refuses is in the answer. */
-  api<T>(name: string, body: object | undefined, signal: AbortSignal): Promise<Answer & T> {
+  /** Calls the API; an error is a reply too. */
+  api<T>(name: string, body: object | undefined, signal: AbortSignal): Promise<ApiReply & T> {
     const payload = body === undefined ? '' : JSON.stringify(body);
     return this.ask(`$JS.API.${name}`, { payload, mayRepeat: true }, signal);
   }
 
-  /** Asks until there is an answer, `signal` aborts, or asking again might do it twice. */
-  async ask<T>(subject: string, asking: Asking, signal: AbortSignal): Promise<Answer & T> {
+  /** Asks until there is a reply, `signal` aborts, or a repetition might act twice. */
+  async ask<T>(subject: string, request: ApiRequest, signal: AbortSignal): Promise<ApiReply & T> {
     for (;;) {
       signal.throwIfAborted();
       if (this.connection.isClosed()) {
-        throw failure('the connection to NATS is closed');
+        throw connectionError('the connection to NATS is closed');
       }
       try {
-        const answer = this.isUp ? await this.#once<T>(subject, asking) : undefined;
-        if (answer !== undefined && !(asking.mayRepeat && answer.error?.code === UNAVAILABLE)) {
+        const answer = this.isUp ? await this.#once<T>(subject, request) : undefined;
+        if (answer !== undefined && !(request.mayRepeat && answer.error?.code === UNAVAILABLE)) {
           return answer;
         }
       } catch (error) {
         signal.throwIfAborted();
         const isUnheard = (error as Error).cause instanceof NoRespondersError;
         const isLate =
-          asking.mayRepeat &&
-          (error instanceof LostError || (error as Error).name === 'TimeoutError');
+          request.mayRepeat &&
+          (error instanceof ConnectionLostError || (error as Error).name === 'TimeoutError');
         if (!(isUnheard || isLate)) {
-          throw failure(`NATS did not do what it was asked at ${subject}`, error);
+          throw connectionError(`NATS did not do what it was asked at ${subject}`, error);
         }
       }
-      // At random, so that many clients do not ask again at once.
+      // Random, so that many clients do not repeat at once.
       await pause(50 + 100 * Math.random());
     }
   }
 
-  async #once<T>(subject: string, asking: Asking): Promise<Answer & T> {
+  async #once<T>(subject: string, request: ApiRequest): Promise<ApiReply & T> {
     const given = headers();
-    for (const [name, value] of asking.headers ?? []) {
+    for (const [name, value] of request.headers ?? []) {
       given.set(name, value);
     }
     const start = performance.now();
-    const timeout = asking.mayRepeat ? REPEAT_MS : WRITE_MS;
-    const options = asking.headers === undefined ? { timeout } : { timeout, headers: given };
-    const message = await this.#unlessLost(
-      this.connection.request(subject, asking.payload, options),
+    const timeout = request.mayRepeat ? REPEAT_MS : WRITE_MS;
+    const options = request.headers === undefined ? { timeout } : { timeout, headers: given };
+    const message = await abortable(
+      this.connection.request(subject, request.payload, options),
+      this.#lost.signal,
     );
-    const took = performance.now() - start;
-    this.rttMs += (took - this.rttMs) * (this.rttMs === 0 ? 1 : 0.125);
-    return message.json() as Answer & T;
-  }
-
-  async #unlessLost<T>(request: Promise<T>): Promise<T> {
-    let end!: (error: Error) => void;
-    const lost = new Promise<never>((_, reject) => {
-      end = reject;
-    });
-    this.#ends.add(end);
-    try {
-      return await Promise.race([request, lost]);
-    } finally {
-      this.#ends.delete(end);
-    }
+    this.rttMs = meanOf(this.rttMs, performance.now() - start);
+    return message.json() as ApiReply & T;
   }
 }
 
-/** How long an answer is waited for until it is asked again. */
+/** After this an idempotent request is repeated. */
 const REPEAT_MS = 1000;
-/** How long one is waited for that cannot be, unless the caller gives up before. */
+/** How long the reply to another write may take. */
 const WRITE_MS = 10_000;
 
-/** Returns the error for what could not be done. */
-export function failure(message: string, cause?: unknown): CacheConnectionError {
-  const why = isError(cause) ? `: ${cause.message}` : '';
-  return new CacheConnectionError('ERR_CACHE_CONNECTION', message + why, { cause });
-}
-
-/** Returns the error for what JetStream refused. */
-export function refusal(what: string, { error }: Answer): CacheConnectionError {
+/** Returns the error for an error reply. */
+export function refusal(what: string, { error }: ApiReply): CacheConnectionError {
   const { description, err_code: code } = error!;
-  return failure(`NATS refused ${what}: ${description} (${code})`);
+  return connectionError(`NATS refused ${what}: ${description} (${code})`);
 }
 
 /** Waits. */

@@ -1,15 +1,15 @@
 /**
- * What a message of a bucket says: an entry with its deadline, or that there is none.
+ * The messages of a bucket: entries with a deadline, or markers of deletions.
  *
- * The server cuts a life to whole seconds (a `Nats-TTL` of 1500 ms ends after 1 s) and refuses less
- * than one. So what is sent is rounded up, and what was meant stands beside it in `Tidecache-TTL`:
- * the server's sweep frees memory, the reader decides.
+ * The server cuts a TTL to whole seconds (a `Nats-TTL` of 1500 ms ends after 1 s) and refuses less
+ * than one. So `Nats-TTL` is rounded up, and `Tidecache-TTL` has the exact value: the reader
+ * decides by that, the server only frees memory.
  */
 
 /** The newest message of a subject, as the server holds it. */
 export interface HeldMessage {
   readonly sequence: number;
-  /** Whether it stands for an entry: it is no marker of a deletion. */
+  /** Whether it is an entry, and no marker of a deletion. */
   readonly isEntry: boolean;
   /** The header of 20 bytes and the value. */
   readonly payload: Uint8Array;
@@ -25,17 +25,17 @@ export interface MessageAnswer {
   readonly data?: string;
 }
 
-/** The least life that the server keeps. */
+/** The shortest TTL that the server takes. */
 export const MIN_TTL_MS = 1000;
-/** Beyond this the server is told no end: its clock counts nanoseconds in 64 bits. */
-const TOLD_MAX_SECONDS = 1e9;
+/** Longer lifetimes are sent as `never`: the server counts nanoseconds in 64 bits. */
+const SENT_SECONDS_MAX = 1e9;
 
-/** Returns the headers that give a message its life. */
+/** Returns the headers with the TTL of a message. */
 export function lifeHeaders(ttlMs: number): [string, string][] {
   const seconds = Math.ceil(ttlMs / 1000);
-  const told = seconds > TOLD_MAX_SECONDS ? 'never' : `${seconds}s`;
-  const isExact = ttlMs === Infinity || (told !== 'never' && ttlMs === seconds * 1000);
-  return [['Nats-TTL', told], ...(isExact ? [] : ([[OWN, `${ttlMs}`]] as [string, string][]))];
+  const text = seconds > SENT_SECONDS_MAX ? 'never' : `${seconds}s`;
+  const isExact = ttlMs === Infinity || (text !== 'never' && ttlMs === seconds * 1000);
+  return [['Nats-TTL', text], ...(isExact ? [] : ([[OWN, `${ttlMs}`]] as [string, string][]))];
 }
 
 /** Reads an answer; `maxAgeMs` is the bucket's own limit, 0 for none. */
@@ -58,18 +58,18 @@ export function timeOf(text: string): number {
 const OWN = 'Tidecache-TTL';
 const UNITS: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
 
-/** A life of its own goes before the bucket's. */
+/** Returns the TTL of a message, or that of the bucket if it has none. */
 function lifeOf(headers: string, ofBucket: number): number {
   const own = Number(fieldOf(headers, OWN));
   if (own > 0) {
     return own;
   }
-  const told = fieldOf(headers, 'Nats-TTL');
-  if (told === undefined || told === 'never') {
-    return told === undefined ? ofBucket : Infinity;
+  const text = fieldOf(headers, 'Nats-TTL');
+  if (text === undefined || text === 'never') {
+    return text === undefined ? ofBucket : Infinity;
   }
-  // Seconds, or a duration as Go writes it: `1h30m`. What is cut is cut as the server does.
-  const parts = [...told.matchAll(/([\d.]+)(h|ms|m|s|$)/g)];
+  // Seconds, or a duration as Go writes it: `1h30m`; cut to whole seconds as the server does.
+  const parts = [...text.matchAll(/([\d.]+)(h|ms|m|s|$)/g)];
   const ms = parts.reduce((sum, [, count, unit]) => sum + Number(count) * UNITS[unit || 's']!, 0);
   return Math.floor(ms / 1000) * 1000;
 }

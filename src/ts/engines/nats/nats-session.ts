@@ -1,4 +1,4 @@
-/** One connection to a bucket: opened, checked, and kept right about the server's clock. */
+/** One connection to a bucket, which is checked, and the server's clock measured. */
 
 import { checkServer, openBucket, type Bucket, type BucketOptions } from './nats-bucket.js';
 import type { NatsConnection } from './nats-client.js';
@@ -8,15 +8,15 @@ import {
   NatsLink,
   refusal,
   WRONG_SEQUENCE,
-  type Answer,
+  type ApiReply,
 } from './nats-link.js';
 import { readMessage, type HeldMessage, type MessageAnswer } from './nats-message.js';
 import type { NatsSubjects } from './nats-subjects.js';
 import { NatsWatch } from './nats-watch.js';
 
-/** How long the measure of the server's clock is believed. */
+/** How often the server's clock is measured. */
 const CLOCK_MS = 60_000;
-/** The longest that opening and measuring take. */
+/** How long opening and measuring may take. */
 const OPEN_MS = 10_000;
 
 /** A bucket that is open. */
@@ -53,7 +53,7 @@ export class NatsSession {
     return new NatsSession(link, subjects, options, bucket);
   }
 
-  /** Returns what is left of a message's life, in milliseconds; at most 0 if it is no entry. */
+  /** Returns the remaining TTL of a message in milliseconds; at most 0 if it is no live entry. */
   remainingMs(message: HeldMessage | undefined): number {
     const now = performance.now();
     if (now - this.#measuredAt > CLOCK_MS) {
@@ -92,8 +92,8 @@ export class NatsSession {
   ): Promise<number | undefined> {
     const condition: [string, string][] =
       after === undefined ? [] : [['Nats-Expected-Last-Subject-Sequence', `${after}`]];
-    const asking = { payload, headers: [...headers, ...condition] };
-    const answer = await this.link.ask<Answer & { seq: number }>(subject, asking, signal);
+    const request = { payload, headers: [...headers, ...condition] };
+    const answer = await this.link.ask<ApiReply & { seq: number }>(subject, request, signal);
     if (answer.error === undefined) {
       return answer.seq;
     }
@@ -103,7 +103,7 @@ export class NatsSession {
     throw refusal('to store', answer);
   }
 
-  /** Begins to tell of changes; resolves with what ends that. */
+  /** Reports changes; resolves with a function that ends that. */
   async watch(listener: (key: string | undefined) => void): Promise<() => Promise<void>> {
     const watch = new NatsWatch(this.link, this.subjects, listener);
     await watch.begin();
@@ -142,7 +142,7 @@ export class NatsSession {
     this.link.isUp = false;
   }
 
-  /** Measures the clock, and makes the bucket again where a server has lost it. */
+  /** Measures the clock, and creates the bucket again if the server has lost it. */
   async #measure(): Promise<void> {
     this.#measuredAt = performance.now();
     const signal = AbortSignal.timeout(OPEN_MS);

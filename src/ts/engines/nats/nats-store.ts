@@ -1,30 +1,29 @@
 /**
  * A bucket of NATS JetStream as an {@link EngineStore}.
  *
- * Reads ask the stream's leader (`STREAM.MSG.GET`), for any replica that answered might be behind.
- * Conditions are JetStream's own, on the sequence of the key's last message; each that fails has
- * let another write through, so that repeating ends. What is removed leaves a marker for a minute,
- * by which watchers learn of it.
+ * Reads go to the stream's leader (`STREAM.MSG.GET`), since another replica might be behind. Writes
+ * with a condition compare the sequence of the key's last message, and are repeated if another
+ * write came first. A deletion leaves a marker for a minute, which is how watchers learn of it.
  */
 
-import { abortable } from '../../aborts.js';
-import { outOfRange } from '../../errors.js';
-import type { EnginePut, EngineServer, EngineStore, HeldValue } from '../engine-store.js';
+import { outOfRange } from '../../base/errors.js';
+import type { PutOptions, EngineServer, EngineStore, StoredEntry } from '../engine-store.js';
+import { Opening } from '../opening.js';
 import { unwrapValue, VersionSource, wrapValue } from '../stored-value.js';
-import { failure, NO_MESSAGE, refusal } from './nats-link.js';
+import { NO_MESSAGE, refusal } from './nats-link.js';
 import { lifeHeaders, MIN_TTL_MS, type HeldMessage } from './nats-message.js';
 import type { NatsSession } from './nats-session.js';
 
-/** How long a marker stays: longer than a watcher lags that has not lost its connection. */
+/** How long a marker stays: longer than any connected watcher is behind. */
 const MARKER_TTL = '60s';
-/** The longest that giving a lease back takes; then it ends by itself. */
+/** How long releasing a lease may take; it also expires by itself. */
 const RELEASE_MS = 5000;
 const NOTHING = new Uint8Array();
 
-/** What opens a session, and what is known before there is one. */
+/** Opens the session of a store. */
 export interface SessionSource {
   open(): Promise<NatsSession>;
-  /** What to call the servers before one is connected. */
+  /** The ids of the servers before one is connected. */
   readonly names: readonly string[];
   /** Closes the connection if it is this engine's own. */
   close(): Promise<void>;
@@ -34,9 +33,8 @@ export interface SessionSource {
 export class NatsStore implements EngineStore {
   readonly #source: SessionSource;
   readonly #versions = new VersionSource();
-  #opening: Promise<NatsSession> | undefined;
+  readonly #opening = new Opening(async () => (this.#session = await this.#source.open()));
   #session: NatsSession | undefined;
-  #isClosed = false;
   #server = 'nats';
 
   constructor(source: SessionSource) {
@@ -44,11 +42,11 @@ export class NatsStore implements EngineStore {
   }
 
   async connect(): Promise<void> {
-    await this.#open();
+    await this.#opening.get();
   }
 
-  async read(keys: readonly string[], signal: AbortSignal): Promise<(HeldValue | undefined)[]> {
-    return this.#within(signal, (session) =>
+  async read(keys: readonly string[], signal: AbortSignal): Promise<(StoredEntry | undefined)[]> {
+    return this.#opening.within(signal, (session) =>
       Promise.all(
         keys.map(async (key) => {
           const message = await session.last(session.subjects.ofKey(key), signal);
@@ -62,12 +60,12 @@ export class NatsStore implements EngineStore {
   async put(
     key: string,
     bytes: Uint8Array,
-    how: EnginePut,
+    how: PutOptions,
     signal: AbortSignal,
   ): Promise<string | undefined> {
     const life = checkedLife(how.ttlMs);
     const { stored, version } = wrapValue(bytes, how.flags, this.#versions);
-    const sequence = await this.#within(signal, (session) => {
+    const sequence = await this.#opening.within(signal, (session) => {
       const subject = session.subjects.ofKey(key);
       if (how.ifAbsent === true) {
         return putIfAbsent(session, subject, stored, life, signal);
@@ -88,7 +86,7 @@ export class NatsStore implements EngineStore {
       ['Nats-Rollup', 'sub'],
       ['Nats-TTL', MARKER_TTL],
     ];
-    const removed = await this.#within(signal, (session) =>
+    const removed = await this.#opening.within(signal, (session) =>
       Promise.all(
         keys.map((key) =>
           replace(session, session.subjects.ofKey(key), signal, () => [NOTHING, marker]),
@@ -100,20 +98,20 @@ export class NatsStore implements EngineStore {
 
   async touch(key: string, ttlMs: number, signal: AbortSignal): Promise<boolean> {
     const life = checkedLife(ttlMs);
-    const touched = await this.#within(signal, (session) =>
+    const touched = await this.#opening.within(signal, (session) =>
       replace(session, session.subjects.ofKey(key), signal, ({ payload }) => [payload, life]),
     );
     return touched !== undefined;
   }
 
   async clear(signal: AbortSignal): Promise<void> {
-    await this.#within(signal, async (session) => {
+    await this.#opening.within(signal, async (session) => {
       const { stream, keys, cleared } = session.subjects;
       const purged = await session.link.api(`STREAM.PURGE.${stream}`, { filter: keys }, signal);
       if (purged.error !== undefined) {
         throw refusal('to remove everything', purged);
       }
-      // A purge tells nobody.
+      // A purge is not reported to watchers.
       await session.publish(cleared, NOTHING, [['Nats-TTL', MARKER_TTL]], signal);
     });
   }
@@ -124,7 +122,7 @@ export class NatsStore implements EngineStore {
     signal: AbortSignal,
   ): Promise<(() => Promise<void>) | undefined> {
     const life = lifeHeaders(Math.max(ttlMs, MIN_TTL_MS));
-    return this.#within(signal, async (session) => {
+    return this.#opening.within(signal, async (session) => {
       const subject = session.subjects.ofLease(key);
       const sequence = await putIfAbsent(session, subject, NOTHING, life, signal);
       return sequence === undefined ? undefined : () => release(session, sequence);
@@ -132,7 +130,7 @@ export class NatsStore implements EngineStore {
   }
 
   async watch(listener: (key: string | undefined) => void): Promise<() => Promise<void>> {
-    const session = await this.#open();
+    const session = await this.#opening.get();
     return session.watch(listener);
   }
 
@@ -142,35 +140,15 @@ export class NatsStore implements EngineStore {
     }
     const { connection, isUp, rttMs } = this.#session.link;
     const state = isUp ? 'up' : connection.isClosed() ? 'down' : 'suspect';
-    // Without a connection it is the last that is down.
+    // Without a connection the last server is the one that is down.
     this.#server = connection.info?.server_name ?? this.#server;
     return [{ id: this.#server, state, rttMs }];
   }
 
   async close(): Promise<void> {
-    this.#isClosed = true;
+    this.#opening.close();
     this.#session?.end();
     await this.#source.close();
-  }
-
-  /** Works with the bucket until `signal` aborts. */
-  #within<T>(signal: AbortSignal, work: (session: NatsSession) => Promise<T>): Promise<T> {
-    return abortable(this.#open().then(work), signal);
-  }
-
-  /** Opens the bucket once; after a failure, again. */
-  #open(): Promise<NatsSession> {
-    if (this.#isClosed) {
-      return Promise.reject(failure('the engine is closed'));
-    }
-    this.#opening ??= this.#source.open().then(
-      (session) => (this.#session = session),
-      (error: unknown) => {
-        this.#opening = undefined;
-        throw error;
-      },
-    );
-    return this.#opening;
   }
 }
 
@@ -228,13 +206,13 @@ async function release({ link, subjects }: NatsSession, sequence: number): Promi
 
 const NO_SEQUENCE = 10043;
 
-function heldValue(message: HeldMessage, key: string, remainingMs: number): HeldValue {
+function heldValue(message: HeldMessage, key: string, remainingMs: number): StoredEntry {
   return { ...unwrapValue(message.payload, key), remainingMs };
 }
 
 function checkedLife(ttlMs: number): [string, string][] {
   if (!(ttlMs >= MIN_TTL_MS)) {
-    throw outOfRange(`a life of ${ttlMs} ms is too short; NATS keeps entries for 1 s at least`);
+    throw outOfRange(`the ttl is ${ttlMs} ms; NATS keeps entries ${MIN_TTL_MS} ms at least`);
   }
   return lifeHeaders(ttlMs);
 }

@@ -3,13 +3,14 @@
 import type { EngineServer } from '../engine-store.js';
 import {
   CHANGES,
-  toWords,
-  trackingWords,
-  type Ear,
-  type Part,
+  listenBy,
+  serverName,
+  toArguments,
+  type ChangeSubscription,
+  type Argument,
   type RedisLink,
   type RedisMaster,
-  type Tell,
+  type ChangeListener,
 } from './redis-link.js';
 
 /** What is used of a client, of one server or of a cluster. */
@@ -17,11 +18,11 @@ export interface IoredisClient {
   readonly isCluster?: boolean;
   readonly status: string;
   readonly options: { readonly host?: string; readonly port?: number; readonly path?: string };
-  on(event: string, listener: (...told: unknown[]) => void): unknown;
+  on(event: string, listener: (...values: unknown[]) => void): unknown;
   once(event: string, listener: () => void): unknown;
   connect(): Promise<unknown>;
-  callBuffer(...words: readonly Part[]): Promise<unknown>;
-  call(...words: readonly Part[]): Promise<unknown>;
+  callBuffer(...args: readonly Argument[]): Promise<unknown>;
+  call(...args: readonly Argument[]): Promise<unknown>;
   subscribe(channel: string): Promise<unknown>;
   duplicate(options: object): IoredisClient;
   nodes?(role: 'master' | 'slave'): readonly IoredisClient[];
@@ -37,7 +38,7 @@ export function ioredisLink(client: IoredisClient): RedisLink {
   return {
     canListen: true,
     open: async () => {
-      // Others connect by themselves, or have been told not to again.
+      // With any other status it connects by itself, or was told not to.
       if (client.status === 'wait' || client.status === 'end') {
         await client.connect().catch(rethrow);
       }
@@ -48,11 +49,11 @@ export function ioredisLink(client: IoredisClient): RedisLink {
         });
       }
     },
-    send: (_, words) => client.callBuffer(...toWords(words)).catch(rethrow),
+    send: (_, args) => client.callBuffer(...toArguments(args)).catch(rethrow),
     masters: () => Promise.resolve(nodes('master').map(masterOf)),
     servers: () =>
       [...nodes('master'), ...nodes('slave')].map((node) => ({
-        id: nameOf(node),
+        id: serverName(node.options),
         state: STATES[node.status] ?? 'suspect',
       })),
   };
@@ -65,21 +66,17 @@ const STATES: Readonly<Record<string, EngineServer['state']>> = {
   end: 'down',
 };
 
-function nameOf({ options: { host = 'localhost', port = 6379, path } }: IoredisClient): string {
-  return path ?? `${host}:${port}`;
-}
-
 function masterOf(client: IoredisClient): RedisMaster {
   return {
-    id: nameOf(client),
-    send: (words) => client.callBuffer(...toWords(words)).catch(rethrow),
-    listen: (prefix, tell, end) => listen(client, prefix, tell, end),
+    id: serverName(client.options),
+    send: (args) => client.callBuffer(...toArguments(args)).catch(rethrow),
+    listen: (prefix, onChange, end) => listen(client, prefix, onChange, end),
   };
 }
 
 /**
- * Throws an error of the library without the command that it holds: its words are values, and those
- * of a login are the password, which whoever prints the error would print.
+ * Throws an error of the library without the command that it holds: its arguments may be values or
+ * a password, which would be printed with the error.
  */
 function rethrow(error: unknown): never {
   if (Object(error) !== error || !('command' in (error as object))) {
@@ -89,43 +86,34 @@ function rethrow(error: unknown): never {
   throw Object.assign(new Error(message), { name, stack });
 }
 
-/** In RESP2, where one way serves all versions, the channel's messages are the changes. */
-async function listen(
+function listen(
   client: IoredisClient,
-  prefix: string,
-  tell: Tell,
-  end: () => void,
-): Promise<Ear> {
-  const ear = client.duplicate({
-    protocol: 2,
-    lazyConnect: true,
-    retryStrategy: null,
-    sentinelRetryStrategy: null,
-    autoResubscribe: false,
-    autoResendUnfulfilledCommands: false,
-  });
-  let isOver = false;
-  const quit = (): void => {
-    isOver = true;
-    ear.disconnect();
+  ...how: [prefix: string, onChange: ChangeListener, end: () => void]
+): Promise<ChangeSubscription> {
+  const make: Parameters<typeof listenBy>[0] = (onLost) => {
+    const subscription = client.duplicate({
+      protocol: 2,
+      lazyConnect: true,
+      retryStrategy: null,
+      sentinelRetryStrategy: null,
+      autoResubscribe: false,
+      autoResendUnfulfilledCommands: false,
+    });
+    subscription.on('error', () => undefined);
+    subscription.on('end', onLost);
+    return {
+      connect: () => subscription.connect(),
+      call: (args) => subscription.call(...args),
+      subscribe: (onMessage) => {
+        subscription.on('messageBuffer', (_, message) => {
+          onMessage(message);
+        });
+        return subscription.subscribe(CHANGES);
+      },
+      close: () => {
+        subscription.disconnect();
+      },
+    };
   };
-  ear.on('error', () => undefined);
-  ear.on('end', () => {
-    if (!isOver) {
-      isOver = true;
-      end();
-    }
-  });
-  ear.on('messageBuffer', (_, keys) => {
-    tell(Array.isArray(keys) ? (keys as Uint8Array[]) : undefined);
-  });
-  try {
-    await ear.connect();
-    await ear.call(...trackingWords(await ear.call('CLIENT', 'ID'), prefix));
-    await ear.subscribe(CHANGES);
-  } catch (error) {
-    quit();
-    rethrow(error);
-  }
-  return { ping: () => ear.call('ping'), close: quit };
+  return listenBy(make, ...how).catch(rethrow);
 }

@@ -4,13 +4,14 @@ import type { EngineServer } from '../engine-store.js';
 import {
   bufferClass,
   CHANGES,
-  toWords,
-  trackingWords,
-  type Ear,
-  type Part,
+  listenBy,
+  serverName,
+  toArguments,
+  type ChangeSubscription,
+  type Argument,
   type RedisLink,
   type RedisMaster,
-  type Tell,
+  type ChangeListener,
 } from './redis-link.js';
 
 /** What is used of a client of one server. */
@@ -20,9 +21,9 @@ export interface NodeRedisClient {
   readonly options?: { readonly socket?: { host?: string; port?: number; path?: string } };
   connect(): Promise<unknown>;
   on(event: string, listener: () => void): unknown;
-  sendCommand(words: readonly Part[], options?: object): Promise<unknown>;
+  sendCommand(args: readonly Argument[], options?: object): Promise<unknown>;
   duplicate(options: object): NodeRedisClient;
-  subscribe(channel: string, listener: (told: unknown) => void, raw: true): Promise<unknown>;
+  subscribe(channel: string, listener: (message: unknown) => void, raw: true): Promise<unknown>;
   destroy(): void;
 }
 
@@ -40,9 +41,9 @@ export interface NodeRedisCluster {
   on(event: string, listener: () => void): unknown;
   nodeClient(node: ClusterNode): NodeRedisClient | Promise<NodeRedisClient>;
   sendCommand(
-    key: Part,
+    key: Argument,
     isReadonly: boolean,
-    words: readonly Part[],
+    args: readonly Argument[],
     options: object,
   ): Promise<unknown>;
 }
@@ -53,17 +54,17 @@ export interface NodeRedisSentinel {
   readonly isReady: boolean;
   connect(): Promise<unknown>;
   on(event: string, listener: () => void): unknown;
-  sendCommand(isReadonly: boolean, words: readonly Part[], options: object): Promise<unknown>;
+  sendCommand(isReadonly: boolean, args: readonly Argument[], options: object): Promise<unknown>;
 }
 
 /** Returns the link of a client of one server. */
 export function clientLink(client: NodeRedisClient): RedisLink {
   ignoreErrors(client);
-  const master = masterOf(nameOf(client), client);
+  const master = masterOf(serverName(client.options?.socket), client);
   return {
     canListen: true,
     open: () => openOnce(client),
-    send: (_, words, signal) => client.sendCommand(toWords(words), sending(signal)),
+    send: (_, args, signal) => client.sendCommand(toArguments(args), sending(signal)),
     masters: () => Promise.resolve([master]),
     servers: () => [{ id: master.id, state: stateOf(client) }],
   };
@@ -75,8 +76,8 @@ export function clusterLink(cluster: NodeRedisCluster): RedisLink {
   return {
     canListen: true,
     open: () => openOnce(cluster),
-    send: (key, words, signal) =>
-      cluster.sendCommand(toWords([key])[0]!, false, toWords(words), sending(signal)),
+    send: (key, args, signal) =>
+      cluster.sendCommand(toArguments([key])[0]!, false, toArguments(args), sending(signal)),
     masters: () =>
       Promise.all(
         cluster.masters.map(async (node) => masterOf(node.address, await cluster.nodeClient(node))),
@@ -94,12 +95,12 @@ export function clusterLink(cluster: NodeRedisCluster): RedisLink {
 /** Returns the link of a client that Sentinel leads; its connections cannot be made twice. */
 export function sentinelLink(sentinel: NodeRedisSentinel): RedisLink {
   ignoreErrors(sentinel);
-  const send = (words: readonly Part[], signal?: AbortSignal): Promise<unknown> =>
-    sentinel.sendCommand(false, toWords(words), sending(signal));
+  const send = (args: readonly Argument[], signal?: AbortSignal): Promise<unknown> =>
+    sentinel.sendCommand(false, toArguments(args), sending(signal));
   return {
     canListen: false,
     open: () => openOnce(sentinel),
-    send: (_, words, signal) => send(words, signal),
+    send: (_, args, signal) => send(args, signal),
     masters: () => Promise.resolve([{ id: 'master', send }]),
     servers: () => [{ id: 'master', state: stateOf(sentinel) }],
   };
@@ -128,11 +129,6 @@ function sending(signal?: AbortSignal): object {
 /** The type of bulk strings: `$`. */
 const BULK = 36;
 
-function nameOf({ options }: NodeRedisClient): string {
-  const { host = 'localhost', port = 6379, path } = options?.socket ?? {};
-  return path ?? `${host}:${port}`;
-}
-
 function stateOf(client: {
   readonly isOpen: boolean;
   readonly isReady: boolean;
@@ -143,61 +139,36 @@ function stateOf(client: {
 function masterOf(id: string, client: NodeRedisClient): RedisMaster {
   return {
     id,
-    send: (words) => client.sendCommand(toWords(words), sending()),
-    listen: (prefix, tell, end) => listen(client, prefix, tell, end),
+    send: (args) => client.sendCommand(toArguments(args), sending()),
+    listen: (prefix, onChange, end) => listen(client, prefix, onChange, end),
   };
 }
 
-/** In RESP2, where one way serves all versions, the channel's messages are the changes. */
-async function listen(
+function listen(
   client: NodeRedisClient,
-  prefix: string,
-  tell: Tell,
-  end: () => void,
-): Promise<Ear> {
-  const socket = { ...client.options?.socket, reconnectStrategy: false };
-  const ear = client.duplicate({
-    RESP: 2,
-    // What wants RESP3.
-    clientSideCache: undefined,
-    emitInvalidate: false,
-    maintNotifications: 'disabled',
-    socket,
-  });
-  let isOver = false;
-  const over = (): void => {
-    if (!isOver) {
-      isOver = true;
-      close(ear);
-      end();
-    }
-  };
-  const quit = (): void => {
-    isOver = true;
-    close(ear);
-  };
-  ear.on('error', over);
-  ear.on('end', over);
-  try {
-    await ear.connect();
-    const id = await ear.sendCommand(['CLIENT', 'ID']);
-    await ear.sendCommand(trackingWords(id, prefix));
-    await ear.subscribe(
-      CHANGES,
-      (told) => {
-        tell(Array.isArray(told) ? (told as Uint8Array[]) : undefined);
+  ...how: [prefix: string, onChange: ChangeListener, end: () => void]
+): Promise<ChangeSubscription> {
+  const make: Parameters<typeof listenBy>[0] = (onLost) => {
+    const subscription = client.duplicate({
+      RESP: 2,
+      // What wants RESP3.
+      clientSideCache: undefined,
+      emitInvalidate: false,
+      maintNotifications: 'disabled',
+      socket: { ...client.options?.socket, reconnectStrategy: false },
+    });
+    subscription.on('error', onLost);
+    subscription.on('end', onLost);
+    return {
+      connect: () => subscription.connect(),
+      call: (args) => subscription.sendCommand(args),
+      subscribe: (onMessage) => subscription.subscribe(CHANGES, onMessage, true),
+      close: () => {
+        if (subscription.isOpen) {
+          subscription.destroy();
+        }
       },
-      true,
-    );
-  } catch (error) {
-    quit();
-    throw error;
-  }
-  return { ping: () => ear.sendCommand(['PING']), close: quit };
-}
-
-function close(ear: NodeRedisClient): void {
-  if (ear.isOpen) {
-    ear.destroy();
-  }
+    };
+  };
+  return listenBy(make, ...how);
 }

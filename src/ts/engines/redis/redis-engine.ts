@@ -1,8 +1,8 @@
-/** `redisEngine`: an engine over Redis or Valkey, by the program's own client or by a gateway. */
+/** `redisEngine`: an engine over Redis or Valkey, through the program's own client or a gateway. */
 
-import { describe, kindOf, wrongType } from '../../errors.js';
-import { checkNames } from '../../options.js';
-import type { Engine } from '../engine.js';
+import { describe, kindOf, wrongType } from '../../base/errors.js';
+import { checkNames } from '../../base/options.js';
+import type { Engine } from '../../cluster/client/engine.js';
 import type { EngineCapabilities } from '../engine-store.js';
 import { makeEngine } from '../make-engine.js';
 import { gatewayEngine, type GatewayOptions } from '../gateway/gateway-engine.js';
@@ -18,17 +18,18 @@ import {
 import type { RedisLink } from './redis-link.js';
 import { RedisStore } from './redis-store.js';
 
-/** What one gives of Redis or Valkey: a client, or the address of a gateway. */
+/** Options of `redisEngine`: a client, or the address of a gateway. */
 export type RedisOptions = RedisClientOptions | GatewayOptions;
 
-/** What one gives of Redis or Valkey where a client of it runs. */
+/** Options of `redisEngine` in programs that have a Redis client. */
 export interface RedisClientOptions {
   /**
-   * The program's client: of node-redis from 5 (`createClient`, `createCluster`, `createSentinel`),
-   * ioredis or iovalkey (`new Redis`, `new Cluster`). It is connected unless it is, and stays open.
+   * The program's client: of node-redis from 5 on (`createClient`, `createCluster`,
+   * `createSentinel`), ioredis or iovalkey (`new Redis`, `new Cluster`). The engine connects it if
+   * it is not connected, and never closes it.
    */
   readonly client: object;
-  /** What stands before the names of all keys. @defaultValue `'tidecache:'` */
+  /** Prefix of the names of all keys. @defaultValue `'tidecache:'` */
   readonly prefix?: string;
 }
 
@@ -42,17 +43,17 @@ const CAPABILITIES: EngineCapabilities = {
 };
 
 /**
- * Returns an engine over Redis (6.0 or newer) or Valkey: one server, Sentinel or a Cluster. Nothing
- * is connected yet. `connect()` rejects if a server is older.
+ * Returns an engine over Redis (6.0 or newer) or Valkey: a single server, Sentinel or a Cluster. It
+ * connects later: `connect()` rejects if a server is too old.
  *
  * ```ts
  * const engine = redisEngine({ client: createClient({ url: 'redis://cache.example.com' }) });
  * const cache = new DistributedCache({ engine });
  * ```
  *
- * Where no client of Redis runs, as in a page, it goes through `tidecache-node --engine`:
- * `redisEngine({ url: 'wss://gateway.example.com' })`. A gateway to NATS is reached so, too.
- * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: an option is not what it should be.
+ * Where no Redis client runs, as in a browser, use a gateway, which is `tidecache-node --engine`:
+ * `redisEngine({ url: 'wss://gateway.example.com' })`. The gateway may also lead to NATS.
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: an option is invalid.
  */
 export function redisEngine(options: RedisOptions): Engine {
   if ((Object(options) as Partial<GatewayOptions>).url !== undefined) {
@@ -85,7 +86,7 @@ function linkOf(client: object): RedisLink {
     if (has('getSentinelNode')) {
       return sentinelLink(client as NodeRedisSentinel);
     }
-    // A pool is none: its connections come and go.
+    // A pool is refused, because its connections change.
     if (has('duplicate') && !('totalClients' in client)) {
       return clientLink(client as NodeRedisClient);
     }

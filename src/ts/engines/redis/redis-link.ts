@@ -1,38 +1,40 @@
 /**
- * A client of Redis or Valkey as the engine needs it, whichever library made it: commands by their
- * words, and the servers that take writes. Bulk strings are bytes both ways.
+ * The interface to a client of Redis or Valkey, whichever library made it: commands as lists of
+ * arguments, and the servers that take writes. Bulk strings are bytes both ways.
  */
 
-import { isError } from '../../realm.js';
-import { CacheConnectionError } from '../../cluster/cluster-errors.js';
 import type { EngineServer } from '../engine-store.js';
 
-/** A word of a command. */
-export type Part = string | Uint8Array;
+/** An argument of a command, or its name. */
+export type Argument = string | Uint8Array;
 
 /** One server that takes writes. */
 export interface RedisMaster {
   readonly id: string;
   /** Sends it a command. */
-  send(words: readonly Part[]): Promise<unknown>;
+  send(args: readonly Argument[]): Promise<unknown>;
   /**
    * Opens a connection of its own, on which the server tells of changes below `prefix`: names of
    * keys, or `undefined` for all. `end` is called once, when the connection is lost. Absent where
    * the library has no such connection.
    */
-  readonly listen?: (prefix: string, tell: Tell, end: () => void) => Promise<Ear>;
+  readonly listen?: (
+    prefix: string,
+    onChange: ChangeListener,
+    end: () => void,
+  ) => Promise<ChangeSubscription>;
 }
 
-/** A connection that listens. */
-export interface Ear {
+/** A connection on which a server reports changes. */
+export interface ChangeSubscription {
   /** Resolves when the server has answered. */
   ping(): Promise<unknown>;
-  /** Gives it up; its end is not told then. */
+  /** Closes it, without a call of `end`. */
   close(): void;
 }
 
 /** Takes names of keys that have changed. */
-export type Tell = (keys: readonly Uint8Array[] | undefined) => void;
+export type ChangeListener = (keys: readonly Uint8Array[] | undefined) => void;
 
 /** A client. */
 export interface RedisLink {
@@ -41,14 +43,14 @@ export interface RedisLink {
   /** Connects the client unless it is. */
   open(): Promise<void>;
   /** Sends a command to the server of a key, and again to another where the slot has moved. */
-  send(key: Part, words: readonly Part[], signal?: AbortSignal): Promise<unknown>;
+  send(key: Argument, args: readonly Argument[], signal?: AbortSignal): Promise<unknown>;
   /** The servers that take writes, as the client knows them. */
   masters(): Promise<readonly RedisMaster[]>;
   /** All servers, as the client knows them. */
   servers(): readonly Omit<EngineServer, 'rttMs'>[];
 }
 
-/** What a server says of changes below a prefix that is told on this channel. */
+/** The channel on which a server reports changes. */
 export const CHANGES = '__redis__:invalidate';
 
 /** What Node has for bytes, which the libraries insist on. */
@@ -61,21 +63,59 @@ export function bufferClass(): Buffers {
   return (globalThis as unknown as { Buffer: Buffers }).Buffer;
 }
 
-/** Returns words as the libraries take them. */
-export function toWords(words: readonly Part[]): Part[] {
+/** Returns arguments as the libraries take them. */
+export function toArguments(args: readonly Argument[]): Argument[] {
   const Buffer = bufferClass();
-  return words.map((word) =>
+  return args.map((word) =>
     typeof word === 'string' ? word : Buffer.from(word.buffer, word.byteOffset, word.length),
   );
 }
 
-/** Returns the words by which a connection asks to be told of changes, itself. */
-export function trackingWords(id: unknown, prefix: string): string[] {
-  return ['CLIENT', 'TRACKING', 'ON', 'REDIRECT', String(id), 'BCAST', 'PREFIX', prefix];
+/** Returns the id of a server. */
+export function serverName(
+  address: { readonly host?: string; readonly port?: number; readonly path?: string } = {},
+): string {
+  const { host = 'localhost', port = 6379, path } = address;
+  return path ?? `${host}:${port}`;
 }
 
-/** Returns the error for what could not be done. */
-export function failure(message: string, cause?: unknown): CacheConnectionError {
-  const why = isError(cause) ? `: ${cause.message}` : '';
-  return new CacheConnectionError('ERR_CACHE_CONNECTION', message + why, { cause });
+/** A connection for changes as its library makes it: in RESP2, which all versions speak alike. */
+interface Subscriber {
+  connect(): Promise<unknown>;
+  call(args: readonly string[]): Promise<unknown>;
+  /** Listens to the channel {@link CHANGES}. */
+  subscribe(onMessage: (message: unknown) => void): Promise<unknown>;
+  close(): void;
+}
+
+/** Does what {@link RedisMaster.listen} says; `make` is given what reports a lost connection. */
+export async function listenBy(
+  make: (onLost: () => void) => Subscriber,
+  prefix: string,
+  onChange: ChangeListener,
+  end: () => void,
+): Promise<ChangeSubscription> {
+  let isOver = false;
+  const close = (): void => {
+    isOver = true;
+    subscriber.close();
+  };
+  const subscriber = make(() => {
+    if (!isOver) {
+      close();
+      end();
+    }
+  });
+  try {
+    await subscriber.connect();
+    const id = String(await subscriber.call(['CLIENT', 'ID']));
+    await subscriber.call(['CLIENT', 'TRACKING', 'ON', 'REDIRECT', id, 'BCAST', 'PREFIX', prefix]);
+    await subscriber.subscribe((message) => {
+      onChange(Array.isArray(message) ? (message as Uint8Array[]) : undefined);
+    });
+  } catch (error) {
+    close();
+    throw error;
+  }
+  return { ping: () => subscriber.call(['PING']), close };
 }

@@ -6,20 +6,22 @@
  * act later, as a message that is late on any link.
  */
 
-import { milliseconds } from '../../duration.js';
-import { describe, kindOf, outOfRange, wrongType } from '../../errors.js';
-import { checkNames } from '../../options.js';
-import type { NodeOptions, Transport } from '../../cluster/types.js';
-import { whole } from '../../cluster/whole.js';
-import type { Duration } from '../../types.js';
+import { abortable } from '../../base/waiting.js';
+import { describe, kindOf, wrongType } from '../../base/errors.js';
+import { checkNames } from '../../base/options.js';
+import type { NodeOptions, Transport } from '../../cluster/links/types.js';
+import { joinBytes } from '../../cluster/links/bytes.js';
+import { readSpan, TTL_MS_MAX } from '../../cluster/node/node-options.js';
+import { readInteger } from '../../base/integer.js';
+import type { Duration } from '../../base/types.js';
 import { ioredisLink, type IoredisClient } from './ioredis.js';
 import { clientLink, type NodeRedisClient } from './node-redis.js';
-import type { Part, RedisLink } from './redis-link.js';
+import type { Argument, RedisLink } from './redis-link.js';
 import { RedisScript } from './redis-script.js';
 import { readFrame } from './register-frame.js';
 import { cellsFor, REGISTER } from './register-script.js';
 
-/** What one gives of a server. What is told the server holds for an epoch: the first client's. */
+/** The options of a server. For one epoch it keeps those of its first client. */
 export interface RedisNodeOptions {
   /**
    * The program's client of this server: of node-redis from 5 (`createClient`), ioredis or iovalkey
@@ -30,9 +32,9 @@ export interface RedisNodeOptions {
   readonly id?: string;
   /** Its share of the keys beside others': a whole number, 1 to 65,535. @defaultValue `1` */
   readonly weight?: number;
-  /** What it shares a fate with; replicas go to different zones first. @defaultValue none */
+  /** Nodes of a zone may fail together; replicas go to different zones. @defaultValue none */
   readonly zone?: string;
-  /** What stands before the names of all keys. @defaultValue `'tidecache-node:'` */
+  /** The prefix of all keys. @defaultValue `'tidecache-node:'` */
   readonly prefix?: string;
   /** Keys whose versions it remembers; at most twice as many. @defaultValue `262_144` */
   readonly maxEntries?: number;
@@ -62,9 +64,6 @@ const RUN_COMMANDS_MAX = 128;
 /** Errors of the server's that say what became of the commands; with others it has no answer. */
 const REPLIES = /^(?:NOAUTH|NOPERM|WRONGPASS|OOM|BUSY|READONLY|WRONGTYPE|CROSSSLOT|ERR)\b/;
 
-/** A year: longer lives are a mistake in the unit. */
-const TTL_MS_MAX = 366 * 86_400_000;
-
 /**
  * Returns a node for `DistributedCache({ nodes })`: one server of Redis (6.0 or newer) or Valkey,
  * by itself, that holds versioned entries as a node of ours does. Nothing is connected yet.
@@ -86,10 +85,10 @@ export function redisNode(options: RedisNodeOptions): NodeOptions {
     throw wrongType(`prefix is ${describe(prefix)}; give a text of one letter at least`);
   }
   const settings = [
-    cellsFor(whole(maxEntries, 'maxEntries', 1, 1 << 24)),
-    span(maxTtl, 'maxTtl', TTL_MS_MAX),
-    span(maxTimeout, 'maxTimeout', 3_600_000),
-    span(maxDrift, 'maxDrift', 60_000),
+    cellsFor(readInteger(maxEntries, 'maxEntries', 1, 1 << 24)),
+    readSpan(maxTtl, 'maxTtl', TTL_MS_MAX),
+    readSpan(maxTimeout, 'maxTimeout', 3_600_000),
+    readSpan(maxDrift, 'maxDrift', 60_000),
   ];
   const link = linkOf(client);
   const { id = link.servers()[0]!.id } = options;
@@ -100,14 +99,6 @@ export function redisNode(options: RedisNodeOptions): NodeOptions {
     ...(weight === undefined ? {} : { weight }),
     ...(zone === undefined ? {} : { zone }),
   });
-}
-
-function span(given: Duration, name: string, max: number): number {
-  const ms = Math.round(milliseconds(given, name));
-  if (!(ms >= 1 && ms <= max)) {
-    throw outOfRange(`${name} is ${describe(given)}; give 1 ms to ${max} ms`);
-  }
-  return ms;
 }
 
 function linkOf(client: object): RedisLink {
@@ -143,8 +134,9 @@ class RedisRegister implements Transport {
   readonly #prefix: string;
   readonly #settings: readonly string[];
   readonly #script = new RedisScript(REGISTER);
-  readonly #lost = new Set<() => void>();
   readonly #ready = new Set<() => void>();
+  /** Aborts what has no answer when the connection is lost. */
+  #connection = new AbortController();
   #wasLost = false;
 
   constructor(client: Emitter, link: RedisLink, prefix: string, settings: readonly string[]) {
@@ -153,34 +145,23 @@ class RedisRegister implements Transport {
     this.#settings = settings;
     const lose = (): void => {
       this.#wasLost = true;
-      callAll(this.#lost);
+      this.#connection.abort(new Error('the connection to the server is lost'));
+      this.#connection = new AbortController();
     };
     for (const event of ['error', 'close', 'end']) {
       client.on(event, lose);
     }
     client.on('ready', () => {
       this.#wasLost = false;
-      callAll(this.#ready);
+      this.#ready.forEach((resolve) => {
+        resolve();
+      });
+      this.#ready.clear();
     });
   }
 
   request(frame: Uint8Array, { signal }: { signal: AbortSignal }): Promise<Uint8Array> {
-    return new Promise((resolve, reject) => {
-      const lose = (): void => {
-        reject(new Error('the connection to the server is lost'));
-      };
-      const abort = (): void => {
-        reject(signal.reason as Error);
-      };
-      this.#lost.add(lose);
-      signal.addEventListener('abort', abort);
-      this.#answer(frame, signal)
-        .then(resolve, reject)
-        .finally(() => {
-          this.#lost.delete(lose);
-          signal.removeEventListener('abort', abort);
-        });
-    });
+    return abortable(abortable(this.#answer(frame, signal), signal), this.#connection.signal);
   }
 
   /** The client is the program's. */
@@ -196,12 +177,12 @@ class RedisRegister implements Transport {
     for (let at = 0; at < commands.length; at += RUN_COMMANDS_MAX) {
       runs.push(this.#run(epoch, commands.slice(at, at + RUN_COMMANDS_MAX), signal));
     }
-    return joined(await Promise.all(runs));
+    return joinBytes(await Promise.all(runs));
   }
 
   async #run(
     epoch: string,
-    commands: readonly (readonly Part[])[],
+    commands: readonly (readonly Argument[])[],
     signal: AbortSignal,
   ): Promise<Uint8Array> {
     const words = [this.#prefix, epoch, ...this.#settings, ...commands.flat()];
@@ -235,25 +216,4 @@ class RedisRegister implements Transport {
       await new Promise<void>((resolve) => this.#ready.add(resolve));
     }
   }
-}
-
-function callAll(listeners: Set<() => void>): void {
-  const all = [...listeners];
-  listeners.clear();
-  for (const listener of all) {
-    listener();
-  }
-}
-
-function joined(parts: readonly Uint8Array[]): Uint8Array {
-  if (parts.length === 1) {
-    return parts[0]!;
-  }
-  const whole = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0));
-  let at = 0;
-  for (const part of parts) {
-    whole.set(part, at);
-    at += part.length;
-  }
-  return whole;
 }

@@ -1,6 +1,7 @@
 /** Scripts that a server runs as one step, kept there by their names. */
 
-import type { Part, RedisLink } from './redis-link.js';
+import { toHex } from '../../cluster/links/bytes.js';
+import type { Argument, RedisLink } from './redis-link.js';
 
 /** A script of one key. */
 export class RedisScript {
@@ -14,12 +15,12 @@ export class RedisScript {
   /** Runs it by its name, or by its text where the server does not know it yet. */
   async run(
     link: RedisLink,
-    key: Part,
-    words: readonly Part[],
+    key: Argument,
+    args: readonly Argument[],
     signal: AbortSignal,
   ): Promise<unknown> {
     this.#name ??= hashOf(this.#text);
-    const more = ['1', key, ...words];
+    const more = ['1', key, ...args];
     try {
       return await link.send(key, ['EVALSHA', await this.#name, ...more], signal);
     } catch (error) {
@@ -33,7 +34,7 @@ export class RedisScript {
 
 async function hashOf(text: string): Promise<string> {
   const hash = await crypto.subtle.digest('SHA-1', new TextEncoder().encode(text));
-  return Array.from(new Uint8Array(hash), (byte) => byte.toString(16).padStart(2, '0')).join('');
+  return toHex(new Uint8Array(hash));
 }
 
 /** The value and what is left of its life, of the same moment. */

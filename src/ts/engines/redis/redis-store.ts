@@ -6,12 +6,14 @@
  * connection has not sent when the caller gives up may act yet.
  */
 
-import { abortable } from '../../aborts.js';
-import { CacheError } from '../../errors.js';
-import { CacheSerializationError } from '../../serialization-error.js';
-import type { EnginePut, EngineServer, EngineStore, HeldValue } from '../engine-store.js';
+import { connectionError } from '../../cluster/links/cluster-errors.js';
+import { abortable } from '../../base/waiting.js';
+import { CacheError } from '../../base/errors.js';
+import { CacheSerializationError } from '../../base/serialization-error.js';
+import type { PutOptions, EngineServer, EngineStore, StoredEntry } from '../engine-store.js';
+import { meanOf, Opening } from '../opening.js';
 import { unwrapValue, versionBytes, VersionSource, wrapValue } from '../stored-value.js';
-import { failure, type Part, type RedisLink } from './redis-link.js';
+import { type Argument, type RedisLink } from './redis-link.js';
 import { KEEP, READ, RELEASE, REPLACE } from './redis-script.js';
 import { RedisWatch } from './redis-watch.js';
 
@@ -32,9 +34,8 @@ export class RedisStore implements EngineStore {
   readonly #prefixBytes: number;
   readonly #versions = new VersionSource();
   readonly #watches = new Set<RedisWatch>();
-  #opening: Promise<void> | undefined;
+  readonly #opening = new Opening(() => this.#probe());
   #rttMs = 0;
-  #isClosed = false;
 
   constructor(link: RedisLink, prefix: string) {
     this.#link = link;
@@ -45,40 +46,42 @@ export class RedisStore implements EngineStore {
   async connect(): Promise<void> {
     const limit = AbortSignal.timeout(OPEN_MS);
     try {
-      await abortable(this.#open(), limit);
+      await abortable(this.#opening.get(), limit);
     } catch (error) {
       if (error instanceof CacheError) {
         throw error;
       }
-      throw failure('no connection to Redis', error);
+      throw connectionError('no connection to Redis', error);
     }
   }
 
-  async read(keys: readonly string[], signal: AbortSignal): Promise<(HeldValue | undefined)[]> {
-    return this.#within(signal, () => Promise.all(keys.map((key) => this.#readOne(key, signal))));
+  async read(keys: readonly string[], signal: AbortSignal): Promise<(StoredEntry | undefined)[]> {
+    return this.#opening.within(signal, () =>
+      Promise.all(keys.map((key) => this.#readOne(key, signal))),
+    );
   }
 
   async put(
     key: string,
     bytes: Uint8Array,
-    how: EnginePut,
+    how: PutOptions,
     signal: AbortSignal,
   ): Promise<string | undefined> {
     const { stored, version } = wrapValue(bytes, how.flags, this.#versions);
-    const isStored = await this.#within(signal, async () => {
+    const isStored = await this.#opening.within(signal, async () => {
       const name = this.#prefix + key;
       if (how.ifVersion !== undefined) {
         return this.#replace(key, stored, how, signal);
       }
-      const words = ['SET', name, stored, ...lifeWords(how.ttlMs)];
+      const args = ['SET', name, stored, ...lifeWords(how.ttlMs)];
       const condition = how.ifAbsent === true ? ['NX'] : [];
-      return (await this.#link.send(name, [...words, ...condition], signal)) !== null;
+      return (await this.#link.send(name, [...args, ...condition], signal)) !== null;
     });
     return isStored ? version : undefined;
   }
 
   async delete(keys: readonly string[], signal: AbortSignal): Promise<number> {
-    const removed = await this.#within(signal, () =>
+    const removed = await this.#opening.within(signal, () =>
       Promise.all(
         keys.map((key) =>
           this.#link.send(this.#prefix + key, ['UNLINK', this.#prefix + key], signal),
@@ -90,7 +93,7 @@ export class RedisStore implements EngineStore {
 
   async touch(key: string, ttlMs: number, signal: AbortSignal): Promise<boolean> {
     const name = this.#prefix + key;
-    const touched = await this.#within(signal, () =>
+    const touched = await this.#opening.within(signal, () =>
       ttlMs === Infinity
         ? KEEP.run(this.#link, name, [], signal)
         : this.#link.send(name, ['PEXPIRE', name, lifeText(ttlMs)], signal),
@@ -100,7 +103,7 @@ export class RedisStore implements EngineStore {
 
   async clear(signal: AbortSignal): Promise<void> {
     const pattern = `${this.#prefix.replace(/[*?[\]\\^-]/g, '\\$&')}*`;
-    await this.#within(signal, async () => {
+    await this.#opening.within(signal, async () => {
       for (const { send } of await this.#link.masters()) {
         let cursor: unknown = '0';
         do {
@@ -123,8 +126,8 @@ export class RedisStore implements EngineStore {
   ): Promise<(() => Promise<void>) | undefined> {
     const name = this.#leaseName(key);
     const token = crypto.getRandomValues(new Uint8Array(16));
-    const words = ['SET', name, token, 'PX', lifeText(ttlMs), 'NX'];
-    const taken = await this.#within(signal, () => this.#link.send(name, words, signal));
+    const args = ['SET', name, token, 'PX', lifeText(ttlMs), 'NX'];
+    const taken = await this.#opening.within(signal, () => this.#link.send(name, args, signal));
     return taken === null
       ? undefined
       : async () => {
@@ -149,7 +152,7 @@ export class RedisStore implements EngineStore {
       await watch.begin();
     } catch (error) {
       this.#watches.delete(watch);
-      throw failure('Redis does not tell of changes', error);
+      throw connectionError('Redis does not tell of changes', error);
     }
     return () => {
       this.#watches.delete(watch);
@@ -163,14 +166,14 @@ export class RedisStore implements EngineStore {
   }
 
   close(): Promise<void> {
-    this.#isClosed = true;
+    this.#opening.close();
     for (const watch of this.#watches) {
       watch.end();
     }
     return Promise.resolve();
   }
 
-  async #readOne(key: string, signal: AbortSignal): Promise<HeldValue | undefined> {
+  async #readOne(key: string, signal: AbortSignal): Promise<StoredEntry | undefined> {
     const start = performance.now();
     let answer: unknown;
     try {
@@ -180,8 +183,7 @@ export class RedisStore implements EngineStore {
         ? foreign(key)
         : error;
     }
-    const tookMs = performance.now() - start;
-    this.#rttMs += (tookMs - this.#rttMs) * (this.#rttMs === 0 ? 1 : 0.125);
+    this.#rttMs = meanOf(this.#rttMs, performance.now() - start);
     if (answer === null) {
       return undefined;
     }
@@ -196,7 +198,7 @@ export class RedisStore implements EngineStore {
   async #replace(
     key: string,
     stored: Uint8Array,
-    { ifVersion, ttlMs }: EnginePut,
+    { ifVersion, ttlMs }: PutOptions,
     signal: AbortSignal,
   ): Promise<boolean> {
     const version = versionBytes(ifVersion!);
@@ -204,8 +206,8 @@ export class RedisStore implements EngineStore {
       return false;
     }
     const life = ttlMs === Infinity ? '' : lifeText(ttlMs);
-    const words = [version, stored, life];
-    const answer = await REPLACE.run(this.#link, this.#prefix + key, words, signal);
+    const args = [version, stored, life];
+    const answer = await REPLACE.run(this.#link, this.#prefix + key, args, signal);
     if (answer === -1) {
       throw foreign(key);
     }
@@ -217,27 +219,11 @@ export class RedisStore implements EngineStore {
     return new Uint8Array([...before, LEASE, ...after]);
   }
 
-  #within<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
-    return abortable(this.#open().then(work), signal);
-  }
-
-  /** Connects and probes once; after a failure, again. */
-  #open(): Promise<void> {
-    if (this.#isClosed) {
-      return Promise.reject(failure('the engine is closed'));
-    }
-    this.#opening ??= this.#probe().catch((error: unknown) => {
-      this.#opening = undefined;
-      throw error;
-    });
-    return this.#opening;
-  }
-
   async #probe(): Promise<void> {
     await this.#link.open();
     for (const { id, send } of await this.#link.masters()) {
-      const told = textOf(await send(['INFO', 'server']));
-      const version = /^redis_version:([\d.]+)/m.exec(told)?.[1] ?? 'unknown';
+      const text = textOf(await send(['INFO', 'server']));
+      const version = /^redis_version:([\d.]+)/m.exec(text)?.[1] ?? 'unknown';
       if (!(Number.parseInt(version) >= VERSION_MIN)) {
         throw new CacheError(
           'ERR_CACHE_UNSUPPORTED',
@@ -248,7 +234,7 @@ export class RedisStore implements EngineStore {
   }
 }
 
-function lifeWords(ttlMs: number): Part[] {
+function lifeWords(ttlMs: number): Argument[] {
   return ttlMs === Infinity ? [] : ['PX', lifeText(ttlMs)];
 }
 
@@ -257,8 +243,8 @@ function lifeText(ttlMs: number): string {
   return String(Math.min(Math.ceil(ttlMs), Number.MAX_SAFE_INTEGER));
 }
 
-function textOf(told: unknown): string {
-  return ArrayBuffer.isView(told) ? decoder.decode(told) : String(told);
+function textOf(text: unknown): string {
+  return ArrayBuffer.isView(text) ? decoder.decode(text) : String(text);
 }
 
 function foreign(key: string): CacheSerializationError {

@@ -1,38 +1,38 @@
 /**
- * Changes below a prefix, as every server that takes writes tells of them.
+ * Reports changes below a prefix, from all servers that take writes.
  *
- * Each has a connection of its own for that. While one of them is lost, or a server has come that
- * is not listened to, everything may have changed, again and again until all are listened to. A
- * connection may be dead without an end: one that does not answer a `PING` is given up.
+ * Each server reports over a connection of its own. While one of them is missing, any key may have
+ * changed, and that is reported until all are connected. A connection that does not answer a `PING`
+ * is closed.
  */
 
-import { unref } from '../../clock.js';
-import type { Ear, RedisLink, Tell } from './redis-link.js';
+import { unref } from '../../base/clock.js';
+import type { ChangeSubscription, RedisLink, ChangeListener } from './redis-link.js';
 
-/** How often it is looked whether other servers take writes now. */
+/** How often the list of servers is checked. */
 const LOOK_MS = 250;
-/** How often those that say nothing are asked, and how long they may take. */
+/** How often a `PING` is sent, and how long the reply may take. */
 const PING_MS = 15_000;
 const PONG_MS = 5_000;
 
-/** The connections of one watcher. */
+/** The subscriptions of one cache. */
 export class RedisWatch {
   readonly #link: RedisLink;
   readonly #prefix: string;
-  readonly #tell: Tell;
-  readonly #ears = new Map<string, Ear>();
+  readonly #onChange: ChangeListener;
+  readonly #subscriptions = new Map<string, ChangeSubscription>();
   #timers: ReturnType<typeof setInterval>[] = [];
   #isLooking = false;
   #isDeaf = false;
   #isOver = false;
 
-  constructor(link: RedisLink, prefix: string, tell: Tell) {
+  constructor(link: RedisLink, prefix: string, onChange: ChangeListener) {
     this.#link = link;
     this.#prefix = prefix;
-    this.#tell = tell;
+    this.#onChange = onChange;
   }
 
-  /** Resolves when all servers are listened to, or rejects. */
+  /** Resolves when all servers report changes. */
   async begin(): Promise<void> {
     try {
       await this.#look();
@@ -52,10 +52,10 @@ export class RedisWatch {
   end(): void {
     this.#isOver = true;
     this.#timers.forEach(clearInterval);
-    for (const ear of this.#ears.values()) {
-      ear.close();
+    for (const subscription of this.#subscriptions.values()) {
+      subscription.close();
     }
-    this.#ears.clear();
+    this.#subscriptions.clear();
   }
 
   #every(ms: number, act: () => void): void {
@@ -65,17 +65,17 @@ export class RedisWatch {
   }
 
   #ping(): void {
-    for (const [id, ear] of this.#ears) {
+    for (const [id, subscription] of this.#subscriptions) {
       const late = setTimeout(() => {
-        if (this.#ears.get(id) === ear) {
-          this.#ears.delete(id);
-          this.#tell(undefined);
+        if (this.#subscriptions.get(id) === subscription) {
+          this.#subscriptions.delete(id);
+          this.#onChange(undefined);
         }
-        ear.close();
+        subscription.close();
       }, PONG_MS);
       unref(late);
-      // What is lost tells so by itself.
-      ear.ping().then(
+      // A connection that is lost calls back by itself.
+      subscription.ping().then(
         () => {
           clearTimeout(late);
         },
@@ -86,13 +86,13 @@ export class RedisWatch {
 
   #lookAgain(): void {
     if (this.#isDeaf) {
-      this.#tell(undefined);
+      this.#onChange(undefined);
     }
     if (!this.#isLooking) {
       this.#isLooking = true;
       this.#look()
         .catch(() => {
-          this.#tell(undefined);
+          this.#onChange(undefined);
         })
         .finally(() => {
           this.#isLooking = false;
@@ -104,32 +104,32 @@ export class RedisWatch {
   async #look(): Promise<void> {
     const masters = await this.#link.masters();
     const ids = new Set(masters.map(({ id }) => id));
-    for (const [id, ear] of this.#ears) {
+    for (const [id, subscription] of this.#subscriptions) {
       if (!ids.has(id)) {
-        ear.close();
-        this.#ears.delete(id);
+        subscription.close();
+        this.#subscriptions.delete(id);
       }
     }
     for (const { id, listen } of masters) {
-      if (!this.#ears.has(id) && listen !== undefined) {
-        this.#tell(undefined);
+      if (!this.#subscriptions.has(id) && listen !== undefined) {
+        this.#onChange(undefined);
         this.#isDeaf = true;
         let isLost = false;
-        const ear = await listen(this.#prefix, this.#tell, () => {
+        const subscription = await listen(this.#prefix, this.#onChange, () => {
           isLost = true;
-          this.#ears.delete(id);
-          this.#tell(undefined);
+          this.#subscriptions.delete(id);
+          this.#onChange(undefined);
         });
         if (this.#isOver) {
-          ear.close();
+          subscription.close();
           return;
         }
         this.#isDeaf = false;
         if (!isLost) {
-          this.#ears.set(id, ear);
+          this.#subscriptions.set(id, subscription);
         }
-        // What was read before it was listened to may be old.
-        this.#tell(undefined);
+        // Changes from before the subscription were not reported.
+        this.#onChange(undefined);
       }
     }
   }

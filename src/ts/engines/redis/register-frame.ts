@@ -1,13 +1,15 @@
-/** Frames of versioned commands as the words of a script: `src/wire/request.rs` has the bytes. */
+/**
+ * Frames of versioned commands as the arguments of a script: `src/wire/request.rs` has the bytes.
+ */
 
-import type { Part } from './redis-link.js';
+import type { Argument } from './redis-link.js';
 
 /** The commands of a frame. */
 export interface RegisterFrame {
   /** The epoch of whoever asks, in digits. */
   readonly epoch: string;
-  /** The words of each command as the script takes them. */
-  readonly commands: readonly (readonly Part[])[];
+  /** The args of each command as the script takes them. */
+  readonly commands: readonly (readonly Argument[])[];
 }
 
 const LETTERS: Readonly<Record<string, string>> = {
@@ -48,18 +50,18 @@ export function readFrame(frame: Uint8Array): RegisterFrame {
     return frame.subarray(start, at - 2);
   };
   let epoch = '';
-  const commands: Part[][] = [];
+  const commands: Argument[][] = [];
   while (at < frame.length) {
-    const [name, ...words] = Array.from({ length: length(ARRAY) }, word);
+    const [name, ...args] = Array.from({ length: length(ARRAY) }, word);
     const letter = LETTERS[decoder.decode(name)];
     if (letter === undefined || (letter !== 'H' && epoch === '')) {
       throw broken();
     }
     if (letter === 'H') {
-      epoch = decoder.decode(words[1]);
+      epoch = decoder.decode(args[1]);
     }
     // A server compares nothing of what clients know of the nodes.
-    const given = letter === 'N' ? [] : words;
+    const given = letter === 'N' ? [] : args;
     commands.push([letter, String(given.length), ...given]);
   }
   if (!/^\d{1,16}$/.test(epoch)) {

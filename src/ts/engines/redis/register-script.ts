@@ -24,7 +24,7 @@
  * then on, unless everything of that time has died of itself.
  *
  * Versions are compared by their numbers: Lua compares texts as the server's locale does. A dead
- * key is told by its end; a value that was evicted counts as dead when its time is over.
+ * key is data by its end; a value that was evicted counts as dead when its time is over.
  */
 
 /** How many keys a cell remembers. */
@@ -109,13 +109,13 @@ end
 local function know(key)
   local it = { field = 'k' .. key, value = prefix .. 'v' .. key }
   it.cell = prefix .. 'c' .. tonumber(string.sub(redis.sha1hex(key), 1, 8), 16) % cells
-  local told, clear = call('HMGET', it.cell, '', it.field), cleared(key)
-  it.floor = told[1]
+  local data, clear = call('HMGET', it.cell, '', it.field), cleared(key)
+  it.floor = data[1]
   if not it.floor then
     it.floor = top(wall + drift)
     pcall('HSET', it.cell, '', it.floor)
-  elseif told[2] then
-    it.version, it.dead, it.ends = parse(told[2])
+  elseif data[2] then
+    it.version, it.dead, it.ends = parse(data[2])
     if not above(it.version, clear) then
       call('HDEL', it.cell, it.field)
       call('DEL', it.value)
@@ -138,13 +138,13 @@ local function extend(it, ends)
   end
 end
 local function prune(cell)
-  local told, keys, floor = call('HGETALL', cell), {}, nil
-  for at = 1, #told, 2 do
-    if told[at] == '' then
-      floor = told[at + 1]
+  local data, keys, floor = call('HGETALL', cell), {}, nil
+  for at = 1, #data, 2 do
+    if data[at] == '' then
+      floor = data[at + 1]
     else
-      local version, dead = parse(told[at + 1])
-      keys[#keys + 1] = { name = told[at], version = version, dead = dead }
+      local version, dead = parse(data[at + 1])
+      keys[#keys + 1] = { name = data[at], version = version, dead = dead }
     end
   end
   table.sort(keys, function(one, other)
@@ -229,10 +229,10 @@ function answer.C(namespace, version)
   elseif namespace == '' or call('HLEN', stamp) >= 1024 + #NAMES then
     if above(version, all) then all = version end
     call('HSET', stamp, 'all', all)
-    local told = call('HGETALL', stamp)
-    for at = 1, #told, 2 do
-      if string.sub(told[at], 1, 1) == '=' and not above(told[at + 1], all) then
-        call('HDEL', stamp, told[at])
+    local data = call('HGETALL', stamp)
+    for at = 1, #data, 2 do
+      if string.sub(data[at], 1, 1) == '=' and not above(data[at + 1], all) then
+        call('HDEL', stamp, data[at])
       end
     end
   elseif above(version, all) then

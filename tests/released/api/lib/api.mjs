@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 
 import { compare } from './declarations.mjs';
-import { missingNeeds, missingPlaces, resolve, typesOf } from './entries.mjs';
+import { declarationsIn, missingNeeds, missingPlaces, resolve, typesOf } from './entries.mjs';
 import { asAddition, asBreak } from './findings.mjs';
 import { normalize } from './normal.mjs';
 
@@ -57,9 +57,7 @@ function compareTypes(was, is) {
   for (const place of typesOf(was)) {
     const file = resolve(is, place);
     if (file !== undefined) {
-      const texts = [path.join(was, place.target), path.join(is, file)].map((name) =>
-        readFileSync(name, 'utf8'),
-      );
+      const texts = [path.join(was, place.target), path.join(is, file)].map(declarationsIn);
       const key = texts.join('\0');
       const pair = pairs.get(key) ?? { texts, entries: new Set() };
       pair.entries.add(place.entry);

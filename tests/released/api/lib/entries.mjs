@@ -40,6 +40,13 @@ export function resolve(folder, { entry, conditions, target }) {
   return isThere && isDeclaration(file) === isDeclaration(target) ? file : undefined;
 }
 
+/** Returns the declarations of a file, or those of the file that it only passes on. */
+export function declarationsIn(file) {
+  const text = readFileSync(file, 'utf8');
+  const [, other] = /^export \* from '\.\/([\w-]+)\.cjs';\n$/.exec(text) ?? [];
+  return other === undefined ? text : readFileSync(path.join(file, `../${other}.d.cts`), 'utf8');
+}
+
 /** Returns what cannot be imported any more: an entry under its conditions, or a name of it. */
 export function missingPlaces(was, is) {
   const entries = new Set(placesOf(is).map(({ entry }) => entry));

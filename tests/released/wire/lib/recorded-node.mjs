@@ -124,15 +124,17 @@ function exchanges({ call, messages }) {
 }
 
 /**
- * Returns a command without the numbers of its names, and without the value that it stores: whether
- * old programs can read that only they can say.
+ * Returns a command without the numbers of its names, without how long a lease is to last, which old
+ * nodes read as any number, and without the value that it stores: whether old programs can read that
+ * only they can say.
  */
 function shapeOf(text) {
   const shape = text.replace(/‹([a-z]+)[^›]*›/g, '‹$1›');
   const put = /^(\*6\r\n\$6\r\nTC\.PUT\r\n(?:\$\d+\r\n[^\r]*\r\n){4})\$/.exec(shape);
   const store =
     /^(\*\d\r\n\$8\r\nTC\.STORE\r\n\$\d+\r\n[^\r]*\r\n)\$\d+\r\n(\xff\x01[^]\0‹version›)/;
-  return put?.[1] ?? shape.replace(store, '$1$2');
+  const lease = /^(\*4\r\n\$8\r\nTC\.LEASE\r\n\$\d+\r\n[^\r]*\r\n‹holder›)\$\d\r\n[1-9]\d*\r\n$/;
+  return put?.[1] ?? shape.replace(store, '$1$2').replace(lease, '$1‹ms›');
 }
 
 /** Returns what is the node's own in an answer or a push. */

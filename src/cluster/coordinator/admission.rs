@@ -1,0 +1,157 @@
+//! Queues requests while their replicas have too many messages in flight.
+//!
+//! The number of messages in flight to a node is limited. A request waits, in order of arrival and
+//! within its timeout, until enough of its replicas for a quorum have room. So a node that does not
+//! answer only delays the keys that need it. Lost nodes have no room, but if there is no quorum
+//! without them, a request does not wait for them: it starts, and fails or restores a connection.
+//!
+//! At most one megabyte of values is in flight to a node. While a write waits for this and its
+//! replicas answer, its timeout does not run; otherwise the last of many large writes would fail.
+//!
+//! The queue is limited by number and by bytes. Further requests fail at once.
+
+use crate::cluster::exchange::{Exchange, OperationTime};
+use crate::cluster::operation::{Event, Task};
+use crate::cluster::write::{Subject, Write};
+use crate::index::Sequence;
+
+use super::Coordinator;
+
+#[derive(Debug, Default)]
+pub(super) struct AdmissionQueue {
+    /// By operation number, which is the order of arrival.
+    queue: Sequence<QueuedRequest>,
+    count: usize,
+    bytes: usize,
+    reads: usize,
+    /// How many wait because of the limit on values in flight.
+    held: usize,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct QueuedRequest {
+    /// Its replicas, one bit each.
+    nodes: u32,
+    /// How many of them must have room.
+    needed: u32,
+    is_read: bool,
+    /// The length of its value.
+    bytes: usize,
+    /// Whether it waits because of the limit on values in flight.
+    is_held: bool,
+}
+
+impl AdmissionQueue {
+    pub(super) const fn is_full(&self) -> bool {
+        self.count >= WAITING_MAX || self.bytes >= WAITING_BYTES_MAX
+    }
+
+    pub(super) fn enter(&mut self, task: &Task) {
+        self.count += 1;
+        self.bytes += task.bytes();
+    }
+
+    pub(super) fn leave(&mut self, id: u64, task: &Task) {
+        self.count -= 1;
+        self.bytes -= task.bytes();
+        if let Some(QueuedRequest { is_read, is_held, .. }) = self.queue.remove(id) {
+            self.reads -= usize::from(is_read);
+            self.held -= usize::from(is_held);
+        }
+    }
+
+    /// Restarts the timeout of a write that waits because of other values, if its replicas have
+    /// answered since.
+    pub(super) fn renew(&self, exchange: &Exchange, id: u64, current: &mut OperationTime) {
+        if let Some(&QueuedRequest { nodes, needed, is_held: true, .. }) = self.queue.get(id)
+            && exchange.has_heard(nodes, needed, current.started.instant)
+        {
+            current.started = exchange.now;
+        }
+    }
+
+    #[cfg(any(test, debug_assertions))]
+    pub(super) fn contains(&self, id: u64) -> bool {
+        self.queue.get(id).is_some()
+    }
+}
+
+impl Coordinator {
+    /// Whether the queue is empty and every node has room, as for most requests.
+    pub(super) fn has_room(&self, task: &Task) -> bool {
+        let nodes = self.exchange.config.nodes.len() as u32;
+        self.admission.count == 0 && self.exchange.with_room(task.bytes()).count_ones() == nodes
+    }
+
+    pub(super) fn enqueue(&mut self, id: u64) {
+        let Some(operation) = self.operations.get(id) else { return };
+        let task = &operation.task;
+        let replicas = task.key().map(|key| self.placement.replicas(key)).unwrap_or_default();
+        let quorum = self.exchange.config.quorum;
+        let is_read = matches!(task, Task::Read(_) | Task::Load(_));
+        let needed = match replicas.len() {
+            0 => 0,
+            _ if is_read => quorum.read,
+            _ => quorum.write,
+        };
+        let nodes = replicas.iter().fold(0, |nodes, node| nodes | 1 << node);
+        let bytes = task.bytes();
+        // Writes keep their order: behind one that is held, all of them are.
+        let is_held = !is_read && self.admission.held > 0;
+        self.admission.queue.push(id, QueuedRequest { nodes, needed, is_read, bytes, is_held });
+        self.admission.reads += usize::from(is_read);
+        self.admission.held += usize::from(is_held);
+        // From now on, this client must not read its copy of the value that it overwrites.
+        if let Task::Write(Write { subject, .. }) = task {
+            let (now, version) = (self.exchange.now.instant, self.exchange.tick());
+            match subject {
+                Subject::Record { key, .. } => self.exchange.near.write(now, key, version),
+                Subject::Floor { namespace } => self.exchange.near.clear(now, namespace, version),
+            }
+        }
+    }
+
+    /// Starts the requests for which there is room. O(queue) if some nodes have room, else
+    /// O(nodes).
+    pub(super) fn admit(&mut self) {
+        let quorum = self.exchange.config.quorum;
+        let least = quorum.read.min(quorum.write);
+        let lost = self.exchange.lost();
+        // Whether the nodes of `room` among `nodes` are enough, or all that there are.
+        let is_enough = |nodes: u32, room: u32, needed: u32| {
+            let there = nodes & !lost;
+            (there & room).count_ones() >= needed.min(there.count_ones())
+        };
+        let mut next = 0;
+        // The nodes for which a held write waits. Later writes must not overtake it.
+        let mut taken = 0;
+        loop {
+            let with_room = self.exchange.with_room(0);
+            let Some(id) = self.admission.queue.numbers(next..u64::MAX).next() else { return };
+            let left = if self.admission.reads > 0 { with_room } else { with_room & !taken };
+            if left.count_ones() < least {
+                return;
+            }
+            next = id + 1;
+            let Some(waiting) = self.admission.queue.get_mut(id) else { continue };
+            let QueuedRequest { nodes, needed, is_read, bytes, .. } = *waiting;
+            if !is_enough(nodes, with_room, needed) {
+                continue;
+            }
+            if !is_read && !is_enough(nodes, !taken & self.exchange.with_room(bytes), needed) {
+                self.admission.held += usize::from(!core::mem::replace(&mut waiting.is_held, true));
+                taken |= nodes;
+            } else if let Some(operation) = self.operations.get_mut(id) {
+                self.admission.renew(&self.exchange, id, &mut operation.current);
+                operation.is_parked = false;
+                self.admission.leave(id, &operation.task);
+                self.run(id, Event::Start);
+            }
+        }
+    }
+}
+
+pub(in crate::cluster) const WAITING_MAX: usize = 10_000;
+
+/// No request is queued while the values in the queue have at least this many bytes.
+const WAITING_BYTES_MAX: usize = 64 << 20;

@@ -1,0 +1,372 @@
+//! The keys whose versions a node knows, with or without a value.
+//!
+//! The records are in one array, and a hash table of indexes finds them. A hash table of the
+//! records themselves would leave up to half of its memory unused. Key and value share one
+//! allocation. Entries with a value have a slot of [`Slots`], which decides what to evict. Keys
+//! without a value are in a queue, which has room for twice as many keys as there are entries, and
+//! an eighth of the weight. When a key leaves the queue it is *forgotten*, and the replica raises
+//! its floor.
+//!
+//! Memory for each key: 48 bytes plus key and value, and 6 to 11 in the hash table. An entry with a
+//! value takes 32 bytes more and the memory of the policy, a key without one 16.
+
+use alloc::boxed::Box;
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+
+use hashbrown::HashTable;
+
+use crate::cluster::rules::{Rule, Rules};
+use crate::index::{HashKey, NO_SLOT, Sequence, hash};
+use crate::policy::STAMP_LIMIT;
+use crate::store::{Capacity, RemovalReason, Slots};
+use crate::time::Instant;
+use crate::wire::Version;
+
+use super::key_record::{DEAD, ENTRY_BYTES, EVICTED, HELD, KeyRecord};
+use super::{RecordWrite, ReplicaConfig};
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct KeyState<'a> {
+    pub(super) version: Version,
+    pub(super) expires_at_ms: u64,
+    pub(super) flags: u32,
+    pub(super) value: Option<&'a [u8]>,
+    /// Whether it was deleted or has expired; false if it was evicted.
+    pub(super) is_dead: bool,
+}
+
+/// The position of a key, which is looked up once for each request. Valid until a key is removed.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct KeyPosition {
+    pub(super) hash: u64,
+    /// [`NO_SLOT`] if the table does not have the key.
+    at: u32,
+}
+
+#[derive(Debug)]
+pub(super) struct KeyTable {
+    pub(super) known: Vec<KeyRecord>,
+    free: u32,
+    /// The index of each key's record.
+    pub(super) index: HashTable<u32>,
+    pub(super) slots: Slots<Instant>,
+    /// The index of the record for each slot.
+    owners: Vec<u32>,
+    stamp: u32,
+    gone: Sequence<u32>,
+    gone_weight: u64,
+    next_gone: u64,
+    gone_max: usize,
+    gone_weight_max: u64,
+    forgotten: VecDeque<(Box<[u8]>, Version)>,
+    rejects_next: bool,
+    rules: Rules,
+    pub(super) hash_key: HashKey,
+}
+
+impl KeyTable {
+    pub(super) fn new(config: &ReplicaConfig) -> Self {
+        let gone_weight_max = config.weight / 8;
+        let weight = config.weight - gone_weight_max;
+        let capacity = Capacity { entries: config.entries, weight };
+        Self {
+            known: Vec::new(),
+            free: NO_SLOT,
+            index: HashTable::new(),
+            slots: Slots::new(config.policy, capacity),
+            owners: Vec::new(),
+            stamp: 0,
+            gone: Sequence::default(),
+            gone_weight: 0,
+            next_gone: 0,
+            gone_max: config.entries as usize * 2,
+            gone_weight_max,
+            forgotten: VecDeque::new(),
+            rejects_next: false,
+            rules: config.rules,
+            hash_key: config.hash_key,
+        }
+    }
+
+    /// Returns the number of keys with a value and that of keys without one.
+    pub(super) fn counts(&self) -> (usize, usize) {
+        (self.slots.held() as usize, self.gone.len())
+    }
+
+    /// Returns the position of `key`. O(1); the key is hashed only here.
+    pub(super) fn seek(&self, key: &[u8]) -> KeyPosition {
+        let hash = hash(self.hash_key, key);
+        KeyPosition { hash, at: self.place_of(hash, key).unwrap_or(NO_SLOT) }
+    }
+
+    /// Returns the state of the key at `found`.
+    pub(super) fn find(&self, found: KeyPosition) -> Option<KeyState<'_>> {
+        (found.at != NO_SLOT).then(|| self.at(found.at))
+    }
+
+    fn at(&self, at: u32) -> KeyState<'_> {
+        let record = &self.known[at as usize];
+        let (flags, value) =
+            record.value().map_or((0, None), |(flags, value)| (flags, Some(value)));
+        let KeyRecord { version, expires_at_ms, .. } = *record;
+        let is_dead = record.state() == DEAD;
+        KeyState { version, expires_at_ms, flags, value, is_dead }
+    }
+
+    /// Returns the queue number of a key without a value.
+    fn gone_number(&self, record: &KeyRecord) -> u64 {
+        // The queue spans fewer than 2³² numbers.
+        self.next_gone - u64::from((self.next_gone as u32).wrapping_sub(record.place))
+    }
+
+    /// Whether the key at `found` has a value, which may have expired.
+    pub(super) fn is_held(&self, found: KeyPosition) -> bool {
+        found.at != NO_SLOT && self.known[found.at as usize].state() == HELD
+    }
+
+    /// Counts a use of the key at `found`, if it has a value.
+    pub(super) fn touch(&mut self, found: KeyPosition) {
+        let stamp = self.next_stamp();
+        if self.is_held(found) {
+            self.slots.touch(self.known[found.at as usize].place, stamp);
+        }
+    }
+
+    /// Extends the deadline of the key at `found`, unless it was deleted or has expired. Never
+    /// shortens it.
+    pub(super) fn extend(&mut self, found: KeyPosition, expires_at_ms: u64) {
+        let Some(record) = self.known.get_mut(found.at as usize) else { return };
+        if record.state() == DEAD {
+            return;
+        }
+        record.expires_at_ms = record.expires_at_ms.max(expires_at_ms);
+        if record.state() == HELD {
+            self.slots.set_deadline(record.place, instant(record.expires_at_ms));
+        }
+    }
+
+    /// Records the version of `write` for `key`, which is at `found`, and stores the value if it
+    /// has not expired and the policy accepts it.
+    pub(super) fn set(
+        &mut self,
+        found: KeyPosition,
+        wall_ms: u64,
+        key: &[u8],
+        write: RecordWrite<'_>,
+    ) {
+        let RecordWrite { version, expires_at_ms, flags, value, .. } = write;
+        let value = value.filter(|_| expires_at_ms > wall_ms);
+        let is_dead = value.is_none();
+        let is_rejected = !is_dead && core::mem::take(&mut self.rejects_next);
+        let value = value.filter(|_| !is_rejected);
+        let slot = value.and_then(|value| {
+            let weight = (key.len() + value.len()) as u64 + ENTRY_BYTES;
+            if self.is_held(found) {
+                self.reclaim(found.at, wall_ms, expires_at_ms, weight)
+            } else {
+                self.leave(found);
+                // The policy identifies keys by hash, also evicted ones.
+                self.claim(wall_ms, expires_at_ms, found.hash as u32, weight)
+            }
+        });
+        let at = match (found.at, slot, value) {
+            (NO_SLOT, Some(slot), Some(value)) => {
+                self.add(found.hash, KeyRecord::held(key, slot, flags, value))
+            }
+            (NO_SLOT, ..) => self.add(found.hash, KeyRecord::new(key)),
+            (at, Some(slot), Some(value)) => {
+                self.known[at as usize].hold(slot, flags, value);
+                at
+            }
+            (at, ..) => {
+                if value.is_none() {
+                    self.leave(found);
+                }
+                at
+            }
+        };
+        let record = &mut self.known[at as usize];
+        (record.version, record.expires_at_ms) = (version, expires_at_ms);
+        match slot {
+            None => self.push_gone(at, is_dead),
+            Some(slot) if slot as usize == self.owners.len() => self.owners.push(at),
+            Some(slot) => self.owners[slot as usize] = at,
+        }
+        self.bound_gone();
+    }
+
+    /// Marks the key at `found` as expired.
+    pub(super) fn expire(&mut self, found: KeyPosition) {
+        self.remove_value(found, true);
+    }
+
+    /// Evicts the key at `found`, if it has a value.
+    pub(super) fn evict(&mut self, found: KeyPosition) {
+        self.remove_value(found, false);
+    }
+
+    pub(super) fn reject_next(&mut self) {
+        self.rejects_next = true;
+    }
+
+    /// Removes the key at `found` without raising its floor, since its namespace was cleared up to
+    /// its version or above. Returns its new position.
+    pub(super) fn forget(&mut self, found: KeyPosition) -> KeyPosition {
+        if found.at != NO_SLOT {
+            self.leave(found);
+            self.remove(found.at);
+        }
+        KeyPosition { at: NO_SLOT, ..found }
+    }
+
+    /// Returns the next forgotten key with its last version.
+    pub(super) fn pop_forgotten(&mut self) -> Option<(Box<[u8]>, Version)> {
+        self.forgotten.pop_front()
+    }
+
+    fn place_of(&self, hash: u64, key: &[u8]) -> Option<u32> {
+        self.index.find(hash, |&at| self.known[at as usize].key() == key).copied()
+    }
+
+    /// Adds a record for a new key and returns its index.
+    fn add(&mut self, hashed: u64, record: KeyRecord) -> u32 {
+        let at = if self.free == NO_SLOT {
+            self.known.push(record);
+            self.known.len() as u32 - 1
+        } else {
+            let at = self.free;
+            self.free = core::mem::replace(&mut self.known[at as usize], record).place;
+            at
+        };
+        let Self { known, hash_key, .. } = self;
+        let rehash = |&at: &u32| hash(*hash_key, known[at as usize].key());
+        self.index.insert_unique(hashed, at, rehash);
+        at
+    }
+
+    /// Frees the record of a key that has neither a slot nor a queue number, and returns the key.
+    fn remove(&mut self, at: u32) -> Box<[u8]> {
+        let key = self.known[at as usize].release(self.free);
+        self.free = at;
+        let found = self.index.find_entry(hash(self.hash_key, &key), |&other| other == at);
+        if let Ok(found) = found {
+            found.remove();
+        }
+        key
+    }
+
+    /// Removes the key at `found` from the slots or from the queue.
+    fn leave(&mut self, found: KeyPosition) {
+        let Some(record) = self.known.get(found.at as usize) else { return };
+        if record.state() == HELD {
+            self.slots.remove(record.place);
+        } else {
+            self.gone_weight -= record.gone_weight();
+            self.gone.remove(self.gone_number(record));
+        }
+    }
+
+    /// Returns a slot for a new entry, after evicting others if necessary.
+    fn claim(&mut self, wall_ms: u64, expires: u64, hash: u32, weight: u64) -> Option<u32> {
+        let stamp = self.next_stamp();
+        let (now, deadline) = (instant(wall_ms), instant(expires));
+        let slot = self.slots.insert_hashed(hash, stamp, now, deadline, weight);
+        self.drop_removed();
+        slot
+    }
+
+    /// Keeps the slot of an entry for a new value. If the policy refuses that, the slot is free.
+    fn reclaim(&mut self, at: u32, wall_ms: u64, expires: u64, weight: u64) -> Option<u32> {
+        let stamp = self.next_stamp();
+        let (now, deadline) = (instant(wall_ms), instant(expires));
+        let slot = self.known[at as usize].place;
+        let is_kept = self.slots.replace(slot, stamp, now, deadline, weight);
+        self.drop_removed();
+        is_kept.then_some(slot)
+    }
+
+    /// Removes the values of the keys that were evicted.
+    fn drop_removed(&mut self) {
+        // By slot, before a new entry that may have got one of them is entered in `owners`.
+        for one in 0..self.slots.removals().len() {
+            let removal = self.slots.removals()[one];
+            let at = self.owners[removal.slot as usize];
+            self.drop_value(at, removal.reason == RemovalReason::Expired);
+        }
+        self.slots.forget_removals();
+    }
+
+    /// Removes the value and the slot of the key at `found`, if it has them.
+    fn remove_value(&mut self, found: KeyPosition, is_dead: bool) {
+        if self.is_held(found) {
+            self.leave(found);
+            self.drop_value(found.at, is_dead);
+            self.bound_gone();
+        }
+    }
+
+    /// Removes the value of a key whose slot is free already.
+    fn drop_value(&mut self, at: u32, is_dead: bool) {
+        let rule = if is_dead { Rule::ExpiryRemembers } else { Rule::Memory };
+        if self.rules.holds(rule) && self.rules.holds(Rule::Memory) {
+            self.push_gone(at, is_dead);
+        } else {
+            self.remove(at);
+        }
+    }
+
+    /// Removes the value of a key and adds the key to the end of the queue.
+    fn push_gone(&mut self, at: u32, is_dead: bool) {
+        let record = &mut self.known[at as usize];
+        record.drop_value();
+        record.set_state(if is_dead { DEAD } else { EVICTED }, self.next_gone as u32);
+        self.gone.push(self.next_gone, at);
+        self.gone_weight += record.gone_weight();
+        self.next_gone += 1;
+    }
+
+    /// Forgets the oldest keys without a value until the others are within the limits.
+    fn bound_gone(&mut self) {
+        while self.gone.len() > self.gone_max || self.gone_weight > self.gone_weight_max {
+            let Some((_, &at)) = self.gone.first() else { return };
+            self.leave(KeyPosition { hash: 0, at });
+            let version = self.known[at as usize].version;
+            let key = self.remove(at);
+            self.forgotten.push_back((key, version));
+        }
+    }
+
+    fn next_stamp(&mut self) -> u32 {
+        if self.stamp >= STAMP_LIMIT {
+            self.stamp = self.slots.renumber();
+        }
+        self.stamp += 1;
+        self.stamp - 1
+    }
+
+    /// Checks the invariants.
+    #[cfg(any(test, debug_assertions))]
+    pub(super) fn validate(&self) {
+        self.slots.validate();
+        assert!(self.gone.len() <= self.gone_max && self.gone_weight <= self.gone_weight_max);
+        assert_eq!(self.index.len(), self.gone.len() + self.slots.held() as usize);
+        for &at in &self.index {
+            let record = &self.known[at as usize];
+            assert_eq!(self.place_of(hash(self.hash_key, record.key()), record.key()), Some(at));
+            assert_eq!(record.value().is_some(), record.state() == HELD);
+            if record.state() == HELD {
+                assert_eq!(self.owners[record.place as usize], at);
+            } else {
+                assert_eq!(self.gone.get(self.gone_number(record)), Some(&at));
+            }
+        }
+        let free = self.known.iter().filter(|record| record.is_free()).count();
+        assert_eq!(free + self.index.len(), self.known.len());
+    }
+}
+
+/// Converts the wall clock to the time of the slots.
+fn instant(ms: u64) -> Instant {
+    Instant::from_nanos(ms.saturating_mul(1_000_000))
+}

@@ -1,0 +1,37 @@
+//! What futures are on native platforms: `Send`, since tasks move between threads. `web.rs` takes
+//! the place of this file on wasm32.
+
+use alloc::boxed::Box;
+use alloc::sync::Arc;
+use core::any::Any;
+use core::pin::Pin;
+
+/// `Send` on native platforms; every type on wasm32, where the platform's futures are not.
+pub trait MaybeSend: Send {}
+impl<T: Send + ?Sized> MaybeSend for T {}
+
+/// `Sync` on native platforms; every type on wasm32.
+pub trait MaybeSync: Sync {}
+impl<T: Sync + ?Sized> MaybeSync for T {}
+
+/// A future on the heap: `Send` on native platforms, any on wasm32.
+pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+
+/// An error of whatever type.
+pub(super) type AnyError = Arc<dyn Any + Send + Sync>;
+
+/// What all tasks share that can drive each other's futures: here those of all threads.
+#[derive(Default)]
+pub(super) struct Common<T>(Arc<T>);
+
+impl<T> Common<T> {
+    pub(super) fn get(&self) -> Arc<T> {
+        self.0.clone()
+    }
+}
+
+impl<T> Clone for Common<T> {
+    fn clone(&self) -> Self {
+        Self(self.0.clone())
+    }
+}

@@ -1,0 +1,68 @@
+//! What futures are on wasm32: bound to their thread, as all that comes from JavaScript is.
+
+use alloc::boxed::Box;
+use alloc::sync::Arc;
+use core::any::Any;
+use core::cell::RefCell;
+use core::marker::PhantomData;
+use core::pin::Pin;
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+/// `Send` on native platforms; every type on wasm32, where the platform's futures are not.
+pub trait MaybeSend {}
+impl<T: ?Sized> MaybeSend for T {}
+
+/// `Sync` on native platforms; every type on wasm32.
+pub trait MaybeSync {}
+impl<T: ?Sized> MaybeSync for T {}
+
+/// A future on the heap: `Send` on native platforms, any on wasm32.
+pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T>>>;
+
+/// An error of whatever type.
+pub(super) type AnyError = Arc<dyn Any>;
+
+/// What all tasks share that can drive each other's futures: here those of one thread. So a cache
+/// can be sent to another, and be in a `static`, though its loads cannot.
+pub(super) struct Common<T> {
+    id: Arc<Id>,
+    value: PhantomData<fn() -> T>,
+}
+
+/// Stands for a value in each thread that has asked for it.
+struct Id(usize);
+
+thread_local! {
+    static VALUES: RefCell<HashMap<usize, Box<dyn Any>>> = RefCell::default();
+}
+
+impl<T> Default for Common<T> {
+    fn default() -> Self {
+        static NEXT: AtomicUsize = AtomicUsize::new(0);
+        Self { id: Arc::new(Id(NEXT.fetch_add(1, Relaxed))), value: PhantomData }
+    }
+}
+
+impl<T: Default + 'static> Common<T> {
+    pub(super) fn get(&self) -> Arc<T> {
+        let found = VALUES.with_borrow_mut(|values| {
+            let value = values.entry(self.id.0).or_insert_with(|| Box::new(Arc::<T>::default()));
+            value.downcast_ref().cloned()
+        });
+        found.unwrap_or_else(|| unreachable!("an id stands for one type"))
+    }
+}
+
+impl<T> Clone for Common<T> {
+    fn clone(&self) -> Self {
+        Self { id: self.id.clone(), value: PhantomData }
+    }
+}
+
+impl Drop for Id {
+    fn drop(&mut self) {
+        // While a thread ends its values may be gone before its caches.
+        drop(VALUES.try_with(|values| values.borrow_mut().remove(&self.0)));
+    }
+}

@@ -1,0 +1,326 @@
+//! Slots by the hash of their keys: one part of a [`Table`](super::Table), or all of it.
+//!
+//! A *chunk* is half a cache line: six slots and, in one word, six tags of a byte each and how many
+//! entries went past because it was full. A search compares all tags of a chunk at once and ends
+//! where nobody went past: mostly in the first chunk, so that the slot lies in the cache line that
+//! was read for its tag. What leaves is taken back from the chunks that it had passed: no tombstone
+//! is left behind for later searches to step over.
+//!
+//! This is F14 [1] with smaller chunks, and their number need not be a power of two: a cache that
+//! knows how many entries it may hold has as many as these need.
+//!
+//! Cost: O(1). 10.7 bytes an entry when as many are held as may be, up to twice that before.
+//!
+//! [1] N. Bronson, X. Shi, "Open-sourcing F14 for faster, more memory-efficient hash tables",
+//! Engineering at Meta, 2019.
+
+use alloc::vec;
+use alloc::vec::Vec;
+
+/// Finds slots by hash: its upper bits choose the chunk, the lowest ones are the tag.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Part {
+    chunks: Vec<Chunk>,
+    len: u32,
+    /// So many may be held before [`Part::grow`] is asked.
+    room: u32,
+}
+
+/// Slots whose keys have similar hashes: half a cache line.
+#[derive(Debug, Clone, Copy, Default)]
+#[repr(C, align(32))]
+struct Chunk {
+    /// A tag for each place, 0 for an empty one, and above them how many went past.
+    tags: u64,
+    slots: [u32; PLACES],
+}
+
+/// How many slots a chunk holds.
+const PLACES: usize = 6;
+/// The lowest bit of each tag.
+const LOW: u64 = 0x0101_0101_0101;
+/// The highest bit of each tag.
+const HIGH: u64 = LOW << 7;
+/// Where it is counted how many went past.
+const PASSED: u32 = 48;
+/// This many went past, or more: nobody counts them any more.
+const SATURATED: u64 = 0xffff;
+/// How many entries there is a chunk for.
+const ENTRIES: usize = 3;
+/// How many there may be where hashes are not spread evenly.
+const CROWDED: usize = 4;
+
+impl Chunk {
+    /// Returns the highest bit of each tag that is `tag`, and seldom that of another place. O(1).
+    #[inline]
+    const fn matches(&self, tag: u64) -> u64 {
+        let differences = self.tags ^ (tag * LOW);
+        differences.wrapping_sub(LOW) & !differences & HIGH
+    }
+
+    /// Returns how many went past.
+    #[inline]
+    const fn passed(&self) -> u64 {
+        self.tags >> PASSED
+    }
+}
+
+impl Part {
+    /// Returns none; allocates nothing.
+    pub(super) const fn new() -> Self {
+        Self { chunks: Vec::new(), len: 0, room: 0 }
+    }
+
+    /// Returns how many bytes they take. O(1).
+    pub(super) fn bytes(&self) -> usize {
+        self.chunks.capacity() * size_of::<Chunk>()
+    }
+
+    /// Returns the slot that was put in with this `hash` and that `is_it`. O(1).
+    #[inline]
+    pub(super) fn find(&self, hash: u32, is_it: impl Fn(u32) -> bool) -> Option<u32> {
+        let chunk = self.chunks.get(self.home(hash))?;
+        let matches = chunk.matches(tag(hash));
+        if matches != 0 {
+            let slot = chunk.slots[place(matches)];
+            if is_it(slot) {
+                return Some(slot);
+            }
+        } else if chunk.passed() == 0 {
+            return None;
+        }
+        self.find_far(hash, is_it)
+    }
+
+    /// Looks at all matches, in all chunks where the slot may be.
+    #[inline(never)]
+    fn find_far(&self, hash: u32, is_it: impl Fn(u32) -> bool) -> Option<u32> {
+        let home = self.home(hash);
+        let mut at = home;
+        loop {
+            let chunk = self.chunks.get(at)?;
+            let mut matches = chunk.matches(tag(hash));
+            while matches != 0 {
+                let slot = chunk.slots[place(matches)];
+                if is_it(slot) {
+                    return Some(slot);
+                }
+                matches &= matches - 1;
+            }
+            at = self.after(at);
+            if chunk.passed() == 0 || at == home {
+                return None;
+            }
+        }
+    }
+
+    /// Lets `hash` lead to `slot`, for which [`Part::reserve`] has made room, or
+    /// [`Part::remove`]. O(1).
+    #[inline]
+    pub(super) fn insert(&mut self, hash: u32, slot: u32) {
+        debug_assert!(self.len < self.room, "room was made for it");
+        let mut at = self.home(hash);
+        loop {
+            let chunk = &mut self.chunks[at];
+            let empty = chunk.matches(0);
+            if empty != 0 {
+                let place = place(empty);
+                chunk.tags |= tag(hash) << (8 * place);
+                chunk.slots[place] = slot;
+                self.len += 1;
+                return;
+            }
+            if chunk.passed() != SATURATED {
+                chunk.tags += 1 << PASSED;
+            }
+            at = self.after(at);
+        }
+    }
+
+    /// Forgets that `hash` leads to `slot`; false if it does not. O(1).
+    #[inline]
+    pub(super) fn remove(&mut self, hash: u32, slot: u32) -> bool {
+        let home = self.home(hash);
+        let mut at = home;
+        while let Some(chunk) = self.chunks.get_mut(at) {
+            let mut matches = chunk.matches(tag(hash));
+            while matches != 0 {
+                let place = place(matches);
+                if chunk.slots[place] == slot {
+                    chunk.tags &= !(0xff << (8 * place));
+                    self.len -= 1;
+                    if at != home {
+                        self.take_back(home, at);
+                    }
+                    return true;
+                }
+                matches &= matches - 1;
+            }
+            if chunk.passed() == 0 {
+                return false;
+            }
+            at = self.after(at);
+            if at == home {
+                return false;
+            }
+        }
+        false
+    }
+
+    /// Counts one less that went past the chunks from `home` to the one before `until`.
+    #[cold]
+    fn take_back(&mut self, home: usize, until: usize) {
+        let mut at = home;
+        while at != until {
+            if self.chunks[at].passed() != SATURATED {
+                self.chunks[at].tags -= 1 << PASSED;
+            }
+            at = self.after(at);
+        }
+    }
+
+    /// Makes room for one more, and for twice as many as there were, but for no more than `limit`
+    /// unless the hashes are uneven; asks for the hash of each slot if it has to move them.
+    /// Amortised O(1).
+    #[inline]
+    pub(super) fn reserve(&mut self, limit: u32, hash_of: impl Fn(u32) -> u32) {
+        if self.len >= self.room {
+            self.grow(limit, hash_of);
+        }
+    }
+
+    /// Makes room for `entries` where there are none.
+    pub(super) fn reserve_all(&mut self, entries: u32) {
+        debug_assert!(self.len == 0, "nothing has to move");
+        self.replace(chunks_for(entries));
+    }
+
+    #[cold]
+    fn grow(&mut self, limit: u32, hash_of: impl Fn(u32) -> u32) {
+        let (now, most) = (self.chunks.len(), chunks_for(limit));
+        let crowded = (CROWDED * now) as u32;
+        if now >= most && self.len < crowded {
+            self.room = crowded;
+            return;
+        }
+        let count = if now < most { most.min(2 * now) } else { 2 * now };
+        let mut old = self.replace(count.max(chunks_for(self.len + 1)));
+        self.len = 0;
+        drain(&mut old, |slot| self.insert(hash_of(slot), slot));
+    }
+
+    /// Returns the chunks, after `count` empty ones have taken their place.
+    fn replace(&mut self, count: usize) -> Vec<Chunk> {
+        self.room = (ENTRIES * count - 1) as u32;
+        core::mem::replace(&mut self.chunks, vec![Chunk::default(); count])
+    }
+
+    /// Gives all slots to `take` and is empty then.
+    pub(super) fn drain(&mut self, take: impl FnMut(u32)) {
+        drain(&mut core::mem::take(self).chunks, take);
+    }
+
+    /// Returns the first chunk to look at.
+    #[inline]
+    fn home(&self, hash: u32) -> usize {
+        ((u64::from(hash) * self.chunks.len() as u64) >> 32) as usize
+    }
+
+    /// Returns the chunk after the one `at`.
+    #[inline]
+    fn after(&self, at: usize) -> usize {
+        if at + 1 < self.chunks.len() { at + 1 } else { 0 }
+    }
+}
+
+fn drain(chunks: &mut [Chunk], mut take: impl FnMut(u32)) {
+    for chunk in chunks {
+        for (place, &slot) in chunk.slots.iter().enumerate() {
+            if chunk.tags >> (8 * place) & 0xff != 0 {
+                take(slot);
+            }
+        }
+    }
+}
+
+/// Returns what a chunk keeps of a hash whose upper bits chose it. Neither 0, which is an empty
+/// place, nor 1, for which [`Chunk::matches`] could take an empty place.
+#[inline]
+const fn tag(hash: u32) -> u64 {
+    (hash as u64 & 0xff) | 0x80
+}
+
+/// Returns the place of the first of `matches`.
+#[inline]
+const fn place(matches: u64) -> usize {
+    (matches.trailing_zeros() / 8) as usize
+}
+
+/// Returns how many chunks hold so many entries.
+const fn chunks_for(entries: u32) -> usize {
+    entries as usize / ENTRIES + 1
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::collections::BTreeMap;
+
+    use super::*;
+
+    /// Some slots come and go, whose hashes are among `hashes` and spread over all chunks or not.
+    fn walk(slots: u32, hashes: u32, spread: u32) {
+        let (mut table, mut held, mut seed) = (Part::new(), BTreeMap::new(), 1_u64);
+        for _ in 0..20_000 {
+            seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            let slot = (seed >> 33) as u32 % slots;
+            let hash = ((seed >> 40) as u32 % hashes).wrapping_mul(spread);
+            if let Some(old) = held.remove(&slot) {
+                assert!(table.remove(old, slot));
+                assert_eq!(table.find(old, |found| found == slot), None);
+            } else {
+                table.reserve(slots, |slot| held[&slot]);
+                table.insert(hash, slot);
+                held.insert(slot, hash);
+            }
+            assert_eq!(table.len as usize, held.len());
+            let found = held.get(&slot).and_then(|&hash| table.find(hash, |found| found == slot));
+            assert_eq!(found, held.contains_key(&slot).then_some(slot));
+        }
+        for (&slot, &hash) in &held {
+            assert_eq!(table.find(hash, |found| found == slot), Some(slot));
+            assert!(table.remove(hash, slot));
+        }
+        assert_eq!(table.len, 0);
+        assert!(table.chunks.iter().all(|chunk| chunk.tags == 0), "nothing is left behind");
+    }
+
+    #[test]
+    fn every_slot_is_found_by_its_hash_whatever_else_came_and_went() {
+        for slots in [1, 2, 7, 40, 1_000] {
+            for (hashes, spread) in [(u32::MAX, 1), (1 << 30, 0x9e37_79b9), (3, 1), (5, 1 << 30)] {
+                walk(slots, hashes, spread);
+            }
+        }
+    }
+
+    #[test]
+    fn a_search_for_what_is_not_there_ends_where_every_chunk_was_passed() {
+        let mut table = Part {
+            chunks: vec![Chunk { tags: 1 << PASSED, ..Chunk::default() }; 3],
+            len: 0,
+            room: 0,
+        };
+        assert_eq!(table.find(7, |_| true), None);
+        assert!(!table.remove(7, 0));
+    }
+
+    #[test]
+    fn a_table_takes_what_its_limit_needs_and_no_more() {
+        let mut table = Part::new();
+        for slot in 0..1_000_u32 {
+            table.reserve(1_000, |slot| slot.wrapping_mul(0x9e37_79b9));
+            table.insert(slot.wrapping_mul(0x9e37_79b9), slot);
+        }
+        assert_eq!(table.bytes(), 334 * 32);
+    }
+}

@@ -1,0 +1,331 @@
+//! The commands of gateways: which keys they use, and how they run on any engine.
+
+use futures::future::join_all;
+
+use super::header::{HEADER_BYTES, LONG, PLAIN_BYTES_MAX, decode, has_header};
+use super::locks::KeyAccess;
+use super::status::EngineStatus;
+use super::store::{
+    EngineError, EngineResult, EntryStore, PutOptions, StoredEntry, WriteCondition,
+};
+use super::updates;
+use crate::wire::limits::{FRAME_BYTES_MAX, VALUES_BYTES_MAX};
+use crate::wire::{Command, Decoder, Encoder, EngineCommand, KeyScan, Protocol, Update, Words};
+
+/// Returns the keys that a command reads or writes, and an estimate of the memory for it and its
+/// reply; `None` if the session answers the command, as it does for logins.
+pub(crate) fn usage<'a>(command: &Command<'a>) -> Option<(KeyAccess<'a>, usize)> {
+    let all = |keys: Words<'a>| keys.iter().collect::<Vec<_>>();
+    let bytes = |words: Words<'_>| words.iter().map(|word| word.len() + KEY_BYTES).sum::<usize>();
+    Some(match *command {
+        Command::Get { key } => (KeyAccess::Reads(vec![key]), READ_BYTES),
+        Command::MGet { keys } | Command::Engine(EngineCommand::Fetch { keys }) => {
+            (KeyAccess::Reads(all(keys)), READ_BYTES + bytes(keys))
+        }
+        Command::Exists { keys } => (KeyAccess::Reads(all(keys)), bytes(keys)),
+        Command::Ttl { key } | Command::PTtl { key } => (KeyAccess::Reads(vec![key]), KEY_BYTES),
+        Command::Set { key, value, .. }
+        | Command::Engine(EngineCommand::Store { key, stored: value, .. }) => {
+            (KeyAccess::Writes(vec![key]), value.len())
+        }
+        Command::Update(Update { key, .. }) => (KeyAccess::Writes(vec![key]), READ_BYTES),
+        Command::Expire { key, .. }
+        | Command::Engine(
+            EngineCommand::Extend { key, .. }
+            | EngineCommand::Claim { key, .. }
+            | EngineCommand::Yield { key, .. },
+        ) => (KeyAccess::Writes(vec![key]), KEY_BYTES),
+        Command::Del { keys } => (KeyAccess::Writes(all(keys)), bytes(keys)),
+        Command::MSet { pairs } => {
+            (KeyAccess::Writes(pairs.iter().step_by(2).collect()), bytes(pairs))
+        }
+        // Earlier writes must be visible, and later ones must not be affected.
+        Command::FlushDb
+        | Command::Scan(_)
+        | Command::Keys(_)
+        | Command::Engine(EngineCommand::Wipe { .. }) => (KeyAccess::WritesAll, KEY_BYTES),
+        Command::Request(_) | Command::DbSize | Command::Info { .. } | Command::Engine(_) => {
+            (KeyAccess::None, KEY_BYTES)
+        }
+        _ => return None,
+    })
+}
+
+/// Runs the command in `frame`, which the session has parsed before, and appends its reply.
+pub(crate) async fn run(
+    status: &EngineStatus,
+    store: &impl EntryStore,
+    mut frame: &[u8],
+    protocol: Protocol,
+    out: &mut Vec<u8>,
+) -> EngineResult<()> {
+    let mut decoder = Decoder::of_commands();
+    let command = decoder.decode(&mut frame).ok().flatten().map(Command::parse);
+    let Some(Ok(command)) = command else {
+        return Err(EngineError::unsupported("ERR syntax error"));
+    };
+    let out = &mut Encoder::new(out, protocol);
+    match command {
+        Command::Engine(command) => return run_engine(status, store, command, protocol, out).await,
+        Command::Get { key } => match store.find(key).await? {
+            Some(found) => value(&found, out),
+            None => out.null(),
+        },
+        Command::MGet { keys } => get_many(store, keys, out).await?,
+        Command::Set { value, .. } if value.len() > PLAIN_BYTES_MAX => out.error(LONG),
+        Command::Set { key, value, ttl, condition } => {
+            let ttl_ms = ttl.map(|ttl| ttl.as_millis() as u64);
+            let options = PutOptions { ttl_ms, condition: condition.into() };
+            let is_set = store.put(key, &encoded(status, value), options).await?;
+            if is_set { out.ok() } else { out.null() }
+        }
+        Command::MSet { pairs } if pairs.iter().any(|word| word.len() > PLAIN_BYTES_MAX) => {
+            out.error(LONG);
+        }
+        Command::MSet { pairs } => {
+            let (keys, values) = (pairs.iter().step_by(2), pairs.iter().skip(1).step_by(2));
+            let pairs: Vec<_> = keys.zip(values).collect();
+            let options = PutOptions { ttl_ms: None, condition: WriteCondition::Always };
+            for some in pairs.chunks(PARALLEL_WRITES) {
+                let sets = some.iter().map(async |(key, value)| {
+                    store.put(key, &encoded(status, value), options).await
+                });
+                join_all(sets).await.into_iter().collect::<Result<Vec<_>, _>>()?;
+            }
+            out.ok();
+        }
+        Command::Del { keys } => out.integer(count(keys, |key| store.remove(key)).await?),
+        Command::Exists { keys } => out.integer(count(keys, |key| store.has(key)).await?),
+        Command::Expire { key, ttl } => {
+            let ttl_ms = Some(ttl.as_millis() as u64);
+            out.integer(i64::from(store.extend(key, ttl_ms).await?));
+        }
+        Command::Ttl { key } => {
+            let left_ms = store.left(key).await?;
+            out.integer(if left_ms < 0 { left_ms } else { (left_ms + 500) / 1000 });
+        }
+        Command::PTtl { key } => out.integer(store.left(key).await?),
+        Command::Scan(request) => scan(store, request, out).await?,
+        Command::Keys(request) => keys(store, request, out).await?,
+        Command::Update(update) => updates::run(status, store, &update, out).await?,
+        Command::FlushDb => {
+            store.wipe(b"").await?;
+            out.ok();
+        }
+        Command::Info { .. } => out.verbatim(*b"txt", status.info().as_bytes()),
+        Command::DbSize => out.error(NO_COUNT),
+        _ => out.error(NO_NODE),
+    }
+    Ok(())
+}
+
+async fn run_engine(
+    status: &EngineStatus,
+    store: &impl EntryStore,
+    command: EngineCommand<'_>,
+    protocol: Protocol,
+    out: &mut Encoder<'_>,
+) -> EngineResult<()> {
+    match command {
+        EngineCommand::Hello { protocol } => status.hello(store, protocol, out).await?,
+        EngineCommand::Fetch { keys } => fetch(store, keys, out).await?,
+        EngineCommand::Store { stored, .. } if !has_header(stored) => out.error(NO_HEADER),
+        EngineCommand::Store { key, stored, ttl_ms, condition } => {
+            let options = PutOptions { ttl_ms, condition: condition.into() };
+            out.integer(i64::from(store.put(key, stored, options).await?));
+        }
+        EngineCommand::Extend { key, ttl_ms } => {
+            out.integer(i64::from(store.extend(key, ttl_ms).await?));
+        }
+        EngineCommand::Claim { key, token, ttl_ms } => {
+            out.integer(i64::from(store.claim(key, token, ttl_ms).await?));
+        }
+        EngineCommand::Yield { key, token } => {
+            out.integer(i64::from(store.release(key, token).await?));
+        }
+        EngineCommand::Wipe { prefix } => {
+            store.wipe(prefix).await?;
+            out.ok();
+        }
+        EngineCommand::Watch { .. } if protocol == Protocol::Resp2 => {
+            out.error(b"NOPROTO pushes need HELLO 3");
+        }
+        EngineCommand::Watch { .. } => {
+            store.listen().await?;
+            out.ok();
+        }
+    }
+    Ok(())
+}
+
+/// Adds a header to a plain value.
+fn encoded(status: &EngineStatus, value: &[u8]) -> Vec<u8> {
+    status.versions.borrow_mut().encode(value).0
+}
+
+/// Reads many keys, some at a time. Returns `None` if the entries, each with `overhead` bytes, are
+/// longer than `max` together.
+async fn find_all(
+    store: &impl EntryStore,
+    keys: Words<'_>,
+    (overhead, max): (usize, usize),
+) -> EngineResult<Option<Vec<Option<StoredEntry>>>> {
+    let keys: Vec<_> = keys.iter().collect();
+    let (mut all, mut bytes) = (Vec::with_capacity(keys.len()), 0);
+    while all.len() < keys.len() {
+        let are_small = !all.is_empty() && bytes / all.len() < SMALL_BYTES;
+        let count = if are_small { PARALLEL_SMALL_READS } else { PARALLEL_READS };
+        let some = keys[all.len()..].iter().take(count);
+        for found in join_all(some.map(|key| store.find(key))).await {
+            let found = found?;
+            bytes += found.as_ref().map_or(NULL_BYTES, |found| found.stored.len() + overhead);
+            all.push(found);
+        }
+        if bytes > max {
+            return Ok(None);
+        }
+    }
+    Ok(Some(all))
+}
+
+async fn fetch(
+    store: &impl EntryStore,
+    keys: Words<'_>,
+    out: &mut Encoder<'_>,
+) -> EngineResult<()> {
+    let Some(all) = find_all(store, keys, (ENTRY_BYTES, FRAME_BYTES_MAX)).await? else {
+        out.error(TOO_LONG);
+        return Ok(());
+    };
+    out.array(keys.len());
+    for found in all {
+        match found {
+            None => out.null(),
+            Some(found) if !has_header(&found.stored) => {
+                out.error(EngineError::of(&found.stored).text.as_bytes());
+            }
+            Some(found) => {
+                out.array(2);
+                out.bulk(&found.stored);
+                out.integer(found.ttl_left_ms);
+            }
+        }
+    }
+    Ok(())
+}
+
+async fn get_many(
+    store: &impl EntryStore,
+    keys: Words<'_>,
+    out: &mut Encoder<'_>,
+) -> EngineResult<()> {
+    // Values lose their header, which is longer than the framing that they gain.
+    let Some(all) = find_all(store, keys, (0, VALUES_BYTES_MAX)).await? else {
+        out.error(b"ERR the values are longer than a reply may be, get fewer of them");
+        return Ok(());
+    };
+    out.array(keys.len());
+    for found in all {
+        match found.as_ref().map(|found| decode(&found.stored)) {
+            // Redis replies the same for keys that are not strings.
+            None | Some(None) => out.null(),
+            Some(Some(stored)) => out.bulk(stored.value),
+        }
+    }
+    Ok(())
+}
+
+async fn scan(
+    store: &impl EntryStore,
+    mut request: KeyScan<'_>,
+    out: &mut Encoder<'_>,
+) -> EngineResult<()> {
+    request.count = request.count.min(SCANNED_MAX);
+    let (next, keys) =
+        if request.has_strings { store.scan(request).await? } else { (0, Vec::new()) };
+    out.array(2);
+    out.bulk(next.to_string().as_bytes());
+    out.array(keys.len());
+    for key in &keys {
+        out.bulk(key);
+    }
+    Ok(())
+}
+
+/// Returns all keys that match.
+async fn keys(
+    store: &impl EntryStore,
+    mut request: KeyScan<'_>,
+    out: &mut Encoder<'_>,
+) -> EngineResult<()> {
+    let (mut all, mut bytes) = (Vec::new(), 0);
+    loop {
+        let (next, keys) = store.scan(request).await?;
+        bytes += keys.iter().map(Vec::len).sum::<usize>();
+        all.extend(keys);
+        if bytes > VALUES_BYTES_MAX {
+            out.error(b"ERR the keys are longer than 16 MiB together; use SCAN");
+            return Ok(());
+        }
+        request.cursor = next;
+        if next == 0 {
+            break;
+        }
+    }
+    // A scan of an engine may return a key twice.
+    all.sort_unstable();
+    all.dedup();
+    out.array(all.len());
+    for key in &all {
+        out.bulk(key);
+    }
+    Ok(())
+}
+
+/// Returns for how many keys `of` is true, checking some at a time.
+async fn count<'a, F>(keys: Words<'a>, of: impl Fn(&'a [u8]) -> F) -> EngineResult<i64>
+where
+    F: Future<Output = EngineResult<bool>>,
+{
+    let mut sum = 0;
+    for some in keys.iter().collect::<Vec<_>>().chunks(PARALLEL_WRITES) {
+        for holds in join_all(some.iter().map(|key| of(key))).await {
+            sum += i64::from(holds?);
+        }
+    }
+    Ok(sum)
+}
+
+/// Writes a value without its header.
+fn value(found: &StoredEntry, out: &mut Encoder<'_>) {
+    match decode(&found.stored) {
+        Some(stored) => out.bulk(stored.value),
+        None => out.error(EngineError::of(&found.stored).text.as_bytes()),
+    }
+}
+
+/// Parallel reads of one call.
+const PARALLEL_READS: usize = 16;
+/// Parallel reads, if the entries so far had fewer than [`SMALL_BYTES`] on average.
+const PARALLEL_SMALL_READS: usize = 64;
+const SMALL_BYTES: usize = 1024;
+/// Parallel calls that return no values.
+const PARALLEL_WRITES: usize = 512;
+/// The longest framing of an entry in a reply; an error in its place is not longer.
+const ENTRY_BYTES: usize = 128;
+const NULL_BYTES: usize = 5;
+/// A reply can hold this many keys of any length.
+const SCANNED_MAX: usize = 500;
+/// The overhead of each key of a command.
+const KEY_BYTES: usize = 64;
+/// The estimate for a reply that has not arrived. A connection may have 64 reads under way, with at
+/// most 64 MiB of replies.
+const READ_BYTES: usize = 64 << 10;
+const NO_NODE: &[u8] = b"UNSUPPORTED this is a gateway to an engine, not a node of a cluster; \
+    use redisEngine({ url })";
+const NO_COUNT: &[u8] = b"UNSUPPORTED engines cannot count the keys below a prefix";
+const NO_HEADER: &[u8] =
+    b"ERR a stored value must begin with a header of 20 bytes, see docs/engines.md";
+const TOO_LONG: &[u8] = b"ERR the values are longer than 1 MiB together, get fewer of them";
+
+const _: () = assert!(HEADER_BYTES == 20, "as the texts say");

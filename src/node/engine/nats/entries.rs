@@ -1,0 +1,92 @@
+//! Access to the entries of a bucket, shared by calls, scans and the consumer.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use async_nats::HeaderMap;
+use bytes::Bytes;
+use futures::TryFutureExt;
+use futures::future::join_all;
+
+use super::message::{BucketMessage, removal_headers};
+use super::stream::OpenBucket;
+use crate::node::config::address::{Address, NatsBucket};
+use crate::node::engine::changes::ChangeFeed;
+use crate::node::engine::reconnect::Reconnecting;
+use crate::node::engine::store::{EngineError, EngineResult};
+
+/// A connection to a bucket, opened when it is needed.
+pub(crate) struct BucketEntries {
+    pub(crate) address: Address,
+    pub(crate) settings: NatsBucket,
+    /// The prefix of all keys; empty if the bucket has no other users.
+    pub(crate) prefix: Vec<u8>,
+    pub(crate) bucket: Reconnecting<Rc<OpenBucket>, EngineError>,
+    pub(crate) changes: ChangeFeed,
+    /// The keys of the scan under way.
+    pub(crate) listed: RefCell<Option<KeyListing>>,
+}
+
+/// Keys with their hashes, sorted.
+pub(crate) type KeyListing = Rc<[(u64, Vec<u8>)]>;
+
+impl BucketEntries {
+    /// Returns the open bucket. Opens it again if it is gone.
+    pub(crate) async fn bucket(&self) -> EngineResult<Rc<OpenBucket>> {
+        // The future is large and would be part of every call.
+        let open = async { Box::pin(OpenBucket::open(&self.address, &self.settings)).await };
+        self.bucket.get(|bucket| !bucket.is_gone(), open.map_ok(Rc::new)).await
+    }
+
+    pub(crate) fn name_of(&self, key: &[u8]) -> Vec<u8> {
+        [&self.prefix, key].concat()
+    }
+
+    /// Returns the live message of a key and its remaining lifetime.
+    pub(crate) async fn message(&self, key: &[u8]) -> EngineResult<Option<(BucketMessage, i64)>> {
+        let bucket = self.bucket().await?;
+        let message = bucket.last_message(&bucket.subjects.of_key(&self.name_of(key))).await?;
+        Ok(message.and_then(|message| {
+            bucket.ttl_left_ms(&message).map(|ttl_left_ms| (message, ttl_left_ms))
+        }))
+    }
+
+    /// Replaces a live entry, unless `by` returns `None`. Returns whether it was replaced.
+    pub(crate) async fn replace(
+        &self,
+        key: &[u8],
+        by: impl Fn(BucketMessage) -> EngineResult<Option<(Bytes, HeaderMap)>>,
+    ) -> EngineResult<bool> {
+        let bucket = self.bucket().await?;
+        let subject = bucket.subjects.of_key(&self.name_of(key));
+        loop {
+            let message = bucket.last_message(&subject).await?;
+            let message = message.filter(|message| bucket.ttl_left_ms(message).is_some());
+            let Some(message) = message else { return Ok(false) };
+            let sequence = message.sequence;
+            let Some((payload, headers)) = by(message)? else { return Ok(false) };
+            if bucket.publish(&subject, payload, headers, Some(sequence)).await? {
+                return Ok(true);
+            }
+        }
+    }
+
+    /// Removes each key below a prefix, so that watchers hear of it.
+    pub(crate) async fn remove_with_prefix(
+        &self,
+        bucket: &OpenBucket,
+        prefix: &[u8],
+    ) -> EngineResult<()> {
+        for some in bucket.names_with_prefix(prefix).await?.chunks(AT_ONCE) {
+            let removals = some.iter().map(async |name| {
+                let subject = bucket.subjects.of_key(name);
+                bucket.publish(&subject, Bytes::new(), removal_headers(), None).await
+            });
+            join_all(removals).await.into_iter().collect::<Result<Vec<_>, _>>()?;
+        }
+        Ok(())
+    }
+}
+
+/// The number of parallel requests.
+pub(crate) const AT_ONCE: usize = 64;

@@ -1,0 +1,189 @@
+//! An open bucket, and the server's clock.
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use async_nats::HeaderMap;
+use bytes::Bytes;
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use super::bucket::{check, check_server, config_of};
+use super::message::{BucketMessage, time_ms};
+use super::requests::{JetStream, JetStreamRequest};
+use super::subjects::Subjects;
+use crate::node::config::address::{Address, NatsBucket};
+use crate::node::engine::store::{EngineError, EngineResult};
+
+/// A bucket that has been checked.
+pub(crate) struct OpenBucket {
+    pub(crate) jetstream: JetStream,
+    pub(crate) subjects: Subjects,
+    /// The bucket's limit on the age of messages; 0 for none.
+    age_ms_max: u64,
+    clock: Cell<ServerClock>,
+    /// Whether the bucket was missing in the last reply.
+    is_gone: Cell<bool>,
+}
+
+/// A measurement of the server's clock.
+#[derive(Clone, Copy)]
+struct ServerClock {
+    server_ms: u64,
+    at: Instant,
+    /// The duration of the request; the error is at most half of it.
+    round_trip: Duration,
+}
+
+impl OpenBucket {
+    /// Connects and opens the bucket, or creates it.
+    pub(crate) async fn open(address: &Address, settings: &NatsBucket) -> EngineResult<Self> {
+        let (jetstream, subjects) =
+            (JetStream::open(address).await?, Subjects::new(&settings.name));
+        check_server(&jetstream.client().server_info())?;
+        let (mut found, mut clock) = load_info(&jetstream, &subjects, &Value::Null).await?;
+        if code_of(&found) == Some(NO_STREAM) {
+            let name = format!("STREAM.CREATE.{}", subjects.stream);
+            let made = jetstream.api(&name, &config_of(&subjects, settings)).await?;
+            // Another client may have created it meanwhile, with other settings.
+            check_answer(&made, "to create the bucket", &[NAME_IN_USE])?;
+            (found, clock) = load_info(&jetstream, &subjects, &Value::Null).await?;
+        }
+        check_answer(&found, "to describe the bucket", &[])?;
+        check(&found["config"], &subjects, settings)?;
+        let age_ms_max = found["config"]["max_age"].as_u64().unwrap_or(0) / 1_000_000;
+        let clock = clock.ok_or_else(|| EngineError::failure("NATS has sent no time"))?;
+        let (clock, is_gone) = (Cell::new(clock), Cell::new(false));
+        Ok(Self { jetstream, subjects, age_ms_max, clock, is_gone })
+    }
+
+    /// Whether the bucket is missing: it was deleted, or lost by a server that kept it in memory.
+    pub(crate) const fn is_gone(&self) -> bool {
+        self.is_gone.get()
+    }
+
+    /// Returns the error of a reply, and notes a missing bucket.
+    fn check(&self, answer: &Value, what: &str) -> EngineResult<()> {
+        self.is_gone.set(self.is_gone() || code_of(answer) == Some(NO_STREAM));
+        check_answer(answer, what, &[])
+    }
+
+    /// Returns information about the bucket, and measures the server's clock.
+    pub(crate) async fn load_info(&self, body: &Value) -> EngineResult<Value> {
+        let (found, clock) = load_info(&self.jetstream, &self.subjects, body).await?;
+        self.check(&found, "to describe the bucket")?;
+        let last = self.clock.get();
+        let is_old = last.at.elapsed() > CLOCK_MAX_AGE;
+        if let Some(clock) = clock.filter(|clock| is_old || clock.round_trip <= last.round_trip) {
+            self.clock.set(clock);
+        }
+        Ok(found)
+    }
+
+    /// Returns the remaining lifetime in milliseconds, -1 without an end; `None` if this is no live
+    /// entry.
+    pub(crate) fn ttl_left_ms(&self, message: &BucketMessage) -> Option<i64> {
+        let Some(deadline_ms) = message.deadline_ms else { return message.is_entry.then_some(-1) };
+        let clock = self.clock.get();
+        let now_ms = clock.server_ms + clock.at.elapsed().as_millis() as u64;
+        let ttl_left_ms = deadline_ms.checked_sub(now_ms).filter(|ttl_left_ms| *ttl_left_ms > 0)?;
+        message.is_entry.then(|| ttl_left_ms.min(LEFT_MS_MAX).cast_signed())
+    }
+
+    /// Returns the keys with a prefix, including some that were removed lately.
+    pub(crate) async fn names_with_prefix(&self, prefix: &[u8]) -> EngineResult<Vec<Vec<u8>>> {
+        let (mut names, mut seen) = (Vec::new(), 0);
+        loop {
+            let request = json!({ "subjects_filter": self.subjects.keys(), "offset": seen });
+            let found = self.load_info(&request).await?;
+            let Some(page) = found["state"]["subjects"].as_object() else { break };
+            let keys = page.keys().filter_map(|subject| self.subjects.key_of(subject));
+            names.extend(keys.filter(|name| name.starts_with(prefix)));
+            seen += page.len();
+            if page.is_empty() || seen as u64 >= found["total"].as_u64().unwrap_or(0) {
+                break;
+            }
+        }
+        Ok(names)
+    }
+
+    /// Returns the newest message of a subject, which may be a marker.
+    pub(crate) async fn last_message(&self, subject: &str) -> EngineResult<Option<BucketMessage>> {
+        let name = format!("STREAM.MSG.GET.{}", self.subjects.stream);
+        let answer = self.jetstream.api(&name, &json!({ "last_by_subj": subject })).await?;
+        if code_of(&answer) == Some(NO_MESSAGE) {
+            return Ok(None);
+        }
+        self.check(&answer, "to read")?;
+        let message = BucketMessage::read(&answer, self.age_ms_max);
+        message.map(Some).ok_or_else(|| EngineError::failure("NATS has sent an invalid message"))
+    }
+
+    /// Publishes a message. With `after`, returns `false` unless that is the sequence of the
+    /// subject's last message (0 for none).
+    pub(crate) async fn publish(
+        &self,
+        subject: &str,
+        payload: Bytes,
+        mut headers: HeaderMap,
+        after: Option<u64>,
+    ) -> EngineResult<bool> {
+        if let Some(after) = after {
+            headers.insert("Nats-Expected-Last-Subject-Sequence", after.to_string());
+        }
+        let subject = subject.to_owned();
+        let answer = self
+            .jetstream
+            .send(&JetStreamRequest { subject, headers, payload, may_repeat: false })
+            .await?;
+        if after.is_some() && code_of(&answer).is_some_and(|code| WRONG_SEQUENCE.contains(&code)) {
+            return Ok(false);
+        }
+        check_answer(&answer, "to store", &[])?;
+        Ok(true)
+    }
+}
+
+async fn load_info(
+    jetstream: &JetStream,
+    subjects: &Subjects,
+    body: &Value,
+) -> EngineResult<(Value, Option<ServerClock>)> {
+    let start = Instant::now();
+    let found = jetstream.api(&format!("STREAM.INFO.{}", subjects.stream), body).await?;
+    let round_trip = start.elapsed();
+    let clock = time_ms(&found["ts"]).map(|server_ms| ServerClock {
+        server_ms,
+        at: start + round_trip / 2,
+        round_trip,
+    });
+    Ok((found, clock))
+}
+
+/// Returns the error of a reply, except for the codes in `allowed`.
+pub(crate) fn check_answer(answer: &Value, what: &str, allowed: &[u64]) -> EngineResult<()> {
+    match code_of(answer) {
+        Some(code) if !allowed.contains(&code) => {
+            let why = answer["error"]["description"].as_str().unwrap_or_default();
+            Err(EngineError::failure(format!("NATS refused {what}: {why} ({code})")))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Returns the error code of a reply.
+fn code_of(answer: &Value) -> Option<u64> {
+    let error = answer.get("error")?;
+    Some(error["err_code"].as_u64().unwrap_or_default())
+}
+
+/// Error codes of `JetStream`.
+pub(crate) const NO_MESSAGE: u64 = 10037;
+pub(crate) const NO_SEQUENCE: u64 = 10043;
+const NO_STREAM: u64 = 10059;
+const NAME_IN_USE: u64 = 10058;
+const WRONG_SEQUENCE: [u64; 2] = [10071, 10164];
+/// The largest integer that JavaScript clients can read.
+const LEFT_MS_MAX: u64 = (1 << 53) - 1;
+/// After this time a measurement is replaced even by a less exact one.
+const CLOCK_MAX_AGE: Duration = Duration::from_secs(60);

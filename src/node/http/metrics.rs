@@ -1,0 +1,55 @@
+//! Metrics in the text format of Prometheus.
+
+use std::fmt::Write;
+
+use crate::node::shards::worker::Worker;
+
+/// Returns all metrics.
+pub(crate) async fn text(worker: &Worker) -> String {
+    let mut totals = worker.with(|host| host.tally());
+    if let Some(shards) = &worker.shards {
+        let others = shards.call_others(|worker| worker.with(|host| host.tally())).await;
+        for other in others {
+            totals.add(other);
+        }
+    }
+    let stats = totals.stats;
+    let config = worker.config();
+    let engine = worker.engine.as_ref().map(|engine| &engine.status);
+    let rejected = worker.shared.turned_away() + stats.turned_away;
+    let all = [
+        ("sockets", "Open connections.", worker.shared.sockets() as u64),
+        ("sessions", "Open sessions.", stats.sessions),
+        ("entries", "Entries with a value.", totals.held),
+        ("gone_keys", "Removed keys whose version is still known.", totals.gone),
+        ("max_entries", "Capacity in entries.", u64::from(config.max_entries)),
+        ("max_weight_bytes", "Capacity in bytes.", config.max_weight),
+        ("epoch", "Number of the cluster's configuration.", config.epoch),
+        ("commands_total", "Commands that were answered.", stats.commands),
+        ("hits_total", "Reads that found an entry.", stats.hits),
+        ("misses_total", "Reads that found none.", stats.misses),
+        ("sessions_opened_total", "Sessions that were opened.", stats.opened),
+        ("turned_away_total", "Connections and sessions beyond the limit.", rejected),
+        ("wrong_logins_total", "Logins with a wrong token.", stats.wrong_logins),
+        ("pushes_total", "Invalidations that were queued.", stats.pushes),
+        ("pushes_skipped_total", "Invalidations dropped for slow clients.", stats.skipped),
+        ("engine_calls_total", "Calls to the engine.", engine.map_or(0, |it| it.calls.get())),
+        (
+            "engine_failures_total",
+            "Calls that have failed.",
+            engine.map_or(0, |it| it.failures.get()),
+        ),
+    ];
+    let mut text = String::new();
+    let has_engine = engine.is_some();
+    for (name, help, value) in
+        all.into_iter().filter(|(name, ..)| has_engine || !name.starts_with("engine_"))
+    {
+        let kind = if name.ends_with("_total") { "counter" } else { "gauge" };
+        // Writing to a string cannot fail.
+        let _ = writeln!(text, "# HELP tidecache_{name} {help}");
+        let _ = writeln!(text, "# TYPE tidecache_{name} {kind}");
+        let _ = writeln!(text, "tidecache_{name} {value}");
+    }
+    text
+}

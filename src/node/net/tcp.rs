@@ -1,0 +1,294 @@
+//! RESP over a byte stream.
+//!
+//! One task per connection, woken by its socket, by its notifier or by a timeout. Each poll sends
+//! waiting output, executes remaining input, sends pushes and reads again. All connections of a
+//! thread share one buffer for input and one for output. Only a client that does not read, or has
+//! sent half a command, uses memory of its own.
+//!
+//! Redis clients keep idle connections, so a client that has logged in may be silent forever;
+//! keep-alive finds dead peers. There are timeouts for the login, for the rest of a command, and
+//! for clients that do not read.
+
+use std::cell::RefCell;
+use std::future::{Future, poll_fn};
+use std::io;
+use std::net::IpAddr;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
+use tokio::time::{Instant, Sleep, sleep_until};
+
+use super::misdirected;
+use super::session::ClientSession;
+use crate::cluster::session::{SessionStatus, Trust};
+use crate::node::shards::worker::Worker;
+use crate::wire::Protocol;
+
+/// The time to log in.
+pub(crate) const HANDSHAKE: Duration = Duration::from_secs(5);
+/// The time for the rest of a command to arrive.
+pub(crate) const COMMAND: Duration = Duration::from_secs(60);
+/// The time after which a client that does not read is disconnected.
+pub(crate) const STUCK: Duration = Duration::from_secs(10);
+
+/// Serves a connection until it ends.
+pub(crate) async fn serve(
+    worker: Rc<Worker>,
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    from: IpAddr,
+) {
+    let Some(mut connection) = TcpConnection::new(&worker, stream, from) else { return };
+    // I/O errors end the connection; there is nobody to report them to.
+    let _ = poll_fn(|context| connection.poll(context)).await;
+    let _ = connection.stream.shutdown().await;
+}
+
+/// The state of one connection.
+struct TcpConnection<S> {
+    stream: S,
+    session: ClientSession,
+    unsent: Vec<u8>,
+    sent: usize,
+    /// When waiting output was last sent in part.
+    progressed_at: Instant,
+    opened: Instant,
+    /// Whether the client has closed its side.
+    is_closed: bool,
+    /// Whether the client speaks HTTP; `None` before its first bytes.
+    is_http: Option<bool>,
+    /// Since when half a command waits for its rest.
+    partial_since: Option<Instant>,
+    timer: Option<Pin<Box<Sleep>>>,
+}
+
+impl<S: AsyncRead + AsyncWrite + Unpin> TcpConnection<S> {
+    /// Opens a session without a login; `None` if there are too many.
+    fn new(worker: &Rc<Worker>, stream: S, from: IpAddr) -> Option<Self> {
+        let session = ClientSession::open(worker, from, Trust::Stranger, Protocol::Resp2)?;
+        let opened = Instant::now();
+        Some(Self {
+            stream,
+            session,
+            unsent: Vec::new(),
+            sent: 0,
+            progressed_at: opened,
+            opened,
+            is_closed: false,
+            is_http: None,
+            partial_since: None,
+            timer: None,
+        })
+    }
+
+    /// Does all that is possible without waiting; ready when the connection has ended.
+    fn poll(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        match self.step(context) {
+            Poll::Pending => self.poll_timeout(context),
+            ended @ Poll::Ready(_) => ended,
+        }
+    }
+
+    fn step(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.session.notifier.wait(context);
+        loop {
+            ready!(self.flush(context))?;
+            if self.session.status() == SessionStatus::Ended || self.is_http == Some(true) {
+                return Poll::Ready(Ok(()));
+            }
+            if self.session.status() == SessionStatus::More {
+                BUFFERS.with_borrow_mut(|buffers| self.answer(context, buffers, 0))?;
+                continue;
+            }
+            if self.session.notifier.take_pushes() {
+                self.session.pushes(&mut self.unsent);
+                // Earlier output did not pass through `unsent`, so the last progress may be long
+                // ago.
+                self.progressed_at = Instant::now();
+                continue;
+            }
+            let is_closed = self.is_closed
+                || self.session.worker.is_draining() && !self.session.has_partial_command();
+            if is_closed && !self.session.is_waiting() {
+                return Poll::Ready(Ok(()));
+            }
+            if self.is_closed || self.session.is_full() {
+                return Poll::Pending;
+            }
+            let has_read = BUFFERS.with_borrow_mut(|buffers| {
+                let mut input = ReadBuf::new(&mut buffers.input);
+                ready!(Pin::new(&mut self.stream).poll_read(context, &mut input))?;
+                let len = input.filled().len();
+                self.answer(context, buffers, len)?;
+                Poll::Ready(io::Result::Ok(len > 0))
+            });
+            // Commands that arrived before the end are still answered.
+            self.is_closed = !ready!(has_read)?;
+        }
+    }
+
+    /// Executes the first `len` bytes of the input and sends the replies, as far as possible.
+    fn answer(
+        &mut self,
+        context: &mut Context<'_>,
+        Buffers { input, output }: &mut Buffers,
+        len: usize,
+    ) -> io::Result<()> {
+        if self.is_http.is_none() {
+            let response = misdirected::response(&input[..len]);
+            self.is_http = Some(response.is_some());
+            if let Some(response) = response {
+                self.unsent = response;
+                return Ok(());
+            }
+        }
+        output.clear();
+        self.session.receive(&input[..len], output);
+        // An engine replies later; a waiting call also shows that a command was complete.
+        let has_taken = !output.is_empty() || self.session.is_waiting();
+        if has_taken || self.partial_since.is_none() {
+            self.partial_since = self.session.has_partial_command().then(Instant::now);
+        } else if !self.session.has_partial_command() {
+            self.partial_since = None;
+        }
+        let mut sent = 0;
+        while sent < output.len() {
+            match Pin::new(&mut self.stream).poll_write(context, &output[sent..]) {
+                Poll::Ready(written) => sent += progress(written?)?,
+                Poll::Pending => {
+                    self.unsent.extend_from_slice(&output[sent..]);
+                    self.progressed_at = Instant::now();
+                    break;
+                }
+            }
+        }
+        if output.capacity() > KEPT_BYTES_MAX {
+            *output = Vec::new();
+        }
+        Ok(())
+    }
+
+    /// Sends waiting output.
+    fn flush(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        while self.sent < self.unsent.len() {
+            let rest = &self.unsent[self.sent..];
+            let written = ready!(Pin::new(&mut self.stream).poll_write(context, rest))?;
+            self.sent += progress(written)?;
+            self.progressed_at = Instant::now();
+        }
+        if self.sent > 0 {
+            (self.unsent, self.sent) = (Vec::new(), 0);
+        }
+        Pin::new(&mut self.stream).poll_flush(context)
+    }
+
+    /// Ready when a timeout has passed.
+    fn poll_timeout(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let waits = [
+            (!self.unsent.is_empty()).then(|| self.progressed_at + STUCK),
+            self.partial_since.map(|since| since + COMMAND),
+            (!self.session.is_admitted()).then(|| self.opened + HANDSHAKE),
+        ];
+        let Some(until) = waits.into_iter().flatten().min() else {
+            self.timer = None;
+            return Poll::Pending;
+        };
+        let timer = self.timer.get_or_insert_with(|| Box::pin(sleep_until(until)));
+        if timer.deadline() != until {
+            timer.as_mut().reset(until);
+        }
+        timer.as_mut().poll(context).map(Ok)
+    }
+}
+
+/// The buffers that all connections of a thread share.
+struct Buffers {
+    input: Box<[u8]>,
+    output: Vec<u8>,
+}
+
+thread_local! {
+    static BUFFERS: RefCell<Buffers> =
+        RefCell::new(Buffers { input: vec![0; INPUT_BYTES].into(), output: Vec::new() });
+}
+
+fn progress(written: usize) -> io::Result<usize> {
+    if written == 0 { Err(io::ErrorKind::WriteZero.into()) } else { Ok(written) }
+}
+
+/// The size of the input buffer.
+const INPUT_BYTES: usize = 64 << 10;
+/// A larger output buffer is released after use.
+const KEPT_BYTES_MAX: usize = 256 << 10;
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt;
+    use tokio::io::{DuplexStream, duplex};
+    use tokio::task::LocalSet;
+
+    use super::*;
+    use crate::node::clock::wall_ms;
+    use crate::node::shards::shared::SharedState;
+    use crate::node::{CliAction, parse};
+
+    /// Runs a test with a connection whose socket buffers hold `room` bytes.
+    fn with_connection(
+        flags: &[&str],
+        room: usize,
+        work: impl AsyncFnOnce(&Worker, TcpConnection<DuplexStream>, DuplexStream),
+    ) {
+        let words = [&["--listen", "127.0.0.1:0"], flags].concat();
+        let Ok(CliAction::Serve(config)) = parse(words.into_iter().map(Into::into)) else {
+            panic!("the flags are right")
+        };
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        LocalSet::new().block_on(&runtime.expect("the system has a clock"), async {
+            let shared = SharedState::new(*config).expect("the system has random bytes");
+            let worker = Worker::new(shared, None);
+            let (client, server) = duplex(room);
+            let connection = TcpConnection::new(&worker, server, IpAddr::from([127, 0, 0, 1]));
+            work(&worker, connection.expect("there is capacity"), client).await;
+        });
+    }
+
+    /// Whether the connection is open after a poll.
+    fn is_open(connection: &mut TcpConnection<DuplexStream>) -> bool {
+        poll_fn(|context| connection.poll(context)).now_or_never().is_none()
+    }
+
+    #[test]
+    fn the_timeout_of_a_partial_command_starts_anew_with_each_command() {
+        let flags = ["--engine", "redis://127.0.0.1:1"];
+        with_connection(&flags, 1024, async |_, mut connection, mut client| {
+            let mut partial_since = Vec::new();
+            for part in ["SET a b\r\nSET a", " b\r\nSET a", " b\r\n"] {
+                client.write_all(part.as_bytes()).await.expect("the server reads");
+                assert!(is_open(&mut connection));
+                partial_since.push(connection.partial_since);
+            }
+            assert!(
+                partial_since[0] < partial_since[1],
+                "the timeout is that of the second command"
+            );
+            assert_eq!(partial_since[2], None);
+        });
+    }
+
+    #[test]
+    fn the_write_timeout_starts_when_a_push_is_sent() {
+        with_connection(&[], 1024, async |worker, mut connection, mut client| {
+            let greeting = b"HELLO 3\r\nTC.HELLO 1 1 PUSH\r\n";
+            client.write_all(greeting).await.expect("the server reads");
+            assert!(is_open(&mut connection));
+            // Fills the socket's buffer, while `unsent` is empty.
+            while connection.stream.write(b"x").now_or_never().is_some() {}
+            let pushed = Instant::now();
+            worker.with(|host| host.announce(wall_ms(), Some(b"k")));
+            assert!(is_open(&mut connection) && !connection.unsent.is_empty());
+            assert!(connection.progressed_at >= pushed);
+        });
+    }
+}

@@ -1,0 +1,194 @@
+//! RESP3 in binary `WebSocket` messages, each with any number of commands.
+//!
+//! While replies wait to be sent, nothing more is read: commands that a client sends ahead stay in
+//! the system's buffers.
+
+use std::future::{Future, poll_fn};
+use std::net::IpAddr;
+use std::pin::pin;
+use std::rc::Rc;
+use std::task::Poll;
+use std::time::Duration;
+
+use futures::{SinkExt, StreamExt};
+use hyper::upgrade::{OnUpgrade, Upgraded};
+use hyper_util::rt::TokioIo;
+use tokio::time::{Instant, sleep_until, timeout};
+use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
+use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
+use tokio_tungstenite::tungstenite::{Error, Message};
+
+use super::session::ClientSession;
+use super::tcp::{HANDSHAKE, STUCK};
+use crate::cluster::session::{SessionStatus, Trust};
+use crate::node::shards::worker::Worker;
+use crate::wire::Protocol;
+use crate::wire::limits::FRAME_BYTES_MAX;
+
+type WebSocket = WebSocketStream<TokioIo<Upgraded>>;
+
+/// Serves the connection of an HTTP upgrade until it ends.
+pub(crate) async fn serve(worker: Rc<Worker>, from: IpAddr, upgrade: OnUpgrade, trust: Trust) {
+    let Ok(Ok(upgraded)) = timeout(HANDSHAKE, upgrade).await else { return };
+    let config = WebSocketConfig::default()
+        .max_message_size(Some(FRAME_BYTES_MAX))
+        .max_frame_size(Some(FRAME_BYTES_MAX))
+        .write_buffer_size(0);
+    let io = TokioIo::new(upgraded);
+    let mut socket = WebSocketStream::from_raw_socket(io, Role::Server, Some(config)).await;
+    let code = match ClientSession::open(&worker, from, trust, Protocol::Resp3) {
+        None => CloseCode::Again,
+        Some(session) => run(session, &mut socket).await,
+    };
+    let frame = CloseFrame { code, reason: "".into() };
+    // A client that does not read does not answer the close frame either.
+    let _ = timeout(CLOSE_TIMEOUT, async {
+        if socket.close(Some(frame)).await.is_ok() {
+            while let Some(Ok(_)) = socket.next().await {}
+        } else {
+            // The peer has closed first; send the reply to that.
+            let _ = socket.flush().await;
+        }
+    })
+    .await;
+}
+
+/// What a connection waits for.
+enum SocketEvent {
+    Message(Message),
+    Pushes,
+    Timeout,
+    Drain,
+    Closed(CloseCode),
+}
+
+/// Serves a connection until it ends, and returns the reason.
+async fn run(mut session: ClientSession, socket: &mut WebSocket) -> CloseCode {
+    let opened = Instant::now();
+    let mut heartbeat = Heartbeat::since(opened);
+    let mut out = Vec::new();
+    loop {
+        let until = if session.is_admitted() { heartbeat.until() } else { opened + HANDSHAKE };
+        match next_event(&session, socket, until.max(Instant::now())).await {
+            SocketEvent::Message(Message::Binary(bytes)) => {
+                heartbeat = Heartbeat::since(Instant::now());
+                session.receive(&bytes, &mut out);
+            }
+            SocketEvent::Message(Message::Text(_)) => return CloseCode::Unsupported,
+            SocketEvent::Message(Message::Close(_)) => return CloseCode::Normal,
+            SocketEvent::Message(_) => {
+                heartbeat = Heartbeat::since(Instant::now());
+                continue;
+            }
+            SocketEvent::Pushes => session.pushes(&mut out),
+            SocketEvent::Timeout if !session.is_admitted() => return CloseCode::Policy,
+            SocketEvent::Timeout if heartbeat.is_expired(Instant::now()) => return CloseCode::Away,
+            SocketEvent::Timeout => {
+                heartbeat.pinged_at = Instant::now();
+                if !send(socket, Message::Ping(Vec::new().into())).await {
+                    return CloseCode::Away;
+                }
+                continue;
+            }
+            SocketEvent::Drain => return CloseCode::Away,
+            SocketEvent::Closed(code) => return code,
+        }
+        loop {
+            if !out.is_empty()
+                && !send(socket, Message::Binary(std::mem::take(&mut out).into())).await
+            {
+                return CloseCode::Policy;
+            }
+            match session.status() {
+                SessionStatus::Open => break,
+                SessionStatus::More => drop(session.receive(&[], &mut out)),
+                SessionStatus::Ended => return CloseCode::Normal,
+            }
+        }
+    }
+}
+
+/// When a peer was last heard, and when it was last pinged.
+struct Heartbeat {
+    received_at: Instant,
+    pinged_at: Instant,
+}
+
+impl Heartbeat {
+    fn since(received_at: Instant) -> Self {
+        Self { received_at, pinged_at: received_at }
+    }
+
+    /// Returns when to ping the peer, or to give it up.
+    fn until(&self) -> Instant {
+        (self.pinged_at + PING_INTERVAL).min(self.received_at + IDLE_TIMEOUT)
+    }
+
+    fn is_expired(&self, now: Instant) -> bool {
+        now >= self.received_at + IDLE_TIMEOUT
+    }
+}
+
+/// Waits for the next event.
+async fn next_event(
+    session: &ClientSession,
+    socket: &mut WebSocket,
+    until: Instant,
+) -> SocketEvent {
+    let mut late = pin!(sleep_until(until));
+    poll_fn(|context| {
+        if session.poll_output(context).is_ready() {
+            return Poll::Ready(SocketEvent::Pushes);
+        }
+        let message =
+            if session.is_full() { Poll::Pending } else { socket.poll_next_unpin(context) };
+        match message {
+            Poll::Ready(Some(Ok(message))) => return Poll::Ready(SocketEvent::Message(message)),
+            Poll::Ready(Some(Err(Error::Capacity(_)))) => {
+                return Poll::Ready(SocketEvent::Closed(CloseCode::Size));
+            }
+            Poll::Ready(Some(Err(_))) => {
+                return Poll::Ready(SocketEvent::Closed(CloseCode::Protocol));
+            }
+            Poll::Ready(None) => return Poll::Ready(SocketEvent::Closed(CloseCode::Normal)),
+            Poll::Pending => {}
+        }
+        if session.worker.is_draining() && !session.has_partial_command() && !session.is_waiting() {
+            return Poll::Ready(SocketEvent::Drain);
+        }
+        late.as_mut().poll(context).map(|()| SocketEvent::Timeout)
+    })
+    .await
+}
+
+/// Sends a message; returns whether the client has read it in time.
+async fn send(socket: &mut WebSocket, message: Message) -> bool {
+    matches!(timeout(STUCK, socket.send(message)).await, Ok(Ok(())))
+}
+
+/// A silent peer is pinged at this interval.
+const PING_INTERVAL: Duration = Duration::from_secs(20);
+/// A peer that is silent for this long is disconnected.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+/// The time for the closing handshake.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_silent_peer_is_pinged_twice_and_disconnected_after_a_minute() {
+        let opened = Instant::now();
+        let mut heartbeat = Heartbeat::since(opened);
+        let mut pinged = Vec::new();
+        while !heartbeat.is_expired(heartbeat.until()) {
+            heartbeat.pinged_at = heartbeat.until();
+            pinged.push((heartbeat.pinged_at - opened).as_secs());
+        }
+        assert_eq!((pinged, heartbeat.until() - opened), (vec![20, 40], IDLE_TIMEOUT));
+        let heard = opened + Duration::from_secs(50);
+        assert_eq!(Heartbeat::since(heard).until(), heard + PING_INTERVAL);
+    }
+}

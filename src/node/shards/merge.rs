@@ -1,0 +1,283 @@
+//! Merges replies of several shards into one stream, in the order of the commands.
+//!
+//! A shard stops when its replies fill its part of a frame, and returns the remaining commands.
+//! They are sent again when the earlier replies are on their way to the client. So a connection
+//! holds at most two frames of replies, and one more reply from each shard.
+
+use super::peers::{ShardRequest, ShardResponse, ShardResponses, Shards, ThreadMessage};
+use super::split::{CommandSplitter, MergeRule, PendingReply, ReplySource};
+use super::worker::Worker;
+use crate::cluster::session::{
+    Collector, HostTotals, OpenTransaction, RemoteSession, Replies, Session, SessionStatus,
+};
+use crate::node::clock::wall_ms;
+use crate::wire::limits::{FRAME_BYTES_MAX, VALUE_BYTES_MAX, VALUES_BYTES_MAX};
+use crate::wire::{Encoder, Protocol};
+
+/// The replies to one batch of commands.
+pub(crate) struct ReplyMerger {
+    /// Replies of the session itself, and how many of their bytes are written.
+    own: Vec<u8>,
+    own_written: usize,
+    pending: Vec<PendingReply>,
+    /// How many of the pending replies are written.
+    written: usize,
+    shards: Vec<ShardReplies>,
+}
+
+/// Replies of one shard.
+#[derive(Default)]
+struct ShardReplies {
+    replies: Replies,
+    /// Commands that are still to be sent, and their session.
+    rest: Option<(RemoteSession, Vec<u8>)>,
+}
+
+impl ReplyMerger {
+    /// Executes `input` and sends commands for other shards to their threads. If there are any, all
+    /// replies are in the merger, else in `out`.
+    pub(crate) fn receive(
+        (worker, shards): (&Worker, &Shards<Worker>),
+        (session, transaction): (&mut Session, &mut OpenTransaction),
+        responses: &ShardResponses,
+        input: &mut &[u8],
+        out: &mut Vec<u8>,
+    ) -> (SessionStatus, Option<Box<Self>>) {
+        let (mut splitter, start) = (CommandSplitter::of(shards, session.id()), out.len());
+        let status = worker.with(|host| {
+            let mut collector = Collector { transaction, inner: &mut splitter };
+            session.receive_apart(host, wall_ms(), input, out, &mut collector)
+        });
+        (status, Self::begin(splitter, responses, out, start))
+    }
+
+    /// Moves the session's own replies out of `out`, from `start` on, and sends the commands for
+    /// other shards; `None` if there are none.
+    fn begin(
+        splitter: CommandSplitter<'_>,
+        responses: &ShardResponses,
+        out: &mut Vec<u8>,
+        start: usize,
+    ) -> Option<Box<Self>> {
+        let CommandSplitter { shards: to, first, mut pending, requests, own, .. } = splitter;
+        if pending.is_empty() {
+            return None;
+        }
+        for reply in &mut pending {
+            reply.at -= start;
+        }
+        let mut shards: Vec<ShardReplies> = Vec::with_capacity(requests.len());
+        shards.extend(requests.into_iter().map(|commands| ShardReplies {
+            replies: Replies::default(),
+            rest: (!commands.is_empty()).then_some((first, commands)),
+        }));
+        shards[to.place.at].replies = own;
+        let own = out[start..].to_vec();
+        out.truncate(start);
+        let mut merger = Self { own, own_written: 0, pending, written: 0, shards };
+        merger.send_requests(to, responses);
+        Some(Box::new(merger))
+    }
+
+    /// Sends the remaining commands of each shard whose replies are all written.
+    fn send_requests(&mut self, to: &Shards<Worker>, responses: &ShardResponses) {
+        for (at, shard) in self.shards.iter_mut().enumerate() {
+            if shard.replies.is_empty()
+                && let Some((remote, commands)) = shard.rest.take()
+            {
+                responses.missing.set(responses.missing.get() + 1);
+                to.send(
+                    at,
+                    ThreadMessage::Request(ShardRequest { origin: to.place.at, remote, commands }),
+                );
+            }
+        }
+    }
+
+    /// Appends complete replies, up to a frame, or sends the remaining commands. Returns whether
+    /// all replies are written. Must not be called while responses are missing.
+    pub(crate) fn resume(
+        &mut self,
+        worker: &Worker,
+        responses: &ShardResponses,
+        out: &mut Vec<u8>,
+    ) -> bool {
+        for ShardResponse { shard: at, remote, replies, rest } in
+            responses.received.borrow_mut().drain(..)
+        {
+            let shard = &mut self.shards[at];
+            shard.replies.append(replies);
+            shard.rest = (!rest.is_empty()).then_some((remote, rest));
+        }
+        let start = out.len();
+        while let Some(reply) = self.pending.get(self.written) {
+            let is_full = out.len() - start > FRAME_BYTES_MAX;
+            if is_full || !reply.source.is_ready(&self.shards) {
+                break;
+            }
+            out.extend_from_slice(&self.own[self.own_written..reply.at]);
+            self.own_written = reply.at;
+            reply.write(worker, &mut self.shards, out);
+            self.written += 1;
+        }
+        if self.written == self.pending.len() {
+            out.extend_from_slice(&self.own[self.own_written..]);
+            return true;
+        }
+        if out.len() == start
+            && let Some(shards) = &worker.shards
+        {
+            self.send_requests(shards, responses);
+        }
+        false
+    }
+}
+
+impl ReplySource {
+    fn is_ready(&self, shards: &[ShardReplies]) -> bool {
+        match self {
+            Self::Shard(at) => !shards[usize::from(*at)].replies.is_empty(),
+            Self::Joined(joined) => {
+                let mut needed = (0..).zip(shards).filter(|(at, _)| joined.0 >> at & 1 == 1);
+                needed.all(|(_, shard)| !shard.replies.is_empty())
+            }
+        }
+    }
+}
+
+impl PendingReply {
+    fn write(&self, worker: &Worker, shards: &mut [ShardReplies], out: &mut Vec<u8>) {
+        let (sources, rule) = match &self.source {
+            ReplySource::Shard(at) => {
+                return out.extend_from_slice(shards[usize::from(*at)].replies.take());
+            }
+            ReplySource::Joined(joined) => &**joined,
+        };
+        let mut replies: Vec<&[u8]> = vec![&[]; shards.len()];
+        for (at, shard) in shards.iter_mut().enumerate().filter(|(at, _)| sources >> at & 1 == 1) {
+            replies[at] = shard.replies.take();
+        }
+        let present = || replies.iter().filter(|reply| !reply.is_empty());
+        if let Some(error) = present().find(|reply| matches!(reply[0], b'-' | b'!')) {
+            return out.extend_from_slice(error);
+        }
+        let encoder = &mut Encoder::new(out, self.protocol);
+        match rule {
+            MergeRule::Count => encoder.integer(present().map(|reply| number(reply)).sum()),
+            MergeRule::Done => encoder.ok(),
+            MergeRule::Clear => {
+                // A newer version is an array; the other replies are OK.
+                let newest = present().filter(|reply| reply[0] == b'*').max();
+                out.extend_from_slice(newest.copied().unwrap_or(b"+OK\r\n"));
+            }
+            MergeRule::Values(routes) => {
+                values(&mut replies, routes, self.protocol, out);
+            }
+            MergeRule::Keys => {
+                encoder.array(present().map(|reply| number(reply)).sum::<i64>() as usize);
+                for mut keys in present().copied() {
+                    first_line(&mut keys);
+                    out.extend_from_slice(keys);
+                }
+            }
+            MergeRule::Info(sections) => {
+                let mut totals = HostTotals::default();
+                present().for_each(|reply| totals.add(HostTotals::from_bytes(text(reply))));
+                worker.with(|host| host.info(wall_ms(), &totals, *sections, encoder));
+            }
+            MergeRule::Names => {
+                let lists: Vec<&[u8]> = present().map(|reply| text(reply)).collect();
+                let all = lists.concat();
+                let room = all.len().min(VALUE_BYTES_MAX);
+                let end = all[..room].iter().rposition(|&byte| byte == b'\n');
+                encoder.verbatim(*b"txt", &all[..end.map_or(0, |end| end + 1)]);
+            }
+        }
+    }
+}
+
+/// Writes an array of values in the order of their keys. `routes` holds each key's shard.
+fn values(replies: &mut [&[u8]], routes: &[u8], protocol: Protocol, out: &mut Vec<u8>) {
+    for reply in replies.iter_mut().filter(|reply| !reply.is_empty()) {
+        first_line(reply);
+    }
+    let each = routes.iter().map(|&at| value(&mut replies[usize::from(at)]));
+    let values: Vec<&[u8]> = each.collect();
+    let length: usize = values.iter().map(|value| text(value).len() + VALUE_HEADER_BYTES).sum();
+    if length > VALUES_BYTES_MAX {
+        return Encoder::new(out, protocol).error(TOO_LONG);
+    }
+    Encoder::new(out, protocol).array(values.len());
+    for value in values {
+        out.extend_from_slice(value);
+    }
+}
+
+/// Splits off the next element of an array.
+fn value<'a>(rest: &mut &'a [u8]) -> &'a [u8] {
+    let whole = *rest;
+    let line = first_line(rest);
+    let length = if line.starts_with(b"$-") || line.starts_with(b"_") {
+        line.len()
+    } else {
+        line.len() + number(line) as usize + 2
+    };
+    let (value, behind) = whole.split_at(length);
+    *rest = behind;
+    value
+}
+
+/// Splits off the first line with its line break.
+fn first_line<'a>(rest: &mut &'a [u8]) -> &'a [u8] {
+    let end = rest.iter().position(|&byte| byte == b'\n').map_or(rest.len(), |end| end + 1);
+    let (line, behind) = rest.split_at(end);
+    *rest = behind;
+    line
+}
+
+/// Returns the number in the first line of a reply.
+fn number(reply: &[u8]) -> i64 {
+    let digits = reply[1..].iter().take_while(|byte| byte.is_ascii_digit());
+    digits.fold(0, |number, digit| 10 * number + i64::from(digit - b'0'))
+}
+
+/// Returns the content of a string reply.
+fn text(reply: &[u8]) -> &[u8] {
+    let mut rest = reply;
+    first_line(&mut rest);
+    &rest[..rest.len().saturating_sub(2)]
+}
+
+/// The overhead that a session counts for each value.
+const VALUE_HEADER_BYTES: usize = 16;
+
+const TOO_LONG: &[u8] = b"ERR the values are longer than a reply may be, get fewer of them";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn joined(shards: [&[u8]; 3], routes: &[u8]) -> Vec<u8> {
+        let (mut shards, mut out) = (shards, Vec::new());
+        values(&mut shards, routes, Protocol::Resp2, &mut out);
+        out
+    }
+
+    #[test]
+    fn values_are_in_the_order_of_their_keys() {
+        let (first, third) = (b"*2\r\n$4\r\na\r\nb\r\n$-1\r\n", b"*2\r\n$0\r\n\r\n$1\r\nc\r\n");
+        let merged = joined([first, b"", third], &[2, 0, 0, 2]);
+        assert_eq!(merged, b"*4\r\n$0\r\n\r\n$4\r\na\r\nb\r\n$-1\r\n$1\r\nc\r\n");
+    }
+
+    #[test]
+    fn values_that_are_too_long_together_are_refused() {
+        let mut long = Vec::new();
+        let mut encoder = Encoder::new(&mut long, Protocol::Resp2);
+        encoder.array(1);
+        encoder.bulk(&vec![0; VALUES_BYTES_MAX / 2 - VALUE_HEADER_BYTES]);
+        assert_eq!(joined([&long, b"", &long], &[0, 2]).len(), 2 * long.len() - 4);
+        let short = b"*1\r\n$-1\r\n";
+        assert!(joined([&long, short, &long], &[0, 1, 2]).starts_with(b"-ERR the values are"));
+    }
+}

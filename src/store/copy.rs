@@ -1,0 +1,36 @@
+//! Copies of a cache.
+
+use alloc::vec::Vec;
+
+use super::alarm::Alarm;
+use super::cache::Cache;
+
+/// The copy has all entries, with their deadlines and the order in which they would be evicted, the
+/// options and the counters. It has no listener: who counts or frees what leaves would do so twice.
+/// O(n).
+///
+/// ```
+/// let mut cache = tidecache::Cache::with_capacity(10);
+/// cache.insert("a", 1);
+/// let before = cache.clone();
+/// cache.insert("a", 2);
+/// assert_eq!((before.peek("a"), cache.peek("a")), (Some(&1), Some(&2)));
+/// ```
+impl<K: Clone, V: Clone, C: Clone, S: Clone> Clone for Cache<K, V, C, S> {
+    fn clone(&self) -> Self {
+        Self {
+            slots: self.slots.clone(),
+            pairs: self.pairs.clone(),
+            clock: self.clock.clone(),
+            pass: self.pass,
+            alarm: Alarm::new(),
+            stamp: self.stamp,
+            uses: self.uses.clone(),
+            default_ttl: self.default_ttl,
+            sliding: self.sliding.clone(),
+            weigher: self.weigher.clone(),
+            listener: None,
+            left: Vec::new(),
+        }
+    }
+}

@@ -1,0 +1,48 @@
+//! The way back from many entries to few.
+
+use alloc::vec::Vec;
+
+use crate::index::{FREE, Moment};
+use crate::policy::{NewEntry, Policies, Share};
+
+use super::super::SWEEP_SLOTS;
+use super::super::expiry::Expiry;
+use super::Slots;
+
+impl<T: Moment, P: Policies> Slots<T, P> {
+    /// Whether there are so many free slots that it is worth it to move the others. O(1).
+    pub fn is_sparse(&self) -> bool {
+        let extent = self.slab.extent();
+        extent > 2 * SWEEP_SLOTS && self.slab.len() < extent / 16
+    }
+
+    /// Moves the entries to the first slots, gives the memory of the others back and returns which
+    /// slots they had. O(n).
+    ///
+    /// They keep their order for policies that keep stamps. Other policies begin anew, as if the
+    /// entries had come in the order of `age`.
+    pub fn compact<A: Ord>(&mut self, age: impl Fn(u32) -> A) -> Vec<u32> {
+        let old = core::mem::take(&mut self.slab);
+        let held = (0..old.extent()).filter(|&slot| old.mark(slot) != FREE);
+        let mut order: Vec<u32> = held.collect();
+        if self.policy.get::<T>().keeps_stamps() {
+            order.sort_unstable_by_key(|&slot| old.mark(slot));
+        } else {
+            order.sort_by_key(|&slot| age(slot));
+        }
+        let (kind, room) = self.made_from;
+        self.policy = P::new(kind, Share { entries: self.capacity.entries, ..room });
+        self.expiry = Expiry::new();
+        for (stamp, &from) in (0..).zip(&order) {
+            let (hash, weight, deadline) = (old.hash(from), old.weight(from), old.deadline(from));
+            // All fit, so none is refused.
+            self.policy.get_mut().admit(&self.slab, NewEntry { hash, weight, stamp });
+            let slot = self.slab.claim(stamp, deadline);
+            self.slab.set_hash(slot, hash);
+            self.slab.set_weight(slot, weight);
+            self.policy.get_mut().on_claim(&mut self.slab, slot, stamp);
+            self.expiry.note(deadline);
+        }
+        order
+    }
+}

@@ -1,0 +1,271 @@
+//! The calls that concern all entries.
+
+use alloc::vec::{self, Vec};
+use core::hash::{BuildHasher, Hash};
+use core::time::Duration;
+
+use crate::store::{ConfigError, RemovalReason, Stats};
+use crate::time::Instant;
+
+use super::cache::Cache;
+use super::inner::{Inner, print};
+use super::passing::{Left, Newcomer};
+use super::primitives::atomic::Ordering::Relaxed;
+use super::set::Counts;
+use super::slot::Slot;
+use super::table::Walk;
+
+impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
+    /// Keeps the entries for which `keep` returns true. It runs while a few entries are locked, and
+    /// must not use the cache. O(n).
+    pub fn retain(&self, mut keep: impl FnMut(&K, &V) -> bool) {
+        self.0.loads.void_all();
+        self.0.sift(RemovalReason::Deleted, |key, value| !keep(key, value));
+    }
+
+    /// Removes all entries. O(n).
+    pub fn clear(&self) {
+        self.0.loads.void_all();
+        self.0.sift(RemovalReason::Cleared, |_, _| true);
+    }
+
+    /// Frees the memory of all dead entries. Inserts do so step by step; a cache that nobody uses
+    /// needs this call for it. O(1) until a deadline has come, then O(n).
+    ///
+    /// Returns for how long there will be nothing to free, [`Duration::MAX`] if nothing can die.
+    pub fn sweep(&self) -> Duration {
+        let inner = &*self.0;
+        let cutoff = inner.cutoff(inner.time.now());
+        if inner.sweeper.earliest() <= cutoff {
+            let pass = inner.sweeper.begin_pass();
+            let earliest = inner.sift(RemovalReason::Deleted, |_, _| false);
+            if let Some(pass) = pass {
+                pass.end(earliest);
+            }
+        }
+        match inner.sweeper.earliest() {
+            Instant::NEVER => Duration::MAX,
+            earliest => earliest.saturating_since(cutoff),
+        }
+    }
+
+    /// Holds `value` for `key` with tags, by which [`Cache::invalidate_tag`] finds it; otherwise as
+    /// [`Cache::insert_with_ttl`]. The entry loses the tags of an older value.
+    ///
+    /// ```
+    /// use std::time::Duration;
+    ///
+    /// let cache = tidecache::sync::Cache::new(100);
+    /// cache.insert_tagged("/users/1", "Ada", Duration::from_secs(60), &["users"]);
+    /// assert_eq!(cache.invalidate_tag("users"), 1);
+    /// assert_eq!(cache.get("/users/1"), None);
+    /// ```
+    pub fn insert_tagged(&self, key: K, value: V, ttl: Duration, tags: &[&str]) -> bool {
+        let (hash, is_tagged) = (self.0.hash(&key), !tags.is_empty());
+        let newcomer = Newcomer { hash, key, value, ttl, is_tagged, is_valid: None };
+        self.put_tagged(newcomer, tags, None)
+    }
+
+    /// Holds a newcomer with tags; not if it comes from a load that began at `turn` and one of them
+    /// was invalidated since.
+    pub(super) fn put_tagged(
+        &self,
+        newcomer: Newcomer<'_, K, V>,
+        tags: &[&str],
+        turn: Option<u64>,
+    ) -> bool {
+        let (inner, hash) = (&*self.0, newcomer.hash);
+        let mut left = Left::new();
+        let mut index = inner.tags.lock();
+        if turn.is_some_and(|turn| !index.is_newer(turn, tags)) {
+            return false;
+        }
+        index.prune(|hash| inner.has_tagged(hash));
+        let held = inner.put(newcomer, &mut left);
+        if held {
+            index.set(hash, tags, || inner.count_tagged(hash) > 1);
+        }
+        drop(index);
+        inner.tell(left);
+        held
+    }
+
+    /// Removes the entries that have this tag, and returns how many there were. O(their number).
+    pub fn invalidate_tag(&self, tag: &str) -> usize {
+        let inner = &*self.0;
+        let mut left = Left::new();
+        let mut index = inner.tags.lock();
+        let hashes = inner.tags.invalidate(&mut index, tag);
+        let removed = hashes.iter().map(|&hash| inner.remove_tagged(hash, &mut left)).sum();
+        drop(index);
+        inner.tell(left);
+        removed
+    }
+
+    /// Returns the living entries in no particular order, cloned a few at a time: what is inserted
+    /// or removed meanwhile may be among them or not, all others are, once. No use, no count. The
+    /// cache's index does not grow while an iterator lives: drop it before you insert very many.
+    pub fn iter(&self) -> Iter<'_, K, V, S>
+    where
+        K: Clone,
+    {
+        Iter { inner: &self.0, walk: self.0.table.walk(), batch: Vec::new().into_iter() }
+    }
+
+    /// Changes how many entries may be held; others leave until that fits.
+    ///
+    /// # Errors
+    ///
+    /// [`ConfigError::MaxEntries`] for zero.
+    pub fn resize(&self, max_entries: usize) -> Result<(), ConfigError> {
+        if max_entries == 0 {
+            return Err(ConfigError::MaxEntries(0));
+        }
+        self.0.limits.set_entries_max(max_entries);
+        self.0.shrink();
+        Ok(())
+    }
+
+    /// Changes how much weight may be held; entries leave until that fits.
+    ///
+    /// # Errors
+    ///
+    /// [`ConfigError::MaxWeight`] for zero, [`ConfigError::NoWeigher`] in a cache without one.
+    pub fn resize_weight(&self, max_weight: u64) -> Result<(), ConfigError> {
+        if max_weight == 0 {
+            return Err(ConfigError::MaxWeight);
+        }
+        if self.0.weigher.is_none() {
+            return Err(ConfigError::NoWeigher);
+        }
+        self.0.limits.set_weight_max(max_weight);
+        self.0.shrink();
+        Ok(())
+    }
+}
+
+impl<K, V, S> Cache<K, V, S> {
+    /// Returns the counters. O(n), though only one look for a dozen entries.
+    pub fn stats(&self) -> Stats {
+        let expirations = self.0.expirations.load(Relaxed);
+        let mut stats = Stats { expirations, ..Stats::default() };
+        self.0.table.each(|set| {
+            stats.hits += set.counts().hits;
+            stats.misses += set.counts().misses;
+            stats.evictions += set.counts().evictions;
+        });
+        stats
+    }
+
+    /// Sets the counters back to zero. O(n), as [`Cache::stats`].
+    pub fn reset_stats(&self) {
+        self.0.expirations.store(0, Relaxed);
+        self.0.table.each(|set| *set.counts() = Counts::default());
+    }
+
+    /// Returns how many bytes of memory the cache takes; what keys and values point to is theirs.
+    /// O(n), as [`Cache::stats`].
+    pub fn bytes(&self) -> usize {
+        let mut bytes = self.0.table.bytes();
+        self.0.table.each(|set| bytes += set.bytes());
+        bytes
+    }
+}
+
+impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
+    /// Removes what is dead, and what `is_gone` says, for `reason`. Returns a moment not later than
+    /// the first deadline of those that stay.
+    fn sift(&self, reason: RemovalReason, mut is_gone: impl FnMut(&K, &V) -> bool) -> Instant {
+        let (cutoff, mut earliest) = (self.cutoff(self.time.now()), Instant::NEVER);
+        let mut walk = self.table.walk();
+        while let Some(mut set) = walk.next(&|key| self.hash(key)) {
+            let mut left = Left::new();
+            self.sift_set(&mut set, &mut left, |slot| {
+                if slot.deadline() <= cutoff {
+                    return Some(RemovalReason::Expired);
+                }
+                is_gone(&slot.key, &slot.value).then_some(reason)
+            });
+            earliest = earliest.min(set.earliest);
+            drop(set);
+            self.tell(left);
+        }
+        earliest
+    }
+
+    /// Evicts until what is held fits.
+    fn shrink(&self) {
+        let mut next = 0;
+        while self.limits.is_exceeded() {
+            let mut left = Left::new();
+            next = self.evict_from(next, &mut left);
+            self.tell(left);
+        }
+    }
+
+    /// Whether there is an entry with tags whose key has this `hash`.
+    fn has_tagged(&self, hash: u64) -> bool {
+        let set = self.lock(hash);
+        set.find_by(print(hash), |slot| self.is_tagged(slot, hash)).is_some()
+    }
+
+    fn is_tagged(&self, slot: &Slot<K, V>, hash: u64) -> bool {
+        slot.is_tagged() && self.hash(&slot.key) == hash
+    }
+
+    fn count_tagged(&self, hash: u64) -> usize {
+        self.lock(hash).slots().filter(|slot| self.is_tagged(slot, hash)).count()
+    }
+
+    /// Removes the entries with tags whose keys have this `hash`; returns how many lived.
+    fn remove_tagged(&self, hash: u64, left: &mut Left<K, V>) -> usize {
+        let (mut set, mut removed) = (self.lock(hash), 0);
+        self.loads.void(hash);
+        while let Some(way) = set.find_by(print(hash), |slot| self.is_tagged(slot, hash)) {
+            removed +=
+                usize::from(self.release_for(&mut set, way, RemovalReason::Invalidated, left));
+        }
+        removed
+    }
+}
+
+/// The living entries of a [`Cache`], cloned.
+pub struct Iter<'a, K, V, S> {
+    inner: &'a Inner<K, V, S>,
+    walk: Walk<'a, K, V>,
+    batch: vec::IntoIter<(K, V)>,
+}
+
+impl<K: Hash + Eq + Clone, V: Clone, S: BuildHasher> Iterator for Iter<'_, K, V, S> {
+    type Item = (K, V);
+
+    fn next(&mut self) -> Option<(K, V)> {
+        loop {
+            if let Some(pair) = self.batch.next() {
+                return Some(pair);
+            }
+            let set = self.walk.next(&|key| self.inner.hash(key))?;
+            let now = self.inner.time.now();
+            let living = set.slots().filter(|slot| slot.deadline() > now);
+            self.batch = living
+                .map(|slot| (slot.key.clone(), slot.value.clone()))
+                .collect::<Vec<_>>()
+                .into_iter();
+        }
+    }
+}
+
+impl<K, V, S> core::fmt::Debug for Iter<'_, K, V, S> {
+    fn fmt(&self, out: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        out.debug_struct("Iter").finish_non_exhaustive()
+    }
+}
+
+impl<'a, K: Hash + Eq + Clone, V: Clone, S: BuildHasher> IntoIterator for &'a Cache<K, V, S> {
+    type Item = (K, V);
+    type IntoIter = Iter<'a, K, V, S>;
+
+    fn into_iter(self) -> Iter<'a, K, V, S> {
+        self.iter()
+    }
+}

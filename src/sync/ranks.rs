@@ -1,0 +1,377 @@
+//! Who leaves a set: the entry whose keeping brings the fewest hits for its room.
+//!
+//! Each entry has a *mark* of one byte. The high half is its class: how often it was used, and how
+//! long the last gap between two uses was. The low half is its age since the last use, in 16 steps
+//! that grow wider. The time of a set is the number of its misses, so a hit changes no age.
+//!
+//! One miss in 16 is sampled. For each mark, [`Ranks`] counts how many entries and ghosts had it,
+//! and how many of these were used next. The quotient is the chance of a use. Now and then
+//! [`Ranks::learn`] turns the chances into ranks: the most hits per unit of time that keeping such
+//! an entry can bring. A ghost is the hash of an evicted key with its last mark.
+
+use core::ops::RangeInclusive;
+use core::sync::atomic::Ordering::Relaxed;
+use core::sync::atomic::{AtomicBool, AtomicU8, AtomicU16, AtomicU32};
+
+use super::bytes::WAYS;
+
+/// Entries that a set holds on average when the cache is full.
+pub(super) const FAIR: usize = 14;
+/// Evicted keys that a set remembers: a multiple of eight, which processors compare at once.
+const GHOSTS: usize = 24;
+
+/// Steps of age, and the first age of each in misses of the set.
+const AGES: usize = 16;
+const FIRST_AGE: [u16; AGES + 1] = [0, 1, 2, 3, 4, 6, 8, 12, 16, 24, 32, 48, 64, 96, 128, 192, 256];
+/// Classes: 4 counts of uses (0 to 3 and more) with 4 lengths of the last gap each.
+const CLASSES: usize = 16;
+const MARKS: usize = CLASSES * AGES;
+/// The steps of age at which the next longer gap begins.
+const GAPS: [u8; 3] = [4, 7, 10];
+/// From this step of age on, a use counts half of the uses before it.
+const LONG_AGO: u8 = 11;
+
+/// Without other evidence, an entry that was never used again has this chance of a use while the
+/// set misses `FAIR` times. Others have a chance of one and more.
+const FIRST_CHANCE: f32 = 0.05;
+/// The evidence that the chances begin with weighs as much as this many uses.
+const PRIOR: f32 = 2.0;
+/// Of what was counted, this part remains after each epoch.
+const FADE: f32 = 0.95;
+/// Misses in the first epoch, and the least and most that the length grows to.
+const FIRST_EPOCH: u32 = 32;
+const EPOCH: RangeInclusive<u32> = 8_192..=1 << 20;
+/// All misses are sampled until there were this many and one for each entry, then one in 16.
+const WARM: u32 = 20_000;
+/// Below this rank an entry is worth so little that the next set need not be asked.
+const LOW: u16 = 120 << 8;
+
+/// The marks of a set's entries.
+#[derive(Debug, Clone, Copy)]
+#[repr(C)]
+pub(super) struct Marks {
+    by_way: [u8; WAYS],
+    /// Hits since the last miss, and the mark that the last one found.
+    hits: u8,
+    hit_mark: u8,
+    /// The place that was filled last.
+    newest: u8,
+    /// Counts misses.
+    clock: u8,
+}
+
+/// The keys that were evicted last, by 16 bits of their hashes, with their last marks.
+#[derive(Debug, Clone, Copy)]
+#[repr(C)]
+pub(super) struct Ghosts {
+    prints: [u16; GHOSTS],
+    marks: [u8; GHOSTS],
+    next: u8,
+}
+
+/// An entry that may be evicted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Victim {
+    pub(super) way: usize,
+    /// In the high byte the rank, in the next four bits what decides between equal ranks.
+    rank: u16,
+}
+
+impl Victim {
+    /// Returns an entry that goes before all that have a rank.
+    #[inline]
+    pub(super) const fn first(way: usize) -> Self {
+        Self { way, rank: 0 }
+    }
+
+    /// Whether an entry of another set may be worth clearly less.
+    #[inline]
+    pub(super) const fn is_worthy(self) -> bool {
+        self.rank >= LOW
+    }
+
+    /// Whether this entry goes rather than `other`.
+    #[inline]
+    pub(super) const fn is_below(self, other: Self) -> bool {
+        self.rank < other.rank
+    }
+}
+
+/// The mark of an empty place: a class that no entry has, at the age where marks stay. Its rank is
+/// above all others.
+const EMPTY: u8 = 0x3f;
+
+/// The mark after a use, by the one before.
+static USED: [u8; MARKS] = {
+    let mut used = [0; MARKS];
+    let mut mark = 0;
+    while mark < MARKS {
+        let (class, age) = (mark as u8 >> 4, mark as u8 & 15);
+        let count = (class >> 2 >> (age >= LONG_AGO) as u8) + 1;
+        let gap = (age >= GAPS[0]) as u8 + (age >= GAPS[1]) as u8 + (age >= GAPS[2]) as u8;
+        used[mark] = if count > 3 { 3 } else { count } << 6 | gap << 4;
+        mark += 1;
+    }
+    used
+};
+
+impl Marks {
+    /// Notes a use of the entry at `way`.
+    #[inline]
+    pub(super) fn hit(&mut self, way: usize) {
+        self.hit_mark = self.by_way[way];
+        self.hits = self.hits.saturating_add(1);
+        self.by_way[way] = USED[usize::from(self.hit_mark)];
+    }
+
+    /// Returns the mark of the entry at `way`.
+    #[inline]
+    pub(super) const fn of(&self, way: usize) -> u8 {
+        self.by_way[way]
+    }
+
+    /// Notes that the place `way` is empty.
+    #[inline]
+    pub(super) fn leave(&mut self, way: usize) {
+        self.by_way[way] = EMPTY;
+    }
+
+    /// Notes that an entry with `mark` came to `way`.
+    #[inline]
+    pub(super) fn enter(&mut self, way: usize, mark: u8) {
+        self.by_way[way] = mark;
+        self.newest = way as u8;
+    }
+
+    /// Returns the entry with the lowest rank; `None` if there is none.
+    #[inline]
+    pub(super) fn victim(&self, ranks: &Ranks) -> Option<Victim> {
+        let rank = |way: usize| ranks.by_mark[usize::from(self.by_way[way])].load(Relaxed);
+        // Rounds of a tournament: a processor does the comparisons of one round at once.
+        let mut least: [u16; WAYS] = core::array::from_fn(|way| rank(way) | way as u16);
+        let mut places = WAYS / 2;
+        while places > 0 {
+            for way in 0..places {
+                least[way] = least[way].min(least[way + places]);
+            }
+            places /= 2;
+        }
+        let newest = usize::from(self.newest) % WAYS;
+        let bonus = if self.by_way[newest] == EMPTY { 0 } else { ranks.bonus.load(Relaxed) };
+        let least = least[0].min(rank(newest).saturating_sub(bonus) | newest as u16);
+        (least != u16::MAX).then_some(Victim { way: usize::from(least) % WAYS, rank: least & !15 })
+    }
+}
+
+impl Default for Marks {
+    fn default() -> Self {
+        Self { by_way: [EMPTY; WAYS], hits: 0, hit_mark: 0, newest: 0, clock: 0 }
+    }
+}
+
+impl Default for Ghosts {
+    fn default() -> Self {
+        Self { prints: [0; GHOSTS], marks: [0; GHOSTS], next: 0 }
+    }
+}
+
+impl Ghosts {
+    /// Notes that the key with this `print` is new in a set of such `marks`; returns the mark that
+    /// its entry begins with.
+    #[inline]
+    pub(super) fn welcome(&mut self, print: u16, marks: &mut Marks, ranks: &Ranks) -> u8 {
+        let print = print.max(1);
+        let is_sampled = ranks.is_sampled(print, marks.clock);
+        let mut mark = 0;
+        // Compares all at once, then looks for the place only if there is one.
+        if self.prints.iter().fold(0, |found, &ghost| found | u16::from(ghost == print)) != 0 {
+            let ghost = self.prints.iter().position(|&ghost| ghost == print).unwrap_or(0);
+            self.prints[ghost] = 0;
+            mark = USED[usize::from(self.marks[ghost])];
+            if is_sampled {
+                ranks.count_uses(self.marks[ghost], 1);
+            }
+        }
+        if is_sampled {
+            self.sample(marks, ranks);
+        }
+        marks.hits = 0;
+        self.pass(marks);
+        mark
+    }
+
+    /// Lets all grow older. An age whose step is 2^n misses wide ends when 2^n divides the clock.
+    #[inline]
+    fn pass(&mut self, marks: &mut Marks) {
+        marks.clock = marks.clock.wrapping_add(1);
+        let end = (4 + 2 * marks.clock.trailing_zeros()).min(AGES as u32 - 1) as u8;
+        for mark in &mut marks.by_way {
+            *mark += u8::from(*mark & 15 < end);
+        }
+        for mark in &mut self.marks {
+            *mark += u8::from(*mark & 15 < end);
+        }
+    }
+
+    #[cold]
+    fn sample(&self, marks: &Marks, ranks: &Ranks) {
+        if marks.hits > 0 {
+            ranks.count_uses(marks.hit_mark, marks.hits.into());
+        }
+        for &mark in &marks.by_way {
+            ranks.count_entries(mark, 1);
+        }
+        for (&mark, &print) in self.marks.iter().zip(&self.prints) {
+            ranks.count_entries(mark, u32::from(print != 0));
+        }
+        add(&ranks.counts.passed, ranks.every.load(Relaxed).into());
+    }
+
+    /// Remembers an evicted key.
+    #[inline]
+    pub(super) fn remember(&mut self, print: u16, mark: u8) {
+        let ghost = usize::from(self.next);
+        self.next = if ghost + 1 == GHOSTS { 0 } else { self.next + 1 };
+        self.prints[ghost] = print.max(1);
+        self.marks[ghost] = mark;
+    }
+}
+
+/// What all sets of a cache share: 2.6 kB. Evictions read the ranks; one miss in 16 writes counts.
+/// Threads may overwrite one another's counts: that loses a sample and nothing else.
+#[derive(Debug)]
+#[repr(C, align(128))]
+pub(super) struct Ranks {
+    by_mark: [AtomicU16; MARKS],
+    /// The newest entry of a set has a rank lower by this, most of all while little is known.
+    bonus: AtomicU16,
+    /// One miss in `every` is sampled: 1 or 16.
+    every: AtomicU8,
+    is_learning: AtomicBool,
+    /// Misses in this epoch.
+    length: AtomicU32,
+    /// Misses in all epochs that have ended.
+    total: AtomicU32,
+    counts: Counts,
+}
+
+/// What samples write, apart from what evictions read.
+#[derive(Debug)]
+#[repr(C, align(128))]
+struct Counts {
+    uses: [AtomicU32; MARKS],
+    entries: [AtomicU32; MARKS],
+    /// Misses since the epoch began.
+    passed: AtomicU32,
+}
+
+/// Adds to a count of which a few may be lost.
+#[inline]
+fn add(count: &AtomicU32, more: u32) {
+    count.store(count.load(Relaxed).saturating_add(more), Relaxed);
+}
+
+impl Ranks {
+    pub(super) fn new() -> Self {
+        let ranks = Self {
+            by_mark: [const { AtomicU16::new(0) }; MARKS],
+            bonus: AtomicU16::new(0),
+            every: AtomicU8::new(1),
+            is_learning: AtomicBool::new(false),
+            length: AtomicU32::new(FIRST_EPOCH),
+            total: AtomicU32::new(0),
+            counts: Counts {
+                uses: [const { AtomicU32::new(0) }; MARKS],
+                entries: [const { AtomicU32::new(0) }; MARKS],
+                passed: AtomicU32::new(0),
+            },
+        };
+        ranks.learn(0);
+        ranks
+    }
+
+    #[inline]
+    fn is_sampled(&self, hash: u16, clock: u8) -> bool {
+        let drawn = (hash ^ u16::from(clock).wrapping_mul(0x9e37)).wrapping_mul(0x6a6d) >> 12;
+        drawn & u16::from(self.every.load(Relaxed) - 1) == 0
+    }
+
+    #[inline]
+    fn count_uses(&self, mark: u8, uses: u32) {
+        add(&self.counts.uses[mark as usize], uses * u32::from(self.every.load(Relaxed)));
+    }
+
+    #[inline]
+    fn count_entries(&self, mark: u8, entries: u32) {
+        add(&self.counts.entries[mark as usize], entries * u32::from(self.every.load(Relaxed)));
+    }
+
+    /// Whether it is time for [`Ranks::learn`].
+    #[inline]
+    pub(super) fn is_due(&self) -> bool {
+        self.counts.passed.load(Relaxed) >= self.length.load(Relaxed)
+    }
+
+    /// Ends an epoch of a cache with so many entries: makes the ranks anew, unless another thread
+    /// does that already.
+    #[cold]
+    pub(super) fn learn(&self, entries: usize) {
+        if self.is_learning.swap(true, Relaxed) {
+            return;
+        }
+        for class in (0..CLASSES).filter(|class| !(1..4).contains(class)) {
+            self.rank(class);
+        }
+        self.by_mark[usize::from(EMPTY)].store(u16::MAX, Relaxed);
+        let entries = u32::try_from(entries).unwrap_or(u32::MAX);
+        let total = self.total.load(Relaxed).saturating_add(self.counts.passed.swap(0, Relaxed));
+        self.total.store(total, Relaxed);
+        let known = total as f32 / (3_000.0 + 0.1 * entries as f32);
+        self.bonus.store(u16::from(steps(1.0 + 14.5 / (1.0 + known)) - steps(1.0)) << 8, Relaxed);
+        let is_warm = total > entries.saturating_add(WARM);
+        self.every.store(if is_warm { 16 } else { 1 }, Relaxed);
+        let most = entries.clamp(*EPOCH.start(), *EPOCH.end());
+        let length = self.length.load(Relaxed);
+        self.length.store((length + length / 2).min(most), Relaxed);
+        self.is_learning.store(false, Relaxed);
+    }
+
+    /// Makes the ranks of a class, and lets its counts fade.
+    fn rank(&self, class: usize) {
+        // By step of age: hits and time until then, for an entry that is kept until its next use.
+        let (mut hits, mut time, mut unused) = ([0f32; AGES + 1], [0f32; AGES + 1], 1f32);
+        for age in 0..AGES {
+            let mark = class * AGES + age;
+            let [uses, entries] =
+                [&self.counts.uses[mark], &self.counts.entries[mark]].map(|count| {
+                    let old = count.load(Relaxed) as f32;
+                    count.store((old * FADE) as u32, Relaxed);
+                    old
+                });
+            let turns = f32::from(FIRST_AGE[age]) / FAIR as f32;
+            let prior = match class / 4 {
+                0 => FIRST_CHANCE,
+                count => (1.0 + (count - 1) as f32 / 6.0) / (1.0 + turns / 4.0),
+            };
+            let width = f32::from(FIRST_AGE[age + 1] - FIRST_AGE[age]);
+            let chance = (uses + PRIOR) / (entries + PRIOR / prior * FAIR as f32) * width;
+            unused = (unused / (1.0 + chance)).max(1e-6);
+            hits[age + 1] = hits[age] + unused * chance;
+            time[age + 1] = time[age] + unused * width;
+        }
+        for age in 0..AGES {
+            let rate = |to: usize| (hits[to] - hits[age]) / (time[to] - time[age] + 1e-6);
+            let best = (age + 1..=AGES).map(rate).fold(0.0, f32::max);
+            // Of equal ranks, the older entry goes first.
+            let rank = u16::from(steps(best * FAIR as f32)) << 8 | ((AGES - 1 - age) << 4) as u16;
+            self.by_mark[class * AGES + age].store(rank, Relaxed);
+        }
+    }
+}
+
+/// The logarithm of a rate, 16 steps for each doubling, 0 for 1/512 and less. Never 255: the place
+/// of an entry with that rank could be taken for an empty one.
+fn steps(rate: f32) -> u8 {
+    let bits = rate.max(1e-9).to_bits() >> 19;
+    bits.saturating_sub((127 - 9) << 4).min(254) as u8
+}

@@ -1,0 +1,356 @@
+//! A set: the entries behind one lock, some twelve of them.
+//!
+//! A search compares one byte of a key's hash with those of sixteen entries at once. What the cache
+//! holds while it has room may be more than that: the others wait behind the sixteen, are found by
+//! a walk, and are the first to go.
+
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use core::borrow::Borrow;
+
+use crate::store::RemovalReason;
+use crate::time::Instant;
+
+use super::bytes::{WAYS, matches};
+use super::ranks::{Ghosts, Marks, Ranks, Victim};
+use super::slot::{Extra, Slot};
+
+/// The first 56 bytes are what a hit needs: with the lock before them they fill a cache line.
+#[derive(Debug)]
+#[repr(C)]
+pub(super) struct Set<K, V> {
+    /// A byte of each entry's hash, 0 where there is none.
+    tags: [u8; WAYS],
+    marks: Marks,
+    /// How many bits of the hashes chose this set, or [`CLOSED`].
+    pub(super) depth: u8,
+    counts: Counts,
+    /// Never later than the first deadline of an entry.
+    pub(super) earliest: Instant,
+    extras: Option<Box<[Extra; WAYS]>>,
+    /// Entries for which the sixteen have no place. There are some only while all places are taken.
+    behind: Vec<(Slot<K, V>, Extra)>,
+    ghosts: Ghosts,
+    slots: [Option<Slot<K, V>>; WAYS],
+}
+
+#[cfg(target_pointer_width = "64")]
+const _: () = assert!(size_of::<Set<u64, u64>>() == 3 * 64 - 8 + 24 * WAYS, "three cache lines");
+
+/// What a set counts.
+#[derive(Debug, Clone, Copy, Default)]
+#[repr(C)]
+pub(super) struct Counts {
+    pub(super) hits: u64,
+    pub(super) misses: u64,
+    pub(super) evictions: u64,
+}
+
+/// The depth of a set whose entries are still in the one that it will be split from.
+pub(super) const CLOSED: u8 = u8::MAX;
+
+impl<K, V> Set<K, V> {
+    pub(super) fn new(depth: u8) -> Self {
+        Self {
+            tags: [0; WAYS],
+            marks: Marks::default(),
+            depth,
+            counts: Counts::default(),
+            earliest: Instant::NEVER,
+            extras: None,
+            behind: Vec::new(),
+            ghosts: Ghosts::default(),
+            slots: [const { None }; WAYS],
+        }
+    }
+
+    /// Returns the entries.
+    pub(super) fn slots(&self) -> impl Iterator<Item = &Slot<K, V>> {
+        self.slots.iter().flatten().chain(self.behind.iter().map(|(slot, _)| slot))
+    }
+
+    /// Whether there is no entry.
+    #[inline]
+    pub(super) fn is_empty(&self) -> bool {
+        self.tags == [0; WAYS]
+    }
+
+    /// Whether all sixteen places are taken.
+    #[inline]
+    pub(super) fn is_full(&self) -> bool {
+        matches(&self.tags, 0) == 0
+    }
+
+    #[inline]
+    pub(super) fn counts(&mut self) -> &mut Counts {
+        &mut self.counts
+    }
+
+    /// Returns where the entry of `key` is, dead or alive.
+    #[inline]
+    pub(super) fn find<Q: Eq + ?Sized>(&self, print: u16, key: &Q) -> Option<usize>
+    where
+        K: Borrow<Q>,
+    {
+        self.find_by(print, |slot| slot.key.borrow() == key)
+    }
+
+    /// Returns where the entry is that has this print and that `is_it`.
+    #[inline]
+    pub(super) fn find_by(&self, print: u16, is_it: impl Fn(&Slot<K, V>) -> bool) -> Option<usize> {
+        let is_it = |slot: &Slot<K, V>| slot.print() == print && is_it(slot);
+        let mut found = matches(&self.tags, tag(print));
+        while found != 0 {
+            let way = found.trailing_zeros() as usize / 8;
+            if self.slots[way].as_ref().is_some_and(is_it) {
+                return Some(way);
+            }
+            found &= found - 1;
+        }
+        // Nothing is behind while there is a free place: a miss seldom reads a second cache line.
+        if !self.is_full() || self.behind.is_empty() {
+            return None;
+        }
+        self.behind.iter().position(|(slot, _)| is_it(slot)).map(|at| at + WAYS)
+    }
+
+    /// Returns the entry at `way`, which [`Set::find`] or [`Set::victim`] has named.
+    #[inline]
+    pub(super) fn slot(&self, way: usize) -> Option<&Slot<K, V>> {
+        match self.slots.get(way) {
+            Some(slot) => slot.as_ref(),
+            None => self.behind.get(way - WAYS).map(|(slot, _)| slot),
+        }
+    }
+
+    /// Lets the entry at `way` live until `deadline`.
+    pub(super) fn set_deadline(&mut self, way: usize, deadline: Instant) {
+        self.earliest = self.earliest.min(deadline);
+        let slot = match self.slots.get_mut(way) {
+            Some(slot) => slot.as_mut(),
+            None => self.behind.get_mut(way - WAYS).map(|(slot, _)| slot),
+        };
+        if let Some(slot) = slot {
+            slot.set_deadline(deadline);
+        }
+    }
+
+    /// Returns what is kept of the entry at `way` beside its slot.
+    pub(super) fn extra(&self, way: usize) -> Extra {
+        match &self.extras {
+            Some(extras) if way < WAYS => extras[way],
+            Some(_) => self.behind[way - WAYS].1,
+            None => Extra::default(),
+        }
+    }
+
+    pub(super) fn set_extra(&mut self, way: usize, extra: Extra) {
+        if way >= WAYS {
+            self.behind[way - WAYS].1 = extra;
+        } else {
+            self.extras.get_or_insert_default()[way] = extra;
+        }
+    }
+
+    /// Notes a use of the entry at `way`. Returns where it is then: one behind the sixteen takes
+    /// the place of the least worthy of them.
+    #[inline]
+    pub(super) fn hit(&mut self, way: usize, ranks: &Ranks) -> usize {
+        self.counts.hits += 1;
+        let way = if way < WAYS { way } else { self.promote(way, ranks) };
+        self.marks.hit(way);
+        way
+    }
+
+    #[cold]
+    fn promote(&mut self, way: usize, ranks: &Ranks) -> usize {
+        let (slot, extra) = self.behind.swap_remove(way - WAYS);
+        self.displace(slot, extra, 0, ranks)
+    }
+
+    /// Lets an entry take the place of the least worthy, which goes behind.
+    fn displace(&mut self, slot: Slot<K, V>, extra: Extra, mark: u8, ranks: &Ranks) -> usize {
+        let way = self.marks.victim(ranks).map_or(0, |victim| victim.way);
+        let old = self.extra(way);
+        if let Some(extras) = &mut self.extras {
+            extras[way] = extra;
+        }
+        if let Some(least) = self.place(way, slot, mark) {
+            self.behind.push((least, old));
+        }
+        way
+    }
+
+    /// Lets an entry take the place `way`, and returns what was there.
+    #[inline]
+    fn place(&mut self, way: usize, slot: Slot<K, V>, mark: u8) -> Option<Slot<K, V>> {
+        self.tags[way] = tag(slot.print());
+        self.marks.enter(way, mark);
+        self.slots[way].replace(slot)
+    }
+
+    /// Notes that a key is new here, and returns the mark that its entry begins with.
+    #[inline]
+    pub(super) fn welcome(&mut self, print: u16, ranks: &Ranks) -> u8 {
+        self.ghosts.welcome(print, &mut self.marks, ranks)
+    }
+
+    /// Adds an entry that the set does not have.
+    #[inline]
+    pub(super) fn add(&mut self, slot: Slot<K, V>, extra: Option<Extra>, mark: u8, ranks: &Ranks) {
+        self.earliest = self.earliest.min(slot.deadline());
+        let free = matches(&self.tags, 0);
+        let way = if free == 0 {
+            self.displace(slot, extra.unwrap_or_default(), mark, ranks)
+        } else {
+            let way = free.trailing_zeros() as usize / 8;
+            self.place(way, slot, mark);
+            way
+        };
+        if let Some(extra) = extra {
+            self.set_extra(way, extra);
+        }
+    }
+
+    /// Gives the entry at `way` another value, and returns the old one.
+    pub(super) fn replace(
+        &mut self,
+        way: usize,
+        slot: Slot<K, V>,
+        extra: Option<Extra>,
+    ) -> Option<Slot<K, V>> {
+        self.earliest = self.earliest.min(slot.deadline());
+        if let Some(extra) = extra {
+            self.set_extra(way, extra);
+        }
+        match self.slots.get_mut(way) {
+            Some(own) => own.replace(slot),
+            None => Some(core::mem::replace(&mut self.behind[way - WAYS].0, slot)),
+        }
+    }
+
+    /// Takes out the entry at `way`.
+    #[inline]
+    pub(super) fn take(&mut self, way: usize) -> Option<Slot<K, V>> {
+        if way >= WAYS {
+            return Some(self.behind.swap_remove(way - WAYS).0);
+        }
+        self.tags[way] = 0;
+        self.marks.leave(way);
+        let slot = self.slots[way].take();
+        if let Some((next, extra)) = self.behind.pop() {
+            if self.extras.is_some() {
+                self.set_extra(way, extra);
+            }
+            self.place(way, next, 0);
+        }
+        slot
+    }
+
+    /// Returns the entry that goes next; `None` if there is none.
+    #[inline]
+    pub(super) fn victim(&self, ranks: &Ranks) -> Option<Victim> {
+        match self.behind.len() {
+            0 => self.marks.victim(ranks),
+            more => Some(Victim::first(WAYS + more - 1)),
+        }
+    }
+
+    /// Takes out the entry at `way` for another.
+    #[inline]
+    pub(super) fn evict(&mut self, way: usize) -> Option<Slot<K, V>> {
+        self.counts.evictions += 1;
+        let mark = if way < WAYS { self.marks.of(way) } else { 0 };
+        let slot = self.take(way)?;
+        self.ghosts.remember(slot.print(), mark);
+        Some(slot)
+    }
+
+    /// Lets an entry that the set does not have take the place of the one at `way`, which is
+    /// evicted.
+    #[inline]
+    pub(super) fn evict_for(
+        &mut self,
+        way: usize,
+        slot: Slot<K, V>,
+        extra: Option<Extra>,
+        mark: u8,
+        ranks: &Ranks,
+    ) -> Option<Slot<K, V>> {
+        if !self.behind.is_empty() {
+            let old = self.evict(way);
+            self.add(slot, extra, mark, ranks);
+            return old;
+        }
+        self.counts.evictions += 1;
+        self.earliest = self.earliest.min(slot.deadline());
+        if let Some(extra) = extra {
+            self.set_extra(way, extra);
+        }
+        let last = self.marks.of(way);
+        let old = self.place(way, slot, mark)?;
+        self.ghosts.remember(old.print(), last);
+        Some(old)
+    }
+
+    /// Moves the entries whose hashes have `bit` to `other`, an empty set. `hashes` are those of
+    /// [`Set::slots`].
+    pub(super) fn split(&mut self, other: &mut Self, hashes: &[u64], bit: u64, ranks: &Ranks) {
+        other.ghosts = self.ghosts;
+        let behind = core::mem::take(&mut self.behind);
+        let mut hashes = hashes.iter();
+        for way in 0..WAYS {
+            if self.slots[way].is_some() && hashes.next().is_some_and(|hash| hash & bit != 0) {
+                let extra = self.extras.as_ref().map(|extras| extras[way]);
+                let mark = self.marks.of(way);
+                if let Some(slot) = self.take(way) {
+                    other.add(slot, extra, mark, ranks);
+                }
+            }
+        }
+        for ((slot, extra), hash) in behind.into_iter().zip(hashes) {
+            let extra = self.extras.is_some().then_some(extra);
+            if hash & bit == 0 { &mut *self } else { &mut *other }.add(slot, extra, 0, ranks);
+        }
+    }
+
+    /// Takes out the entries for which there is a `reason`, and hands them to `leave`, each with
+    /// its weight.
+    pub(super) fn sift(
+        &mut self,
+        mut reason: impl FnMut(&Slot<K, V>) -> Option<RemovalReason>,
+        mut leave: impl FnMut(Slot<K, V>, u64, RemovalReason),
+    ) {
+        let mut earliest = Instant::NEVER;
+        let mut way = 0;
+        while way < WAYS + self.behind.len() {
+            let Some(slot) = self.slot(way) else {
+                way += 1;
+                continue;
+            };
+            if let Some(reason) = reason(slot) {
+                let weight = self.extra(way).weight;
+                if let Some(slot) = self.take(way) {
+                    leave(slot, weight, reason);
+                }
+                // Another may have come to this place from behind.
+                continue;
+            }
+            earliest = earliest.min(slot.deadline());
+            way += 1;
+        }
+        self.earliest = earliest;
+    }
+
+    /// Returns how many bytes the set takes beside itself.
+    pub(super) fn bytes(&self) -> usize {
+        let extras = if self.extras.is_some() { size_of::<[Extra; WAYS]>() } else { 0 };
+        extras + self.behind.capacity() * size_of::<(Slot<K, V>, Extra)>()
+    }
+}
+
+/// Returns the byte of a hash that finds an entry: never 0, which is an empty place.
+#[inline]
+const fn tag(print: u16) -> u8 {
+    if print as u8 == 0 { 1 } else { print as u8 }
+}

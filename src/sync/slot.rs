@@ -1,0 +1,66 @@
+//! An entry as its set holds it.
+
+use core::num::NonZeroU64;
+use core::time::Duration;
+
+use crate::time::Instant;
+
+/// A key with its value, its deadline and 16 bits of its hash.
+#[derive(Debug)]
+pub(super) struct Slot<K, V> {
+    /// The deadline without its last 18 bits, a quarter of a millisecond. In their place: a bit
+    /// that is always set, so that an empty slot takes no more room; whether the entry has tags;
+    /// and 16 bits of the hash.
+    stamp: NonZeroU64,
+    pub(super) key: K,
+    pub(super) value: V,
+}
+
+/// The bit of a stamp that is always set.
+const FULL: NonZeroU64 = match NonZeroU64::new(1 << 17) {
+    Some(bit) => bit,
+    None => NonZeroU64::MAX,
+};
+/// The bit that says whether the entry has tags.
+const TAGGED: u64 = 1 << 16;
+/// The bits of the deadline.
+const DEADLINE: u64 = !0 << 18;
+
+impl<K, V> Slot<K, V> {
+    #[inline]
+    pub(super) fn new(print: u16, deadline: Instant, is_tagged: bool, key: K, value: V) -> Self {
+        let tagged = if is_tagged { TAGGED } else { 0 };
+        let bits = deadline.as_nanos() & DEADLINE | tagged | u64::from(print);
+        Self { stamp: FULL | bits, key, value }
+    }
+
+    pub(super) fn is_tagged(&self) -> bool {
+        self.stamp.get() & TAGGED != 0
+    }
+
+    /// Returns 16 bits of the key's hash.
+    #[inline]
+    pub(super) fn print(&self) -> u16 {
+        self.stamp.get() as u16
+    }
+
+    /// Returns the moment from which on the entry is dead.
+    #[inline]
+    pub(super) fn deadline(&self) -> Instant {
+        let nanos = self.stamp.get() & DEADLINE;
+        if nanos == DEADLINE { Instant::NEVER } else { Instant::from_nanos(nanos) }
+    }
+
+    pub(super) fn set_deadline(&mut self, deadline: Instant) {
+        let bits = deadline.as_nanos() & DEADLINE | self.stamp.get() & !DEADLINE;
+        self.stamp = FULL | bits;
+    }
+}
+
+/// What only some caches keep of an entry.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Extra {
+    pub(super) weight: u64,
+    /// The lifetime that begins anew with each use.
+    pub(super) ttl: Duration,
+}

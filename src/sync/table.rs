@@ -1,0 +1,309 @@
+//! Where the sets are: a table that grows while others use it.
+//!
+//! A hash chooses a *column* by its upper bits and a *row* by as many lower bits as the table is
+//! deep. To grow the table is to add as many rows as there are, all of them closed: a set opens
+//! when it is first asked for, and then takes its entries out of the set that had them (extendible
+//! hashing [1], a set at a time). So no insert moves more than a few sets, nor takes memory for
+//! more than a few rows, and nothing is moved twice by chance: each set knows its own depth.
+//!
+//! Locks: a set is locked before those below it in its column; neighbours are only tried.
+//!
+//! [1] R. Fagin et al., "Extendible hashing: a fast access method for dynamic files", TODS 1979.
+
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use core::ops::{Deref, DerefMut};
+use std::sync::{OnceLock, PoisonError, TryLockError};
+
+use super::primitives::atomic::Ordering::{Acquire, Relaxed, Release};
+use super::primitives::atomic::{AtomicU32, AtomicUsize};
+use super::primitives::{Mutex, MutexGuard};
+use super::ranks::{FAIR, Ranks};
+use super::set::{CLOSED, Set};
+
+/// The most bits of a hash that choose a row.
+const DEPTH_MAX: u32 = 24;
+
+/// Where a set is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Place {
+    column: usize,
+    row: usize,
+}
+
+/// A lock with its set, in cache lines of its own.
+#[derive(Debug)]
+#[repr(align(64))]
+struct Shelf<K, V>(Mutex<Set<K, V>>);
+
+/// The sets of a row. They take memory when the first of them is asked for.
+type Row<K, V> = OnceLock<Box<[Shelf<K, V>]>>;
+
+/// All rows that the table has grown by at once.
+type Segment<K, V> = Box<[Row<K, V>]>;
+
+/// Sets by hash.
+#[derive(Debug)]
+pub(super) struct Table<K, V> {
+    /// How many sets a row has.
+    columns: usize,
+    pub(super) ranks: Ranks,
+    /// How many bits of a hash choose the row.
+    depth: AtomicU32,
+    /// So many entries and more want more sets.
+    roomy: AtomicUsize,
+    /// The first row, then the second, the next two, the next four...
+    segments: [OnceLock<Segment<K, V>>; DEPTH_MAX as usize + 1],
+    /// How many walks are under way: the table does not grow meanwhile.
+    walks: Mutex<usize>,
+}
+
+/// A set that is locked, and where it is.
+pub(super) struct Held<'a, K, V> {
+    set: MutexGuard<'a, Set<K, V>>,
+    pub(super) place: Place,
+}
+
+impl<K, V> Deref for Held<'_, K, V> {
+    type Target = Set<K, V>;
+
+    #[inline]
+    fn deref(&self) -> &Set<K, V> {
+        &self.set
+    }
+}
+
+impl<K, V> DerefMut for Held<'_, K, V> {
+    #[inline]
+    fn deref_mut(&mut self) -> &mut Set<K, V> {
+        &mut self.set
+    }
+}
+
+impl<K, V> Table<K, V> {
+    /// Returns a table for so many `entries`, and for more once they come. `columns` of a power of
+    /// two times as many sets fit `limit` best.
+    pub(super) fn new(entries: usize, limit: Option<usize>) -> Self {
+        let columns = limit.map_or(COLUMNS_FEW, |limit| {
+            let sets = limit.div_ceil(FAIR).max(1);
+            let depth = (sets.div_ceil(COLUMNS_MAX)).next_power_of_two().trailing_zeros();
+            sets.div_ceil(1 << depth)
+        });
+        let sets = entries.div_ceil(FAIR).max(1);
+        let depth = sets.div_ceil(columns).next_power_of_two().trailing_zeros().min(DEPTH_MAX);
+        let table = Self {
+            columns,
+            ranks: Ranks::new(),
+            depth: AtomicU32::new(depth),
+            roomy: AtomicUsize::new((columns << depth) * FAIR),
+            segments: [const { OnceLock::new() }; DEPTH_MAX as usize + 1],
+            walks: Mutex::new(0),
+        };
+        for segment in 0..=depth {
+            let rows = table.segments[segment as usize].get_or_init(|| segment_of(segment));
+            for row in rows {
+                row.get_or_init(|| table.row(depth as u8));
+            }
+        }
+        table
+    }
+
+    /// Returns the sets of a row, which all have this depth.
+    #[cold]
+    fn row(&self, depth: u8) -> Box<[Shelf<K, V>]> {
+        (0..self.columns).map(|_| Shelf(Mutex::new(Set::new(depth)))).collect()
+    }
+
+    /// Returns how many sets there are.
+    #[inline]
+    pub(super) fn sets(&self) -> usize {
+        self.columns << self.depth.load(Acquire)
+    }
+
+    /// Returns the column of a hash.
+    #[inline]
+    pub(super) fn column(&self, hash: u64) -> usize {
+        (((hash >> 32) * self.columns as u64) >> 32) as usize
+    }
+
+    /// Returns the number of the set at `place`.
+    pub(super) fn number(&self, place: Place) -> usize {
+        place.column + place.row * self.columns
+    }
+
+    /// Locks the set of this number, counted round; `None` if it is closed.
+    pub(super) fn hold_numbered(&self, number: usize) -> Option<Held<'_, K, V>> {
+        let number = number % self.sets();
+        let place = Place { column: number % self.columns, row: number / self.columns };
+        self.row_at(place.row).get()?;
+        Some(self.hold(place)).filter(|set| set.depth != CLOSED)
+    }
+
+    /// Shows all sets, one at a time.
+    pub(super) fn each(&self, mut see: impl FnMut(&mut Set<K, V>)) {
+        for number in 0..self.sets() {
+            if let Some(mut set) = self.hold_numbered(number) {
+                see(&mut set);
+            }
+        }
+    }
+
+    /// Returns how many bytes the sets take without their entries.
+    pub(super) fn bytes(&self) -> usize {
+        let rows = self.segments.iter().filter_map(OnceLock::get).flatten();
+        rows.filter_map(OnceLock::get).map(|sets| size_of_val(&**sets)).sum()
+    }
+
+    /// Returns a row, which may have no sets yet.
+    #[inline]
+    fn row_at(&self, row: usize) -> &Row<K, V> {
+        let segment = (usize::BITS - row.leading_zeros()) as usize;
+        let Some(rows) = self.segments[segment].get() else {
+            unreachable!("rows come before depth")
+        };
+        &rows[row - (1 << segment >> 1)]
+    }
+
+    /// Returns the shelf at `place`.
+    #[inline]
+    fn shelf(&self, Place { column, row }: Place) -> &Mutex<Set<K, V>> {
+        &self.row_at(row).get_or_init(|| self.row(CLOSED))[column].0
+    }
+
+    #[inline]
+    fn hold(&self, place: Place) -> Held<'_, K, V> {
+        let set = self.shelf(place).lock().unwrap_or_else(PoisonError::into_inner);
+        Held { set, place }
+    }
+
+    /// Locks the set of `hash`; `hash_of` says the hashes of keys that have to move.
+    #[inline]
+    pub(super) fn lock(&self, hash: u64, hash_of: impl Fn(&K) -> u64) -> Held<'_, K, V> {
+        let column = self.column(hash);
+        loop {
+            let depth = self.depth.load(Acquire);
+            let row = hash as usize & ((1 << depth) - 1);
+            let set = self.hold(Place { column, row });
+            // A deeper one was split after we read the depth: the key may be in another.
+            if u32::from(set.depth) <= depth {
+                return set;
+            }
+            if set.depth == CLOSED {
+                drop(set);
+                self.open(column, row, &hash_of);
+            }
+        }
+    }
+
+    /// Opens the set at `row`, which has a row above it.
+    #[cold]
+    fn open(&self, column: usize, row: usize, hash_of: &impl Fn(&K) -> u64) {
+        let bit = row.ilog2();
+        let above = Place { column, row: row ^ 1 << bit };
+        loop {
+            let mut set = self.hold(above);
+            if set.depth == CLOSED {
+                drop(set);
+                self.open(column, above.row, hash_of);
+                continue;
+            }
+            while u32::from(set.depth) <= bit {
+                self.split(&mut set, hash_of);
+            }
+            return;
+        }
+    }
+
+    /// Gives the entries of `set` whose next bit is set to the set that is theirs.
+    fn split(&self, set: &mut Held<'_, K, V>, hash_of: &impl Fn(&K) -> u64) {
+        let bit = 1_usize << set.depth;
+        // Hashing is the user's code: all of it comes before anything moves.
+        let hashes: Vec<u64> = set.slots().map(|slot| hash_of(&slot.key)).collect();
+        let mut other = self.hold(Place { row: set.place.row | bit, ..set.place });
+        set.split(&mut other, &hashes, bit as u64, &self.ranks);
+        set.depth += 1;
+        other.depth = set.depth;
+    }
+
+    /// Locks the next set of the same row, if it is open and nobody holds it.
+    pub(super) fn try_next(&self, Place { column, row }: Place) -> Option<Held<'_, K, V>> {
+        let next = Place { column: if column + 1 < self.columns { column + 1 } else { 0 }, row };
+        if next.column == column {
+            return None;
+        }
+        let set = match self.shelf(next).try_lock() {
+            Ok(set) => set,
+            Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
+            Err(TryLockError::WouldBlock) => return None,
+        };
+        (set.depth != CLOSED).then_some(Held { set, place: next })
+    }
+
+    /// Adds sets if there are too few for so many entries, unless somebody walks over them.
+    #[inline]
+    pub(super) fn make_room(&self, entries: usize) {
+        if entries > self.roomy.load(Relaxed) {
+            self.grow(entries);
+        }
+    }
+
+    #[cold]
+    fn grow(&self, entries: usize) {
+        let Ok(walks) = self.walks.try_lock() else { return };
+        let depth = self.depth.load(Relaxed);
+        if *walks > 0 || depth == DEPTH_MAX || entries <= self.roomy.load(Relaxed) {
+            return;
+        }
+        self.segments[depth as usize + 1].get_or_init(|| segment_of(depth + 1));
+        self.depth.store(depth + 1, Release);
+        self.roomy.store((self.columns << (depth + 1)) * FAIR, Relaxed);
+    }
+
+    /// Begins a walk over all sets.
+    pub(super) fn walk(&self) -> Walk<'_, K, V> {
+        *self.walks.lock().unwrap_or_else(PoisonError::into_inner) += 1;
+        Walk { table: self, next: 0, sets: self.sets() }
+    }
+}
+
+/// The sets one after the other, each with all of its own entries and no others.
+pub(super) struct Walk<'a, K, V> {
+    table: &'a Table<K, V>,
+    next: usize,
+    sets: usize,
+}
+
+impl<'a, K, V> Walk<'a, K, V> {
+    /// Returns the next set that has entries of its own.
+    pub(super) fn next(&mut self, hash_of: &impl Fn(&K) -> u64) -> Option<Held<'a, K, V>> {
+        let Self { table, .. } = *self;
+        while self.next < self.sets {
+            self.next += 1;
+            // The entries of a closed set have not left the one above, which splits before it is
+            // returned: so this one has none.
+            let Some(mut set) = table.hold_numbered(self.next - 1) else { continue };
+            while u32::from(set.depth) < table.depth.load(Relaxed) && !set.is_empty() {
+                table.split(&mut set, hash_of);
+            }
+            return Some(set);
+        }
+        None
+    }
+}
+
+impl<K, V> Drop for Walk<'_, K, V> {
+    fn drop(&mut self) {
+        *self.table.walks.lock().unwrap_or_else(PoisonError::into_inner) -= 1;
+    }
+}
+
+/// Returns the rows of a segment, still without sets.
+fn segment_of<K, V>(segment: u32) -> Segment<K, V> {
+    (0..1_usize << segment >> 1 | usize::from(segment == 0)).map(|_| OnceLock::new()).collect()
+}
+
+/// The most columns: a table for more entries begins with fewer sets and grows.
+const COLUMNS_MAX: usize = 256;
+
+/// The columns of a table that may stay small.
+const COLUMNS_FEW: usize = 4;

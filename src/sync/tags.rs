@@ -1,0 +1,120 @@
+//! Which entries have a tag.
+//!
+//! Keys are known by their hashes. An entry says itself whether it has tags, so an insert without
+//! any takes no lock here. What has left the cache by itself is forgotten once it is the greater
+//! part.
+
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use core::hash::BuildHasher;
+use std::collections::{HashMap, HashSet};
+use std::sync::PoisonError;
+
+use super::primitives::atomic::AtomicU64;
+use super::primitives::atomic::Ordering::{Acquire, Release};
+use super::primitives::{Mutex, MutexGuard};
+
+/// The hashes of the keys by tag, and the tags by hash.
+#[derive(Debug, Default)]
+pub(super) struct Tags {
+    index: Mutex<Index>,
+    /// How many tags were invalidated.
+    turn: AtomicU64,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Index {
+    hashes: HashMap<Box<str>, HashSet<u64>>,
+    tags: HashMap<u64, Vec<Box<str>>>,
+    /// So many keys and more are worth a look at which of them are still there.
+    limit: usize,
+    /// The turns at which tags were invalidated last. Some tags share a place: then a load may be
+    /// forgotten for another's sake.
+    turns: Vec<u64>,
+}
+
+/// Fewer keys are not worth a look.
+const FEW: usize = 1024;
+
+/// The places of [`Index::turns`].
+const TURNS: usize = 1024;
+
+impl Tags {
+    /// Locks the tags: they are locked before sets.
+    pub(super) fn lock(&self) -> MutexGuard<'_, Index> {
+        self.index.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the moment at which a load begins, for [`Index::is_newer`].
+    pub(super) fn turn(&self) -> u64 {
+        self.turn.load(Acquire)
+    }
+
+    /// Forgets a tag and returns the hashes of the keys that had it. Loads that began before do not
+    /// bring it back.
+    pub(super) fn invalidate(&self, index: &mut Index, tag: &str) -> Vec<u64> {
+        let place = index.place(tag);
+        index.turns.resize(TURNS, 0);
+        index.turns[place] = self.turn.fetch_add(1, Release) + 1;
+        index.take(tag)
+    }
+}
+
+impl Index {
+    /// Notes that the key of `hash` has these tags and no others, unless `is_shared` says that
+    /// another key has the same hash: then each has the tags of both.
+    pub(super) fn set(&mut self, hash: u64, tags: &[&str], is_shared: impl FnOnce() -> bool) {
+        if self.tags.contains_key(&hash) && !is_shared() {
+            self.forget(hash);
+        }
+        for &tag in tags {
+            if let Some(hashes) = self.hashes.get_mut(tag) {
+                hashes.insert(hash);
+            } else {
+                self.hashes.insert(tag.into(), HashSet::from([hash]));
+            }
+        }
+        self.tags.entry(hash).or_default().extend(tags.iter().map(|&tag| Box::from(tag)));
+    }
+
+    /// Whether none of `tags` was invalidated after the `turn` at which their load began.
+    pub(super) fn is_newer(&self, turn: u64, tags: &[&str]) -> bool {
+        let last = |tag: &&str| self.turns.get(self.place(tag)).copied().unwrap_or(0);
+        tags.iter().all(|tag| last(tag) <= turn)
+    }
+
+    fn place(&self, tag: &str) -> usize {
+        self.hashes.hasher().hash_one(tag) as usize % TURNS
+    }
+
+    fn forget(&mut self, hash: u64) {
+        for tag in self.tags.remove(&hash).unwrap_or_default() {
+            if let Some(hashes) = self.hashes.get_mut(&tag) {
+                hashes.remove(&hash);
+                if hashes.is_empty() {
+                    self.hashes.remove(&tag);
+                }
+            }
+        }
+    }
+
+    fn take(&mut self, tag: &str) -> Vec<u64> {
+        let hashes: Vec<u64> = self.hashes.get(tag).into_iter().flatten().copied().collect();
+        for &hash in &hashes {
+            self.forget(hash);
+        }
+        hashes
+    }
+
+    /// Forgets the keys that have left, once there are twice as many as at the last time.
+    pub(super) fn prune(&mut self, is_held: impl Fn(u64) -> bool) {
+        if self.tags.len() <= self.limit.max(FEW) {
+            return;
+        }
+        let gone: Vec<u64> = self.tags.keys().copied().filter(|&hash| !is_held(hash)).collect();
+        for hash in gone {
+            self.forget(hash);
+        }
+        self.limit = 2 * self.tags.len();
+    }
+}

@@ -1,0 +1,177 @@
+//! The time of one cache: its clock's, without steps back and leaps.
+
+use core::time::Duration;
+
+use super::number::SharedNumber;
+use super::{Clock, Instant};
+
+/// A clock that only goes forward, whatever the one below it does.
+///
+/// - A step back of up to [`JITTER`] is waited out: time stands until the clock has caught up.
+/// - After a longer step back time goes on from where it was, at the clock's pace.
+/// - A leap forward counts as [`LEAP_MAX`] at most, so that one wrong reading leaves time to come.
+///
+/// No reading is [`Instant::NEVER`].
+#[derive(Debug, Clone)]
+pub(crate) struct SteadyClock<C> {
+    clock: C,
+    /// What is added to the clock's readings; wraps.
+    offset: SharedNumber,
+    /// The latest moment shown.
+    latest: SharedNumber,
+}
+
+const SECOND: u64 = 1_000_000_000;
+
+/// A second.
+const JITTER: u64 = SECOND;
+
+/// A century.
+const LEAP_MAX: u64 = 100 * 365 * 24 * 3600 * SECOND;
+
+/// The latest moment there is, so that what never expires does not expire then.
+const LAST: u64 = u64::MAX - 1;
+
+impl<C: Clock> SteadyClock<C> {
+    pub(crate) fn new(clock: C) -> Self {
+        Self { clock, offset: SharedNumber::default(), latest: SharedNumber::default() }
+    }
+
+    /// Whether what dies at `deadline` lives, by the cheap reading unless the two are close.
+    #[inline]
+    pub(crate) fn is_before(&self, deadline: Instant) -> bool {
+        let recent = self.recent();
+        deadline > recent && (deadline > recent + self.clock.lag() || deadline > self.now())
+    }
+
+    /// Returns the moment at which a life of `ttl` begins: a long one may begin at the cheap
+    /// reading.
+    #[inline]
+    pub(crate) fn start_of(&self, ttl: Duration) -> Instant {
+        if ttl >= LONG { self.recent() } else { self.now() }
+    }
+
+    /// Returns the moment of the clock below at which this one will show `moment`.
+    pub(crate) fn to_clock(&self, moment: Instant) -> Instant {
+        Instant::from_nanos(moment.as_nanos().wrapping_sub(self.offset.get()))
+    }
+
+    /// Returns the moment that belongs to a reading of the clock.
+    ///
+    /// The state is loaded before the clock is read: a thread that has to wait in between takes no
+    /// old reading for a step back.
+    #[inline]
+    fn show(&self, read: impl Fn(&C) -> Instant) -> Instant {
+        let (offset, latest) = (self.offset.get(), self.latest.get());
+        let reading = read(&self.clock).as_nanos();
+        let before = latest.wrapping_sub(offset);
+        let ahead = reading.wrapping_sub(before);
+        if ahead <= LEAP_MAX && ahead <= LAST - latest {
+            if ahead != 0 {
+                self.latest.set(latest + ahead);
+            }
+            return Instant::from_nanos(latest + ahead);
+        }
+        if reading < before && before - reading > JITTER || reading > before {
+            return self.correct(offset, latest, reading);
+        }
+        Instant::from_nanos(latest)
+    }
+
+    /// Shows a moment after a long step back or a leap, and goes on from there.
+    #[cold]
+    #[inline(never)]
+    fn correct(&self, offset: u64, latest: u64, reading: u64) -> Instant {
+        let before = latest.wrapping_sub(offset);
+        let lag = Instant::ORIGIN + self.clock.lag();
+        if reading < before && before - reading <= lag.as_nanos() {
+            return Instant::from_nanos(latest);
+        }
+        let shown =
+            if reading < before { latest } else { latest.saturating_add(LEAP_MAX).min(LAST) };
+        // Another thread may have corrected it already.
+        if self.offset.change(offset, shown.wrapping_sub(reading)) {
+            self.latest.set(shown);
+        }
+        Instant::from_nanos(self.latest.get())
+    }
+}
+
+/// Lives of so much and more may begin a moment early.
+const LONG: Duration = Duration::from_secs(10);
+
+impl<C: Clock> Clock for SteadyClock<C> {
+    #[inline]
+    fn now(&self) -> Instant {
+        self.show(C::now)
+    }
+
+    #[inline]
+    fn recent(&self) -> Instant {
+        self.show(C::recent)
+    }
+
+    #[inline]
+    fn lag(&self) -> Duration {
+        self.clock.lag()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::time::ManualClock;
+
+    use super::*;
+
+    fn seconds(seconds: u64) -> Instant {
+        Instant::from_nanos(seconds * SECOND)
+    }
+
+    #[test]
+    fn after_a_step_back_time_goes_on_at_the_clocks_pace() {
+        let below = ManualClock::new();
+        let clock = SteadyClock::new(below.clone());
+        below.set(seconds(3600));
+        assert_eq!(clock.now(), seconds(3600));
+        below.set(seconds(10));
+        assert_eq!(clock.now(), seconds(3600));
+        below.set(seconds(15));
+        assert_eq!((clock.now(), clock.to_clock(seconds(3610))), (seconds(3605), seconds(20)));
+    }
+
+    #[test]
+    fn a_small_step_back_is_waited_out() {
+        let below = ManualClock::new();
+        let clock = SteadyClock::new(below.clone());
+        for (read, shown) in [(100, 100), (99, 100), (100, 100), (101, 101)] {
+            below.set(seconds(read));
+            assert_eq!(clock.now(), seconds(shown));
+        }
+    }
+
+    #[test]
+    fn wrong_readings_leave_time_to_come() {
+        let below = ManualClock::new();
+        let clock = SteadyClock::new(below.clone());
+        for _ in 0..4 {
+            below.set(Instant::NEVER);
+            clock.now();
+            below.set(Instant::ORIGIN);
+            let start = clock.now();
+            below.set(seconds(60));
+            assert_eq!(clock.now(), start + Duration::from_secs(60));
+        }
+        assert!(clock.now() < Instant::from_nanos(LAST));
+    }
+
+    #[test]
+    fn time_ends_before_never() {
+        let below = ManualClock::new();
+        let clock = SteadyClock::new(below.clone());
+        for century in 1..=9 {
+            below.set(Instant::from_nanos(LEAP_MAX.saturating_mul(century)));
+            assert!(clock.now() < Instant::NEVER);
+        }
+        assert_eq!(clock.now(), Instant::from_nanos(LAST));
+    }
+}

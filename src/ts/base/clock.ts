@@ -1,0 +1,195 @@
+/**
+ * The time in milliseconds, which never goes back: if a clock steps back or is replaced, the time
+ * continues from where it was. So no expired entry becomes valid again, and none lives longer.
+ */
+
+import { describe, outOfRange, wrongType } from './errors.js';
+import type { Clock } from './types.js';
+
+/**
+ * The platform's own `Date.now`; `undefined` if it was already a fake when this module was loaded.
+ */
+export const platformDateNow = /* @__PURE__ */ nativeDateNow();
+
+/**
+ * The shared reading, `Infinity` if there is none.
+ *
+ * Caches without a `clock` use `Date.now`. A call of it costs as much as a hit, so a burst of calls
+ * shares one reading: after {@link STEADY} calls with the same result, the next {@link READINGS}
+ * use it again, but never beyond the end of this turn of the event loop (of this synchronous run,
+ * where there is no `setImmediate`). A timer cannot end this, because browsers delay the timers of
+ * hidden pages by up to a minute. Readings of fake timers are never shared.
+ *
+ * No deadline is greater than `Infinity`, so the usual comparison of a hit also shows that there is
+ * no shared reading.
+ */
+export let coarse = Infinity;
+
+/** How many calls may share one reading. A power of two. */
+export const READINGS = 32;
+
+/** How many calls in a row must return the same time before it is shared. */
+const STEADY = 8;
+
+let readings = 0;
+/** How many calls in a row have returned the same time. */
+let steady = 0;
+/** Whether `forget` will run at the end of this turn. */
+let armed = false;
+/** The function `Date.now` of the last call. */
+let asked: unknown;
+/**
+ * The latest time, its offset from `Date.now`, and the last result of `Date.now`. Writing to a
+ * typed array allocates nothing.
+ */
+const times = /* @__PURE__ */ new Float64Array([-Infinity, 0, NaN]);
+const LATEST = 0;
+const OFFSET = 1;
+const READ = 2;
+
+/** Returns the current time. If a reading is shared, this call counts as `spent` of its uses. */
+export function now(spent = 1): number {
+  if (readings > 0 && coarse !== Infinity && Date.now === platformDateNow) {
+    readings -= spent;
+    return coarse;
+  }
+  return askPlatform();
+}
+
+/** Calls `Date.now` and returns the current time; shares the reading if the clock stands still. */
+export function askPlatform(): number {
+  const dateNow = Date.now;
+  const read = Date.now();
+  if (read === times[READ]! && dateNow === asked) {
+    steady++;
+  } else {
+    advance(dateNow, read);
+  }
+  const latest = times[LATEST]!;
+  if (steady >= STEADY && dateNow === platformDateNow) {
+    keep(latest);
+  } else {
+    coarse = Infinity;
+  }
+  return latest;
+}
+
+/** Updates the offset and the latest time after a new result of `Date.now`. */
+function advance(dateNow: () => number, read: number): void {
+  const before = times[LATEST]!;
+  if (dateNow !== asked) {
+    // Another clock: its time counts, unless it is behind.
+    times[OFFSET] = asked === undefined ? 0 : Math.max(0, before - read);
+    asked = dateNow;
+  } else if (read + times[OFFSET]! < before) {
+    times[OFFSET] = before - read;
+  }
+  const latest = read + times[OFFSET]!;
+  times[LATEST] = latest;
+  times[READ] = read;
+  steady = latest === before ? steady + 1 : 0;
+}
+
+/** Returns what to subtract from a time of {@link now} to get milliseconds since the epoch. */
+export function platformOffset(): number {
+  return times[OFFSET]!;
+}
+
+function nativeDateNow(): (() => number) | undefined {
+  const { now } = Date;
+  return Function.prototype.toString.call(now).includes('[native code]') ? now : undefined;
+}
+
+const settled = /* @__PURE__ */ Promise.resolve();
+let atEndOfTurn: (callback: () => void) => unknown = (callback) => settled.then(callback);
+
+/** Sets the function that calls back at the end of a turn of the event loop. */
+export function setEndOfTurn(call: typeof atEndOfTurn): void {
+  atEndOfTurn = call;
+}
+
+function keep(latest: number): void {
+  coarse = latest;
+  readings = READINGS;
+  if (!armed) {
+    armed = true;
+    atEndOfTurn(forget);
+  }
+}
+
+function forget(): void {
+  armed = false;
+  steady = 0;
+  coarse = Infinity;
+}
+
+/** Makes a caller's clock monotonic, and rejects results that are not finite numbers. */
+export class MonotonicClock {
+  readonly #clock: Clock;
+  #latest = -Infinity;
+  #offset = 0;
+
+  constructor(clock: Clock) {
+    if (typeof clock?.now !== 'function') {
+      throw wrongType(`clock is ${describe(clock)}; give an object with now(), in milliseconds`);
+    }
+    this.#clock = clock;
+  }
+
+  /** Returns the current time, which is never less than before. */
+  now(): number {
+    const read = this.#clock.now();
+    if (!Number.isFinite(read)) {
+      throw outOfRange(`clock.now() gave ${describe(read)}; it must give finite milliseconds`);
+    }
+    if (read + this.#offset < this.#latest) {
+      this.#offset = this.#latest - read;
+    }
+    this.#latest = read + this.#offset;
+    return this.#latest;
+  }
+
+  /** What to subtract from a time of this clock to get the caller's. */
+  get offset(): number {
+    return this.#offset;
+  }
+}
+
+/** The part of zone.js that is used here. */
+interface Zones {
+  readonly current: { wrap<F>(callback: F, source: string): F };
+  readonly root: { run<T>(work: () => T): T };
+}
+
+/**
+ * Sets a timer that does not keep the process alive. Returns a function that clears it with the
+ * `clearTimeout` of the same moment, because fake timers and those of the platform cannot clear
+ * each other.
+ */
+export function setTimer(callback: () => void, ms: number): () => void {
+  const clear = clearTimeout;
+  const timer = setTimeout(callback, ms);
+  unref(timer);
+  return () => {
+    clear(timer);
+  };
+}
+
+/**
+ * The same for work that is not urgent. In an Angular application it runs outside the zone, because
+ * zone.js would otherwise wait for the timer before it reports the page as ready.
+ */
+export function setIdleTimer(callback: () => void, ms: number): () => void {
+  const { Zone: zones } = globalThis as { Zone?: Partial<Zones> };
+  const call = zones?.root && zones.current?.wrap(callback, '');
+  return call ? zones.root.run(() => setTimer(call, ms)) : setTimer(callback, ms);
+}
+
+/** Lets the process end while the timer is pending, in runtimes where a timer prevents that. */
+export function unref(timer: unknown): void {
+  if (typeof timer === 'object' && timer !== null && 'unref' in timer) {
+    (timer as { unref(): void }).unref();
+  } else if (typeof timer === 'number') {
+    (globalThis as { Deno?: { unrefTimer(id: number): void } }).Deno?.unrefTimer(timer);
+  }
+}

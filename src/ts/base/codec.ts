@@ -1,0 +1,271 @@
+/**
+ * Values as bytes that are safe to decode even if an attacker wrote them: no code, no prototypes,
+ * no regular expressions.
+ */
+
+import { isA, isError } from './realm.js';
+import {
+  defaultParseOperations,
+  stringify,
+  unflatten,
+  type ParseOptions,
+  type StringifyOptions,
+} from 'devalue';
+
+import { describe } from './errors.js';
+import { CacheSerializationError } from './serialization-error.js';
+import { hasLoneSurrogate } from './encoded-key.js';
+
+/** Converts values to bytes and back. */
+export interface Codec<V> {
+  /** Returns the bytes of a value. */
+  encode(value: V): Uint8Array;
+  /** Returns the value. The bytes may come from anybody who can write to the cluster. */
+  decode(bytes: Uint8Array): V;
+}
+
+/**
+ * A value as nodes store it.
+ *
+ * `Uint8Array`s and strings are stored as they are, so that any Redis client can read and write
+ * them, other typed arrays as their bytes in little-endian order. Everything else is text of
+ * `devalue` [1]: JSON with references, which supports Maps, Sets, Dates, BigInts, NaN, -0,
+ * `undefined` and cycles.
+ *
+ * [1] https://github.com/sveltejs/devalue
+ */
+export interface Encoded {
+  readonly bytes: Uint8Array;
+  /** How to read the bytes. */
+  readonly flags: number;
+}
+
+const BYTES = 0;
+const TEXT = 1;
+const STRUCTURED = 2;
+/** The caller's codec wrote the bytes. */
+const OWN_CODEC = 255;
+
+/** Typed arrays by their flags. */
+const ARRAYS = new Map<number, new (buffer: ArrayBuffer) => ArrayBufferView | ArrayBuffer>([
+  [16, Int8Array],
+  [17, Uint8ClampedArray],
+  [18, Int16Array],
+  [19, Uint16Array],
+  [20, Int32Array],
+  [21, Uint32Array],
+  [22, Float32Array],
+  [23, Float64Array],
+  [24, BigInt64Array],
+  [25, BigUint64Array],
+  [26, DataView],
+]);
+const ARRAY_BUFFER = 27;
+
+/**
+ * The longest array that is written or read. An array with so many numbers fills the largest value;
+ * only a sparse array could be longer, and an attacker could send it in a few bytes.
+ */
+const LENGTH_MAX = 2 ** 20;
+
+/**
+ * The longest decimal BigInt that is read, in characters, and about the longest that is written.
+ * Converting decimals takes time proportional to the square of their length, so longer numbers are
+ * written in hexadecimal.
+ */
+const DECIMAL_MAX = 10_000;
+const DECIMALS_END = 1n << 33_000n;
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+
+/**
+ * Encodes a value.
+ * @throws {CacheSerializationError} `ERR_CACHE_SERIALIZATION`, with the cause.
+ */
+export function encode<V>(key: string, value: V, own: Codec<V> | undefined): Encoded {
+  try {
+    return own === undefined ? encodeStructured(value) : encodeOwn(value, own);
+  } catch (cause) {
+    throw new CacheSerializationError(
+      'ERR_CACHE_SERIALIZATION',
+      `the value for ${describe(key)} cannot be sent: ${reason(cause)}; give plain data, or ` +
+        'a codec',
+      { key, cause },
+    );
+  }
+}
+
+/**
+ * Decodes a value.
+ * @throws {CacheSerializationError} `ERR_CACHE_SERIALIZATION`, with the cause.
+ */
+export function decode<V>(key: string, encoded: Encoded, own: Codec<V> | undefined): V {
+  try {
+    const value = own === undefined ? decodeStructured(encoded) : decodeOwn(encoded, own);
+    if (value === undefined) {
+      throw new TypeError('it is undefined');
+    }
+    return value as V;
+  } catch (cause) {
+    throw new CacheSerializationError(
+      'ERR_CACHE_SERIALIZATION',
+      `the value of ${describe(key)} cannot be read: ${reason(cause)}; delete the key, or ` +
+        'give the codec that wrote it',
+      { key, cause },
+    );
+  }
+}
+
+function encodeOwn<V>(value: V, own: Codec<V>): Encoded {
+  const bytes: unknown = own.encode(value);
+  if (!isA(bytes, 'Uint8Array')) {
+    throw new TypeError(`codec.encode gave ${describe(bytes)} instead of a Uint8Array`);
+  }
+  return { bytes, flags: OWN_CODEC };
+}
+
+function decodeOwn<V>({ bytes, flags }: Encoded, own: Codec<V>): V {
+  // Other Redis clients write bytes without flags of their own.
+  if (flags !== OWN_CODEC && flags !== BYTES) {
+    throw new TypeError('a client without your codec wrote it');
+  }
+  return own.decode(new Uint8Array(bytes));
+}
+
+/**
+ * Encodes a value without a codec of the caller. Throws an error that says why if it cannot be
+ * encoded.
+ */
+export function encodeStructured(value: unknown, writing = WRITING): Encoded {
+  if (typeof value === 'string') {
+    const bytes = encoder.encode(value);
+    if (bytes.length === value.length || !hasLoneSurrogate(value)) {
+      return { bytes, flags: TEXT };
+    }
+  }
+  if (isA(value, 'ArrayBuffer')) {
+    return { bytes: new Uint8Array(value), flags: ARRAY_BUFFER };
+  }
+  if (ArrayBuffer.isView(value)) {
+    const bytes = new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
+    if (isA(value, 'Uint8Array')) {
+      return { bytes, flags: BYTES };
+    }
+    for (const [flags, Kind] of ARRAYS) {
+      // By name, because `instanceof` fails for arrays of another realm.
+      if ((value as Uint8Array)[Symbol.toStringTag] === Kind.name) {
+        return { bytes, flags };
+      }
+    }
+  }
+  return { bytes: encoder.encode(stringify(value, REDUCERS, writing)), flags: STRUCTURED };
+}
+
+/**
+ * Decodes a value without a codec of the caller. Throws an error that says why if it cannot be
+ * decoded. The value shares no memory with `bytes`, which may be a view of a larger buffer, or a
+ * `Buffer`, whose `slice()` does not copy.
+ */
+export function decodeStructured({ bytes, flags }: Encoded, reading = READING): unknown {
+  switch (flags) {
+    case BYTES:
+      return new Uint8Array(bytes);
+    case TEXT:
+      return decoder.decode(bytes);
+    case STRUCTURED:
+      return unflatten(
+        checkDecimals(JSON.parse(decoder.decode(bytes)) as unknown[]),
+        REVIVERS,
+        reading,
+      );
+    case ARRAY_BUFFER:
+      return new Uint8Array(bytes).buffer;
+    case OWN_CODEC:
+      throw new TypeError('a client with a codec of its own wrote it');
+    default: {
+      const Kind = ARRAYS.get(flags);
+      if (Kind === undefined) {
+        throw new TypeError(`it has the flags ${flags} of a newer version`);
+      }
+      // A copy begins at an address that is aligned for every kind of array.
+      return new Kind(new Uint8Array(bytes).buffer);
+    }
+  }
+}
+
+/** Returns the text about a cause for a message. */
+export function reason(cause: unknown): string {
+  const path = (cause as { path?: unknown } | undefined)?.path;
+  const where = typeof path === 'string' && path !== '' ? ` at ${describe(path)}` : '';
+  return (isError(cause) ? cause.message : describe(cause)) + where;
+}
+
+function checkLength(length: number): number {
+  if (length > LENGTH_MAX) {
+    throw new RangeError(`an array has ${length} items, more than ${LENGTH_MAX}`);
+  }
+  return length;
+}
+
+function refuseRegExp(): never {
+  throw new TypeError('it holds a regular expression, which may never end');
+}
+
+/** Throws if a parsed value has a BigInt that takes long to read. */
+function checkDecimals<T>(flat: T): T {
+  const isLong = (one: unknown): boolean =>
+    Array.isArray(one) && one[0] === 'BigInt' && String(one[1]).length > DECIMAL_MAX;
+  if (Array.isArray(flat) && flat.some(isLong)) {
+    throw new RangeError(`it holds a BigInt of more than ${DECIMAL_MAX} decimals`);
+  }
+  return flat;
+}
+
+/**
+ * The name of the hexadecimal form in written data. A constant, because the build shortens names of
+ * properties, but not texts.
+ */
+const HEX = 'Hex';
+
+/** Values that are written differently from devalue's default. */
+const REDUCERS = {
+  [HEX]: (value: unknown): string | false => {
+    const isLong = typeof value === 'bigint' && (value >= DECIMALS_END || value <= -DECIMALS_END);
+    return isLong && value.toString(16);
+  },
+};
+
+const REVIVERS = {
+  [HEX]: (text: unknown): bigint => {
+    if (typeof text !== 'string' || !/^-?[0-9a-f]+$/.test(text)) {
+      throw new TypeError('it holds an invalid number');
+    }
+    return text.startsWith('-') ? -BigInt(`0x${text.slice(1)}`) : BigInt(`0x${text}`);
+  },
+};
+
+/** Checks and conversions when a structure is written. */
+export const WRITING: StringifyOptions = {
+  operations: {
+    lengthOf: (array: unknown[]) => checkLength(array.length),
+    regExpInfo: refuseRegExp,
+    viewInfo(view: ArrayBufferView & { length?: number }) {
+      // Only the visible part of the buffer is written.
+      const { buffer, byteOffset, byteLength, length = byteLength } = view;
+      const part = buffer.slice(byteOffset, byteOffset + byteLength);
+      const bufferByteLength = byteLength;
+      return { buffer: part, byteOffset: 0, byteLength, length, bufferByteLength };
+    },
+  },
+};
+
+/** Checks when a structure is read. */
+export const READING: ParseOptions = {
+  operations: {
+    createSparseArray(length): unknown[] {
+      return defaultParseOperations.createSparseArray(checkLength(length)) as unknown[];
+    },
+    fromRegExpInfo: refuseRegExp,
+  },
+};

@@ -1,0 +1,151 @@
+/**
+ * The errors of the package, each with a stable `code`.
+ *
+ * A miss is not an error. A wrong argument is a `TypeError` or a `RangeError` with
+ * `code: 'ERR_CACHE_INVALID_ARGUMENT'`, and changes nothing.
+ */
+
+/** Every code that a local cache uses. */
+export type CacheErrorCode =
+  | 'ERR_CACHE_INVALID_ARGUMENT'
+  | 'ERR_CACHE_INVALID_KEY'
+  | 'ERR_CACHE_KEY_NOT_FOUND'
+  | 'ERR_CACHE_CLOSED'
+  | 'ERR_CACHE_WASM'
+  | 'ERR_CACHE_CONFLICT'
+  | 'ERR_CACHE_TRANSACTION_TIMEOUT'
+  | 'ERR_CACHE_LOAD_TIMEOUT'
+  | 'ERR_CACHE_UNSUPPORTED'
+  | 'ERR_CACHE_SERIALIZATION'
+  | 'ERR_CACHE_MEMORY'
+  | 'ERR_CACHE_CALLBACK';
+
+/**
+ * Sets the name of a class, which the build shortens, and the `Symbol.toStringTag` of its
+ * instances. Vue does not wrap objects with a tag of their own in a Proxy, nor does valtio wrap
+ * iterable ones. Behind a Proxy private fields cannot be read.
+ */
+export function named(of: { readonly prototype: object }, name: string): void {
+  const prototype = of.prototype as Partial<Iterable<unknown>>;
+  Object.defineProperty(of, 'name', { value: name });
+  Object.assign(prototype, {
+    [Symbol.toStringTag]: name,
+    [Symbol.iterator]: prototype[Symbol.iterator],
+  });
+}
+
+/** Sets the name of an error class and the symbol by which `instanceof` recognises its errors. */
+export function branded(of: { readonly prototype: CacheError }, name: string): void {
+  Object.defineProperty(of, 'name', { value: name });
+  Object.assign(of.prototype, { name, [brandOf(name)]: true });
+}
+
+const brandOf = (name: string): symbol => Symbol.for(`tidecache.${name}`);
+
+/** Additional fields of an error. */
+export interface CacheErrorOptions {
+  readonly cause?: unknown;
+  /** The key that the error is about. */
+  readonly key?: string;
+}
+
+/**
+ * Base class of all errors of this package, except those for wrong arguments.
+ *
+ * Each entry of the package, as ES module or CommonJS, has its own copy of these classes.
+ * `instanceof` compares their names, so it works between all copies.
+ */
+export class CacheError extends Error {
+  /** Stable across versions; the message is not. */
+  readonly code: `ERR_CACHE_${string}`;
+  /** The key that the error is about, if there is one. */
+  declare readonly key?: string;
+
+  constructor(code: `ERR_CACHE_${string}`, message: string, options: CacheErrorOptions = {}) {
+    super(message, 'cause' in options ? { cause: options.cause } : undefined);
+    this.code = code;
+    if (options.key !== undefined) {
+      this.key = options.key;
+    }
+  }
+
+  /** Whether `error` is an error of this class, from any entry of the package. */
+  static override [Symbol.hasInstance](error: unknown): boolean {
+    const brand = brandOf(this.name);
+    // A subclass outside the package has no symbol of its own, even with the same name.
+    return Object.hasOwn(this.prototype, brand)
+      ? (Object(error) as Record<symbol, unknown>)[brand] === true
+      : super[Symbol.hasInstance](error);
+  }
+
+  static {
+    branded(this, 'CacheError');
+  }
+}
+
+/** The key is not a string (`ERR_CACHE_INVALID_KEY`) or not held (`ERR_CACHE_KEY_NOT_FOUND`). */
+export class CacheKeyError extends CacheError {
+  static {
+    branded(this, 'CacheKeyError');
+  }
+}
+
+/** A key that a transaction has read was changed; nothing was applied (`ERR_CACHE_CONFLICT`). */
+export class CacheConflictError extends CacheError {
+  static {
+    branded(this, 'CacheConflictError');
+  }
+}
+
+/**
+ * A load took longer than its `timeout` (`ERR_CACHE_LOAD_TIMEOUT`). Errors of a loader are passed
+ * on as they are.
+ */
+export class CacheLoadError extends CacheError {
+  static {
+    branded(this, 'CacheLoadError');
+  }
+}
+
+/** Returns the `TypeError` for an argument of the wrong type. */
+export function wrongType(message: string): TypeError {
+  return Object.assign(new TypeError(message), { code: 'ERR_CACHE_INVALID_ARGUMENT' as const });
+}
+
+/** Returns the `RangeError` for an argument of the right type that is out of range. */
+export function outOfRange(message: string): RangeError {
+  return Object.assign(new RangeError(message), { code: 'ERR_CACHE_INVALID_ARGUMENT' as const });
+}
+
+/** Returns the error for a number that is out of range, or for a value that is not a number. */
+export function wrongNumber(value: unknown, message: string): TypeError | RangeError {
+  return (typeof value === 'number' ? outOfRange : wrongType)(message);
+}
+
+/** Returns the error for a key that is not a string. */
+export function wrongKey(key: unknown): CacheKeyError {
+  return new CacheKeyError(
+    'ERR_CACHE_INVALID_KEY',
+    `a key is a string, and this is ${describe(key)}; make it one, for example by String(id)`,
+  );
+}
+
+/** Most characters of a string that a message shows. */
+const SHOWN_MAX = 60;
+
+/** Returns a short description of a value for a message. */
+export function describe(value: unknown): string {
+  if (typeof value === 'string') {
+    const shown = JSON.stringify(value.slice(0, SHOWN_MAX));
+    return value.length > SHOWN_MAX ? `${shown} and ${value.length - SHOWN_MAX} more` : shown;
+  }
+  if (value === null || typeof value !== 'object') {
+    return typeof value === 'function' ? 'a function' : String(value);
+  }
+  return Array.isArray(value) ? 'an array' : 'an object';
+}
+
+/** Returns the type of a value, for messages about values that may be secret. */
+export function kindOf(value: unknown): string {
+  return /^[bns]/.test(typeof value) ? `a ${typeof value}` : describe(value);
+}

@@ -1,0 +1,112 @@
+/**
+ * The interface between a cache and its extensions (`tidecache/persist`, `tidecache/channel`). An
+ * extension is in another file of the package and imports nothing of the cache at run time, so the
+ * build keeps the names in this file the same everywhere.
+ */
+
+/** The names of a key's namespaces and the key; or a prefix of keys, whose last part is `''`. */
+export type Path = readonly string[];
+
+/** An entry as it is stored or sent. Times are milliseconds since the epoch. */
+export interface SavedEntry<V = unknown> {
+  readonly path: Path;
+  readonly value: V;
+  readonly createdAt: number;
+  /** `Infinity` for never. */
+  readonly expiresAt: number;
+  /** The TTL that each use restarts; 0: none. */
+  readonly slide: number;
+  /** How long after `expiresAt` it may be served during a load; 0: not at all. */
+  readonly whileRevalidate: number;
+  /** How long after `expiresAt` it may be served when a load fails; 0: not at all. */
+  readonly ifError: number;
+  readonly tags: readonly string[];
+}
+
+/** A change of a key, of all keys with a prefix, or of all entries with a tag. */
+export type ChangeKind = 'set' | 'delete' | 'clear' | 'tag';
+
+/** A change in another cache, and its time in milliseconds since the epoch. */
+export interface RemoteChange {
+  readonly kind: ChangeKind;
+  readonly at: number;
+}
+
+/**
+ * Called for each write and removal by a user; not for evictions, expirations and `touch`. The path
+ * is that of a key or a prefix, or only the tag. A `set` may still be refused. `byLoad`: the value
+ * comes from a load without the option `fresh`.
+ */
+export type ChangeListener = (kind: ChangeKind, path: Path, byLoad: boolean) => void;
+
+/** An entry as the store has it. Times are those of the cache's clock. */
+export type Row<V = unknown> = readonly [
+  path: Path,
+  value: V,
+  created: number,
+  /** When its TTL ends. */
+  fresh: number,
+  /**
+   * Order of eviction by {@link ExtensionHost.mark}: the lowest first, if the policy has an order.
+   */
+  order: number,
+  /** As in {@link SavedEntry}. */
+  slide: number,
+  whileRevalidate: number,
+  ifError: number,
+  tags: readonly string[],
+];
+
+/** A cache as its extensions see it. */
+export interface ExtensionHost<V = unknown> {
+  /**
+   * The change in another cache that is being applied to this one: `channel` sets it, `persist`
+   * reads it.
+   */
+  elsewhere?: RemoteChange | undefined;
+  /** Returns the current time. */
+  now(): number;
+  /** Returns what to subtract from a time of the cache to get milliseconds since the epoch. */
+  offset(): number;
+  /** Returns all entries, fresh or stale. */
+  rows(): Row<V>[];
+  /**
+   * Returns the policy's mark of a key's entry, `undefined` if there is none. Not a use.
+   * - LRU and FIFO: the number of the last use or of the insertion; the lowest is evicted first.
+   * - LFU: how often it was used. SIEVE: not 0 if it was used since the hand passed it.
+   * - S3-FIFO: bits 0 and 1 its credit for uses, bit 2 whether it is in the main queue.
+   * - W-TinyLFU and `adaptive`: bits 0 and 1 the region: 0 window, 1 probation, 2 protected; of
+   *   `adaptive` bits 2 to 5 how often its key was asked for, exact up to 12.
+   *
+   * Up to 64 recent hits may be missing, because the policy receives them in batches.
+   */
+  mark(path: Path): number | undefined;
+  /**
+   * Stores entries that are fresh or stale, ordered with the first to be evicted first. Returns how
+   * many were not too heavy. If it throws, nothing has changed.
+   */
+  load(rows: readonly Row<V>[]): number;
+  /** Removes a key, every key that begins with a prefix, or every entry with a tag. */
+  drop(kind: ChangeKind, path: Path): void;
+  /** Adds a listener; returns a function that removes it. */
+  tap(tap: ChangeListener): () => void;
+  /** Emits `error` with what failed, its cause, and the key if it is known. */
+  report(what: string, cause: unknown, path?: Path): void;
+}
+
+/** An extension of one cache. */
+export interface Extension {
+  /** Resolves when the cache may be used. Called at the first use. Reports its failures itself. */
+  start(host: ExtensionHost): Promise<void>;
+  /** Ends its work; resolves after the last write. The host is still open. */
+  close(): Promise<void>;
+}
+
+/** Value of the options `persist` and `channel`. */
+export interface Attachable {
+  /** Returns the extension for one cache. @throws {TypeError} It already belongs to a cache. */
+  attach(): Extension;
+}
+
+/** Name of the method by which other files of the package get the host of a cache. */
+export const HOST = Symbol.for('tidecache.host');

@@ -1,0 +1,91 @@
+/** Checks and conversions of keys, pairs, TTLs and options that callers pass. */
+
+import { describe, wrongKey, wrongType } from './errors.js';
+import type { MonotonicClock } from './clock.js';
+import type { Duration, Key } from './types.js';
+import { warnOnce } from './warning.js';
+
+/**
+ * Returns the options of a call. A TTL or the `Date` of the deadline may stand in their place. An
+ * object that can hardly be meant as options, such as a Promise or a Map, counts as empty options
+ * and causes a warning, because earlier versions accepted it.
+ */
+export function asOptions<O extends object>(
+  given: Duration | Date | O = {} as O,
+): O | { ttl: Duration } {
+  if (typeof given === 'string' || typeof given === 'number') {
+    return { ttl: given };
+  }
+  if (typeof given !== 'object' || given === null) {
+    throw wrongType(`the options are ${describe(given)}; give an object or nothing, or '30s'`);
+  }
+  const { getTime, then, forEach } = given as Partial<Date & Promise<0> & Map<0, 0>>;
+  if (getTime !== undefined && getTime.call(given) > -Infinity) {
+    return { ttl: given as unknown as Duration };
+  }
+  if ((getTime ?? then ?? forEach) !== undefined) {
+    warnOnce('options are a plain object; map.forEach(f) gives f the value first');
+  }
+  return given as O;
+}
+
+/** Returns a TTL as a duration. A `Date` is converted; it may have passed. */
+export function spanOf(ttl: Duration | Date, clock?: MonotonicClock): Duration {
+  const end = (ttl as Date | null)?.getTime?.();
+  if (end === undefined) {
+    return ttl as Duration;
+  }
+  const now = clock === undefined ? Date.now() : clock.now() - clock.offset;
+  return Math.max(end - now, Number.MIN_VALUE);
+}
+
+/** Returns the keys as an array. A string is refused: it is an iterable of characters. */
+export function readKeys(keys: Iterable<Key>): Key[] {
+  if (typeof keys === 'string' || typeof keys?.[Symbol.iterator] !== 'function') {
+    throw wrongType(`the keys are ${describe(keys)}; give an array of strings`);
+  }
+  const wanted = [...keys];
+  for (const key of wanted) {
+    if (typeof key !== 'string') {
+      throw wrongKey(key);
+    }
+  }
+  return wanted;
+}
+
+/** Returns the pairs of a Map, an object or another iterable as an array. */
+export function readPairs<V>(
+  entries: Iterable<readonly [Key, V]> | Readonly<Record<string, V>>,
+): (readonly [Key, V])[] {
+  if (typeof entries !== 'object' || entries === null) {
+    throw wrongType(`the entries are ${describe(entries)}; give an object, a Map or pairs`);
+  }
+  const pairs = Symbol.iterator in entries ? [...entries] : Object.entries(entries);
+  for (const pair of pairs) {
+    if (!Array.isArray(pair)) {
+      throw wrongType(`${describe(pair)} is among the entries; give pairs like ['key', value]`);
+    }
+    if (pair.length > 2) {
+      warnOnce('a pair has a key and a value; give setMany(pairs, ttl)');
+    }
+  }
+  return pairs;
+}
+
+/** Throws unless `key` is a string and `value` is one that can be stored. */
+export function checkPair(key: unknown, value: unknown): void {
+  if (typeof key !== 'string') {
+    throw wrongKey(key);
+  }
+  if (value === undefined) {
+    throw wrongType(`the value for ${describe(key)} is undefined, which is a miss; use null`);
+  }
+}
+
+/** Throws a `TypeError` unless `signal` is an `AbortSignal` or not given. */
+export function checkSignal(signal: unknown): void {
+  const isSignal = typeof signal === 'object' && signal !== null && 'aborted' in signal;
+  if (signal !== undefined && !isSignal) {
+    throw wrongType(`signal is ${describe(signal)}; give an AbortSignal`);
+  }
+}

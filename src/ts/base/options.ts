@@ -1,0 +1,271 @@
+/** Checks the options of a cache once and converts them for the store. */
+
+import { MonotonicClock } from './clock.js';
+import { milliseconds, readWindow } from './duration.js';
+import { describe, wrongNumber, wrongType } from './errors.js';
+import type { Attachable, Extension } from './extension.js';
+import type { Storage } from './storage.js';
+import { EvictionPolicy, type CacheOptions, type RemovalReason } from './types.js';
+
+/** The checked options of a cache. Durations are in milliseconds. */
+export interface Config<V> {
+  readonly defaultTtl: number;
+  /** Changes when the cache is resized. */
+  maxSize: number;
+  readonly maxWeight: number;
+  readonly weigh: ((value: V, key: string) => number) | undefined;
+  /** `Infinity`: no timer. */
+  readonly cleanupInterval: number;
+  readonly policy: EvictionPolicy;
+  readonly onEvicted: CacheOptions<V>['onEvicted'];
+  readonly notifyOn: ReadonlySet<RemovalReason>;
+  readonly sliding: boolean;
+  readonly staleWhileRevalidate: number;
+  readonly staleIfError: number;
+  /** Tags that a namespace adds to its entries. */
+  readonly tags: readonly string[];
+  /** Whether `set` in this namespace stores only keys that are not held. */
+  readonly ifAbsent: boolean;
+  readonly jitter: number;
+  readonly clone: ((value: V) => V) | undefined;
+  readonly clock: MonotonicClock | undefined;
+  readonly random: () => number;
+  readonly waitUntil: CacheOptions<V>['waitUntil'];
+  readonly name: string;
+  readonly logger: CacheOptions<V>['logger'];
+  /** Where keys and values are kept; `undefined`: in JavaScript arrays. */
+  readonly storage: Storage | undefined;
+  readonly extensions: readonly Extension[];
+  /** False for a cache that stores nothing. */
+  readonly enabled: boolean;
+}
+
+const REASONS: readonly RemovalReason[] = [
+  'evicted',
+  'expired',
+  'deleted',
+  'replaced',
+  'cleared',
+  'invalidated',
+  'refused',
+];
+
+const NAMES: readonly (keyof CacheOptions<unknown>)[] = [
+  'defaultTtl',
+  'maxSize',
+  'maxWeight',
+  'weigh',
+  'cleanupInterval',
+  'evictionPolicy',
+  'onEvicted',
+  'notifyOn',
+  'sliding',
+  'staleWhileRevalidate',
+  'staleIfError',
+  'jitter',
+  'clone',
+  'clock',
+  'random',
+  'waitUntil',
+  'name',
+  'storage',
+  'persist',
+  'channel',
+  'enabled',
+  'logger',
+];
+
+/**
+ * The options of a cache that is switched off: every entry is too heavy, and persisted data is not
+ * touched.
+ */
+const OFF = { maxSize: 1, maxWeight: 1, weigh: () => 2, storage: undefined, extensions: [] };
+
+/**
+ * Returns the checked options. `copy` makes the copies of `clone: true`.
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: wrong type, unknown name.
+ * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: out of range.
+ */
+export function readOptions<V>(options: CacheOptions<V>, copy?: (value: V) => V): Config<V> {
+  checkNames(options, NAMES);
+  const { maxSize = Infinity, jitter = 0, cleanupInterval = 60_000 } = options;
+  const { defaultTtl = 300_000, evictionPolicy = EvictionPolicy.LRU, name = 'cache' } = options;
+  const { notifyOn = ['evicted', 'expired'], sliding = false, clone = false } = options;
+  const { enabled = true } = options;
+  checkCount(maxSize, 'maxSize', 1);
+  checkWeights(options);
+  const storage = readStorage(options);
+  readFraction(jitter, 'jitter');
+  for (const callback of ['onEvicted', 'random', 'waitUntil'] as const) {
+    checkFunction(options[callback], callback);
+  }
+  return {
+    defaultTtl: milliseconds(defaultTtl, 'defaultTtl'),
+    maxSize,
+    maxWeight: options.maxWeight ?? Infinity,
+    weigh: options.weigh?.bind(options),
+    cleanupInterval:
+      cleanupInterval === false ? Infinity : milliseconds(cleanupInterval, 'cleanupInterval'),
+    policy: readPolicy(evictionPolicy),
+    onEvicted: options.onEvicted?.bind(options),
+    notifyOn: readReasons(notifyOn),
+    sliding: readFlag(sliding, 'sliding'),
+    staleWhileRevalidate: readWindow(options.staleWhileRevalidate, 'staleWhileRevalidate') ?? 0,
+    staleIfError: readWindow(options.staleIfError, 'staleIfError') ?? 0,
+    tags: [],
+    ifAbsent: false,
+    jitter,
+    // A storage of bytes copies by itself.
+    clone: storage?.copy ?? readClone(clone, copy),
+    clock: options.clock === undefined ? undefined : new MonotonicClock(options.clock),
+    random: options.random?.bind(options) ?? Math.random,
+    waitUntil: options.waitUntil?.bind(options),
+    name: readString(name, 'name'),
+    logger: readLogger(options.logger),
+    storage,
+    extensions: readExtensions(options),
+    enabled: readFlag(enabled, 'enabled'),
+    ...(!enabled && OFF),
+  };
+}
+
+/** Returns the number `fraction`; throws unless it is at least 0 and less than 1. */
+export function readFraction(fraction: number, name: string): number {
+  if (typeof fraction !== 'number' || !(fraction >= 0 && fraction < 1)) {
+    const message = `${name} is ${describe(fraction)}; give a fraction, 0 <= ${name} < 1`;
+    throw wrongNumber(fraction, message);
+  }
+  return fraction;
+}
+
+/** Throws unless `count` is a whole number of at least `least`, or `Infinity`. */
+export function checkCount(count: number, name: string, least: number): void {
+  if (!(count >= least) || (count !== Infinity && !Number.isInteger(count))) {
+    const message = `${name} is ${describe(count)}; give a whole number, at least ${least}`;
+    throw wrongNumber(count, message);
+  }
+}
+
+/** Returns `flag`; throws a `TypeError` unless it is a boolean. */
+export function readFlag(flag: boolean, name: string): boolean {
+  if (typeof flag !== 'boolean') {
+    throw wrongType(`${name} is ${describe(flag)}; give true or false`);
+  }
+  return flag;
+}
+
+/** Returns `text`; throws a `TypeError` unless it is a string. */
+export function readString(text: string, name: string): string {
+  if (typeof text !== 'string') {
+    throw wrongType(`${name} is ${describe(text)}; give a string`);
+  }
+  return text;
+}
+
+/** Throws a `TypeError` unless `given` is a function or `undefined`. */
+export function checkFunction(given: unknown, name: string): void {
+  if (given !== undefined) {
+    needFunction(given, name);
+  }
+}
+
+/** Throws a `TypeError` unless `given` is a function. */
+export function needFunction(given: unknown, name: string): void {
+  if (typeof given !== 'function') {
+    throw wrongType(`${name} is ${describe(given)}; give a function`);
+  }
+}
+
+/** Throws a `TypeError` unless `options` is an object with no other names than these. */
+export function checkNames(options: object, names: readonly string[]): void {
+  if (typeof options !== 'object' || options === null) {
+    // The value is not shown: a string may be an address with a password.
+    throw wrongType(
+      `the options are ${String(options && typeof options)}; give an object or nothing`,
+    );
+  }
+  for (const name of Object.keys(options)) {
+    if (!names.includes(name)) {
+      const isLike = (one: string): boolean => one.toLowerCase().includes(name.toLowerCase());
+      const likely = names.find(isLike);
+      const hint = likely === undefined ? '' : `; did you mean ${likely}?`;
+      throw wrongType(`there is no option '${name}'; the options are ${names.join(', ')}${hint}`);
+    }
+  }
+}
+
+/**
+ * Returns the extensions in the order in which they start. Called last, because it attaches them.
+ */
+function readExtensions<V>({ persist, channel }: CacheOptions<V>): Extension[] {
+  const given = [persist, channel].filter((one) => one !== undefined);
+  for (const one of given) {
+    if (typeof (one as Attachable | null)?.attach !== 'function') {
+      throw wrongType(`persist or channel is ${describe(one)}; give file(path) or broadcast(name)`);
+    }
+  }
+  return given.map((one) => one.attach());
+}
+
+function checkWeights<V>({ maxWeight, weigh, storage }: CacheOptions<V>): void {
+  checkFunction(weigh, 'weigh');
+  if (maxWeight === undefined) {
+    return;
+  }
+  if (typeof maxWeight !== 'number' || !(maxWeight > 0)) {
+    throw wrongNumber(maxWeight, `maxWeight is ${describe(maxWeight)}; give a number, more than 0`);
+  }
+  if (weigh === undefined && typeof storage !== 'object') {
+    throw wrongType('maxWeight needs weigh(value, key)');
+  }
+}
+
+function readStorage<V>({ storage = 'values', weigh }: CacheOptions<V>): Storage | undefined {
+  if (storage === 'values') {
+    return undefined;
+  }
+  if (typeof (storage as Storage | null)?.open !== 'function') {
+    throw wrongType(`storage is ${describe(storage)}; give bytes() of tidecache/bytes`);
+  }
+  if (weigh !== undefined) {
+    throw wrongType('a storage of bytes weighs by itself; leave weigh out');
+  }
+  return storage;
+}
+
+function readLogger<L extends CacheOptions<unknown>['logger']>(logger: L): L {
+  if (logger !== undefined && typeof (logger as typeof logger | null)?.error !== 'function') {
+    throw wrongType(`logger is ${describe(logger)}; give console, pino() or their like`);
+  }
+  return logger;
+}
+
+function readPolicy(policy: EvictionPolicy): EvictionPolicy {
+  const known = Object.values(EvictionPolicy);
+  if (!known.includes(policy)) {
+    throw wrongType(`evictionPolicy is ${describe(policy)}; give one of ${known.join(', ')}`);
+  }
+  return policy;
+}
+
+function readReasons(reasons: readonly RemovalReason[]): ReadonlySet<RemovalReason> {
+  if (!Array.isArray(reasons)) {
+    throw wrongType(`notifyOn is ${describe(reasons)}; give an array of ${REASONS.join(', ')}`);
+  }
+  for (const reason of reasons as RemovalReason[]) {
+    if (!REASONS.includes(reason)) {
+      throw wrongType(`notifyOn has ${describe(reason)}; the reasons are ${REASONS.join(', ')}`);
+    }
+  }
+  return new Set(reasons);
+}
+
+function readClone<V>(
+  clone: boolean | ((value: V) => V),
+  copy: ((value: V) => V) | undefined,
+): ((value: V) => V) | undefined {
+  if (typeof clone === 'function') {
+    return clone;
+  }
+  return readFlag(clone, 'clone') ? copy : undefined;
+}

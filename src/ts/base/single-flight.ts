@@ -1,0 +1,101 @@
+/**
+ * Single-flight: many callers, one run of each key.
+ *
+ * Each caller may leave, by a signal or after a time. When the last one has left, the run's signal
+ * aborts.
+ */
+
+import { setTimer } from './clock.js';
+import { CacheLoadError, describe } from './errors.js';
+import { DELAY_MAX_MS, onAbort, reasonOf } from './waiting.js';
+
+/** A run and its callers. */
+export class Flight<T> {
+  /** Settles as the run does. */
+  result!: Promise<T>;
+  /** How many callers have joined and not left. */
+  waiting = 0;
+  /** Called when the run is aborted, before its signal. */
+  onEnd: ((reason: unknown) => void) | undefined;
+  #controller: AbortController | undefined;
+
+  /** The signal of the run, created at its first use. */
+  get signal(): AbortSignal {
+    return (this.#controller ??= new AbortController()).signal;
+  }
+
+  /** Aborts the run, as if its last caller had left. */
+  abort(reason: unknown): void {
+    this.onEnd?.(reason);
+    (this.#controller ??= new AbortController()).abort(reason);
+  }
+
+  /**
+   * Settles as the run does, or earlier when the caller leaves: rejects with the reason of
+   * `signal`, or settles as `limit` says, which {@link after} makes.
+   */
+  join<L = never>(signal?: AbortSignal, limit?: TimeLimit): Promise<T | L> {
+    this.waiting++;
+    if (signal === undefined && limit === undefined) {
+      return this.result;
+    }
+    return new Promise((resolve, reject) => {
+      const leave: Leave = (reason, isSoft) => {
+        end();
+        (isSoft === true ? resolve : reject)(reason as L);
+        if (--this.waiting === 0) {
+          this.abort(reason);
+        }
+      };
+      const abort = (): void => {
+        leave(reasonOf(signal!));
+      };
+      const clearTimer = limit?.(leave);
+      const stopListening = signal && onAbort(signal, abort);
+      const end = (): void => {
+        clearTimer?.();
+        stopListening?.();
+      };
+      if (signal?.aborted) {
+        abort();
+      }
+      this.result.then(resolve, reject).finally(end);
+    });
+  }
+}
+
+/** Ends the waiting of a caller: it gets `reason` as an error or, with `isSoft`, as its result. */
+type Leave = (reason: unknown, isSoft?: boolean) => void;
+
+/** Has a caller leave in time; returns what prevents that. */
+type TimeLimit = (leave: Leave) => () => void;
+
+/**
+ * Returns the limit of a caller that leaves after `ms` milliseconds with what `late` returns;
+ * `undefined` if it waits as long as the run takes.
+ */
+export function after(ms: number, late: () => unknown, isSoft?: boolean): TimeLimit | undefined {
+  return ms > DELAY_MAX_MS
+    ? undefined
+    : (leave) =>
+        setTimer(() => {
+          leave(late(), isSoft);
+        }, ms);
+}
+
+/** Removes the run of a key, unless another has taken its place. */
+export function endFlight<K, F>(
+  flights: Pick<Map<K, F>, 'get' | 'delete'>,
+  key: K,
+  flight: F,
+): void {
+  if (flights.get(key) === flight) {
+    flights.delete(key);
+  }
+}
+
+/** Returns the error for a loader that took longer than `ms` milliseconds. */
+export function lateLoad(key: string, ms: number): CacheLoadError {
+  const message = `the loader of ${describe(key)} took longer than ${ms} ms`;
+  return new CacheLoadError('ERR_CACHE_LOAD_TIMEOUT', message, { key });
+}

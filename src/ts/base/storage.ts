@@ -1,0 +1,45 @@
+/**
+ * The interface between a cache and a storage for its keys and values.
+ *
+ * A storage is another entry of the package with code of its own, so the build keeps the names in
+ * this file the same everywhere.
+ */
+
+import type { KeyIndex } from './key-index.js';
+
+/** Where a cache keeps keys and values: the result of `bytes()` of `tidecache/bytes`. Opaque. */
+export interface Storage {
+  /** Compiles its WebAssembly module synchronously. */
+  startSync(): void;
+  /** Compiles its WebAssembly module. */
+  start(): Promise<void>;
+  /** Returns a new store for the pairs of one cache. */
+  open(): PairStore;
+  /** Returns a copy of a value as the storage returns it; throws if it cannot be stored. */
+  copy<V>(value: V): V;
+}
+
+/** The keys and values of one cache by slot, and the slots by key. */
+export interface PairStore extends KeyIndex {
+  /** The slot of the key that was staged last, `undefined` if it was not held. */
+  found: number | undefined;
+  /**
+   * Prepares a pair for the next `put`: reserves memory for it, sets `found`, and returns its
+   * weight.
+   */
+  stage(key: string, value: unknown): number;
+  /** Reserves memory for pairs of these weights. */
+  reserve(weights: readonly number[]): void;
+  /** Returns the key in `slot`. */
+  keyAt(slot: number): string;
+  /** Returns the value in `slot`, a copy. */
+  valueAt(slot: number): unknown;
+  /** Returns a copy of the value that `find` has just found. */
+  valueFound(): unknown;
+  /** Returns the total weight of all pairs. */
+  weight(): number;
+  /** Returns how many bytes of WebAssembly memory it uses. */
+  bytes(): number;
+  /** Frees its memory. */
+  free(): void;
+}

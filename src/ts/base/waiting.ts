@@ -1,0 +1,85 @@
+/**
+ * Waiting that ends when an `AbortSignal` aborts or a time has passed.
+ *
+ * Each signal gets only one listener, because Node warns of a leak at more than ten, and one
+ * request may wait for fifty keys.
+ */
+
+class Waiting extends Set<() => void> {
+  handleEvent(): void {
+    this.forEach((call) => {
+      call();
+    });
+  }
+}
+
+const waiting = new WeakMap<AbortSignal, Waiting>();
+
+/** Calls `callback` when `signal` aborts. Returns a function that cancels this. */
+export function onAbort(signal: AbortSignal, callback: () => void): () => void {
+  const all = waiting.get(signal) ?? new Waiting();
+  waiting.set(signal, all.add(callback));
+  // Adding the same listener again has no effect.
+  signal.addEventListener('abort', all);
+  return () => {
+    if (all.delete(callback) && all.size === 0) {
+      signal.removeEventListener('abort', all);
+    }
+  };
+}
+
+/** The reason in React Native, whose signals have none. */
+const ABORTED = /* @__PURE__ */ (() =>
+  Object.assign(new Error('the signal has aborted'), { name: 'AbortError' }))();
+
+/** Returns the reason of a signal that has aborted. */
+export function reasonOf({ reason = ABORTED }: AbortSignal): Error {
+  return reason as Error;
+}
+
+/** Throws the reason of a signal that has aborted. */
+export function checkAborted(signal: AbortSignal | undefined): void {
+  if (signal?.aborted === true) {
+    throw reasonOf(signal);
+  }
+}
+
+/** Settles as `work` does, or rejects with the signal's reason as soon as it aborts. */
+export function abortable<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  if (signal === undefined) {
+    return work;
+  }
+  return new Promise((resolve, reject) => {
+    const abort = (): void => {
+      reject(reasonOf(signal));
+    };
+    work.then(resolve, reject).finally(onAbort(signal, abort));
+    if (signal.aborted) {
+      abort();
+    }
+  });
+}
+
+/** The longest delay of a timer: 24 days. Timers take a longer one for none. */
+export const DELAY_MAX_MS = 2 ** 31 - 1;
+
+/**
+ * Settles as `work` does, or with the result of `late` after `ms` milliseconds, by default
+ * `undefined`. The work continues, and its later failure is not reported.
+ */
+export function within<T, L = undefined>(
+  ms: number,
+  work: Promise<T>,
+  late?: () => L,
+): Promise<T | L> {
+  if (ms > DELAY_MAX_MS) {
+    return work;
+  }
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const end = new Promise<void>((resolve) => {
+    timer = setTimeout(resolve, ms);
+  }).then<L>(late);
+  return Promise.race([work, end]).finally(() => {
+    clearTimeout(timer);
+  });
+}

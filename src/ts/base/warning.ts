@@ -1,0 +1,28 @@
+/** Messages on the console, if there is one. */
+
+const given = new Set<string>();
+
+/**
+ * Logs a warning once per process. It is for calls that are probably mistakes, but which must not
+ * fail, because existing programs make them.
+ */
+export function warnOnce(message: string): void {
+  if (!given.has(message)) {
+    given.add(message);
+    say('warn', `tidecache: ${message}`);
+  }
+}
+
+/** Logs a message or an error. */
+export function say(how: 'error' | 'warn', what: unknown): void {
+  try {
+    (globalThis as { console?: Console }).console?.[how](what);
+  } catch {
+    // The console of a test may throw.
+  }
+}
+
+interface Console {
+  error(what: unknown): void;
+  warn(what: unknown): void;
+}

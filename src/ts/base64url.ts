@@ -1,5 +1,0 @@
-/** Base64 with the letters of URLs, without padding. */
-export function base64url(text: string): string {
-  const letters = Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte));
-  return btoa(letters.join('')).replace(/\+/g, '-').replace(/\//g, '_').replace(/=+$/, '');
-}

@@ -1,0 +1,163 @@
+/**
+ * The coordinators of one cache in an edge worker.
+ *
+ * There all I/O, timers included, ends with the request that began it, and no other request may
+ * wait for it. So the calls of one turn of the event loop, which are all of one request, get a
+ * coordinator of their own. It is used again, with what it knows of the nodes, once nothing is
+ * under way on it. If its request was cancelled before, it is never used again.
+ */
+
+import { WeakMembers } from '../../base/weak-reference.js';
+import type { ClusterMember } from '../links/addresses.js';
+import { hasPushes } from '../links/link-requests.js';
+import type { DistributedStats } from '../links/types.js';
+import type { Membership } from './cluster-options.js';
+import type { Coordinator } from './coordinator.js';
+import type { StatesListener } from './node-events.js';
+import type { Health } from './node-health.js';
+
+/** Makes a coordinator that reports to `events` after each event. */
+type Open = (events: StatesListener) => Coordinator;
+
+/** How many coordinators are kept for later requests; each takes 7 KB. */
+const IDLE_MAX = 128;
+
+/** The coordinators of one cache, each used by one request at a time. */
+export class CoordinatorPool {
+  readonly #open: Open;
+  readonly #events: StatesListener;
+  readonly #all = new WeakMembers<Coordinator>();
+  /** What those had counted that are used no more. */
+  readonly #counts: Record<string, number> = {};
+  #idle: Coordinator[] = [];
+  #current: Coordinator | undefined;
+  /** The first one until another was idle: those begun later may not have asked the nodes yet. */
+  #informed: Coordinator | undefined;
+
+  constructor(events: StatesListener, open: Open) {
+    this.#events = events;
+    this.#open = open;
+  }
+
+  /** Returns the coordinator for the calls of this turn of the event loop. */
+  take(): Coordinator {
+    if (this.#current === undefined) {
+      const taken = (this.#current = this.#idle.pop() ?? this.#make());
+      for (const link of taken.links) {
+        link.dial();
+      }
+      const idle = this.#idle;
+      queueMicrotask(() => {
+        if (this.#current === taken) {
+          this.#current = undefined;
+        }
+        this.#giveBack(taken, idle);
+      });
+    }
+    return this.#current;
+  }
+
+  /** Returns how the nodes are, as the coordinator knows them that was idle last. */
+  health(): Health | undefined {
+    return this.#informed?.health();
+  }
+
+  /** Returns what all coordinators have counted. */
+  counts(): Partial<DistributedStats> {
+    const total = { ...this.#counts };
+    for (const one of this.#all) {
+      addCounts(total, one);
+    }
+    return total;
+  }
+
+  /** Near copies are never valid: there are no pushes. */
+  hasValidCopy(): boolean {
+    return false;
+  }
+
+  /** Has later calls use the nodes of another epoch; those under way end with the former. */
+  reconfigure(): void {
+    for (const one of this.#idle) {
+      this.#retire(one);
+    }
+    this.#idle = [];
+    this.#current = this.#informed = undefined;
+  }
+
+  /** Closes all coordinators. */
+  close(): void {
+    for (const one of this.#all) {
+      one.close();
+    }
+  }
+
+  #make(): Coordinator {
+    const idle = this.#idle;
+    const made = this.#open({
+      isUsed: true,
+      reset: () => undefined,
+      update: () => {
+        // Later, because the event may yet close a link.
+        queueMicrotask(() => {
+          this.#giveBack(made, idle);
+        });
+      },
+    });
+    this.#all.add(made);
+    this.#informed ??= made;
+    return made;
+  }
+
+  /** Adds a coordinator to the idle ones, if it is one and its nodes are still the cache's. */
+  #giveBack(one: Coordinator, idle: Coordinator[]): void {
+    const isIdle = one.isIdle && one.links.every(({ session }) => isQuiet(session));
+    if (!isIdle || one === this.#current || idle.includes(one)) {
+      return;
+    }
+    one.rest();
+    for (const link of one.links) {
+      link.rest();
+    }
+    if (idle !== this.#idle) {
+      this.#retire(one);
+      return;
+    }
+    if (idle.push(one) > IDLE_MAX) {
+      this.#retire(idle.shift()!);
+    }
+    this.#informed = one;
+    if (this.#events.isUsed) {
+      this.#events.update(one.health().nodes);
+    }
+  }
+
+  /** Keeps nothing of a coordinator but its counts. */
+  #retire(one: Coordinator): void {
+    if (this.#all.delete(one)) {
+      addCounts(this.#counts, one);
+    }
+  }
+}
+
+function addCounts(total: Record<string, number>, one: Coordinator): void {
+  for (const [name, count] of Object.entries(one.counts())) {
+    total[name] = (total[name] ?? 0) + count;
+  }
+}
+
+/** Returns a pool if all nodes are asked by requests; other links stay with their coordinator. */
+export function openPool(
+  { nodes }: Membership,
+  events: StatesListener,
+  open: Open,
+): CoordinatorPool | undefined {
+  const isAsked = ({ endpoint }: ClusterMember): boolean =>
+    endpoint.kind === 'fetch' || (endpoint.kind === 'transport' && !hasPushes(endpoint.transport));
+  return nodes.every(isAsked) ? new CoordinatorPool(events, open) : undefined;
+}
+
+/** Whether the node was asked, and no frame and no attempt to connect is under way. */
+function isQuiet(session: Coordinator['links'][number]['session']): boolean {
+  return session?.isOver === true || session?.writer?.buffered() === 0;
+}

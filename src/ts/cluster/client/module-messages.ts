@@ -1,0 +1,254 @@
+/**
+ * What the coordinator's module is given when it is opened, and what each of its turns returns:
+ * little-endian bytes for `src/wasm/client_config.rs` and from `src/wasm/turn_writer.rs`.
+ */
+
+import {
+  DROP,
+  END,
+  HIT,
+  LEASE,
+  MISS,
+  QUORUM,
+  STORED,
+  TIMEOUT,
+  TRUE,
+  TTL,
+} from '../../wasm/numbers/client.js';
+import type { Failure } from '../links/cluster-errors.js';
+import type { FoundEntry, Lease } from './backend.js';
+import type { ClusterConfig, Membership } from './cluster-options.js';
+
+/** The events of the module: the numbers of `ClientCore.tell`. */
+export const WAKE = 0;
+export const UP = 1;
+export const DOWN = 2;
+export const REFUSED = 3;
+export const FULL = 4;
+export const RECEIVED = 5;
+export const PUSHED = 6;
+export const ANSWERED = 7;
+
+/** The kinds of requests; 0 to 2 read from one replica, from a quorum, from all. */
+export const PUT = 3;
+export const DELETE = 4;
+export const TOUCH = 5;
+export const CLEAR = 6;
+export const LOAD = 7;
+export const FILL = 8;
+export const RELEASE = 9;
+export const RENEW = 10;
+
+/** An entry that a read has found on the nodes. */
+export interface NodeEntry extends FoundEntry {
+  readonly version: Uint8Array;
+  readonly mayFillNear: boolean;
+}
+
+/** The right to load a key, which no node gives to another client before it expires. */
+export interface NodeLease extends Lease {
+  readonly key: Uint8Array;
+  readonly version: Uint8Array;
+}
+
+/** The acknowledgement of a write. */
+export interface WriteResult {
+  readonly stored: Uint8Array;
+  readonly removed: boolean;
+}
+
+/** What a request resolves with; `undefined` if nothing was found. */
+export type Result = NodeEntry | NodeLease | WriteResult | boolean | undefined;
+
+/** How a request has ended. */
+export type Outcome = { readonly failure: Failure } | { readonly result: Result };
+
+/** What a turn of the module wants done. */
+export interface TurnOutput {
+  /** Keys whose near copies are no longer valid. */
+  readonly drops: Uint8Array[];
+  readonly outcomes: [id: number, outcome: Outcome][];
+  /** Whether the connection that bytes came from is to be closed. */
+  readonly isOver: boolean;
+  /** Whether the node at its end has accepted the greeting. */
+  readonly isProven: boolean;
+  /** Whether clients disagree about the nodes, so that all connections are to be closed. */
+  readonly isApart: boolean;
+  /** When the module is to be called again, by `performance.now()`. */
+  readonly wakeAt: number;
+  /** The longest timeout that the nodes allow. */
+  readonly longestMs: number;
+  /** The nodes to reconnect to at once, a bit each. */
+  readonly dials: number;
+  /** How many bytes are to be sent to each node. */
+  readonly pending: number[];
+}
+
+/** Why a node did not count, in the order of `Cause`. */
+export const CAUSES = [
+  'timeout',
+  'pending',
+  'open',
+  'busy',
+  'epoch',
+  'auth',
+  'refused',
+  'clock',
+  'refused',
+  'nodes',
+] as const;
+
+const VERSION_BYTES = 16;
+const BUFFER_BYTES = 2 ** 16;
+
+type Flags = [boolean, boolean, boolean];
+
+/** One for all coordinators: a turn is read before anything else runs. */
+let reader: Reader | undefined;
+
+/** Decodes the output of a turn; `ids` are those of the nodes. */
+export function readTurn(bytes: Uint8Array, ids: readonly string[]): TurnOutput {
+  reader ??= new Reader();
+  reader.open(bytes);
+  const drops: Uint8Array[] = [];
+  const outcomes: TurnOutput['outcomes'] = [];
+  for (let tag = reader.byte(); tag !== END; tag = reader.byte()) {
+    if (tag === DROP) {
+      drops.push(reader.bytes());
+    } else {
+      outcomes.push([reader.number(), readOutcome(reader, tag, ids)]);
+    }
+  }
+  const flags = reader.byte();
+  const [wakeAt, longestMs] = [reader.number(), reader.number()];
+  const dials = reader.word();
+  const pending: number[] = [];
+  while (pending.length < ids.length) {
+    pending.push(reader.word());
+  }
+  const [isOver, isProven, isApart] = [1, 2, 4].map((flag) => (flags & flag) !== 0) as Flags;
+  return { drops, outcomes, isOver, isProven, isApart, wakeAt, longestMs, dials, pending };
+}
+
+function readOutcome(reader: Reader, tag: number, ids: readonly string[]): Outcome {
+  if (tag >= QUORUM) {
+    return { failure: readFailure(reader, tag, ids) };
+  }
+  if (tag < HIT) {
+    return { result: tag === MISS ? undefined : tag === TRUE };
+  }
+  const version = reader.raw(VERSION_BYTES);
+  if (tag === LEASE) {
+    return { result: { key: reader.bytes(), version } };
+  }
+  if (tag === STORED) {
+    return { result: { stored: version, removed: reader.byte() !== 0 } };
+  }
+  const [expiresAtMs, createdAtMs] = [reader.number(), reader.number()];
+  const [flags, mayFillNear] = [reader.word(), reader.byte() !== 0];
+  const value = reader.bytes();
+  return { result: { value, flags, expiresAtMs, createdAtMs, version, mayFillNear } };
+}
+
+function readFailure(reader: Reader, tag: number, ids: readonly string[]): Failure {
+  if (tag !== QUORUM) {
+    const limit = reader.number();
+    if (tag === TTL) {
+      return { kind: 'ttl', maxTtlMs: limit };
+    }
+    return tag === TIMEOUT ? { kind: 'timeout', maxOpMs: limit } : { kind: 'busy', limit };
+  }
+  const isWrite = reader.byte() !== 0;
+  const [required, received] = [reader.byte(), reader.byte()];
+  const causes = Array.from({ length: reader.byte() }, () => ({
+    node: ids[reader.byte()] ?? '',
+    state: CAUSES[reader.byte()]!,
+    ms: reader.number(),
+  }));
+  return { kind: 'quorum', isWrite, required, received, causes };
+}
+
+/**
+ * Reads fields in their order, from a copy in a buffer that is used again: a `DataView` of each
+ * array would cost more than everything else here.
+ */
+class Reader {
+  #bytes = new Uint8Array(BUFFER_BYTES);
+  #view = new DataView(this.#bytes.buffer);
+  #at = 0;
+
+  /** Copies other bytes and begins to read them. */
+  open(bytes: Uint8Array): void {
+    this.#at = 0;
+    const { length } = bytes;
+    const capacity = this.#bytes.length;
+    // The buffer that one long output needs is not kept.
+    if (length > capacity || capacity > Math.max(length, BUFFER_BYTES)) {
+      this.#bytes = new Uint8Array(Math.max(length, BUFFER_BYTES));
+      this.#view = new DataView(this.#bytes.buffer);
+    }
+    this.#bytes.set(bytes);
+  }
+
+  byte(): number {
+    return this.#bytes[this.#at++]!;
+  }
+
+  word(): number {
+    this.#at += 4;
+    return this.#view.getUint32(this.#at - 4, true);
+  }
+
+  number(): number {
+    this.#at += 8;
+    return this.#view.getFloat64(this.#at - 8, true);
+  }
+
+  /** Returns a copy of the next bytes. */
+  raw(length: number): Uint8Array {
+    this.#at += length;
+    return this.#bytes.slice(this.#at - length, this.#at);
+  }
+
+  bytes(): Uint8Array {
+    return this.raw(this.word());
+  }
+}
+
+const REPAIRS = ['blocking', 'async', 'off'];
+/** How many near copies the coordinator keeps track of; each costs it 100 bytes and its key. */
+const NEAR_COPIES_MAX = 65_536;
+
+/** Returns the options of a client as the module takes them: numbers, and names as bytes. */
+export function encodeOptions(
+  { readRepair, hedge, near, timeout, maxTtl }: ClusterConfig<unknown>,
+  { nodes, epoch, replicas, read, write }: Membership,
+): [Float64Array, Uint8Array] {
+  const encoder = new TextEncoder();
+  const names = nodes.flatMap(({ id, zone }) => [encoder.encode(id), encoder.encode(zone)]);
+  return [
+    Float64Array.of(
+      ...randomWords(),
+      ...[epoch, replicas, read, write, REPAIRS.indexOf(readRepair), Number(hedge)],
+      ...[near === undefined ? 0 : NEAR_COPIES_MAX, timeout, maxTtl],
+      ...nodes.flatMap(({ weight }, at) => [
+        weight,
+        names[2 * at]!.length,
+        names[2 * at + 1]!.length,
+      ]),
+    ),
+    Uint8Array.from(names.flatMap((name) => [...name])),
+  ];
+}
+
+/** Returns four random words, which no other client has. */
+function randomWords(): Uint32Array {
+  const words = new Uint32Array(4);
+  try {
+    crypto.getRandomValues(words);
+  } catch {
+    // An edge worker has no source of randomness outside of a request.
+    words.forEach((_, at) => (words[at] = Math.random() * 2 ** 32));
+  }
+  return words;
+}

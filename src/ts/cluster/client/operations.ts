@@ -1,0 +1,396 @@
+/**
+ * What a distributed cache does with a call, whichever backend holds the entries: encode, try the
+ * near copy, ask the backend, decode, count.
+ *
+ * A call reaches the backend in the turn of the event loop in which it is made, so that a node gets
+ * all that one turn asks of it in one frame.
+ */
+
+import { Flight } from '../../base/single-flight.js';
+import { abortable } from '../../base/waiting.js';
+import { decode, encode } from '../../base/codec.js';
+import { encodeKey } from '../../base/encoded-key.js';
+import { checkPair } from '../../base/inputs.js';
+import type { Key } from '../../base/types.js';
+import { CacheConnectionError } from '../links/cluster-errors.js';
+import { closedError, tooLarge } from '../links/cluster-errors.js';
+import type { DistributedStats, Loader, NearStore } from '../links/types.js';
+import type {
+  Backend,
+  CacheConfig,
+  EncodedEntry,
+  EncodedKey,
+  FoundEntry,
+  Lease,
+} from './backend.js';
+import { readLoaderTtl, type Call, type Loading, type Reading, type Writing } from './calls.js';
+import { openPool } from './client-source.js';
+import { LoaderRuns } from './loader-runs.js';
+
+/** The longest time for which a near copy is used without asking, in milliseconds. */
+const COPY_MS_MAX = 60_000;
+
+/** The operations of one cache, on checked arguments. */
+export class CacheOperations<V> {
+  readonly backend: Backend;
+  readonly #config: CacheConfig<V>;
+  readonly #near: NearCopies<V> | undefined;
+  readonly #loads: LoaderRuns<V>;
+  readonly #reads = new SharedCalls<FoundEntry | undefined>(true);
+  readonly #lookups: SharedCalls<FoundEntry | Lease>;
+  readonly #counts = { hits: 0, misses: 0, nearHits: 0, coalesced: 0, unstored: 0 };
+
+  constructor(backend: Backend, config: CacheConfig<V>) {
+    this.backend = backend;
+    this.#config = config;
+    this.#loads = new LoaderRuns(this.#isApart);
+    this.#lookups = new SharedCalls(backend.sharesLeases || this.#isApart);
+    if (config.near !== undefined) {
+      this.#near = new NearCopies(config.near);
+      backend.onChange(dropperOf(this.#near));
+    }
+  }
+
+  /** Whether no call may wait for a loader that another request began. */
+  get #isApart(): boolean {
+    return openPool !== undefined && this.backend.sharesLoaders !== true;
+  }
+
+  /** Resolves with the value, `undefined` on a miss; counted. */
+  async get(key: Key, reading: Reading): Promise<V | undefined> {
+    const encoded = encodedKey(key);
+    const near = this.#near;
+    if (reading.consistency === 0 && near !== undefined && this.backend.hasValidCopy(encoded)) {
+      const copy = await near.get(key);
+      if (copy !== undefined) {
+        this.#counts.nearHits++;
+        this.#counts.hits++;
+        return copy;
+      }
+    }
+    const copyMsOf = near && this.backend.watchRead(encoded, reading);
+    let found: FoundEntry | undefined;
+    let value: V | undefined;
+    try {
+      found = await this.#read(encoded, reading);
+      value = found && this.decode(key, found);
+    } finally {
+      const copyMs = copyMsOf?.(found) ?? 0;
+      if (value !== undefined && copyMs > 0) {
+        near?.keep(key, value, copyMs);
+      }
+    }
+    this.#counts[value === undefined ? 'misses' : 'hits']++;
+    return value;
+  }
+
+  /** Resolves with the entry, undecoded; not counted. */
+  async find(key: Key, reading: Reading): Promise<FoundEntry | undefined> {
+    return this.#read(encodedKey(key), reading);
+  }
+
+  /** Returns the value of an entry. */
+  decode(key: Key, { value, flags }: FoundEntry): V {
+    return decode(key, { bytes: value, flags }, this.#config.codec);
+  }
+
+  /** Returns an entry as it is sent, or throws. */
+  encode(key: Key, value: V): EncodedEntry {
+    checkPair(key, value);
+    const encoded = encodedKey(key);
+    const { bytes, flags } = encode(key, value, this.#config.codec);
+    const { valueBytesMax } = this.backend;
+    if (bytes.length > valueBytesMax) {
+      throw tooLarge(key, bytes.length, valueBytesMax);
+    }
+    // A copy: the caller may go on writing to its own array while the module is compiled.
+    return { ...encoded, flags, bytes: new Uint8Array(bytes) };
+  }
+
+  /** Stores an entry; whether its condition was met. */
+  async put(entry: EncodedEntry, writing: Writing): Promise<boolean> {
+    this.#loads.detach(entry.key);
+    return abortable(this.backend.put(entry, writing), writing.signal);
+  }
+
+  /** Removes a key; whether a live entry was held. */
+  async delete(key: Key, { timeout, signal }: Call): Promise<boolean> {
+    const encoded = encodedKey(key);
+    this.#loads.detach(key);
+    return abortable(this.backend.delete(encoded, timeout), signal);
+  }
+
+  /** Gives an entry a later end; whether there is one. */
+  async touch(key: Key, ttl: number, { timeout, signal }: Call): Promise<boolean> {
+    return abortable(this.backend.touch(encodedKey(key), ttl, timeout), signal);
+  }
+
+  /** Removes everything. */
+  async clear({ timeout, signal }: Call): Promise<void> {
+    this.#loads.detachAll();
+    await abortable(this.backend.clear(timeout), signal);
+    this.#near?.clear();
+  }
+
+  /** Resolves when enough nodes, or the engine, can be reached. */
+  async connect(signal: AbortSignal | undefined): Promise<void> {
+    await abortable(this.backend.connect(), signal);
+  }
+
+  /** Resolves with what is held, or with what the one loader of all clients makes. */
+  async load(key: Key, loader: Loader<V>, loading: Loading<V>): Promise<V> {
+    const encoded = encodedKey(key);
+    this.backend.checkOpen();
+    let running = this.#loads.find(key);
+    if (running === undefined) {
+      const found = await this.#findOrLease(encoded, loading.signal).catch((error: unknown) => {
+        if (loading.isAlone && isAway(error)) {
+          return undefined;
+        }
+        throw error;
+      });
+      if (found !== undefined && isEntry(found)) {
+        this.#counts.hits++;
+        return this.decode(key, found);
+      }
+      const name = this.#runOf(key, found);
+      running = this.#loads.find(name) ?? this.#start(name, key, found, loader, loading);
+    } else {
+      this.#counts.coalesced++;
+    }
+    this.#counts.misses++;
+    return running.join(loading.signal);
+  }
+
+  /** Returns what was counted, frozen. */
+  stats(): DistributedStats {
+    const { hits, misses } = this.#counts;
+    const none = { repairs: 0, hints: 0, hedges: 0, failovers: 0 };
+    return Object.freeze({
+      ...this.#counts,
+      hitRate: hits === 0 ? 0 : hits / (hits + misses),
+      loads: this.#loads.loads,
+      loadErrors: this.#loads.errors,
+      ...none,
+      ...this.backend.counts(),
+    });
+  }
+
+  /** Ends everything under way, drops the near copies and closes the connections. */
+  async close(): Promise<void> {
+    if (!this.backend.isClosed) {
+      this.#near?.clear();
+      const closing = this.backend.close();
+      this.#loads.close(closedError());
+      await closing;
+    }
+  }
+
+  /** Reads a key, together with all who ask for it in the same turn. */
+  #read(key: EncodedKey, reading: Reading): Promise<FoundEntry | undefined> {
+    const name = `${reading.consistency} ${reading.timeout} ${key.key}`;
+    const { call, isFirst } = this.#reads.join(name, () => this.backend.get(key, reading));
+    this.#counts.coalesced += isFirst ? 0 : 1;
+    return call.join(reading.signal);
+  }
+
+  /**
+   * Resolves with the entry, or with the right to load it. A lease that nobody waits for any more
+   * is given back: it would keep all other clients waiting until it expires.
+   */
+  async #findOrLease(
+    key: EncodedKey,
+    signal: AbortSignal | undefined,
+  ): Promise<FoundEntry | Lease> {
+    const { call, isFirst } = this.#lookups.join(key.key, () =>
+      this.backend.load(key, this.#config.timeout),
+    );
+    if (isFirst) {
+      call.result.then(
+        (found) => {
+          // A loader of this client that runs by now uses the same lease.
+          if (
+            call.waiting === 0 &&
+            !isEntry(found) &&
+            this.#loads.find(this.#runOf(key.key, found)) === undefined
+          ) {
+            this.backend.release(found);
+          }
+        },
+        () => undefined,
+      );
+    }
+    this.#counts.coalesced += isFirst ? 0 : 1;
+    return call.join(signal);
+  }
+
+  /** Returns by what a loader is found: only callers of one lookup have the same lease. */
+  #runOf(key: Key, lease: Lease | undefined): unknown {
+    return this.#isApart ? (lease ?? {}) : key;
+  }
+
+  /** Starts a loader. Without a lease, its value is not stored. */
+  #start(
+    name: unknown,
+    key: Key,
+    lease: Lease | undefined,
+    loader: Loader<V>,
+    loading: Loading<V>,
+  ): ReturnType<LoaderRuns<V>['start']> {
+    const endKeeping = lease && this.backend.keep?.(lease);
+    return this.#loads.start(name, key, loader, loading, {
+      release: () => {
+        endKeeping?.();
+        if (lease !== undefined) {
+          this.backend.release(lease);
+        }
+      },
+      readTtl: (options) => readLoaderTtl(this.#config, options),
+      store: async (value, ttl) => {
+        let isStored = false;
+        try {
+          const entry = this.encode(key, value);
+          isStored =
+            lease !== undefined &&
+            (await this.backend.fill(lease, entry, ttl, this.#config.timeout));
+        } catch (error) {
+          // The callers get what was loaded even if it cannot be stored.
+          if (!(error instanceof CacheConnectionError)) {
+            throw error;
+          }
+        }
+        this.#counts.unstored += isStored ? 0 : 1;
+      },
+    });
+  }
+}
+
+/**
+ * Calls of one name that are one.
+ *
+ * Only those that begin in one turn may share a read: one that joined a read sent earlier could
+ * miss a write that was acknowledged in between. Frames are sent when the turn is over. Where a
+ * lease is valid for one call only, the others have to wait for that call until it settles.
+ */
+class SharedCalls<T> {
+  readonly #open = new Map<string, Flight<T>>();
+  readonly #endsWithTurn: boolean;
+
+  constructor(endsWithTurn: boolean) {
+    this.#endsWithTurn = endsWithTurn;
+  }
+
+  /** Returns the call of this name, begun by `begin` if there is none to join. */
+  join(name: string, begin: () => Promise<T>): { call: Flight<T>; isFirst: boolean } {
+    const open = this.#open.get(name);
+    if (open !== undefined) {
+      return { call: open, isFirst: false };
+    }
+    const call = new Flight<T>();
+    call.result = begin();
+    if (!this.#endsWithTurn) {
+      const end = (): boolean => this.#open.delete(name);
+      call.result.then(end, end);
+    } else if (this.#open.size === 0) {
+      queueMicrotask(() => {
+        this.#open.clear();
+      });
+    }
+    this.#open.set(name, call);
+    return { call, isFirst: true };
+  }
+}
+
+/**
+ * Decoded copies for reads of consistency `one`, in a cache of the caller's. The backend knows
+ * which of them are valid. If the caller's cache fails, that is a miss: the backend has the value.
+ */
+class NearCopies<V> {
+  readonly #store: NearStore<V>;
+
+  constructor(store: NearStore<V>) {
+    this.#store = store;
+  }
+
+  get(key: Key): Promise<V | undefined> {
+    return attempt(() => this.#store.get(key));
+  }
+
+  keep(key: Key, value: V, ms: number): void {
+    const ttl = Math.max(1, Math.min(COPY_MS_MAX, Math.floor(ms)));
+    void attempt(() => this.#store.set(key, value, ttl));
+  }
+
+  drop(key: Key): void {
+    void attempt(() => this.#store.delete(key));
+  }
+
+  clear(): void {
+    void attempt(() => this.#store.clear());
+  }
+}
+
+/** Resolves with what `use` does, or with `undefined` if it fails. */
+async function attempt<T>(use: () => Promise<T>): Promise<T | undefined> {
+  try {
+    return await use();
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Returns what drops near copies. The backend's connections keep it, so it must not refer to the
+ * cache: one that is dropped without `close` could not be collected.
+ */
+function dropperOf<V>(near: NearCopies<V>): (key: Key | undefined) => void {
+  return (key) => {
+    if (key === undefined) {
+      near.clear();
+    } else {
+      near.drop(key);
+    }
+  };
+}
+
+/** Returns a key as backends take it, or throws. */
+export function encodedKey(key: Key): EncodedKey {
+  return { key, keyBytes: encodeKey(key) };
+}
+
+/** Whether a call has failed because nodes or an engine do not answer, not because of the key. */
+function isAway(error: unknown): boolean {
+  return error instanceof CacheConnectionError && error.code !== 'ERR_CACHE_TOO_LARGE';
+}
+
+function isEntry(found: FoundEntry | Lease): found is FoundEntry {
+  return 'value' in found;
+}
+
+/** How many calls of `getMany` and its like run at once: fewer than a node takes. */
+const CALLS_MAX = 64;
+
+/**
+ * Resolves with the results of `call` for all items, in their order. The first {@link CALLS_MAX}
+ * calls begin in this turn; after a failure none begins.
+ */
+export async function mapLimited<T, R>(
+  items: readonly T[],
+  call: (item: T) => Promise<R>,
+): Promise<R[]> {
+  const results: R[] = [];
+  let next = 0;
+  const work = async (): Promise<void> => {
+    while (next < items.length) {
+      const at = next++;
+      try {
+        results[at] = await call(items[at]!);
+      } catch (error) {
+        next = items.length;
+        throw error;
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: Math.min(CALLS_MAX, items.length) }, work));
+  return results;
+}

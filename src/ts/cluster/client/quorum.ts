@@ -1,0 +1,278 @@
+/**
+ * The nodes of a cluster as the backend of a cache: each request is answered by a quorum of them.
+ */
+
+import { unref } from '../../base/clock.js';
+import type { Key } from '../../base/types.js';
+import { closedError, errorOf } from '../links/cluster-errors.js';
+import type { DistributedStats, NodeHealth, Transport } from '../links/types.js';
+import type { Backend, EncodedEntry, EncodedKey, FoundEntry } from './backend.js';
+import type { Reading, Writing } from './calls.js';
+import { clientModule } from './client-module.js';
+import { openPool } from './client-source.js';
+import type { ClusterConfig, Membership } from './cluster-options.js';
+import type { CoordinatorPool } from './coordinator-pool.js';
+import { Coordinator, VALUE_BYTES_MAX, type NodeRequest } from './coordinator.js';
+import {
+  CLEAR,
+  DELETE,
+  FILL,
+  LOAD,
+  PUT,
+  RENEW,
+  TOUCH,
+  type NodeEntry,
+  type NodeLease,
+  type Result,
+  type WriteResult,
+} from './module-messages.js';
+import { NodeEvents } from './node-events.js';
+
+/** A lease with the coordinator that has it: nodes know the one by the other. */
+interface HeldLease extends NodeLease {
+  readonly holder: Coordinator;
+}
+
+/** A node, and how it is if anybody has asked it. */
+type KnownNode = Pick<NodeHealth, 'id'> & Partial<NodeHealth>;
+
+/** How often a lease is renewed, which lasts two seconds, and how many times. */
+const RENEW_MS = 500;
+const RENEWALS_MAX = 120;
+
+const decoder = new TextDecoder();
+
+/** Closes the coordinators of caches that were dropped without `close`. */
+let dropped: FinalizationRegistry<Coordinator> | undefined;
+
+/**
+ * Makes its coordinator with the first call, since that compiles the module. Nothing that the
+ * coordinator keeps refers to this object, or a cache that is dropped could not be collected.
+ */
+export class Quorum implements Backend {
+  readonly valueBytesMax = VALUE_BYTES_MAX;
+  readonly sharesLeases = true;
+  sharesLoaders = false;
+  readonly events = new NodeEvents();
+  isClosed = false;
+  readonly #config: ClusterConfig<unknown>;
+  #membership: Membership;
+  #coordinator: Coordinator | CoordinatorPool | undefined;
+  #onDrop: (key: Uint8Array) => void = () => undefined;
+
+  constructor(config: ClusterConfig<unknown>) {
+    this.#config = config;
+    this.#membership = config.membership;
+    if (openPool !== undefined) {
+      this.#coordinator = openPool(
+        config.membership,
+        this.events,
+        (events) => new Coordinator(config, this.#membership, events, this.#onDrop),
+      );
+      this.sharesLoaders = this.#coordinator === undefined;
+    }
+  }
+
+  /** The nodes of the present epoch. */
+  get membership(): Membership {
+    return this.#membership;
+  }
+
+  checkOpen(): void {
+    if (this.isClosed) {
+      throw closedError();
+    }
+  }
+
+  nodes(): NodeHealth[] {
+    this.checkOpen();
+    // The coordinator keeps its order when the nodes of its epoch are given in another one.
+    const nodes: readonly KnownNode[] =
+      this.#coordinator?.health()?.nodes ?? this.#membership.nodes;
+    return nodes.map(({ id, state = 'down', rttMs = 0 }) => ({ id, state, rttMs }));
+  }
+
+  counts(): Partial<DistributedStats> {
+    this.checkOpen();
+    return this.#coordinator?.counts() ?? {};
+  }
+
+  async connect(): Promise<void> {
+    await this.#use((coordinator) => coordinator.connect());
+  }
+
+  get({ key, keyBytes }: EncodedKey, reading: Reading): Promise<NodeEntry | undefined> {
+    const { consistency: kind, timeout: timeoutMs } = reading;
+    return this.#request({ kind, key: keyBytes, timeoutMs }, key);
+  }
+
+  async put(entry: EncodedEntry, { ttl: ttlMs, timeout: timeoutMs }: Writing): Promise<boolean> {
+    const { key, keyBytes, bytes: value, flags } = entry;
+    await this.#request({ kind: PUT, key: keyBytes, value, flags, ttlMs, timeoutMs }, key);
+    return true;
+  }
+
+  async delete({ key, keyBytes }: EncodedKey, timeoutMs: number): Promise<boolean> {
+    const request = { kind: DELETE, key: keyBytes, timeoutMs };
+    return (await this.#request<WriteResult>(request, key)).removed;
+  }
+
+  touch({ key, keyBytes }: EncodedKey, ttlMs: number, timeoutMs: number): Promise<boolean> {
+    return this.#request({ kind: TOUCH, key: keyBytes, ttlMs, timeoutMs }, key);
+  }
+
+  async clear(timeoutMs: number): Promise<void> {
+    await this.#request({ kind: CLEAR, key: new Uint8Array(0), timeoutMs });
+  }
+
+  load({ key, keyBytes }: EncodedKey, timeoutMs: number): Promise<NodeEntry | HeldLease> {
+    const request = { kind: LOAD, key: keyBytes, timeoutMs };
+    return this.#use(async (holder) => {
+      const found = (await holder.request(request)) as NodeEntry | NodeLease;
+      if ('value' in found) {
+        return found;
+      }
+      holder.leases++;
+      return { ...found, holder };
+    }, key);
+  }
+
+  async fill(
+    lease: HeldLease,
+    { key, bytes: value, flags }: EncodedEntry,
+    ttlMs: number,
+    timeoutMs: number,
+  ): Promise<boolean> {
+    const request = { kind: FILL, key: encodeLease(lease), value, flags, ttlMs, timeoutMs };
+    return (await this.#request(request, key, lease.holder)) !== false;
+  }
+
+  keep(lease: HeldLease): () => void {
+    // The timer must not refer to the lease: in edge workers that would keep its load in memory.
+    const { holder } = lease;
+    const request = { kind: RENEW, key: encodeLease(lease), timeoutMs: this.#config.timeout };
+    let left = RENEWALS_MAX;
+    const timer = setInterval(() => {
+      // A loader that hangs does not keep the other clients waiting for ever.
+      if (left-- > 0) {
+        holder.request(request).catch(() => undefined);
+      }
+    }, RENEW_MS);
+    unref(timer);
+    return () => {
+      clearInterval(timer);
+    };
+  }
+
+  release(lease: HeldLease): void {
+    lease.holder.release(encodeLease(lease));
+  }
+
+  /** Resolves with the ids of the nodes that hold a key. */
+  replicas({ keyBytes }: EncodedKey): Promise<string[]> {
+    return this.#use((coordinator) => coordinator.replicas(keyBytes));
+  }
+
+  onChange(listener: (key: Key | undefined) => void): void {
+    this.#onDrop = dropperOf(listener);
+  }
+
+  hasValidCopy({ keyBytes }: EncodedKey): boolean {
+    return this.#ready()?.hasValidCopy(keyBytes) === true;
+  }
+
+  watchRead({ keyBytes }: EncodedKey): (found: FoundEntry | undefined) => number {
+    return (found) => {
+      const { mayFillNear, version, expiresAtMs, createdAtMs } = (found ?? {}) as NodeEntry;
+      // A push that arrived in the same turn may have ended the copy already.
+      const isValid = mayFillNear && this.#coordinator?.hasValidCopy(keyBytes, version);
+      return isValid === true ? expiresAtMs - createdAtMs : 0;
+    };
+  }
+
+  /** Changes to the nodes of another epoch. */
+  async reconfigure(membership: Membership): Promise<void> {
+    this.checkOpen();
+    const former = this.#membership;
+    this.#coordinator?.reconfigure(membership);
+    this.#membership = membership;
+    const kept = new Set(transportsOf(membership));
+    await dispose(transportsOf(former).filter((transport) => !kept.has(transport)));
+  }
+
+  async close(): Promise<void> {
+    this.isClosed = true;
+    this.#coordinator?.close();
+    this.#coordinator = undefined;
+    await dispose(transportsOf(this.#membership));
+  }
+
+  async #request<T extends Result>(
+    request: NodeRequest,
+    key?: Key,
+    coordinator?: Coordinator,
+  ): Promise<T> {
+    return (await this.#use((one) => one.request(request), key, coordinator)) as T;
+  }
+
+  /** Calls a coordinator, in this turn if the module is compiled; failures become errors. */
+  async #use<T>(
+    call: (coordinator: Coordinator) => T | Promise<T>,
+    key?: Key,
+    coordinator = this.#ready(),
+  ): Promise<T> {
+    if (coordinator === undefined) {
+      await clientModule().compileLater();
+      coordinator = this.#ready()!;
+    }
+    try {
+      return await call(coordinator);
+    } catch (failure) {
+      throw errorOf(failure, key);
+    }
+  }
+
+  /** Returns the coordinator for a call, `undefined` while the module is not compiled. */
+  #ready(): Coordinator | undefined {
+    this.checkOpen();
+    if (this.#coordinator === undefined && clientModule().linearMemory !== undefined) {
+      const { events } = this;
+      // The registry holds what the coordinator refers to, and a codec may refer to the cache.
+      const config = { ...this.#config, codec: undefined };
+      this.#coordinator = new Coordinator(config, this.#membership, events, this.#onDrop);
+      dropped ??= new FinalizationRegistry((one) => {
+        one.close();
+      });
+      dropped.register(this, this.#coordinator);
+    }
+    const known = this.#coordinator;
+    if (openPool !== undefined && known !== undefined && 'take' in known) {
+      return clientModule().linearMemory === undefined ? undefined : known.take();
+    }
+    return known as Coordinator | undefined;
+  }
+}
+
+/** Returns a function that does not refer to the backend. */
+function dropperOf(listener: (key: Key) => void): (key: Uint8Array) => void {
+  return (key) => {
+    listener(decoder.decode(key));
+  };
+}
+
+/** Returns a lease as the module takes it. */
+function encodeLease({ version, key }: NodeLease): Uint8Array {
+  return Uint8Array.of(...version, ...key);
+}
+
+/** Returns the transports that the application has given. */
+function transportsOf({ nodes }: Membership): Transport[] {
+  return nodes.flatMap(({ endpoint }) =>
+    endpoint.kind === 'transport' ? [endpoint.transport] : [],
+  );
+}
+
+/** Disposes of transports; what they throw is ignored. */
+async function dispose(transports: readonly Partial<Transport>[]): Promise<void> {
+  await Promise.allSettled(transports.map(async (one) => one[Symbol.asyncDispose]?.()));
+}

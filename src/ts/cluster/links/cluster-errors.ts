@@ -1,0 +1,220 @@
+/** The errors of a cluster, and the failures of the coordinator that become errors. */
+
+import {
+  branded,
+  CacheError,
+  describe,
+  outOfRange,
+  type CacheErrorOptions,
+} from '../../base/errors.js';
+import type { NodeCause } from '../../base/cluster-errors.js';
+import { isError } from '../../base/realm.js';
+
+/** One node does not do what it is asked for; the `code` says why. */
+export class CacheConnectionError extends CacheError {
+  /** Which node, where it is one. */
+  declare readonly node?: string;
+
+  constructor(
+    code: `ERR_CACHE_${string}`,
+    message: string,
+    options: CacheErrorOptions & { readonly node?: string } = {},
+  ) {
+    super(code, message, options);
+    if (options.node !== undefined) {
+      this.node = options.node;
+    }
+  }
+
+  static {
+    branded(this, 'CacheConnectionError');
+  }
+}
+
+/** What a quorum error is made of. */
+export interface QuorumFailure {
+  /** What was to be done. */
+  readonly operation: 'read' | 'write';
+  /** How many answers were needed. */
+  readonly required: number;
+  /** How many there were. */
+  readonly received: number;
+  /** Why not more. */
+  readonly causes: readonly NodeCause[];
+}
+
+/**
+ * Too few replicas answered (`ERR_CACHE_QUORUM`), or one of them has clients that know other nodes
+ * than this one (`ERR_CACHE_NODES`); the `cause` has an error for each node.
+ */
+export class CacheQuorumError extends CacheConnectionError {
+  /** What was to be done. */
+  readonly operation: 'read' | 'write';
+  /** How many answers were needed. */
+  readonly required: number;
+  /** How many there were. */
+  readonly received: number;
+  /** Whether it may have acted all the same, or may yet: so it is with writes. */
+  readonly indeterminate: boolean;
+  /** Why each node that was asked did not count. */
+  readonly causes: readonly NodeCause[];
+
+  constructor(failure: QuorumFailure, options: CacheErrorOptions = {}) {
+    const { operation, required, received, causes } = failure;
+    const other = causes.find(isUnlike)?.reason;
+    const code = other === undefined ? 'ERR_CACHE_QUORUM' : 'ERR_CACHE_NODES';
+    super(code, other === undefined ? quorumMessage(failure) : nodesMessage(other), {
+      cause: new AggregateError(causes.map(nodeError), 'why nodes did not count'),
+      ...options,
+    });
+    this.operation = operation;
+    this.required = required;
+    this.received = received;
+    this.indeterminate = operation === 'write';
+    this.causes = causes;
+  }
+
+  static {
+    branded(this, 'CacheQuorumError');
+  }
+}
+
+/** The code of each state, what it means, and what to do. */
+const STATES: Readonly<Record<NodeCause['state'], readonly [`ERR_CACHE_${string}`, string]>> = {
+  timeout: ['ERR_CACHE_CONNECTION', 'did not answer in time'],
+  pending: ['ERR_CACHE_CONNECTION', 'was not waited for, as the others had failed already'],
+  refused: [
+    'ERR_CACHE_CONNECTION',
+    'refused; it has just started, knows something newer, or has reached a limit',
+  ],
+  busy: ['ERR_CACHE_BUSY', 'has too much to do; send less at once, or try again later'],
+  auth: [
+    'ERR_CACHE_AUTH',
+    'wants another token, or another origin of the page; see the option token here and the ' +
+      'options tokens and origins there',
+  ],
+  clock: ['ERR_CACHE_CLOCK', 'has a clock that is too far off; set the clocks by NTP'],
+  epoch: ['ERR_CACHE_EPOCH', 'is in another epoch; reconfigure(nodes, epoch) with its epoch'],
+  open: ['ERR_CACHE_CONNECTION', 'cannot be reached; see that it runs at this address'],
+};
+
+function nodeError(cause: NodeCause): CacheConnectionError {
+  const { node, state, ms } = cause;
+  const message = `${node} ${meaningOf(cause)} (${Math.round(ms)} ms)`;
+  const code = isUnlike(cause) ? 'ERR_CACHE_NODES' : STATES[state][0];
+  return new CacheConnectionError(code, message, { node });
+}
+
+/** Returns what a state means, and what to do. A page is not told why it got no connection. */
+function meaningOf({ state, reason }: NodeCause): string {
+  if (reason !== undefined) {
+    return `has refused this client: ${reason}`;
+  }
+  const origin = (globalThis as { location?: { origin?: string } }).location?.origin;
+  const isPage = state === 'open' && origin !== undefined && origin !== 'null';
+  const also = isPage ? `, and that its option origins lists ${origin}` : '';
+  return STATES[state][1] + also;
+}
+
+/** The beginning of the reason if a node has clients that know other nodes. */
+export const UNLIKE = 'NODES ';
+
+function isUnlike({ reason }: NodeCause): boolean {
+  return reason?.startsWith(UNLIKE) === true;
+}
+
+function nodesMessage(reason: string): string {
+  return (
+    `clients disagree about the nodes, and would read old data: ${reason.slice(UNLIKE.length)}. ` +
+    "Give every client the same ids, as in { address, id: 'a' }; other nodes need another epoch"
+  );
+}
+
+function quorumMessage({ operation, required, received, causes }: QuorumFailure): string {
+  const reasons = causes.map((cause) => `${cause.node} ${meaningOf(cause)}`);
+  const tail = operation === 'write' ? '. The write may have acted all the same' : '';
+  const told = reasons.length === 0 ? '' : `: ${reasons.join('. ')}`;
+  return `${received} of ${required} nodes that a ${operation} needs have answered${told}${tail}`;
+}
+
+/** Why a node did not count. `nodes`: it has clients that know other nodes. */
+type FailureCause = Omit<NodeCause, 'state'> & { readonly state: NodeCause['state'] | 'nodes' };
+
+/** The reason with which a request of the coordinator rejects. */
+export type Failure =
+  | {
+      readonly kind: 'quorum';
+      readonly isWrite: boolean;
+      readonly required: number;
+      readonly received: number;
+      readonly causes: readonly FailureCause[];
+    }
+  | { readonly kind: 'ttl'; readonly maxTtlMs: number }
+  | { readonly kind: 'timeout'; readonly maxOpMs: number }
+  | { readonly kind: 'busy'; readonly limit: number }
+  | { readonly kind: 'tooLarge'; readonly limit: number }
+  | { readonly kind: 'closed' };
+
+/** Returns a Promise that is rejected with a failure. */
+export async function rejected(failure: Failure): Promise<never> {
+  // eslint-disable-next-line @typescript-eslint/only-throw-error
+  throw failure;
+}
+
+/** Returns the error for what could not be done, with the message of its cause. */
+export function connectionError(message: string, cause?: unknown): CacheConnectionError {
+  const reason = isError(cause) ? `: ${cause.message}` : '';
+  return new CacheConnectionError('ERR_CACHE_CONNECTION', message + reason, { cause });
+}
+
+/** Returns the error for use after `close`. */
+export function closedError(): CacheError {
+  return new CacheError('ERR_CACHE_CLOSED', 'the cache is closed; make a new one');
+}
+
+/** Returns the error for a value that is larger than a node takes. */
+export function tooLarge(key: string, bytes: number, limit: number): CacheConnectionError {
+  return new CacheConnectionError(
+    'ERR_CACHE_TOO_LARGE',
+    `the value for ${describe(key)} is ${bytes} bytes long; nodes take ${limit}`,
+    { key },
+  );
+}
+
+/** Returns the error for a failure of the coordinator; anything else as it is. */
+export function errorOf(failure: unknown, key?: string): unknown {
+  const about = key === undefined ? {} : { key };
+  if (typeof failure !== 'object' || failure === null || isError(failure)) {
+    return failure;
+  }
+  const known = failure as Failure;
+  switch (known.kind) {
+    case 'quorum': {
+      const { isWrite, required, received, causes } = known;
+      const operation = isWrite ? 'write' : 'read';
+      const list = Object.freeze(causes.map((cause) => Object.freeze({ ...cause }) as NodeCause));
+      return new CacheQuorumError({ operation, required, received, causes: list }, about);
+    }
+    case 'ttl':
+      return outOfRange(`the ttl is longer than the nodes allow: ${known.maxTtlMs} ms`);
+    case 'timeout':
+      return outOfRange(`the timeout is longer than the nodes allow: ${known.maxOpMs} ms`);
+    case 'busy':
+      return new CacheConnectionError(
+        'ERR_CACHE_BUSY',
+        `this client has too much waiting: ${known.limit} operations, or 64 MiB of values; await ` +
+          'some before you begin others',
+        about,
+      );
+    case 'tooLarge':
+      return new CacheConnectionError(
+        'ERR_CACHE_TOO_LARGE',
+        `nodes take ${known.limit} bytes and not more`,
+        about,
+      );
+    case 'closed':
+      return closedError();
+    default:
+      return failure;
+  }
+}

@@ -1,0 +1,225 @@
+/** The public types of the distributed cache. docs/cluster.md has its guarantees. */
+
+import type { Duration, Entry, Key, Version } from '../../base/types.js';
+import type { Codec } from '../../base/codec.js';
+import type { WebSocketConstructor } from '../../base/web-socket.js';
+
+/**
+ * How many replicas a read asks: `one` (fast, may be outdated), a `quorum` (never older than a
+ * write that was acknowledged before), or `all`.
+ */
+export type Consistency = 'one' | 'quorum' | 'all';
+
+/** A port for messages: a `MessagePort`, a `Worker`, or one of `node:worker_threads`. */
+export interface PortLike {
+  /** Sends a message and transfers the objects in `transfer`. */
+  postMessage(message: unknown, transfer?: readonly unknown[]): void;
+}
+
+/** A connection to a node that the program provides. */
+export interface Transport {
+  /** Resolves with the replies to the commands in `frame`, in their order. */
+  request(frame: Uint8Array, options: { signal: AbortSignal }): Promise<Uint8Array>;
+  /** Sets the listener for messages that the node sends unasked; needed for a near cache. */
+  onPush?(listener: (frame: Uint8Array) => void): void;
+  /** Closes the connection. Called when the cache closes or no longer uses the node. */
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
+/**
+ * The address of a node: a `ws:`, `wss:`, `http:` or `https:` URL, a host and port, a port for
+ * messages, or a transport.
+ */
+export type NodeAddress =
+  string | URL | readonly [host: string, port: number] | PortLike | Transport;
+
+/**
+ * A node and its place in the cluster. All clients of a cluster have to use the same `id`, `weight`
+ * and `zone`.
+ */
+export interface NodeOptions {
+  /** The address of the node. */
+  address: NodeAddress;
+  /**
+   * The name by which keys are assigned to nodes. It has to be the same in all clients, even if
+   * their addresses differ.
+   * @defaultValue host, port and path of the address; ports and transports need one
+   */
+  id?: string;
+  /** Share of the keys relative to other nodes: a whole number, 1 to 65,535. @defaultValue `1` */
+  weight?: number;
+  /**
+   * Failure domain, such as a rack or region. The replicas of a key are placed in different zones
+   * first. @defaultValue none
+   */
+  zone?: string;
+}
+
+/** The cache that `near` takes, such as a `TTLCache`. */
+export interface NearStore<V> {
+  /** Resolves with the value, or `undefined`. */
+  get(key: Key): Promise<V | undefined>;
+  /** Stores a value for `ttl` milliseconds. */
+  set(key: Key, value: V, ttl: number): Promise<boolean>;
+  /** Removes a value. */
+  delete(key: Key): Promise<boolean>;
+  /** Removes all values. */
+  clear(): Promise<void>;
+}
+
+/** Options of a distributed cache. An unknown name is a `TypeError`. */
+export interface DistributedOptions<V> {
+  /** The nodes of this epoch, 1 to 32. */
+  nodes: readonly (NodeAddress | NodeOptions)[];
+  /** Number of this set of nodes. Nodes in another epoch refuse the client. @defaultValue `1` */
+  epoch?: number;
+  /** TTL of entries that are set without one; at most `maxTtl`. @defaultValue `'5m'` */
+  defaultTtl?: Duration;
+  /** N, the number of replicas of a key. @defaultValue `min(3, nodes)` */
+  replicationFactor?: number;
+  /**
+   * R, the number of replicas that must answer a read. @defaultValue 2 if N is 3 or more, else 1
+   */
+  readQuorum?: number;
+  /**
+   * W, the number of replicas that must confirm a write.
+   * @defaultValue `max(N - R + 1, floor(N / 2) + 1)`
+   */
+  writeQuorum?: number;
+  /**
+   * What a read does if a replica is behind: repair it and wait until enough replicas have the
+   * result, repair it without waiting, or leave it. @defaultValue `'blocking'`
+   */
+  readRepair?: 'blocking' | 'async' | false;
+  /** Whether a read asks another replica when one is slower than usual. @defaultValue `true` */
+  hedge?: boolean;
+  /** Longest duration of an operation; at most what the nodes allow, 5 s. @defaultValue `'1s'` */
+  timeout?: Duration;
+  /** Longest TTL of an entry; at most what the nodes allow. @defaultValue `'24h'` */
+  maxTtl?: Duration;
+  /** Token for the nodes, or a function that returns it and is called for each connection. */
+  token?: string | (() => Promise<string>);
+  /** Keeps copies for reads with consistency `one`: a `TTLCache` that nothing else uses. */
+  near?: NearStore<V>;
+  /**
+   * Constructor for connections.
+   * @defaultValue the platform's own, else that of the package `ws` if it is installed, else HTTP,
+   * as in Cloudflare's workers, where a socket ends with the request that opened it
+   */
+  WebSocket?: WebSocketConstructor;
+  /** How values are sent. @defaultValue structured values: see {@link DistributedCache} */
+  codec?: Codec<V>;
+}
+
+/** Options of one call. */
+export interface CallOptions {
+  /**
+   * Longest duration of the call; at most what the nodes allow. @defaultValue the cache's `timeout`
+   */
+  timeout?: Duration;
+  /** Ends the waiting, not the work: a write that has been sent may still take effect. */
+  signal?: AbortSignal;
+}
+
+/** Options of one read. */
+export interface ReadOptions extends CallOptions {
+  /** How many replicas are asked. @defaultValue `'quorum'` */
+  consistency?: Consistency;
+}
+
+/** Options of one write. */
+export interface WriteOptions extends CallOptions {
+  /** TTL of the entry. @defaultValue the cache's `defaultTtl` */
+  ttl?: Duration;
+  /** Stores only if no entry is held under the key; engines only. */
+  ifAbsent?: boolean;
+  /** Stores only if the entry has this version, from `getEntry`; engines only. */
+  ifVersion?: Version;
+}
+
+/** Argument of a loader. */
+export interface LoaderContext<V> {
+  /** The key to load. */
+  readonly key: Key;
+  /** Aborts when no caller waits any more, or at the `timeout`. */
+  readonly signal: AbortSignal;
+  /** The stale entry, in caches that have one: here always `undefined`. */
+  readonly stale: Entry<V> | undefined;
+  /** Whether the load runs in the background: here always `false`. */
+  readonly background: boolean;
+  /** Sets the TTL with which the value is stored. */
+  setOptions(options: { ttl?: Duration }): void;
+  /** Keeps the value from being stored. */
+  skip(): void;
+}
+
+/** Loads a value. */
+export type Loader<V> = (context: LoaderContext<V>) => V | PromiseLike<V>;
+
+/** A loader with a result type of its own; `undefined` if there is no value. */
+export type LoaderOf<V, R> = (context: LoaderContext<V>) => R | PromiseLike<R>;
+
+/** Options of a load. */
+export interface LoadOptions<V> {
+  /** TTL of the value. @defaultValue the cache's `defaultTtl` */
+  ttl?: Duration;
+  /**
+   * Longest duration of the loader, after which the load fails with `ERR_CACHE_LOAD_TIMEOUT`.
+   * @defaultValue `Infinity`
+   */
+  timeout?: Duration;
+  /** Whether the value is stored; it is returned in either case. @defaultValue always */
+  shouldCache?(value: V): boolean;
+  /**
+   * What happens if the cache cannot be read. `'fail'`: the call rejects. `'load'`: the loader runs
+   * all the same, once per key and client at a time, and its value is not stored.
+   * @defaultValue `'fail'`
+   */
+  whenUnavailable?: 'fail' | 'load';
+  /** Ends the waiting of this call; the load continues for other callers. */
+  signal?: AbortSignal;
+}
+
+/** The state of a node as this client sees it. */
+export interface NodeHealth {
+  /** The id of the node. */
+  readonly id: string;
+  /** `up`: it answers; `suspect`: it has recently failed; `down`: there is no connection to it. */
+  readonly state: 'up' | 'suspect' | 'down';
+  /** Its mean response time, smoothed, in milliseconds; 0 before the first response. */
+  readonly rttMs: number;
+}
+
+/** The events of a distributed cache. */
+export interface DistributedEvents {
+  /** The state of a node has changed. Frozen. */
+  node: Pick<NodeHealth, 'id' | 'state'>;
+}
+
+/** Counters of a client since it was made. Frozen. */
+export interface DistributedStats {
+  /** Reads that found an entry, near copies included. */
+  readonly hits: number;
+  /** Reads that found none. */
+  readonly misses: number;
+  /** `hits / (hits + misses)`, 0 before the first read. */
+  readonly hitRate: number;
+  /** Reads that a near copy answered. */
+  readonly nearHits: number;
+  /** Reads and loads that joined another of the same key. */
+  readonly coalesced: number;
+  /** Calls of loaders. */
+  readonly loads: number;
+  /** Loads that threw, rejected or timed out. */
+  readonly loadErrors: number;
+  /** Loaded values that were returned but not stored: there was a newer one, or no quorum. */
+  readonly unstored: number;
+  /** Repairs that were sent to replicas that were behind. */
+  readonly repairs: number;
+  /** Hints: writes that are kept for replicas that missed them. */
+  readonly hints: number;
+  /** Reads sent to another replica because one was slower than usual. */
+  readonly hedges: number;
+  /** Reads sent to another replica because one did not answer. */
+  readonly failovers: number;
+}

@@ -1,0 +1,319 @@
+/**
+ * The state that all requests of one cache share: options, buckets, requests in progress, counters.
+ */
+
+import { closedError } from '../../slots/closed-index.js';
+import { CacheError, outOfRange } from '../../base/errors.js';
+import { Bucket } from '../storage/bucket.js';
+import type { BucketHost, BucketLimits } from '../storage/bucket-host.js';
+import { Collapsing } from './collapsing.js';
+import { headText } from '../rules/head.js';
+import type { HttpConfig, StrategyConfig } from '../storage/options.js';
+import { removalOf, type Removed } from '../storage/removal.js';
+import { PRECACHE, Quota } from '../storage/quota.js';
+import type { Rules } from '../rules/rules.js';
+import { openStore, storedNames } from '../storage/storage.js';
+import { TabSync } from '../storage/tab-sync.js';
+import type { HttpCacheEvent, HttpCacheStats } from '../rules/types.js';
+import { httpModule } from '../rules/module.js';
+
+/** Most keys that are remembered as unstorable. Requests for them do not wait for each other. */
+const UNSTORABLE_MAX = 1_000;
+
+const NO_LIMITS = { maxBytes: Number.MAX_SAFE_INTEGER, maxEntries: Infinity, policy: 'lru' };
+
+/** The limits that a strategy sets for its bucket. */
+type Claim = Pick<StrategyConfig, 'maxBytes' | 'maxEntries'>;
+
+/** The counters of a cache. */
+type Counts = Record<Exclude<keyof HttpCacheStats, 'entries' | 'bytes' | 'hitRate'>, number>;
+
+/** The counters that each event increments. */
+const COUNTED: Readonly<Record<HttpCacheEvent['type'], readonly (keyof Counts)[]>> = {
+  hit: ['hits'],
+  stale: ['hits', 'staleHits'],
+  miss: ['misses'],
+  revalidated: ['revalidations'],
+  stored: ['stored'],
+  refused: ['refused'],
+  evicted: ['evictions'],
+  purged: [],
+  quota: [],
+  error: ['errors'],
+};
+
+/** The shared state of a cache. */
+export class CacheState implements BucketHost {
+  readonly config: HttpConfig;
+  readonly flights: Collapsing;
+  readonly counts: Counts = {
+    hits: 0,
+    staleHits: 0,
+    misses: 0,
+    revalidations: 0,
+    coalesced: 0,
+    stored: 0,
+    refused: 0,
+    evictions: 0,
+    errors: 0,
+    bytesServed: 0,
+  };
+  readonly buckets = new Map<string, Bucket>();
+  readonly #opening = new Map<string, Bucket>();
+  readonly #claims = new Map<string, Claim>();
+  readonly #unstorable = new Set<string>();
+  readonly #work = new Set<Promise<unknown>>();
+  readonly #room = new Quota(this);
+  /** Prefix of the names of its buckets in the storage. No other cache has the same. */
+  readonly #prefix: string;
+  #tabs: TabSync | undefined;
+  /** Functions that make bodies continue to the store even if their callers do not read them. */
+  readonly hurries = new Set<() => void>();
+  /** Whether `close` was called. New requests then bypass the cache. */
+  isClosing = false;
+  /**
+   * Whether `close` has ended. Nothing is written any more, because another cache may use the
+   * storage.
+   */
+  isClosed = false;
+
+  constructor(config: HttpConfig) {
+    this.config = config;
+    this.flights = new Collapsing(config.name);
+    this.#prefix = `${config.name.replaceAll('%', '%25').replaceAll('/', '%2F')}/`;
+  }
+
+  /**
+   * Sets the limits of a strategy's bucket.
+   * @throws {RangeError} another strategy has set other limits.
+   */
+  claim({ cacheName, maxBytes, maxEntries }: StrategyConfig): void {
+    const before = this.#claims.get(cacheName);
+    const claim = {
+      maxBytes: before?.maxBytes ?? maxBytes,
+      maxEntries: before?.maxEntries ?? maxEntries,
+    };
+    const isOther = (maxBytes ?? claim.maxBytes) !== claim.maxBytes;
+    if (isOther || (maxEntries ?? claim.maxEntries) !== claim.maxEntries) {
+      throw outOfRange(
+        `two strategies give the cache '${cacheName}' other limits; give the same, or two names`,
+      );
+    }
+    if (JSON.stringify(claim) !== JSON.stringify(before)) {
+      this.#claims.set(cacheName, claim);
+      const bucket = this.buckets.get(cacheName) ?? this.#opening.get(cacheName);
+      if (bucket !== undefined) {
+        // The bucket was opened before it had limits.
+        bucket.limit(this.#limitsOf(cacheName));
+        this.#room.plan();
+      }
+    }
+  }
+
+  /**
+   * Returns the bucket `name`; creates it at its first use.
+   * @throws {CacheError} `ERR_CACHE_WASM`: the module does not compile, so nothing can be cached.
+   */
+  bucket(name: string): Bucket {
+    const held = this.buckets.get(name);
+    if (held !== undefined) {
+      return held;
+    }
+    // The storage opens while the module is compiled, which takes as long. If the module does not
+    // compile, the next call uses the same bucket.
+    const bucket = this.#opening.get(name) ?? this.#open(name);
+    this.#opening.set(name, bucket);
+    httpModule.compileSync();
+    this.#opening.delete(name);
+    this.buckets.set(name, bucket);
+    this.#room.plan();
+    return bucket;
+  }
+
+  /**
+   * Resolves with a bucket after its records are loaded. Waits for `init` if it is in progress.
+   * @throws {CacheError} `ERR_CACHE_CLOSED`, `ERR_CACHE_WASM`
+   */
+  async ready(name: string): Promise<Bucket> {
+    this.#checkOpen();
+    // The same script may call `init` after this.
+    await Promise.resolve();
+    await httpModule.underWay;
+    const bucket = this.bucket(name);
+    await bucket.ready();
+    return bucket;
+  }
+
+  #checkOpen(): void {
+    if (this.isClosed) {
+      throw closedError();
+    }
+  }
+
+  #limitsOf(name: string): BucketLimits {
+    const { config } = this;
+    const claim = this.#claims.get(name);
+    if (claim === undefined) {
+      // The bucket belongs to another context or to a later strategy, which have its limits.
+      return NO_LIMITS;
+    }
+    // Precached files are never evicted.
+    const { maxBytes, maxEntries, policy } = name === PRECACHE ? NO_LIMITS : config;
+    return {
+      maxBytes: claim.maxBytes ?? maxBytes,
+      maxEntries: claim.maxEntries ?? maxEntries,
+      policy,
+    };
+  }
+
+  #open(name: string): Bucket {
+    const { config } = this;
+    const store = openStore(config.storage, this.#prefix + name, (error) => {
+      this.emit('error', '', name, String(error), error);
+    });
+    this.#tabs ??= new TabSync(config.name, config.storage, (of, news) => {
+      void this.buckets.get(of)?.hear(news);
+    });
+    return new Bucket(name, this.#limitsOf(name), store, this);
+  }
+
+  /** Resolves with all buckets of this cache, including those that only other contexts use. */
+  async all(): Promise<readonly Bucket[]> {
+    this.#checkOpen();
+    const prefix = this.#prefix;
+    const stored = await storedNames(this.config.storage);
+    const ours = stored.filter((name) => name.startsWith(prefix));
+    const names = new Set([
+      ...this.buckets.keys(),
+      ...ours.map((name) => name.slice(prefix.length)),
+    ]);
+    return Promise.all(Array.from(names, (name) => this.ready(name)));
+  }
+
+  /** Frees space in all buckets. */
+  makeRoom(bytes: number): Promise<boolean> {
+    return this.#room.make(bytes);
+  }
+
+  /**
+   * Removes all matching responses from all buckets, including those that only other contexts use.
+   * Resolves with their number. `except` is the name of a bucket that is left alone.
+   */
+  async removeAll(removed: Removed, except = ''): Promise<number> {
+    const removal = removalOf(removed);
+    const buckets = (await this.all()).filter(({ name }) => name !== except);
+    const counts = await Promise.all(buckets.map((bucket) => bucket.purge(removal)));
+    return counts.reduce((sum, count) => sum + count, 0);
+  }
+
+  /** Removes responses that an unsafe request has made invalid, from all buckets. */
+  async forgetOutdated(rules: Rules, { method, url }: Request, response: Response): Promise<void> {
+    // A redirect may lead to the resource that was changed.
+    const targets = response.redirected ? [url, response.url] : [url];
+    // For a form's navigation, browsers reveal that there was a redirect, but not where to.
+    const status = response.type === 'opaqueredirect' ? 303 : response.status;
+    const forget = async (): Promise<void> => {
+      await httpModule.underWay;
+      const answer = { status, headers: headText(response.headers) };
+      const urls = targets.flatMap((target) =>
+        rules.invalidates({ method, url: target, headers: '' }, answer),
+      );
+      // Precached files stay, because the application needs them without a network.
+      await (urls.length > 0 && !this.isClosed && this.removeAll({ urls }, PRECACHE));
+    };
+    await this.track(forget(), url);
+  }
+
+  /** Deletes remains of removed responses from the storage. */
+  async compact(): Promise<void> {
+    await Promise.all([...this.buckets.values()].map((bucket) => bucket.compact()));
+  }
+
+  /** Counts an event and calls the listener. */
+  emit(
+    type: HttpCacheEvent['type'],
+    url: string,
+    cacheName: string,
+    reason: string,
+    error?: unknown,
+  ): void {
+    for (const count of COUNTED[type]) {
+      this.counts[count] += 1;
+    }
+    try {
+      this.config.on?.({ type, url, cacheName, reason, ...(error !== undefined && { error }) });
+    } catch {
+      // The listener's error does not affect the response.
+    }
+  }
+
+  /** Informs other tabs. */
+  tell: BucketHost['tell'] = (bucket, news) => {
+    this.#tabs?.tell(bucket, news);
+  };
+
+  /** Whether the last response for `key` could not be stored. */
+  isUnstorable(key: string): boolean {
+    return this.#unstorable.has(key);
+  }
+
+  /** Remembers whether the last response for `key` could be stored. */
+  remember(key: string, isStorable: boolean): void {
+    this.#unstorable.delete(key);
+    if (!isStorable) {
+      this.#unstorable.add(key);
+      if (this.#unstorable.size > UNSTORABLE_MAX) {
+        this.#unstorable.delete(this.#unstorable.values().next().value!);
+      }
+    }
+  }
+
+  /** Makes {@link settled} wait for `work`, and reports its error. */
+  track(work: Promise<unknown>, url = '', cacheName = ''): Promise<unknown> {
+    const tracked = work
+      .catch((error: unknown) => {
+        if ((error as Error | undefined)?.name !== 'AbortError') {
+          this.emit('error', url, cacheName, String(error), error);
+        }
+      })
+      .finally(() => this.#work.delete(tracked));
+    this.#work.add(tracked);
+    return tracked;
+  }
+
+  /** Resolves when no work is in progress in the background. */
+  async settled(): Promise<void> {
+    while (this.#work.size > 0) {
+      await Promise.all(this.#work);
+    }
+  }
+
+  /** Makes new requests bypass the cache, and waits for work in the background. */
+  async close(): Promise<void> {
+    this.isClosing = true;
+    for (const hurry of this.hurries) {
+      hurry();
+    }
+    await this.settled();
+    this.isClosed = true;
+    this.#tabs?.close();
+  }
+
+  /** Returns the counters, frozen. */
+  stats(): HttpCacheStats {
+    const { counts } = this;
+    const buckets = [...this.buckets.values()];
+    const asked = counts.hits + counts.misses;
+    return Object.freeze({
+      ...counts,
+      entries: buckets.reduce((sum, { size }) => sum + size, 0),
+      bytes: buckets.reduce((sum, { bytes }) => sum + bytes, 0),
+      hitRate: asked === 0 ? 0 : counts.hits / asked,
+    });
+  }
+}
+
+/** Whether the error means that nothing can be cached, so that requests bypass the cache. */
+export function cannotCache(error: unknown): boolean {
+  return error instanceof CacheError && error.code === 'ERR_CACHE_WASM';
+}

@@ -1,0 +1,268 @@
+/**
+ * The handling of one request. Strategies combine its steps: look up, ask, store, serve. Work after
+ * the response continues within `waitUntil`.
+ */
+
+import type { Bucket } from '../storage/bucket.js';
+import { credentialsOf } from '../rules/credentials.js';
+import type { CacheState } from './cache-state.js';
+import { COOKIES, fieldOf, headText } from '../rules/head.js';
+import { ask, type Answer } from './network.js';
+import type { StrategyConfig } from '../storage/options.js';
+import { keyOf, type StoredRecord } from '../storage/record.js';
+import type { VariantOf } from '../storage/records.js';
+import { cacheStorage } from '../storage/storage.js';
+import type { RequestHead, Rules } from '../rules/rules.js';
+import type { FetchFunction, HandlerContext, Plugin, PluginCall } from '../rules/types.js';
+
+/** The data with which a request is handled. */
+export interface Circumstances {
+  readonly engine: CacheState;
+  readonly bucket: Bucket;
+  readonly rules: Rules;
+  /** The rules for responses that only one user gets. */
+  readonly ownRules: () => Rules;
+  readonly config: StrategyConfig;
+  readonly request: Request;
+  readonly context: HandlerContext | undefined;
+  readonly network: FetchFunction;
+  readonly timeoutMs: number;
+  /** Name of the strategy for `Cache-Status`; `''` for `HttpSemantics`. */
+  readonly strategy: string;
+  /** Whether it is for a precached file, which does not belong to a user. */
+  readonly isListed: boolean;
+}
+
+/** The handling of one request. */
+export class Exchange {
+  declare readonly engine: CacheState;
+  declare readonly bucket: Bucket;
+  declare rules: Rules;
+  declare readonly ownRules: () => Rules;
+  declare readonly config: StrategyConfig;
+  declare readonly request: Request;
+  readonly head: RequestHead;
+  declare readonly timeoutMs: number;
+  declare readonly strategy: string;
+  declare readonly isListed: boolean;
+  readonly #deadline: number;
+  readonly #context: HandlerContext | undefined;
+  readonly #network: FetchFunction;
+  readonly #tasks: Promise<unknown>[] = [];
+  /** Bytes of the stored body in the response. */
+  servedBytes = 0;
+  #preload: Promise<unknown> | undefined;
+  /** The key under which the request is looked up. */
+  key = '';
+  /** Whether there is a response already; then a request to the network is no miss. */
+  isServed = false;
+  /** Whether the option `partition` has returned a user. */
+  #isNamed = false;
+
+  constructor({ context, network, ...rest }: Circumstances) {
+    Object.assign(this, rest);
+    this.#deadline = performance.now() + rest.timeoutMs;
+    this.#context = context;
+    this.#network = network;
+    this.#preload = context?.preloadResponse;
+    const { method, url, headers } = rest.request;
+    this.head = {
+      method,
+      url: url.split('#', 1)[0]!,
+      headers: headText(headers) + this.#modeLines(),
+    };
+  }
+
+  /** The key under which equal requests wait for each other. */
+  get flight(): string {
+    return `${this.bucket.name}\n${this.key}`;
+  }
+
+  /** Runs a strategy. Resolves with its response; the rest continues in the background. */
+  async run(flow: (exchange: Exchange) => Promise<Response>): Promise<Response> {
+    let finish = (): void => undefined;
+    const work = new Promise<void>((resolve) => (finish = resolve));
+    this.#context?.waitUntil?.(work);
+    try {
+      this.request.signal.throwIfAborted();
+      this.key = await this.keyFor('read');
+      if (this.#isNamed) {
+        this.rules = this.ownRules();
+      }
+      return await flow(this);
+    } catch (error) {
+      const instead = await this.#rescue(error);
+      if (instead === undefined) {
+        throw error;
+      }
+      return instead;
+    } finally {
+      if (this.#preload !== undefined) {
+        // Browsers warn of a preload that is not used.
+        this.background(this.#preload.catch(() => undefined));
+      }
+      void this.#settle().then(finish);
+    }
+  }
+
+  /** Returns the time by the cache's clock. */
+  now(): number {
+    return this.engine.config.now();
+  }
+
+  /** Returns how much of `networkTimeoutSeconds` is left since the request began. */
+  timeLeftMs(): number {
+    return Math.max(0, this.#deadline - performance.now());
+  }
+
+  /** Lets `work` continue after the response. */
+  background(work: Promise<unknown>): void {
+    this.#tasks.push(this.engine.track(work, this.request.url, this.bucket.name));
+  }
+
+  /** Resolves with the stored response that matches, fresh or stale. */
+  async lookup(): Promise<StoredRecord | undefined> {
+    await this.bucket.ready();
+    const { maxAgeMs } = this.config;
+    const now = this.now();
+    const fitting = this.variants().filter((record) => {
+      const isYoung = this.strategy === '' || now - record.receivedAt <= maxAgeMs;
+      // Browsers reject an opaque response to a request with CORS.
+      return isYoung && (!record.isOpaque || this.request.mode === 'no-cors');
+    });
+    const isWhole = ({ part }: StoredRecord): boolean => part === undefined;
+    return fitting.find(isWhole) ?? fitting.find((record) => this.#isCovered(record));
+  }
+
+  /** Returns the stored responses whose `Vary` matches the request. */
+  variants(): StoredRecord[] {
+    const { bucket, config, head, key, rules } = this;
+    const variantOf: VariantOf = (vary) => rules.variantKey(vary, head.headers);
+    const found = bucket.find(key, config.ignoreVary ? undefined : variantOf);
+    return found.filter(
+      ({ headers, variant }) => config.ignoreVary || this.variantOf(headers) === variant,
+    );
+  }
+
+  /** Whether a stored part contains the range of the request. */
+  #isCovered(record: StoredRecord): boolean {
+    if (record.part!.asked === fieldOf(this.head.headers, 'range')) {
+      return true;
+    }
+    const range = this.rules.range(this.head, record, record.bytes);
+    return range.kind === 'part' && range.end <= record.bytes;
+  }
+
+  /** Returns the request fields that `Vary` of a response names; `undefined` for `Vary: *`. */
+  variantOf(responseHeaders: string): string | undefined {
+    return this.rules.variantKey(fieldOf(responseHeaders, 'vary'), this.head.headers);
+  }
+
+  /** Asks the network. */
+  async ask(conditional = '', isTimed = false): Promise<Answer> {
+    const { request, config, engine } = this;
+    const isNavigation = request.mode === 'navigate';
+    const preload = isNavigation ? this.#preload : undefined;
+    if (preload !== undefined) {
+      this.#preload = undefined;
+    }
+    const network = this.#network;
+    // The browser's own cache does not distinguish users.
+    const isOfUser = engine.config.partition !== undefined || request.headers.has('authorization');
+    const isDirect = isOfUser && cacheStorage() !== undefined && request.cache === 'default';
+    const options = isDirect
+      ? { ...config.fetchOptions, cache: 'no-store' as const }
+      : config.fetchOptions;
+    const { now } = engine.config;
+    if (!this.isServed) {
+      this.emit('miss', conditional === '' ? 'asked the network' : 'asked for a revalidation');
+    }
+    try {
+      return await ask({ request, network, options, conditional, preload, now, isTimed });
+    } catch (error) {
+      for (const plugin of this.plugins('fetchDidFail')) {
+        await plugin.fetchDidFail!({ ...this.call(), error });
+      }
+      throw error;
+    }
+  }
+
+  /** Removes responses that an unsafe request has made invalid, from all buckets. */
+  async forgetOutdated(answer: Answer): Promise<void> {
+    await this.engine.forgetOutdated(this.rules, this.request, answer.response);
+  }
+
+  /** Returns the plugins that have `hook`. */
+  plugins(hook: keyof Plugin): readonly Plugin[] {
+    return this.config.plugins.filter((plugin) => plugin[hook] !== undefined);
+  }
+
+  /** Returns the argument that all hooks have in common. */
+  call(): PluginCall {
+    return { request: this.request, cacheName: this.bucket.name, event: this.#context };
+  }
+
+  /**
+   * Returns the fields of a response that are stored. Without `partition`, all visitors without
+   * cookies count as one user, so cookies that one of them receives are not stored.
+   */
+  withoutOwn(headers: string): string {
+    const { shared } = this.engine.config;
+    return shared || this.#isNamed ? headers : headers.replace(COOKIES, '');
+  }
+
+  /** Resolves with the key after the plugins' changes. */
+  async keyFor(mode: 'read' | 'write'): Promise<string> {
+    let wanted: Request | string = this.request;
+    for (const plugin of this.plugins('cacheKeyWillBeUsed')) {
+      const request = wanted instanceof Request ? wanted : new Request(wanted, this.request);
+      wanted = await plugin.cacheKeyWillBeUsed!({ ...this.call(), request, mode });
+    }
+    const url = new URL(wanted instanceof Request ? wanted.url : wanted, this.request.url);
+    if (this.config.ignoreSearch) {
+      url.search = '';
+    }
+    return keyOf(this.isListed ? '' : await this.#user(), url.href);
+  }
+
+  /** Resolves with the user by `partition`, or else by the credentials of the request. */
+  async #user(): Promise<string> {
+    const { partition, shared } = this.engine.config;
+    const user = await partition?.(this.request);
+    this.#isNamed = Boolean(user);
+    return user || (shared ? '' : credentialsOf(this.request.headers));
+  }
+
+  /** Counts an event and calls the listener. */
+  emit(type: Parameters<CacheState['emit']>[0], reason: string, error?: unknown): void {
+    this.engine.emit(type, this.request.url, this.bucket.name, reason, error);
+  }
+
+  /** Returns header lines for the request's cache mode, which `fetch` expresses in no field. */
+  #modeLines(): string {
+    const { cache } = this.request;
+    // As `fetch` does it: `max-age=0` does not revalidate a fresh response that is `immutable`.
+    const asked = cache === 'no-cache' ? 'max-age=0' : cache === 'reload' ? 'no-cache' : '';
+    const lines = asked === '' ? '' : `cache-control:${asked}\n`;
+    const seconds = Math.floor(this.config.maxAgeMs / 1000);
+    const isLimited = this.strategy === '' && seconds !== Infinity;
+    return isLimited ? `${lines}cache-control:max-age=${seconds}\n` : lines;
+  }
+
+  async #rescue(error: unknown): Promise<Response | undefined> {
+    for (const plugin of this.plugins('handlerDidError')) {
+      const instead = await plugin.handlerDidError!({ ...this.call(), error });
+      if (instead) {
+        return instead;
+      }
+    }
+    return undefined;
+  }
+
+  async #settle(): Promise<void> {
+    // Tasks may add more tasks.
+    while (this.#tasks.length > 0) {
+      await Promise.allSettled(this.#tasks.splice(0));
+    }
+  }
+}

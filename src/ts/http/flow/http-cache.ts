@@ -1,0 +1,341 @@
+/** The public class of the response cache. */
+
+import { describe, wrongType } from '../../base/errors.js';
+import { checkNames, readString } from '../../base/options.js';
+import { CacheState, cannotCache } from './cache-state.js';
+import { Exchange } from './exchange.js';
+import { readHttpOptions, readSeconds, readUrl } from '../storage/options.js';
+import { Precache } from './precache.js';
+import { findStrategy, registered, type Route } from './routes.js';
+import { Rules } from '../rules/rules.js';
+import { HttpSemantics, planOf, type Strategy } from './strategies.js';
+import type {
+  FetchFunction,
+  Handler,
+  HandlerContext,
+  HttpCacheOptions,
+  HttpCacheStats,
+  PrecacheEntry,
+  PrecacheResult,
+  PurgeOptions,
+} from '../rules/types.js';
+import { httpModule } from '../rules/module.js';
+
+/** Options of {@link HttpCache.handler}. */
+export interface HandlerOptions {
+  /**
+   * The routes in order. The first one that matches answers. Those of `registerRoute` come last.
+   */
+  routes?: readonly Route[];
+  /**
+   * Answers requests that no route matches: a strategy or a function like `fetch`. Default
+   * `new HttpSemantics()`.
+   */
+  fallback?: Strategy | FetchFunction;
+  /** Timeout of the network for all strategies; a strategy's own applies if it is shorter. */
+  networkTimeoutSeconds?: number;
+}
+
+/**
+ * Returns a cache for responses. It opens its storage and compiles its module at the first use. If
+ * the module does not compile, all requests go to the network.
+ *
+ * ```ts
+ * const cache = createCache({ name: 'app', maxBytes: '50MB' });
+ * const handler = cache.handler({ routes: [route('/assets/*', new CacheFirst())] });
+ * self.addEventListener('fetch', (event) => event.respondWith(handler(event.request, event)));
+ * ```
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: wrong type, unknown name.
+ * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: out of range.
+ */
+export function createCache(options: HttpCacheOptions = {}): HttpCache {
+  return new HttpCache(options);
+}
+
+/** A cache for responses. {@link createCache} creates it. */
+export class HttpCache {
+  readonly #engine: CacheState;
+  readonly #default = new HttpSemantics();
+  readonly #rules = new WeakMap<Strategy, Rules>();
+  /**
+   * Rules for responses of one user by `partition`. They allow more, because no other user gets
+   * them.
+   */
+  readonly #ownRules = new WeakMap<Strategy, Rules>();
+  readonly #precache: Precache;
+
+  constructor(options: HttpCacheOptions = {}) {
+    this.#engine = new CacheState(readHttpOptions(options));
+    this.#precache = new Precache(this.#engine, (request, context, strategy) =>
+      this.#answer(request, context, strategy, this.#network),
+    );
+    this.#claim(this.#default);
+  }
+
+  /** Its type. Vue does not put objects with one of their own behind a Proxy. */
+  get [Symbol.toStringTag](): string {
+    return 'HttpCache';
+  }
+
+  /** Name of the class, which the build would shorten otherwise. */
+  static readonly name: string = 'HttpCache';
+
+  /**
+   * Returns a function that answers requests in service workers, pages and Node. Precached files
+   * come first, then the routes, then the fallback.
+   * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`
+   */
+  handler(options: HandlerOptions = {}): Handler {
+    checkNames(options, ['routes', 'fallback', 'networkTimeoutSeconds']);
+    const { routes = [], fallback = this.#default, networkTimeoutSeconds } = options;
+    const timeoutMs =
+      networkTimeoutSeconds === undefined
+        ? Infinity
+        : readSeconds(networkTimeoutSeconds, 'networkTimeoutSeconds');
+    if (!Array.isArray(routes)) {
+      throw wrongType(`routes is ${describe(routes)}; give an array of route(match, strategy)`);
+    }
+    for (const { strategy } of [...(routes as readonly Route[]), ...registered]) {
+      this.#claim(strategy);
+    }
+    if (typeof fallback !== 'function') {
+      this.#claim(fallback);
+    }
+    return async (request, context) => {
+      if (!/^https?:/.test(request.url)) {
+        return passThrough(request, context, this.#network);
+      }
+      const isListed = request.method === 'GET' && this.#precache.find(request.url) !== undefined;
+      const found = isListed
+        ? this.#precache.strategy
+        : (findStrategy(routes, request, context) ?? fallback);
+      const isPassedBy = this.#engine.isClosing && typeof found !== 'function';
+      const strategy = isPassedBy ? this.#network : found;
+      return typeof strategy === 'function'
+        ? this.#pass(request, context, strategy)
+        : this.#answer(request, context, strategy, this.#network, timeoutMs);
+    };
+  }
+
+  /**
+   * Returns a function like `fetch` that uses this cache and asks `network` for the rest.
+   *
+   * ```ts
+   * const cachedFetch = cache.fetch(globalThis.fetch);
+   * ```
+   */
+  fetch(network: FetchFunction, strategy: Strategy = this.#default): FetchFunction {
+    if (typeof network !== 'function') {
+      throw wrongType(`fetch is given ${describe(network)}; give a function such as fetch`);
+    }
+    this.#claim(strategy);
+    return async (input, init) => {
+      if (!('Request' in globalThis)) {
+        // Jest's jsdom has no `Request`. The test's replacement for `fetch` answers.
+        return network(input, init);
+      }
+      const request = new Request(input, init);
+      if (!/^https?:/.test(request.url)) {
+        return network(request);
+      }
+      return this.#engine.isClosing
+        ? this.#pass(request, undefined, network)
+        : this.#answer(request, undefined, strategy, network);
+    };
+  }
+
+  /**
+   * Sets the files that the application needs, and resolves when their current versions are stored.
+   * Rejects if one cannot be fetched, so that `install` fails. Handlers serve them from then on.
+   * Call it at the top level of a worker, and pass the Promise to `waitUntil` of `install`.
+   */
+  precache(entries: readonly PrecacheEntry[]): Promise<PrecacheResult> {
+    this.#claim(this.#precache.strategy);
+    this.#precache.list(entries);
+    const added = this.#precache.add(entries);
+    // If the worker starts without a network and files are missing, `on` gets the error.
+    void this.#engine.track(added);
+    return added;
+  }
+
+  /**
+   * Removes precached files and versions that are no longer listed; call it in `activate`. Resolves
+   * with their number.
+   */
+  async prunePrecache(): Promise<number> {
+    return this.#precache.prune();
+  }
+
+  /** Fetches and stores responses. Resolves with how many of them are stored now. */
+  async warm(urls: Iterable<string | URL>, strategy: Strategy = this.#default): Promise<number> {
+    this.#claim(strategy);
+    const requests = Array.from(urls, (url) => new Request(readUrl(url, 'a URL to warm')));
+    const bucket = await this.#engine.ready(strategy.cacheName);
+    const work = requests.map(async (request) => {
+      const response = await this.#answer(request, undefined, strategy, this.#network);
+      await response.arrayBuffer();
+    });
+    await Promise.all(work);
+    await this.#engine.settled();
+    const held = new Set(bucket.records().map(({ url }) => url));
+    return requests.filter(({ url }) => held.has(url)).length;
+  }
+
+  /**
+   * Removes responses by URL, prefix of URLs, or tag. Resolves with their number.
+   * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: all options are missing, or a URL is invalid.
+   */
+  async purge(options: PurgeOptions): Promise<number> {
+    checkNames(options, ['url', 'prefix', 'tag']);
+    const { url, prefix, tag } = options;
+    if (url === undefined && prefix === undefined && tag === undefined) {
+      throw wrongType('purge is given nothing to purge; give { url }, { prefix } or { tag }');
+    }
+    const meant = url === undefined ? undefined : readUrl(url, 'url');
+    const start = prefix === undefined ? undefined : readUrl(prefix, 'prefix');
+    const urls = meant === undefined ? [] : [meant];
+    const count = await this.#engine.removeAll({ urls, prefix: start, tag });
+    this.#engine.emit('purged', meant ?? start ?? '', '', `${count} entries`);
+    return count;
+  }
+
+  /** Removes the responses of one user. Resolves with their number. */
+  async clearPartition(partition: string): Promise<number> {
+    const count = await this.#engine.removeAll({ partition: readString(partition, 'partition') });
+    await this.#engine.compact();
+    return count;
+  }
+
+  /** Removes all responses. Resolves with their number. */
+  async clear(): Promise<number> {
+    return this.#engine.removeAll({ prefix: '' });
+  }
+
+  /** Returns the counters, frozen. */
+  stats(): HttpCacheStats {
+    return this.#engine.stats();
+  }
+
+  /** Resolves when no work is in progress in the background. */
+  settled(): Promise<void> {
+    return this.#engine.settled();
+  }
+
+  /**
+   * Closes the cache after the work in the background; stored responses stay. From the call on,
+   * requests go to the network. Methods that change the cache then reject with `ERR_CACHE_CLOSED`.
+   */
+  close(): Promise<void> {
+    return this.#engine.close();
+  }
+
+  /** The same as `close`. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+
+  #network: FetchFunction = (input, init) =>
+    (this.#engine.config.fetch ?? globalThis.fetch)(input, init);
+
+  #claim(strategy: Strategy): void {
+    const plan = planOf(strategy);
+    if (plan === undefined) {
+      throw wrongType(`the strategy is ${describe(strategy)}; give one, such as new CacheFirst()`);
+    }
+    this.#engine.claim(plan.config);
+  }
+
+  async #answer(
+    request: Request,
+    context: HandlerContext | undefined,
+    strategy: Strategy,
+    network: FetchFunction,
+    timeoutMs = Infinity,
+  ): Promise<Response> {
+    const engine = this.#engine;
+    this.#claim(strategy);
+    const { config, flow, name } = planOf(strategy)!;
+    let bucket;
+    try {
+      bucket = engine.bucket(config.cacheName);
+    } catch (error) {
+      if (!cannotCache(error)) {
+        throw error;
+      }
+      const arriving = httpModule.underWay;
+      if (arriving === undefined) {
+        engine.emit('error', request.url, config.cacheName, String(error), error);
+        return this.#pass(request, context, network);
+      }
+      // The network comes first. If it fails, the stored response is served as soon as the module
+      // is ready.
+      try {
+        return await this.#pass(request, context, network);
+      } catch (failure) {
+        const { method, signal } = request;
+        const isReady = await arriving.then(
+          () => true,
+          () => false,
+        );
+        if (!isReady || signal.aborted || (method !== 'GET' && method !== 'HEAD')) {
+          throw failure;
+        }
+        return this.#answer(request, undefined, strategy, network, timeoutMs);
+      }
+    }
+    const exchange = new Exchange({
+      engine,
+      bucket,
+      rules: this.#rulesOf(strategy),
+      ownRules: () => this.#rulesOf(strategy, true),
+      config,
+      request,
+      context,
+      network,
+      timeoutMs: Math.min(config.timeoutMs, timeoutMs),
+      strategy: name,
+      isListed: strategy === this.#precache.strategy,
+    });
+    return exchange.run(flow);
+  }
+
+  /** Answers from the network. Removes responses that a write has made invalid. */
+  async #pass(
+    request: Request,
+    context: HandlerContext | undefined,
+    network: FetchFunction,
+  ): Promise<Response> {
+    const response = await passThrough(request, context, network);
+    if (request.method !== 'GET' && request.method !== 'HEAD') {
+      const rules = this.#rulesOf(this.#default);
+      const work = this.#engine.forgetOutdated(rules, request, response);
+      context?.waitUntil?.(work);
+      // If the module is still being compiled, the response does not wait for it.
+      await (httpModule.underWay === undefined && work);
+    }
+    return response;
+  }
+
+  #rulesOf(strategy: Strategy, isOwn = false): Rules {
+    const held = isOwn ? this.#ownRules : this.#rules;
+    let rules = held.get(strategy);
+    if (rules === undefined) {
+      const { shared, targets, permissive: isPermissive } = this.#engine.config;
+      const permissive = isPermissive || isOwn;
+      rules = new Rules({ ...planOf(strategy)!.config.rules, shared, permissive, targets });
+      held.set(strategy, rules);
+    }
+    return rules;
+  }
+}
+
+/** Answers from the network, or with the browser's preloaded response. */
+async function passThrough(
+  request: Request,
+  context: HandlerContext | undefined,
+  network: FetchFunction,
+): Promise<Response> {
+  const isNavigation = request.mode === 'navigate';
+  const preloaded = isNavigation ? await context?.preloadResponse : undefined;
+  return preloaded instanceof Response ? preloaded : network(request);
+}

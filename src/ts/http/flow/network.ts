@@ -1,0 +1,106 @@
+/** Sends requests to the network. */
+
+import { headText } from '../rules/head.js';
+import { askingTime } from '../storage/removal.js';
+import { headPairs, type ResponseHead } from '../rules/rules.js';
+import type { FetchFunction } from '../rules/types.js';
+
+/** A response from the network. Its body was not read, except perhaps the first chunk. */
+export interface Answer extends ResponseHead {
+  readonly response: Response;
+  /** The body, including the first chunk if that was read. */
+  readonly body: ReadableStream<Uint8Array> | null;
+  /** The URL after redirects, if there were any. */
+  readonly finalUrl: string | undefined;
+  readonly requestedAt: number;
+  readonly receivedAt: number;
+  /** The time of the request on the clock that removals use, which ignores the option `clock`. */
+  readonly askedAt: number;
+}
+
+/** A request to the network. */
+export interface NetworkRequest {
+  readonly request: Request;
+  readonly network: FetchFunction;
+  readonly options: RequestInit | undefined;
+  /** Header lines that make the request conditional. */
+  readonly conditional: string;
+  readonly preload: Promise<unknown> | undefined;
+  readonly now: () => number;
+  /** Whether to wait for the first byte of the body. */
+  readonly isTimed: boolean;
+}
+
+/** Statuses of responses without a body. */
+export const NULL_BODY: readonly number[] = [101, 103, 204, 205, 304];
+
+/** Sends a request to the network, or uses the browser's preloaded response. */
+export async function ask(question: NetworkRequest): Promise<Answer> {
+  const { now } = question;
+  const [requestedAt, askedAt] = [now(), askingTime()];
+  const preloaded = await question.preload;
+  const response = preloaded instanceof Response ? preloaded : await send(question);
+  const receivedAt = now();
+  const { status, headers } = response;
+  const body = question.isTimed ? await withFirstByte(response.body) : response.body;
+  const finalUrl = response.redirected ? response.url : undefined;
+  const head = { status, headers: headText(headers), finalUrl };
+  return { response, body, ...head, requestedAt, receivedAt, askedAt };
+}
+
+/** Sends a request with the options and conditional fields. */
+async function send({ request, network, options, conditional }: NetworkRequest): Promise<Response> {
+  if (conditional === '' && options === undefined) {
+    return network(request);
+  }
+  const isMine = isOwn(request.url);
+  if (conditional !== '' && !isMine) {
+    // An additional field would cause a CORS preflight request. The browser's own cache revalidates
+    // instead.
+    return network(new Request(request, { cache: 'no-cache', ...options }));
+  }
+  const headers = new Headers(options?.headers ?? request.headers);
+  for (const [name, value] of headPairs(conditional)) {
+    headers.set(name, value);
+  }
+  const init = { ...options, headers };
+  if (isMine && request.mode === 'no-cors' && (conditional !== '' || headers.has('range'))) {
+    // Browsers remove conditional fields and `Range` from copied requests of images and films,
+    // unless their mode is `same-origin`.
+    const kept = new Request(request, { ...init, mode: 'same-origin', redirect: 'manual' });
+    const response = await network(kept);
+    if (response.type !== 'opaqueredirect') {
+      return response;
+    }
+  }
+  return network(new Request(request, init));
+}
+
+/** Whether a URL has the origin of the page or worker; true in runtimes without an origin. */
+export function isOwn(url: string): boolean {
+  const { location } = globalThis as { location?: { origin?: string } };
+  return location?.origin === undefined || new URL(url).origin === location.origin;
+}
+
+/** Resolves with `body` after its first chunk has arrived, or its end. */
+async function withFirstByte(
+  body: ReadableStream<Uint8Array> | null,
+): Promise<ReadableStream<Uint8Array> | null> {
+  if (body === null) {
+    return null;
+  }
+  const reader = body.getReader();
+  let next: ReadableStreamReadResult<Uint8Array> | undefined = await reader.read();
+  return new ReadableStream<Uint8Array>({
+    async pull(controller) {
+      const { done, value } = next ?? (await reader.read());
+      next = undefined;
+      if (done) {
+        controller.close();
+      } else {
+        controller.enqueue(value);
+      }
+    },
+    cancel: (reason) => reader.cancel(reason),
+  });
+}

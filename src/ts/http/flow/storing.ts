@@ -1,0 +1,286 @@
+/** Decides whether a response is stored, and stores it while the caller reads it. */
+
+import type { Exchange } from './exchange.js';
+import type { Progress, Turn } from './collapsing.js';
+import { BufferedBody, TooLong } from '../storage/buffered-body.js';
+import { fieldOf, headText, without } from '../rules/head.js';
+import { NULL_BODY, type Answer } from './network.js';
+import { newId, type StoredRecord } from '../storage/record.js';
+import { passOn } from './serve.js';
+import type { CacheStatusParts, RequestHead, StoredHead } from '../rules/rules.js';
+import { split } from '../rules/split.js';
+
+/**
+ * Stores a response if that is allowed, and returns the one for the caller. `turn` ends when the
+ * response is stored or was refused.
+ */
+export function store(
+  exchange: Exchange,
+  answer: Answer,
+  parts: Omit<CacheStatusParts, 'cache'>,
+  turn?: Turn,
+): Response {
+  if (exchange.request.method === 'HEAD') {
+    return passOn(exchange, answer, answer.body, parts);
+  }
+  const reason = refusal(exchange, answer);
+  exchange.engine.remember(exchange.key, reason === '');
+  if (reason !== '') {
+    exchange.background(refuse(exchange, answer, reason));
+    turn?.leave();
+    return passOn(exchange, answer, answer.body, parts);
+  }
+  const said = { ...parts, stored: true };
+  if (answer.status === 0) {
+    const copy = answer.response.clone();
+    exchange.background(write(exchange, answer, copy).finally(() => turn?.leave()));
+    return answer.response;
+  }
+  if (answer.body === null || NULL_BODY.includes(answer.status)) {
+    exchange.background(write(exchange, answer, null).finally(() => turn?.leave()));
+    return passOn(exchange, answer, answer.body, said);
+  }
+  const { caller, store: kept, hurry } = split(answer.body);
+  const { flights, hurries, isClosing } = exchange.engine;
+  hurries.add(hurry);
+  if (isClosing) {
+    hurry();
+  }
+  const isShared = turn !== undefined && announce(exchange, answer, turn, hurry);
+  const progress = turn ?? { isLanding: false };
+  const work = write(exchange, answer, kept, progress).finally(() => {
+    hurries.delete(hurry);
+    turn?.leave();
+  });
+  exchange.background(work);
+  if (!isShared) {
+    flights.note(exchange.flight, work, progress);
+  }
+  return passOn(exchange, answer, caller, said);
+}
+
+/**
+ * Announces the response to waiting requests. If none could use it, ends the turn and returns
+ * false.
+ */
+function announce(exchange: Exchange, answer: Answer, turn: Turn, onAwaited: () => void): boolean {
+  const head = headOf(exchange, answer);
+  if (!mayAnswer(exchange, { ...exchange.head, headers: head.requestHeaders }, head)) {
+    turn.leave();
+    return false;
+  }
+  turn.onAwaited = onAwaited;
+  turn.tell(head);
+  return true;
+}
+
+/** Returns the head of the response as it is stored, with the parts of its request that matter. */
+function headOf(
+  exchange: Exchange,
+  answer: Answer,
+  headers = exchange.withoutOwn(exchange.rules.headersToStore(answer)),
+): StoredHead {
+  const { method, url } = exchange.head;
+  const { status, finalUrl, requestedAt, receivedAt } = answer;
+  const requestHeaders = exchange.variantOf(headers) ?? '';
+  return { url, method, status, headers, requestHeaders, finalUrl, requestedAt, receivedAt };
+}
+
+/** Whether the response that is being stored could answer a request without asking the origin. */
+export function mayAnswer(exchange: Exchange, request: RequestHead, head: StoredHead): boolean {
+  const { rules, strategy, config } = exchange;
+  if (strategy !== '') {
+    // Other strategies ignore the age.
+    return config.ignoreVary || exchange.variantOf(head.headers) === head.requestHeaders;
+  }
+  const { verdict } = rules.plan(request, head, exchange.now());
+  return verdict === 'fresh' || verdict === 'stale-while-revalidate';
+}
+
+/** Stores a response that no client gets. */
+export async function storeQuietly(exchange: Exchange, answer: Answer): Promise<void> {
+  if (exchange.request.method === 'HEAD') {
+    return;
+  }
+  const reason = refusal(exchange, answer);
+  if (reason === '') {
+    await write(exchange, answer, answer.status === 0 ? answer.response : answer.body);
+    return;
+  }
+  await refuse(exchange, answer, reason);
+  await answer.body?.cancel();
+}
+
+/**
+ * Reports that a response is not stored, and removes the stored one, which would be outdated. A
+ * request with the mode `no-store` removes nothing.
+ */
+async function refuse(exchange: Exchange, { status }: Answer, reason: string): Promise<void> {
+  exchange.emit('refused', reason);
+  const isReplaced = status === 200 && exchange.request.cache !== 'no-store';
+  if (isReplaced && !exchange.engine.isClosed) {
+    const outdated = await exchange.lookup();
+    await (outdated && exchange.bucket.remove([outdated]));
+  }
+}
+
+/** Returns why a response is not stored, or `''`. */
+function refusal(exchange: Exchange, answer: Answer): string {
+  const { head, rules, config, engine, strategy } = exchange;
+  const { status, headers, response } = answer;
+  if (engine.isClosed) {
+    return 'the cache is closed';
+  }
+  if (response.type === 'opaque') {
+    return config.opaque === undefined ? 'opaque: see the option opaque' : '';
+  }
+  if (exchange.variantOf(headers) === undefined) {
+    return 'Vary: *';
+  }
+  const { cache } = exchange.request;
+  if (cache === 'no-store') {
+    return 'the request says no-store';
+  }
+  const length = Number(fieldOf(headers, 'content-length') ?? 0);
+  if (length > exchange.bucket.maxBytes) {
+    return 'it is longer than maxBytes';
+  }
+  if (strategy === '') {
+    const { storable, isOfUser, reason } = rules.storable(head, answer, exchange.now());
+    // Plugins may remove the fields of one user, so this is checked again after them.
+    return storable || (isOfUser && mayChange(exchange)) ? '' : reason;
+  }
+  // Plugins may allow other statuses, but not parts, 304 and opaque redirects.
+  const isWhole = status >= 200 && status !== 206 && status !== 304;
+  const isAsked = isWhole && mayChange(exchange);
+  if (status !== 200 && !isAsked) {
+    return `status ${status}; this strategy stores 200`;
+  }
+  if (exchange.isListed) {
+    // Precached files are stored whatever their `Cache-Control` says.
+    return '';
+  }
+  const whose = mayChange(exchange) ? '' : ofUser(exchange, answer);
+  if (whose !== '') {
+    return whose;
+  }
+  const says = ` ${fieldOf(headers, 'cache-control') ?? ''}`.toLowerCase();
+  if (/[ ,]no-store\b/.test(says)) {
+    return 'Cache-Control: no-store';
+  }
+  const isPrivate =
+    /[ ,]private\b/.test(says) || fieldOf(head.headers, 'authorization') !== undefined;
+  return engine.config.shared && isPrivate ? 'private, and the cache is shared' : '';
+}
+
+/** Whether plugins may change the response before it is stored. */
+function mayChange(exchange: Exchange): boolean {
+  return exchange.plugins('cacheWillUpdate').length > 0;
+}
+
+/** Returns why a shared cache may not give a response to other users, or `''`. */
+function ofUser({ engine, rules, head }: Exchange, answer: Answer): string {
+  if (!engine.config.shared) {
+    return '';
+  }
+  const { isOfUser, reason } = rules.storable(head, answer, engine.config.now());
+  return isOfUser ? reason : '';
+}
+
+async function write(
+  exchange: Exchange,
+  given: Answer,
+  body: ReadableStream<Uint8Array> | Response | null,
+  progress: Progress = { isLanding: false },
+): Promise<void> {
+  const { bucket, config } = exchange;
+  const isOpaque = body instanceof Response;
+  const answer = isOpaque ? given : await throughPlugins(exchange, { ...given, body });
+  if (answer === undefined) {
+    exchange.emit('refused', 'a plugin refused it');
+    return;
+  }
+  const whose = mayChange(exchange) && !isOpaque ? ofUser(exchange, answer) : '';
+  if (whose !== '') {
+    exchange.emit('refused', whose);
+    await answer.body?.cancel();
+    return;
+  }
+  const key = await exchange.keyFor('write');
+  const head = headOf(exchange, answer, isOpaque ? '' : undefined);
+  const record: StoredRecord = {
+    ...head,
+    id: newId(key, answer.askedAt),
+    key,
+    variant: head.requestHeaders,
+    statusText: answer.response.statusText,
+    bytes: 0,
+    tags: [...config.tags, ...tagsOf(answer)],
+    ...(answer.status === 206 && { part: partOf(exchange, head.headers) }),
+    ...(isOpaque && { isOpaque: true as const }),
+  };
+  const reason = isOpaque
+    ? await bucket.put(record, body, config.opaque)
+    : await putStream(exchange, record, answer, progress);
+  exchange.emit(reason === '' ? 'stored' : 'refused', reason);
+}
+
+async function putStream(
+  { bucket }: Exchange,
+  record: StoredRecord,
+  { body, response }: Answer,
+  progress: Progress,
+): Promise<string> {
+  // For other origins it is unknown whether `Content-Length` is that of a compressed body.
+  const isEncoded =
+    response.type === 'cors' || fieldOf(record.headers, 'content-encoding') !== undefined;
+  const length = isEncoded ? 0 : Number(fieldOf(record.headers, 'content-length'));
+  let gathered: BufferedBody;
+  try {
+    gathered = await BufferedBody.from(body, length, bucket.maxBytes);
+    progress.isLanding = gathered.isWhole;
+  } catch (error) {
+    return error instanceof TooLong ? 'it is longer than maxBytes' : 'the body ended early';
+  }
+  return bucket.put(record, gathered);
+}
+
+/** Runs `cacheWillUpdate`. Resolves with the response to store, or `undefined`. */
+async function throughPlugins(exchange: Exchange, answer: Answer): Promise<Answer | undefined> {
+  const { body } = answer;
+  const plugins = exchange.plugins('cacheWillUpdate');
+  if (plugins.length === 0) {
+    return answer;
+  }
+  const { status, statusText, headers } = answer.response;
+  const original = new Response(body, { status, statusText, headers });
+  let response: Response | null | undefined = original;
+  for (const plugin of plugins) {
+    response = await plugin.cacheWillUpdate!({ ...exchange.call(), response });
+    if (!response) {
+      await body?.cancel();
+      return undefined;
+    }
+  }
+  if (response === original) {
+    return { ...answer, body: response.body };
+  }
+  // A plugin's response may have the head of the original, with a wrong length.
+  const head = without(headText(response.headers), 'content-length');
+  return { ...answer, response, status: response.status, headers: head, body: response.body };
+}
+
+function tagsOf({ headers }: Answer): string[] {
+  const said = fieldOf(headers, 'cache-tag');
+  return said === undefined ? [] : said.split(',').flatMap((tag) => tag.trim() || []);
+}
+
+/**
+ * Returns the range of a 206 and that of its request. Parts are stored beside the whole response.
+ */
+function partOf({ head }: Exchange, headers: string): { is: string; asked: string } {
+  return {
+    is: fieldOf(headers, 'content-range') ?? '',
+    asked: fieldOf(head.headers, 'range') ?? '',
+  };
+}

@@ -1,0 +1,397 @@
+/**
+ * A class with the interface of npm's `http-cache-semantics` that uses this package's rules.
+ *
+ * docs/http-disagreements.md lists the differences and the sections of the RFCs behind them. A test
+ * gives both classes the same headers and knows every difference by name.
+ */
+
+import { fieldsOf } from './head.js';
+import { headBlock, Rules } from './rules.js';
+import type { Plan, RequestHead, ResponseHead, StoredHead } from './rule-types.js';
+
+/** Header fields by their names in lower case. */
+export type PolicyHeaders = Record<string, string | undefined>;
+
+/** A request, as in Node's `http`. */
+export interface PolicyRequest {
+  /** Fields by their names in lower case. */
+  readonly headers: PolicyHeaders;
+  /** Default `GET`. */
+  readonly method?: string | undefined;
+  /** Compared without normalisation. By default all URLs match. */
+  readonly url?: string | undefined;
+}
+
+/** A response, as in Node's `http`. */
+export interface PolicyResponse {
+  /** Fields by their names in lower case. */
+  readonly headers: PolicyHeaders;
+  /** Default 200. */
+  readonly status?: number | undefined;
+}
+
+/** Options with the names of `http-cache-semantics`. */
+export interface PolicyOptions {
+  /** Whether several users share the cache. Default true. */
+  readonly shared?: boolean | undefined;
+  /** The heuristic lifetime, as a part of the time since the last modification. Default 0.1. */
+  readonly cacheHeuristic?: number | undefined;
+  /** Lifetime of `immutable` responses without one, in milliseconds. Default one day. */
+  readonly immutableMinTimeToLive?: number | undefined;
+  /** Whether the meaningless pair `pre-check=, post-check=` cancels the restrictions beside it. */
+  readonly ignoreCargoCult?: boolean | undefined;
+}
+
+/** A request to the origin. */
+export interface Revalidation {
+  /** The fields of the request, with conditional ones. */
+  readonly headers: PolicyHeaders;
+  /** Whether the client has to wait for the response. */
+  readonly synchronous: boolean;
+}
+
+/** Whether a stored response answers a request. */
+export interface Evaluation {
+  /** The response to serve, if it may be served. */
+  readonly response: { readonly headers: PolicyHeaders; readonly status: number } | undefined;
+  /** The request to the origin, if one is needed. */
+  readonly revalidation: Revalidation | undefined;
+}
+
+/** A policy as JSON, in the format of `http-cache-semantics`, so that each reads the other's. */
+export interface PolicyObject {
+  /** The version of the format. */
+  readonly v: 1;
+  /** When the response was received, in milliseconds. */
+  readonly t: number;
+  /** Whether the cache is shared. */
+  readonly sh: boolean;
+  /** The option `cacheHeuristic`. */
+  readonly ch: number;
+  /** The option `immutableMinTimeToLive`. */
+  readonly imm: number;
+  /** The option `ignoreCargoCult`. */
+  readonly icc: boolean;
+  /** The status. */
+  readonly st: number;
+  /** The response's header fields. */
+  readonly resh: PolicyHeaders;
+  /** Its `Cache-Control` directives. */
+  readonly rescc: Record<string, string | true>;
+  /** The request's method. */
+  readonly m: string;
+  /** Its URL. */
+  readonly u: string | undefined;
+  /** Its `Host`. */
+  readonly h: string | undefined;
+  /** Whether it had no `Authorization`. */
+  readonly a: boolean;
+  /** Its header fields, if the response has a `Vary`. */
+  readonly reqh: PolicyHeaders | null;
+  /** Its `Cache-Control` directives. */
+  readonly reqcc: Record<string, string | true>;
+}
+
+type OwnPolicy = typeof CachePolicy;
+
+const DAY_MS = 86_400_000;
+const ERRORS = [500, 502, 503, 504];
+
+/** Whether and for how long a response may be reused. */
+export class CachePolicy {
+  #object: PolicyObject;
+  #rules: Rules;
+
+  constructor(request: PolicyRequest, response: PolicyResponse, options: PolicyOptions = {}) {
+    assertHeaders(request, 'Request');
+    assertHeaders(response, 'Response');
+    const { headers } = request;
+    this.#object = {
+      v: 1,
+      t: this.now(),
+      sh: options.shared !== false,
+      ch: options.cacheHeuristic ?? 0.1,
+      imm: options.immutableMinTimeToLive ?? DAY_MS,
+      icc: options.ignoreCargoCult === true,
+      st: response.status ?? 200,
+      resh: response.headers,
+      rescc: directivesOf(response.headers['cache-control']),
+      m: request.method ?? 'GET',
+      u: request.url,
+      h: headers['host'],
+      a: headers['authorization'] === undefined || headers['authorization'] === '',
+      reqh: isGiven(response.headers['vary']) ? headers : null,
+      reqcc: directivesOf(headers['cache-control']),
+    };
+    this.#rules = rulesOf(this.#object);
+  }
+
+  /** Its type. Vue does not put objects with one of their own behind a Proxy. */
+  get [Symbol.toStringTag](): string {
+    return 'CachePolicy';
+  }
+
+  /** Returns the policy for the result of {@link CachePolicy.toObject}. */
+  static fromObject<T extends OwnPolicy>(this: T, object: PolicyObject): InstanceType<T> {
+    if ((object as { v: unknown } | undefined)?.v !== 1) {
+      throw new Error('Invalid serialization');
+    }
+    const policy = new this({ headers: {} }, { headers: {} });
+    policy.#object = { ...object, imm: object.imm ?? DAY_MS, icc: object.icc ?? false };
+    policy.#rules = rulesOf(policy.#object);
+    return policy as InstanceType<T>;
+  }
+
+  /** Returns the time in milliseconds. Subclasses may override it. */
+  now(): number {
+    return Date.now();
+  }
+
+  /** Whether the response may be stored. */
+  storable(): boolean {
+    const { t, st } = this.#object;
+    const response: ResponseHead = { status: st, headers: blockOf(this.#object.resh) };
+    return this.#rules.storable(this.#ownRequest(), response, t).storable;
+  }
+
+  /** Whether the stored response answers the request without a request to the origin. */
+  satisfiesWithoutRevalidation(request: PolicyRequest): boolean {
+    return this.evaluateRequest(request).revalidation === undefined;
+  }
+
+  /** Returns whether the stored response answers the request, and what to ask the origin. */
+  evaluateRequest(request: PolicyRequest): Evaluation {
+    assertHeaders(request, 'Request');
+    const verdict = this.#matches(request) ? this.#plan(request).verdict : 'miss';
+    const isFresh = verdict === 'fresh' && this.#isUsable();
+    const isServed = isFresh || (verdict === 'stale-while-revalidate' && this.#isUsable());
+    return {
+      response: isServed ? { headers: this.responseHeaders(), status: this.status() } : undefined,
+      revalidation: isFresh
+        ? undefined
+        : { synchronous: !isServed, headers: this.revalidationHeaders(request) },
+    };
+  }
+
+  /** Returns the header fields with which the stored response is served. */
+  responseHeaders(): PolicyHeaders {
+    const stored = this.#stored();
+    const headers = this.#rules.headersToStore(stored);
+    return fieldsOf(this.#rules.headersToServe({ ...stored, headers }, this.now()));
+  }
+
+  /** Returns the stored status. */
+  status(): number {
+    return this.#object.st;
+  }
+
+  /** Returns the time of `Date`, or else when the response was received. */
+  date(): number {
+    const date = Date.parse(this.#object.resh['date'] ?? '');
+    return Number.isFinite(date) ? date : this.#object.t;
+  }
+
+  /** Returns the age in seconds, with fractions. */
+  age(): number {
+    return this.#ownPlan().ageMs / 1000;
+  }
+
+  /** Returns the lifetime in seconds; 0 if the response may not be stored or reused. */
+  maxAge(): number {
+    const plan = this.#ownPlan();
+    const mustAsk = plan.verdict === 'miss' || plan.reason.includes('no-cache');
+    return mustAsk || !this.#isUsable() ? 0 : plan.lifetimeMs / 1000;
+  }
+
+  /** Returns for how long the response may be served, stale or not, in milliseconds. */
+  timeToLive(): number {
+    const left = this.maxAge() - this.age();
+    const windows = ['stale-if-error', 'stale-while-revalidate'].map((name) =>
+      secondsOf(this.#object.rescc[name]),
+    );
+    return Math.round(Math.max(0, left, ...windows.map((window) => left + window)) * 1000);
+  }
+
+  /** Whether the lifetime has ended. */
+  stale(): boolean {
+    return this.maxAge() <= this.age();
+  }
+
+  /** Whether the response may be served now while it is revalidated. */
+  useStaleWhileRevalidate(): boolean {
+    return this.#isUsable() && this.#ownPlan().verdict === 'stale-while-revalidate';
+  }
+
+  /** Returns the policy as JSON. */
+  toObject(): PolicyObject {
+    return this.#object;
+  }
+
+  /** Returns the header fields of a request that revalidates the response. */
+  revalidationHeaders(request: PolicyRequest): PolicyHeaders {
+    assertHeaders(request, 'Request');
+    const block = this.#rules.headersToStore({ status: 200, headers: blockOf(request.headers) });
+    const headers = fieldsOf(block);
+    // The stored response is complete, so a part of it could not be stored.
+    delete headers['if-range'];
+    if (!this.#matches(request) || !this.#mayValidate(request)) {
+      delete headers['if-none-match'];
+      delete headers['if-modified-since'];
+      return headers;
+    }
+    const { etag, 'last-modified': modified } = this.#object.resh;
+    if (isGiven(etag)) {
+      const asked = headers['if-none-match'];
+      headers['if-none-match'] = isGiven(asked) ? `${asked}, ${etag}` : etag;
+    }
+    if (isGiven(modified) && !isGiven(headers['if-modified-since'])) {
+      headers['if-modified-since'] = modified;
+    }
+    return headers;
+  }
+
+  /**
+   * Returns the policy after a revalidation. `modified`: the body has changed. `matches`: the
+   * response to the revalidation is about the stored one.
+   */
+  revalidatedPolicy(
+    request: PolicyRequest,
+    response: PolicyResponse,
+  ): { policy: CachePolicy; modified: boolean; matches: boolean } {
+    assertHeaders(request, 'Request');
+    const status = (response as PolicyResponse | undefined)?.status;
+    const isError = response === undefined || (status !== undefined && ERRORS.includes(status));
+    if (isError && this.#maySurviveError()) {
+      return { policy: this, modified: false, matches: true };
+    }
+    assertHeaders(response, 'Response');
+    const stored = this.#stored();
+    const head: ResponseHead = { status: 304, headers: blockOf(response.headers) };
+    const isAbout = status === undefined || status === 304;
+    const matches = isAbout && this.#rules.selects304(stored, head);
+    const { sh, ch, imm, icc, st } = this.#object;
+    const options: PolicyOptions = {
+      shared: sh,
+      cacheHeuristic: ch,
+      immutableMinTimeToLive: imm,
+      ignoreCargoCult: icc,
+    };
+    const Policy = this.constructor as OwnPolicy;
+    if (!matches) {
+      return { policy: new Policy(request, response, options), modified: !isAbout, matches };
+    }
+    const headers = fieldsOf(this.#rules.freshen(stored, head));
+    const updated = new Policy(request, { headers, status: st }, options);
+    return { policy: updated, modified: false, matches };
+  }
+
+  /** Whether the URL and host are those of the response. `Vary` is not compared. */
+  #matches(request: PolicyRequest): boolean {
+    const { u, h } = this.#object;
+    return (!isGiven(u) || u === request.url) && h === request.headers['host'];
+  }
+
+  /** Whether it may be reused without revalidation: a shared cache keeps no user's cookies. */
+  #isUsable(): boolean {
+    const { sh, resh, rescc } = this.#object;
+    const isOwn = sh && isGiven(resh['set-cookie']) && !(rescc['public'] ?? rescc['immutable']);
+    return !isOwn && this.storable();
+  }
+
+  #mayValidate(request: PolicyRequest): boolean {
+    const plan = this.#plan({ ...request, method: request.method ?? this.#object.m });
+    return this.storable() && plan.verdict !== 'miss';
+  }
+
+  #maySurviveError(): boolean {
+    const plan = this.#ownPlan();
+    return this.storable() && (plan.mayServeOnError || !this.stale());
+  }
+
+  /** Returns the plan for a repetition of the original request. */
+  #ownPlan(): Plan {
+    const { m, reqh } = this.#object;
+    // Its own cache directives applied only to that request.
+    const headers = { ...reqh, 'cache-control': undefined, pragma: undefined };
+    return this.#plan({ method: m, headers });
+  }
+
+  #plan({ method, headers }: PolicyRequest): Plan {
+    const head: RequestHead = {
+      method: method ?? this.#object.m,
+      url: this.#object.u ?? '',
+      headers: blockOf(headers),
+    };
+    return this.#rules.plan(head, this.#stored(), this.now());
+  }
+
+  #stored(): StoredHead {
+    const { m, u, t, st, resh, reqh } = this.#object;
+    return {
+      method: m,
+      url: u ?? '',
+      status: st,
+      headers: blockOf(resh),
+      requestHeaders: blockOf(reqh ?? {}),
+      requestedAt: t,
+      receivedAt: t,
+    };
+  }
+
+  /** Returns the parts of the original request that affect whether the response may be stored. */
+  #ownRequest(): RequestHead {
+    const { m, u, a, reqcc } = this.#object;
+    const control = formatted(reqcc);
+    const headers =
+      (a ? '' : 'authorization:given\n') + (control === '' ? '' : `cache-control:${control}\n`);
+    return { method: m, url: u ?? '', headers };
+  }
+}
+
+function rulesOf({ sh, ch, imm, icc, rescc }: PolicyObject): Rules {
+  return new Rules({
+    shared: sh,
+    permissive: true,
+    heuristicFraction: ch,
+    ignoreCargoCult: icc,
+    // RFC 8246 gives `immutable` responses no lifetime; a long one is what origins mean.
+    defaultTtlMs: rescc['immutable'] === undefined ? 0 : imm,
+  });
+}
+
+function assertHeaders(message: { headers: unknown } | undefined, name: string): void {
+  if (message?.headers === undefined || message.headers === null) {
+    throw new Error(`${name} headers missing`);
+  }
+}
+
+function isGiven(text: string | undefined): text is string {
+  return text !== undefined && text !== '';
+}
+
+function blockOf(headers: PolicyHeaders): string {
+  const given = Object.entries(headers).filter((pair): pair is [string, string] => {
+    return pair[1] !== undefined;
+  });
+  return headBlock(given);
+}
+
+/** Used for {@link CachePolicy.toObject} and stale windows. Decisions do not use it. */
+function directivesOf(line: string | undefined): Record<string, string | true> {
+  const directives: Record<string, string | true> = {};
+  for (const part of isGiven(line) ? line.trim().split(',') : []) {
+    const [name = '', value] = part.split('=', 2);
+    directives[name.trim()] = value === undefined ? true : value.trim().replace(/^"|"$/g, '');
+  }
+  return directives;
+}
+
+function formatted(directives: Record<string, string | true>): string {
+  return Object.entries(directives)
+    .map(([name, value]) => (value === true ? name : `${name}=${value}`))
+    .join(', ');
+}
+
+function secondsOf(value: string | true | undefined): number {
+  return typeof value === 'string' && /^\d+$/.test(value) ? Math.min(Number(value), 2 ** 31) : 0;
+}

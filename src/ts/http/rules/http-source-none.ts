@@ -1,0 +1,2 @@
+/** No source, for `tidecache/http/slim`: its users load the module by `init`. */
+export const httpSource = {};

@@ -1,0 +1,320 @@
+/**
+ * Decisions by RFC 9111 and related RFCs. Each is one call of `src/wasm/http.rs`, which has no
+ * clock. Only `Cache-Status` is written in TypeScript, which takes less code.
+ */
+
+import { HttpRules } from '../../../../target/wasm/http/http.js';
+import type {
+  HeadVerdict,
+  Plan,
+  RangePlan,
+  RequestHead,
+  ResponseHead,
+  RuleOptions,
+  Storable,
+  StoredHead,
+} from './rule-types.js';
+import { httpModule } from './module.js';
+import {
+  AGE,
+  AUTHORIZATION,
+  CREDENTIALS,
+  FRESHEN,
+  HEAD,
+  HEAD_VERDICTS,
+  INVALIDATES,
+  KEEP,
+  PLAN,
+  PRIVATE,
+  RANGE,
+  REASON,
+  SELECTS,
+  SET_COOKIE,
+  STORABLE,
+  TARGETS,
+  TEXT,
+  TO_STORE,
+  VALIDATES,
+  VARIANT_KEY,
+  VERDICTS,
+} from '../../wasm/numbers/http.js';
+
+export type * from './rule-types.js';
+
+/** Stored responses that the core keeps for each {@link Rules}. */
+const KEPT_MAX = 256;
+
+/** The reasons of responses that are one user's. */
+const OF_USER: readonly number[] = [PRIVATE, AUTHORIZATION, SET_COOKIE, CREDENTIALS];
+
+/** A `Vary` line that names `Cookie`. */
+const BY_COOKIE = /^vary:(.*[ ,])?cookie *(,|$)/im;
+
+let isCookieSeen: boolean | undefined;
+
+/** Whether a response varies by cookies, although scripts cannot read them here. */
+export function variesUnseen({ headers }: ResponseHead): boolean {
+  return !seesCookies() && BY_COOKIE.test(headers);
+}
+
+/** Whether requests show their cookies. In browsers they do not. */
+function seesCookies(): boolean {
+  isCookieSeen ??=
+    typeof Request === 'undefined' ||
+    new Request('http://a.test', { headers: { cookie: 'a' } }).headers.has('cookie');
+  return isCookieSeen;
+}
+
+/** Texts of the reasons by number, cached at their first use. */
+const reasons: string[] = [];
+const encoder = new TextEncoder();
+const decoder = new TextDecoder();
+
+/** The rules for one cache. */
+export class Rules {
+  readonly #options: RuleOptions;
+  /** The stored responses that the module remembers, and their places. */
+  readonly #kept: StoredHead[] = [];
+  readonly #places = new WeakMap<StoredHead, number>();
+  #next = 0;
+  #made: HttpRules | undefined;
+  /** The module's buffer for texts. */
+  #room = new Uint8Array(0);
+  /** Results of the last call: two numbers, then position and length of a text. */
+  #numbers = new Float64Array(0);
+  #text = new Uint32Array(0);
+
+  constructor(options: RuleOptions) {
+    this.#options = options;
+  }
+
+  /** Returns whether the response may be stored (RFC 9111, 3). */
+  storable(request: RequestHead, response: ResponseHead, now: number): Storable {
+    const { method, url, headers } = request;
+    const texts = [method, url, headers, response.headers];
+    const code = this.#ask(STORABLE, texts, response.status, now);
+    const isOfUser = OF_USER.includes(code >> 1);
+    return { storable: (code & 1) === 1, isOfUser, reason: this.#reason(code >> 1) };
+  }
+
+  /**
+   * Returns what to do with a stored response for this request (RFC 9111, 4). A redirected response
+   * is never fresh, because its head says neither how long the redirect is valid nor its validator.
+   * One that varies by unreadable cookies is not fresh either.
+   */
+  plan({ method, headers }: RequestHead, stored: StoredHead, now: number): Plan {
+    const place = this.#keep(stored);
+    const isDirect = stored.finalUrl === undefined;
+    const isKnown = isDirect && !variesUnseen(stored);
+    const asked = isKnown ? headers : `${headers}cache-control:min-fresh=2147483648\n`;
+    const code = this.#ask(PLAN, [method, asked], place, now);
+    const [ageMs, lifetimeMs] = this.#numbers as unknown as [number, number];
+    const conditional = isDirect ? this.#answer() : '';
+    return {
+      verdict: VERDICTS[code & 7]!,
+      reason: this.#reason(code >> 5),
+      ageMs,
+      lifetimeMs,
+      mayServeOnError: (code & 8) !== 0,
+      mayServeDisconnected: (code & 16) !== 0,
+      conditional,
+    };
+  }
+
+  /**
+   * Returns the header lines of a request that `Vary` names, normalised; `undefined` for `Vary: *`,
+   * which no request matches (RFC 9111, 4.1). Also the value for {@link StoredHead.requestHeaders}.
+   */
+  variantKey(vary: string | undefined, requestHeaders: string): string | undefined {
+    if (vary === undefined || vary === '') {
+      return '';
+    }
+    return this.#ask(VARIANT_KEY, [vary, requestHeaders]) === 0 ? undefined : this.#answer();
+  }
+
+  /** Returns the header lines that may be stored (RFC 9111, 3.1). */
+  headersToStore({ headers }: ResponseHead): string {
+    this.#ask(TO_STORE, [headers]);
+    return this.#answer();
+  }
+
+  /** Returns the header lines with which a stored response is served, with the current `Age`. */
+  headersToServe(stored: StoredHead, now: number): string {
+    this.#ask(AGE, [], this.#keep(stored), now);
+    const age = Math.floor(this.#numbers[0]! / 1000);
+    // Version 0.1.0 may have stored a user's cookie.
+    const isChecked = this.#options.shared && stored.headers.includes('set-cookie:');
+    const headers = isChecked ? this.headersToStore(stored) : stored.headers;
+    return `${headers.replace(/^age:.*\n/gm, '')}age:${age}\n`;
+  }
+
+  /**
+   * Returns the stored header lines, updated by a 304 or a response to HEAD (RFC 9111, 3.2 and
+   * 4.3.4).
+   */
+  freshen(stored: StoredHead, { headers }: ResponseHead): string {
+    this.#ask(FRESHEN, [headers], this.#keep(stored));
+    return this.#answer();
+  }
+
+  /** Whether a 304 is about this stored response (RFC 9111, 4.3.4). */
+  selects304(stored: StoredHead, notModified: ResponseHead): boolean {
+    return this.#ask(SELECTS, [notModified.headers], this.#keep(stored)) === 1;
+  }
+
+  /** Returns what a response to HEAD means for this stored response (RFC 9111, 4.3.5). */
+  head(stored: StoredHead, { headers, status }: ResponseHead): HeadVerdict {
+    return HEAD_VERDICTS[this.#ask(HEAD, [headers], this.#keep(stored), status)]!;
+  }
+
+  /**
+   * Whether the client's own conditions match this response, so that the answer is 304 (RFC 9110,
+   * 13.2.2). A cache never answers 412: requests that could need it are misses.
+   */
+  validates({ method, headers }: RequestHead, stored: StoredHead): boolean {
+    // Most requests have no conditions.
+    return (
+      /^if-/m.test(headers) && this.#ask(VALIDATES, [method, headers], this.#keep(stored)) === 1
+    );
+  }
+
+  /** Returns which part of a stored body with `length` bytes a request gets (RFC 9110, 14). */
+  range({ method, headers }: RequestHead, stored: StoredHead, length: number): RangePlan {
+    const kind = /^range:/m.test(headers)
+      ? this.#ask(RANGE, [method, headers], this.#keep(stored), length)
+      : 0;
+    if (kind === 0) {
+      return { kind: 'whole' };
+    }
+    const [start, end] = this.#numbers as unknown as [number, number];
+    const contentRange = this.#answer();
+    return kind === 1
+      ? { kind: 'part', start, end, contentRange }
+      : { kind: 'unsatisfiable', contentRange };
+  }
+
+  /** Returns the URLs whose responses an unsafe request makes invalid (RFC 9111, 4.4). */
+  invalidates({ method, url }: RequestHead, { headers, status }: ResponseHead): readonly string[] {
+    if (this.#ask(INVALIDATES, [method, headers], status) === 0) {
+      return [];
+    }
+    const target = new URL(url);
+    const references = this.#answer().split('\n');
+    const found = ['', ...references].map((reference) => resolve(reference, target));
+    const own = found.filter((url) => url?.origin === target.origin);
+    return [...new Set(own.map((url) => url!.href))];
+  }
+
+  /** Returns the place of `stored` in the module's memory. Copies it there if necessary. */
+  #keep(stored: StoredHead): number {
+    const held = this.#places.get(stored);
+    if (held !== undefined && this.#kept[held] === stored) {
+      return held;
+    }
+    const place = this.#next;
+    this.#next = (place + 1) % KEPT_MAX;
+    const { method, requestHeaders, headers, status, requestedAt, receivedAt } = stored;
+    const texts = [method, requestHeaders, headers];
+    this.#ask(KEEP, texts, place, status, requestedAt, receivedAt);
+    this.#kept[place] = stored;
+    this.#places.set(stored, place);
+    return place;
+  }
+
+  /** Makes a call with up to four texts and four numbers. Returns the number of the result. */
+  #ask(what: number, texts: readonly string[], a = 0, b = 0, c = 0, d = 0): number {
+    const core = (this.#made ??= this.#open());
+    let end = 0;
+    // Assumes one byte for each character, which is nearly always right.
+    let ends = texts.map(({ length }) => (end += length));
+    const text = texts.join('');
+    // A character takes at most three bytes. If the memory has grown, the view is empty.
+    if (this.#room.length < end * 3) {
+      const size = Math.max(4096, end * 6);
+      const at = core.room(size);
+      this.#room = new Uint8Array(httpModule.linearMemory!.buffer, at, size);
+    }
+    if (encoder.encodeInto(text, this.#room).written !== end) {
+      end = 0;
+      ends = texts.map((text) => (end += encoder.encode(text).length));
+    }
+    const [one = end, two = end, three = end, four = end] = ends;
+    const answer = core.ask(what, one, two, three, four, a, b, c, d);
+    if (this.#numbers.length === 0) {
+      const [memory, board] = [httpModule.linearMemory!.buffer, core.board()];
+      this.#numbers = new Float64Array(memory, board, 2);
+      this.#text = new Uint32Array(memory, board + 4 * TEXT, 2);
+    }
+    return answer;
+  }
+
+  /** Returns the text of the last result. */
+  #answer(): string {
+    const [at, length] = this.#text as unknown as [number, number];
+    return length === 0
+      ? ''
+      : decoder.decode(new Uint8Array(httpModule.linearMemory!.buffer, at, length));
+  }
+
+  #reason(code: number): string {
+    let reason = reasons[code];
+    if (reason === undefined) {
+      this.#ask(REASON, [], code);
+      reason = reasons[code] = this.#answer();
+    }
+    return reason;
+  }
+
+  #open(): HttpRules {
+    httpModule.compileSync();
+    const options = this.#options;
+    const core = new HttpRules(
+      options.shared,
+      options.heuristicFraction ?? 0.1,
+      options.defaultTtlMs ?? 0,
+      options.staleWhileRevalidateMs ?? 0,
+      options.staleIfErrorMs ?? 0,
+      options.ignoreCargoCult ?? false,
+      options.permissive ?? false,
+    );
+    this.#made = core;
+    if (options.targets !== undefined && options.targets.length > 0) {
+      this.#ask(TARGETS, [options.targets.join('\n').toLowerCase()]);
+    }
+    return core;
+  }
+}
+
+/** Returns the header block for name and value pairs such as those of `Headers`. */
+export function headBlock(pairs: Iterable<readonly [string, string]>): string {
+  let block = '';
+  for (const [name, value] of pairs) {
+    block += `${name}:${value}\n`;
+  }
+  return block;
+}
+
+/** Returns the name and value pairs of a header block. */
+export function headPairs(block: string): [string, string][] {
+  const pairs: [string, string][] = [];
+  for (let start = 0; start < block.length;) {
+    const found = block.indexOf('\n', start);
+    const end = found < 0 ? block.length : found;
+    const colon = block.indexOf(':', start);
+    if (colon >= 0 && colon < end) {
+      pairs.push([block.slice(start, colon), block.slice(colon + 1, end).trim()]);
+    }
+    start = end + 1;
+  }
+  return pairs;
+}
+
+function resolve(reference: string, base: URL): URL | undefined {
+  try {
+    const url = new URL(reference, base);
+    url.hash = '';
+    return url;
+  } catch {
+    return undefined;
+  }
+}

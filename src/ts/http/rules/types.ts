@@ -1,0 +1,264 @@
+/** The public types of `tidecache/http`. */
+
+import type { Duration, EvictionPolicy } from '../../base/types.js';
+
+/** A number of bytes, or text such as `'50MB'` (a kB is 1,000 bytes). */
+export type ByteSize = number | `${number}${'B' | 'kB' | 'KB' | 'MB' | 'GB'}`;
+
+/** A function like the platform's `fetch`. */
+export type FetchFunction = (
+  input: Request | string | URL,
+  init?: RequestInit,
+) => Promise<Response>;
+
+/** The part of a service worker's event that is used. All of it may be missing. */
+export interface HandlerContext {
+  /** Keeps the worker alive until `work` has settled. */
+  waitUntil?(work: Promise<unknown>): void;
+  /** The response that the browser requested while the worker started. */
+  readonly preloadResponse?: Promise<unknown> | undefined;
+}
+
+/** Answers requests. Use it in a service worker's `fetch` event, or call it. */
+export type Handler = (request: Request, context?: HandlerContext) => Promise<Response>;
+
+/** Argument of the option `on`. */
+export interface HttpCacheEvent {
+  /**
+   * `hit`, `stale`: served from the cache. `miss`: the network had to be asked. `revalidated`: the
+   * origin confirmed that the stored response is still valid. `stored`, `refused`: a response was
+   * stored or not; `reason` says why not. `evicted`, `purged`: entries were removed. `quota`:
+   * there was no space left. `error`: something failed, but the response was delivered.
+   */
+  readonly type:
+    | 'hit'
+    | 'stale'
+    | 'miss'
+    | 'revalidated'
+    | 'stored'
+    | 'refused'
+    | 'evicted'
+    | 'purged'
+    | 'quota'
+    | 'error';
+  /** The URL of the request; `''` if the event does not concern a single URL. */
+  readonly url: string;
+  /** The strategy's `cacheName`. */
+  readonly cacheName: string;
+  /** The reason as text. */
+  readonly reason: string;
+  /** The error, with type `error`. */
+  readonly error?: unknown;
+}
+
+/** Argument of a plugin's hooks; each hook gets some more fields. */
+export interface PluginCall {
+  /** The request with which the cache is searched. */
+  readonly request: Request;
+  /** The strategy's `cacheName`. */
+  readonly cacheName: string;
+  /** The event of a service worker, or the value that was passed instead. */
+  readonly event: HandlerContext | undefined;
+}
+
+/** Hooks of a strategy, named as in Workbox. If one throws, the request fails. */
+export interface Plugin {
+  /** Returns the response to store: the given one, another, or `null` to store none. */
+  cacheWillUpdate?(
+    call: PluginCall & { readonly response: Response },
+  ): Response | null | undefined | Promise<Response | null | undefined>;
+  /** Returns the URL or request under which the response is stored and found. */
+  cacheKeyWillBeUsed?(
+    call: PluginCall & { readonly mode: 'read' | 'write' },
+  ): Request | string | Promise<Request | string>;
+  /** Returns the response to serve: the given one, another, or `null` for a miss. */
+  cachedResponseWillBeUsed?(
+    call: PluginCall & { readonly cachedResponse: Response },
+  ): Response | null | undefined | Promise<Response | null | undefined>;
+  /** Called when the network failed. */
+  fetchDidFail?(call: PluginCall & { readonly error: unknown }): void | Promise<void>;
+  /** Returns a response to serve instead of an error, or nothing. */
+  handlerDidError?(
+    call: PluginCall & { readonly error: unknown },
+  ): Response | null | undefined | Promise<Response | null | undefined>;
+}
+
+/**
+ * Limits for opaque responses, whose size is hidden from scripts. Without them they are refused.
+ */
+export interface OpaqueOptions {
+  /** Most opaque responses that are stored. */
+  maxEntries: number;
+  /** Size that is counted for each. Browsers count several megabytes for one. */
+  bytes: ByteSize;
+}
+
+/** Options of every strategy. Names that Workbox also has mean the same. */
+export interface StrategyOptions {
+  /** Name of the cache. Strategies with the same name share it. Default `'default'`. */
+  cacheName?: string;
+  /** The hooks, in order. */
+  plugins?: readonly Plugin[];
+  /** Most entries in this cache. */
+  maxEntries?: number;
+  /** Most bytes in this cache, bodies and heads. Default: that of `createCache`. */
+  maxBytes?: ByteSize;
+  /** Entries that are older are not served by any strategy; they are fetched again if it may. */
+  maxAgeSeconds?: number;
+  /** How long to wait for the first byte of the body before the cache answers instead. */
+  networkTimeoutSeconds?: number;
+  /** Options for `fetch`. */
+  fetchOptions?: RequestInit;
+  /** How entries are compared with a request, for example without the query of the URL. */
+  matchOptions?: { ignoreSearch?: boolean; ignoreVary?: boolean };
+  /** Allows opaque responses: cross-origin ones without CORS. */
+  opaque?: OpaqueOptions;
+  /** Tags of stored responses, in addition to those of their `Cache-Tag` field. */
+  tags?: readonly string[];
+}
+
+/** Options of `HttpSemantics`. */
+export interface HttpSemanticsOptions extends StrategyOptions {
+  /**
+   * How long a stale response may be served when the origin fails; the response may allow longer.
+   */
+  staleIfError?: Duration;
+  /** How long a stale response is served while a new one is fetched. */
+  staleWhileRevalidate?: Duration;
+  /** TTL of responses that have neither a lifetime nor a `Last-Modified`. */
+  defaultTtl?: Duration;
+  /**
+   * Heuristic TTL of a response without one, as a part of the time between its last modification
+   * and its arrival. Default 0.1.
+   */
+  heuristicFraction?: number;
+}
+
+/** Argument of a route's function. */
+export interface RouteCall {
+  /** The URL of the request. */
+  readonly url: URL;
+  /** The request. */
+  readonly request: Request;
+  /** Whether the URL has the same origin as the worker or page. */
+  readonly sameOrigin: boolean;
+  /** The event of a service worker, or the value that was passed instead. */
+  readonly event: HandlerContext | undefined;
+}
+
+/**
+ * The requests of a route: a path of the same origin or a whole URL, each with `*` for any text,
+ * such as `'/api/*'`; a `RegExp` for the whole URL; or a function.
+ */
+export type RouteMatch = string | RegExp | ((call: RouteCall) => unknown);
+
+/** A file of the application with its version. */
+export interface PrecacheEntry {
+  /** The URL of the file. */
+  url: string;
+  /** Changes when the file does; `null` if the URL changes instead. */
+  revision: string | null;
+}
+
+/** Result of precaching. */
+export interface PrecacheResult {
+  /** Number of files that were fetched. */
+  readonly updated: number;
+  /** Number of files that were already stored. */
+  readonly kept: number;
+}
+
+/** The entries to purge: those that match any of these fields. */
+export interface PurgeOptions {
+  /** This URL, with all its variants. */
+  url?: string | URL;
+  /** All URLs that begin with this text. */
+  prefix?: string | URL;
+  /** All responses with this tag. */
+  tag?: string;
+}
+
+/**
+ * Which responses are evicted. `'frecency'`: those that were used rarely and not for a long time.
+ * Bundles for browsers have only `'lru'`, `'lfu'` and `'fifo'` besides.
+ */
+export type HttpEvictionPolicy = 'frecency' | EvictionPolicy;
+
+/** Where responses are stored. */
+export type StorageOption =
+  /** The browser's Cache Storage if there is one, else memory; the default. */
+  | 'auto'
+  | 'memory'
+  /** Files below a directory, in Node. Only one process may use a directory. */
+  | { directory: string };
+
+/** Options of {@link createCache}. */
+export interface HttpCacheOptions {
+  /** Name of the storage. Caches with the same name share it. Default `'tidecache'`. */
+  name?: string;
+  /** Most bytes of each `cacheName`. Default `'50MB'`. */
+  maxBytes?: ByteSize;
+  /** Most entries of each `cacheName`. Default: no limit. */
+  maxEntries?: number;
+  /** Which responses are evicted when a cache is full. Default `'frecency'`. */
+  evictionPolicy?: HttpEvictionPolicy;
+  /**
+   * Whether several users share it, as in a proxy. Then `private` responses are not stored.
+   * Responses that set a cookie, and those without a lifetime to requests with `Cookie` or
+   * `Authorization`, are stored only if they are `public`. Default false.
+   */
+  shared?: boolean;
+  /**
+   * Whether a shared cache stores everything that RFC 9111 allows. Then one user's cookies may
+   * reach the next, and so may their pages when the origin fails. Default false.
+   */
+  permissive?: boolean;
+  /**
+   * Returns the user to whom the response belongs; other users never get it. Without it, or where
+   * it returns nothing, requests with the same `Authorization` and `Cookie` belong to one user,
+   * unless `shared`.
+   */
+  partition?: (request: Request) => string | undefined | Promise<string | undefined>;
+  /** The name in the `Cache-Status` field of responses; false: no field. */
+  cacheStatus?: string | false;
+  /** Called for each event. Its errors are ignored. */
+  on?: (event: HttpCacheEvent) => void;
+  /** Where responses are stored. Default `'auto'`. */
+  storage?: StorageOption;
+  /** Fields of RFC 9213, such as `CDN-Cache-Control`. The first one that a response has applies. */
+  targets?: readonly string[];
+  /** The function that asks the network. Default: the platform's `fetch`. */
+  fetch?: FetchFunction;
+  /** Milliseconds since 1970. Default `Date.now`. */
+  clock?: { now(): number };
+}
+
+/** Counters since the cache was made. */
+export interface HttpCacheStats {
+  /** Requests that were answered from the cache, fresh or stale. */
+  readonly hits: number;
+  /** Hits that were stale. */
+  readonly staleHits: number;
+  /** Requests that had to go to the network. */
+  readonly misses: number;
+  /** How often an origin confirmed that a stored response is still valid. */
+  readonly revalidations: number;
+  /** Requests that waited for the response to another request. */
+  readonly coalesced: number;
+  /** Responses that were stored. */
+  readonly stored: number;
+  /** Responses that were not stored. */
+  readonly refused: number;
+  /** Evicted entries. */
+  readonly evictions: number;
+  /** Errors of the storage. No request failed because of them. */
+  readonly errors: number;
+  /** Stored entries. */
+  readonly entries: number;
+  /** Stored bytes: bodies and heads. */
+  readonly bytes: number;
+  /** Bytes of bodies that were served from the cache. */
+  readonly bytesServed: number;
+  /** `hits / (hits + misses)`, 0 before the first request. */
+  readonly hitRate: number;
+}

@@ -1,0 +1,281 @@
+/**
+ * Stores responses in files, for Node: a file for each body, and a journal of records.
+ *
+ * The journal gets a line when a body is complete. `open` reads the journal, drops records whose
+ * body is missing or has the wrong length, replaces the journal by a new one in one step, and
+ * deletes bodies without a record.
+ */
+
+import type { BufferedBody } from './buffered-body.js';
+import { isRecord, type StoredRecord } from './record.js';
+import { replay, type BodyPart, type JournalEntry, type ResponseStore } from './response-store.js';
+
+interface Handle {
+  close(): Promise<void>;
+  read(
+    into: Uint8Array,
+    offset: number,
+    length: number,
+    at: number,
+  ): Promise<{ bytesRead: number }>;
+  stat(): Promise<{ size: number }>;
+  write(bytes: Uint8Array): Promise<{ bytesWritten: number }>;
+}
+
+/** The part of `node:fs/promises` that is used here. */
+export interface FileSystem {
+  appendFile(path: string, text: string): Promise<void>;
+  mkdir(path: string, options: { recursive: true }): Promise<unknown>;
+  open(path: string, flags: string): Promise<Handle>;
+  readFile(path: string, encoding: 'utf8'): Promise<string>;
+  readdir(path: string): Promise<string[]>;
+  rename(from: string, to: string): Promise<void>;
+  rm(path: string, options: { force: true }): Promise<void>;
+  stat(path: string): Promise<{ size: number }>;
+  writeFile(path: string, text: string): Promise<void>;
+}
+
+/** Most bytes of one read. */
+const CHUNK_BYTES = 64 << 10;
+/** A journal with more lines is compacted, unless at least half of them are current. */
+const JOURNAL_LINES_MAX = 4_096;
+/** Most files that are examined or deleted at the same time. */
+const AT_ONCE = 64;
+/** Matches the results of `newId`. */
+const OWN_NAME = /^\w+-\w+-\w+$/;
+
+/** Stores bodies below `DIRECTORY/NAME`. */
+export class FileStore implements ResponseStore {
+  readonly #files: FileSystem;
+  readonly #folder: string;
+  readonly #failed: (error: unknown) => void;
+  readonly #records = new Map<string, StoredRecord>();
+  #lines = 0;
+  #isTorn = false;
+  #last: Promise<unknown> = Promise.resolve();
+
+  /** `failed` is called with errors after which the store continues. */
+  constructor(
+    files: FileSystem,
+    directory: string,
+    name: string,
+    failed: (error: unknown) => void,
+  ) {
+    this.#files = files;
+    this.#failed = failed;
+    this.#folder = `${directory}/${encodeURIComponent(name)}`;
+  }
+
+  async open(): Promise<readonly StoredRecord[]> {
+    const text = await this.#files.readFile(this.#journalPath, 'utf8').catch(ifMissing);
+    const { entries, odd } = entriesOf(text);
+    replay(this.#records, entries);
+    await this.#files.mkdir(`${this.#folder}/bodies`, { recursive: true });
+    await this.#dropBodiless();
+    await this.#compact();
+    const names = await this.#files.readdir(`${this.#folder}/bodies`);
+    for (const name of names.filter((name) => !this.#records.has(name))) {
+      // Files such as `@eaDir` and `.DS_Store` come from systems and users.
+      await (OWN_NAME.test(name)
+        ? this.#files.rm(this.#body(name), { force: true }).catch(() => odd.push(name))
+        : odd.push(name));
+    }
+    if (odd.length > 0) {
+      const where = `${odd.length} lines or files in ${this.#folder}`;
+      const first = odd[0]!.slice(0, 80);
+      this.#failed(new Error(`${where} are not this cache's and are ignored: ${first}`));
+    }
+    return [...this.#records.values()];
+  }
+
+  async writeBody({ id }: StoredRecord, body: BufferedBody | Response): Promise<number> {
+    if (body instanceof Response) {
+      throw new TypeError('files keep no opaque responses');
+    }
+    const handle = await this.#files.open(this.#body(id), 'w');
+    try {
+      for await (const chunk of body.chunks()) {
+        for (let at = 0; at < chunk.byteLength;) {
+          at += (await handle.write(chunk.subarray(at))).bytesWritten;
+        }
+      }
+    } finally {
+      await handle.close();
+    }
+    return body.bytes;
+  }
+
+  async writeRecords(records: readonly StoredRecord[]): Promise<readonly StoredRecord[]> {
+    for (const record of records) {
+      this.#records.set(record.id, record);
+    }
+    await this.#append(records.map((put) => ({ put })));
+    return records;
+  }
+
+  async read(
+    record: StoredRecord,
+    part: BodyPart = { start: 0, end: record.bytes - 1 },
+  ): Promise<Uint8Array | ReadableStream<Uint8Array> | undefined> {
+    const handle = await this.#files.open(this.#body(record.id), 'r').catch(() => undefined);
+    if (handle === undefined) {
+      return undefined;
+    }
+    const length = part.end + 1 - part.start;
+    if ((await handle.stat()).size !== record.bytes) {
+      await handle.close();
+      return undefined;
+    }
+    if (length > CHUNK_BYTES) {
+      return streamOf(handle, part.start, length);
+    }
+    const bytes = new Uint8Array(length);
+    const { bytesRead } = await handle
+      .read(bytes, 0, length, part.start)
+      .finally(() => handle.close());
+    return bytesRead === length ? bytes : undefined;
+  }
+
+  async remove(ids: readonly string[]): Promise<void> {
+    await forEach(ids, (id) => this.#files.rm(this.#body(id), { force: true }));
+    const known = ids.filter((id) => this.#records.delete(id));
+    await this.#append(known.map((id) => ({ remove: id })));
+  }
+
+  compact(): Promise<void> {
+    return this.#next(() => this.#compact());
+  }
+
+  get #journalPath(): string {
+    return `${this.#folder}/journal.ndjson`;
+  }
+
+  #body(id: string): string {
+    return `${this.#folder}/bodies/${id}`;
+  }
+
+  async #dropBodiless(): Promise<void> {
+    await forEach([...this.#records.values()], async ({ id, bytes }) => {
+      const found = await this.#files.stat(this.#body(id)).catch(() => undefined);
+      if (found?.size !== bytes) {
+        this.#records.delete(id);
+      }
+    });
+  }
+
+  /** Appends lines to the journal: those of one call together, calls one after the other. */
+  async #append(entries: readonly JournalEntry[]): Promise<void> {
+    if (entries.length === 0) {
+      return;
+    }
+    const lines = entries.map((entry) => `${JSON.stringify(entry)}\n`).join('');
+    await this.#next(async () => {
+      // The file is opened each time, because a cache that is dropped without `close` would leave
+      // it open. After a failure the last line may be incomplete, so a line end separates it from
+      // the next.
+      const text = this.#isTorn ? `\n${lines}` : lines;
+      this.#isTorn = true;
+      await this.#files.appendFile(this.#journalPath, text);
+      this.#isTorn = false;
+      this.#lines += entries.length;
+      if (this.#lines > Math.max(JOURNAL_LINES_MAX, 2 * this.#records.size)) {
+        await this.#compact();
+      }
+    });
+  }
+
+  async #next(work: () => Promise<void>): Promise<void> {
+    const next = this.#last.then(work);
+    this.#last = next.catch(() => undefined);
+    await next;
+  }
+
+  async #compact(): Promise<void> {
+    const lines = Array.from(this.#records.values(), (put) => `${JSON.stringify({ put })}\n`);
+    await this.#files.writeFile(`${this.#journalPath}.new`, lines.join(''));
+    await this.#files.rename(`${this.#journalPath}.new`, this.#journalPath);
+    this.#lines = lines.length;
+  }
+}
+
+/** Calls `work` for all items, {@link AT_ONCE} at a time. */
+async function forEach<T>(all: readonly T[], work: (one: T) => Promise<void>): Promise<void> {
+  for (let at = 0; at < all.length; at += AT_ONCE) {
+    await Promise.all(all.slice(at, at + AT_ONCE).map(work));
+  }
+}
+
+/** Returns the valid entries of a journal, and its other lines. */
+function entriesOf(text: string): { entries: JournalEntry[]; odd: string[] } {
+  const lines = text.split('\n');
+  const entries: JournalEntry[] = [];
+  const odd: string[] = [];
+  for (const [at, line] of lines.entries()) {
+    try {
+      const entry = Object(JSON.parse(line)) as JournalEntry;
+      const isEntry = isRecord(entry.put) || typeof entry.remove === 'string';
+      // Lines of newer versions may differ. `replay` detects them and throws.
+      if (isEntry || entry.version !== undefined) {
+        entries.push(entry);
+      } else {
+        odd.push(line);
+      }
+    } catch {
+      // The last line may be empty or incomplete after a crash.
+      if (line !== '' && at < lines.length - 1) {
+        odd.push(line);
+      }
+    }
+  }
+  return { entries, odd };
+}
+
+/**
+ * Returns an empty journal if the file is missing. Other errors are thrown, so that the file is not
+ * replaced.
+ */
+function ifMissing(error: { code?: unknown }): string {
+  if (error.code !== 'ENOENT') {
+    throw error as Error;
+  }
+  return '';
+}
+
+/**
+ * Closes the files of bodies that were not read to the end. Node would end the process otherwise.
+ */
+let unread: FinalizationRegistry<Handle> | undefined;
+
+/** Returns a part of a file as a stream, which closes the file at its end. */
+function streamOf(handle: Handle, start: number, length: number): ReadableStream<Uint8Array> {
+  let at = start;
+  const end = start + length;
+  const stream = new ReadableStream<Uint8Array>(
+    {
+      async pull(controller) {
+        try {
+          const bytes = new Uint8Array(Math.min(CHUNK_BYTES, end - at));
+          const { bytesRead } = await handle.read(bytes, 0, bytes.length, at);
+          if (bytesRead === 0) {
+            throw new Error('a stored body is shorter than its record says');
+          }
+          at += bytesRead;
+          controller.enqueue(bytes.subarray(0, bytesRead));
+          if (at < end) {
+            return;
+          }
+        } catch (error) {
+          await handle.close();
+          throw error;
+        }
+        await handle.close();
+        controller.close();
+      },
+      cancel: () => handle.close(),
+    },
+    { highWaterMark: 0 },
+  );
+  unread ??= new FinalizationRegistry((left) => void left.close());
+  unread.register(stream, handle);
+  return stream;
+}

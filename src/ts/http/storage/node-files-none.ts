@@ -1,0 +1,2 @@
+/** Browsers have no files. */
+export const fileStores = undefined;

@@ -1,0 +1,262 @@
+/** Checks the options of caches and strategies once and converts them. */
+
+import { milliseconds } from '../../base/duration.js';
+import { describe, outOfRange, wrongNumber, wrongType } from '../../base/errors.js';
+import { checkFunction, checkNames, readFlag, readString } from '../../base/options.js';
+import type {
+  ByteSize,
+  FetchFunction,
+  HttpCacheEvent,
+  HttpCacheOptions,
+  HttpSemanticsOptions,
+  Plugin,
+  StorageOption,
+} from '../rules/types.js';
+import { policyNames } from './byte-index.js';
+import type { RuleOptions } from '../rules/rules.js';
+
+/** The checked options of a cache. */
+export interface HttpConfig {
+  readonly name: string;
+  readonly maxBytes: number;
+  readonly maxEntries: number;
+  readonly policy: string | undefined;
+  readonly shared: boolean;
+  readonly permissive: boolean;
+  readonly partition: HttpCacheOptions['partition'];
+  readonly cacheStatus: string | false;
+  readonly on: ((event: HttpCacheEvent) => void) | undefined;
+  readonly storage: StorageOption;
+  readonly targets: readonly string[];
+  readonly fetch: FetchFunction | undefined;
+  readonly now: () => number;
+}
+
+/** The checked options of a strategy. Durations are in milliseconds, `Infinity` for none. */
+export interface StrategyConfig {
+  readonly cacheName: string;
+  readonly plugins: readonly Plugin[];
+  readonly maxEntries: number | undefined;
+  readonly maxBytes: number | undefined;
+  readonly maxAgeMs: number;
+  readonly timeoutMs: number;
+  readonly fetchOptions: RequestInit | undefined;
+  readonly ignoreSearch: boolean;
+  readonly ignoreVary: boolean;
+  readonly opaque: { readonly maxEntries: number; readonly bytes: number } | undefined;
+  readonly tags: readonly string[];
+  readonly rules: Omit<RuleOptions, 'shared' | 'targets'>;
+}
+
+const CACHE_NAMES: readonly (keyof HttpCacheOptions)[] = [
+  'name',
+  'maxBytes',
+  'maxEntries',
+  'evictionPolicy',
+  'shared',
+  'permissive',
+  'partition',
+  'cacheStatus',
+  'on',
+  'storage',
+  'targets',
+  'fetch',
+  'clock',
+];
+
+const STRATEGY_NAMES: readonly (keyof HttpSemanticsOptions)[] = [
+  'cacheName',
+  'plugins',
+  'maxEntries',
+  'maxBytes',
+  'maxAgeSeconds',
+  'networkTimeoutSeconds',
+  'fetchOptions',
+  'matchOptions',
+  'opaque',
+  'tags',
+];
+
+const SEMANTICS_NAMES: readonly (keyof HttpSemanticsOptions)[] = [
+  ...STRATEGY_NAMES,
+  'staleIfError',
+  'staleWhileRevalidate',
+  'defaultTtl',
+  'heuristicFraction',
+];
+
+const UNITS: Readonly<Record<string, number>> = { B: 1, kB: 1e3, KB: 1e3, MB: 1e6, GB: 1e9 };
+
+/**
+ * Returns the checked options of a cache.
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: wrong type, unknown name.
+ * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: out of range.
+ */
+export function readHttpOptions(options: HttpCacheOptions): HttpConfig {
+  checkNames(options, CACHE_NAMES);
+  const { name = 'tidecache', maxBytes = '50MB', shared = false, cacheStatus } = options;
+  const { storage = 'auto', targets = [], permissive = false } = options;
+  if (permissive && !shared) {
+    throw wrongType('permissive is for caches that users share; give shared: true, too');
+  }
+  for (const callback of ['partition', 'on', 'fetch'] as const) {
+    checkFunction(options[callback], callback);
+  }
+  if (readString(name, 'name') === '') {
+    throw outOfRange("name is ''; give a name that is unique in this origin");
+  }
+  if (options.clock !== undefined && typeof options.clock?.now !== 'function') {
+    throw wrongType(`clock is ${describe(options.clock)}; give { now() } in milliseconds`);
+  }
+  const { clock } = options;
+  return {
+    name,
+    maxBytes: readBytes(maxBytes, 'maxBytes'),
+    maxEntries: options.maxEntries === undefined ? Infinity : readCount(options.maxEntries),
+    policy: readPolicy(options.evictionPolicy),
+    shared: readFlag(shared, 'shared'),
+    permissive: readFlag(permissive, 'permissive'),
+    partition: options.partition?.bind(options),
+    cacheStatus: readStatusName(cacheStatus ?? 'tidecache'),
+    on: options.on?.bind(options),
+    storage: readStorage(storage),
+    targets: readStrings(targets, 'targets'),
+    fetch: options.fetch,
+    now: clock === undefined ? () => Date.now() : () => clock.now(),
+  };
+}
+
+/**
+ * Returns the checked options of a strategy. `isSemantic`: it is `HttpSemantics`.
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: wrong type, unknown name.
+ * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: out of range.
+ */
+export function readStrategy(options: HttpSemanticsOptions, isSemantic: boolean): StrategyConfig {
+  checkNames(options, isSemantic ? SEMANTICS_NAMES : STRATEGY_NAMES);
+  const { cacheName = 'default', plugins = [], opaque, matchOptions = {}, tags = [] } = options;
+  if (!Array.isArray(plugins) || plugins.some((plugin) => Object(plugin) !== plugin)) {
+    throw wrongType(`plugins is ${describe(plugins)}; give an array of objects with hooks`);
+  }
+  checkNames(matchOptions, ['ignoreSearch', 'ignoreVary']);
+  const { ignoreSearch = false, ignoreVary = false } = matchOptions;
+  if (readString(cacheName, 'cacheName') === '') {
+    throw outOfRange("cacheName is ''; give a name or leave it out");
+  }
+  if (opaque !== undefined) {
+    checkNames(opaque, ['maxEntries', 'bytes']);
+  }
+  const seconds = (name: 'maxAgeSeconds' | 'networkTimeoutSeconds'): number =>
+    options[name] === undefined ? Infinity : readSeconds(options[name], name);
+  const span = (
+    name: 'defaultTtl' | 'staleIfError' | 'staleWhileRevalidate',
+  ): number | undefined =>
+    options[name] === undefined ? undefined : milliseconds(options[name], name);
+  return {
+    cacheName,
+    plugins,
+    maxEntries: options.maxEntries === undefined ? undefined : readCount(options.maxEntries),
+    maxBytes: options.maxBytes === undefined ? undefined : readBytes(options.maxBytes, 'maxBytes'),
+    maxAgeMs: seconds('maxAgeSeconds'),
+    timeoutMs: seconds('networkTimeoutSeconds'),
+    fetchOptions: options.fetchOptions,
+    ignoreSearch: readFlag(ignoreSearch, 'matchOptions.ignoreSearch'),
+    ignoreVary: readFlag(ignoreVary, 'matchOptions.ignoreVary'),
+    opaque: opaque && {
+      maxEntries: readCount(opaque.maxEntries),
+      bytes: readBytes(opaque.bytes, 'opaque.bytes'),
+    },
+    tags: readStrings(tags, 'tags'),
+    rules: {
+      staleIfErrorMs: span('staleIfError'),
+      staleWhileRevalidateMs: span('staleWhileRevalidate'),
+      defaultTtlMs: span('defaultTtl'),
+      heuristicFraction: readFraction(options.heuristicFraction),
+    },
+  };
+}
+
+/** Returns the name of a policy; throws if it is unknown. */
+export function readPolicy(policy: string | undefined): string | undefined {
+  if (policy !== undefined && !policyNames().includes(policy)) {
+    const known = policyNames().join(', ');
+    throw wrongType(`evictionPolicy is ${describe(policy)}; give one of ${known}`);
+  }
+  return policy;
+}
+
+/** Converts seconds to milliseconds; throws unless they are more than 0. */
+export function readSeconds(seconds: number, name: string): number {
+  if (typeof seconds !== 'number' || !(seconds > 0)) {
+    throw wrongNumber(seconds, `${name} is ${describe(seconds)}; give seconds, more than 0`);
+  }
+  return seconds * 1000;
+}
+
+/** Returns a URL as text without its fragment. It may be relative if the runtime has a location. */
+export function readUrl(url: string | URL, name: string): string {
+  const { location } = globalThis as { location?: { href: string } };
+  try {
+    return new URL(url, location?.href).href.split('#', 1)[0]!;
+  } catch {
+    throw wrongType(`${name} is ${describe(url)}; give a whole URL, such as 'https://a.example/b'`);
+  }
+}
+
+/** Returns a size in whole bytes, at least 1. */
+export function readBytes(size: ByteSize, name: string): number {
+  const match = /^(\d+(?:\.\d+)?)(B|kB|KB|MB|GB)$/.exec(String(size));
+  if (typeof size !== 'number' && match === null) {
+    throw wrongType(`${name} is ${describe(size)}; give a number of bytes, '500kB', '50MB', '1GB'`);
+  }
+  const bytes = match === null ? Number(size) : Number(match[1]) * UNITS[match[2]!]!;
+  // The module uses 64-bit floats for weights.
+  if (!(bytes >= 1 && bytes <= Number.MAX_SAFE_INTEGER)) {
+    throw outOfRange(`${name} is ${describe(size)}; give a finite number of at least 1 byte`);
+  }
+  return Math.floor(bytes);
+}
+
+/** Returns the option `maxEntries`; throws unless it is a whole number of at least 1. */
+export function readCount(count: number): number {
+  if (!(Number.isInteger(count) && count >= 1 && count < 2 ** 32)) {
+    throw wrongNumber(count, `maxEntries is ${describe(count)}; give a whole number, at least 1`);
+  }
+  return count;
+}
+
+function readFraction(fraction = 0.1): number {
+  if (typeof fraction !== 'number' || !(fraction >= 0 && fraction <= 1)) {
+    const said = `heuristicFraction is ${describe(fraction)}; give a number from 0 to 1`;
+    throw wrongNumber(fraction, said);
+  }
+  return fraction;
+}
+
+function readStrings(texts: readonly string[], name: string): readonly string[] {
+  if (!Array.isArray(texts) || texts.some((text) => typeof text !== 'string')) {
+    throw wrongType(`${name} is ${describe(texts)}; give an array of strings`);
+  }
+  return [...(texts as readonly string[])];
+}
+
+function readStatusName(name: string | false): string | false {
+  // The characters that RFC 8941 allows in a string.
+  if (name !== false && !/^[\x20-\x7e]+$/.test(readString(name, 'cacheStatus'))) {
+    throw wrongType(`cacheStatus is ${describe(name)}; give printable ASCII, or false for none`);
+  }
+  return name;
+}
+
+function readStorage(storage: StorageOption): StorageOption {
+  const isFolder =
+    typeof storage === 'object' &&
+    storage !== null &&
+    typeof storage.directory === 'string' &&
+    storage.directory !== '';
+  if (!isFolder && storage !== 'auto' && storage !== 'memory') {
+    throw wrongType(
+      `storage is ${describe(storage)}; give 'auto', 'memory' or { directory: '/a/path' }`,
+    );
+  }
+  return storage;
+}

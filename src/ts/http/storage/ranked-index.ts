@@ -1,0 +1,181 @@
+/**
+ * An index that evicts the response with the lowest rank. On web traffic this hits more bytes than
+ * the policies of `TTLCache` (docs/benchmarks.md) and needs a twentieth of their code.
+ */
+
+/** The limits of an index. */
+export interface IndexLimits {
+  readonly maxBytes: number;
+  readonly maxEntries: number;
+}
+
+/** The ids and weights of the responses of a cache, with an eviction policy. */
+export interface ByteIndex {
+  /** Total weight in bytes. */
+  readonly bytes: number;
+  /**
+   * Adds `id` with a weight, or changes its weight. `stored` is false if the policy refuses it or
+   * it is heavier than the limit; then `id` is not in the index. `victims` were removed, and their
+   * bodies may be deleted; `id` is never among them.
+   */
+  put(id: string, weight: number): { stored: boolean; victims: readonly string[] };
+  /** Records a use of `id`. Returns false if it is not in the index. */
+  touch(id: string): boolean;
+  /** Removes `id`, if it is in the index. */
+  delete(id: string): void;
+  /** Changes the limit in bytes. Returns the ids of evicted responses. */
+  resize(maxBytes: number): readonly string[];
+}
+
+/** A response in the index. Times are counted in uses of the cache. */
+interface Entry {
+  readonly id: string;
+  readonly weight: number;
+  readonly madeAt: number;
+  uses: number;
+  usedAt: number;
+  /** Its position in `#held`. */
+  place: number;
+}
+
+/** Returns the rank of an entry at the time `now`. */
+type Rank = (entry: Entry, now: number) => number;
+
+const FEW = 512;
+const SAMPLE = 64;
+/** More uses do not count, so that a formerly popular response can be evicted. */
+const USES_MAX = 15;
+
+/**
+ * The ranks by policy. The default is `frecency`: the square of the number of uses, divided by the
+ * time since the last use.
+ */
+export const RANKS = {
+  frecency: ({ uses, usedAt }, now) => uses ** 2 / (now - usedAt),
+  lru: ({ usedAt }) => usedAt,
+  lfu: ({ uses, usedAt }, now) => uses - (now - usedAt) / now,
+  fifo: ({ madeAt }) => madeAt,
+} as const satisfies Record<string, Rank>;
+
+/**
+ * Evicts the entries with the lowest ranks. The uses of evicted ones are remembered for a while.
+ *
+ * Up to {@link FEW} entries are all compared, else {@link SAMPLE} random ones. So an eviction is
+ * O(1), and the victim is among the lowest twentieth in 19 of 20 cases.
+ */
+export class RankedIndex implements ByteIndex {
+  readonly #rank: Rank;
+  readonly #maxEntries: number;
+  readonly #byId = new Map<string, Entry>();
+  readonly #held: Entry[] = [];
+  /** Number of uses of evicted entries, the oldest first. */
+  readonly #gone = new Map<string, number>();
+  #maxBytes: number;
+  #now = 1;
+  bytes = 0;
+
+  constructor({ maxBytes, maxEntries }: IndexLimits, rank: Rank) {
+    this.#maxBytes = maxBytes;
+    this.#maxEntries = maxEntries;
+    this.#rank = rank;
+  }
+
+  put(id: string, weight: number): { stored: boolean; victims: readonly string[] } {
+    const before = this.#byId.get(id);
+    this.delete(id);
+    const now = this.#now++;
+    const uses = Math.min(USES_MAX, (before?.uses ?? this.#gone.get(id) ?? 0) + 1);
+    const entry = { id, weight, uses, usedAt: now, madeAt: before?.madeAt ?? now, place: 0 };
+    const isTooHeavy = weight > this.#maxBytes;
+    const victims = isTooHeavy ? [] : this.#makeRoom(weight, 1);
+    // A large response must have more uses than all its victims together.
+    const isDear = this.#rank === RANKS.frecency && weight > this.#maxBytes / 8;
+    if (isTooHeavy || (isDear && victims.reduce((sum, { uses }) => sum + uses, 0) > uses)) {
+      for (const victim of victims) {
+        this.#add(victim);
+      }
+      this.#remember([entry]);
+      return { stored: false, victims: [] };
+    }
+    this.#add(entry);
+    return { stored: true, victims: this.#remember(victims) };
+  }
+
+  touch(id: string): boolean {
+    const entry = this.#byId.get(id);
+    if (entry === undefined) {
+      return false;
+    }
+    entry.uses = Math.min(USES_MAX, entry.uses + 1);
+    entry.usedAt = this.#now++;
+    return true;
+  }
+
+  delete(id: string): void {
+    const entry = this.#byId.get(id);
+    if (entry !== undefined) {
+      this.#take(entry);
+    }
+  }
+
+  resize(maxBytes: number): readonly string[] {
+    this.#maxBytes = maxBytes;
+    return this.#remember(this.#makeRoom(0, 0));
+  }
+
+  /** Removes the entries with the lowest ranks until `bytes` and `entries` more fit. */
+  #makeRoom(bytes: number, entries: number): Entry[] {
+    const victims: Entry[] = [];
+    while (this.bytes + bytes > this.#maxBytes || this.#held.length + entries > this.#maxEntries) {
+      const least = this.#least();
+      this.#take(least);
+      victims.push(least);
+    }
+    return victims;
+  }
+
+  #least(): Entry {
+    const held = this.#held;
+    const isFew = held.length <= FEW;
+    let least = held[0]!;
+    let lowest = Infinity;
+    for (let at = 0; at < (isFew ? held.length : SAMPLE); at++) {
+      const entry = held[isFew ? at : Math.floor(Math.random() * held.length)]!;
+      const rank = this.#rank(entry, this.#now);
+      if (rank < lowest) {
+        lowest = rank;
+        least = entry;
+      }
+    }
+    return least;
+  }
+
+  #add(entry: Entry): void {
+    entry.place = this.#held.push(entry) - 1;
+    this.#byId.set(entry.id, entry);
+    this.#gone.delete(entry.id);
+    this.bytes += entry.weight;
+  }
+
+  #take(entry: Entry): void {
+    // The last entry takes its place.
+    const last = this.#held.pop()!;
+    if (last !== entry) {
+      this.#held[entry.place] = last;
+      last.place = entry.place;
+    }
+    this.#byId.delete(entry.id);
+    this.bytes -= entry.weight;
+  }
+
+  /** Remembers the uses of evicted entries, and returns their ids. */
+  #remember(leaving: readonly Entry[]): readonly string[] {
+    return leaving.map(({ id, uses }) => {
+      this.#gone.set(id, uses);
+      if (this.#gone.size > 2 * this.#held.length + SAMPLE) {
+        this.#gone.delete(this.#gone.keys().next().value!);
+      }
+      return id;
+    });
+  }
+}

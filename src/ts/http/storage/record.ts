@@ -1,0 +1,88 @@
+/** The metadata of a stored response. */
+
+import type { StoredHead } from '../rules/rules.js';
+
+/** The metadata of a stored response: plain data that can be cloned and written as JSON. */
+export interface StoredRecord extends StoredHead {
+  /** Set by newer formats, if the record is stored with its body. */
+  readonly version?: number;
+  /** Name of the body. Each write uses a new one, so that a head never gets the body of another. */
+  readonly id: string;
+  /** The key for lookups: partition, line feed, URL. */
+  readonly key: string;
+  /** The request fields that `Vary` names. They distinguish the responses of a key. */
+  readonly variant: string;
+  /** Length of the body. */
+  readonly bytes: number;
+  /** Reason phrase of the response. */
+  readonly statusText: string;
+  /** Tags by which it can be purged. */
+  readonly tags: readonly string[];
+  /** Version of a precached file. */
+  readonly revision?: string | undefined;
+  /** Only for a 206: its `Content-Range`, and the `Range` of the request. */
+  readonly part?: { readonly is: string; readonly asked: string };
+  /** Whether it is opaque, so that scripts cannot read it. */
+  readonly isOpaque?: true;
+}
+
+const TEXTS = ['id', 'key', 'variant', 'url', 'method', 'headers', 'requestHeaders'] as const;
+const NUMBERS = ['status', 'bytes', 'requestedAt', 'receivedAt'] as const;
+
+/** Whether a value from a journal has all required fields. */
+export function isRecord(read: unknown): read is StoredRecord {
+  const record = Object(read) as StoredRecord;
+  return (
+    TEXTS.every((name) => typeof record[name] === 'string') &&
+    NUMBERS.every((name) => typeof record[name] === 'number') &&
+    Array.isArray(record.tags)
+  );
+}
+
+/** Additional size of an entry: maps, journal, file names. */
+const OVERHEAD_BYTES = 256;
+
+/** Returns the size of an entry that counts towards `maxBytes`. */
+export function weightOf(record: StoredRecord): number {
+  const texts = record.headers.length + record.requestHeaders.length + record.key.length;
+  return record.bytes + texts + OVERHEAD_BYTES;
+}
+
+/** Whether `one` is newer than `other`. All contexts get the same result. */
+export function isNewer(one: StoredRecord, other: StoredRecord): boolean {
+  return (one.receivedAt - other.receivedAt || (one.id > other.id ? 1 : -1)) > 0;
+}
+
+/** Returns the key of a URL in a partition. */
+export function keyOf(partition: string, url: string): string {
+  const hash = url.indexOf('#');
+  return `${partition}\n${hash < 0 ? url : url.slice(0, hash)}`;
+}
+
+/** Returns the partition of a key. */
+export function partitionOf(key: string): string {
+  return key.slice(0, key.indexOf('\n'));
+}
+
+/** Returns the URL of a key. */
+export function urlOf(key: string): string {
+  return key.slice(key.indexOf('\n') + 1);
+}
+
+/**
+ * Returns a unique name for a body, safe in URLs and file names. It contains the time of the
+ * request: see {@link bornAt}.
+ */
+export function newId(key: string, askedAt: number): string {
+  let hash = 0x811c9dc5;
+  for (let at = 0; at < key.length; at++) {
+    hash = Math.imul(hash ^ key.charCodeAt(at), 0x01000193);
+  }
+  const chance = Math.floor(Math.random() * 2 ** 48).toString(36);
+  return `${(hash >>> 0).toString(36)}-${askedAt.toString(36)}-${chance}`;
+}
+
+/** Returns the time of the request for a body; NaN if its name has none. */
+export function bornAt({ id }: Pick<StoredRecord, 'id'>): number {
+  return Number.parseInt(id.split('-')[1] ?? '', 36);
+}

@@ -1,0 +1,69 @@
+/**
+ * Deliberate removals. A response that was requested before a removal is not stored after it, in
+ * any page or worker, because it may belong to a user who has signed out.
+ */
+
+import { bornAt, partitionOf, urlOf, type StoredRecord } from './record.js';
+
+/** The entries to remove: those that match any of these fields. */
+export interface Removed {
+  readonly urls?: readonly string[];
+  readonly prefix?: string | undefined;
+  readonly tag?: string | undefined;
+  readonly partition?: string;
+}
+
+/** A removal with its time; plain data, so that it can be sent to other contexts. */
+export interface Removal extends Removed {
+  readonly at: number;
+}
+
+/** Most removals that are remembered. The oldest one then applies to all earlier requests. */
+const REMEMBERED_MAX = 256;
+
+let last = 0;
+
+/** Returns the time for a new request: later than all removals in this context. */
+export function askingTime(): number {
+  return (last = Math.max(last, Date.now()));
+}
+
+/** Returns a removal with the current time. */
+export function removalOf(removed: Removed): Removal {
+  const at = askingTime();
+  last = at + 1;
+  return { ...removed, at };
+}
+
+/** Whether a removal matches a record, whatever its time. */
+export function isMeant(removal: Removed, { url, key, tags }: StoredRecord): boolean {
+  const { urls, prefix, tag, partition } = removal;
+  return (
+    // A response that is found without its query also matches the URL without the query.
+    urls?.some((one) => one === url || one === urlOf(key)) === true ||
+    (prefix !== undefined && url.startsWith(prefix)) ||
+    (tag !== undefined && tags.includes(tag)) ||
+    partitionOf(key) === partition
+  );
+}
+
+/** Returns the removals with one more, which replaces an equal one. */
+export function remember(removals: readonly Removal[], removal: Removal): readonly Removal[] {
+  const textOf = (one: Removal): string => JSON.stringify({ ...one, at: 0 });
+  const text = textOf(removal);
+  const others = removals.filter((one) => textOf(one) !== text);
+  return [...others, removal].slice(-REMEMBERED_MAX);
+}
+
+/** Whether a removal applies to a record. `isNew`: the record was not stored before. */
+export function isReached(
+  removals: readonly Removal[],
+  record: StoredRecord,
+  isNew = false,
+): boolean {
+  const isLong = isNew && removals.length === REMEMBERED_MAX;
+  const born = bornAt(record);
+  return removals.some(
+    (removal, at) => born <= removal.at && ((isLong && at === 0) || isMeant(removal, record)),
+  );
+}

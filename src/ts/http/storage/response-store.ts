@@ -1,0 +1,81 @@
+/**
+ * The interface of storages for bodies and records.
+ *
+ * The process may end at any `await`. So a body is written under a new name before its record, and
+ * deleted before it. A record without a body is removed when it is read, a body without a record
+ * when the store is opened.
+ */
+
+import { checkFormat } from '../../base/format.js';
+import type { BufferedBody } from './buffered-body.js';
+import type { StoredRecord } from './record.js';
+import type { Removal } from './removal.js';
+
+/**
+ * Delay of work that no response needs, in milliseconds after a store was opened: a worker that has
+ * just started has a request to answer.
+ */
+export const LATER_MS = 100;
+
+/** A part of a body. Both `start` and `end` are included. */
+export interface BodyPart {
+  readonly start: number;
+  readonly end: number;
+}
+
+/** A body that can be served. */
+export type StoredBody = ReadableStream<Uint8Array> | Uint8Array | Blob;
+
+/** Stores the responses of one cache name. */
+export interface ResponseStore {
+  /** Resolves with all records, after deleting the remains of a crash. */
+  open(): Promise<readonly StoredRecord[]>;
+  /** Resolves with the changes of other contexts since `open`. */
+  refresh?(): Promise<readonly JournalEntry[]>;
+  /** Writes a body and resolves with its length. An incomplete body is not stored. */
+  writeBody(record: StoredRecord, body: BufferedBody | Response): Promise<number>;
+  /**
+   * Writes the records of stored bodies, or new heads for them, in one step. Resolves with those
+   * that were written; another context may have removed the others.
+   */
+  writeRecords(records: readonly StoredRecord[], isNew: boolean): Promise<readonly StoredRecord[]>;
+  /** Resolves with a body or a part of it; `undefined` if it is missing or incomplete. */
+  read(record: StoredRecord, part?: BodyPart): Promise<StoredBody | Response | undefined>;
+  /** Stores a removal for other contexts. Resolves like `refresh`. */
+  forget?(removal: Removal): Promise<readonly JournalEntry[]>;
+  /** Resolves with whether a program has deleted the whole storage. */
+  isDeleted?(): Promise<boolean>;
+  /** Removes bodies, then their records. */
+  remove(ids: readonly string[]): Promise<void>;
+  /** Deletes the heads of removed responses from the journal. */
+  compact?(): Promise<void>;
+}
+
+/** A line of a journal. Lines of newer formats have a `version`. */
+export type JournalEntry = { readonly version?: number } & (
+  | { readonly put: StoredRecord; readonly remove?: undefined }
+  | { readonly remove: string; readonly put?: undefined }
+);
+
+/**
+ * Applies a journal to records by their ids.
+ * @throws {CacheError} `ERR_CACHE_FORMAT`: it has a newer version.
+ */
+export function replay(records: Map<string, StoredRecord>, journal: Iterable<JournalEntry>): void {
+  for (const { put, remove, version } of journal) {
+    checkFormat(version);
+    if (put === undefined) {
+      records.delete(remove);
+    } else {
+      records.set(put.id, put);
+    }
+  }
+}
+
+/** Whether an error means that there is no space left. */
+export function isQuota(error: unknown): boolean {
+  return (
+    ['QuotaExceededError', 'ENOSPC', 'EDQUOT'].includes((error as { code?: string }).code ?? '') ||
+    (error as Error).name === 'QuotaExceededError'
+  );
+}

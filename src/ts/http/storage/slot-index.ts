@@ -1,0 +1,121 @@
+/**
+ * The policies of `TTLCache` for responses. They are in a WebAssembly module that only entries for
+ * servers contain; `src/wasm/bytes.rs` is its interface.
+ *
+ * Policies recognise ids by their hashes. Each index has its own seed, so that nobody can choose
+ * URLs with equal hashes.
+ */
+
+import { text } from '../../../../target/wasm/slots/inline.js';
+import { ByteSlots, initSync } from '../../../../target/wasm/slots/slots.js';
+import { readModuleText } from '../../wasm/module-text.js';
+import { wasmModule } from '../../wasm/wasm-module.js';
+import { BYTES, NO_SLOT, REMOVE, RESIZE, TOUCH, VICTIM } from '../../wasm/numbers/bytes.js';
+import { POLICIES } from '../../wasm/numbers/policies.js';
+import type { ByteIndex, IndexLimits } from './ranked-index.js';
+
+const NOBODY: readonly string[] = Object.freeze([]);
+
+const slots = /* @__PURE__ */ Object.assign(/* @__PURE__ */ wasmModule(initSync), {
+  moduleSource: () => readModuleText(text),
+});
+
+/** The names of the policies. */
+export const SLOT_POLICIES: readonly string[] = POLICIES;
+
+/** Returns an index with a policy of the module, or `undefined` if it has none of that name. */
+export function openSlots(limits: IndexLimits, policy: string): ByteIndex | undefined {
+  const number = SLOT_POLICIES.indexOf(policy);
+  return number < 0 ? undefined : new SlotIndex(limits, number);
+}
+
+/** An index with a policy of the module. */
+class SlotIndex implements ByteIndex {
+  readonly #seed = Math.floor(Math.random() * 2 ** 32);
+  readonly #slots = new Map<string, number>();
+  readonly #ids: (string | undefined)[] = [];
+  readonly #core: ByteSlots;
+
+  constructor({ maxBytes, maxEntries }: IndexLimits, policy: number) {
+    slots.compileSync();
+    this.#core = new ByteSlots(policy, maxBytes, Math.min(maxEntries, 2 ** 32 - 1));
+  }
+
+  get bytes(): number {
+    return this.#core.act(BYTES, 0, 0);
+  }
+
+  put(id: string, weight: number): { stored: boolean; victims: readonly string[] } {
+    const held = this.#slots.get(id) ?? NO_SLOT;
+    const slot = this.#core.put(held, hashOf(id, this.#seed), weight);
+    const victims = this.#forgetVictims();
+    if (slot === NO_SLOT) {
+      if (held !== NO_SLOT) {
+        this.#slots.delete(id);
+        this.#ids[held] = undefined;
+      }
+      return { stored: false, victims };
+    }
+    this.#slots.set(id, slot);
+    this.#ids[slot] = id;
+    return { stored: true, victims };
+  }
+
+  touch(id: string): boolean {
+    const slot = this.#slots.get(id);
+    if (slot === undefined) {
+      return false;
+    }
+    this.#core.act(TOUCH, slot, 0);
+    return true;
+  }
+
+  delete(id: string): void {
+    const slot = this.#slots.get(id);
+    if (slot !== undefined) {
+      this.#core.act(REMOVE, slot, 0);
+      this.#slots.delete(id);
+      this.#ids[slot] = undefined;
+    }
+  }
+
+  /** The policy keeps the proportions of its parts. */
+  resize(maxBytes: number): readonly string[] {
+    this.#core.act(RESIZE, 0, maxBytes);
+    return this.#forgetVictims();
+  }
+
+  /** Removes the victims of the last call and returns their ids. */
+  #forgetVictims(): readonly string[] {
+    const core = this.#core;
+    let slot = core.act(VICTIM, 0, 0);
+    if (slot === NO_SLOT) {
+      return NOBODY;
+    }
+    const victims: string[] = [];
+    for (let at = 1; slot !== NO_SLOT; at++) {
+      const gone = this.#ids[slot];
+      if (gone !== undefined) {
+        victims.push(gone);
+        this.#slots.delete(gone);
+        this.#ids[slot] = undefined;
+      }
+      slot = core.act(VICTIM, at, 0);
+    }
+    return victims;
+  }
+}
+
+/**
+ * FNV-1a with the final mixing of MurmurHash3, because the high bits of FNV alone are similar for
+ * short ids.
+ */
+function hashOf(id: string, seed: number): number {
+  let hash = seed ^ 0x811c9dc5;
+  for (let at = 0; at < id.length; at++) {
+    hash = Math.imul(hash ^ id.charCodeAt(at), 0x01000193);
+  }
+  hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
+  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
+  return (hash ^ (hash >>> 16)) >>> 0;
+}

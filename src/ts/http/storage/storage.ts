@@ -1,0 +1,47 @@
+/** Chooses the storage that the runtime supports. */
+
+import { CacheError } from '../../base/errors.js';
+import { BrowserStore, OURS } from './browser-store.js';
+import { MemoryStore } from './memory-store.js';
+import { fileStores } from './node-files.js';
+import type { ResponseStore } from './response-store.js';
+import type { StorageOption } from '../rules/types.js';
+
+/**
+ * Returns the store of the cache `name`. `failed` is called with errors after which it continues.
+ * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: the runtime has no files.
+ */
+export function openStore(
+  storage: StorageOption,
+  name: string,
+  failed: (error: unknown) => void,
+): ResponseStore {
+  if (typeof storage === 'object') {
+    const store = fileStores?.open(storage.directory, name, failed);
+    if (store === undefined) {
+      throw new CacheError(
+        'ERR_CACHE_UNSUPPORTED',
+        "storage is a directory, and this runtime has no files; give 'auto' or 'memory'",
+      );
+    }
+    return store;
+  }
+  const caches = storage === 'auto' ? cacheStorage() : undefined;
+  return caches === undefined ? new MemoryStore() : new BrowserStore(caches, name, failed);
+}
+
+/** Resolves with the names of all stores there, including those of other contexts. */
+export async function storedNames(storage: StorageOption): Promise<readonly string[]> {
+  if (typeof storage === 'object') {
+    return fileStores?.list(storage.directory) ?? [];
+  }
+  const names = storage === 'auto' ? await cacheStorage()?.keys() : undefined;
+  return names?.flatMap((name) => (name.startsWith(OURS) ? name.slice(OURS.length) : [])) ?? [];
+}
+
+/** Returns the browser's Cache Storage. That of other runtimes is incomplete. */
+export function cacheStorage(): CacheStorage | undefined {
+  // Deno's has no origin, so bodies could not have URLs.
+  const { caches, location } = globalThis as Partial<typeof globalThis>;
+  return location === undefined ? undefined : caches;
+}

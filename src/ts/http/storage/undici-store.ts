@@ -1,0 +1,341 @@
+/**
+ * A `CacheStore` for undici's `interceptors.cache`. undici decides whether a response is fresh;
+ * this class decides which ones are evicted.
+ */
+
+import { nodeBuiltin } from '../../base/platform.js';
+import { CacheError } from '../../base/errors.js';
+import { checkNames } from '../../base/options.js';
+import { openIndex } from './byte-index.js';
+import type { ByteIndex } from './ranked-index.js';
+import { readBytes, readCount, readPolicy } from './options.js';
+import { Rules } from '../rules/rules.js';
+import type { ByteSize, HttpEvictionPolicy } from '../rules/types.js';
+
+/** A request as undici's interceptor describes it. */
+export interface UndiciKey {
+  /** Scheme, host and port. */
+  origin: string;
+  /** GET, HEAD or another safe method. */
+  method: string;
+  /** Path and query. */
+  path: string;
+  /** Header fields by name. */
+  headers?: Record<string, string | string[]>;
+}
+
+/** A response's head as undici's interceptor describes it. */
+export interface UndiciValue {
+  /** The status. */
+  statusCode: number;
+  /** The reason phrase. */
+  statusMessage: string;
+  /** The stored header fields. */
+  headers: Record<string, string | string[]>;
+  /** The request fields that `Vary` names; `null` for a missing one. */
+  vary?: Record<string, string | string[] | null>;
+  /** Its entity tag. */
+  etag?: string;
+  /** The `Cache-Control` directives, as parsed by undici. */
+  cacheControlDirectives?: object;
+  /** When it was received, in milliseconds since the epoch. */
+  cachedAt: number;
+  /** When it becomes stale. */
+  staleAt: number;
+  /** When it has to be deleted. */
+  deleteAt: number;
+}
+
+/** A stored response: the head, and the body in chunks. */
+export interface UndiciResult extends UndiciValue {
+  /** The body. */
+  body: readonly Uint8Array[];
+  /** The `Cache-Control` directives, as parsed by undici. */
+  cacheControlDirectives: object;
+}
+
+/** Options of {@link UndiciStore}. */
+export interface UndiciStoreOptions {
+  /** Most bytes, bodies and heads. Default `'50MB'`. */
+  maxBytes?: ByteSize;
+  /** Most responses. Default: no limit. */
+  maxEntries?: number;
+  /** Most bytes of one body; longer ones are not stored. Default: a twentieth of `maxBytes`. */
+  maxEntryBytes?: ByteSize;
+  /** Which responses are evicted when the store is full. Default `'frecency'`. */
+  evictionPolicy?: HttpEvictionPolicy;
+  /** Clock in milliseconds since the epoch. Default `Date`. */
+  clock?: { now(): number };
+}
+
+/** One stored response. */
+interface Entry {
+  readonly id: string;
+  readonly url: string;
+  /** The request fields that `Vary` names. */
+  readonly variant: string | undefined;
+  readonly value: UndiciValue;
+  readonly body: readonly Uint8Array[];
+  readonly bytes: number;
+  /** Increases with each stored response. */
+  readonly number: number;
+}
+
+/** The responses of one URL, with all values of `Vary` that they have or had. */
+interface Variants {
+  readonly all: Set<Entry>;
+  readonly varies: Set<string | undefined>;
+}
+
+/** The part of `node:stream` that is used here. */
+interface StreamBuiltin {
+  readonly Writable: new (hooks: WritableHooks) => { destroy(error?: Error): unknown };
+}
+
+/** The methods of a writable stream. */
+interface WritableHooks {
+  write(chunk: Uint8Array, encoding: string, done: (error?: Error) => void): void;
+  final(done: (error?: Error) => void): void;
+}
+
+/** Additional size of an entry. */
+const OVERHEAD_BYTES = 256;
+
+/**
+ * Stores responses in memory for undici, whose interface it has. undici's own store drops the
+ * oldest half when it is full. Here a policy evicts single responses, so one large response that is
+ * used once does not replace ten popular ones. `Vary` ignores white space, and case in
+ * `Accept-Language`. This package does not depend on Node's types. So the result types of its
+ * methods are inferred from undici's, or else `never`, which is compatible with them.
+ * {@link UndiciResult} describes the actual result.
+ * @example const store = new UndiciStore({ maxBytes: '100MB' }); setGlobalDispatcher(new
+ * Agent().compose(interceptors.cache({ store })));
+ */
+export class UndiciStore<Result = never, Stream = never> {
+  readonly #clock: { now(): number };
+  readonly #stream: StreamBuiltin;
+  readonly #index: ByteIndex;
+  readonly #entryBytesMax: number;
+  readonly #rules = new Rules({ shared: true });
+  readonly #byUrl = new Map<string, Variants>();
+  #last = 0;
+  readonly #byId = new Map<string, Entry>();
+
+  /**
+   * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: wrong type, unknown name.
+   * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: out of range.
+   * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: not in Node, or before 20.16 and 22.3.
+   */
+  constructor(options: UndiciStoreOptions = {}) {
+    const stream = nodeBuiltin('stream') as StreamBuiltin | undefined;
+    if (stream === undefined) {
+      throw new CacheError('ERR_CACHE_UNSUPPORTED', 'UndiciStore needs Node 20.16 or 22.3');
+    }
+    checkNames(options, ['maxBytes', 'maxEntries', 'maxEntryBytes', 'evictionPolicy', 'clock']);
+    const policy = readPolicy(options.evictionPolicy);
+    const maxBytes = readBytes(options.maxBytes ?? '50MB', 'maxBytes');
+    this.#stream = stream;
+    this.#clock = options.clock ?? Date;
+    this.#entryBytesMax = readBytes(
+      options.maxEntryBytes ?? Math.max(1, Math.floor(maxBytes / 20)),
+      'maxEntryBytes',
+    );
+    const maxEntries = options.maxEntries === undefined ? Infinity : readCount(options.maxEntries);
+    this.#index = openIndex({ maxBytes, maxEntries }, policy);
+  }
+
+  /** Its type. Vue does not put objects with one of their own behind a Proxy. */
+  get [Symbol.toStringTag](): string {
+    return 'UndiciStore';
+  }
+
+  /** Stored bytes, bodies and heads. */
+  get size(): number {
+    return this.#index.bytes;
+  }
+
+  /** Number of stored responses. */
+  get count(): number {
+    return this.#byId.size;
+  }
+
+  /** Returns the stored response for a request, or `undefined`. */
+  get(key: UndiciKey): Result | undefined {
+    const url = urlOf(key);
+    const entry = this.#find(url, key);
+    if (entry === undefined) {
+      return undefined;
+    }
+    if (entry.value.deleteAt <= this.#clock.now()) {
+      this.#remove(entry.id);
+      return undefined;
+    }
+    this.#index.touch(entry.id);
+    const { cacheControlDirectives = {}, ...head } = entry.value;
+    return { ...head, cacheControlDirectives, body: entry.body } satisfies UndiciResult as Result;
+  }
+
+  /**
+   * Returns a stream for the body. The response is stored when the stream ends. A body that is too
+   * long destroys the stream, and nothing is stored.
+   */
+  createWriteStream(key: UndiciKey, value: UndiciValue): Stream | undefined {
+    const body: Uint8Array[] = [];
+    let bytes = 0;
+    const stream = new this.#stream.Writable({
+      write: (chunk, _encoding, done) => {
+        bytes += chunk.byteLength;
+        if (bytes > this.#entryBytesMax) {
+          body.length = 0;
+          stream.destroy();
+        } else {
+          // A copy, because the chunk may be a view of a larger buffer of the socket.
+          body.push(Uint8Array.prototype.slice.call(chunk));
+        }
+        done();
+      },
+      final: (done) => {
+        this.#put(key, value, body, bytes);
+        done();
+      },
+    });
+    return stream as Stream;
+  }
+
+  /** Removes all responses of a URL. */
+  delete(key: UndiciKey): void {
+    for (const { id } of [...(this.#byUrl.get(urlOf(key))?.all ?? [])]) {
+      this.#remove(id);
+    }
+  }
+
+  #find(url: string, { method, headers }: UndiciKey): Entry | undefined {
+    let text: string | undefined;
+    let newest: Entry | undefined;
+    for (const vary of this.#byUrl.get(url)?.varies ?? []) {
+      let variant: string | undefined;
+      if (vary !== undefined) {
+        text ??= fieldsText(headers ?? {});
+        variant = this.#rules.variantKey(vary, text);
+      }
+      const entry = this.#byId.get(idOf(method, url, vary, variant));
+      if (entry?.variant === variant && (entry?.number ?? 0) > (newest?.number ?? 0)) {
+        newest = entry;
+      }
+    }
+    return newest;
+  }
+
+  #put(key: UndiciKey, given: UndiciValue, body: readonly Uint8Array[], bytes: number): void {
+    if (isOfUser(key, given)) {
+      return;
+    }
+    const value = withoutCookies(given);
+    const url = urlOf(key);
+    const vary = varyOf(value);
+    const variant =
+      vary === undefined ? undefined : this.#rules.variantKey(vary, fieldsText(value.vary!));
+    if (vary !== undefined && variant === undefined) {
+      return;
+    }
+    const { method } = key;
+    const id = idOf(method, url, vary, variant);
+    this.#forget(id);
+    const weight = bytes + fieldsText(value.headers).length + id.length + OVERHEAD_BYTES;
+    const { stored, victims } = this.#index.put(id, weight);
+    for (const victim of victims) {
+      this.#forget(victim);
+    }
+    if (stored) {
+      // If several responses match a request, the newest is served.
+      const number = ++this.#last;
+      const entry: Entry = { id, url, variant, value, body, bytes, number };
+      const kin = this.#byUrl.get(url) ?? { all: new Set(), varies: new Set() };
+      this.#byUrl.set(url, kin);
+      kin.all.add(entry);
+      kin.varies.add(vary);
+      // Old values are dropped, because each lookup tries all of them.
+      if (kin.varies.size > 2 * kin.all.size + 8) {
+        kin.varies.clear();
+        kin.all.forEach((one) => kin.varies.add(varyOf(one.value)));
+      }
+      this.#byId.set(id, entry);
+    }
+  }
+
+  #remove(id: string): void {
+    this.#index.delete(id);
+    this.#forget(id);
+  }
+
+  /** Removes an entry from the maps. The caller updates the index. */
+  #forget(id: string): void {
+    const entry = this.#byId.get(id);
+    if (entry === undefined) {
+      return;
+    }
+    this.#byId.delete(id);
+    const { all } = this.#byUrl.get(entry.url)!;
+    all.delete(entry);
+    if (all.size === 0) {
+      this.#byUrl.delete(entry.url);
+    }
+  }
+
+  /** Name of the class, which the build would shorten otherwise. */
+  static readonly name: string = 'UndiciStore';
+}
+
+/** Returns the field names in `Vary`, `undefined` without it. */
+function varyOf({ vary }: UndiciValue): string | undefined {
+  return vary && Object.keys(vary).join(', ');
+}
+
+/**
+ * Whether a response belongs to one user: its request had credentials, and it has neither a
+ * lifetime nor `public`.
+ */
+function isOfUser({ headers = {} }: UndiciKey, { headers: said }: UndiciValue): boolean {
+  const names = Object.keys(headers).map((name) => name.toLowerCase());
+  const isAsked = names.includes('cookie') || names.includes('authorization');
+  return (
+    isAsked && !/^(cache-control:.*(max-?age=0*[1-9]|public)|expires:)/im.test(fieldsText(said))
+  );
+}
+
+/** Returns a head without cookies, unless it is `public`. */
+function withoutCookies(value: UndiciValue): UndiciValue {
+  if ((Object(value.cacheControlDirectives) as { public?: unknown }).public === true) {
+    return value;
+  }
+  const fields = Object.entries(value.headers);
+  const others = fields.filter(([name]) => name.toLowerCase() !== 'set-cookie');
+  return { ...value, headers: Object.fromEntries(others) };
+}
+
+function idOf(
+  method: string,
+  url: string,
+  vary: string | undefined,
+  variant: string | undefined,
+): string {
+  return `${method} ${url}\n${vary ?? ''}\n${variant ?? ''}`;
+}
+
+function urlOf({ origin, path }: UndiciKey): string {
+  return `${origin}${path}`;
+}
+
+/** Returns fields as text for the rules. */
+function fieldsText(fields: Record<string, string | string[] | null>): string {
+  let text = '';
+  for (const [name, value] of Object.entries(fields)) {
+    for (const one of Array.isArray(value) ? value : [value]) {
+      // A missing field is left out, since it differs from an empty one.
+      if (one !== null && one !== undefined) {
+        text += `${name.toLowerCase()}:${one}\n`;
+      }
+    }
+  }
+  return text;
+}

@@ -1,0 +1,319 @@
+/**
+ * The index from keys to slots: a hash table that hashes six characters of a key if that is enough.
+ */
+
+import { wrongKey } from '../base/errors.js';
+import { hashOf } from '../base/hash.js';
+import type { KeyIndex } from '../base/key-index.js';
+import { MapIndex } from './map-index.js';
+import { refreshViews, words } from '../wasm/memory.js';
+
+/** How many characters of a key are hashed. Shorter keys are hashed completely. */
+const SAMPLE = 6;
+/** If a search passes more keys with the same hash than this, other characters are hashed. */
+const ALIKE_MAX = 4;
+/** After so many such changes, all characters are hashed. */
+const MOVES_MAX = 4;
+/** The same if a key that is found comes after more keys with the same hash than this. */
+const CROWD = 16;
+/** Larger tables hash all characters: six digits distinguish at most a million keys. */
+const SAMPLED_PLACES_MAX = 1 << 18;
+/**
+ * Tables that have grown beyond this size do, too: above it, hashing all keys again takes over 10
+ * ms.
+ */
+const GROWN_PLACES_MAX = 1 << 16;
+/**
+ * Longest search from a key's own place; a longer one means that an attacker chose the keys. At
+ * five eighths full, with four million entries, about 160 places are expected by chance (ln n / (a
+ * - 1 - ln a)).
+ */
+const PROBES_MAX = 1024;
+/** The same while six characters are hashed; a longer search means that they are too similar. */
+const SAMPLED_PROBES_MAX = 256;
+/** Most entries for which memory is reserved at once. */
+const INITIAL_ENTRIES_MAX = 1 << 20;
+/** Entries for which memory is reserved if the cache has no `maxSize`. */
+const INITIAL_ENTRIES = 16;
+/** Up to so many entries get a table of twice the size, which makes misses faster. */
+const FEW = 1 << 12;
+
+/** A cache whose records contain the hashes of keys. */
+interface Keeper {
+  /** Position of the records in memory, in units of 8 bytes. */
+  readonly records: number;
+}
+
+/**
+ * An open-addressing table of `[hash, slot + 1]` with linear probing and backward-shift deletion
+ * [1]: eight bytes a place, at most five eighths full, no tombstones.
+ *
+ * Hashing all of a key takes longer than the rest of a hit, and JavaScript has no access to the
+ * hashes of its engine. So all but large tables hash six characters: the last ones, or, if many
+ * keys have the same, those that end where two of these keys differ. Keys with equal hashes are
+ * compared. Each cache has its own seed. If a search nevertheless passes more than
+ * {@link PROBES_MAX} places, the index becomes a `Map`.
+ *
+ * [1] D. E. Knuth, "The Art of Computer Programming", vol. 3, 6.4, algorithm R.
+ */
+export class HashIndex implements KeyIndex {
+  table: Int32Array;
+  mask: number;
+  /** By how many bits a hash is shifted to get the key's own place. */
+  shift: number;
+  size = 0;
+  map: MapIndex | undefined;
+  /**
+   * Shortest key of which six characters are hashed; `Infinity` if all keys are hashed completely.
+   */
+  least = SAMPLE;
+  /** Distance of the last hashed character from the end of a key. */
+  back = 1;
+  moves = 0;
+  /** The last key that was not found, which is often inserted next, and its hash. */
+  missed: string | undefined;
+  seen = 0;
+  readonly seed: number;
+  readonly pairs: readonly unknown[];
+  readonly #placesMin: number;
+  readonly #keeper: Keeper | undefined;
+  /** Whether the hash that {@link delete} receives is the one in the table. */
+  readonly #isTold: boolean;
+
+  constructor(maxSize: number, pairs: readonly unknown[], seed: number, keeper?: Keeper) {
+    const entries = maxSize === Infinity ? INITIAL_ENTRIES : Math.min(maxSize, INITIAL_ENTRIES_MAX);
+    this.#placesMin = placesFor(entries);
+    this.table = new Int32Array(2 * this.#placesMin);
+    this.mask = this.#placesMin - 1;
+    this.shift = Math.clz32(this.mask);
+    this.pairs = pairs;
+    this.seed = seed;
+    this.#keeper = keeper;
+    if (this.#placesMin > SAMPLED_PLACES_MAX) {
+      this.least = Infinity;
+    }
+    // The hash that the record keeps for a policy is that of all characters, which large tables use
+    // too.
+    this.#isTold = keeper !== undefined || this.least === Infinity;
+  }
+
+  find(key: string): number | undefined {
+    if (typeof key !== 'string') {
+      throw wrongKey(key);
+    }
+    const { table } = this;
+    const hash = this.#hash(key);
+    const at = 2 * (hash >>> this.shift);
+    // Most keys are in their own place.
+    const found = table[at + 1]!;
+    if (found !== 0 && table[at] === hash && this.pairs[2 * found - 2] === key) {
+      return found - 1;
+    }
+    return this.map === undefined ? this.#walk(key, hash) : this.map.find(key);
+  }
+
+  #walk(key: string, hash: number): number | undefined {
+    const { table, mask, pairs } = this;
+    let alike = 0;
+    let other = key;
+    for (let place = hash >>> this.shift; ; place = (place + 1) & mask) {
+      const slot = table[2 * place + 1]! - 1;
+      if (slot < 0) {
+        if (alike > ALIKE_MAX && this.least !== Infinity) {
+          this.#lookElsewhere(key, other);
+          return undefined;
+        }
+        this.missed = key;
+        this.seen = hash;
+        return undefined;
+      }
+      if (table[2 * place] === hash) {
+        other = pairs[2 * slot] as string;
+        if (other === key) {
+          if (alike > CROWD && this.least !== Infinity) {
+            this.#hashWhole(mask + 1);
+          }
+          return slot;
+        }
+        alike++;
+      }
+    }
+  }
+
+  /** Returns the hash of `key`. That of the last key that was not found is known. */
+  hash(key: string): number {
+    return key === this.missed ? this.seen : this.#hash(key);
+  }
+
+  /** Returns a hash of all of `key`. */
+  wholeHash(key: string): number {
+    return this.least === Infinity ? this.hash(key) : hashOf(key, this.seed);
+  }
+
+  #hash(key: string): number {
+    if (key.length < this.least) {
+      return hashOf(key, this.seed);
+    }
+    const last = Math.max(key.length - this.back, SAMPLE - 1);
+    const characters =
+      key.charCodeAt(last) ^
+      (key.charCodeAt(last - 1) << 5) ^
+      (key.charCodeAt(last - 2) << 10) ^
+      (key.charCodeAt(last - 3) << 15) ^
+      (key.charCodeAt(last - 4) << 20) ^
+      (key.charCodeAt(last - 5) << 25);
+    const seeded = characters ^ this.seed;
+    return Math.imul(seeded ^ (seeded >>> 13), 0x9e3779b1);
+  }
+
+  put(key: string, slot: number, hash = this.hash(key)): void {
+    if (this.map !== undefined) {
+      this.map.put(key, slot);
+      return;
+    }
+    if (8 * (this.size + 1) > 5 * (this.mask + 1)) {
+      const places = 2 * (this.mask + 1);
+      if (this.least !== Infinity && places > GROWN_PLACES_MAX) {
+        this.#hashWhole(places);
+        return;
+      }
+      this.#grow(places);
+    }
+    const walked = this.#place(hash, slot);
+    if (this.least !== Infinity) {
+      if (walked > SAMPLED_PROBES_MAX) {
+        this.#hashWhole(this.mask + 1);
+      }
+    } else if (walked > PROBES_MAX) {
+      this.#becomeMap();
+    }
+  }
+
+  delete(key: string, slot: number, told?: number): void {
+    if (this.map !== undefined) {
+      this.map.delete(key);
+      return;
+    }
+    const { table, mask, shift } = this;
+    const own = told === undefined || !this.#isTold ? this.#hash(key) : told;
+    let hole = own >>> shift;
+    while (table[2 * hole + 1] !== slot + 1) {
+      hole = (hole + 1) & mask;
+    }
+    this.size--;
+    for (let place = (hole + 1) & mask; table[2 * place + 1] !== 0; place = (place + 1) & mask) {
+      const hash = table[2 * place]!;
+      if (((place - (hash >>> shift)) & mask) >= ((place - hole) & mask)) {
+        table[2 * hole] = hash;
+        table[2 * hole + 1] = table[2 * place + 1]!;
+        hole = place;
+      }
+    }
+    table[2 * hole + 1] = 0;
+  }
+
+  clear(): void {
+    if (this.map !== undefined) {
+      this.map.clear();
+    } else if (this.size !== 0 || this.mask !== this.#placesMin - 1) {
+      this.#empty(this.#placesMin);
+    }
+    this.missed = undefined;
+  }
+
+  /** Writes an entry into the next free place. Returns the distance from its own place. */
+  #place(hash: number, slot: number): number {
+    const { table, mask } = this;
+    let place = hash >>> this.shift;
+    let walked = 0;
+    while (table[2 * place + 1] !== 0) {
+      place = (place + 1) & mask;
+      walked++;
+    }
+    table[2 * place] = hash;
+    table[2 * place + 1] = slot + 1;
+    this.size++;
+    return walked;
+  }
+
+  /** Replaces the table by an empty one with `places` places. */
+  #empty(places: number): void {
+    this.table = new Int32Array(2 * places);
+    this.mask = places - 1;
+    this.shift = Math.clz32(this.mask);
+    this.size = 0;
+  }
+
+  #grow(places: number): void {
+    const { table } = this;
+    this.#empty(places);
+    for (let at = 0; at < table.length; at += 2) {
+      if (table[at + 1] !== 0) {
+        this.#place(table[at]!, table[at + 1]! - 1);
+      }
+    }
+  }
+
+  /**
+   * Fills the table again after the hash function has changed. If there are still many collisions,
+   * all characters are hashed, and if there are many even then, the index becomes a `Map`.
+   */
+  #rehash(places: number): void {
+    const { pairs } = this;
+    this.missed = undefined;
+    this.#empty(places);
+    let walked = 0;
+    for (let slot = 0; 2 * slot < pairs.length; slot++) {
+      const key = pairs[2 * slot];
+      if (typeof key === 'string') {
+        const hash = this.#hash(key);
+        const far = this.#place(hash, slot);
+        walked += far;
+        if (this.least !== Infinity && walked > SAMPLED_PROBES_MAX + 8 * this.size) {
+          this.#hashWhole(places);
+          return;
+        }
+        if (far > PROBES_MAX && this.least === Infinity) {
+          this.#becomeMap();
+          return;
+        }
+        if (this.#keeper !== undefined) {
+          refreshViews();
+          words[2 * (this.#keeper.records + 2 * slot) + 3] = hash;
+        }
+      }
+    }
+  }
+
+  /** Changes which characters are hashed, so that two keys that had the same hash differ. */
+  #lookElsewhere(key: string, other: string): void {
+    let back = 1;
+    while (key.charCodeAt(key.length - back) === other.charCodeAt(other.length - back)) {
+      back++;
+    }
+    this.back = back;
+    this.least = this.moves++ < MOVES_MAX ? SAMPLE : Infinity;
+    this.#rehash(this.mask + 1);
+  }
+
+  #hashWhole(places: number): void {
+    this.least = Infinity;
+    this.#rehash(places);
+  }
+
+  #becomeMap(): void {
+    const map = new MapIndex();
+    this.pairs.forEach((key, at) => {
+      if (at % 2 === 0 && typeof key === 'string') {
+        map.put(key, at / 2);
+      }
+    });
+    this.#empty(2);
+    this.map = map;
+  }
+}
+
+/** Returns the number of places for `entries`, a power of two. */
+function placesFor(entries: number): number {
+  return 2 << (31 - Math.clz32((entries * (entries > FEW ? 8 : 16)) / 5));
+}

@@ -1,0 +1,46 @@
+/**
+ * A module as text in 91 characters. Servers compress it as well as the module itself, whereas
+ * Base64 makes it a third larger after gzip.
+ */
+
+import { text as digits } from '../../../target/wasm/digits/inline.js';
+
+/** The exports of `src/wasm/digits.rs`. */
+interface Digits {
+  readonly memory: WebAssembly.Memory;
+  read(length: number): number;
+}
+
+/** Returns the exports of a new instance of a small module in Base64. */
+export function startSmall(base64: string): unknown {
+  return new WebAssembly.Instance(new WebAssembly.Module(bytesOf(atob(base64)))).exports;
+}
+
+/** Returns the codes of characters below 256 as bytes. */
+function bytesOf(text: string): Uint8Array<ArrayBuffer> {
+  return Uint8Array.from(text, (character) => character.charCodeAt(0));
+}
+
+/**
+ * Returns the bytes of a module that xtask/js/module-text.mjs has written as text.
+ *
+ * The digits are the characters from `#` to `~` without the backslash. A byte below 89, as most
+ * are, is one digit; others are two, the first of which is 89 or 90. A small module decodes them,
+ * because JavaScript that runs only once takes five times as long.
+ */
+export function readModuleText(text: string): Uint8Array<ArrayBuffer> {
+  const { memory, read } = startSmall(digits) as Digits;
+  const from = read(0);
+  const target = new Uint8Array(memory.buffer, from);
+  const { TextEncoder: Encoder } = globalThis as Partial<typeof globalThis>;
+  if (Encoder === undefined) {
+    // Jest's jsdom has no `TextEncoder`. This takes milliseconds instead of a fifth of one.
+    target.set(bytesOf(text));
+  } else {
+    new Encoder().encodeInto(text, target);
+  }
+  const length = read(text.length) - from;
+  // A copy, because a view would keep the memory alive, for which engines reserve gigabytes of
+  // address space.
+  return new Uint8Array(memory.buffer, from, length).slice();
+}

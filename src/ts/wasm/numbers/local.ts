@@ -1,0 +1,110 @@
+// Written by `cargo xtask numbers`.
+// Change src/index/slab.rs,
+// src/policy/mod.rs,
+// src/store/config.rs,
+// src/wasm/local.rs.
+
+/** No slot: the end of a list, or the answer that there is none. */
+export const NO_SLOT = 4294967295;
+
+/** The bits that are set in such marks. */
+export const SETTLED = 48;
+/** The shift of the period in a mark. */
+export const SETTLED_SHIFT = 13;
+/**
+ * Stamps are below this, so that every JavaScript engine stores them as small integers. The owner
+ * renumbers them before they reach it.
+ */
+export const STAMP_LIMIT = 1073741824;
+
+/**
+ * The most entries: half as many as there are stamps, so that giving new numbers to all of them is
+ * rare enough to cost nothing.
+ */
+export const ENTRIES_MAX = 536870912;
+
+/** The maximum number of hits in the log, with a slot and a stamp each. */
+export const HIT_LOG = 64;
+/**
+ * Up to this entry limit, memory for all entries is reserved at once, as in
+ * `src/ts/slots/hash-index.ts`.
+ */
+export const RESERVED_MAX = 1048576;
+/** The first policy that needs to be told of every hit. Those before it read the marks. */
+export const FIRST_LOGGED = 3;
+/** Removes the entry in the slot. */
+export const REMOVE = 0;
+/** Removes the entry in the slot, which was found expired. */
+export const EXPIRE = 1;
+/** Changes the deadline of the entry in the slot to `moment`. */
+export const REARM = 2;
+/** Frees some expired entries; returns 1 if there may be more. */
+export const SWEEP = 3;
+/** Removes all entries and frees their memory. */
+export const CLEAR = 4;
+/** Renumbers the marks; returns the next stamp. */
+export const RENUMBER = 5;
+/** Sets whether inserts also free expired entries: yes unless the slot is 0. */
+export const SET_SWEEPING = 6;
+/** Returns the number of entries that have not expired at `moment`. */
+export const ALIVE = 7;
+/** Returns the memory of this cache in bytes. */
+export const BYTES = 8;
+/** Evicts the next victim of the policy. The slot is the stamp of the operation. */
+export const EVICT = 9;
+/** Sets the maximum number of entries to the slot; not below the number of entries. */
+export const RESIZE = 10;
+/** Only processes the hit log, as every call does. */
+export const DRAIN = 11;
+
+export const POLICIES = [
+  'lru',
+  'fifo',
+  'sieve',
+  'lfu',
+  's3-fifo',
+  'w-tinylfu',
+  'adaptive',
+] as const;
+export const LRU = 0;
+export const FIFO = 1;
+export const SIEVE = 2;
+export const LFU = 3;
+export const S3_FIFO = 4;
+export const W_TINYLFU = 5;
+export const ADAPTIVE = 6;
+
+/** The address of the first record: 16 bytes each, the deadline (f64, ms) and the mark (u32). */
+export const RECORDS = 0;
+/** The address of the removals: slot, reason and hash, a u32 each. */
+export const REMOVALS = 1;
+/** The number of removals by the last call. The next call clears the list. */
+export const REMOVED = 2;
+/** The number of hits in the log; written by TypeScript. */
+export const LOGGED = 3;
+/** The number of entries. */
+export const HELD = 4;
+/** The address of the candidates: slots, the next victim last, a u32 each. */
+export const CANDIDATES = 5;
+/** The number of candidates left; lowered by TypeScript. */
+export const LEFT = 6;
+/** A slot with a higher mark is no candidate any more. */
+export const CUT = 7;
+/** The number of candidates that TypeScript has evicted; written by TypeScript. */
+export const EVICTED = 8;
+/** No entry expires before this moment (f64, ms). */
+export const NEXT_DEADLINE = 5;
+/** Deadlines from this moment on (f64, ms) may be written without a call. */
+export const DEADLINE_FLOOR = 6;
+/** The weight of all entries (f64). */
+export const WEIGHT = 7;
+/** The number of entries evicted by calls (f64). */
+export const EVICTIONS = 8;
+/** The number of expired entries (f64). */
+export const EXPIRATIONS = 9;
+/** The address of the hit log: slot and stamp, a u32 each. */
+export const LOG = 20;
+/** Hits of entries with this period need not be logged; see `Settled`. */
+export const PERIOD = 21;
+/** The stamp from which the period is no longer valid. */
+export const PERIOD_END = 22;

@@ -1,0 +1,285 @@
+//! The exports of the HTTP rules, for `src/ts/http/rules/rules.ts`.
+//!
+//! Each decision is one call of [`HttpRules::ask`]; a single export needs the least glue code. The
+//! caller writes its texts one after the other to [`HttpRules::room`] and passes the end of each.
+//! Further results are on the board until the next call. Times are doubles in milliseconds; NaN is
+//! read as 0.
+//!
+//! Stored responses are [parsed](ParsedResponse) once and kept here at an index that the caller
+//! chooses, so a decision only needs the request.
+
+use alloc::boxed::Box;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use wasm_bindgen::prelude::wasm_bindgen;
+
+use crate::http::range::Range;
+use crate::http::{
+    Options, ParsedResponse, Reason, StoredResponse, Times, conditional, head, invalidation, range,
+    serve, storable, update, validation, vary,
+};
+
+// The operations of `HttpRules::ask`.
+
+/// Adds the names of targeted fields (RFC 9213). Text: the names, one a line.
+const TARGETS: u32 = 0;
+/// Returns 1 and the text of a reason. Number: the reason.
+const REASON: u32 = 1;
+/// Decides whether a response may be stored: bit 0 of the result, the reason above it. Texts:
+/// method, URL, request header block, response header block. Numbers: status, now.
+const STORABLE: u32 = 2;
+/// Returns 1 and the variant key of a request, or 0 if no stored response can match. Texts: the
+/// value of Vary, request header block.
+const VARIANT_KEY: u32 = 3;
+/// Returns the header fields that may be stored. Text: response header block.
+const TO_STORE: u32 = 4;
+/// Returns 1 and the URLs that a response invalidates, one a line, or 0. Texts: method, response
+/// header block. Number: status.
+const INVALIDATES: u32 = 5;
+/// Keeps a stored response at an index, which the operations below use. Texts: method, request
+/// header block, response header block. Numbers: index, status, when it was requested and received.
+const KEEP: u32 = 6;
+/// Decides how to use the response at an index. Texts: method, request header block. Numbers:
+/// index, now. Result: the verdict in bits 0 to 2, whether it may be served on an error in bit 3
+/// and without a connection in bit 4, the reason above them. The board has the age, the lifetime
+/// and the header lines for revalidation.
+const PLAN: u32 = 7;
+/// Writes the age of the response at an index to the board. Numbers: index, now.
+const AGE: u32 = 8;
+/// Returns the header block at an index after an update. Text: header block of the update. Number:
+/// index.
+const FRESHEN: u32 = 9;
+/// Returns 1 if a 304 applies to the response at an index. Text: header block of the 304. Number:
+/// index.
+const SELECTS: u32 = 10;
+/// Compares the response to a HEAD with the response at an index; returns a `HeadVerdict`. Text:
+/// header block of the response to the HEAD. Numbers: index, status.
+const HEAD: u32 = 11;
+/// Returns 1 if the request's conditions allow to answer 304 for the response at an index. Texts:
+/// method, request header block. Number: index.
+const VALIDATES: u32 = 12;
+/// Returns which part of the body at an index a request selects: 0 all of it, 1 the part whose
+/// start and end are on the board, 2 none. Texts: method, request header block. Numbers: index,
+/// length of the body.
+const RANGE: u32 = 13;
+
+/// Further results of the last call, which TypeScript reads through views.
+#[repr(C)]
+#[derive(Debug, Default)]
+struct Board {
+    /// The first number: an age, or the start of a part.
+    first: f64,
+    /// The second number: a lifetime, or the end of a part.
+    second: f64,
+    /// The address of the text.
+    text: u32,
+    /// The length of the text in bytes.
+    length: u32,
+}
+
+/// The rules and stored responses of one cache.
+#[wasm_bindgen]
+#[derive(Debug)]
+pub struct HttpRules {
+    options: Options,
+    input: Vec<u8>,
+    output: String,
+    kept: Vec<ParsedResponse>,
+    board: Box<Board>,
+}
+
+type Texts<'a> = [&'a str; 4];
+type Numbers = [f64; 4];
+
+#[wasm_bindgen]
+impl HttpRules {
+    /// Returns the rules of one cache.
+    #[wasm_bindgen(constructor)]
+    pub fn new(
+        is_shared: bool,
+        heuristic_fraction: f64,
+        default_ttl: f64,
+        stale_while_revalidate: f64,
+        stale_if_error: f64,
+        ignores_cargo_cult: bool,
+        is_permissive: bool,
+    ) -> Self {
+        let options = Options {
+            is_shared,
+            is_permissive,
+            heuristic_fraction,
+            default_ttl_ms: default_ttl as i64,
+            stale_while_revalidate_ms: stale_while_revalidate as i64,
+            stale_if_error_ms: stale_if_error as i64,
+            ignores_cargo_cult,
+            targets: Vec::new(),
+        };
+        Self {
+            options,
+            input: Vec::new(),
+            output: String::new(),
+            kept: Vec::new(),
+            board: Box::default(),
+        }
+    }
+
+    /// Allocates a buffer for texts of this length and returns its address, which is valid until
+    /// the next call of this method.
+    pub fn room(&mut self, bytes: u32) -> u32 {
+        self.input = alloc::vec![0; bytes as usize];
+        self.input.as_ptr() as usize as u32
+    }
+
+    /// Returns the address of the board.
+    pub fn board(&self) -> u32 {
+        core::ptr::from_ref(&*self.board) as usize as u32
+    }
+
+    /// Runs the operation `what`, one of the constants above. `end_1` to `end_4` are the ends of
+    /// the texts in the buffer of [`HttpRules::room`]; `a` to `d` are the numbers.
+    #[expect(clippy::too_many_arguments, reason = "one call a decision")]
+    pub fn ask(
+        &mut self,
+        what: u32,
+        end_1: u32,
+        end_2: u32,
+        end_3: u32,
+        end_4: u32,
+        a: f64,
+        b: f64,
+        c: f64,
+        d: f64,
+    ) -> u32 {
+        let input = core::mem::take(&mut self.input);
+        let texts = split(&input, [end_1, end_2, end_3, end_4]);
+        let numbers = [a, b, c, d];
+        let answer = if what < KEEP {
+            self.ask_texts(what, texts, numbers)
+        } else {
+            self.ask_stored(what, texts, numbers)
+        };
+        self.input = input;
+        self.board.text = self.output.as_ptr() as usize as u32;
+        self.board.length = self.output.len() as u32;
+        answer
+    }
+}
+
+impl HttpRules {
+    fn ask_texts(&mut self, what: u32, texts: Texts<'_>, [a, b, ..]: Numbers) -> u32 {
+        let [one, two, three, four] = texts;
+        let text = match what {
+            TARGETS => {
+                for name in one.split('\n') {
+                    self.options.targets.push(String::from(name));
+                }
+                None
+            }
+            REASON => Reason::from_number(a as u32).map(|reason| String::from(reason.as_str())),
+            STORABLE => {
+                let (request, response) = ((one, two, three), (a as u16, four));
+                let reason = storable::storable(request, response, &self.options, b as i64);
+                return (reason as u32) << 1 | u32::from(reason == Reason::Storable);
+            }
+            VARIANT_KEY => vary::variant_key(one, two),
+            TO_STORE => Some(update::headers_to_store(one, &self.options)),
+            INVALIDATES => invalidation::invalidates(one, a as u16, two).map(|[place, own]| {
+                let mut lines = String::from(place.unwrap_or_default());
+                lines.push('\n');
+                lines.push_str(own.unwrap_or_default());
+                lines
+            }),
+            _ => None,
+        };
+        let is_there = text.is_some();
+        self.output = text.unwrap_or_default();
+        u32::from(is_there)
+    }
+
+    fn ask_stored(&mut self, what: u32, texts: Texts<'_>, numbers: Numbers) -> u32 {
+        let [one, two, three, _] = texts;
+        let [place, b, requested_at, received_at] = numbers;
+        let place = place as usize;
+        if what == KEEP {
+            let times =
+                Times { requested_at_ms: requested_at as i64, received_at_ms: received_at as i64 };
+            let stored = StoredResponse {
+                method: one,
+                request: two,
+                status: b as u16,
+                headers: three,
+                times,
+            };
+            let kept = ParsedResponse::new(stored, &self.options);
+            // The index is in use, or the next one.
+            match self.kept.get_mut(place) {
+                Some(former) => *former = kept,
+                None => self.kept.push(kept),
+            }
+            return 0;
+        }
+        let Some(kept) = self.kept.get(place) else { return 0 };
+        let stored = kept.stored();
+        let (headers, received_at_ms) = (stored.headers, stored.times.received_at_ms);
+        match what {
+            PLAN => {
+                let plan = kept.plan((one, two), &self.options, b as i64);
+                self.board.first = plan.age_ms as f64;
+                self.board.second = plan.lifetime_ms as f64;
+                self.output = plan.conditional;
+                plan.verdict as u32
+                    | u32::from(plan.may_serve_on_error) << 3
+                    | u32::from(plan.may_serve_disconnected) << 4
+                    | (plan.reason as u32) << 5
+            }
+            AGE => {
+                self.board.first = serve::age_ms(headers, stored.times, b as i64) as f64;
+                0
+            }
+            FRESHEN => {
+                self.output = update::freshen(headers, one, &self.options);
+                0
+            }
+            SELECTS => u32::from(validation::selects(headers, one)),
+            HEAD => head::head(headers, b as u16, one) as u32,
+            VALIDATES => {
+                let stored = (stored.status, headers);
+                let validation = conditional::validates((one, two), stored, received_at_ms);
+                u32::from(validation == conditional::Validation::NotModified)
+            }
+            RANGE => {
+                let range = range::range((one, two), (stored.status, headers), b as u64);
+                Self::write_range(&mut self.board, &mut self.output, range)
+            }
+            _ => 0,
+        }
+    }
+
+    fn write_range(board: &mut Board, output: &mut String, range: Range) -> u32 {
+        match range {
+            Range::Whole => 0,
+            Range::Part { start, end, content_range } => {
+                (board.first, board.second) = (start as f64, end as f64);
+                *output = content_range;
+                1
+            }
+            Range::Unsatisfiable { content_range } => {
+                *output = content_range;
+                2
+            }
+        }
+    }
+}
+
+/// Returns the texts with these ends. Invalid UTF-8, which JavaScript never writes, is read as an
+/// empty text.
+fn split(input: &[u8], ends: [u32; 4]) -> Texts<'_> {
+    let mut start = 0;
+    ends.map(|end| {
+        let end = end as usize;
+        let bytes = input.get(start..end).unwrap_or_default();
+        start = end;
+        core::str::from_utf8(bytes).unwrap_or_default()
+    })
+}

@@ -1,0 +1,276 @@
+//! The exports of the local caches: the slots of one cache, for `src/ts/slots/slot-table.ts`.
+//!
+//! TypeScript has the keys and values. On a hit it reads the deadline and writes the mark of a
+//! record through a view of this memory, without a call. Every other operation is one call.
+//! Afterwards TypeScript reads the *board*: where the records are, which slots were freed, and the
+//! next victims. An insert into a full cache reuses the slot of the next victim, mostly without a
+//! call.
+
+use alloc::boxed::Box;
+
+use wasm_bindgen::prelude::wasm_bindgen;
+
+use crate::index::NO_SLOT;
+use crate::policy::{Candidates, PolicyKind, Settled, SmallPolicy};
+use crate::store::{Capacity, Slots};
+
+use super::Millis;
+
+/// The maximum number of hits in the log, with a slot and a stamp each.
+const HIT_LOG: usize = 64;
+
+/// Up to this entry limit, memory for all entries is reserved at once, as in
+/// `src/ts/slots/hash-index.ts`.
+const RESERVED_MAX: u32 = 1 << 20;
+
+/// The policies in the order of the numbers for [`LocalCore::new`].
+const KINDS: [PolicyKind; 7] = [
+    PolicyKind::Lru,
+    PolicyKind::Fifo,
+    PolicyKind::Sieve,
+    PolicyKind::Lfu,
+    PolicyKind::S3Fifo,
+    PolicyKind::WTinyLfu,
+    PolicyKind::Adaptive,
+];
+/// The first policy that needs to be told of every hit. Those before it read the marks.
+const FIRST_LOGGED: u32 = 3;
+
+/// Removes the entry in the slot.
+const REMOVE: u32 = 0;
+/// Removes the entry in the slot, which was found expired.
+const EXPIRE: u32 = 1;
+/// Changes the deadline of the entry in the slot to `moment`.
+const REARM: u32 = 2;
+/// Frees some expired entries; returns 1 if there may be more.
+const SWEEP: u32 = 3;
+/// Removes all entries and frees their memory.
+const CLEAR: u32 = 4;
+/// Renumbers the marks; returns the next stamp.
+const RENUMBER: u32 = 5;
+/// Sets whether inserts also free expired entries: yes unless the slot is 0.
+const SET_SWEEPING: u32 = 6;
+/// Returns the number of entries that have not expired at `moment`.
+const ALIVE: u32 = 7;
+/// Returns the memory of this cache in bytes.
+const BYTES: u32 = 8;
+/// Evicts the next victim of the policy. The slot is the stamp of the operation.
+const EVICT: u32 = 9;
+/// Sets the maximum number of entries to the slot; not below the number of entries.
+const RESIZE: u32 = 10;
+/// Only processes the hit log, as every call does.
+#[expect(dead_code, reason = "every other number does the same")]
+const DRAIN: u32 = 11;
+
+/// The state that TypeScript reads through views. It is updated at the end of every call.
+#[derive(Debug, Default)]
+#[repr(C)]
+struct Board {
+    /// The address of the first record: 16 bytes each, the deadline (f64, ms) and the mark (u32).
+    records: u32,
+    /// The address of the removals: slot, reason and hash, a u32 each.
+    removals: u32,
+    /// The number of removals by the last call. The next call clears the list.
+    removed: u32,
+    /// The number of hits in the log; written by TypeScript.
+    logged: u32,
+    /// The number of entries.
+    held: u32,
+    /// The address of the candidates: slots, the next victim last, a u32 each.
+    candidates: u32,
+    /// The number of candidates left; lowered by TypeScript.
+    left: u32,
+    /// A slot with a higher mark is no candidate any more.
+    cut: u32,
+    /// The number of candidates that TypeScript has evicted; written by TypeScript.
+    evicted: u32,
+    /// No entry expires before this moment (f64, ms).
+    next_deadline: f64,
+    /// Deadlines from this moment on (f64, ms) may be written without a call.
+    deadline_floor: f64,
+    /// The weight of all entries (f64).
+    weight: f64,
+    /// The number of entries evicted by calls (f64).
+    evictions: f64,
+    /// The number of expired entries (f64).
+    expirations: f64,
+    /// The address of the hit log: slot and stamp, a u32 each.
+    log: u32,
+    /// Hits of entries with this period need not be logged; see [`Settled`].
+    period: u32,
+    /// The stamp from which the period is no longer valid.
+    period_end: u32,
+}
+
+/// The slots of one cache.
+#[wasm_bindgen]
+#[derive(Debug)]
+pub struct LocalCore {
+    slots: Slots<Millis, SmallPolicy>,
+    board: Box<Board>,
+    log: Box<[u32]>,
+    /// Weights are doubles in JavaScript, and multiples of `1 / scale` here.
+    scale: f64,
+}
+
+#[wasm_bindgen]
+impl LocalCore {
+    /// Returns the slots of a cache with this policy, at most `max_entries` entries (`u32::MAX` for
+    /// no limit) and the weight `max_weight` (infinity for no limit).
+    #[wasm_bindgen(constructor)]
+    pub fn new(policy: u32, max_entries: u32, max_weight: f64) -> Self {
+        let kind = KINDS[(policy as usize).min(KINDS.len() - 1)];
+        let log = if policy >= FIRST_LOGGED { 2 * HIT_LOG } else { 0 };
+        let scale = scale_for(max_weight);
+        let capacity = Capacity {
+            entries: max_entries.min(Capacity::UNLIMITED.entries),
+            weight: if max_weight.is_finite() { (max_weight * scale) as u64 } else { u64::MAX },
+        };
+        let mut slots = Slots::new(kind, capacity);
+        // Growing by doubling would leave as much unused memory behind.
+        if max_entries <= RESERVED_MAX {
+            slots.reserve(max_entries);
+        }
+        let mut core = Self {
+            slots,
+            board: Box::default(),
+            log: alloc::vec![0; log].into_boxed_slice(),
+            scale,
+        };
+        core.post();
+        core
+    }
+
+    /// Returns the address of the board.
+    pub fn board(&self) -> u32 {
+        address(core::ptr::from_ref(&*self.board))
+    }
+
+    /// Returns a slot for an entry of `weight` that expires at `deadline`. The board lists the
+    /// entries that were removed for it. Returns [`NO_SLOT`], and changes nothing, if the entry is
+    /// heavier than the limit, or if the policy refuses it because of its weight. Policies from 4
+    /// on need the hash of the key.
+    pub fn insert(&mut self, hash: u32, stamp: u32, now: f64, deadline: f64, weight: f64) -> u32 {
+        self.begin();
+        let weight = self.scaled(weight);
+        let (now, deadline) = (Millis(now), Millis(deadline));
+        let slot = self.slots.insert_hashed(hash, stamp, now, deadline, weight);
+        if self.log.is_empty() && !self.slots.removals().is_empty() {
+            self.slots.name_candidates();
+        }
+        self.post();
+        slot.unwrap_or(NO_SLOT)
+    }
+
+    /// Changes the deadline and weight of the entry in `slot`. Returns false if the entry became
+    /// too heavy and was removed.
+    pub fn replace(&mut self, slot: u32, stamp: u32, now: f64, deadline: f64, weight: f64) -> bool {
+        self.begin();
+        let weight = self.scaled(weight);
+        let kept = self.slots.replace(slot, stamp, Millis(now), Millis(deadline), weight);
+        self.post();
+        kept
+    }
+
+    /// Runs `action`, one of the constants above. They share an export because each export takes as
+    /// much code as the operation itself.
+    pub fn act(&mut self, action: u32, slot: u32, moment: f64) -> f64 {
+        self.begin();
+        let moment = Millis(moment);
+        let mut answer = 0;
+        match action {
+            RESIZE => self.slots.resize(slot),
+            REMOVE => self.slots.remove(slot),
+            EXPIRE => self.slots.expire(slot),
+            REARM => self.slots.set_deadline(slot, moment),
+            SWEEP => answer = u32::from(self.slots.sweep(moment)),
+            CLEAR => self.slots.clear(),
+            RENUMBER => answer = self.slots.renumber(),
+            SET_SWEEPING => self.slots.set_sweeping(slot != 0),
+            ALIVE => answer = self.slots.alive(moment),
+            BYTES => answer = self.bytes(),
+            EVICT => self.slots.give_up(slot, moment),
+            _ => {}
+        }
+        self.post();
+        f64::from(answer)
+    }
+}
+
+impl LocalCore {
+    /// Starts a call: clears the results of the last one, and processes the hits and evictions that
+    /// JavaScript has recorded since.
+    #[inline(never)] // For size: several callers.
+    fn begin(&mut self) {
+        self.slots.forget_removals();
+        if self.log.is_empty() {
+            let evicted = core::mem::take(&mut self.board.evicted);
+            self.slots.note_evicted(evicted, self.board.left);
+            return;
+        }
+        let logged = core::mem::take(&mut self.board.logged) as usize;
+        for hit in self.log[..2 * logged].chunks_exact(2) {
+            self.slots.touch(hit[0], hit[1]);
+        }
+    }
+
+    /// Updates the board.
+    #[inline(never)]
+    fn post(&mut self) {
+        let removals = self.slots.removals();
+        let stats = self.slots.stats();
+        // Policies with a hit log have no candidates, and the others do not need `settled`.
+        let (mut candidates, mut settled) = (Candidates::default(), Settled::NONE);
+        if self.log.is_empty() {
+            candidates = self.slots.candidates();
+        } else {
+            settled = self.slots.settled();
+        }
+        *self.board = Board {
+            records: address(self.slots.slab().as_ptr()),
+            removals: address(removals.as_ptr()),
+            removed: removals.len() as u32,
+            logged: 0,
+            held: self.slots.held(),
+            candidates: address(candidates.slots.as_ptr()),
+            left: candidates.slots.len() as u32,
+            cut: candidates.cut,
+            evicted: 0,
+            next_deadline: self.slots.next_deadline().0,
+            deadline_floor: self.slots.deadline_floor().0,
+            weight: self.slots.weight() as f64 / self.scale,
+            evictions: stats.evictions as f64,
+            expirations: stats.expirations as f64,
+            log: address(self.log.as_ptr()),
+            period: settled.period,
+            period_end: settled.until,
+        };
+    }
+
+    /// Returns the memory of this cache in bytes.
+    fn bytes(&self) -> u32 {
+        let own = size_of::<Self>() + size_of::<Board>() + size_of_val(&*self.log);
+        (own + self.slots.bytes()) as u32
+    }
+
+    fn scaled(&self, weight: f64) -> u64 {
+        (weight * self.scale) as u64
+    }
+}
+
+/// Returns an address in WebAssembly memory.
+fn address<T>(pointer: *const T) -> u32 {
+    pointer as usize as u32
+}
+
+/// Returns the power of two that scales `max_weight` to 53 bits. Sums of scaled weights are exact,
+/// whole numbers stay whole, and fractions lose less than `max_weight` / 2⁵².
+fn scale_for(max_weight: f64) -> f64 {
+    const EXPONENT: u64 = 0x7ff << 52;
+    const FULL: f64 = 4_503_599_627_370_496.0;
+    if !max_weight.is_finite() {
+        return f64::from(1_u32 << 10);
+    }
+    let power_below = f64::from_bits(max_weight.to_bits() & EXPONENT);
+    (FULL / power_below).min(f64::MAX)
+}

@@ -1,0 +1,69 @@
+//! The exports to JavaScript: the only room that uses `wasm-bindgen`.
+//!
+//! Eight WebAssembly modules are built from it, each with one feature and `bare`, without std:
+//!
+//! | feature | exports |
+//! |---|---|
+//! | `js-core` | `LocalCore`: the slots of the local caches |
+//! | `js-bytes` | `ByteCore`: keys and values of caches with `storage: bytes()` |
+//! | `js-http` | `HttpRules`: the rules of the response cache |
+//! | `js-slots` | `ByteSlots`: its eviction policies, which only servers load |
+//! | `js-client` | `ClientCore`: a cluster's client |
+//! | `js-node` | `NodeCore`: a cluster's node |
+//! | `js-unpack` | unpacks the last two, which their entry contains compressed |
+//! | `js-digits` | decodes the text in which entries contain the other modules |
+//!
+//! No module calls JavaScript. A call changes the state and returns. Further results are in memory
+//! that TypeScript reads through views. Callbacks run after the call, so they may use the cache.
+//! The numbers that both sides use are defined in Rust, and `cargo xtask numbers` writes them for
+//! TypeScript.
+
+#[cfg(all(feature = "bare", target_arch = "wasm32"))]
+mod bare;
+#[cfg(feature = "js-slots")]
+mod bytes;
+#[cfg(feature = "js-client")]
+mod client_config;
+#[cfg(feature = "js-client")]
+mod cluster;
+#[cfg(feature = "js-digits")]
+mod digits;
+#[cfg(feature = "js-http")]
+mod http;
+#[cfg(feature = "js-core")]
+mod local;
+#[cfg(any(feature = "js-core", feature = "js-slots"))]
+mod millis;
+#[cfg(feature = "js-node")]
+mod node;
+#[cfg(feature = "js-client")]
+mod node_link;
+#[cfg(feature = "js-node")]
+mod object;
+#[cfg(feature = "js-bytes")]
+mod pairs;
+#[cfg(feature = "js-client")]
+mod replies;
+#[cfg(feature = "js-client")]
+mod turn_writer;
+#[cfg(feature = "js-unpack")]
+mod unpack;
+
+#[cfg(feature = "js-slots")]
+pub use bytes::ByteSlots;
+#[cfg(feature = "js-client")]
+pub use cluster::ClientCore;
+#[cfg(feature = "js-digits")]
+pub use digits::read;
+#[cfg(feature = "js-http")]
+pub use http::HttpRules;
+#[cfg(feature = "js-core")]
+pub use local::LocalCore;
+#[cfg(any(feature = "js-core", feature = "js-slots"))]
+pub use millis::Millis;
+#[cfg(feature = "js-node")]
+pub use node::NodeCore;
+#[cfg(feature = "js-bytes")]
+pub use pairs::ByteCore;
+#[cfg(feature = "js-unpack")]
+pub use unpack::{room, unpack};

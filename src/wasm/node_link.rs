@@ -1,0 +1,266 @@
+//! The connection to one node: the messages to send, and those that wait for a reply.
+//!
+//! All messages of one turn of the event loop go into one frame, and replies arrive in the order of
+//! the messages. If each frame is an HTTP request with its own answer, the node may open a session
+//! for each. So every frame then starts with a greeting of some 40 bytes.
+
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+use core::mem;
+
+use crate::cluster::Input;
+use crate::wire::{self, Batch, Decoder, KnownNodes, Reply, Request, WireError};
+
+use super::replies::{
+    LinkReport, NO_REQUEST, NODES, PendingGreeting, ReplyReader, SentMessage, read_replies,
+};
+
+// How replies are matched with frames.
+
+/// Replies arrive in the order of all messages of the connection, with pushes between them.
+pub(super) const ORDERED: u32 = 0;
+/// Each frame has its own answer.
+const ALONE: u32 = 1;
+/// Each frame has its own answer; pushes arrive separately.
+pub(super) const ALONE_WITH_PUSHES: u32 = 2;
+
+// The results of a frame with its own answer.
+
+/// There are replies.
+const ANSWERED: u32 = 0;
+/// The client has no valid token.
+const NO_AUTH: u32 = 1;
+/// The token does not allow this.
+const NO_PERM: u32 = 2;
+/// The node is overloaded.
+const BUSY: u32 = 3;
+/// There was no answer in time.
+const FAILED: u32 = 4;
+/// The node cannot be reached.
+const LOST: u32 = 5;
+
+/// A full frame with its messages.
+#[derive(Debug)]
+struct OutgoingFrame {
+    bytes: Vec<u8>,
+    sent: Vec<SentMessage>,
+}
+
+/// The state of the connection to one node, which may be closed.
+#[derive(Debug)]
+pub(super) struct NodeLink {
+    is_up: bool,
+    kind: u32,
+    batch: Batch,
+    gathered: Vec<SentMessage>,
+    full: VecDeque<OutgoingFrame>,
+    full_bytes: usize,
+    /// The greeting at the start of each frame, if frames have their own answers.
+    greeting: Option<Request>,
+    awaited: VecDeque<SentMessage>,
+    /// Frames without an answer, by their numbers, if frames have their own answers.
+    unanswered: Vec<(u32, Vec<SentMessage>)>,
+    taken: u32,
+    greeted: PendingGreeting,
+    decoder: Decoder,
+}
+
+impl NodeLink {
+    /// Returns a closed connection.
+    pub(super) fn new() -> Self {
+        Self {
+            is_up: false,
+            kind: ORDERED,
+            batch: Batch::new(),
+            gathered: Vec::new(),
+            full: VecDeque::new(),
+            full_bytes: 0,
+            greeting: None,
+            awaited: VecDeque::new(),
+            unanswered: Vec::new(),
+            taken: 0,
+            greeted: None,
+            decoder: Decoder::of_replies(),
+        }
+    }
+
+    /// Records that the connection is open. `greeting` is the start of every frame, if frames have
+    /// their own answers.
+    pub(super) fn connect(&mut self, kind: u32, greeting: Option<Request>) {
+        *self = Self { is_up: true, kind, greeting, ..Self::new() };
+    }
+
+    /// Whether the node sends pushes about changes.
+    pub(super) fn is_pushed_to(&self) -> bool {
+        self.kind != ALONE
+    }
+
+    /// Adds a message to the frame of this turn. Greetings are followed by the list of nodes.
+    ///
+    /// # Errors
+    /// There is no connection, or the message is too long; then nothing was added.
+    pub(super) fn add(
+        &mut self,
+        sent: SentMessage,
+        message: &Request,
+        known: &KnownNodes<'_>,
+    ) -> Result<(), WireError> {
+        if !self.is_up {
+            return Err(WireError::Request);
+        }
+        let greeting = self.greeting.take();
+        // With this kind of connection, pushes may be impossible even if the coordinator asks for
+        // them.
+        let message = greeting.as_ref().filter(|_| sent.is_hello).unwrap_or(message);
+        let keep_ms = if greeting.is_some() { known.keep_ms } else { 0 };
+        let known = KnownNodes { keep_ms, ..*known };
+        let added = self.write(sent, message, greeting.as_ref(), &known);
+        self.greeting = greeting;
+        added
+    }
+
+    fn write(
+        &mut self,
+        sent: SentMessage,
+        message: &Request,
+        greeting: Option<&Request>,
+        known: &KnownNodes<'_>,
+    ) -> Result<(), WireError> {
+        self.greet(sent, greeting, known)?;
+        let split = if sent.is_hello {
+            self.batch.greeting(message, known)?
+        } else {
+            self.batch.request(message)?
+        };
+        if let Some(bytes) = split {
+            self.full_bytes += bytes.len();
+            self.full.push_back(OutgoingFrame { bytes, sent: mem::take(&mut self.gathered) });
+            if greeting.is_some() && !sent.is_hello {
+                // The message starts the next frame. It is written again after the greeting.
+                self.batch.take();
+                self.greet(sent, greeting, known)?;
+                let split = self.batch.request(message)?;
+                debug_assert!(split.is_none(), "a frame has room for one message and a greeting");
+            }
+        }
+        self.gathered.push(sent);
+        if sent.is_hello {
+            self.gathered.push(SentMessage { id: NODES, is_hello: false, ends: 0 });
+        }
+        Ok(())
+    }
+
+    /// Starts a frame that has its own answer with a greeting.
+    fn greet(
+        &mut self,
+        first: SentMessage,
+        greeting: Option<&Request>,
+        known: &KnownNodes<'_>,
+    ) -> Result<(), WireError> {
+        if let Some(greeting) = greeting.filter(|_| self.batch.is_empty() && !first.is_hello) {
+            let split = self.batch.greeting(greeting, known)?;
+            debug_assert!(split.is_none(), "it was empty");
+            self.gathered.extend([NO_REQUEST, NODES].map(|id| SentMessage {
+                id,
+                is_hello: false,
+                ends: 0,
+            }));
+        }
+        Ok(())
+    }
+
+    /// Returns the number of bytes to send.
+    pub(super) fn pending_bytes(&self) -> usize {
+        self.full_bytes + self.batch.len()
+    }
+
+    /// Returns the next frame to send and records its messages; `None` if there is none. A long
+    /// frame waits while a megabyte is unanswered.
+    pub(super) fn take_frame(&mut self) -> Option<Vec<u8>> {
+        let length = self.full.front().map_or(self.batch.len(), |frame| frame.bytes.len());
+        let unanswered: usize = self.awaited.iter().map(|sent| sent.ends).sum();
+        if length > SHORT_BYTES && unanswered > 0 && unanswered + length > UNANSWERED_BYTES_MAX {
+            return None;
+        }
+        let OutgoingFrame { bytes, mut sent } = match self.full.pop_front() {
+            Some(frame) => {
+                self.full_bytes -= frame.bytes.len();
+                frame
+            }
+            None => {
+                OutgoingFrame { bytes: self.batch.take()?, sent: mem::take(&mut self.gathered) }
+            }
+        };
+        if let Some(last) = sent.last_mut() {
+            last.ends = bytes.len();
+        }
+        if self.greeting.is_none() {
+            self.awaited.extend(sent);
+        } else {
+            self.unanswered.push((self.taken, sent));
+            self.taken += 1;
+        }
+        Some(bytes)
+    }
+
+    /// Processes the bytes of a connection with ordered replies.
+    pub(super) fn receive(&mut self, reader: &mut ReplyReader<'_>, bytes: &[u8]) -> LinkReport {
+        read_replies(reader, &mut self.decoder, (&mut self.awaited, &mut self.greeted), bytes)
+    }
+
+    /// Processes the result of a frame with its own answer. Messages without a reply have failed.
+    pub(super) fn take_answer(
+        &mut self,
+        reader: &mut ReplyReader<'_>,
+        frame: u32,
+        status: u32,
+        bytes: &[u8],
+    ) -> LinkReport {
+        let Some(at) = self.unanswered.iter().position(|(number, _)| *number == frame) else {
+            return LinkReport::default();
+        };
+        let mut sent = VecDeque::from(self.unanswered.swap_remove(at).1);
+        let (mut report, mut greeted) = (LinkReport::default(), None);
+        match status {
+            ANSWERED => {
+                report = read_replies(
+                    reader,
+                    &mut Decoder::of_replies(),
+                    (&mut sent, &mut greeted),
+                    bytes,
+                );
+                sent.extend(greeted.map(|(hello, _)| hello));
+            }
+            NO_AUTH | NO_PERM | BUSY => {
+                for sent in sent.drain(..) {
+                    reader.take(sent, refusal(status), &mut greeted, &mut report);
+                }
+                report.is_refused |= status != BUSY;
+            }
+            FAILED.. => {}
+        }
+        // An incomplete answer says nothing about the next frame, but a node that does not answer
+        // the greeting is not reachable.
+        report.is_broken = status == LOST || sent.iter().any(|sent| sent.is_hello);
+        for sent in sent.into_iter().filter(|sent| sent.id > NODES) {
+            reader.coordinator.handle(reader.now, Input::Failed { node: reader.node, id: sent.id });
+        }
+        report
+    }
+}
+
+/// Returns the reply that stands for an answer to each message of a refused frame.
+fn refusal(status: u32) -> Reply {
+    match status {
+        NO_AUTH => Reply::Refused { reason: wire::NO_AUTH.to_vec() },
+        NO_PERM => Reply::Refused { reason: wire::NO_PERM.to_vec() },
+        _ => Reply::Busy,
+    }
+}
+
+/// The maximum number of unanswered bytes, except for a single longer message. The coordinator has
+/// the same limit for values.
+const UNANSWERED_BYTES_MAX: usize = 1 << 20;
+
+/// Frames up to this length are sent regardless of that limit.
+const SHORT_BYTES: usize = 1 << 14;

@@ -1,0 +1,77 @@
+/** Fake timers that come after a cache, go before it, or leave the clock alone. */
+import assert from 'node:assert/strict';
+import test from 'node:test';
+
+import sinon from 'sinon';
+
+import { load } from '../lib/package.mjs';
+
+const { TTLCache } = await load();
+const { LRUCache } = await load('tidecache/lru');
+
+const TIMERS = ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval'];
+/** All of time but what the test runner goes on by. */
+const TIME = [...TIMERS, 'Date', 'performance'];
+
+/** Does something while these are fakes. */
+async function faked(toFake, work) {
+  const clock = sinon.useFakeTimers({ toFake });
+  try {
+    return await work(clock);
+  } finally {
+    clock.restore();
+  }
+}
+
+test('an LRUCache made before fake timers goes by them', async () => {
+  const cache = new LRUCache({ max: 10, ttl: 60_000 });
+  cache.set('before', 1).get('before');
+  await faked(TIME, (clock) => {
+    cache.set('a', 1);
+    clock.tick(60_000);
+    assert.equal(cache.get('a'), 1);
+    clock.tick(1);
+    assert.deepEqual([cache.get('a'), cache.get('before')], [undefined, undefined]);
+  });
+});
+
+test('an LRUCache read under fake timers expires after them', async () => {
+  const cache = new LRUCache({ max: 10, ttl: 20 });
+  await faked(TIME, (clock) => {
+    cache.set('a', 1);
+    clock.tick(1_000);
+    cache.set('b', 1);
+    assert.deepEqual([cache.get('a'), cache.get('b')], [undefined, 1]);
+  });
+  assert.equal(cache.get('b'), 1);
+  await new Promise((resolve) => setTimeout(resolve, 40));
+  assert.equal(cache.get('b'), undefined);
+});
+
+test('running all fake timers ends, whether they tell the time or not', async () => {
+  for (const toFake of [TIME, TIMERS]) {
+    await faked(toFake, async (clock) => {
+      const cache = new TTLCache({ defaultTtl: '5m' });
+      await cache.set('a', 1);
+      new LRUCache({ ttl: 1_000, ttlAutopurge: true }).set('a', 1);
+      clock.runAll();
+      assert.equal(clock.countTimers(), 0);
+      // The next write sets a timer again.
+      await cache.set('b', 1);
+      assert.equal(clock.countTimers(), 1);
+      await cache.close();
+    });
+  }
+});
+
+test('a timer is cleared by those who have set it, of which sinon warns otherwise', async () => {
+  const warn = sinon.stub(console, 'warn');
+  const cache = new TTLCache();
+  await cache.set('a', 1);
+  await faked(TIME, async () => {
+    await cache.set('b', 1, 5);
+    await cache.close();
+  });
+  warn.restore();
+  assert.equal(warn.callCount, 0);
+});

@@ -1,0 +1,116 @@
+/** Each option of the local caches makes a difference, at each method that takes it. */
+import { load } from '../lib/package.mjs';
+import { caches, ofBytes, policies } from '../options/caches.mjs';
+import { KINDS, lives, loads, pause, wraps } from '../options/lives.mjs';
+import { testNames, testStories } from '../options/table.mjs';
+
+const { TTLCache, TTLFIFOCache, TTLLFUCache, TTLLRUCache, cached, withCache } = await load();
+
+const CLASSES = {
+  TTLCache: { ...caches(TTLCache), ...policies(TTLCache) },
+  TTLFIFOCache: caches(TTLFIFOCache),
+  TTLLFUCache: caches(TTLLFUCache),
+  TTLLRUCache: caches(TTLLRUCache),
+};
+
+const METHODS = {
+  'TTLCache.getEntry': {
+    touch: async (option, make) => {
+      const { cache } = make();
+      await cache.getEntry('a', option(true));
+      return cache.getStats().misses;
+    },
+    allowStale: async (option, make) => {
+      const { cache, clock } = make({ staleIfError: '1h' });
+      await cache.set('a', '1', '1s');
+      clock.advance(1_000);
+      return (await cache.getEntry('a', option(true)))?.state;
+    },
+  },
+  'TTLCache.set': lives((cache, options) => cache.set('a', '1', options)),
+  'TTLCache.setMany': lives((cache, options) => cache.setMany({ a: '1' }, options)),
+  'TTLCache.touch': {
+    ttl: async (option, make) => {
+      const { cache, clock } = make();
+      await cache.set('a', '1');
+      await cache.touch('a', option('10s'));
+      clock.advance(10_000);
+      return cache.has('a');
+    },
+  },
+  'TTLCache.update': lives((cache, options) => cache.update('a', () => '1', options)),
+  'TTLCache.compareAndSet': lives(async (cache, options) => {
+    await cache.set('a', '0', { ifAbsent: true });
+    const { version } = await cache.getEntry('a');
+    await cache.compareAndSet('a', version, '1', options);
+  }),
+  'TTLCache.namespace': {
+    ...lives(
+      (cache, options) => cache.namespace('part', options).set('a', '1'),
+      (cache) => cache.namespace('part'),
+    ),
+    ifVersion: 'it warns: a version is that of one entry',
+  },
+  'TTLCache.getOrSet': loads((cache, loader, options) => cache.getOrSet('a', loader, options)),
+  'TTLCache.getOrSetEntry': loads(async (cache, loader, options) => {
+    const { value } = await cache.getOrSetEntry('a', loader, options);
+    return value;
+  }),
+  'TTLCache.transaction': {
+    retries: async (option, make) => {
+      const { cache } = make();
+      let runs = 0;
+      return cache.transaction(async (tx) => {
+        await tx.get('a');
+        if (runs++ === 0) await cache.set('a', '1');
+        await tx.set('b', '1');
+        return runs;
+      }, option(1));
+    },
+    timeout: (option, make) => make().cache.transaction(() => pause(20), option(1)),
+  },
+  withCache: wraps(withCache),
+  cached: wraps((cache, run, options) => {
+    const method = cached(cache, options)(run, { kind: 'method', name: 'run' });
+    return () => method.call({});
+  }),
+  'LoaderContext.setOptions': lives((cache, options) => {
+    const loader = ({ setOptions }) => {
+      setOptions(options);
+      return '1';
+    };
+    return cache.getOrSet('a', loader, { fresh: true });
+  }),
+  // That of a transaction; a cache has its own.
+  'Operations.set': lives((cache, options) => cache.transaction((tx) => tx.set('a', '1', options))),
+};
+
+/** Held numbers, of which there are none in a cache of bytes. */
+const counts = (name) => async (option, make) => {
+  const { cache } = make();
+  await cache.set('a', 5);
+  const { version } = await cache.getEntry('a');
+  await cache.set('a', 6);
+  return cache.increment('a', 1, option(name === 'ifAbsent' || version));
+};
+const NUMBERS = {
+  'TTLCache.increment': {
+    ...lives((cache, options) => cache.increment('a', 1, options)),
+    ifAbsent: counts('ifAbsent'),
+    ifVersion: counts('ifVersion'),
+  },
+};
+
+/** Of a class without hooks. */
+const SYNC = {
+  'SyncCache.set': lives(async (cache, options) => cache.sync.set('a', '1', options)),
+};
+
+testNames('index', { ...CLASSES, ...METHODS, ...NUMBERS, ...SYNC });
+testStories(CLASSES);
+testStories({ TTLCache: ofBytes(TTLCache) }, ' in a cache of bytes');
+for (const [kind, make] of Object.entries(KINDS)) {
+  const numbers = kind === 'a cache of bytes' ? {} : NUMBERS;
+  const sync = kind === 'a class with hooks' ? {} : SYNC;
+  testStories({ ...METHODS, ...numbers, ...sync }, ` in ${kind}`, make);
+}

@@ -1,0 +1,170 @@
+/**
+ * The entry for edge workers, here in Node: a cache whose nodes are asked by requests gives the
+ * calls of each turn of the event loop a coordinator of their own.
+ */
+import assert from 'node:assert/strict';
+import { register } from 'node:module';
+import test from 'node:test';
+import { setTimeout as pause } from 'node:timers/promises';
+import v8 from 'node:v8';
+import vm from 'node:vm';
+
+import { packageFile } from '../lib/package.mjs';
+import { deferred, turn } from '../lib/tools.mjs';
+
+/** Compiles what is imported as `.wasm`, as workerd and bundlers do. */
+const HOOK = `
+export async function load(url, context, next) {
+  if (!url.endsWith('.wasm')) return next(url, context);
+  const source = 'import { readFileSync } from "node:fs";' +
+    'export default new WebAssembly.Module(readFileSync(new URL(import.meta.url)));';
+  return { format: 'module', shortCircuit: true, source };
+}`;
+register(`data:text/javascript,${encodeURIComponent(HOOK)}`);
+const { CacheNode, DistributedCache } = await import(packageFile('cluster-workerd.js'));
+
+/** Returns a node by this id that is asked by requests, and fails while `isDown`. */
+function startNode(t, id) {
+  const node = new CacheNode({ id });
+  t.after(() => node[Symbol.asyncDispose]());
+  const headers = { 'content-type': 'application/vnd.tidecache.resp3' };
+  const self = { id, isDown: false, delayMs: 0 };
+  const request = async (body) => {
+    if (self.isDown) throw new Error('down');
+    if (self.delayMs > 0) await pause(self.delayMs);
+    const call = new Request('http://node/v1/frames', { method: 'POST', headers, body });
+    return new Uint8Array(await (await node.fetch(call)).arrayBuffer());
+  };
+  return Object.assign(self, { address: { request } });
+}
+
+/** Returns a cache on these nodes that is connected. */
+async function connect(t, nodes) {
+  const addresses = nodes.map(({ address, id }) => ({ address, id }));
+  const cache = new DistributedCache({ nodes: addresses, timeout: '5s' });
+  t.after(() => cache.close());
+  await cache.connect();
+  return cache;
+}
+
+const stateOf = (cache, at = 0) => cache.nodes[at].state;
+
+test('nodes that are up are not reported as down while requests run', async (t) => {
+  const node = startNode(t, 'a');
+  const cache = await connect(t, [node]);
+  node.delayMs = 5;
+  const calls = [];
+  for (let at = 0; at < 5; at++) {
+    calls.push(cache.get('k'));
+    assert.equal(stateOf(cache), 'up', 'in the turn of a call');
+    await turn();
+    assert.equal(stateOf(cache), 'up', 'while calls wait');
+  }
+  await Promise.all(calls);
+  assert.equal(stateOf(cache), 'up');
+});
+
+test('a call that asks no node says nothing about them', async (t) => {
+  const node = startNode(t, 'a');
+  const cache = await connect(t, [node]);
+  const loading = deferred();
+  const load = cache.getOrSet('k', () => loading.promise);
+  await pause(20);
+  assert.deepEqual(await cache.replicas('k'), ['a']);
+  await turn();
+  assert.equal(stateOf(cache), 'up');
+  loading.resolve(1);
+  assert.equal(await load, 1);
+});
+
+test('a node that is back is asked again, however short the requests are', async (t) => {
+  const nodes = ['a', 'b', 'c'].map((id) => startNode(t, id));
+  const cache = await connect(t, nodes);
+  nodes[1].isDown = true;
+  while (stateOf(cache, 1) === 'up') await cache.set('k', 1);
+  nodes[1].isDown = false;
+  const end = performance.now() + 5_000;
+  while (stateOf(cache, 1) !== 'up') {
+    await cache.set('k', 2);
+    assert.ok(performance.now() < end, 'the node is still reported as down');
+  }
+});
+
+test('loads whose requests were cancelled keep no buffers', async (t) => {
+  const cache = await connect(t, [startNode(t, 'a')]);
+  const before = process.memoryUsage().arrayBuffers;
+  for (let at = 0; at < 400; at++) {
+    // What a cancelled request awaits never settles.
+    cache.getOrSet(`k${at}`, () => new Promise(() => {})).catch(() => undefined);
+    await turn();
+  }
+  const kept = process.memoryUsage().arrayBuffers - before;
+  assert.ok(kept < 5_000_000, `${kept} bytes`);
+});
+
+test('a load whose request was cancelled is forgotten', async (t) => {
+  v8.setFlagsFromString('--expose-gc');
+  const gc = vm.runInNewContext('gc');
+  const cache = await connect(t, [startNode(t, 'a')]);
+  let signal;
+  const load = (context) => {
+    signal = new WeakRef(context.signal);
+    return new Promise(() => {});
+  };
+  cache.getOrSet('k', load).catch(() => undefined);
+  await pause(50);
+  const end = performance.now() + 5_000;
+  while (signal.deref() !== undefined) {
+    assert.ok(performance.now() < end, 'the load is still in memory');
+    await pause(20);
+    gc();
+  }
+});
+
+test('closing the cache ends loads', async (t) => {
+  const cache = await connect(t, [startNode(t, 'a')]);
+  let signal;
+  const load = cache.getOrSet('k', (context) => {
+    ({ signal } = context);
+    return new Promise((resolve) => setTimeout(resolve, 1_000));
+  });
+  await pause(50);
+  await Promise.all([assert.rejects(load, { code: 'ERR_CACHE_CLOSED' }), cache.close()]);
+  assert.ok(signal.aborted);
+});
+
+test('a crowd of requests leaves what it has counted', async (t) => {
+  const nodes = ['a', 'b', 'c'].map((id) => startNode(t, id));
+  const cache = await connect(t, nodes);
+  nodes[1].isDown = true;
+  nodes[0].delayMs = 500;
+  const calls = [];
+  for (let at = 0; at < 300; at++) {
+    calls.push(cache.set(`k${at}`, at));
+    await turn();
+  }
+  await Promise.all(calls);
+  const { hints } = cache.getStats();
+  assert.equal(hints, 300);
+});
+
+test('callers join a running loader if the nodes are not asked by requests', async (t) => {
+  const node = new CacheNode({ id: 'a' });
+  const { port1, port2 } = new MessageChannel();
+  node.attach(port2);
+  const cache = new DistributedCache({ nodes: [{ address: port1, id: 'a' }], timeout: '200ms' });
+  t.after(async () => {
+    await cache.close();
+    port1.close();
+    await node[Symbol.asyncDispose]();
+  });
+  let loads = 0;
+  const load = async () => {
+    loads++;
+    await pause(600);
+    return loads;
+  };
+  const first = cache.getOrSet('k', load);
+  await pause(50);
+  assert.deepEqual(await Promise.all([first, cache.getOrSet('k', load)]), [1, 1]);
+});

@@ -1,0 +1,191 @@
+/** Each option of the engines makes a difference in what their servers are sent. */
+import { load, loadFresh } from '../lib/package.mjs';
+import { pause } from '../options/lives.mjs';
+import { testNames, testStories } from '../options/table.mjs';
+
+const { DistributedCache } = await load('tidecache/cluster');
+const { natsEngine } = await load('tidecache/nats');
+const { redisNode } = await load('tidecache/redis-node');
+const { redisEngine } = await loadFresh('redis.js');
+
+/** Resolves with the first frame of this form that is sent by a cache that is used. */
+async function frameOf(form, sent, options) {
+  const cache = new DistributedCache({ timeout: '5s', ...options });
+  void cache.set('k', 'v').catch(() => undefined);
+  const find = () => sent.find((frame) => form.test(frame));
+  while (find() === undefined) await pause(5);
+  void cache.close();
+  return find();
+}
+
+/** Returns a client of node-redis whose server says its version alone; `sent` is what it is asked. */
+function redisClient(sent) {
+  const options = { socket: { host: 'a.example', port: 6379 } };
+  const client = { isOpen: true, isReady: true, options, on: () => client };
+  client.duplicate = client.withTypeMapping = () => client;
+  client.sendCommand = async (words) => {
+    sent.push(words.map((word) => Buffer.from(word).toString('latin1')).join(' '));
+    if (words[0] === 'INFO') return Buffer.from('redis_version:7.2.0\r\n');
+    throw new Error('ERR refused');
+  };
+  return client;
+}
+
+const ofNode = (value) => (option) => {
+  const sent = [];
+  const node = redisNode({ client: redisClient(sent), ...option(value) });
+  return frameOf(/^EVALSHA/, sent, { nodes: [node] });
+};
+const placed = (name, value) => (option) =>
+  redisNode({ client: redisClient([]), ...option(value) })[name];
+
+const REDIS_NODE = {
+  redisNode: {
+    id: placed('id', 'mine'),
+    weight: placed('weight', 5),
+    zone: placed('zone', 'east'),
+    prefix: ofNode('mine:'),
+    maxEntries: ofNode(10),
+    maxTtl: ofNode('1h'),
+    maxTimeout: ofNode('1s'),
+    maxDrift: ofNode('1s'),
+  },
+};
+
+/** Returns a class of WebSockets that open, say `hello`, and write down in `sent` what they get. */
+const socketsOf = (sent, hello = '', whose = 'mine') =>
+  class {
+    readyState = 0;
+    binaryType = '';
+    #listeners = new Map();
+
+    constructor(url, protocols) {
+      sent.push(`open ${url} ${protocols} ${whose}`);
+      this.protocol = [protocols].flat()[0] ?? '';
+      setTimeout(() => {
+        this.readyState = 1;
+        this.#tell('open', {});
+        if (hello !== '') this.#tell('message', { data: new TextEncoder().encode(hello).buffer });
+      });
+    }
+
+    #tell(type, event) {
+      this[`on${type}`]?.(event);
+      for (const listener of this.#listeners.get(type) ?? []) listener(event);
+    }
+
+    addEventListener(type, listener) {
+      this.#listeners.set(type, [...(this.#listeners.get(type) ?? []), listener]);
+    }
+
+    removeEventListener() {}
+
+    send(data) {
+      sent.push(typeof data === 'string' ? data : new TextDecoder().decode(data));
+    }
+
+    close() {
+      this.readyState = 3;
+      this.#tell('close', { code: 1000, wasClean: true });
+    }
+  };
+
+const byGateway = (value) => (option) => {
+  const sent = [];
+  const gateway = { url: 'ws://a.example', WebSocket: socketsOf(sent) };
+  return frameOf(/^open/, sent, { engine: redisEngine({ ...gateway, ...option(value) }) });
+};
+
+/** The story of who opens connections: the class that is given, or the platform's. */
+const bySocket = (make) => async (option) => {
+  const sent = [];
+  const { WebSocket } = globalThis;
+  globalThis.WebSocket = socketsOf(sent, '', "the platform's");
+  try {
+    return await frameOf(/^open/, sent, { engine: make(option(socketsOf(sent))) });
+  } finally {
+    globalThis.WebSocket = WebSocket;
+  }
+};
+
+const REDIS = {
+  redisEngine: {
+    prefix: async (option) => {
+      const sent = [];
+      const engine = redisEngine({ client: redisClient(sent), ...option('mine:') });
+      return (await frameOf(/^SET/, sent, { engine })).split(' ')[1];
+    },
+    token: byGateway('secret'),
+    WebSocket: bySocket((options) => redisEngine({ url: 'ws://a.example', ...options })),
+  },
+};
+
+const INFO = `INFO ${JSON.stringify({
+  server_id: 'a',
+  version: '2.12.3',
+  headers: true,
+  jetstream: true,
+  max_payload: 1_048_576,
+  proto: 1,
+})}\r\n`;
+
+/** Nobody answers there: a connection is soon given up. */
+const GIVES_UP = { timeout: 100, reconnect: false };
+const SERVERS = { servers: 'ws://a.example', bucket: 'b', client: GIVES_UP };
+
+const toServers = (value) => (option) => {
+  const sent = [];
+  const servers = { ...SERVERS, WebSocket: socketsOf(sent, INFO) };
+  return frameOf(/^CONNECT/, sent, { engine: natsEngine({ ...servers, ...option(value) }) });
+};
+
+/** A connection that answers that there is no bucket, and writes down what is asked. */
+const ofBucket = (value) => (option) => {
+  const sent = [];
+  const error = { code: 404, err_code: 10059, description: 'stream not found' };
+  const connection = {
+    info: {
+      version: '2.12.3',
+      headers: true,
+      jetstream: true,
+      max_payload: 2 ** 21,
+      server_name: 'a',
+    },
+    request: async (subject, payload) => {
+      sent.push(`${subject} ${payload}`);
+      return { json: () => ({ error }) };
+    },
+    publish: () => undefined,
+    subscribe: () => ({ unsubscribe: () => undefined }),
+    status: async function* status() {},
+    isClosed: () => false,
+    getServer: () => 'a',
+    close: async () => undefined,
+  };
+  const engine = natsEngine({ connection, bucket: 'b', ...option(value) });
+  return frameOf(/STREAM\.CREATE/, sent, { engine });
+};
+
+const NATS = {
+  natsEngine: {
+    WebSocket: bySocket((options) => natsEngine({ ...SERVERS, ...options })),
+    token: toServers('secret'),
+    user: toServers('ada'),
+    pass: (option) => toServers('secret')((value) => ({ user: 'ada', ...option(value) })),
+    authenticator: toServers(() => ({ auth_token: 'made' })),
+    client: toServers({ ...GIVES_UP, name: 'mine' }),
+    replicas: ofBucket(3),
+    storage: ofBucket('memory'),
+    maxBytes: ofBucket(1_000_000),
+  },
+  'NatsConnection.request': { headers: 'it is what the program gives' },
+};
+
+for (const [entry, table] of Object.entries({
+  redis: REDIS,
+  'redis-node': REDIS_NODE,
+  nats: NATS,
+})) {
+  testNames(entry, table);
+  testStories(table);
+}

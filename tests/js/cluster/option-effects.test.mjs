@@ -1,0 +1,302 @@
+/** Each option of nodes and of their clients makes a difference. */
+import * as ws from 'ws';
+
+import { reservePorts } from '../../lib/ports.mjs';
+import { Cluster } from '../lib/cluster.mjs';
+import { load } from '../lib/package.mjs';
+import { pause } from '../options/lives.mjs';
+import { testNames, testStories } from '../options/table.mjs';
+
+const { TTLCache } = await load();
+const { CacheNode, DistributedCache } = await load('tidecache/cluster');
+
+const IDS = ['a', 'b', 'c'];
+const enough = () => AbortSignal.abort(new Error('enough'));
+
+/** Tells a story with nodes of its own; `tell(cluster, option)` ends it. */
+const among = (tell, options) => async (option) => {
+  // Young nodes refuse what they may have forgotten, for as long as clocks may differ.
+  const cluster = new Cluster({ maxDrift: 1, ...options });
+  try {
+    return await tell(cluster, option);
+  } finally {
+    await cluster.close();
+  }
+};
+
+/** The story of a client's option: `use(client)` ends it. */
+const client = (value, use, { base = {}, ...options } = {}) =>
+  among((cluster, option) => use(cluster.client({ ...base, ...option(value) }), cluster), options);
+
+/** Returns a client of three nodes, one of which does not answer. */
+function withoutOne(cluster, options) {
+  const nodes = [cluster.address('a'), cluster.address('b'), cluster.silent('c').node];
+  return cluster.client({ nodes, timeout: '1s', ...options });
+}
+
+/** Returns an address of a node that passes everything on, late once there is a delay. */
+function slowAddress(cluster, id, delay) {
+  const { far, node } = cluster.silent(id);
+  const real = cluster.address(id).address;
+  const pass =
+    (to) =>
+    ({ data }) =>
+      setTimeout(() => to.postMessage(data), delay.ms);
+  far.onmessage = pass(real);
+  real.onmessage = pass(far);
+  return node;
+}
+
+const lifeOf = async (cache) => {
+  await cache.set('k', 'v');
+  const { createdAt, expiresAt } = await cache.getEntry('k');
+  return Math.round((expiresAt - createdAt) / 1_000);
+};
+
+const CLIENT = {
+  epoch: client(2, (cache) => cache.get('k')),
+  defaultTtl: client('10s', lifeOf),
+  replicationFactor: client(1, async (cache) => (await cache.replicas('k')).length),
+  readQuorum: among((cluster, option) => withoutOne(cluster, option(3)).get('k')),
+  writeQuorum: among((cluster, option) => withoutOne(cluster, option(3)).set('k', 'v')),
+  readRepair: among(async (cluster, option) => {
+    await cluster.warm();
+    const nodes = IDS.slice(0, 2).map((id) => cluster.address(id));
+    const away = { ...cluster.silent('c').node };
+    await cluster.client({ nodes: [...nodes, away] }).set('k', 'v');
+    const cache = cluster.client(option(false));
+    await cache.get('k', undefined, { consistency: 'all' });
+    return cache.getStats().repairs !== 0;
+  }),
+  hedge: among(async (cluster, option) => {
+    await cluster.warm();
+    const delay = { ms: 0 };
+    const nodes = IDS.map((id) => slowAddress(cluster, id, delay));
+    const cache = cluster.client({ nodes, timeout: '2s', ...option(false) });
+    for (let at = 0; at < 60; at++) await cache.get(`k${at}`);
+    // Whichever nodes are asked are slower than usual now.
+    delay.ms = 300;
+    await Promise.all(Array.from({ length: 20 }, (_, at) => cache.get(`k${at}`)));
+    return cache.getStats().hedges !== 0;
+  }),
+  timeout: among((cluster, option) => {
+    const nodes = [cluster.silent('a').node];
+    return Promise.race([cluster.client({ nodes, ...option(10) }).get('k'), pause(300)]);
+  }),
+  maxTtl: client('1m', (cache) => cache.set('k', 'v', '2m'), { base: { defaultTtl: '1s' } }),
+  near: client(new TTLCache({ maxSize: 10 }), async (cache, cluster) => {
+    await cluster.warm();
+    await cache.set('k', 'v');
+    // Copies are used once the nodes have confirmed that they tell of changes.
+    for (let at = 0; at < 40 && cache.getStats().nearHits === 0; at++) {
+      await cache.get('k', undefined, { consistency: 'one' });
+      await pause(at);
+    }
+    return cache.getStats().nearHits !== 0;
+  }),
+  codec: client({ encode: () => new Uint8Array([1]), decode: () => 'mine' }, async (cache) => {
+    await cache.set('k', 'v');
+    return cache.get('k');
+  }),
+};
+
+/** Resolves with what happens to a client that comes by the network to a node of `options`. */
+async function overNetwork(options, clientOptions) {
+  const node = new CacheNode(options);
+  const { url } = await node.listen();
+  const cache = new DistributedCache({ nodes: [url], timeout: '2s', ...clientOptions });
+  try {
+    return [await cache.set('k', 'v')];
+  } finally {
+    await cache.close();
+    await node[Symbol.asyncDispose]();
+  }
+}
+
+const NETWORK = {
+  token: (option) => overNetwork({ tokens: ['secret'] }, option('secret')),
+  WebSocket: async (option) => {
+    let opened = 0;
+    class Counted extends ws.WebSocket {
+      constructor(...words) {
+        super(...words);
+        opened++;
+      }
+    }
+    await overNetwork({}, option(Counted));
+    return opened;
+  },
+};
+
+/** What one call takes: `use(cache, options)` makes it. */
+const calls = (use) => ({
+  timeout: among((cluster, option) => {
+    const nodes = [cluster.silent('a').node];
+    const cache = cluster.client({ nodes, timeout: '2s' });
+    return Promise.race([use(cache, option(10)), pause(300)]);
+  }),
+  signal: among((cluster, option) => use(cluster.client(), option(enough()))),
+});
+const reads = (use) => ({
+  ...calls(use),
+  consistency: among((cluster, option) => use(withoutOne(cluster), option('all'))),
+});
+const writes = (use) => ({
+  ...calls(use),
+  ttl: among(async (cluster, option) => {
+    // Nodes that have just started store nothing that was loaded.
+    await cluster.warm();
+    const cache = cluster.client();
+    await use(cache, option('10s'));
+    const { createdAt, expiresAt } = await cache.getEntry('k');
+    return Math.round((expiresAt - createdAt) / 1_000);
+  }),
+  // Nodes cannot compare, and say so.
+  ifAbsent: among((cluster, option) => use(cluster.client(), option(true))),
+  ifVersion: among((cluster, option) => use(cluster.client(), option('1'))),
+});
+
+const ask = (cache, options) => cache.getOrSet('k', () => 'v', options);
+
+const METHODS = {
+  'DistributedCache.get': reads((cache, options) => cache.get('k', 'none', options)),
+  'DistributedCache.getEntry': reads((cache, options) => cache.getEntry('k', options)),
+  'DistributedCache.has': reads((cache, options) => cache.has('k', options)),
+  'DistributedCache.getMany': reads((cache, options) => cache.getMany(['k'], options)),
+  'DistributedCache.set': writes((cache, options) => cache.set('k', 'v', options)),
+  'DistributedCache.setMany': writes((cache, options) => cache.setMany({ k: 'v' }, options)),
+  'DistributedCache.delete': calls((cache, options) => cache.delete('k', options)),
+  'DistributedCache.deleteMany': calls((cache, options) => cache.deleteMany(['k'], options)),
+  'DistributedCache.clear': calls((cache, options) => cache.clear(options)),
+  'DistributedCache.touch': calls((cache, options) => cache.touch('k', '1m', options)),
+  'DistributedCache.connect': {
+    signal: among((cluster, option) => cluster.client().connect(option(enough()))),
+  },
+  'DistributedCache.getOrSet': {
+    ttl: writes(ask).ttl,
+    signal: calls(ask).signal,
+    timeout: among((cluster, option) => {
+      const slow = () => pause(200);
+      return cluster.client().getOrSet('k', slow, option(10));
+    }),
+    shouldCache: among(async (cluster, option) => {
+      await cluster.warm();
+      const cache = cluster.client();
+      const options = option(() => false);
+      await ask(cache, options);
+      return cache.has('k');
+    }),
+    whenUnavailable: among((cluster, option) => {
+      const nodes = [cluster.silent('a').node];
+      return ask(cluster.client({ nodes, timeout: '100ms' }), option('load'));
+    }),
+  },
+  'LoaderContext.setOptions': {
+    ttl: writes((cache, options) =>
+      cache.getOrSet('k', ({ setOptions }) => {
+        setOptions(options);
+        return 'v';
+      }),
+    ).ttl,
+  },
+  'Operations.set': Object.fromEntries(
+    ['ttl', 'sliding', 'tags', 'staleWhileRevalidate', 'staleIfError', 'ifAbsent', 'ifVersion'].map(
+      (name) => [name, 'it is what all caches have in common'],
+    ),
+  ),
+};
+
+/** The story of a node's option: `use(client, node)` ends it. */
+const node = (value, use) => async (option) => {
+  const cluster = new Cluster({ ids: [] });
+  try {
+    const one = cluster.start('a', option(value));
+    return await use(cluster.client({ timeout: '2s' }), one, cluster);
+  } finally {
+    await cluster.close();
+  }
+};
+
+/** Resolves with how many of a hundred entries are held, and whether the first is, which was used. */
+async function crowd(cache) {
+  await cache.connect();
+  await cache.set('first', 'v'.repeat(2_000));
+  for (let at = 0; at < 100; at++) {
+    await cache.set(`k${at}`, 'v'.repeat(2_000));
+    await cache.get('first');
+  }
+  const found = await cache.getMany(Array.from({ length: 100 }, (_, at) => `k${at}`));
+  return [[...found.values()].filter(Boolean).length, await cache.has('first')];
+}
+
+const listened = async (listen, tell) => {
+  const one = new CacheNode();
+  try {
+    return tell(await one.listen(listen));
+  } finally {
+    await one[Symbol.asyncDispose]();
+  }
+};
+
+const NODE = {
+  id: node('mine', async (_, one) => one.id),
+  epoch: node(2, (cache) => cache.get('k')),
+  nodes: node(['another'], (cache) => cache.get('k')),
+  maxEntries: node(20, crowd),
+  maxWeight: node(1 << 16, crowd),
+  evictionPolicy: (option) => {
+    const tell = node(20, crowd);
+    return tell((maxEntries) => ({ maxEntries, ...option('fifo') }));
+  },
+  maxTtl: node('1m', (cache) => cache.set('k', 'v', '2m')),
+  maxTimeout: node(10, (cache) => cache.set('k', 'v')),
+  maxDrift: node('10s', async (cache) => Promise.race([cache.connect(), pause(1_500)])),
+  maxConnections: (option) => overNetworkTwice(option(1)),
+  tokens: (option) => overNetwork(option(['secret'])),
+  origins: async (option) => {
+    const one = new CacheNode(option(['https://page.example']));
+    const headers = { origin: 'https://page.example', 'content-type': 'text/plain' };
+    const { status } = await one.fetch(
+      new Request('http://a/v1/frames', { method: 'POST', headers }),
+    );
+    await one[Symbol.asyncDispose]();
+    return status;
+  },
+};
+
+/** Resolves with whether a second client gets in. */
+async function overNetworkTwice(options) {
+  const one = new CacheNode(options);
+  const { url } = await one.listen();
+  const both = [1, 2].map(() => new DistributedCache({ nodes: [url], timeout: '2s' }));
+  try {
+    const ends = [];
+    for (const cache of both)
+      ends.push(
+        await cache.get('k').then(
+          () => 'in',
+          () => 'out',
+        ),
+      );
+    return ends;
+  } finally {
+    await Promise.all(both.map((cache) => cache.close()));
+    await one[Symbol.asyncDispose]();
+  }
+}
+
+const TABLE = {
+  DistributedCache: { ...CLIENT, ...NETWORK },
+  ...METHODS,
+  CacheNode: NODE,
+  'CacheNode.listen': {
+    host: (option) => listened(option('127.0.0.2'), ({ url }) => new URL(url).hostname),
+    port: async (option) => {
+      const [port] = await reservePorts(1);
+      return listened(option(port), ({ url }) => new URL(url).port === String(port));
+    },
+    ws: (option) => listened(option({}), ({ webSocket }) => webSocket),
+  },
+};
+testNames('cluster', TABLE);
+testStories(TABLE);

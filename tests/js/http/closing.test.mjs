@@ -1,0 +1,114 @@
+/** What a closed cache of `tidecache/http` does: nothing to its storage, and no harm to requests. */
+import assert from 'node:assert/strict';
+import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import test from 'node:test';
+
+import { load } from '../lib/package.mjs';
+import { deferred } from '../lib/tools.mjs';
+
+const { createCache } = await load('tidecache/http');
+
+const URL_A = 'http://origin.test/a';
+const FRESH = { headers: { 'cache-control': 'max-age=60' } };
+
+/** Returns a cache in a folder that goes with its test, and what tells that folder's state. */
+async function start(t, options) {
+  const directory = await mkdtemp(path.join(tmpdir(), 'tidecache-http-'));
+  t.after(() => rm(directory, { recursive: true, force: true }));
+  const state = async () => {
+    const names = (await readdir(directory, { recursive: true })).sort();
+    const journals = names.filter((name) => name.endsWith('.ndjson'));
+    return [names, await Promise.all(journals.map((name) => readFile(path.join(directory, name))))];
+  };
+  return { cache: createCache({ storage: { directory }, ...options }), state };
+}
+
+test('requests pass a closed cache by, and its files stay as they are', async (t) => {
+  let count = 0;
+  const fetch = async () => new Response(`${++count}`, FRESH);
+  const { cache, state } = await start(t, { fetch });
+  const ask = { fetch: cache.fetch(fetch), handler: cache.handler() };
+  const text = async (by, ...given) => (await ask[by](new Request(...given))).text();
+  assert.equal(await text('fetch', URL_A), '1');
+  await cache.settled();
+  assert.equal(await text('handler', URL_A), '1');
+  const closing = cache.close();
+  assert.equal(await text('fetch', URL_A), '2', 'from the call on');
+  await closing;
+  const before = await state();
+  assert.equal(await text('fetch', URL_A), '3');
+  assert.equal(await text('handler', URL_A), '4');
+  assert.equal(await text('handler', `${URL_A}/new`), '5');
+  assert.equal(await text('handler', URL_A, { method: 'POST' }), '6');
+  await cache.close();
+  assert.deepEqual(await state(), before);
+});
+
+test('what the origin says after the end is not stored', async (t) => {
+  const { cache, state } = await start(t);
+  const answers = [new Response('old', { headers: { 'cache-control': 'no-cache', etag: '"1"' } })];
+  const [asked, answered] = [deferred(), deferred()];
+  const get = cache.fetch(async () => {
+    if (answers.length > 0) {
+      return answers.pop();
+    }
+    asked.resolve();
+    return answered.promise;
+  });
+  await (await get(URL_A)).text();
+  await cache.settled();
+  const late = get(URL_A);
+  await asked.promise;
+  await cache.close();
+  const before = await state();
+  answered.resolve(new Response(null, { status: 304, headers: { etag: '"1"', 'x-new': '1' } }));
+  assert.equal(await (await late).text(), 'old');
+  await cache.settled();
+  assert.deepEqual(await state(), before);
+});
+
+test('a response that begins after the end is whole, and not stored', async (t) => {
+  const { cache, state } = await start(t);
+  const [asked, answered] = [deferred(), deferred()];
+  const get = cache.fetch(() => {
+    asked.resolve();
+    return answered.promise;
+  });
+  const late = get(URL_A);
+  await asked.promise;
+  await cache.close();
+  const before = await state();
+  answered.resolve(new Response('late', FRESH));
+  assert.equal(await (await late).text(), 'late');
+  await cache.settled();
+  assert.deepEqual(await state(), before);
+});
+
+test('a caller who does not read keeps nobody from closing', { timeout: 60_000 }, async (t) => {
+  const { cache } = await start(t);
+  const long = new Uint8Array(5 << 20);
+  const get = cache.fetch(async () => new Response(long, FRESH));
+  const unread = [await get(URL_A), await get(URL_A, { cache: 'reload' })];
+  await cache.close();
+  for (const response of unread) {
+    assert.equal((await response.arrayBuffer()).byteLength, long.length, 'and may read later');
+  }
+});
+
+test('what would change a closed cache is refused with a typed error', async (t) => {
+  const { cache } = await start(t);
+  await cache.close();
+  const calls = {
+    purge: () => cache.purge({ url: URL_A }),
+    clear: () => cache.clear(),
+    clearPartition: () => cache.clearPartition('ann'),
+    warm: () => cache.warm([URL_A]),
+    precache: () => cache.precache([{ url: URL_A, revision: '1' }]),
+    prunePrecache: () => cache.prunePrecache(),
+  };
+  for (const [name, call] of Object.entries(calls)) {
+    await assert.rejects(call, { name: 'CacheError', code: 'ERR_CACHE_CLOSED' }, name);
+  }
+});

@@ -1,0 +1,283 @@
+/** Each option of the response cache makes a difference. */
+import assert from 'node:assert/strict';
+import { readdir } from 'node:fs/promises';
+import test from 'node:test';
+
+import { manualClock } from '../lib/tools.mjs';
+import { asks, http, limits, looks, PAGE, stores, world } from '../options/http.mjs';
+import { inFolder, pause } from '../options/lives.mjs';
+import { testNames, testStories } from '../options/table.mjs';
+
+const { CacheFirst, CacheOnly, CachePolicy, HttpSemantics } = http;
+const { NetworkFirst, NetworkOnly, StaleWhileRevalidate, UndiciStore } = http;
+
+const MINUTE = 60_000;
+const made = (Strategy) => (options) => new Strategy(options);
+const all = (make) => ({ ...stores(make), ...looks(make), ...asks(make) });
+
+/** Resolves with what is served two minutes later, when an entry of one minute is stale. */
+const later = async (options, answer) => {
+  const { clock, get } = world({}, answer);
+  await get(new HttpSemantics(options));
+  clock.advance(2 * MINUTE);
+  return get(new HttpSemantics(options));
+};
+const without = (headers) => (_, count) => new Response(String(count), { headers });
+
+const SEMANTICS = {
+  staleIfError: (option) =>
+    later(option('1h'), (_, count) => count > 1 && new Response('down', { status: 500 })),
+  staleWhileRevalidate: (option) => later(option('1h')),
+  defaultTtl: (option) => later(option('1h'), without({})),
+  heuristicFraction: (option) =>
+    later(
+      option(1),
+      without({ 'last-modified': new Date(1_700_000_000_000 - 5 * MINUTE).toUTCString() }),
+    ),
+};
+
+const STRATEGIES = {
+  CacheFirst: all(made(CacheFirst)),
+  HttpSemantics: { ...all(made(HttpSemantics)), ...SEMANTICS },
+  NetworkFirst: {
+    ...all(made(NetworkFirst)),
+    networkTimeoutSeconds: async (option) => {
+      const { get } = world({}, (_, count) => count > 1 && pause(50).then(() => undefined));
+      await get(new HttpSemantics());
+      return get(new NetworkFirst(option(0.001)));
+    },
+  },
+  StaleWhileRevalidate: all(made(StaleWhileRevalidate)),
+  NetworkOnly: {
+    ...limits(made(NetworkOnly)),
+    ...asks(made(NetworkOnly)),
+    networkTimeoutSeconds: (option) => {
+      const { get } = world({}, () => pause(50).then(() => undefined));
+      return get(new NetworkOnly(option(0.001)));
+    },
+    plugins: async (option) => {
+      let failures = 0;
+      const { get } = world({}, () => Promise.reject(new Error('down')));
+      const strategy = new NetworkOnly(option([{ fetchDidFail: () => void failures++ }]));
+      await get(strategy).catch(() => undefined);
+      return failures;
+    },
+    cacheName: 'it is that of the limits alone',
+    maxAgeSeconds: 'it looks nothing up',
+    matchOptions: 'it looks nothing up',
+    tags: 'it stores nothing',
+    opaque: 'it stores nothing',
+  },
+  CacheOnly: {
+    ...limits(made(CacheOnly)),
+    ...looks(made(CacheOnly)),
+    cacheName: async (option) => {
+      const { get } = world();
+      await get(new HttpSemantics({ cacheName: 'mine' }));
+      return get(new CacheOnly(option('mine')));
+    },
+    plugins: async (option) => {
+      const { get } = world();
+      await get(new HttpSemantics());
+      return get(new CacheOnly(option([{ cachedResponseWillBeUsed: () => new Response('x') }])));
+    },
+    matchOptions: async (option) => {
+      const { get } = world();
+      await get(new HttpSemantics());
+      return get(new CacheOnly(option({ ignoreSearch: true })), '?a=1');
+    },
+    networkTimeoutSeconds: 'it asks no network',
+    fetchOptions: 'it asks no network',
+    tags: 'it stores nothing',
+    opaque: 'it stores nothing',
+  },
+};
+
+/** Resolves with what a cache with these options serves when it is asked again. */
+const again = async (options, answer, init = {}) => {
+  const { get } = world(options, answer);
+  await get(new HttpSemantics(), '', init);
+  return get(new HttpSemantics());
+};
+/** Resolves with which of three responses are held where two fit. */
+const crowd = async (options) => {
+  const { get } = world({ maxEntries: 2, ...options });
+  for (const name of ['1', '2', '1', '3']) await get(new HttpSemantics(), name);
+  return Promise.all(['1', '2', '3'].map((name) => get(new CacheOnly(), name)));
+};
+
+const CACHE = {
+  name: (option) =>
+    inFolder(async (directory) => {
+      const { cache, get } = world({ storage: { directory }, ...option('mine') });
+      await get(new HttpSemantics());
+      await cache.close();
+      return readdir(directory);
+    }),
+  maxBytes: (option) => again(option(1)),
+  maxEntries: (option) => crowd({ maxEntries: 3, ...option(1) }),
+  evictionPolicy: (option) => crowd(option('fifo')),
+  shared: (option) => again(option(true), without({ 'cache-control': 'private, max-age=60' })),
+  permissive: (option) => {
+    const headers = { 'cache-control': 'max-age=60', 'set-cookie': 'a=b' };
+    return again({ shared: true, ...option(true) }, without(headers));
+  },
+  partition: (option) => {
+    const options = option(() => 'all');
+    return again(options, undefined, { headers: { authorization: 'mine' } });
+  },
+  cacheStatus: async (option) => {
+    const { cache, network } = world(option('mine'));
+    return (await cache.fetch(network)(PAGE)).headers.get('cache-status');
+  },
+  on: async (option) => {
+    let events = 0;
+    await again(option(() => void events++));
+    return events;
+  },
+  storage: (option) =>
+    inFolder(async (directory) => {
+      const { cache, get } = world(option({ directory }));
+      await get(new HttpSemantics());
+      await cache.close();
+      return (await readdir(directory)).length;
+    }),
+  targets: (option) => {
+    const headers = { 'cache-control': 'no-store', 'cdn-cache-control': 'max-age=60' };
+    return again(option(['cdn-cache-control']), without(headers));
+  },
+  fetch: async (option) => {
+    const { fetch } = globalThis;
+    globalThis.fetch = async () => new Response("the platform's");
+    try {
+      const { cache } = world(option(async () => new Response('mine')));
+      return await (await cache.handler()(new Request(PAGE))).text();
+    } finally {
+      globalThis.fetch = fetch;
+    }
+  },
+  clock: async (option) => {
+    const clock = manualClock(1_700_000_000_000);
+    const { get } = world({ clock: Date, ...option(clock) });
+    await get(new HttpSemantics());
+    clock.advance(2 * MINUTE);
+    return get(new HttpSemantics());
+  },
+};
+
+/** Resolves with what a handler with these options answers. */
+const handled = async (options, before = {}) => {
+  const { cache, get } = world({ fetch: async () => new Response('the network') });
+  await get(new HttpSemantics(before));
+  return (await cache.handler(options)(new Request(PAGE))).text();
+};
+
+const purged = async (options) => {
+  const { cache, get } = world();
+  await get(new HttpSemantics({ tags: ['t'] }));
+  return cache.purge(options);
+};
+
+const HANDLER = {
+  routes: (option) => handled(option([http.route(PAGE, new NetworkFirst())])),
+  fallback: (option) => handled(option(new NetworkFirst())),
+  networkTimeoutSeconds: async (option) => {
+    const slow = () => pause(50).then(() => new Response('late'));
+    const { cache, get } = world({ fetch: slow });
+    await get(new HttpSemantics());
+    const handler = cache.handler({ fallback: new NetworkFirst(), ...option(0.001) });
+    return (await handler(new Request(PAGE))).text();
+  },
+};
+
+/** Says what a policy makes of a response that was modified a day ago. */
+const policy = (options, headers = {}) => {
+  const modified = new Date(Date.now() - 86_400_000).toUTCString();
+  const response = { headers: { 'last-modified': modified, ...headers } };
+  const made = new CachePolicy({ headers: {} }, response, options);
+  return [made.storable(), Math.round(made.maxAge())];
+};
+const POLICY = {
+  shared: (option) => policy(option(false), { 'cache-control': 'private, max-age=60' }),
+  cacheHeuristic: (option) => policy(option(0.5)),
+  immutableMinTimeToLive: (option) =>
+    policy(option(5_000), { 'cache-control': 'immutable', 'last-modified': undefined }),
+  ignoreCargoCult: (option) =>
+    policy(option(true), { 'cache-control': 'pre-check=0, post-check=0, no-store, max-age=60' }),
+};
+
+const HEAD = { statusCode: 200, statusMessage: '', headers: {}, cachedAt: 0, deleteAt: 2e12 };
+const store = async (options, names = ['1', '2', '1', '3']) => {
+  const held = new UndiciStore(options);
+  const keyOf = (name) => ({ origin: 'https://a.example', method: 'GET', path: `/${name}` });
+  for (const name of names) {
+    const stream = held.createWriteStream(keyOf(name), { ...HEAD, staleAt: 2e12 });
+    stream.end('body');
+    await new Promise((resolve) => {
+      stream.on('close', resolve);
+    });
+  }
+  return ['1', '2', '3'].filter((name) => held.get(keyOf(name)) !== undefined);
+};
+const UNDICI = {
+  maxBytes: (option) => store(option(400)),
+  maxEntries: (option) => store(option(1)),
+  maxEntryBytes: (option) => store(option(1)),
+  evictionPolicy: (option) => store({ maxEntries: 2, ...option('fifo') }),
+  clock: (option) => store(option({ now: () => 3e12 })),
+};
+
+const REQUEST = { method: 'it is a request', url: 'it is a request' };
+const TABLE = {
+  ...STRATEGIES,
+  createCache: CACHE,
+  HttpCache: CACHE,
+  'HttpCache.handler': HANDLER,
+  'HttpCache.purge': {
+    url: (option) => purged(option(PAGE)),
+    prefix: (option) => purged(option(PAGE)),
+    tag: (option) => purged(option('t')),
+  },
+  'HttpCacheOptions.on': { error: 'it is what a listener is told' },
+  CachePolicy: { ...POLICY, ...REQUEST, status: 'it is a response' },
+  'CachePolicy.satisfiesWithoutRevalidation': REQUEST,
+  'CachePolicy.evaluateRequest': REQUEST,
+  'CachePolicy.revalidationHeaders': REQUEST,
+  'CachePolicy.revalidatedPolicy': { ...REQUEST, status: 'it is a response' },
+  UndiciStore: UNDICI,
+  'UndiciStore.get': { headers: 'it is a request' },
+  'UndiciStore.delete': { headers: 'it is a request' },
+  'UndiciStore.createWriteStream': {
+    headers: 'it is a request',
+    vary: 'it is a response',
+    etag: 'it is a response',
+    cacheControlDirectives: 'it is a response',
+  },
+};
+testNames('http', TABLE);
+testStories(TABLE);
+
+test('a strategy warns of options that it has no use for, and takes them', () => {
+  const warnings = [];
+  const { warn } = console;
+  console.warn = (message) => warnings.push(message);
+  const idle = { tags: ['a'], opaque: { maxEntries: 1, bytes: 1 } };
+  try {
+    new CacheOnly({ ...idle, networkTimeoutSeconds: 1, fetchOptions: {}, maxAgeSeconds: 1 });
+    new NetworkOnly({ ...idle, maxAgeSeconds: 1, matchOptions: {}, networkTimeoutSeconds: 1 });
+    new CacheFirst({ ...idle, networkTimeoutSeconds: 1, fetchOptions: {}, maxAgeSeconds: 1 });
+  } finally {
+    console.warn = warn;
+  }
+  const said = warnings.map((warning) => /^tidecache: (\w+) .*'(\w+)'/.exec(warning).slice(1));
+  assert.deepEqual(said.map((words) => words.join(' ')).sort(), [
+    'CacheOnly fetchOptions',
+    'CacheOnly networkTimeoutSeconds',
+    'CacheOnly opaque',
+    'CacheOnly tags',
+    'NetworkOnly matchOptions',
+    'NetworkOnly maxAgeSeconds',
+    'NetworkOnly opaque',
+    'NetworkOnly tags',
+  ]);
+});

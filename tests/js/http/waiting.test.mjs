@@ -1,0 +1,90 @@
+/** How long requests of `tidecache/http` wait for one another: never for what does not end. */
+import assert from 'node:assert/strict';
+import test from 'node:test';
+
+import { load } from '../lib/package.mjs';
+import { turn } from '../lib/tools.mjs';
+
+const { createCache, HttpSemantics } = await load('tidecache/http');
+const URL_A = 'http://origin.test/a';
+
+/** Resolves when everything that waits for no timer has gone on. */
+async function rest() {
+  for (let round = 0; round < 20; round++) await turn();
+}
+
+/** An origin whose bodies begin and never end; `asked` counts. */
+function endless(headers) {
+  const origin = { asked: 0, streams: [] };
+  origin.fetch = async () => {
+    const name = `${++origin.asked}`;
+    const body = new ReadableStream({
+      start(stream) {
+        origin.streams.push(stream);
+        stream.enqueue(new TextEncoder().encode(name));
+      },
+    });
+    return new Response(body, { headers });
+  };
+  return origin;
+}
+
+/** Resolves with the first chunk of a body. */
+async function beginning(response) {
+  const { value } = await response.body.getReader().read();
+  return new TextDecoder().decode(value);
+}
+
+for (const headers of [{}, { 'cache-control': 'no-cache' }, { 'cache-control': 'max-age=0' }]) {
+  test(`nobody waits for a stream that says ${JSON.stringify(headers)}`, async () => {
+    const origin = endless(headers);
+    const get = createCache({ storage: 'memory' }).fetch(origin.fetch);
+    const together = await Promise.all([get(URL_A), get(URL_A)]);
+    assert.deepEqual(await Promise.all(together.map(beginning)), ['1', '2']);
+    assert.equal(await beginning(await get(URL_A)), '3');
+  });
+}
+
+test('a stream that might be shared is waited for, but not for ever', async (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  const origin = endless({ 'cache-control': 'max-age=60' });
+  const get = createCache({ storage: 'memory' }).fetch(origin.fetch);
+  assert.equal(await beginning(await get(URL_A)), '1');
+  const second = get(URL_A);
+  await rest();
+  assert.equal(origin.asked, 1);
+  t.mock.timers.tick(10_000);
+  assert.equal(await beginning(await second), '2');
+});
+
+test('the head of a stream comes before its first byte where nothing could stand in', async () => {
+  const fetch = async () => new Response(new ReadableStream(), { headers: { 'x-head': 'here' } });
+  const cache = createCache({ storage: 'memory', fetch });
+  const handler = cache.handler({ networkTimeoutSeconds: 3 });
+  const stream = await handler(new Request(URL_A));
+  assert.equal(stream.headers.get('x-head'), 'here');
+});
+
+test('who waits for another has networkTimeoutSeconds once, not twice', async (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  let now = 0;
+  t.mock.method(performance, 'now', () => now);
+  let answer = async () => new Response('old', { headers: { etag: '"e"' } });
+  const cache = createCache({ storage: 'memory' });
+  const get = cache.fetch(
+    (request) => answer(request),
+    new HttpSemantics({ networkTimeoutSeconds: 3 }),
+  );
+  const first = get(URL_A);
+  await rest();
+  assert.equal(await (await first).text(), 'old');
+  await cache.settled();
+  let asked = 0;
+  answer = () => (asked++, new Promise(() => {}));
+  const waiting = [get(URL_A), get(URL_A)];
+  await rest();
+  now = 3_000;
+  t.mock.timers.tick(3_000);
+  for (const response of await Promise.all(waiting)) assert.equal(await response.text(), 'old');
+  assert.equal(asked, 1);
+});

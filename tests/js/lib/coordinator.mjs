@@ -1,0 +1,52 @@
+/** The coordinator of a client without the cache above it: its failures are plain objects. */
+import { loadSource } from './source.mjs';
+
+const kinds = ['PUT', 'DELETE', 'TOUCH', 'CLEAR', 'LOAD', 'FILL'];
+const names = ['Coordinator', 'NodeEvents', 'clientModule', 'encodeLease', ...kinds];
+const source = await loadSource('cluster/client/quorum.ts', names);
+await source.clientModule().compileLater();
+
+/** A coordinator with a method for each kind of request. */
+export class TestClient extends source.Coordinator {
+  /** `links` lead to `nodes`, in their order. */
+  constructor({ nodes, epoch, replicas, read, write, ...config }, links, token) {
+    const members = nodes.map((node, at) => ({ ...node, endpoint: links[at] }));
+    const membership = { nodes: members, epoch, replicas, read, write };
+    super({ ...config, token }, membership, new source.NodeEvents(), () => {});
+  }
+
+  get(key, consistency, timeoutMs) {
+    return this.request({ kind: consistency, key, timeoutMs });
+  }
+
+  async put(key, value, flags, ttlMs, timeoutMs) {
+    const request = { kind: source.PUT, key, value, flags, ttlMs, timeoutMs };
+    return (await this.request(request)).stored;
+  }
+
+  async delete(key, timeoutMs) {
+    return (await this.request({ kind: source.DELETE, key, timeoutMs })).removed;
+  }
+
+  touch(key, ttlMs, timeoutMs) {
+    return this.request({ kind: source.TOUCH, key, ttlMs, timeoutMs });
+  }
+
+  async clear(key, timeoutMs) {
+    await this.request({ kind: source.CLEAR, key, timeoutMs });
+  }
+
+  load(key, timeoutMs) {
+    return this.request({ kind: source.LOAD, key, timeoutMs });
+  }
+
+  async fill(lease, value, flags, ttlMs, timeoutMs) {
+    const key = source.encodeLease(lease);
+    const request = { kind: source.FILL, key, value, flags, ttlMs, timeoutMs };
+    return (await this.request(request)) !== false;
+  }
+
+  nodes() {
+    return this.health().nodes;
+  }
+}

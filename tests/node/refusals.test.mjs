@@ -1,0 +1,89 @@
+/** Refusals say what to change, the same over RESP and HTTP. */
+import assert from 'node:assert/strict';
+import test from 'node:test';
+
+import { Redis as Upstash } from '@upstash/redis';
+
+import { load } from '../js/lib/package.mjs';
+import { Native, withNative } from './lib/native.mjs';
+
+const { DistributedCache } = await load('tidecache/cluster');
+const LIMIT = { timeout: 60_000 };
+const MONTH = String(30 * 86_400);
+
+test('a TTL above the largest is refused with the flag to raise it', LIMIT, () =>
+  withNative({}, async (native) => {
+    const expected = /TTL the node keeps nothing that long; start it with a longer --max-ttl/;
+    const wire = native.connect().say(`SET login ada EX ${MONTH}\r\nQUIT\r\n`);
+    await wire.closed;
+    assert.match(wire.text, expected);
+    const headers = { 'cache-control': `max-age=${MONTH}` };
+    const put = await native.fetch('/v1/kv/login', { method: 'PUT', body: 'ada', headers });
+    assert.equal(put.status, 400);
+    assert.match(await put.text(), expected);
+  }),
+);
+
+test('refused requests say what is wrong with them', LIMIT, () =>
+  withNative({}, async (native) => {
+    for (const [method, where, headers, status, expected] of [
+      ['PUT', '/v1/kv/a', { 'cache-control': 'max-age=0' }, 400, /max-age must be a whole number/],
+      ['PUT', '/v1/kv/', {}, 400, /a key of 1 to 1024 bytes/],
+      ['POST', '/v1/frames', {}, 415, /must be application\/vnd\.tidecache\.resp3/],
+    ]) {
+      const response = await native.fetch(where, { method, headers, body: 'x' });
+      assert.equal(response.status, status);
+      assert.match(await response.text(), expected);
+    }
+    const upgrade = await native.fetch('/v1/frames');
+    assert.deepEqual([upgrade.status, upgrade.headers.get('upgrade')], [426, 'websocket']);
+    assert.equal((await native.fetch('/metrics', { method: 'POST' })).headers.get('allow'), 'GET');
+  }),
+);
+
+test('a pipeline may be longer than a value, and one long value fails alone', LIMIT, () =>
+  withNative({}, async (native) => {
+    const redis = new Upstash({ url: native.http, token: 'none', retry: false });
+    // The client sends commands that begin together as one pipeline.
+    const value = 'x\n'.repeat(30_000);
+    const stored = Array.from({ length: 30 }, (_, at) => redis.set(`k${at}`, value));
+    assert.deepEqual([...new Set(await Promise.all(stored))], ['OK']);
+    assert.equal(await redis.get('k29'), value);
+    const commands = [
+      ['SET', 'long', 'x'.repeat((1 << 20) + 1)],
+      ['GET', 'k0'],
+    ];
+    const options = { method: 'POST', body: JSON.stringify(commands) };
+    const [long, after] = await (await native.fetch('/pipeline', options)).json();
+    assert.match(long.error, /a command is longer than 1 MiB/);
+    assert.equal(after.result, value);
+    // The answer comes before the body.
+    const head = `POST /pipeline HTTP/1.1\r\nhost: a\r\ncontent-length: ${11 << 20}\r\n\r\n`;
+    const wire = native.connect(Number(new URL(native.http).port)).say(head);
+    await wire.closed;
+    assert.match(wire.text, /^HTTP\/1\.1 413 [^]*longer than 10 MiB together/);
+  }),
+);
+
+test('clients of a cluster hear that they were given the address of another protocol', LIMIT, () =>
+  withNative({}, async (native) => {
+    const api = await Native.start({ flags: ['--ws', 'off'] });
+    try {
+      const resp = `127.0.0.1:${native.respPort}`;
+      const wrong = [
+        [`ws://${resp}`, /not an HTTP port but that of Redis clients.* the setting ws/],
+        [`http://${resp}`, /not an HTTP port but that of Redis clients.* the setting ws/],
+        [`ws://${api.at.http}`, /address of the setting http, without WebSockets/],
+      ];
+      for (const [node, expected] of wrong) {
+        const cache = new DistributedCache({ nodes: [node], timeout: '5s' });
+        await assert.rejects(cache.get('k'), expected);
+        await cache.close();
+      }
+      const said = await (await fetch(`http://${resp}/v1/kv/a`)).text();
+      assert.match(said, /not an HTTP port/);
+    } finally {
+      await api.end();
+    }
+  }),
+);

@@ -1,0 +1,165 @@
+/** A node, one with threads and a gateway answer the commands of Redis' clients as Redis does. */
+import assert from 'node:assert/strict';
+import net from 'node:net';
+import { after, before, test } from 'node:test';
+
+import { PROGRAMS, RedisServers } from '../engines/lib/redis-servers.mjs';
+import { Refused, replies } from '../js/lib/resp.mjs';
+import { Native, Wire, until } from './lib/native.mjs';
+
+const LIMIT = { timeout: 60_000 };
+const latin1 = (bytes) => Buffer.from(bytes).toString('latin1');
+
+let redis;
+let servers;
+before(async () => {
+  redis = await RedisServers.start(PROGRAMS.redis);
+  const engine = { TIDECACHE_ENGINE: `redis://127.0.0.1:${redis.port}`, TIDECACHE_PREFIX: 'g:' };
+  servers = {
+    'a node': await Native.start(),
+    'a node with threads': await Native.start({ flags: ['--threads', '3'] }),
+    'a gateway': await Native.start({ env: engine }),
+  };
+  await until(async () => (await servers['a gateway'].fetch('/healthz')).ok, 'reached its engine');
+});
+after(async () => {
+  await Promise.all(Object.values(servers).map((server) => server.end()));
+  await redis.stop();
+});
+
+/** Resolves with the replies to lines of words on a connection of their own. */
+async function said(port, lines) {
+  const wire = new Wire(net.connect(port, '127.0.0.1'));
+  for (const line of [...lines, 'QUIT']) {
+    const words = line.split(' ');
+    const text = words.map((word) => `$${word.length}\r\n${word}\r\n`).join('');
+    wire.say(`*${words.length}\r\n${text}`);
+  }
+  await wire.closed;
+  const all = replies(Buffer.from(wire.text, 'latin1'), latin1);
+  return all.map((reply) => (reply instanceof Refused ? `-${reply.text}` : reply));
+}
+
+/** Fails if a server answers other than Redis. */
+async function same(lines, skipped = []) {
+  const expected = await said(redis.port, ['FLUSHDB', ...lines]);
+  for (const [name, server] of Object.entries(servers)) {
+    if (skipped.includes(name)) continue;
+    const answers = await said(server.respPort, ['FLUSHDB', ...lines]);
+    for (const [at, line] of ['FLUSHDB', ...lines].entries()) {
+      assert.deepEqual([name, line, answers[at]], [name, line, expected[at]]);
+    }
+  }
+}
+
+test('SET and its older forms', LIMIT, () =>
+  same([
+    ...[
+      'SET a 1 EX 60',
+      'SET a 2 KEEPTTL',
+      'TTL a',
+      'SET a 3 GET',
+      'SET b 1 GET',
+      'SET a 4 NX GET',
+    ],
+    ...['GET a', 'SET a 5 XX GET EX 50', 'TTL a', 'SET x 1 XX GET', 'GET x', 'SET a 6 EX 0'],
+    ...[
+      'SET a 6 EX 10 KEEPTTL',
+      'SET a 6 EX 10 PX 10',
+      'SET a 6 EXAT 1',
+      'GET a',
+      'SET a 6 EXAT 0',
+    ],
+    ...['SET a 6 NX XX', 'SET a 6 NOPE', 'SET a', 'SETEX a 60 7', 'TTL a', 'SETEX a 0 7'],
+    ...['SETEX a x 7', 'PSETEX a 60000 8', 'TTL a', 'SETNX a 9', 'SETNX c 9', 'GETSET a 10'],
+    ...['GETSET none 1', 'GET a', 'GETEX a EX 60', 'TTL a', 'GETEX a PX 1 EX 1', 'GETEX a NOPE 1'],
+    ...['GETEX x', 'GETEX a', 'STRLEN a', 'STRLEN x', 'TYPE a', 'TYPE x', 'APPEND a bc'],
+    ...['GET a', 'TTL a', 'APPEND new x', 'GET new', 'TOUCH a x new', 'ECHO hello', 'ECHO'],
+  ]),
+);
+
+test('GETDEL returns a value once', LIMIT, () =>
+  same(['SET a 1', 'GETDEL a', 'GETDEL a', 'EXISTS a'], ['a gateway']),
+);
+
+test('counters', LIMIT, () =>
+  same([
+    ...['INCR n', 'INCRBY n 41', 'DECR n', 'DECRBY n 50', 'GET n', 'INCRBY n x', 'INCR n n'],
+    ...['SET t abc', 'INCR t', 'SET t 007', 'INCR t', 'SET t 9223372036854775807', 'INCR t'],
+    ...['DECR t', 'EXPIRE n 60', 'INCR n', 'TTL n', 'SET e 5 EX 60', 'INCR e', 'TTL e'],
+  ]),
+);
+
+test('a rate limit begins its time with the first request only', LIMIT, () =>
+  same([
+    ...['INCR r', 'EXPIRE r 60 NX', 'TTL r', 'INCR r', 'EXPIRE r 70 NX', 'TTL r', 'EXPIRE r 50 GT'],
+    ...['EXPIRE r 70 GT', 'TTL r', 'EXPIRE r 80 LT', 'EXPIRE r 40 LT', 'TTL r', 'EXPIRE r 45 XX'],
+    ...['EXPIRE none 1 NX', 'PERSIST r', 'PERSIST r', 'EXPIRE r 9 XX', 'EXPIRE r 9 GT'],
+    ...['EXPIRE r 9 LT', 'TTL r', 'PEXPIRE r 60000 XX', 'TTL r', 'EXPIREAT r 1', 'EXISTS r'],
+    ...['SET s 1 EX 60', 'GETEX s PERSIST', 'EXPIRE s 9 XX', 'PERSIST s'],
+  ]),
+);
+
+test('transactions', LIMIT, () =>
+  same([
+    ...['MULTI', 'SET a 1', 'INCR a', 'GET a', 'EXEC', 'GET a', 'MULTI', 'EXEC', 'EXEC', 'DISCARD'],
+    ...[
+      'MULTI',
+      'MULTI',
+      'SET a 9',
+      'DISCARD',
+      'GET a',
+      'MULTI',
+      'SET a 8',
+      'GET',
+      'EXEC',
+      'GET a',
+    ],
+    ...['SET t x', 'MULTI', 'INCR t', 'MGET a t none', 'DEL a t', 'EXEC', 'EXISTS a t'],
+    ...['MULTI', 'SET k 1', 'QUIT'],
+  ]),
+);
+
+test('clients that ask for the version of Redis are told one', LIMIT, async () => {
+  for (const { respPort } of Object.values(servers)) {
+    const [info] = await said(respPort, ['INFO']);
+    assert.match(info, /^redis_version:7\.\d/m);
+  }
+});
+
+test('KEYS returns the keys that match', LIMIT, async () => {
+  const names = Array.from({ length: 3000 }, (_, at) => `user:${at}`);
+  for (const [name, { respPort }] of Object.entries(servers)) {
+    const lines = [
+      'FLUSHALL',
+      'SET page 1',
+      `MSET ${names.join(' 1 ')} 1`,
+      'KEYS user:*',
+      'KEYS x',
+    ];
+    const [, , , keys, none] = await said(respPort, lines);
+    assert.deepEqual([name, keys.sort(), none], [name, [...names].sort(), []]);
+    const [count] = await said(respPort, [`DEL ${names.join(' ')}`]);
+    assert.equal(count, 3000);
+  }
+});
+
+test(
+  'MGET returns more than 1 MiB, and a server without scripts or channels names them',
+  LIMIT,
+  async () => {
+    const value = 'x'.repeat(300_000);
+    for (const { respPort } of Object.values(servers)) {
+      const lines = [...'abcdefgh'].map((key) => `SET ${key} ${value}`);
+      const all = await said(respPort, [...lines, 'MGET a b c d e f g h']);
+      assert.deepEqual(all[8], Array(8).fill(value));
+      const [script, channel, list, secret] = await said(respPort, [
+        ...['EVAL return(1) 0', 'PUBLISH c m', 'lpush k v', 'hunter2'],
+      ]);
+      assert.match(script, /^-ERR unknown command 'eval': this cache runs no scripts$/);
+      assert.match(channel, /'publish': this cache has no channels/);
+      assert.match(list, /'lpush': the values of this cache are strings/);
+      assert.equal(secret, '-ERR unknown command');
+    }
+  },
+);

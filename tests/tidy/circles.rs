@@ -1,0 +1,91 @@
+//! Circles between the files of a Rust room: files that import one another around cannot be read
+//! one after the other, nor moved or tested alone. A module may know the modules in it, and they
+//! it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::imports;
+use super::source::{Language, Source};
+
+/// Returns the files that are in a circle, each with the files of its circles that it imports.
+pub(crate) fn circles(sources: &[Source]) -> Vec<String> {
+    let mut files = BTreeMap::new();
+    for source in sources {
+        if source.room().is_some() && source.language == Language::Rust {
+            files.insert(module_of(&source.path), source);
+        }
+    }
+    let mut imports: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for (module, source) in &files {
+        let of_file = imports::named(source).into_iter().filter_map(|(_, path)| {
+            let path = path.join("::");
+            let own = enclosing(&path, |prefix| files.contains_key(prefix))?;
+            let (found, _) = files.get_key_value(own)?;
+            (room(found) == room(module) && !is_within(found, module) && !is_within(module, found))
+                .then_some(found.as_str())
+        });
+        imports.insert(module, of_file.collect());
+    }
+    // Who imports nothing of the rest, or is not imported by it, is in no circle.
+    loop {
+        let used: BTreeSet<&str> = imports.values().flatten().copied().collect();
+        let free = |module: &&str| imports[module].is_empty() || !used.contains(module);
+        let free: Vec<&str> = imports.keys().copied().filter(free).collect();
+        if free.is_empty() {
+            break;
+        }
+        for module in free {
+            imports.remove(module);
+            for others in imports.values_mut() {
+                others.remove(module);
+            }
+        }
+    }
+    let complaint = |(module, others): (&str, BTreeSet<&str>)| {
+        let others: Vec<&str> = others.into_iter().collect();
+        format!("{}: in a circle with {}", files[module].path, others.join(", "))
+    };
+    imports.into_iter().map(complaint).collect()
+}
+
+/// Returns the module of a file below `src/`, such as `store::slots`.
+fn module_of(path: &str) -> String {
+    let path = path.trim_start_matches("src/").trim_end_matches(".rs").trim_end_matches("/mod");
+    path.replace('/', "::")
+}
+
+/// Whether a module is `outer` or one of the modules in it.
+fn is_within(module: &str, outer: &str) -> bool {
+    module.strip_prefix(outer).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
+}
+
+fn room(module: &str) -> &str {
+    module.split("::").next().unwrap_or_default()
+}
+
+/// Returns the longest beginning of `path` that is a module.
+fn enclosing(mut path: &str, is_module: impl Fn(&str) -> bool) -> Option<&str> {
+    while !is_module(path) {
+        path = path.rsplit_once("::")?.0;
+    }
+    Some(path)
+}
+
+#[test]
+fn files_that_import_one_another_around_are_caught() {
+    let complaints = |files: &[(&str, &str)]| {
+        let sources = files.iter().map(|(path, text)| Source::new(path, text).expect("Rust"));
+        circles(&sources.collect::<Vec<_>>())
+    };
+    let low = ("src/store/a.rs", "use crate::index::Slab;\n#[cfg(test)]\nuse super::b::B;");
+    let high = ("src/store/b.rs", "use super::{a::A, c};");
+    assert_eq!(complaints(&[low, high]), [""; 0]);
+    let back = ("src/store/a.rs", "fn a(b: crate::store::b::B) {}");
+    assert_eq!(
+        complaints(&[back, high]),
+        ["src/store/a.rs: in a circle with store::b", "src/store/b.rs: in a circle with store::a"]
+    );
+    let parent = ("src/store/mod.rs", "mod a;\npub use a::A;");
+    let child = ("src/store/a.rs", "use super::Store;");
+    assert_eq!(complaints(&[parent, child]), [""; 0], "a module and what is in it");
+}

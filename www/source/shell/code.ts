@@ -1,0 +1,38 @@
+/** Code for what the panel shows, with a button that copies it. */
+
+import { write } from './table';
+
+type Options = Readonly<Record<string, string | number | boolean | undefined>>;
+
+/** The markup of a place for code, which the panel writes into the `pre`. */
+export const CODE_BOX = `<div class="code">
+  <pre tabindex="0" role="region" aria-label="Code"></pre>
+  <button type="button" class="copy">Copy</button>
+  <span class="note" role="status"></span></div>`;
+
+/** Copies what `text` returns at each click on the button, and says so in the element after it. */
+export function copyOnClick(button: Element, text: () => string, signal: AbortSignal): void {
+  const say = (words: string) => (): void => {
+    write(button.nextElementSibling!, words);
+  };
+  const copy = (): void => {
+    const copied = navigator.clipboard.writeText(text());
+    copied.then(say('Copied'), say('The browser does not let the page copy'));
+  };
+  button.addEventListener('click', copy, { signal });
+}
+
+/** Returns the code of a call with an object of options; what is `undefined` is left out. */
+export function callWith(call: string, options: Options): string {
+  const lines = Object.entries(options)
+    .filter(([, value]) => value !== undefined)
+    .map(([name, value]) => `  ${name}: ${literal(value!)},\n`);
+  return `${call}({\n${lines.join('')}})`;
+}
+
+function literal(value: string | number | boolean): string {
+  if (typeof value === 'string') {
+    return `'${value}'`;
+  }
+  return value.toLocaleString('en').replaceAll(',', '_').replace('∞', 'Infinity');
+}

@@ -1,0 +1,33 @@
+/** The list of pages beside each page. */
+
+/**
+ * The groups, and their pages in order. `*` stands for the pages that begin like this and have no
+ * place of their own; a page that is named and not there is left out.
+ */
+const GROUPS = {
+  'Get started': 'start overview runtimes playground',
+  Guides: 'guides/server guides/memoize guides/stale guides/*',
+  Reference:
+    'semantics loading transactions persistence policies bytes http cluster engines node *',
+  'Coming from': 'from-*',
+  'Guarantees and figures': 'compatibility conformance http-disagreements benchmarks',
+  'The project': 'changelog design decisions contributing security',
+};
+
+/** Returns the groups for VitePress. `titles` has the title of each page by its name. */
+export function sidebar(titles) {
+  const patterns = Object.values(GROUPS).flatMap((group) => group.split(' '));
+  const placeOf = (page) => {
+    const fits = (pattern) =>
+      pattern === page || (pattern.endsWith('*') && page.startsWith(pattern.slice(0, -1)));
+    return patterns.filter(fits).sort((left, right) => right.length - left.length)[0];
+  };
+  const pages = [...titles.keys()].filter((page) => page !== 'index').sort();
+  return Object.entries(GROUPS).map(([text, group]) => ({
+    text,
+    items: group
+      .split(' ')
+      .flatMap((pattern) => pages.filter((page) => placeOf(page) === pattern))
+      .map((page) => ({ text: titles.get(page), link: `/${page}` })),
+  }));
+}

@@ -1,0 +1,64 @@
+/**
+ * Makes both manifests of the package from pkg.json: the one in pkg/, which is published, and the
+ * one in the root, by which npm installs the package from git.
+ *
+ *     node xtask/js/manifest.mjs        writes the root's package.json anew
+ */
+import { readFile, writeFile } from 'node:fs/promises';
+import path from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..');
+const read = (name) => readFile(path.join(root, name), 'utf8');
+
+/** The programs and libraries that a build needs; xtask/npm/package.json has their versions. */
+const BUILD = [
+  '@types/node',
+  'binaryen',
+  'devalue',
+  'esbuild',
+  'rollup',
+  'rollup-plugin-dts',
+  'terser',
+  'typescript',
+];
+
+/** Returns the version of the package, which is that of the crate. */
+export async function readVersion() {
+  const version = /^version = "([^"]+)"$/m.exec(await read('Cargo.toml'))?.[1];
+  if (version === undefined) throw new Error('Cargo.toml has no version');
+  return version;
+}
+
+/** Returns the text of pkg/package.json. */
+export async function packageManifest() {
+  // The version goes where readers expect it: after the name.
+  const { name, ...rest } = JSON.parse(await read('pkg.json'));
+  return write({ name, version: await readVersion(), ...rest });
+}
+
+/** Returns the text of package.json in the root. */
+export async function rootManifest() {
+  const manifest = JSON.parse(await packageManifest(), (_, value) =>
+    typeof value === 'string' ? value.replace(/^\.\/(?!package\.json$)/, './pkg/') : value,
+  );
+  const { devDependencies: versions } = JSON.parse(await read('xtask/npm/package.json'));
+  return write({
+    ...manifest,
+    // Sources have side effects; pkg/package.json says that what is built has none.
+    sideEffects: undefined,
+    // What is published is pkg/.
+    publishConfig: undefined,
+    private: true,
+    files: ['pkg'],
+    // Yarn from 2 on runs the second one.
+    scripts: { prepare: 'node xtask/js/prepare.mjs', prepack: 'node xtask/js/prepare.mjs' },
+    devDependencies: Object.fromEntries(BUILD.map((name) => [name, versions[name]])),
+  });
+}
+
+const write = (manifest) => `${JSON.stringify(manifest, undefined, 2)}\n`;
+
+if (process.argv[1] === fileURLToPath(import.meta.url)) {
+  await writeFile(path.join(root, 'package.json'), await rootManifest());
+}

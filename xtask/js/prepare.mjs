@@ -1,0 +1,15 @@
+/** Makes pkg/; npm calls this when somebody installs the package from git, twice each time. */
+import { spawnSync } from 'node:child_process';
+
+/** Runs a program and returns whether it succeeded. */
+const run = (program, words, stdio) => spawnSync(program, words, { stdio }).status === 0;
+
+if (!run('rustup', ['--version'], 'ignore')) {
+  console.error(
+    'tidecache from git is compiled here, and needs Rust: install it by https://rustup.rs',
+  );
+  process.exitCode = 1;
+} else {
+  console.log('tidecache is compiled from source: about five minutes on two cores');
+  if (!run('cargo', ['xtask', 'package'], 'inherit')) process.exitCode = 1;
+}

@@ -1,0 +1,280 @@
+//! Numbers by which the WebAssembly modules and TypeScript understand each other.
+//!
+//! They are written once, in Rust. `cargo xtask numbers` reads them there and writes the files of
+//! `src/ts/wasm/numbers`; a test fails where those are out of date.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::{fs, mem};
+
+use crate::project::Project;
+use crate::shell::Failure;
+
+/// What is read of a Rust file.
+enum Source {
+    /// Constants with these names, or `Rust=TypeScript` where TypeScript has another; all without.
+    Constants(&'static [&'static str]),
+    /// The fields of `struct Board`: each a place in a `Uint32Array`, or a `Float64Array` for
+    /// `f64`.
+    Board,
+    /// The variants of an enum as names in the order of their numbers, and what the list is called.
+    Names(&'static str, &'static str),
+    /// The numbers of some variants of an enum.
+    Variants(&'static str, &'static [&'static str]),
+    /// The names of the policies in the order of a list of them, and what that is called.
+    Policies(&'static str, &'static str),
+}
+
+use Source::{Board, Constants, Names, Policies, Variants};
+
+/// The files in TypeScript, and what stands in each.
+const FILES: [(&str, &[(&str, Source)]); 6] = [
+    (
+        "local",
+        &[
+            ("src/index/slab.rs", Constants(&["NO_SLOT"])),
+            (
+                "src/policy/mod.rs",
+                Constants(&["STAMP_LIMIT", "BITS=SETTLED", "SHIFT=SETTLED_SHIFT"]),
+            ),
+            ("src/store/config.rs", Constants(&["ENTRIES_MAX"])),
+            ("src/wasm/local.rs", Constants(&[])),
+            ("src/wasm/local.rs", Policies("KINDS", "POLICIES")),
+            ("src/wasm/local.rs", Board),
+        ],
+    ),
+    (
+        "pairs",
+        &[
+            ("src/index/slab.rs", Constants(&["NO_SLOT"])),
+            ("src/bytes/chunks.rs", Constants(&["PIECE_HEADER"])),
+            ("src/wasm/pairs.rs", Constants(&[])),
+            ("src/wasm/pairs.rs", Board),
+        ],
+    ),
+    (
+        "bytes",
+        &[("src/index/slab.rs", Constants(&["NO_SLOT"])), ("src/wasm/bytes.rs", Constants(&[]))],
+    ),
+    (
+        "http",
+        &[
+            ("src/wasm/http.rs", Constants(&[])),
+            ("src/wasm/http.rs", Board),
+            ("src/http/plan.rs", Names("Verdict", "VERDICTS")),
+            ("src/http/head.rs", Names("HeadVerdict", "HEAD_VERDICTS")),
+            (
+                "src/http/reason.rs",
+                Variants("Reason", &["Private", "Authorization", "SetCookie", "Credentials"]),
+            ),
+        ],
+    ),
+    (
+        "client",
+        &[
+            ("src/wasm/turn_writer.rs", Constants(&[])),
+            ("src/wasm/node_link.rs", Constants(&LINK_NUMBERS)),
+        ],
+    ),
+    ("policies", &[("src/policy/mod.rs", Policies("ALL", "POLICIES"))]),
+];
+
+const LINK_NUMBERS: [&str; 9] = [
+    "ORDERED",
+    "ALONE",
+    "ALONE_WITH_PUSHES",
+    "ANSWERED",
+    "NO_AUTH",
+    "NO_PERM",
+    "BUSY",
+    "FAILED",
+    "LOST",
+];
+
+/// Writes all files.
+pub(crate) fn run(project: &Project) -> Result<(), Failure> {
+    for (path, text) in files(project) {
+        fs::write(project.path(&path), text)
+            .map_err(|error| Failure::new(format!("{path}: {error}")))?;
+    }
+    Ok(())
+}
+
+/// Returns the files by their paths, as they have to be.
+fn files(project: &Project) -> Vec<(String, String)> {
+    let read = |path: &str| project.read(path).expect("the source is there");
+    let policies = read("src/policy/mod.rs");
+    let file = |(name, parts): &(&str, &[(&str, Source)])| {
+        let mut sources: Vec<&str> = parts.iter().map(|(path, _)| *path).collect();
+        sources.dedup();
+        let mut text = format!(
+            "// Written by `cargo xtask numbers`.\n// Change {}.\n",
+            sources.join(",\n// ")
+        );
+        let mut known = BTreeMap::new();
+        for (path, source) in *parts {
+            text.push('\n');
+            text.push_str(&match source {
+                Constants(names) => constants(&read(path), names, &mut known),
+                Board => board(&read(path)),
+                Names(name, list) => {
+                    array(list, &variants(&read(path), name).map(kebab).collect::<Vec<_>>())
+                }
+                Variants(name, chosen) => numbers(&read(path), name, chosen),
+                Policies(name, list) => {
+                    let names = policy_names(&read(path), name, &policies);
+                    let number = |(at, name): (usize, &String)| {
+                        declaration(&[], &name.replace('-', "_").to_uppercase(), at)
+                    };
+                    let numbers: String = names.iter().enumerate().map(number).collect();
+                    array(list, &names) + &numbers
+                }
+            });
+        }
+        (format!("src/ts/wasm/numbers/{name}.ts"), text)
+    };
+    FILES.iter().map(file).collect()
+}
+
+/// Returns constants of whole numbers with their comments.
+fn constants(rust: &str, names: &[&str], known: &mut BTreeMap<String, i64>) -> String {
+    let (mut text, mut comment) = (String::new(), Vec::new());
+    for line in rust.lines().map(str::trim) {
+        if let Some(words) = comment_line(line) {
+            comment.push(words);
+            continue;
+        }
+        if line.starts_with("#[") {
+            continue;
+        }
+        let comment = mem::take(&mut comment);
+        let code = line.trim_start_matches("pub(super) ").trim_start_matches("pub ");
+        let Some((name, value)) =
+            code.strip_prefix("const ").and_then(|code| code.split_once(": "))
+        else {
+            continue;
+        };
+        let value = value.split_once(" = ").and_then(|(_, value)| value.split(';').next());
+        let Some(value) = value.and_then(|value| evaluate(value, known)) else { continue };
+        known.insert(name.into(), value);
+        let shown = names.iter().find_map(|wanted| {
+            let (rust, typescript) = wanted.split_once('=').unwrap_or((wanted, wanted));
+            (rust == name).then_some(typescript)
+        });
+        let Some(shown) = shown.or(names.is_empty().then_some(name)) else { continue };
+        text.push_str(&declaration(&comment, shown, value));
+    }
+    text
+}
+
+/// Returns a constant with the comment that it has in Rust.
+fn declaration(comment: &[String], name: &str, value: impl Display) -> String {
+    let comment = match comment {
+        [] => String::new(),
+        [one] => format!("/** {one} */\n"),
+        lines => format!("/**\n * {}\n */\n", lines.join("\n * ")),
+    };
+    format!("{comment}export const {name} = {value};\n")
+}
+
+fn comment_line(line: &str) -> Option<String> {
+    Some(line.strip_prefix("/// ")?.replace("[`", "`").replace("`]", "`"))
+}
+
+/// Returns the value of a number, of a known constant, or of two with an operator between them.
+fn evaluate(value: &str, known: &BTreeMap<String, i64>) -> Option<i64> {
+    let one = |text: &str| match text {
+        "u32::MAX" => Some(i64::from(u32::MAX)),
+        _ => known.get(text).copied().or_else(|| text.replace('_', "").parse().ok()),
+    };
+    match value.split(' ').collect::<Vec<_>>()[..] {
+        [value] => one(value),
+        [a, "<<", b] => Some(one(a)? << one(b)?),
+        [a, "-", b] => Some(one(a)? - one(b)?),
+        [a, "/", b] => Some(one(a)? / one(b)?),
+        _ => None,
+    }
+}
+
+/// Returns the lines between the one that begins with `start` and the end of its braces.
+fn block<'a>(rust: &'a str, start: &str) -> impl Iterator<Item = &'a str> {
+    let lines = rust.lines().map(str::trim).skip_while(move |line| !line.starts_with(start));
+    lines.skip(1).take_while(|line| !line.starts_with(['}', ']']))
+}
+
+/// Returns the places of the fields of `struct Board`.
+fn board(rust: &str) -> String {
+    let (mut text, mut comment, mut at) = (String::new(), Vec::new(), 0_usize);
+    for line in block(rust, "struct Board") {
+        if let Some(words) = comment_line(line) {
+            comment.push(words);
+            continue;
+        }
+        let Some((name, kind)) = line.trim_end_matches(',').split_once(": ") else { continue };
+        let size = if kind == "f64" { 8 } else { 4 };
+        at = at.next_multiple_of(size);
+        let comment = mem::take(&mut comment);
+        text.push_str(&declaration(&comment, &name.to_uppercase(), at / size));
+        at += size;
+    }
+    text
+}
+
+/// Returns the variants of an enum without fields.
+fn variants<'a>(rust: &'a str, name: &str) -> impl Iterator<Item = &'a str> {
+    let lines = block(rust, &format!("pub enum {name} {{")).collect::<Vec<_>>().into_iter();
+    lines.filter(|line| line.starts_with(char::is_uppercase)).map(|line| line.trim_end_matches(','))
+}
+
+fn numbers(rust: &str, name: &str, chosen: &[&str]) -> String {
+    let chosen = variants(rust, name).enumerate().filter(|(_, variant)| chosen.contains(variant));
+    let line = |(number, variant): (usize, &str)| {
+        declaration(&[], &kebab(variant).replace('-', "_").to_uppercase(), number)
+    };
+    chosen.map(line).collect()
+}
+
+/// Returns `SetCookie` as `set-cookie`.
+fn kebab(name: &str) -> String {
+    let letter = |(at, letter): (usize, char)| match letter {
+        'A'..='Z' if at > 0 => format!("-{}", letter.to_ascii_lowercase()),
+        _ => letter.to_ascii_lowercase().to_string(),
+    };
+    name.chars().enumerate().map(letter).collect()
+}
+
+/// Returns the names of the policies in the list `name`, as `PolicyKind::name` has them.
+fn policy_names(rust: &str, name: &str, policies: &str) -> Vec<String> {
+    let kinds = block(rust, &format!("const {name}: [")).collect::<Vec<_>>();
+    let kinds = if kinds.is_empty() {
+        block(rust, &format!("pub const {name}: [")).collect()
+    } else {
+        kinds
+    };
+    let name_of = |kind: &str| {
+        let variant = kind.trim_end_matches(',').rsplit("::").next().unwrap_or_default();
+        let start = format!("Self::{variant} => \"");
+        let found = policies.lines().find_map(|line| line.trim().strip_prefix(&start));
+        found.expect("each policy has a name").trim_end_matches("\",").to_owned()
+    };
+    kinds.into_iter().map(name_of).collect()
+}
+
+/// Returns a list of names, laid out as prettier does.
+fn array(name: &str, names: &[String]) -> String {
+    let quoted: Vec<String> = names.iter().map(|name| format!("'{name}'")).collect();
+    let line = format!("export const {name} = [{}] as const;\n", quoted.join(", "));
+    if line.len() <= 101 {
+        return line;
+    }
+    format!("export const {name} = [\n  {},\n] as const;\n", quoted.join(",\n  "))
+}
+
+#[test]
+fn the_numbers_of_typescript_are_those_of_rust() {
+    let project = Project::locate();
+    for (path, text) in files(&project) {
+        let found = fs::read_to_string(project.path(&path)).unwrap_or_default();
+        assert!(found == text, "{path} is out of date: cargo xtask numbers");
+    }
+}
