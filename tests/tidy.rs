@@ -73,6 +73,15 @@ fn typescript_keeps_to_what_service_workers_and_strict_readers_accept() {
     enforce(&[rules::typescript]);
 }
 
+/// rustdoc cannot run this example of the manual, so the page's tests do.
+#[test]
+fn manual_prints_the_test_that_runs_in_a_page() {
+    let read = |path| fs::read_to_string(path).expect("the file is there");
+    let file = read("examples/page/src/smallest.rs");
+    let (_, test) = file.split_once("\n\n").expect("a comment comes first");
+    assert!(read("docs/rust.md").contains(&format!("```rs\n{test}```")));
+}
+
 /// Runs `rules` over every file of the house and lists all that they complain of.
 fn enforce(rules: &[Rule]) {
     let sources: Vec<Source> = ROOTS.iter().flat_map(|root| read(Path::new(root))).collect();

@@ -5,6 +5,8 @@
 
 mod harbour;
 #[cfg(test)]
+mod smallest;
+#[cfg(test)]
 mod tests;
 
 use yew::{Html, Renderer, component, html, use_state};

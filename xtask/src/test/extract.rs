@@ -23,16 +23,18 @@ pub(super) fn failures(counting: Counting, text: &str) -> Vec<String> {
     kept.into_iter().take(MOST_LINES).cloned().collect()
 }
 
-/// Returns each part from `failures:` to the summary below it.
+/// Returns each part from `failures:` to the summary below it, and each summary that counts ignored
+/// tests: these have failed, too.
 fn libtest(lines: &[String]) -> Vec<&String> {
     let mut inside = false;
     let mut kept = Vec::new();
     for line in lines {
         inside |= line == "failures:";
-        if inside {
+        let is_summary = line.starts_with("test result: ");
+        if inside || (is_summary && !line.contains(" 0 ignored")) {
             kept.push(line);
         }
-        inside &= !line.starts_with("test result: ");
+        inside &= !is_summary;
     }
     kept
 }
@@ -55,9 +57,15 @@ mod tests {
     #[test]
     fn each_binary_of_libtest_names_its_own() {
         let text = "running 2 tests\nfailures:\n    a::b\ntest result: FAILED. 1 passed\n\
-            running 1 test\ntest result: ok. 1 passed\n";
+            running 1 test\ntest result: ok. 1 passed; 0 ignored\n";
         let shown = failures(Counting::Libtest, text);
         assert_eq!(shown, ["failures:", "    a::b", "test result: FAILED. 1 passed"]);
+    }
+
+    #[test]
+    fn summary_with_ignored_tests_is_shown() {
+        let text = "test result: ok. 1 passed; 0 ignored\ntest result: ok. 1 passed; 2 ignored\n";
+        assert_eq!(failures(Counting::Libtest, text), ["test result: ok. 1 passed; 2 ignored"]);
     }
 
     #[test]
