@@ -9,9 +9,12 @@
  * `cargo xtask release` calls it after a build; pkg/ and the tarball must be there.
  */
 import { execFileSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+
+import { FOLDER, PACKAGES } from './node-packages.mjs';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..');
 const inRoot = (...parts) => path.join(root, ...parts);
@@ -89,6 +92,10 @@ async function checkManifests(packed) {
   check(publishConfig?.access === 'public', "pkg.json: publishConfig.access is not 'public'");
   check(packed.license === 'MIT OR Apache-2.0', 'pkg.json: the license');
   check(packed.scripts === undefined, 'pkg.json: the package runs scripts');
+  const needed = { ...packed.dependencies, ...packed.optionalDependencies };
+  for (const name of PACKAGES) {
+    check(!(name in { ...needed, ...packed.peerDependencies }), `pkg.json: depends on ${name}`);
+  }
   check(cargo.includes('\nlicense = "MIT OR Apache-2.0"\n'), 'Cargo.toml: the license');
   check(/^rust-version = "1\.\d+"$/m.test(cargo), 'Cargo.toml: rust-version');
   // npm refuses a provenance whose repository is not the one that the build ran in.
@@ -114,6 +121,33 @@ async function checkContents() {
   return { npm: files.length, crate: crate.length };
 }
 
+/**
+ * The packages of the native server are there, and were made from this commit.
+ * @param {string} version
+ */
+function checkNodePackages(version) {
+  const commit = run('git', 'rev-parse', 'HEAD').trim();
+  const isCurrent = (name) => {
+    const tarball = `${FOLDER}/${name}.tgz`;
+    if (!existsSync(inRoot(tarball))) return false;
+    const packed = JSON.parse(run('tar', '-xzOf', tarball, 'package/package.json'));
+    return packed.version === version && packed.gitHead === commit;
+  };
+  const lacking = PACKAGES.filter((name) => !isCurrent(name));
+  expect(lacking.length === 0, `cargo xtask node-packages, for ${lacking.join(', ')}`);
+}
+
+/**
+ * Returns the commands that publish, in their order. The launcher follows its binaries, since npm
+ * leaves out an optional dependency that is not there yet; and the crate, which its messages name.
+ * @returns {string[]}
+ */
+function publishing() {
+  const tarballs = [...PACKAGES.map((name) => `${FOLDER}/${name}.tgz`), TARBALL];
+  const commands = tarballs.map((tarball) => `npm publish ./${tarball} --provenance`);
+  return ['cargo publish --package tidecache', ...commands];
+}
+
 function listTarball() {
   const files = run('tar', '-tzf', TARBALL).trimEnd().split('\n');
   return files.map((file) => file.replace('package/', '')).sort();
@@ -126,6 +160,7 @@ async function main(options) {
   }
   const packed = await checkVersions();
   await checkManifests(packed);
+  checkNodePackages(packed.version);
   const counts = await checkContents();
   checkRun('publint', '--strict', TARBALL);
   const modules = counts.npm === 0 ? [] : listTarball().filter((file) => file.endsWith('.wasm'));
@@ -138,8 +173,9 @@ async function main(options) {
   for (const task of pending) console.log(`to do   ${task}`);
   for (const failure of failures) console.log(`FAILED  ${failure}`);
   const isReady = failures.length === 0 && (options.includes('--dry-run') || pending.length === 0);
-  if (isReady && pending.length === 0) {
-    console.log(`ready:  npm publish ${TARBALL} --provenance; cargo publish --package tidecache`);
+  if (isReady) {
+    console.log(pending.length === 0 ? 'ready; in this order:' : 'after that, in this order:');
+    for (const command of publishing()) console.log(`        ${command}`);
   }
   process.exitCode = isReady ? 0 : 1;
 }

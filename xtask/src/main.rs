@@ -11,6 +11,7 @@
 //! soak    kills while something is written, and loads, many times
 //! numbers  the constants of TypeScript that Rust has
 //! docs    set-up, build, then the site of the documentation in target/docs
+//! node-packages  release builds of the native server, as npm packages
 //! release  set-up, build, then what has to hold before a version is published
 //! hit-ratio  how often each policy finds what is asked for, on traces
 //! ```
@@ -96,6 +97,7 @@ fn run(command: &str, arguments: &[String]) -> Result<bool, Failure> {
             reject_all(arguments)?;
             numbers::run(&project)?;
         }
+        "node-packages" => release::node_packages(&project, arguments)?,
         "release" => release::run(&project, arguments)?,
         "soak" => soak::run(&project, arguments)?,
         "help" | "--help" | "-h" => println!("{USAGE}"),
@@ -124,5 +126,6 @@ usage: cargo xtask setup
        cargo xtask soak node [--minutes N] [--seed S]
        cargo xtask numbers
        cargo xtask docs
+       cargo xtask node-packages [PLATFORM ...]
        cargo xtask release [--dry-run]
        cargo xtask hit-ratio --traces DIR | --generate all | --help";

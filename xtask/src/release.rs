@@ -1,5 +1,5 @@
-//! `cargo xtask release`: whether a version could be published. It publishes nothing: that is two
-//! commands, which it prints, for whoever may.
+//! `cargo xtask release`: whether a version could be published. It publishes nothing: it prints the
+//! commands that do, for whoever may.
 
 use crate::build;
 use crate::project::Project;
@@ -17,4 +17,10 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure
     let compiler = setup::run(project, Depth::Build)?;
     build::run(project, compiler)?;
     Tool::new(project, "node").arg("xtask/js/release.mjs").args(options).inherited()
+}
+
+/// Makes release builds of the native server for the named platforms, or for all, and packs them
+/// and their launcher for npm.
+pub(crate) fn node_packages(project: &Project, platforms: &[String]) -> Result<(), Failure> {
+    Tool::new(project, "node").arg("xtask/js/node-packages.mjs").args(platforms).inherited()
 }
