@@ -58,7 +58,9 @@ pub use event::{
 };
 pub use health::{NodeHealth, NodeState};
 pub use placement::Placement;
-pub use replica::{KnownVersion, Record, Replica, ReplicaConfig};
+pub use replica::{
+    KnownVersion, Record, Replica, ReplicaConfig, SavedKey, SavedValue, SavedVersions,
+};
 #[doc(hidden)]
 pub use rules::{Rule, Rules};
 pub use stats::Stats;

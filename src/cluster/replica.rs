@@ -11,7 +11,8 @@
 //! could restore a value that was overwritten and then forgotten.
 //!
 //! A node that starts empty may have lost acknowledged writes. It sets all floors to its wall clock
-//! plus the maximum drift, since no version above that can have been acknowledged.
+//! plus the maximum drift, since no version above that can have been acknowledged. A node that
+//! was stopped in order can continue with what it knew (`saved.rs`).
 //!
 //! The replica does no I/O and gets the wall clock as an argument. A request costs O(log n) for the
 //! queue of keys without a value, otherwise O(1).
@@ -23,6 +24,7 @@ mod lease;
 #[cfg(feature = "node")]
 mod prefetch;
 mod record;
+mod saved;
 #[cfg(feature = "node")]
 mod scan;
 
@@ -36,6 +38,7 @@ pub(super) use floors::namespace_of;
 use key_table::{KeyPosition, KeyState, KeyTable};
 use lease::Leases;
 pub use record::Record;
+pub use saved::{SavedKey, SavedValue, SavedVersions};
 
 /// The configuration of a node. Times are in milliseconds.
 #[derive(Debug, Clone)]
@@ -125,6 +128,10 @@ impl Replica {
         if config.rules.holds(Rule::Memory) {
             floors.raise_all(Version::new(start_floor_ms, u16::MAX, u64::MAX));
         }
+        Self::with_floors(config, floors, start_floor_ms)
+    }
+
+    fn with_floors(config: ReplicaConfig, floors: Floors, start_floor_ms: u64) -> Self {
         let (memory, newest) = (KeyTable::new(&config), Version::ZERO);
         Self { config, memory, floors, leases: Leases::default(), newest, start_floor_ms }
     }

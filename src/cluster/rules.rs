@@ -36,6 +36,10 @@ pub enum Rule {
     NearVoid,
     /// A missing push drops the near copies from that node.
     NearGap,
+    /// What a node saves when it stops includes its floor.
+    StateHasFloor,
+    /// A node removes what it has saved before it answers again.
+    StateReadOnce,
 }
 
 /// A set of rules.
@@ -68,7 +72,7 @@ impl Default for Rules {
 
 impl Rule {
     /// Every rule with its name for `--without`.
-    pub const NAMES: [(&'static str, Self); 14] = [
+    pub const NAMES: [(&'static str, Self); 16] = [
         ("repair-below-floor", Self::RepairBelowFloor),
         ("knowers", Self::Knowers),
         ("superseded-no-ack", Self::SupersededNoAck),
@@ -83,6 +87,8 @@ impl Rule {
         ("clear-all-nodes", Self::ClearAllNodes),
         ("near-void", Self::NearVoid),
         ("near-gap", Self::NearGap),
+        ("state-has-floor", Self::StateHasFloor),
+        ("state-read-once", Self::StateReadOnce),
     ];
 }
 

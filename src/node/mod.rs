@@ -15,7 +15,7 @@
 //! | 0 | `access`, `base64`, `clock` | tickets and failed logins; encoding; time |
 //! | 1 | `log` | JSON lines on standard error |
 //! | 2 | `config` | flags, environment and file, checked |
-//! | 3 | `engine` | gateways to Redis, Valkey and NATS |
+//! | 3 | `engine`, `state_file` | gateways to Redis, Valkey and NATS; warm restarts |
 //! | 4 | `shards` | worker threads, their shards of the keys, messages between them |
 //! | 5 | `net` | sockets: listeners, RESP over TCP, `WebSockets`, TLS |
 //! | 6 | `http` | routes, the REST interfaces, metrics |
@@ -50,6 +50,7 @@ pub(crate) mod log;
 pub(crate) mod net;
 pub(crate) mod server;
 pub(crate) mod shards;
+pub(crate) mod state_file;
 pub use config::Config;
 pub use config::address::Address;
 pub use config::error::ConfigError;

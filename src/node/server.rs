@@ -16,13 +16,16 @@ use tokio::task::{LocalSet, spawn_local};
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 
-use crate::node::config::Config;
+use crate::cluster::Replica;
+use crate::cluster::session::ShardPlacement;
+use crate::node::config::{Config, files};
 use crate::node::http::{self, Routes};
 use crate::node::log::Level;
 use crate::node::net::{listener, tcp, tls};
 use crate::node::shards::shared::{OpenSocket, SharedState};
 use crate::node::shards::threads::WorkerThreads;
 use crate::node::shards::worker::Worker;
+use crate::node::state_file::{self, StateFile};
 
 /// Why the server could not start or had to stop.
 #[derive(Debug)]
@@ -45,14 +48,17 @@ impl fmt::Display for ServerError {
 
 impl std::error::Error for ServerError {}
 
-/// Checks what depends on this machine: the TLS files, and whether the listeners can be opened. An
-/// address that another program uses is no error, since that may be the server that runs now.
+/// Checks what depends on this machine: the TLS files, the state file, and whether the listeners
+/// can be opened. An address that another program uses is no error, since that may be the server
+/// that runs now.
 ///
 /// # Errors
 ///
 /// The server could not start with this configuration.
 pub fn check(config: &Config) -> Result<(), ServerError> {
     acceptor(config)?;
+    let state_file = config.state_file.as_deref().map_or(Ok(()), state_file::check);
+    ServerError::of(state_file_name(config), state_file)?;
     occupied(config).map(drop)
 }
 
@@ -87,38 +93,64 @@ fn occupied(config: &Config) -> Result<Vec<&str>, ServerError> {
     })
 }
 
-/// Serves until SIGTERM or SIGINT, then drains connections and returns.
+/// Serves until SIGTERM or SIGINT, then drains connections, writes the state file and returns.
 ///
 /// # Errors
 ///
-/// A listener, certificate or thread could not be opened, or a thread has died.
+/// A listener, certificate or thread could not be opened, a thread has died, or the state file
+/// could not be read or written.
 pub fn run(config: Config) -> Result<(), ServerError> {
     let runtime =
         ServerError::of("the runtime", Builder::new_current_thread().enable_all().build())?;
     raise_file_limit();
+    let (acceptor, name) = (acceptor(&config)?, state_file_name(&config));
+    // Before the start time is read: the process that had the lock may have answered until now.
+    let file = config.state_file.as_deref().map(|path| StateFile::lock(path, &config));
+    let file = ServerError::of(&name, file.map(|it| runtime.block_on(it)).transpose())?;
     let shared = ServerError::of("random bytes", SharedState::new(config))?;
-    // Dropping this stops the other threads.
-    let (_threads, own) = ServerError::of("a worker thread", WorkerThreads::start(&shared))?;
-    let Some((shards, messages)) = own else {
-        return LocalSet::new().block_on(&runtime, serve(Worker::new(shared, None)));
-    };
-    let worker = Worker::new(shared, Some(shards));
+    let restored = file.as_ref().map_or(Ok(Vec::new()), |file| restore(file, &shared));
+    let mut restored = ServerError::of(&name, restored)?.into_iter();
+    let first = restored.next();
+    let is_warm = first.is_some();
+    let (mut threads, own) =
+        ServerError::of("a worker thread", WorkerThreads::start(&shared, restored))?;
+    let (shards, messages) = own.unzip();
+    let worker = Worker::new(shared, shards);
+    worker.resume(first);
     let local = LocalSet::new();
-    let served = local.spawn_local(serve(Rc::clone(&worker)));
-    let processing = pin!(worker.process_messages(messages));
-    match local.block_on(&runtime, select(served, processing)) {
-        Either::Left((served, _)) => {
-            ServerError::of("the server", served.map_err(io::Error::from))?
-        }
-        Either::Right(((), _)) => Ok(()),
+    if let Some(messages) = messages {
+        local.spawn_local(Rc::clone(&worker).process_messages(messages));
     }
+    let served = local.block_on(&runtime, serve(Rc::clone(&worker), acceptor, file.as_ref()));
+    drop(local);
+    let mut replicas = threads.stop();
+    replicas.push(worker.take_replica());
+    // A start that fails, such as at an address in use, puts back what it has taken.
+    let is_saved = replicas.len() == worker.config().threads && (served.is_ok() || is_warm);
+    let saved = file.filter(|_| is_saved).map_or(Ok(()), |file| file.save(&replicas));
+    served.and(ServerError::of(name, saved))
 }
 
-async fn serve(worker: Rc<Worker>) -> Result<(), ServerError> {
+/// Returns the replica of each thread from the state file; none if the node starts empty.
+fn restore(file: &StateFile, shared: &SharedState) -> io::Result<Vec<Replica>> {
+    let hosts = shared.config.threads;
+    let place = ShardPlacement { at: 0, hosts, hash_key: shared.shard_key() };
+    file.take((0..hosts).map(|at| shared.replica_config(at)).collect(), |key| place.of_key(key))
+}
+
+/// Returns how errors name the state file.
+fn state_file_name(config: &Config) -> String {
+    format!("state_file: {}", config.state_file.as_deref().map(files::name_of).unwrap_or_default())
+}
+
+async fn serve(
+    worker: Rc<Worker>,
+    acceptor: Option<TlsAcceptor>,
+    state_file: Option<&StateFile>,
+) -> Result<(), ServerError> {
     let listen = |kind, name| Ok((ServerError::of("signals", signal(kind))?, name));
     let mut signals =
         [listen(SignalKind::terminate(), "SIGTERM")?, listen(SignalKind::interrupt(), "SIGINT")?];
-    let acceptor = acceptor(worker.config())?;
     let listeners = bind_all(worker.config()).await?;
     if let Some(engine) = &worker.engine {
         spawn_local(Rc::clone(engine).poll_health(worker.log));
@@ -158,6 +190,7 @@ async fn serve(worker: Rc<Worker>) -> Result<(), ServerError> {
                 return Err(ServerError { what: "a worker thread".into(), cause });
             }
         };
+    state_file.inspect(|file| file.announce_stop());
     let sockets = worker.shared.sockets();
     let fields = [("signal", signal.into()), ("sockets", sockets.into())];
     worker.log.line(Level::Info, "draining", &fields);

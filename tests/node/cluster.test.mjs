@@ -1,5 +1,8 @@
 /** The packed package's cluster over three native nodes, one of which gets a SIGKILL. */
 import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
 import test from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 
@@ -9,10 +12,13 @@ import { Native, until } from './lib/native.mjs';
 
 /** A cluster of native servers. */
 class NativeWorld extends World {
+  folder = fs.mkdtempSync(path.join(os.tmpdir(), 'tidecache-cluster-'));
+
   async startNode(id) {
     const port = await this.portOf(id);
     const web = `127.0.0.1:${port}`;
-    const native = await Native.start({ resp: 'off', web, flags: ['--id', id] });
+    const flags = ['--id', id, '--state-file', path.join(this.folder, id)];
+    const native = await Native.start({ resp: 'off', web, flags });
     const { child } = native;
     child.ended = native.ended;
     this.nodes.set(id, { id, child, native, url: native.ws, port });
@@ -32,6 +38,7 @@ async function withWorld(t, work) {
     await work(world);
   } finally {
     await world.end();
+    fs.rmSync(world.folder, { recursive: true });
   }
 }
 
@@ -50,6 +57,26 @@ test('32 clients see a consistent history while a node is killed', { timeout: 60
       told.failures.map(({ line }) => line),
       [],
     );
+  }),
+);
+
+test('a rolling restart keeps the cache warm, and consistent', { timeout: 60_000 }, (t) =>
+  withWorld(t, async (world) => {
+    await world.warm();
+    const cache = world.client({ timeout: '5s', defaultTtl: '10m' });
+    const pairs = new Map(Array.from({ length: 200 }, (_, at) => [`kept:${at}`, at]));
+    for (const id of ['a', 'b', 'c']) pairs.set(`deleted:${id}`, id);
+    await cache.setMany(pairs);
+    for (const id of ['a', 'b', 'c']) {
+      await world.nodes.get(id).native.end('SIGTERM');
+      // What the node misses must win over what it has saved.
+      await cache.set('kept:0', id);
+      await cache.delete(`deleted:${id}`);
+      pairs.set('kept:0', id).set(`deleted:${id}`, undefined);
+      await world.startNode(id);
+      await cache.connect();
+    }
+    assert.deepEqual(await world.client({ timeout: '5s' }).getMany([...pairs.keys()]), pairs);
   }),
 );
 

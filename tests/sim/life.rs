@@ -161,6 +161,10 @@ impl World {
                 let nodes = if everybody { 0..self.plan.nodes } else { node..node + 1 };
                 nodes.for_each(|node| self.crash(node));
             }
+            if faults.warm_restart_ppm > 0 && self.dice.chance(faults.warm_restart_ppm / 10) {
+                let pause_ms = self.dice.between(1, 2_000);
+                self.restart_warm(node, pause_ms);
+            }
             if self.dice.chance(faults.pause_ppm / 10) {
                 let pause = self.dice.below(1_500 * MS);
                 self.nodes[node as usize].paused_until = self.now + pause;

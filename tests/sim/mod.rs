@@ -1,11 +1,11 @@
 //! The simulator: coordinators, replicas and a network in virtual time, from one seed.
 //!
 //! Nothing in here reads a clock or draws a number that does not come from the seed, so a seed is a
-//! whole run. `world` moves time, `transport` messages and `nodes` nodes; `bytes` carries messages
-//! over the real wire. `plan` draws from the seed what goes wrong, `life` makes requests and faults
-//! happen, `peace` ends them. `history` checks everything that the cluster promises, with `memory`
-//! for the replicas, `near` for the copies and `trouble` for what fails. `mutants` aims at each
-//! rule and `cost` measures what the rules cost.
+//! whole run. `world` moves time, `transport` messages and `nodes` nodes, with `saved` for their
+//! disks; `bytes` carries messages over the real wire. `plan` draws from the seed what goes wrong,
+//! `life` makes requests and faults happen, `peace` ends them. `history` checks everything that the
+//! cluster promises, with `memory` for the replicas, `near` for the copies and `trouble` for what
+//! fails. `mutants` aims at each rule and `cost` measures what the rules cost.
 //! `tests/sim.rs` runs thousands of seeds; `tests/cluster.rs` tells short stories by hand.
 // Each of the two programs uses a part of it.
 #![allow(dead_code)]
@@ -26,6 +26,7 @@ pub(crate) mod network;
 pub(crate) mod nodes;
 pub(crate) mod peace;
 pub(crate) mod plan;
+pub(crate) mod saved;
 pub(crate) mod transport;
 pub(crate) mod trouble;
 pub(crate) mod world;

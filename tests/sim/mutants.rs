@@ -28,7 +28,16 @@ pub(crate) fn scenario(rule: Rule, seed: u64, rules: Rules) -> Vec<String> {
         Rule::NearVoid => answers_that_pushes_overtake(seed, rules),
         Rule::NearGap => pushes_that_are_lost(seed, rules),
         Rule::FailoverFree => a_silent_node_and_no_budget(seed, rules),
+        Rule::StateHasFloor | Rule::StateReadOnce => stops_and_crashes(seed, rules),
     }
+}
+
+/// Small nodes, which forget, are stopped in order and crash in turn.
+fn stops_and_crashes(seed: u64, rules: Rules) -> Vec<String> {
+    let mut plan = Plan::calm(seed, 3, THREE, rules);
+    (plan.keys, plan.entries, plan.life_ms) = (8, 2, 5_000);
+    (plan.faults.warm_restart_ppm, plan.faults.crash_ppm) = (500_000, 300_000);
+    run(plan).violations
 }
 
 /// Many readers of one key whose writes reach one replica and whose repairs are lost.

@@ -7,19 +7,21 @@ use super::network::{Event, Link, MS};
 use super::world::World;
 
 impl World {
-    /// Starts a node, empty, and lets every client find it.
+    /// Starts a node, empty unless it has saved, and lets every client find it.
     pub(crate) fn start(&mut self, node: u32) {
         self.stop(node, true);
         self.restart_wall(node);
         let config = self.replica_config();
         let (wall_ms, rules) = (self.wall_of(node), self.plan.rules);
-        let mut replica = Replica::new(config, wall_ms);
+        let saved = self.take_saved(node, &config);
+        let mut replica = saved.unwrap_or_else(|| Replica::new(config, wall_ms));
         if !rules.holds(Rule::FloorFromWall) {
             let seen = self.nodes.iter().map(|node| node.newest).max().unwrap_or_default();
             let ms = (seen.ms() + self.plan.max_drift_ms).max(wall_ms);
             replica.raise_floors(Version::new(ms, u16::MAX, u64::MAX));
         }
         self.nodes[node as usize].replica = Some(replica);
+        self.nodes[node as usize].epoch = self.plan.epoch;
         for client in 0..self.plan.clients {
             self.reconnect(client, node);
             // Until its floor is past it takes nothing.

@@ -68,6 +68,8 @@ pub(crate) struct Faults {
     pub(crate) reject_ppm: u64,
     /// Per second and node.
     pub(crate) crash_ppm: u64,
+    /// A node is told to stop, and continues later with what it knew.
+    pub(crate) warm_restart_ppm: u64,
     pub(crate) pause_ppm: u64,
     pub(crate) partition_ppm: u64,
     /// A node's wall clock is set, forward or back.
@@ -110,6 +112,7 @@ impl Plan {
         let mut dice = Dice::new(seed);
         let mut plan = Self::shape(seed, rules, &mut dice);
         plan.faults = Faults::draw(&mut dice, [0, 0, 1, 2]);
+        plan.draw_warm_restarts([0, 0, 20_000, 300_000]);
         plan.draw_near(&mut dice);
         plan.has_bytes = dice.below(8) == 0;
         plan.validates = dice.below(16) == 0;
@@ -125,6 +128,7 @@ impl Plan {
         let mut dice = Dice::new(seed ^ 0x5_7a71);
         let mut plan = Self::shape(seed, rules, &mut dice);
         plan.faults = Faults::draw(&mut dice, [0, 0, 2, 2]);
+        plan.draw_warm_restarts([0, 0, 300_000, 300_000]);
         if dice.chance(HALF) {
             plan.draw_near(&mut dice);
         }
@@ -173,6 +177,11 @@ impl Plan {
         plan.pause_ms = [10, 50, 200][dice.below(3) as usize];
         plan.timeout_ms = [200, 1_000][dice.below(2) as usize];
         plan
+    }
+
+    /// Has dice of its own: without this fault a seed is the run that once found a mistake.
+    fn draw_warm_restarts(&mut self, rates: [u64; 4]) {
+        self.faults.warm_restart_ppm = rates[Dice::new(self.seed ^ 0x5a_7ed).below(4) as usize];
     }
 
     fn draw_near(&mut self, dice: &mut Dice) {
@@ -259,6 +268,7 @@ impl Faults {
             evict_ppm: level(5_000, 100_000),
             reject_ppm: level(5_000, 100_000),
             crash_ppm: level(20_000, 300_000),
+            warm_restart_ppm: 0,
             pause_ppm: level(20_000, 200_000),
             partition_ppm: level(30_000, 300_000),
             step_ppm: level(20_000, 200_000),

@@ -15,11 +15,15 @@ use super::history::History;
 use super::near::Shelf;
 use super::network::{Event, MS, Wall, Wire};
 use super::plan::Plan;
+use super::saved::Saved;
 use super::trouble::Trouble;
 
 /// A node: its memory, if it runs.
 pub(crate) struct Node {
     pub(crate) replica: Option<Replica>,
+    /// The epoch in which it last started.
+    pub(crate) epoch: u64,
+    pub(crate) saved: Option<Saved>,
     pub(crate) wall: Wall,
     pub(crate) paused_until: u64,
     /// What its clock showed when it last stopped.
@@ -69,6 +73,8 @@ impl World {
         let nodes = (0..plan.nodes)
             .map(|_| Node {
                 replica: None,
+                epoch: plan.epoch,
+                saved: None,
                 wall: node_wall(&plan, &mut dice),
                 paused_until: 0,
                 shown_ms: 0,

@@ -25,13 +25,14 @@ const RANKS: [(&str, u32); 16] = [
 ];
 
 /// The folders and files of `src/node`, and their ranks: the table at the top of its `mod.rs`.
-const SERVER_RANKS: [(&str, u32); 11] = [
+const SERVER_RANKS: [(&str, u32); 12] = [
     ("access", 0),
     ("base64", 0),
     ("clock", 0),
     ("log", 1),
     ("config", 2),
     ("engine", 3),
+    ("state_file", 3),
     ("shards", 4),
     ("net", 5),
     ("http", 6),

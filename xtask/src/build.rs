@@ -172,12 +172,12 @@ fn flags_that_hide_paths() -> String {
     [own].into_iter().chain(sources.map(hide)).collect::<Vec<_>>().join(" ").trim().to_string()
 }
 
-/// Returns the fingerprint of the Rust inputs; the TypeScript below src/ is none of them.
+/// Returns the fingerprint of the Rust inputs that modules are made of.
 fn fingerprint_of_rust(project: &Project, settings: &[&str]) -> String {
     let files: Vec<String> = RUST_INPUTS
         .iter()
         .flat_map(|input| crate::stamp::files_below(&project.path(input)))
-        .filter(|file| !file.starts_with(project.path("src/ts")))
+        .filter(|file| !NO_INPUTS.iter().any(|folder| file.starts_with(project.path(folder))))
         .map(|file| file.strip_prefix(project.root()).unwrap_or(&file).display().to_string())
         .collect();
     let names: Vec<&str> = files.iter().map(String::as_str).collect();
@@ -253,6 +253,10 @@ const RUST_INPUTS: &[&str] = &[
     "xtask/js/without-wasm.mjs",
     "xtask/src/press.rs",
 ];
+
+/// What lies below src/ and is in no module: the TypeScript, and the rooms that need std.
+const NO_INPUTS: &[&str] =
+    &["src/ts", "src/bin", "src/node", "src/native", "src/sync", "src/future"];
 
 const CARGO: &[&str] = &[
     "rustc",

@@ -25,7 +25,12 @@ pub(super) struct Floors {
 impl Floors {
     /// Returns the floors for a node with this many entries, all at zero.
     pub(super) fn new(entries: u32, hash_key: HashKey) -> Self {
-        let cells = vec![Version::ZERO; entries as usize / 4 + 1];
+        Self::at(entries, hash_key, Version::ZERO)
+    }
+
+    /// Returns floors that are all at `floor`. Unlike a clear, that removes no known key.
+    pub(super) fn at(entries: u32, hash_key: HashKey, floor: Version) -> Self {
+        let cells = vec![floor; entries as usize / 4 + 1];
         Self { hash_key, cells, all: Version::ZERO, namespaces: NameMap::default() }
     }
 
@@ -41,6 +46,12 @@ impl Floors {
         }
         let own = self.namespaces.get(namespace_of(key)).copied();
         own.unwrap_or(Version::ZERO).max(self.all)
+    }
+
+    /// Returns the highest floor of any key. O(entries).
+    pub(super) fn highest(&self) -> Version {
+        let namespaces = self.namespaces.iter().map(|(_, floor)| floor);
+        self.cells.iter().chain(namespaces).copied().fold(self.all, Version::max)
     }
 
     /// Raises the floor that `key` shares with others.

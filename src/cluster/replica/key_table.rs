@@ -114,6 +114,14 @@ impl KeyTable {
         KeyState { version, expires_at_ms, flags, value, is_dead }
     }
 
+    /// Iterates over the keys without a value, the oldest first, and then over those with one.
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&[u8], KeyState<'_>)> {
+        let is_held = |at: &u32| self.known[*at as usize].state() == HELD;
+        let held = (0..self.known.len() as u32).filter(is_held);
+        let all = self.gone.iter().map(|(_, &at)| at).chain(held);
+        all.map(|at| (self.known[at as usize].key(), self.at(at)))
+    }
+
     /// Returns the queue number of a key without a value.
     fn gone_number(&self, record: &KeyRecord) -> u64 {
         // The queue spans fewer than 2³² numbers.

@@ -163,3 +163,22 @@ fn one_namespace_more_than_there_is_room_for_raises_the_floor_of_all_keys() {
     assert_eq!(clear(1025), WALL - 2_000 + 1025);
     assert_eq!(replica.know(WALL, b"n3:1").version().ms(), WALL - 2_000 + 1025);
 }
+
+#[test]
+fn a_replica_that_continues_answers_as_before_and_takes_what_it_has_missed() {
+    let mut before = replica(4);
+    for (at, key) in ["old:a", "held", "evicted", "deleted"].into_iter().enumerate() {
+        put(&mut before, key, WALL - 10 + at as u64, (key != "deleted").then_some(key));
+    }
+    before.evict(b"evicted");
+    before.handle(WALL, Request::Clear { namespace: "old".into(), version: version(WALL - 5) });
+    let mut after = Replica::resume(before.config.clone(), before.saved_versions());
+    before.saved_keys(WALL).for_each(|key| after.restore(WALL, &key));
+    after.validate();
+    for key in ["old:a", "held", "evicted", "deleted"] {
+        let get = || Request::Get { key: key.into(), digest: false };
+        assert_eq!(after.handle(WALL, get()), before.handle(WALL, get()), "{key}");
+    }
+    assert_eq!(after.newest(), before.newest());
+    assert_eq!(put(&mut after, "missed", WALL - 4, Some("v")), Reply::Applied);
+}

@@ -276,6 +276,12 @@ impl Host {
         reply
     }
 
+    /// Exchanges the replica, before the first session or after the last one.
+    #[cfg(feature = "node")]
+    pub(crate) const fn replace_replica(&mut self, replica: Replica) -> Replica {
+        mem::replace(&mut self.replica, replica)
+    }
+
     /// Returns some live keys below an index, and the index to continue with.
     #[cfg(feature = "node")]
     pub(super) fn scan(&self, wall_ms: u64, end: usize, count: usize) -> (Vec<&[u8]>, usize) {

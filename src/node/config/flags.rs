@@ -129,6 +129,7 @@ file. Flags override variables, and variables override the file.
   --threads NUMBER       worker threads, up to 64 (1)
   --max-connections N    open connections (16384)
   --drain TIME           how long a shutdown waits for connections to end (10s)
+  --state-file FILE      keep the entries in this file from a shutdown to the next start
   --engine URL           be a gateway instead of a node, to redis://HOST:PORT (rediss for TLS),
                          redis+cluster://HOST:PORT,HOST:PORT, redis+sentinel://HOST:PORT/MASTER or
                          nats://HOST:PORT,HOST:PORT/BUCKET (tls for TLS)

@@ -16,7 +16,7 @@ pub(crate) mod token;
 
 use std::collections::BTreeMap;
 use std::env;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::cluster::session::Token;
 use crate::node::log::Level;
@@ -38,6 +38,8 @@ pub struct Config {
     pub http: Option<String>,
     /// The node's name for tools.
     pub id: String,
+    /// Whether `id` was set, not drawn at random.
+    pub(crate) has_id: bool,
     /// The number of the cluster's configuration.
     pub epoch: u64,
     /// The ids of all nodes of that configuration; if empty, the first client decides.
@@ -60,6 +62,8 @@ pub struct Config {
     pub max_connections: usize,
     /// How long a shutdown waits for connections to end, in milliseconds.
     pub drain_ms: u64,
+    /// The file that keeps the entries from a shutdown to the next start.
+    pub state_file: Option<PathBuf>,
     /// Origins whose pages may connect, exact.
     pub origins: Vec<String>,
     /// The certificates and the private key for TLS.
@@ -145,6 +149,7 @@ impl RawSettings {
             ws: self.read_or("ws", None, text::address)?,
             http: self.read_or("http", None, text::address)?,
             id: self.read("id", text::name)?.unwrap_or_else(text::random_id),
+            has_id: self.texts.contains_key("id"),
             epoch: self.read_or("epoch", 1, |it| text::within(it, 1, (1 << 53) - 1))?,
             nodes: self.read_or("nodes", Vec::new(), text::nodes)?,
             max_entries: self.read_or("max_entries", 1 << 20, |it| text::within(it, 1, 1 << 28))?
@@ -161,6 +166,7 @@ impl RawSettings {
                 .read_or("max_connections", 16_384, |it| text::within(it, 1, 1 << 20))?
                 as usize,
             drain_ms: self.duration("drain", 10_000)?,
+            state_file: self.read("state_file", text::file)?,
             origins: self.read_or("origins", Vec::new(), text::origins)?,
             tls: self.tls()?,
             prefix: self.read_or("prefix", default_prefix.into(), text::name)?,
@@ -248,6 +254,9 @@ impl Config {
         }
         if self.engine.is_none() && !self.prefix.is_empty() {
             return error("prefix: only gateways have a key prefix; set engine, too");
+        }
+        if self.engine.is_some() && self.state_file.is_some() {
+            return error("state_file: a gateway has no entries to keep; remove the setting");
         }
         if self.engine.is_some() && self.threads > 1 {
             return error("threads: a gateway has one thread; run several gateways instead");

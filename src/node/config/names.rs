@@ -6,7 +6,7 @@
 use strsim::levenshtein;
 
 /// The names of all settings, as in the file.
-pub(crate) const NAMES: [&str; 24] = [
+pub(crate) const NAMES: [&str; 25] = [
     "listen",
     "ws",
     "http",
@@ -22,6 +22,7 @@ pub(crate) const NAMES: [&str; 24] = [
     "threads",
     "max_connections",
     "drain",
+    "state_file",
     "origins",
     "tls_cert",
     "tls_key",

@@ -1,5 +1,7 @@
 //! Parsers for the values of settings.
 
+use std::path::PathBuf;
+
 use super::names::is_plain;
 use crate::cluster::NODES_MAX;
 use crate::policy::PolicyKind;
@@ -26,6 +28,13 @@ pub(crate) fn address(text: &str) -> Result<Option<String>, String> {
 pub(crate) fn name(text: &str) -> Result<String, String> {
     let is_fit = (1..=255).contains(&text.len());
     if is_fit { Ok(text.into()) } else { Err("must have 1 to 255 bytes".into()) }
+}
+
+/// Parses the path of a file that the server writes.
+pub(crate) fn file(text: &str) -> Result<PathBuf, String> {
+    let path = text.trim();
+    let is_file = !path.is_empty() && !path.ends_with('/');
+    if is_file { Ok(path.into()) } else { Err("must name a file, such as FOLDER/state".into()) }
 }
 
 /// Parses ids of nodes, separated by commas.

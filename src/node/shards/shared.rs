@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
 
+use crate::cluster::ReplicaConfig;
 use crate::cluster::session::{Agreement, Trust};
 use crate::index::{HashKey, hash};
 use crate::node::access::{FAILED_LOGINS_MAX, FailedLogins, Tickets};
@@ -82,6 +83,24 @@ impl SharedState {
     /// Returns the key of the hash that assigns keys to shards.
     pub(crate) const fn shard_key(&self) -> HashKey {
         [self.random[2], self.random[3]]
+    }
+
+    /// Returns the configuration of a thread's replica, with its share of the capacity.
+    pub(crate) fn replica_config(&self, thread: usize) -> ReplicaConfig {
+        let config = &self.config;
+        let (at, threads) = (thread as u64, config.threads as u64);
+        let share = |whole: u64| whole / threads + u64::from(at < whole % threads);
+        ReplicaConfig {
+            epoch: config.epoch,
+            entries: share(config.max_entries.into()) as u32,
+            weight: share(config.max_weight),
+            policy: config.policy,
+            max_ttl_ms: config.max_ttl_ms,
+            max_op_ms: config.max_timeout_ms,
+            max_drift_ms: config.max_drift_ms,
+            hash_key: self.hash_key(),
+            ..ReplicaConfig::default()
+        }
     }
 
     /// Returns the part of version numbers that identifies a thread.

@@ -12,6 +12,7 @@ use tokio::task::LocalSet;
 use super::peers::{ShardRequest, ShardResponse, Shards, ThreadMessage};
 use super::shared::SharedState;
 use super::worker::Worker;
+use crate::cluster::Replica;
 use crate::cluster::session::Invalidations;
 use crate::node::clock::wall_ms;
 use crate::wire::limits::FRAME_BYTES_MAX;
@@ -19,7 +20,7 @@ use crate::wire::limits::FRAME_BYTES_MAX;
 /// All threads but the first; dropping this stops them.
 #[derive(Default)]
 pub(crate) struct WorkerThreads {
-    threads: Vec<JoinHandle<()>>,
+    threads: Vec<JoinHandle<Replica>>,
     senders: Vec<UnboundedSender<ThreadMessage<Worker>>>,
 }
 
@@ -28,8 +29,12 @@ type ShardAndReceiver = (Shards<Worker>, UnboundedReceiver<ThreadMessage<Worker>
 
 impl WorkerThreads {
     /// Starts all threads but the first, and returns the shard of the first; `None` if there is
-    /// only one thread. If a thread cannot be started, the others are stopped.
-    pub(crate) fn start(shared: &Arc<SharedState>) -> io::Result<(Self, Option<ShardAndReceiver>)> {
+    /// only one thread. If a thread cannot be started, the others are stopped. `restored` has a
+    /// replica for each of these threads, or none.
+    pub(crate) fn start(
+        shared: &Arc<SharedState>,
+        mut restored: impl Iterator<Item = Replica>,
+    ) -> io::Result<(Self, Option<ShardAndReceiver>)> {
         let mut threads = Self::default();
         if shared.config.threads < 2 {
             return Ok((threads, None));
@@ -41,26 +46,32 @@ impl WorkerThreads {
             let (shared, at) = (Arc::clone(shared), shards.place.at);
             threads.senders.push(shards.senders[at].clone());
             let runtime = runtime::Builder::new_current_thread().enable_all().build()?;
+            let restored = restored.next();
             let task = move || {
                 let _guard = StopOnPanic(Arc::clone(&shared));
                 let worker = Worker::new(shared, Some(shards));
-                LocalSet::new().block_on(&runtime, worker.process_messages(messages));
+                worker.resume(restored);
+                LocalSet::new().block_on(&runtime, Rc::clone(&worker).process_messages(messages));
+                worker.take_replica()
             };
             threads.threads.push(Builder::new().name(format!("shard-{at}")).spawn(task)?);
         }
         Ok((threads, own))
     }
+
+    /// Stops the threads, and returns the replicas of those that have not died.
+    pub(crate) fn stop(&mut self) -> Vec<Replica> {
+        for sender in &self.senders {
+            let _ = sender.send(ThreadMessage::Stop);
+        }
+        // A panic was reported when it happened.
+        self.threads.drain(..).filter_map(|thread| thread.join().ok()).collect()
+    }
 }
 
 impl Drop for WorkerThreads {
     fn drop(&mut self) {
-        for sender in &self.senders {
-            let _ = sender.send(ThreadMessage::Stop);
-        }
-        for thread in self.threads.drain(..) {
-            // A panic was reported when it happened.
-            let _ = thread.join();
-        }
+        self.stop();
     }
 }
 
@@ -156,7 +167,8 @@ mod tests {
         let words = ["--listen", "127.0.0.1:0", "--threads", "2"].map(Into::into);
         let Ok(CliAction::Serve(config)) = parse(words) else { panic!("the flags are right") };
         let shared = SharedState::new(*config).expect("the system has random bytes");
-        let (threads, own) = WorkerThreads::start(&shared).expect("the system has threads");
+        let started = WorkerThreads::start(&shared, std::iter::empty());
+        let (mut threads, own) = started.expect("the system has threads");
         let (shards, _mail) = own.expect("there are two");
         assert!(shared.thread_died.notified().now_or_never().is_none());
         let thread = shards
@@ -164,7 +176,7 @@ mod tests {
             .or_else(|| shards.next_thread())
             .expect("one of two is another one");
         thread.run(|_| panic!("as a mistake of ours would"));
-        drop(threads);
+        assert!(threads.stop().is_empty());
         assert!(shared.thread_died.notified().now_or_never().is_some());
     }
 }

@@ -12,8 +12,8 @@ use tokio::sync::SetOnce;
 
 use super::peers::{ShardResponses, Shards};
 use super::shared::SharedState;
-use crate::cluster::ReplicaConfig;
 use crate::cluster::session::{Host, HostConfig, Session};
+use crate::cluster::{Replica, ReplicaConfig};
 use crate::node::clock::wall_ms;
 use crate::node::config::Config;
 use crate::node::engine::Engine;
@@ -79,20 +79,9 @@ impl Worker {
     fn of(shared: Arc<SharedState>, shards: Option<Shards<Self>>, this: &Weak<Self>) -> Self {
         let config = &shared.config;
         let place = shards.as_ref().map(|shards| shards.place);
-        let (at, threads) = place.map_or((0, 1), |place| (place.at, place.hosts));
-        let replica = ReplicaConfig {
-            epoch: config.epoch,
-            entries: share(config.max_entries.into(), at, threads) as u32,
-            weight: share(config.max_weight, at, threads),
-            policy: config.policy,
-            max_ttl_ms: config.max_ttl_ms,
-            max_op_ms: config.max_timeout_ms,
-            max_drift_ms: config.max_drift_ms,
-            hash_key: shared.hash_key(),
-            ..ReplicaConfig::default()
-        };
+        let at = place.map_or(0, |place| place.at);
         let host = HostConfig {
-            replica,
+            replica: shared.replica_config(at),
             id: config.id.clone().into_bytes(),
             writer: shared.writer(at),
             tokens: config.tokens.clone(),
@@ -122,6 +111,19 @@ impl Worker {
             draining: SetOnce::new(),
             shared,
         }
+    }
+
+    /// Continues with a replica that was restored, if there is one. Call it before any session.
+    pub(crate) fn resume(&self, restored: Option<Replica>) {
+        if let Some(replica) = restored {
+            self.host.borrow_mut().replace_replica(replica);
+        }
+    }
+
+    /// Takes the replica out. No task of this thread may run afterwards.
+    pub(crate) fn take_replica(&self) -> Replica {
+        let empty = ReplicaConfig { entries: 1, ..ReplicaConfig::default() };
+        self.host.borrow_mut().replace_replica(Replica::new(empty, wall_ms()))
     }
 
     pub(crate) fn config(&self) -> &Config {
@@ -189,10 +191,4 @@ impl Worker {
     pub(crate) async fn drained(&self) {
         self.draining.wait().await;
     }
-}
-
-/// Returns a thread's share of `whole`.
-fn share(whole: u64, at: usize, threads: usize) -> u64 {
-    let (at, threads) = (at as u64, threads as u64);
-    whole / threads + u64::from(at < whole % threads)
 }
