@@ -6,7 +6,8 @@
  */
 const GROUPS = {
   'Get started': 'start overview runtimes playground',
-  Guides: 'guides/server guides/memoize guides/stale guides/*',
+  Guides:
+    'guides/server guides/memoize guides/stale guides/* guides/cluster-of-three guides/production',
   Reference:
     'semantics loading transactions persistence policies bytes http cluster engines node *',
   'Coming from': 'from-*',
