@@ -18,6 +18,8 @@ import {
   PERSIST_NAMES,
   REDIS_NAMES,
   REDIS_NODE_NAMES,
+  REGISTER_NAMES,
+  VITE_NAMES,
 } from './lib/contract.mjs';
 import { table, writeBlock } from './lib/matrix.mjs';
 import { inRoot, makeProject, run, tarball, write } from './lib/project.mjs';
@@ -60,6 +62,8 @@ const FACES = {
   persist: PERSIST_NAMES,
   'redis-node': REDIS_NODE_NAMES,
   redis: REDIS_NAMES,
+  register: REGISTER_NAMES,
+  vite: VITE_NAMES,
   ...ADAPTER_NAMES,
   local: NAMES,
 };
@@ -84,7 +88,12 @@ const isGlobalCall = (names) => (node) =>
   /^(Call|New)Expression$/.test(node.type) && names.includes(node.callee.name);
 
 /** The optional peer that an entry needs, by its files. */
-const PEERS = { 'nats.js': '@nats-io/nats-core', 'nats.cjs': '@nats-io/nats-core' };
+const PEERS = {
+  'nats.js': '@nats-io/nats-core',
+  'nats.cjs': '@nats-io/nats-core',
+  'vite.js': 'vite',
+  'vite.cjs': 'vite',
+};
 /** The scripts that are another one, which has the module inside. */
 const SAME = { 'slim.cjs': './index.cjs', 'http-slim.cjs': './http.cjs' };
 const isOwnPeer = (file, { callee, arguments: given }) =>
@@ -117,7 +126,7 @@ test('every condition of the exports map has a reason, and each entry has the sa
     assert.deepEqual(Object.keys(one), rest);
   }
   // No module, no state: two copies of an adapter do no harm.
-  for (const name of Object.keys(ADAPTER_NAMES)) {
+  for (const name of [...Object.keys(ADAPTER_NAMES), 'register', 'vite']) {
     const map = manifest.exports[`./${name}`];
     assert.deepEqual(Object.keys(map), ['import', 'require', 'default']);
   }
@@ -133,9 +142,15 @@ test('the package needs no other and runs nothing when it is installed', () => {
   for (const field of ['dependencies', 'optionalDependencies', 'scripts']) {
     assert.equal(manifest[field], undefined, field);
   }
-  const optional = { '@nats-io/nats-core': { optional: true }, ws: { optional: true } };
+  const optional = {
+    '@nats-io/nats-core': { optional: true },
+    vite: { optional: true },
+    ws: { optional: true },
+  };
   assert.deepEqual(Object.keys(manifest.peerDependencies), Object.keys(optional));
   assert.deepEqual(manifest.peerDependenciesMeta, optional);
+  // npm refuses to install beside an optional peer of another version, even if nothing uses it.
+  assert.equal(manifest.peerDependencies.vite, '*');
 });
 
 test('what is taken from others comes with their license', async () => {

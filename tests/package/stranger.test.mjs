@@ -21,10 +21,8 @@ import { inRoot, run, tarball, write } from './lib/project.mjs';
 /** So many of README's examples, from the first on, are typed in Node. */
 const FIRST = 5;
 
-const [readme, http, guide] = await Promise.all(
-  ['README.md', 'docs/http.md', 'docs/guides/service-worker.md'].map((paper) =>
-    readFile(inRoot(paper), 'utf8'),
-  ),
+const [readme, http] = await Promise.all(
+  ['README.md', 'docs/http.md'].map((paper) => readFile(inRoot(paper), 'utf8')),
 );
 const folder = await mkdtemp(path.join(tmpdir(), 'stranger-'));
 const browser = await startChromium();
@@ -110,37 +108,37 @@ test("README's first example runs in a page that Vite builds", async () => {
   await site.close();
 });
 
-for (const [paper, text] of Object.entries({ 'docs/http.md': http, 'the guide': guide })) {
-  test(`the service worker of ${paper} answers without a network`, async () => {
-    const tides = '/api/tides.json';
-    const page = `${exampleWith(guide, 'serviceWorker.register')}
+// That of the guide is in tests/browser/http-vite.test.mjs.
+test('the service worker of docs/http.md answers without a network', async () => {
+  const tides = '/api/tides.json';
+  const page = `import { register } from 'tidecache/register';
+await register('/sw.js', { type: 'module' });
 await navigator.serviceWorker.ready;
 const asked = await Promise.all(['${tides}', '/assets/map.txt'].map((url) => fetch(url)));
 document.body.append((await Promise.all(asked.map((it) => it.text()))).join(' and '));
 document.title = asked.map((it) => it.headers.get('cache-status')).join();\n`;
-    await write(path.join(folder, 'offline'), {
-      'index.html': '<body><script type="module" src="/main.js"></script></body>',
-      'main.js': page,
-      'public/assets/map.txt': 'a map',
-      'sw.js': exampleWith(text, "addEventListener('install'"),
-    });
-    await buildApp('offline', 'index.html', 'app.js', true);
-    const dist = await buildApp('offline', 'sw.js', 'sw.js', false);
-    const index = await readFile(path.join(dist, 'index.html'));
-    const html = { body: index, headers: { 'content-type': 'text/html' } };
-    const api = { body: 'high water', headers: { 'cache-control': 'max-age=60' } };
-    const map = { headers: { 'cache-control': 'max-age=3600' } };
-    const answers = { '/': html, [tides]: api, '/assets/map.txt': map };
-    const site = await serve(dist, (name) => answers[name]);
-    await visit(`${site.url}/`, async (shownPage) => {
-      await shown(shownPage, 'high water and a map');
-      // The first visit is the network's: the worker takes the pages that are opened after it.
-      await shownPage.reload();
-      await shown(shownPage, 'high water and a map');
-      await site.close();
-      await shownPage.reload();
-      await shown(shownPage, 'high water and a map');
-      assert.match(await shownPage.title(), /^tidecache; ?hit.*,tidecache; ?hit/);
-    });
+  await write(path.join(folder, 'offline'), {
+    'index.html': '<body><script type="module" src="/main.js"></script></body>',
+    'main.js': page,
+    'public/assets/map.txt': 'a map',
+    'sw.js': exampleWith(http, "addEventListener('install'"),
   });
-}
+  await buildApp('offline', 'index.html', 'app.js', true);
+  const dist = await buildApp('offline', 'sw.js', 'sw.js', false);
+  const index = await readFile(path.join(dist, 'index.html'));
+  const html = { body: index, headers: { 'content-type': 'text/html' } };
+  const api = { body: 'high water', headers: { 'cache-control': 'max-age=60' } };
+  const map = { headers: { 'cache-control': 'max-age=3600' } };
+  const answers = { '/': html, [tides]: api, '/assets/map.txt': map };
+  const site = await serve(dist, (name) => answers[name]);
+  await visit(`${site.url}/`, async (shownPage) => {
+    await shown(shownPage, 'high water and a map');
+    // The first visit is the network's: the worker takes the pages that are opened after it.
+    await shownPage.reload();
+    await shown(shownPage, 'high water and a map');
+    await site.close();
+    await shownPage.reload();
+    await shown(shownPage, 'high water and a map');
+    assert.match(await shownPage.title(), /^tidecache; ?hit.*,tidecache; ?hit/);
+  });
+});

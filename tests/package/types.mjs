@@ -30,6 +30,7 @@ const FIXTURES = [
   'cluster',
   'http',
   'lru',
+  'offline',
   'persist',
   'undici',
 ];
@@ -150,6 +151,8 @@ async function main() {
     'nats.d.cts',
     'redis.d.cts',
     'redis-node.d.cts',
+    'register.d.cts',
+    'vite.d.cts',
   ].flatMap((file) => undocumented(path.join(project, 'node_modules/tidecache', file)));
   console.log(
     missing.length === 0

@@ -6,9 +6,10 @@ use std::collections::{HashMap, HashSet};
 use super::source::Source;
 
 /// The rooms and their ranks, by the beginnings of their paths.
-const RANKS: [(&str, u32); 18] = [
+const RANKS: [(&str, u32); 20] = [
     ("base/", 0),
     ("wasm/", 1),
+    ("register/", 1),
     ("slots/", 2),
     ("store/", 3),
     ("cache/", 4),
@@ -24,6 +25,7 @@ const RANKS: [(&str, u32); 18] = [
     ("cluster/node/", 6),
     ("cluster/main.ts", 7),
     ("engines/", 8),
+    ("vite/", 8),
     ("entry/", 9),
 ];
 

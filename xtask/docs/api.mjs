@@ -10,7 +10,7 @@ import { inRoot, run } from './tools.mjs';
 /** The modules of the package. */
 const MODULES = [
   ...['index', 'bytes', 'persist', 'channel', 'metrics', 'http', 'cluster', 'redis', 'redis-node'],
-  ...['nats', 'lru', 'keyv', 'unstorage', 'next', 'apollo', 'hono', 'fastify'],
+  ...['nats', 'lru', 'keyv', 'unstorage', 'next', 'apollo', 'hono', 'fastify', 'vite', 'register'],
 ];
 
 /** The tasks; a module's name, then those of its exports or of a class's methods. */
@@ -45,6 +45,10 @@ const TASKS = {
     ['http', 'createCache HttpCache.fetch HttpCache.handler HttpCache.precache HttpCache.purge'],
     ['http', 'route registerRoute HttpSemantics CacheFirst NetworkFirst StaleWhileRevalidate'],
     ['http', 'CacheOnly NetworkOnly CachePolicy UndiciStore'],
+  ],
+  'Build and update a service worker': [
+    ['vite', 'serviceWorker'],
+    ['register', 'watchUpdates register'],
   ],
   'Share a cache between processes': [
     ['cluster', 'DistributedCache CacheNode'],

@@ -72,6 +72,7 @@ const ENTRIES = [
     variants: ['http-source-workerd', 'slot-index-none'],
   },
   ...['metrics', 'persist', 'channel', 'nats', 'redis', 'redis-node'].map(inBothFormats),
+  ...['register', 'vite'].map(inBothFormats),
   // Adapters are given a cache and hold no module: the same for every runtime.
   ...['apollo', 'fastify', 'hono', 'keyv', 'next', 'unstorage'].map(inBothFormats),
 ];
@@ -107,10 +108,10 @@ const COPIES = [
 ];
 
 /** Optional peers that an entry imports; whoever takes the entry has them. */
-const PEERS = ['@nats-io/nats-core'];
+const PEERS = ['@nats-io/nats-core', 'vite'];
 
 /** Entries that Jest's jsdom never loads: what `jsdom-globals.ts` looks for is there. */
-const AT_HOME = /browser|workerd|fastify/;
+const AT_HOME = /browser|workerd|fastify|register|vite/;
 
 /** As small as can be; classes that people see keep their names by themselves (`named`). */
 const BUNDLING = {

@@ -90,6 +90,12 @@ export const CHANNEL_NAMES = ['CacheError', 'broadcast', 'joinBy'];
 /** What `tidecache/metrics` exports. */
 export const METRICS_NAMES = ['instrument', 'metricsText', 'publish'];
 
+/** What `tidecache/register` exports. */
+export const REGISTER_NAMES = ['register', 'watchUpdates'];
+
+/** What `tidecache/vite` exports. */
+export const VITE_NAMES = ['serviceWorker'];
+
 /** What `tidecache/nats` exports. */
 export const NATS_NAMES = ['natsEngine'];
 

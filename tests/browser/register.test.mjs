@@ -1,0 +1,164 @@
+/** `tidecache/register` in tabs of Chromium, with a worker that only says its version. */
+import assert from 'node:assert/strict';
+import path from 'node:path';
+import { after, test } from 'node:test';
+import { pathToFileURL } from 'node:url';
+
+import { makeProject } from '../package/lib/project.mjs';
+import { startChromium } from './lib/browsers.mjs';
+import { serve } from './lib/server.mjs';
+
+const ENTRY = '/node_modules/tidecache/register.js';
+
+/** `navigate` is dispatched inside of `location.reload()`, so no test waits to count reloads. */
+const PAGE = `<!doctype html><link rel="icon" href="data:," /><script type="module">
+import { register } from '${ENTRY}';
+navigation.addEventListener('navigate', () => sessionStorage.reloads++);
+sessionStorage.reloads ??= 0;
+globalThis.asked = [];
+globalThis.registration = await register('/sw.js', { onUpdate: (apply) => asked.push(apply) });
+globalThis.version = VERSION;
+</script>`;
+
+const WORKER = `// VERSION
+addEventListener('fetch', () => {});
+addEventListener('message', (event) => event.data?.type === 'SKIP_WAITING' && skipWaiting());
+`;
+const CLAIM = "addEventListener('activate', (event) => event.waitUntil(clients.claim()));";
+
+const project = await makeProject('register');
+const browser = await startChromium();
+after(() => browser.close());
+
+const until = (tab, condition, value) => tab.waitForFunction(condition, value, { polling: 20 });
+const shows = (tab, version) => until(tab, (wanted) => globalThis.version === wanted, version);
+const isAsked = (tab, times) => until(tab, (wanted) => globalThis.asked.length >= wanted, times);
+const apply = (tab) => tab.evaluate(() => void setTimeout(globalThis.asked[0]));
+const stateOf = (tab) =>
+  tab.evaluate(() => ({ asked: globalThis.asked.length, reloads: Number(sessionStorage.reloads) }));
+const isSettled = (tab) =>
+  until(tab, () => {
+    const { active, installing, waiting } = globalThis.registration;
+    return active?.state === 'activated' && installing === null && waiting === null;
+  });
+
+/** Serves version 1 to a new profile. `more` is added to the worker. */
+async function startSite(t, more = '') {
+  let version = 1;
+  const texts = { '/index.html': PAGE, '/sw.js': WORKER + more };
+  const site = await serve(project, (name) => ({ body: texts[name]?.replace('VERSION', version) }));
+  const context = await browser.newContext();
+  context.setDefaultTimeout(90_000);
+  const errors = [];
+  context.on('weberror', (error) => errors.push(error.error()));
+  t.after(async () => {
+    await context.close();
+    await site.close();
+    assert.deepEqual(errors, []);
+  });
+  return {
+    async open() {
+      const tab = await context.newPage();
+      await tab.goto(`${site.url}/index.html`);
+      await shows(tab, version);
+      await until(tab, () => globalThis.registration.active?.state === 'activated');
+      return tab;
+    },
+    /** Deploys the next version. A check that is under way may still find the last one. */
+    async deploy(tab) {
+      version += 1;
+      await tab.evaluate(async () => {
+        const { registration } = globalThis;
+        let isFound = false;
+        registration.addEventListener('updatefound', () => (isFound = true));
+        while (!isFound) await registration.update();
+      });
+    },
+  };
+}
+
+/** Checks that each tab has reloaded once, to `version`, and is not asked again. */
+async function assertReloadedOnce(tabs, version) {
+  for (const tab of tabs) {
+    await shows(tab, version);
+    await isSettled(tab);
+    assert.deepEqual(await stateOf(tab), { asked: 0, reloads: 1 });
+  }
+}
+
+test('the first version reloads nothing; a later one asks, and reloads each tab once', async (t) => {
+  const site = await startSite(t, CLAIM);
+  const first = await site.open();
+  await until(first, () => navigator.serviceWorker.controller !== null);
+  assert.deepEqual(await stateOf(first), { asked: 0, reloads: 0 });
+  const tabs = [first, await site.open()];
+  await site.deploy(first);
+  for (const tab of tabs) {
+    await isAsked(tab, 1);
+    assert.deepEqual(await stateOf(tab), { asked: 1, reloads: 0 });
+  }
+  await apply(tabs[1]);
+  await assertReloadedOnce(tabs, 2);
+});
+
+test('a version that waits at page load is offered, and apply takes the newest', async (t) => {
+  const site = await startSite(t, CLAIM);
+  const first = await site.open();
+  await site.deploy(first);
+  await isAsked(first, 1);
+  const late = await site.open();
+  await isAsked(late, 1);
+  await site.deploy(first);
+  await isAsked(late, 2);
+  await apply(late);
+  await assertReloadedOnce([first, late], 3);
+});
+
+for (const [who, index] of Object.entries({ it: 0, 'another tab': 1 })) {
+  test(`the tab of the first visit has no controller, and reloads if ${who} applies`, async (t) => {
+    const site = await startSite(t);
+    const tabs = [await site.open(), await site.open()];
+    assert.equal(await tabs[0].evaluate(() => navigator.serviceWorker.controller), null);
+    await site.deploy(tabs[1]);
+    for (const tab of tabs) await isAsked(tab, 1);
+    await apply(tabs[index]);
+    await assertReloadedOnce(tabs, 2);
+  });
+}
+
+test('a version that need not wait reloads a tab without a controller only by apply', async (t) => {
+  const site = await startSite(t);
+  const tab = await site.open();
+  await site.deploy(tab);
+  await isAsked(tab, 1);
+  await isSettled(tab);
+  assert.deepEqual(await stateOf(tab), { asked: 1, reloads: 0 });
+  await apply(tab);
+  await assertReloadedOnce([tab], 2);
+});
+
+test('a worker that the browser refuses goes to onError', async (t) => {
+  const tab = await (await startSite(t)).open();
+  const outcome = await tab.evaluate(async (entry) => {
+    const { register } = await import(entry);
+    const errors = [];
+    const options = { onError: ({ name }) => errors.push(name), scope: '/other/' };
+    return [await register('/missing.js', options), errors];
+  }, ENTRY);
+  assert.deepEqual(outcome, [undefined, ['TypeError']]);
+});
+
+test('without service workers nothing happens and nothing is thrown', async (t) => {
+  const { register, watchUpdates } = await import(pathToFileURL(path.join(project, ENTRY)));
+  const sandboxed = {
+    get serviceWorker() {
+      throw new DOMException('the frame is sandboxed', 'SecurityError');
+    },
+  };
+  t.after(() => delete globalThis.navigator);
+  for (const value of [undefined, {}, sandboxed]) {
+    Object.defineProperty(globalThis, 'navigator', { configurable: true, value });
+    watchUpdates(assert.fail);
+    assert.equal(await register('/sw.js', { onError: assert.fail }), undefined);
+  }
+});

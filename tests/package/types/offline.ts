@@ -1,0 +1,16 @@
+/** The plugin and the helper for pages, whose types need neither Vite's nor those of a page. */
+import { register, watchUpdates, type Registration } from 'tidecache/register';
+import { serviceWorker } from 'tidecache/vite';
+
+export const plugins: { name: string }[] = [
+  serviceWorker(),
+  serviceWorker({ include: '**/*.js', exclude: ['a/**', /\.mp4$/], maxFileBytes: '5MB' }),
+];
+// @ts-expect-error: a size has a known unit.
+serviceWorker({ maxFileBytes: '5 megs' });
+
+watchUpdates((apply) => Math.random() > 0.5 && apply());
+export const registration: Promise<Registration | undefined> = register('/sw.js', {
+  onUpdate: async (apply) => apply(),
+  type: 'module',
+});
