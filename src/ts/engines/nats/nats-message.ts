@@ -41,13 +41,34 @@ export function lifeHeaders(ttlMs: number): [string, string][] {
 /** Reads an answer; `maxAgeMs` is the bucket's own limit, 0 for none. */
 export function readMessage(answer: MessageAnswer, maxAgeMs: number): HeldMessage {
   const headers = answer.hdrs === undefined ? '' : atob(answer.hdrs);
-  const life = lifeOf(headers, maxAgeMs > 0 ? maxAgeMs : Infinity);
+  return heldMessage(answer.seq, answer.time, headers, fromBase64(answer.data ?? ''), maxAgeMs);
+}
+
+/** Returns a message that was stored at `time`, with `headers` as the protocol writes them. */
+export function heldMessage(
+  sequence: number,
+  time: string,
+  headers: string,
+  payload: Uint8Array,
+  maxAgeMs: number,
+): HeldMessage {
+  // The bucket's limit ends all messages but those that are to stay.
+  const isLimited = maxAgeMs > 0 && fieldOf(headers, 'Nats-TTL') !== 'never';
   return {
-    sequence: answer.seq,
+    sequence,
     isEntry: !/^(?:KV-Operation|Nats-Marker-Reason):/im.test(headers),
-    payload: fromBase64(answer.data ?? ''),
-    deadlineMs: timeOf(answer.time) + life,
+    payload,
+    deadlineMs: timeOf(time) + Math.min(lifeOf(headers), isLimited ? maxAgeMs : Infinity),
   };
+}
+
+/** Returns the headers of a marker that replaces a message and stays for `ttl`. */
+export function removalHeaders(ttl: string): [string, string][] {
+  return [
+    ['KV-Operation', 'PURGE'],
+    ['Nats-Rollup', 'sub'],
+    ['Nats-TTL', ttl],
+  ];
 }
 
 /** Returns a time of the server's in milliseconds; not every engine reads its nanoseconds. */
@@ -58,15 +79,15 @@ export function timeOf(text: string): number {
 const OWN = 'Tidecache-TTL';
 const UNITS: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
 
-/** Returns the TTL of a message, or that of the bucket if it has none. */
-function lifeOf(headers: string, ofBucket: number): number {
+/** Returns the TTL of a message; `Infinity` if it has none. */
+function lifeOf(headers: string): number {
   const own = Number(fieldOf(headers, OWN));
   if (own > 0) {
     return own;
   }
   const text = fieldOf(headers, 'Nats-TTL');
   if (text === undefined || text === 'never') {
-    return text === undefined ? ofBucket : Infinity;
+    return Infinity;
   }
   // Seconds, or a duration as Go writes it: `1h30m`; cut to whole seconds as the server does.
   const parts = [...text.matchAll(/([\d.]+)(h|ms|m|s|$)/g)];

@@ -1,7 +1,8 @@
 /** One connection to a bucket, which is checked, and the server's clock measured. */
 
-import { checkServer, openBucket, type Bucket, type BucketOptions } from './nats-bucket.js';
+import { makeRoom, openBucket, type Bucket, type BucketOptions } from './nats-bucket.js';
 import type { NatsConnection } from './nats-client.js';
+import { DirectReads, needsDirectReads } from './nats-direct.js';
 import {
   NO_MESSAGE,
   NO_STREAM,
@@ -18,12 +19,15 @@ import { NatsWatch } from './nats-watch.js';
 const CLOCK_MS = 60_000;
 /** How long opening and measuring may take. */
 const OPEN_MS = 10_000;
+/** More than the headers of a message and what the server stores with it. */
+const OVERHEAD_BYTES = 256;
 
 /** A bucket that is open. */
 export class NatsSession {
   readonly link: NatsLink;
   readonly subjects: NatsSubjects;
   readonly #options: BucketOptions;
+  readonly #direct: DirectReads;
   readonly #watches = new Set<NatsWatch>();
   #bucket: Bucket;
   #measuredAt = performance.now();
@@ -37,6 +41,7 @@ export class NatsSession {
     this.link = link;
     this.subjects = subjects;
     this.#options = options;
+    this.#direct = new DirectReads(link, subjects);
     this.#bucket = bucket;
     void this.#follow();
   }
@@ -47,8 +52,7 @@ export class NatsSession {
     subjects: NatsSubjects,
     options: BucketOptions,
   ): Promise<NatsSession> {
-    const link = new NatsLink(connection);
-    checkServer(link);
+    const link = new NatsLink(connection, subjects);
     const bucket = await openBucket(link, subjects, options, AbortSignal.timeout(OPEN_MS));
     return new NatsSession(link, subjects, options, bucket);
   }
@@ -64,11 +68,11 @@ export class NatsSession {
 
   /** Returns the newest message of a subject, a marker perhaps. */
   async last(subject: string, signal: AbortSignal): Promise<HeldMessage | undefined> {
-    const name = `STREAM.MSG.GET.${this.subjects.stream}`;
-    const body = { last_by_subj: subject };
-    const answer = await this.link.api<{ message: MessageAnswer }>(name, body, signal);
+    const isDirect = needsDirectReads(this.link.connection, this.#bucket);
+    const direct = isDirect ? await this.#direct.last(subject, signal) : undefined;
+    const answer = direct ?? (await this.#lastOfLeader(subject, signal));
     if (answer.error === undefined) {
-      return readMessage(answer.message, this.#bucket.maxAgeMs);
+      return answer.held;
     }
     if (answer.error.err_code !== NO_MESSAGE) {
       if (answer.error.err_code === NO_STREAM) {
@@ -93,14 +97,20 @@ export class NatsSession {
     const condition: [string, string][] =
       after === undefined ? [] : [['Nats-Expected-Last-Subject-Sequence', `${after}`]];
     const request = { payload, headers: [...headers, ...condition] };
-    const answer = await this.link.ask<ApiReply & { seq: number }>(subject, request, signal);
-    if (answer.error === undefined) {
-      return answer.seq;
+    const bytes = payload.length + subject.length + OVERHEAD_BYTES;
+    for (;;) {
+      const answer = await this.link.ask<ApiReply & { seq: number }>(subject, request, signal);
+      if (answer.error === undefined) {
+        return answer.seq;
+      }
+      if (after !== undefined && WRONG_SEQUENCE.includes(answer.error.err_code)) {
+        return undefined;
+      }
+      const isFull = answer.error.description.includes('maximum bytes exceeded');
+      if (!(isFull && (await makeRoom(this.link, this.subjects, bytes, signal)))) {
+        throw refusal('to store', answer);
+      }
     }
-    if (after !== undefined && WRONG_SEQUENCE.includes(answer.error.err_code)) {
-      return undefined;
-    }
-    throw refusal('to store', answer);
   }
 
   /** Reports changes; resolves with a function that ends that. */
@@ -123,9 +133,23 @@ export class NatsSession {
     this.#watches.clear();
   }
 
+  async #lastOfLeader(
+    subject: string,
+    signal: AbortSignal,
+  ): Promise<ApiReply & { held?: HeldMessage }> {
+    const body = { last_by_subj: subject };
+    const answer = await this.link.api<{ message: MessageAnswer }>(
+      this.subjects.read,
+      body,
+      signal,
+    );
+    return answer.error ? answer : { held: readMessage(answer.message, this.#bucket.maxAgeMs) };
+  }
+
   /** Follows the connection until it is closed. */
   async #follow(): Promise<void> {
-    for await (const { type } of this.link.connection.status()) {
+    for await (const status of this.link.connection.status()) {
+      const { type } = status;
       if (type === 'disconnect' || type === 'close') {
         this.link.isUp = false;
         for (const watch of this.#watches) {
@@ -137,6 +161,8 @@ export class NatsSession {
         for (const watch of this.#watches) {
           void watch.restart();
         }
+      } else if ('error' in status) {
+        this.#direct.takeError(status.error);
       }
     }
     this.link.isUp = false;
@@ -147,7 +173,13 @@ export class NatsSession {
     this.#measuredAt = performance.now();
     const signal = AbortSignal.timeout(OPEN_MS);
     try {
-      this.#bucket = await openBucket(this.link, this.subjects, this.#options, signal);
+      const bucket = await openBucket(this.link, this.subjects, this.#options, signal);
+      // A reply that waited behind large values corrects only what it proves wrong.
+      const [least, most] = [
+        bucket.clockMs - bucket.clockErrorMs,
+        bucket.clockMs + bucket.clockErrorMs,
+      ];
+      this.#bucket = { ...bucket, clockMs: Math.min(Math.max(this.#bucket.clockMs, least), most) };
     } catch {
       // The next read after a minute tries again; clocks do not drift far in that time.
     }

@@ -10,8 +10,8 @@ import { outOfRange } from '../../base/errors.js';
 import type { PutOptions, EngineServer, EngineStore, StoredEntry } from '../engine-store.js';
 import { Opening } from '../opening.js';
 import { unwrapValue, VersionSource, wrapValue } from '../stored-value.js';
-import { NO_MESSAGE, refusal } from './nats-link.js';
-import { lifeHeaders, MIN_TTL_MS, type HeldMessage } from './nats-message.js';
+import { refusal } from './nats-link.js';
+import { lifeHeaders, MIN_TTL_MS, removalHeaders, type HeldMessage } from './nats-message.js';
 import type { NatsSession } from './nats-session.js';
 
 /** How long a marker stays: longer than any connected watcher is behind. */
@@ -81,11 +81,7 @@ export class NatsStore implements EngineStore {
   }
 
   async delete(keys: readonly string[], signal: AbortSignal): Promise<number> {
-    const marker: [string, string][] = [
-      ['KV-Operation', 'PURGE'],
-      ['Nats-Rollup', 'sub'],
-      ['Nats-TTL', MARKER_TTL],
-    ];
+    const marker = removalHeaders(MARKER_TTL);
     const removed = await this.#opening.within(signal, (session) =>
       Promise.all(
         keys.map((key) =>
@@ -125,7 +121,7 @@ export class NatsStore implements EngineStore {
     return this.#opening.within(signal, async (session) => {
       const subject = session.subjects.ofLease(key);
       const sequence = await putIfAbsent(session, subject, NOTHING, life, signal);
-      return sequence === undefined ? undefined : () => release(session, sequence);
+      return sequence === undefined ? undefined : () => release(session, subject, sequence);
     });
   }
 
@@ -194,17 +190,14 @@ async function putIfAbsent(
   }
 }
 
-/** Gives a lease back; if it has ended, another's has another sequence. */
-async function release({ link, subjects }: NatsSession, sequence: number): Promise<void> {
-  const name = `STREAM.MSG.DELETE.${subjects.stream}`;
-  const body = { seq: sequence, no_erase: true };
-  const answer = await link.api(name, body, AbortSignal.timeout(RELEASE_MS));
-  if (answer.error !== undefined && ![NO_MESSAGE, NO_SEQUENCE].includes(answer.error.err_code)) {
-    throw refusal('to give a lease back', answer);
-  }
+/**
+ * Gives a lease back; if it has ended, another's has another sequence. A marker replaces it, since
+ * the buckets of standard tools deny the deletion of messages.
+ */
+async function release(session: NatsSession, subject: string, sequence: number): Promise<void> {
+  const signal = AbortSignal.timeout(RELEASE_MS);
+  await session.publish(subject, NOTHING, removalHeaders('1s'), signal, sequence);
 }
-
-const NO_SEQUENCE = 10043;
 
 function heldValue(message: HeldMessage, key: string, remainingMs: number): StoredEntry {
   return { ...unwrapValue(message.payload, key), remainingMs };

@@ -15,6 +15,10 @@ export class NatsSubjects {
   readonly keys: string;
   /** What is published when everything has been removed. */
   readonly cleared: string;
+  /** A subject without messages. */
+  readonly probe: string;
+  /** The call of the API that reads from the leader. */
+  readonly read: string;
   readonly #prefix: string;
 
   constructor(bucket: string) {
@@ -23,6 +27,8 @@ export class NatsSubjects {
     this.all = `${this.#prefix}>`;
     this.keys = `${this.#prefix}*`;
     this.cleared = `${this.#prefix}=clear`;
+    this.probe = `${this.#prefix}=probe`;
+    this.read = `STREAM.MSG.GET.${this.stream}`;
   }
 
   /** Returns the subject of a key. */
