@@ -9,22 +9,30 @@ use crate::node::config::address::NatsBucket;
 use crate::node::engine::store::{EngineError, EngineResult, version_numbers};
 use crate::wire::limits::VALUE_BYTES_MAX;
 
-/// Checks the version, `JetStream` and the largest message.
+/// Checks the largest message, and the version of a server with `JetStream`. Others only pass
+/// requests on.
 pub(crate) fn check_server(info: &ServerInfo) -> EngineResult<()> {
-    let version = &info.version;
-    let why = if version_numbers(version) < VERSION_MIN {
-        format!("the NATS server has version {version}; lifetimes of entries need 2.12.3 or newer")
-    } else if !info.headers || !info.jetstream {
-        "the NATS server has no JetStream; add jetstream {} to its configuration".into()
-    } else if info.max_payload < VALUE_BYTES_MAX {
-        format!(
-            "the NATS server accepts messages of {} bytes; raise max_payload to 1MB",
+    if info.jetstream {
+        check_version(&info.version)?;
+    }
+    if info.max_payload < VALUE_BYTES_MAX {
+        return Err(EngineError::unsupported(format!(
+            "UNSUPPORTED the NATS server accepts messages of {} bytes; raise max_payload to 1MB",
             info.max_payload
-        )
-    } else {
-        return Ok(());
-    };
-    Err(EngineError::unsupported(format!("UNSUPPORTED {why}")))
+        )));
+    }
+    Ok(())
+}
+
+/// Refuses a server that is too old.
+pub(crate) fn check_version(version: &str) -> EngineResult<()> {
+    if version_numbers(version) < VERSION_MIN {
+        return Err(EngineError::unsupported(format!(
+            "UNSUPPORTED the NATS server has version {version}; lifetimes of entries need 2.12.3 \
+             or newer"
+        )));
+    }
+    Ok(())
 }
 
 /// Returns the configuration of a new bucket.
@@ -37,11 +45,12 @@ pub(crate) fn config_of(subjects: &Subjects, settings: &NatsBucket) -> Value {
         "max_bytes": settings.max_bytes.map_or(json!(-1), Value::from),
         "storage": settings.storage.as_deref().unwrap_or("file"),
         "num_replicas": settings.replicas.unwrap_or(1),
+        "retention": "limits",
         "discard": "old",
         "allow_msg_ttl": true,
         "allow_rollup_hdrs": true,
-        // Replicas could return outdated values.
-        "allow_direct": false,
+        // For clients of leaf nodes.
+        "allow_direct": true,
     })
 }
 
@@ -61,10 +70,14 @@ pub(crate) fn check(
     let lacks = |name: &str, wanted: Value, effect: &str| {
         (config[name] != wanted).then(|| format!("{name} is not {wanted}, so {effect}"))
     };
+    let has = |name: &str, effect: &str| (config[name] == true).then(|| format!("{name} {effect}"));
     let faults: Vec<String> = [
-        lacks("allow_msg_ttl", true.into(), "entries would never expire"),
+        lacks("allow_msg_ttl", true.into(), "entries would never expire (a marker TTL sets it)"),
         lacks("allow_rollup_hdrs", true.into(), "entries could not be removed"),
         lacks("max_msgs_per_subject", 1.into(), "old values would reappear"),
+        lacks("retention", "limits".into(), "entries would vanish"),
+        has("discard_new_per_subject", "lets no value change"),
+        has("no_ack", "leaves writes unanswered"),
         (!includes_all(&config["subjects"])).then(|| "its subjects differ".into()),
         differs("replicas", settings.replicas.map(Value::from), &config["num_replicas"]),
         differs("storage", settings.storage.clone().map(Value::from), &config["storage"]),
@@ -111,10 +124,6 @@ mod tests {
         config["allow_msg_ttl"] = Value::Null;
         config["max_msgs_per_subject"] = 5.into();
         let error = check(&config, &subjects, &settings).expect_err("no lifetimes");
-        assert!(
-            error.text.contains("never expire; max_msgs_per_subject is not 1"),
-            "{}",
-            error.text
-        );
+        assert!(error.text.contains("sets it); max_msgs_per_subject is not 1"), "{}", error.text);
     }
 }

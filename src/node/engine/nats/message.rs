@@ -4,7 +4,7 @@
 //! refuses shorter ones. So `Nats-TTL` is rounded up, and `Tidecache-TTL` holds the exact lifetime.
 //! The server frees memory; readers check the deadline. `natsEngine` does the same.
 
-use async_nats::HeaderMap;
+use async_nats::{HeaderMap, Message};
 use serde_json::Value;
 use toml::value::Datetime;
 
@@ -29,15 +29,34 @@ impl BucketMessage {
         let message = &answer["message"];
         let headers = message["hdrs"].as_str().map_or(Some(Vec::new()), base64::decoded)?;
         let headers = String::from_utf8_lossy(&headers);
-        let is_marker = ["KV-Operation", "Nats-Marker-Reason"].map(|name| field(&headers, name));
-        let ttl_ms = ttl_of(&headers, (age_ms_max > 0).then_some(age_ms_max));
-        let stored_ms = time_ms(&message["time"])?;
-        Some(Self {
-            sequence: message["seq"].as_u64()?,
+        let stored = message["data"].as_str().map_or(Some(Vec::new()), base64::decoded)?;
+        let (sequence, stored_ms) = (message["seq"].as_u64()?, time_ms(&message["time"])?);
+        Some(Self::new(sequence, stored_ms, &headers, stored, age_ms_max))
+    }
+
+    /// Parses a reply to `DIRECT.GET`.
+    pub(crate) fn read_direct(reply: &Message, age_ms_max: u64) -> Option<Self> {
+        let lines =
+            reply.headers.as_ref()?.iter().filter_map(|(name, values)| {
+                Some(format!("{name}: {}\n", values.last()?.as_str()))
+            });
+        let headers: String = lines.collect();
+        let sequence = field(&headers, "Nats-Sequence")?.parse().ok()?;
+        let stored_ms = time_ms(&field(&headers, "Nats-Time-Stamp")?.into())?;
+        Some(Self::new(sequence, stored_ms, &headers, reply.payload.to_vec(), age_ms_max))
+    }
+
+    fn new(sequence: u64, stored_ms: u64, headers: &str, stored: Vec<u8>, age_ms_max: u64) -> Self {
+        let is_marker = ["KV-Operation", "Nats-Marker-Reason"].map(|name| field(headers, name));
+        // The bucket's limit ends all messages but those that are to stay.
+        let is_limited = age_ms_max > 0 && field(headers, TTL) != Some("never");
+        let ttl_ms = ttl_of(headers).into_iter().chain(is_limited.then_some(age_ms_max)).min();
+        Self {
+            sequence,
             is_entry: is_marker == [None, None],
-            stored: message["data"].as_str().map_or(Some(Vec::new()), base64::decoded)?,
+            stored,
             deadline_ms: ttl_ms.map(|ttl_ms| stored_ms.saturating_add(ttl_ms)),
-        })
+        }
     }
 }
 
@@ -69,6 +88,13 @@ pub(crate) fn removal_headers() -> HeaderMap {
     headers
 }
 
+/// Returns the headers of the marker that replaces a lease. Nobody watches leases.
+pub(crate) fn release_headers() -> HeaderMap {
+    let mut headers = removal_headers();
+    headers.insert(TTL, "1s");
+    headers
+}
+
 /// Returns the headers of messages that only watchers need.
 pub(crate) fn marker_headers() -> HeaderMap {
     let mut headers = HeaderMap::new();
@@ -81,16 +107,15 @@ pub(crate) fn time_ms(answer: &Value) -> Option<u64> {
     utc_ms(&answer.as_str()?.parse::<Datetime>().ok()?)
 }
 
-/// Returns the lifetime in milliseconds, from the message or else from the bucket.
-fn ttl_of(headers: &str, of_bucket: Option<u64>) -> Option<u64> {
+/// Returns the lifetime of a message in milliseconds, if it has one.
+fn ttl_of(headers: &str) -> Option<u64> {
     let own = field(headers, OWN_TTL).and_then(|text| text.parse::<f64>().ok());
     if let Some(own) = own.filter(|own| *own > 0.0) {
         // Other writers may use fractions.
         return Some(own.ceil() as u64);
     }
     match field(headers, TTL) {
-        None => of_bucket,
-        Some("never") => None,
+        None | Some("never") => None,
         Some(answer) => Some(duration_seconds(answer) * 1000),
     }
 }
@@ -165,7 +190,8 @@ mod tests {
         for (headers, age_ms_max, deadline_ms) in [
             ("Nats-TTL: 2s\r\nTidecache-TTL: 1001\r\n", 0, Some(2501)),
             ("nats-ttl: 2s\r\n", 0, Some(3500)),
-            ("Nats-TTL: 1m1.5s\r\n", 5, Some(62_500)),
+            ("Nats-TTL: 1m1.5s\r\n", 70_000, Some(62_500)),
+            ("Nats-TTL: 2s\r\n", 5, Some(1505)),
             ("Nats-TTL: 3\r\n", 0, Some(4500)),
             ("Nats-TTL: never\r\n", 5, None),
             ("", 5, Some(1505)),

@@ -8,6 +8,7 @@
 
 pub(crate) mod bucket;
 pub(crate) mod consumer;
+pub(crate) mod direct;
 pub(crate) mod entries;
 pub(crate) mod message;
 pub(crate) mod requests;
@@ -34,8 +35,8 @@ use crate::node::config::address::{Address, NatsBucket};
 use crate::wire::KeyScan;
 use crate::wire::limits::VALUE_BYTES_MAX;
 use entries::BucketEntries;
-use message::{BucketMessage, marker_headers, removal_headers, ttl_headers};
-use stream::{NO_MESSAGE, NO_SEQUENCE, OpenBucket, check_answer};
+use message::{BucketMessage, marker_headers, release_headers, removal_headers, ttl_headers};
+use stream::{OpenBucket, check_answer};
 
 /// The entries of a bucket, or those below a prefix.
 pub(crate) struct Nats(Rc<BucketEntries>);
@@ -120,17 +121,15 @@ impl EntryStore for Nats {
 
     async fn release(&self, key: &[u8], token: &[u8]) -> EngineResult<bool> {
         let bucket = self.0.bucket().await?;
-        let message = bucket.last_message(&bucket.subjects.of_lease(&self.0.name_of(key))).await?;
+        let subject = bucket.subjects.of_lease(&self.0.name_of(key));
+        let message = bucket.last_message(&subject).await?;
         let is_own = |message: &BucketMessage| {
             message.stored == token && bucket.ttl_left_ms(message).is_some()
         };
         let Some(message) = message.filter(is_own) else { return Ok(false) };
-        // Deletes by sequence, since another token may hold the lease by now.
-        let name = format!("STREAM.MSG.DELETE.{}", bucket.subjects.stream);
-        let request = json!({ "seq": message.sequence, "no_erase": true });
-        let answer = bucket.jetstream.api(&name, &request).await?;
-        check_answer(&answer, "to release a lease", &[NO_MESSAGE, NO_SEQUENCE])?;
-        Ok(answer["success"] == true)
+        // Another token may hold the lease by now. A marker replaces it, since the buckets of
+        // standard tools deny the deletion of messages.
+        bucket.publish(&subject, Bytes::new(), release_headers(), Some(message.sequence)).await
     }
 
     async fn wipe(&self, prefix: &[u8]) -> EngineResult<()> {

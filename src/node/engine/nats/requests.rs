@@ -4,12 +4,17 @@
 //! reply. Reads are repeated until the caller gives up, and writes only if no server can have
 //! received them.
 //!
+//! A late reply may also be on its way over a slow line, which a repetition would fill further. So
+//! a request counts as lost only when a probe, a small request that was sent later, has been
+//! answered.
+//!
 //! Replies are matched here, since the library's own requests never free the state of unanswered
 //! ones.
 
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::future::ready;
+use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -18,11 +23,12 @@ use async_nats::{Client, ConnectOptions, Event, HeaderMap, Message, StatusCode, 
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::future::{Either, select};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::sync::{oneshot, watch};
 use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::{Instant, sleep_until, timeout};
 
+use super::subjects::Subjects;
 use crate::node::config::address::Address;
 use crate::node::engine::store::{EngineError, EngineResult, PING_TIMEOUT};
 
@@ -35,12 +41,29 @@ pub(crate) struct JetStream {
     last_number: Cell<u64>,
     /// How often the connection was lost.
     losses: watch::Receiver<u64>,
+    /// Whether the server has denied the permission to change a stream.
+    is_update_denied: watch::Receiver<bool>,
+    /// The subject and the payload of probes.
+    probe: (String, Bytes),
+    /// The number of the last probe, which late requests share, and when it was sent.
+    last_probe: Cell<Option<(u64, Instant)>>,
+    /// The highest number of a probe that was answered.
+    answered_probe: watch::Receiver<u64>,
+    /// Whether `JetStream` has been there. From then on requests wait for it when it is away.
+    pub(crate) was_reached: Cell<bool>,
     /// The task that delivers replies.
     listening: JoinHandle<()>,
 }
 
 /// The receivers of replies by number.
-type PendingReplies = Rc<RefCell<HashMap<u64, oneshot::Sender<Message>>>>;
+type PendingReplies = Rc<RefCell<HashMap<u64, Pending>>>;
+
+/// A request that waits for replies.
+struct Pending {
+    is_batch: bool,
+    replies: Vec<Message>,
+    sender: oneshot::Sender<Vec<Message>>,
+}
 
 /// A request.
 #[derive(Default)]
@@ -50,6 +73,8 @@ pub(crate) struct JetStreamRequest {
     pub(crate) payload: Bytes,
     /// Whether it can be repeated without harm.
     pub(crate) may_repeat: bool,
+    /// Whether replies come until one has a status. Otherwise there is one.
+    pub(crate) is_batch: bool,
 }
 
 /// Why there is no reply.
@@ -64,8 +89,9 @@ enum NoReply {
 
 impl JetStream {
     /// Connects to any of the servers.
-    pub(crate) async fn open(address: &Address) -> EngineResult<Self> {
+    pub(crate) async fn open(address: &Address, subjects: &Subjects) -> EngineResult<Self> {
         let (lost, losses) = watch::channel(0);
+        let (denied, is_update_denied) = watch::channel(false);
         let mut options = ConnectOptions::new()
             .name("tidecache-node")
             .require_tls(address.is_tls)
@@ -75,6 +101,10 @@ impl JetStream {
             .event_callback(move |event| {
                 if event == Event::Disconnected {
                     lost.send_modify(|count| *count += 1);
+                } else if let Event::ServerError(error) = event
+                    && error.to_string().to_uppercase().contains(".STREAM.UPDATE.")
+                {
+                    denied.send_replace(true);
                 }
                 ready(())
             });
@@ -91,9 +121,25 @@ impl JetStream {
         let inbox = client.new_inbox();
         let answers = client.subscribe(format!("{inbox}.*")).await;
         let waiting = PendingReplies::default();
-        let deliver = deliver(answers.map_err(|error| failed(&error))?, Rc::clone(&waiting));
-        let listening = spawn_local(deliver);
-        Ok(Self { client, inbox, waiting, last_number: Cell::new(0), losses, listening })
+        let answers = answers.map_err(|error| failed(&error))?;
+        let (probed, answered_probe) = watch::channel(0);
+        let listening = spawn_local(deliver(answers, Rc::clone(&waiting), probed));
+        Ok(Self {
+            client,
+            inbox,
+            waiting,
+            last_number: Cell::new(0),
+            losses,
+            is_update_denied,
+            probe: (
+                format!("$JS.API.STREAM.MSG.GET.{}", subjects.stream),
+                json!({ "last_by_subj": subjects.probe() }).to_string().into(),
+            ),
+            last_probe: Cell::new(None),
+            answered_probe,
+            was_reached: Cell::new(false),
+            listening,
+        })
     }
 
     pub(crate) const fn client(&self) -> &Client {
@@ -105,6 +151,11 @@ impl JetStream {
         let mut losses = self.losses.clone();
         losses.mark_unchanged();
         losses
+    }
+
+    /// Resolves when the server has denied a change of a stream. Such a request gets no reply.
+    pub(crate) async fn update_denied(&self) {
+        let _ = self.is_update_denied.clone().wait_for(|is_denied| *is_denied).await;
     }
 
     /// Whether there is a connection. The library would send requests after reconnecting, when
@@ -126,17 +177,41 @@ impl JetStream {
         .await
     }
 
-    /// Sends a request until there is a reply, or until repeating might execute it twice.
+    /// Sends a request that has one reply, in JSON.
     pub(crate) async fn send(&self, request: &JetStreamRequest) -> EngineResult<Value> {
+        loop {
+            let replies = self.exchange(request).await?;
+            let answer = replies.first().and_then(|it| serde_json::from_slice(&it.payload).ok());
+            let answer: Value =
+                answer.ok_or_else(|| EngineError::failure("NATS has sent invalid JSON"))?;
+            let error = &answer["error"];
+            if !self.was_reached.get() && NOT_ENABLED.iter().any(|code| error["err_code"] == *code)
+            {
+                let why = error["description"].as_str().unwrap_or_default();
+                return Err(EngineError::unsupported(format!(
+                    "UNSUPPORTED NATS says: {why}; add jetstream: enabled to the account"
+                )));
+            }
+            if !request.may_repeat || error["code"] != NO_LEADER {
+                return Ok(answer);
+            }
+            pause().await;
+        }
+    }
+
+    /// Sends a request until there are replies, or until repeating might execute it twice.
+    pub(crate) async fn exchange(&self, request: &JetStreamRequest) -> EngineResult<Vec<Message>> {
         let mut since = None;
         loop {
             if self.is_up() {
                 since = None;
                 match self.send_once(request).await {
-                    Ok(answer) if !request.may_repeat || answer["error"]["code"] != NO_LEADER => {
-                        return Ok(answer);
+                    Ok(replies) => return Ok(replies),
+                    Err(NoReply::NoResponders) => {
+                        if !self.was_reached.get() && !self.client.server_info().jetstream {
+                            return Err(EngineError::unsupported(NO_JETSTREAM));
+                        }
                     }
-                    Ok(_) | Err(NoReply::NoResponders) => {}
                     Err(NoReply::Unknown(_)) if request.may_repeat => {}
                     Err(NoReply::Unknown(why)) => return Err(EngineError::failure(why)),
                     Err(NoReply::NotSent(why)) => return Err(EngineError::failure(why)),
@@ -144,21 +219,18 @@ impl JetStream {
             } else if since.get_or_insert_with(Instant::now).elapsed() > PING_TIMEOUT / 2 {
                 return Err(EngineError::failure("no connection to NATS"));
             }
-            // A random delay spreads the retries of many clients.
-            let jitter =
-                Duration::from_millis(getrandom::u32().map_or(50, |random| random % 100).into());
-            sleep_until(Instant::now() + RETRY_DELAY + jitter).await;
+            pause().await;
         }
     }
 
-    async fn send_once(&self, request: &JetStreamRequest) -> Result<Value, NoReply> {
-        let number = self.last_number.get() + 1;
-        self.last_number.set(number);
+    async fn send_once(&self, request: &JetStreamRequest) -> Result<Vec<Message>, NoReply> {
+        let JetStreamRequest { subject, headers, payload, may_repeat, is_batch } = request;
+        let number = self.next_number();
         let (sender, answer) = oneshot::channel();
-        self.waiting.borrow_mut().insert(number, sender);
+        let pending = Pending { is_batch: *is_batch, replies: Vec::new(), sender };
+        self.waiting.borrow_mut().insert(number, pending);
         let _place = PendingGuard { waiting: &self.waiting, number };
         let mut losses = self.losses();
-        let JetStreamRequest { subject, headers, payload, may_repeat } = request;
         let reply = format!("{}.{number}", self.inbox);
         let sent = self.client.publish_with_reply_and_headers(
             subject.clone(),
@@ -167,19 +239,56 @@ impl JetStream {
             payload.clone(),
         );
         sent.await.map_err(|error| NoReply::NotSent(error.to_string()))?;
-        let limit = if *may_repeat { READ_TIMEOUT } else { WRITE_TIMEOUT };
-        let lost = std::pin::pin!(losses.changed());
-        let message = match timeout(limit, select(answer, lost)).await {
-            Ok(Either::Left((Ok(message), _))) => message,
-            Ok(_) => return Err(NoReply::Unknown("the connection to NATS was lost")),
-            Err(_) => return Err(NoReply::Unknown("NATS does not respond")),
+        let delay = if *may_repeat { PROBE_INTERVAL } else { WRITE_PROBE_DELAY };
+        let (lost, overtaken) = (pin!(losses.changed()), pin!(self.overtaken(delay)));
+        let replies = match select(answer, select(lost, overtaken)).await {
+            Either::Left((Ok(replies), _)) => replies,
+            Either::Right((Either::Right(_), _)) => {
+                return Err(NoReply::Unknown("NATS does not respond"));
+            }
+            _ => return Err(NoReply::Unknown("the connection to NATS was lost")),
         };
-        if message.status == Some(StatusCode::NO_RESPONDERS) {
+        if replies.iter().any(|reply| reply.status == Some(StatusCode::NO_RESPONDERS)) {
             return Err(NoReply::NoResponders);
         }
-        serde_json::from_slice(&message.payload)
-            .map_err(|_| NoReply::Unknown("NATS has sent invalid JSON"))
+        Ok(replies)
     }
+
+    /// Sends probes after `delay` until one is answered: all earlier replies have arrived by then.
+    async fn overtaken(&self, delay: Duration) {
+        sleep_until(Instant::now() + delay).await;
+        let first = self.send_probe().await;
+        let mut answered = self.answered_probe.clone();
+        while timeout(PROBE_INTERVAL, answered.wait_for(|number| *number >= first)).await.is_err() {
+            self.send_probe().await;
+        }
+    }
+
+    /// Sends a probe unless one has just been sent, and returns its number.
+    async fn send_probe(&self) -> u64 {
+        let recent = self.last_probe.get().filter(|(_, at)| at.elapsed() < PROBE_INTERVAL / 2);
+        if let Some((number, _)) = recent {
+            return number;
+        }
+        let number = self.next_number();
+        self.last_probe.set(Some((number, Instant::now())));
+        let (subject, payload) = self.probe.clone();
+        let reply = format!("{}.{PROBE_MARK}{number}", self.inbox);
+        // If this one is lost, another follows.
+        let _ = self.client.publish_with_reply(subject, reply, payload).await;
+        number
+    }
+
+    fn next_number(&self) -> u64 {
+        self.last_number.set(self.last_number.get() + 1);
+        self.last_number.get()
+    }
+}
+
+/// Waits before a repetition. A random delay spreads the retries of many clients.
+pub(crate) async fn pause() {
+    let jitter = Duration::from_millis(getrandom::u32().map_or(50, |random| random % 100).into());
+    sleep_until(Instant::now() + RETRY_DELAY + jitter).await;
 }
 
 impl Drop for JetStream {
@@ -201,13 +310,22 @@ impl Drop for PendingGuard<'_> {
     }
 }
 
-async fn deliver(mut answers: Subscriber, waiting: PendingReplies) {
+async fn deliver(mut answers: Subscriber, waiting: PendingReplies, probed: watch::Sender<u64>) {
     while let Some(message) = answers.next().await {
-        let number = message.subject.rsplit('.').next().and_then(|number| number.parse().ok());
-        let sender = number.and_then(|number: u64| waiting.borrow_mut().remove(&number));
-        if let Some(sender) = sender {
+        let token = message.subject.rsplit('.').next().unwrap_or_default();
+        let Ok(number) = token.trim_start_matches(PROBE_MARK).parse::<u64>() else { continue };
+        if token.starts_with(PROBE_MARK) {
+            probed.send_modify(|highest| *highest = number.max(*highest));
+            continue;
+        }
+        let Some(mut pending) = waiting.borrow_mut().remove(&number) else { continue };
+        let is_last = !pending.is_batch || message.status.is_some();
+        pending.replies.push(message);
+        if is_last {
             // The caller may have given up.
-            let _ = sender.send(message);
+            let _ = pending.sender.send(pending.replies);
+        } else {
+            waiting.borrow_mut().insert(number, pending);
         }
     }
 }
@@ -220,10 +338,12 @@ fn url_of((host, port): &(String, u16)) -> String {
     }
 }
 
-/// The time to wait for a reply before a read is repeated.
-const READ_TIMEOUT: Duration = Duration::from_secs(1);
-/// The time to wait for the reply to a write.
-const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The time without a reply before a probe is sent, and between probes.
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+/// The time before the first probe for a write that cannot be repeated.
+const WRITE_PROBE_DELAY: Duration = Duration::from_secs(10);
+/// Stands before the number in the reply subject of a probe.
+const PROBE_MARK: char = 'p';
 /// The shortest delay before a request is repeated.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// The delay before reconnecting grows by the first and is limited by the second.
@@ -231,3 +351,8 @@ const RECONNECT: Duration = Duration::from_millis(50);
 const RECONNECT_MAX: Duration = Duration::from_secs(1);
 /// The error code of a stream without a leader.
 const NO_LEADER: u64 = 503;
+/// `JetStream` is not enabled: for the account, or at all.
+const NOT_ENABLED: [u64; 2] = [10039, 10076];
+
+const NO_JETSTREAM: &str = "UNSUPPORTED the NATS server has no JetStream and reaches none; add \
+    jetstream {} to its configuration, or default_js_domain to that of a leaf node";

@@ -8,7 +8,8 @@ use bytes::Bytes;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::bucket::{check, check_server, config_of};
+use super::bucket::{check, check_server, check_version, config_of};
+use super::direct::{DirectRead, DirectReads};
 use super::message::{BucketMessage, time_ms};
 use super::requests::{JetStream, JetStreamRequest};
 use super::subjects::Subjects;
@@ -21,6 +22,7 @@ pub(crate) struct OpenBucket {
     pub(crate) subjects: Subjects,
     /// The bucket's limit on the age of messages; 0 for none.
     age_ms_max: u64,
+    direct: DirectReads,
     clock: Cell<ServerClock>,
     /// Whether the bucket was missing in the last reply.
     is_gone: Cell<bool>,
@@ -38,10 +40,12 @@ struct ServerClock {
 impl OpenBucket {
     /// Connects and opens the bucket, or creates it.
     pub(crate) async fn open(address: &Address, settings: &NatsBucket) -> EngineResult<Self> {
-        let (jetstream, subjects) =
-            (JetStream::open(address).await?, Subjects::new(&settings.name));
-        check_server(&jetstream.client().server_info())?;
+        let subjects = Subjects::new(&settings.name);
+        let jetstream = JetStream::open(address, &subjects).await?;
+        let server = jetstream.client().server_info();
+        check_server(&server)?;
         let (mut found, mut clock) = load_info(&jetstream, &subjects, &Value::Null).await?;
+        jetstream.was_reached.set(true);
         if code_of(&found) == Some(NO_STREAM) {
             let name = format!("STREAM.CREATE.{}", subjects.stream);
             let made = jetstream.api(&name, &config_of(&subjects, settings)).await?;
@@ -50,11 +54,14 @@ impl OpenBucket {
             (found, clock) = load_info(&jetstream, &subjects, &Value::Null).await?;
         }
         check_answer(&found, "to describe the bucket", &[])?;
+        let version = found["config"]["metadata"]["_nats.ver"].as_str();
+        check_version(version.unwrap_or(&server.version))?;
         check(&found["config"], &subjects, settings)?;
         let age_ms_max = found["config"]["max_age"].as_u64().unwrap_or(0) / 1_000_000;
         let clock = clock.ok_or_else(|| EngineError::failure("NATS has sent no time"))?;
         let (clock, is_gone) = (Cell::new(clock), Cell::new(false));
-        Ok(Self { jetstream, subjects, age_ms_max, clock, is_gone })
+        let direct = DirectReads::new(&subjects.stream, found["cluster"].take());
+        Ok(Self { jetstream, subjects, age_ms_max, direct, clock, is_gone })
     }
 
     /// Whether the bucket is missing: it was deleted, or lost by a server that kept it in memory.
@@ -109,6 +116,14 @@ impl OpenBucket {
 
     /// Returns the newest message of a subject, which may be a marker.
     pub(crate) async fn last_message(&self, subject: &str) -> EngineResult<Option<BucketMessage>> {
+        if self.direct.are_needed(&self.jetstream.client().server_info()) {
+            // The future is large and would be part of every read.
+            match Box::pin(self.direct.last_message(&self.jetstream, subject)).await? {
+                DirectRead::Done(message) => return Ok(message),
+                DirectRead::Refused(answer) => self.check(&answer, "to read")?,
+                DirectRead::NotAllowed => {}
+            }
+        }
         let name = format!("STREAM.MSG.GET.{}", self.subjects.stream);
         let answer = self.jetstream.api(&name, &json!({ "last_by_subj": subject })).await?;
         if code_of(&answer) == Some(NO_MESSAGE) {
@@ -131,16 +146,42 @@ impl OpenBucket {
         if let Some(after) = after {
             headers.insert("Nats-Expected-Last-Subject-Sequence", after.to_string());
         }
+        let bytes = (payload.len() + subject.len()) as u64 + OVERHEAD_BYTES;
         let subject = subject.to_owned();
-        let answer = self
-            .jetstream
-            .send(&JetStreamRequest { subject, headers, payload, may_repeat: false })
-            .await?;
-        if after.is_some() && code_of(&answer).is_some_and(|code| WRONG_SEQUENCE.contains(&code)) {
+        let request = JetStreamRequest { subject, headers, payload, ..JetStreamRequest::default() };
+        loop {
+            let answer = self.jetstream.send(&request).await?;
+            let Some(code) = code_of(&answer) else { return Ok(true) };
+            if after.is_some() && WRONG_SEQUENCE.contains(&code) {
+                return Ok(false);
+            }
+            let why = answer["error"]["description"].as_str().unwrap_or_default();
+            if !(why.contains("maximum bytes exceeded") && Box::pin(self.make_room(bytes)).await?) {
+                check_answer(&answer, "to store", &[])?;
+            }
+        }
+    }
+
+    /// Removes the oldest messages of a full bucket with `discard: new`, as the server does with
+    /// `old`. Returns whether a message of `bytes` can fit at all.
+    async fn make_room(&self, bytes: u64) -> EngineResult<bool> {
+        let found = self.load_info(&Value::Null).await?;
+        let number = |part: &str, name: &str| found[part][name].as_u64().unwrap_or(0);
+        let (bytes_max, held_bytes) = (number("config", "max_bytes"), number("state", "bytes"));
+        if bytes >= bytes_max {
             return Ok(false);
         }
-        check_answer(&answer, "to store", &[])?;
-        Ok(true)
+        let kept_bytes = (bytes_max - bytes_max / FREED_PART).saturating_sub(bytes);
+        // Another writer may have made room already.
+        if kept_bytes >= held_bytes {
+            return Ok(true);
+        }
+        let messages = u128::from(number("state", "messages"));
+        let keep = (messages * u128::from(kept_bytes) / u128::from(held_bytes)) as u64;
+        // Without a filter the server would count sequences, not messages.
+        let request = json!({ "filter": self.subjects.all(), "keep": keep });
+        let name = format!("STREAM.PURGE.{}", self.subjects.stream);
+        Ok(code_of(&self.jetstream.api(&name, &request).await?).is_none())
     }
 }
 
@@ -178,11 +219,14 @@ fn code_of(answer: &Value) -> Option<u64> {
 }
 
 /// Error codes of `JetStream`.
-pub(crate) const NO_MESSAGE: u64 = 10037;
-pub(crate) const NO_SEQUENCE: u64 = 10043;
+const NO_MESSAGE: u64 = 10037;
 const NO_STREAM: u64 = 10059;
 const NAME_IN_USE: u64 = 10058;
 const WRONG_SEQUENCE: [u64; 2] = [10071, 10164];
+/// More than the headers of a message and what the server stores with it.
+const OVERHEAD_BYTES: u64 = 256;
+/// One part in so many of a bucket is free after room was made: the next writes fit too.
+const FREED_PART: u64 = 16;
 /// The largest integer that JavaScript clients can read.
 const LEFT_MS_MAX: u64 = (1 << 53) - 1;
 /// After this time a measurement is replaced even by a less exact one.

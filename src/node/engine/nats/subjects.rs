@@ -34,6 +34,11 @@ impl Subjects {
         format!("{}=clear", self.prefix)
     }
 
+    /// Returns a subject without messages.
+    pub(crate) fn probe(&self) -> String {
+        format!("{}=probe", self.prefix)
+    }
+
     /// Returns the subject of a key.
     pub(crate) fn of_key(&self, key: &[u8]) -> String {
         self.prefix.clone() + &token_of(key)
