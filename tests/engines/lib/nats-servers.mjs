@@ -68,26 +68,36 @@ class Server {
 export class NatsServers {
   /**
    * Starts servers.
-   * @param {{ count?: number, more?: string, program?: string, hasJetStream?: boolean }} [options]
-   * `more` goes into each configuration
+   * @param {{ count?: number, more?: string | ((at: number) => string), program?: string,
+   *   hasJetStream?: boolean | ((at: number) => boolean), domain?: string, name?: string }} [options]
+   * `more` goes into each configuration; functions get the number of the server, which
+   * follows `name` in its name
    */
-  static async start({ count = 1, more = '', program = newProgram, hasJetStream = true } = {}) {
+  static async start(options = {}) {
+    const { count = 1, more = '', program = newProgram, hasJetStream = true, domain } = options;
     const folder = await mkdtemp(path.join(tmpdir(), 'tidecache-nats-'));
     const ports = await reservePorts(4 * count);
     const servers = Array.from({ length: count }, (_, at) => {
       const [port, webPort, healthPort, routePort] = ports.slice(4 * at, 4 * at + 4);
-      return new Server(`n${at}`, folder, program, { port, webPort, healthPort, routePort });
+      return new Server(`${options.name ?? 'n'}${at}`, folder, program, {
+        port,
+        webPort,
+        healthPort,
+        routePort,
+      });
     });
     const routes = servers.map(({ routePort }) => `nats://127.0.0.1:${routePort}`).join(', ');
-    for (const server of servers) {
+    for (const [at, server] of servers.entries()) {
+      const own = (option) => (typeof option === 'function' ? option(at) : option);
       const { name, port, webPort, healthPort, routePort } = server;
+      const store = `store_dir: "${path.join(folder, name)}"`;
       const lines = [
         `listen: "127.0.0.1:${port}"`,
         `http: "127.0.0.1:${healthPort}"`,
         `server_name: ${name}`,
-        hasJetStream ? `jetstream { store_dir: "${path.join(folder, name)}" }` : '',
+        own(hasJetStream) ? `jetstream { ${store}${domain ? `, domain: ${domain}` : ''} }` : '',
         `websocket { listen: "127.0.0.1:${webPort}", no_tls: true }`,
-        more,
+        own(more),
       ];
       const cluster = `cluster { name: c, listen: "127.0.0.1:${routePort}", routes: [${routes}] }`;
       await writeFile(server.config, [...lines, ...(count > 1 ? [cluster] : [])].join('\n'));

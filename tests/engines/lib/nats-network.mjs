@@ -1,0 +1,126 @@
+/**
+ * NATS as larger installations run it: a cluster with a JetStream domain and several accounts, a
+ * member without JetStream, and leaf nodes.
+ */
+import assert from 'node:assert/strict';
+
+import { wsconnect } from '@nats-io/nats-core';
+import { WebSocket } from 'ws';
+
+import { reservePorts } from '../../lib/ports.mjs';
+import { until } from '../../node/lib/native.mjs';
+import { NatsServers, oldProgram } from './nats-servers.mjs';
+
+/** Each user has its name as its password. Who gives none is `app`. */
+const ACCOUNTS = `
+  accounts {
+    APP: {
+      jetstream: enabled
+      users: [{ user: app, password: app }]
+    }
+    NONE: { users: [{ user: none, password: none }] }
+    LIMITED: {
+      jetstream: { max_file: 1MB, max_bytes_required: true }
+      users: [{ user: limited, password: limited }]
+    }
+  }
+  no_auth_user: app
+`;
+
+/** The only user of this server may not change streams. */
+const NO_UPDATES = `
+  authorization {
+    users: [{ user: u, password: u }]
+    default_permissions: { publish: { deny: "$JS.hub.API.STREAM.UPDATE.>" } }
+  }
+  no_auth_user: u
+`;
+
+/** The servers, and a connection to the cluster that knows nothing of this package. */
+export class NatsNetwork {
+  #groups = [];
+
+  /** Starts all servers, and resolves when the leaf nodes are linked. */
+  static async start() {
+    const all = new NatsNetwork();
+    const [port, oldPort] = await reservePorts(2);
+    const accept = (at) => `leafnodes { listen: "127.0.0.1:${at}" }`;
+    const [[hub, , , member]] = await Promise.all([
+      all.#add({
+        count: 4,
+        domain: 'hub',
+        hasJetStream: (at) => at < 3,
+        more: (at) => ACCOUNTS + (at === 0 ? accept(port) : ''),
+      }),
+      all.#add({ program: oldProgram, domain: 'hub', more: accept(oldPort) }),
+    ]);
+    const mapped = 'default_js_domain { "$G": hub }';
+    const [leaf, limitedLeaf, wideLeaf, unmappedLeaf, leafOfOld] = await Promise.all([
+      all.#addLeaf('leaf', port, mapped),
+      all.#addLeaf('limited', port, `${mapped}\n${NO_UPDATES}`),
+      all.#addLeaf('wide', port, `${mapped}\nmax_payload: 2MB`),
+      all.#addLeaf('unmapped', port, ''),
+      all.#addLeaf('of-old', oldPort, mapped),
+    ]);
+    const connection = await connectTo(hub);
+    Object.assign(all, { hub, member, connection });
+    Object.assign(all, { leaf, limitedLeaf, wideLeaf, unmappedLeaf, leafOfOld });
+    const answers = async (server) => {
+      const other = await connectTo(server);
+      const isThere = (reply) => reply.json().error === undefined;
+      const ask = () => other.request('$JS.API.INFO').then(isThere, () => false);
+      await until(ask, `JetStream at ${server.name}`, 60_000);
+      await other.close();
+    };
+    await Promise.all([member, leaf, limitedLeaf, wideLeaf, leafOfOld].map(answers));
+    return all;
+  }
+
+  /** Calls the API of JetStream, and asserts that it succeeds. */
+  async api(name, body) {
+    const payload = body === undefined ? '' : JSON.stringify(body);
+    const reply = await this.connection.request(`$JS.API.${name}`, payload, { timeout: 60_000 });
+    assert.equal(reply.json().error, undefined);
+    return reply.json();
+  }
+
+  /** Creates a bucket as `nats kv add --marker-ttl 1m` does, but for `more`. */
+  addBucket(bucket, more = {}) {
+    return this.api(`STREAM.CREATE.KV_${bucket}`, {
+      name: `KV_${bucket}`,
+      subjects: [`$KV.${bucket}.>`],
+      max_msgs_per_subject: 1,
+      discard: 'new',
+      deny_delete: true,
+      allow_direct: true,
+      allow_rollup_hdrs: true,
+      allow_msg_ttl: true,
+      subject_delete_marker_ttl: 60e9,
+      ...more,
+    });
+  }
+
+  /** Ends all servers. */
+  async stop() {
+    await this.connection.close();
+    await Promise.all(this.#groups.map((group) => group.stop()));
+  }
+
+  async #add(options) {
+    const group = await NatsServers.start(options);
+    this.#groups.push(group);
+    return group.servers;
+  }
+
+  async #addLeaf(name, port, more) {
+    const link = `leafnodes { remotes: [{ url: "nats://127.0.0.1:${port}" }] }`;
+    const [leaf] = await this.#add({ name, hasJetStream: false, more: `${link}\n${more}` });
+    return leaf;
+  }
+}
+
+/** Resolves with a connection to one server. */
+function connectTo({ url }) {
+  const wsFactory = async (to) => ({ socket: new WebSocket(to), encrypted: false });
+  return wsconnect({ servers: url, wsFactory, ignoreClusterUpdates: true });
+}
