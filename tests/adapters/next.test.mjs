@@ -9,14 +9,20 @@ import { load, project } from './lib/apps.mjs';
 import { run, write } from '../package/lib/project.mjs';
 
 const { TTLCache } = await load('tidecache');
+const { CacheNode, DistributedCache } = await load('tidecache/cluster');
 const { nextCacheHandler } = await load('tidecache/next');
 
 /** What the handler is asked goes to standard output, a line a call. */
 const HANDLER = `
 import { TTLCache } from 'tidecache';
+import { DistributedCache } from 'tidecache/cluster';
 import { nextCacheHandler } from 'tidecache/next';
 
-class CacheHandler extends nextCacheHandler(new TTLCache({ defaultTtl: '1d', maxSize: 1_000 })) {
+const cache = process.env.CACHE_NODE
+  ? new DistributedCache({ nodes: [process.env.CACHE_NODE], defaultTtl: '1h', timeout: '5s' })
+  : new TTLCache({ defaultTtl: '1d', maxSize: 1_000 });
+
+class CacheHandler extends nextCacheHandler(cache) {
   async get(key, context) {
     const entry = await super.get(key, context);
     console.log('handler', entry === null ? 'miss' : 'hit', key);
@@ -35,6 +41,8 @@ const APP = {
   'app/layout.js': `export default ({ children }) => <html><body>{children}</body></html>;\n`,
   'app/page.js': `export const revalidate = 3600;
 export default () => <p>made {Date.now()}</p>;\n`,
+  'app/bytes/route.js': `export const revalidate = 3600;
+export const GET = async () => new Response(new Uint8Array([0, 255, 128]));\n`,
   'app/tagged/route.js': `import { unstable_cache } from 'next/cache';
 const made = unstable_cache(async () => Math.random(), ['made'], { tags: ['made'] });
 export const dynamic = 'force-dynamic';
@@ -51,34 +59,46 @@ export const GET = async () => {
 const folder = path.join(project, 'next');
 const next = path.join(project, 'node_modules/next/dist/bin/next');
 const env = { NEXT_TELEMETRY_DISABLED: '1', NODE_ENV: 'production' };
-let server;
-let said = '';
-let url;
+const LIMIT = { timeout: 60_000 };
+const servers = [];
+const node = new CacheNode();
+/** The app on a `TTLCache`, and the same build on a `DistributedCache`. */
+let local;
+let shared;
 
-before(async () => {
-  await rm(folder, { recursive: true, force: true });
-  await write(folder, APP);
-  await run(process.execPath, [next, 'build'], { cwd: folder, env, timeoutMs: 300_000 });
+/** Starts the app; resolves with its `url`, and what it has `said`. */
+function start(more) {
   const words = [next, 'start', '--port', '0', '--hostname', '127.0.0.1'];
-  server = spawn(process.execPath, words, { cwd: folder, env: { ...process.env, ...env } });
-  url = await new Promise((resolve, reject) => {
+  const options = { cwd: folder, env: { ...process.env, ...env, ...more } };
+  const server = spawn(process.execPath, words, options);
+  servers.push(server);
+  const app = { said: '' };
+  return new Promise((resolve, reject) => {
     const read = (bytes) => {
-      said += bytes;
-      const found = /http:\/\/127\.0\.0\.1:\d+/.exec(said);
-      if (found !== null && said.includes('Ready')) resolve(found[0]);
+      app.said += bytes;
+      app.url = /http:\/\/127\.0\.0\.1:\d+/.exec(app.said)?.[0];
+      if (app.url !== undefined && app.said.includes('Ready')) resolve(app);
     };
     server.stdout.on('data', read);
     server.stderr.on('data', read);
-    server.on('exit', () => reject(new Error(said)));
+    server.on('exit', () => reject(new Error(app.said)));
   });
+}
+
+before(async () => {
+  const { url } = await node.listen({ port: 0, host: '127.0.0.1' });
+  await rm(folder, { recursive: true, force: true });
+  await write(folder, APP);
+  await run(process.execPath, [next, 'build'], { cwd: folder, env, timeoutMs: 300_000 });
+  [local, shared] = await Promise.all([start({}), start({ CACHE_NODE: url })]);
 });
 
-after(() => {
-  server?.removeAllListeners('exit');
-  server?.kill();
+after(async () => {
+  for (const server of servers) server.removeAllListeners('exit').kill();
+  await node[Symbol.asyncDispose]();
 });
 
-const text = async (at) => (await fetch(url + at)).text();
+const text = async (at) => (await fetch(local.url + at)).text();
 const madeAt = async () => Number(/made[^\d]*(\d+)/.exec(await text('/'))[1]);
 
 test('a page is kept, and made anew when its path is revalidated', async () => {
@@ -86,7 +106,7 @@ test('a page is kept, and made anew when its path is revalidated', async () => {
   const second = await madeAt();
   assert.equal(await madeAt(), second);
   assert.ok(second >= first);
-  assert.match(said, /handler hit .*index/);
+  assert.match(local.said, /handler hit .*index/);
   await text('/expire');
   assert.ok((await madeAt()) > second);
 });
@@ -98,6 +118,44 @@ test('a cached function is kept, and called again when its tag is revalidated', 
   const other = await text('/tagged');
   assert.notEqual(other, value);
   assert.equal(await text('/tagged'), other);
+});
+
+/** Resolves with the body of a response that comes from the `DistributedCache`. */
+async function hit(at, headers = {}) {
+  for (;;) {
+    const response = await fetch(shared.url + at, { headers });
+    const body = Buffer.from(await response.arrayBuffer());
+    assert.equal(response.status, 200, shared.said);
+    if (response.headers.get('x-nextjs-cache') === 'HIT') return body;
+  }
+}
+
+test('a DistributedCache serves pages, navigations, prefetches and routes', LIMIT, async () => {
+  const [, made] = /made[^\d]*(\d+)/.exec(await hit('/'));
+  assert.ok((await hit('/', { rsc: '1' })).includes(made));
+  const prefetch = { rsc: '1', 'next-router-prefetch': '1' };
+  const tree = await hit('/', { ...prefetch, 'next-router-segment-prefetch': '/_tree' });
+  assert.match(String(tree), /__PAGE__/);
+  assert.deepEqual([...(await hit('/bytes'))], [0, 255, 128]);
+});
+
+test('bytes come back from a DistributedCache as the Buffers that Next stored', async (t) => {
+  const { port1, port2 } = new MessageChannel();
+  node.attach(port2);
+  const cache = new DistributedCache({ nodes: [{ address: port1, id: 'a' }], timeout: '5s' });
+  t.after(() => cache.close().finally(() => port1.close()));
+  const handler = new (nextCacheHandler(cache))();
+  const bytes = Buffer.from('bytes');
+  for (const value of [
+    { kind: 'APP_PAGE', html: '', rscData: bytes, segmentData: new Map([['/_tree', bytes]]) },
+    { kind: 'APP_PAGE', html: '', rscData: undefined, segmentData: undefined },
+    { kind: 'APP_ROUTE', body: bytes, status: 200 },
+    { kind: 'IMAGE', buffer: bytes, extension: 'png' },
+    { kind: 'FETCH', data: { body: 'text' } },
+  ]) {
+    await handler.set('kinds', value);
+    assert.deepEqual((await handler.get('kinds')).value, value);
+  }
 });
 
 test('a handler forgets what it is told to, and what is older than its tags', async () => {

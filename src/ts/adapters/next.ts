@@ -5,6 +5,8 @@
  * the times at which tags were revalidated. Next itself decides which entries are stale.
  */
 
+import { buffers, isBuffer } from '../base/buffers.js';
+import { isA } from '../base/realm.js';
 import type { CacheLike } from './cache-like.js';
 
 /** An entry as the cache stores it: the value, and the time of its `set`. */
@@ -65,7 +67,7 @@ export function nextCacheHandler(
         return null;
       }
       const tags = [...entry.tags, ...(context.tags ?? []), ...(context.softTags ?? [])];
-      return (await revalidated(tags, entry.lastModified)) ? null : entry;
+      return (await revalidated(tags, entry.lastModified)) ? null : withBuffers(entry);
     }
 
     async set(key: string, value: unknown, context: NextContext = {}): Promise<void> {
@@ -96,6 +98,38 @@ export function nextCacheHandler(
 
 const KEY = 'next:';
 const TAG = 'next-tag:';
+
+/** The fields of values in which Next keeps bytes: of pages, route handlers and images. */
+const BYTE_FIELDS = ['rscData', 'segmentData', 'body', 'buffer'];
+
+/**
+ * Returns an entry whose bytes are `Buffer`s, as Next stored them. A `DistributedCache` returns
+ * `Uint8Array`s, which Next cannot send.
+ */
+function withBuffers(entry: NextEntry): NextEntry {
+  let value = entry.value as Record<string, unknown>;
+  for (const name of BYTE_FIELDS) {
+    const field = toBuffers(value[name]);
+    if (field !== value[name]) {
+      value = { ...value, [name]: field };
+    }
+  }
+  return value === entry.value ? entry : { ...entry, value };
+}
+
+/** Returns bytes, or a `Map` of bytes, as `Buffer`s over the same memory; else its argument. */
+function toBuffers(field: unknown): unknown {
+  if (isA(field, 'Map') && [...field.values()].some(isPlainBytes)) {
+    return new Map([...field].map(([name, bytes]) => [name, toBuffers(bytes)]));
+  }
+  return isPlainBytes(field)
+    ? (buffers()?.from(field.buffer, field.byteOffset, field.length) ?? field)
+    : field;
+}
+
+function isPlainBytes(value: unknown): value is Uint8Array {
+  return isA(value, 'Uint8Array') && !isBuffer(value);
+}
 
 /** Returns the tags of a page, which are in its headers. */
 function tagsOf(value: unknown): string[] {

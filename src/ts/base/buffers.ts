@@ -5,7 +5,7 @@
 
 interface BufferClass {
   /** Returns a `Buffer` over the same memory. */
-  from(buffer: ArrayBufferLike): Uint8Array;
+  from(buffer: ArrayBufferLike, offset?: number, length?: number): Uint8Array;
   isBuffer(value: unknown): boolean;
 }
 
