@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import net from 'node:net';
 import { after, before, test } from 'node:test';
 
+import { DistributedCache, jsonCodec } from '../../pkg/cluster.js';
 import { PROGRAMS, RedisServers } from '../engines/lib/redis-servers.mjs';
 import { Refused, replies } from '../js/lib/resp.mjs';
 import { Native, Wire, until } from './lib/native.mjs';
@@ -119,6 +120,33 @@ test('transactions', LIMIT, () =>
     ...['MULTI', 'SET k 1', 'QUIT'],
   ]),
 );
+
+test("the commands of Django's RedisCache", LIMIT, () =>
+  same([
+    ...['SET :1:a 1 EX 300', 'SET :1:a 2 NX EX 300', 'SET :1:b {} NX EX 300', 'GET :1:a'],
+    ...['EXISTS :1:a', 'INCRBY :1:a 10', 'INCRBY :1:a -3', 'INCRBY :1:b 1', 'EXPIRE :1:a 60'],
+    ...['EXPIRE :1:x 60', 'PERSIST :1:a', 'PERSIST :1:a', 'EXPIRE :1:a 0', 'GET :1:a'],
+    ...['SET :1:f 1', 'PERSIST :1:f', 'SET :1:g 1 NX', 'DEL :1:f', 'DEL :1:f', 'MULTI'],
+    ...['MSET :1:m 1 :1:n 2', 'EXPIRE :1:m 300', 'EXPIRE :1:n 300', 'EXEC', 'MGET :1:m :1:n :1:x'],
+    ...['MULTI', 'MSET :1:m 3', 'EXPIRE :1:m 0', 'EXEC', 'GET :1:m', 'DEL :1:n :1:x', 'FLUSHDB'],
+    'GET :1:g',
+  ]),
+);
+
+test('programs in other languages share JSON with a cache on a node', LIMIT, async (t) => {
+  const node = servers['a node'];
+  const cache = new DistributedCache({ nodes: [node.ws], codec: jsonCodec, timeout: '5s' });
+  t.after(() => cache.close());
+  await cache.set('own', { a: [1, null] });
+  assert.equal((await said(node.respPort, ['GET own']))[0], '{"a":[1,null]}');
+  assert.deepEqual(await (await node.fetch('/v1/kv/own')).json(), { a: [1, null] });
+  await said(node.respPort, ['SET resp {"b":2}', 'INCRBY count 3', 'SET text hello']);
+  const headers = { 'content-type': 'application/json' };
+  await node.fetch('/v1/kv/http', { method: 'PUT', headers, body: '"Zoë"' });
+  const found = await cache.getMany(['resp', 'count', 'http']);
+  assert.deepEqual([...found.values()], [{ b: 2 }, 3, 'Zoë']);
+  await assert.rejects(cache.get('text'), { code: 'ERR_CACHE_SERIALIZATION', key: 'text' });
+});
 
 test('clients that ask for the version of Redis are told one', LIMIT, async () => {
   for (const { respPort } of Object.values(servers)) {

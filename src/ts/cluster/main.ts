@@ -13,6 +13,7 @@ export { CacheNode } from './node/cache-node.js';
 export type { CacheNodeStats, PlatformResponse } from './node/cache-node.js';
 export type { Engine, EngineOptions } from './client/engine.js';
 export { DistributedCache } from './client/distributed-cache.js';
+export { jsonCodec } from './client/json-codec.js';
 export type { ListenOptions, NodeAddressInfo } from './node/node-listen.js';
 export type { CacheNodeOptions } from './node/node-options.js';
 export type {

@@ -52,6 +52,7 @@ export const CLUSTER_NAMES = [
   'CacheSerializationError',
   'DistributedCache',
   'EvictionPolicy',
+  'jsonCodec',
 ];
 
 /** What `tidecache/http` exports. */

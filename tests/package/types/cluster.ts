@@ -12,6 +12,7 @@ import {
   CacheQuorumError,
   CacheSerializationError,
   DistributedCache,
+  jsonCodec,
 } from 'tidecache/cluster';
 import { natsEngine, type NatsConnection } from 'tidecache/nats';
 import { redisEngine, type RedisOptions } from 'tidecache/redis';
@@ -147,6 +148,7 @@ export function nodesAreAddresses(transport: Transport): void {
     encode: (user) => new TextEncoder().encode(user.name),
     decode: (bytes) => ({ name: new TextDecoder().decode(bytes) }),
   };
+  void new DistributedCache<User>({ nodes: addresses, codec: jsonCodec });
   const options: DistributedOptions<User> = {
     nodes: [...addresses, first],
     epoch: 2,

@@ -1,0 +1,80 @@
+/** Values as JSON in UTF-8, for entries that programs in other languages share. */
+
+import { reason } from '../../base/codec.js';
+import { describe } from '../../base/errors.js';
+import { CacheSerializationError } from '../../base/serialization-error.js';
+
+/**
+ * A `codec` that stores values as JSON in UTF-8, and reads the JSON that other programs stored.
+ *
+ * ```ts
+ * const cache = new DistributedCache<User>({ nodes, codec: jsonCodec });
+ * await cache.set('user:1', { name: 'Ada' }); // GET user:1 returns {"name":"Ada"}
+ * ```
+ *
+ * It takes plain objects, arrays, strings, finite numbers, booleans and `null`. Properties that are
+ * `undefined` are left out, and -0 is 0. What would come back as something else is refused, such as
+ * a `Date`, a `Map`, bytes or `NaN`. Numbers are read as doubles: integers above 2⁵³ lose digits.
+ * @throws {CacheSerializationError} `ERR_CACHE_SERIALIZATION`: a value that JSON cannot hold, or
+ * bytes that are not JSON in UTF-8.
+ */
+export const jsonCodec: {
+  /** Returns the JSON of a value. */
+  encode(value: unknown): Uint8Array;
+  /** Returns the value of JSON; nothing checks that it is a `V`. */
+  // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- fits any cache
+  decode<V>(bytes: Uint8Array): V;
+} = { encode: encodeJson, decode: decodeJson as (bytes: Uint8Array) => never };
+
+function encodeJson(value: unknown): Uint8Array {
+  try {
+    // The replacer cannot tell the whole value from a property without a name.
+    return new TextEncoder().encode(JSON.stringify(checked(value, ''), checkItem));
+  } catch (cause) {
+    // Also cycles, and getters that throw.
+    throw new CacheSerializationError('ERR_CACHE_SERIALIZATION', reason(cause), { cause });
+  }
+}
+
+function decodeJson(bytes: Uint8Array): unknown {
+  try {
+    return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
+  } catch {
+    // No cause: the parser's message quotes the text, which may be a secret.
+    throw new CacheSerializationError(
+      'ERR_CACHE_SERIALIZATION',
+      `its ${bytes.length} bytes are not JSON in UTF-8`,
+    );
+  }
+}
+
+/** A replacer that throws for what JSON would change. It looks at items before their `toJSON`. */
+function checkItem(this: Record<string, unknown>, name: string): unknown {
+  const item = this[name];
+  return item === undefined && !Array.isArray(this) ? item : checked(item, name);
+}
+
+function checked(item: unknown, name: string): unknown {
+  const misfit = misfitOf(item);
+  if (misfit !== undefined) {
+    throw new TypeError(`JSON cannot hold ${misfit}${name === '' ? '' : ` at ${describe(name)}`}`);
+  }
+  return item;
+}
+
+/** Returns what an item is, if JSON has nothing of its kind. */
+function misfitOf(item: unknown): string | undefined {
+  if (item === null || typeof item === 'string' || typeof item === 'boolean') {
+    return undefined;
+  }
+  if (typeof item === 'number' || item === undefined) {
+    return Number.isFinite(item) ? undefined : String(item);
+  }
+  if (typeof item !== 'object') {
+    return `a ${typeof item}`;
+  }
+  // In every realm, `Object.prototype` is the prototype that has none itself.
+  const prototype = Object.getPrototypeOf(item) as object | null;
+  const isPlain = Array.isArray(item) || !prototype || Object.getPrototypeOf(prototype) === null;
+  return isPlain ? undefined : `an instance of ${prototype.constructor?.name}`;
+}
