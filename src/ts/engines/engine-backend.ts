@@ -5,6 +5,7 @@
 
 import { CacheError, outOfRange } from '../base/errors.js';
 import type { Key } from '../base/types.js';
+import { DELAY_MAX_MS } from '../base/waiting.js';
 import type {
   Backend,
   EncodedEntry,
@@ -149,7 +150,7 @@ export class EngineBackend implements Backend {
         return found;
       }
       const giveBack = await this.#call(timeoutMs, (signal) =>
-        this.#store.lease(key, timeoutMs, signal),
+        this.#store.lease(key, Math.ceil(timeoutMs), signal),
       ).catch((error: unknown) => {
         // An engine that is full or read-only still has values, but no leases.
         if (error instanceof CacheConnectionError) {
@@ -254,7 +255,8 @@ export class EngineBackend implements Backend {
   /** Settles as the store does, at the latest after `timeoutMs` or when the cache is closed. */
   async #call<T>(timeoutMs: number, call: (signal: AbortSignal) => Promise<T>): Promise<T> {
     this.checkOpen();
-    const deadline = AbortSignal.timeout(timeoutMs);
+    // Node refuses fractions, and takes a longer delay for none.
+    const deadline = AbortSignal.timeout(Math.min(Math.ceil(timeoutMs), DELAY_MAX_MS));
     let end!: (reason: unknown) => void;
     const ended = new Promise<never>((_, reject) => {
       end = reject;
