@@ -8,13 +8,16 @@ use std::time::Duration;
 use redis::aio::MultiplexedConnection;
 use redis::cluster::{ClusterClient, ClusterConfig};
 use redis::cluster_async::ClusterConnection;
-use redis::cluster_routing::{RoutingInfo, SingleNodeRoutingInfo};
+use redis::cluster_routing::{
+    MultipleNodeRoutingInfo, ResponsePolicy, RoutingInfo, SingleNodeRoutingInfo,
+};
 use redis::{
     AsyncConnectionConfig, Client, Cmd, ConnectionAddr, ConnectionInfo, IntoConnectionInfo,
     ProtocolVersion, RedisConnectionInfo, RedisError, Value, cmd,
 };
+use tokio::time::timeout;
 
-use super::script::{Script, load_all};
+use super::script::{READ, READ_ONLY, Script, load_all, load_read_only};
 use crate::node::config::address::{Address, RedisTopology};
 use crate::node::engine::reconnect::Reconnecting;
 use crate::node::engine::store::PING_TIMEOUT;
@@ -59,6 +62,8 @@ pub(crate) struct RedisClient {
     /// The timeout of a command.
     limit: Duration,
     connection: Reconnecting<OpenConnection, RedisFailure>,
+    /// Whether the servers take scripts with flags, as far as is known.
+    takes_flags: Cell<bool>,
 }
 
 /// An open connection, and whether it was lost.
@@ -72,7 +77,13 @@ enum RedisConnection {
 
 impl RedisClient {
     pub(crate) fn new(address: Address, topology: RedisTopology, limit: Duration) -> Self {
-        Self { address, topology, limit, connection: Reconnecting::new() }
+        let takes_flags = Cell::new(true);
+        Self { address, topology, limit, connection: Reconnecting::new(), takes_flags }
+    }
+
+    /// Whether keys lie in slots, which can move between masters.
+    pub(crate) const fn is_cluster(&self) -> bool {
+        matches!(self.topology, RedisTopology::Cluster)
     }
 
     /// Sends a command to the server of its key.
@@ -83,10 +94,9 @@ impl RedisClient {
             RedisConnection::Cluster(mut connection) => request.query_async(&mut connection).await,
         };
         answer.map_err(|error| {
-            let is_cluster = matches!(self.topology, RedisTopology::Cluster);
             let failure = RedisFailure::from(error);
             // The library reopens connections to a cluster.
-            if failure.is_lost && !is_cluster {
+            if failure.is_lost && !self.is_cluster() {
                 is_lost.set(true);
             }
             failure
@@ -124,6 +134,22 @@ impl RedisClient {
         }
     }
 
+    /// Returns the reply of [`READ`], also while writes are paused if the server can.
+    pub(crate) async fn read(&self, key: &[u8]) -> RedisResult<Value> {
+        // Opening finds out what the server takes.
+        self.connection().await?;
+        if self.takes_flags.get() {
+            match self.run(&READ_ONLY, key, &[]).await {
+                // A cluster may have masters of Redis 6 beside newer ones.
+                Err(RedisFailure { code: Some(code), .. }) if code == "ERR" => {}
+                answer => return answer,
+            }
+        }
+        let answer = self.run(&READ, key, &[]).await?;
+        self.takes_flags.set(false);
+        Ok(answer)
+    }
+
     /// Sends a command to one of the [`masters`](Self::masters).
     pub(crate) async fn query_master(
         &self,
@@ -153,13 +179,28 @@ impl RedisClient {
     }
 
     async fn open(&self) -> RedisResult<OpenConnection> {
-        if let RedisTopology::Cluster = self.topology {
-            return Ok((RedisConnection::Cluster(self.open_cluster().await?), Rc::default()));
+        if self.is_cluster() {
+            let mut connection = self.open_cluster().await?;
+            let all = (MultipleNodeRoutingInfo::AllMasters, Some(ResponsePolicy::AllSucceeded));
+            let loading = connection.route_command(load_read_only(), RoutingInfo::MultiNode(all));
+            // A master that hangs does not keep the keys of the others out of reach.
+            if let Ok(answer) = timeout(LOAD_TIMEOUT, loading).await {
+                self.note_flags(answer);
+            }
+            return Ok((RedisConnection::Cluster(connection), Rc::default()));
         }
         let mut connection = self.open_one(&self.masters().await?[0]).await?;
         // If this is not allowed, scripts are sent when they are first needed.
         let _ = load_all().query_async::<()>(&mut connection).await;
+        self.note_flags(load_read_only().query_async(&mut connection).await);
         Ok((RedisConnection::One(connection), Rc::default()))
+    }
+
+    /// Notes what the servers have answered to [`load_read_only`]. This is known before the first
+    /// read, because a read that is repeated could be overtaken by a write.
+    fn note_flags(&self, answer: Result<Value, RedisError>) {
+        let answer = answer.and_then(Value::extract_error);
+        self.takes_flags.set(!answer.is_err_and(|error| error.code() == Some("ERR")));
     }
 
     async fn open_cluster(&self) -> RedisResult<ClusterConnection> {
@@ -274,5 +315,7 @@ fn masters_of(answer: &Value, own_host: &str) -> Vec<Server> {
     masters
 }
 
+/// How long the masters of a new connection are given to load a script.
+const LOAD_TIMEOUT: Duration = Duration::from_millis(250);
 /// How often the library follows a slot that has moved.
 const RETRIES: u32 = 3;

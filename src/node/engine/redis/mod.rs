@@ -1,6 +1,7 @@
 //! Entries in Redis or Valkey: strings below a prefix, as `tidecache/redis` stores them.
 
 pub(crate) mod connection;
+pub(crate) mod layout;
 pub(crate) mod masters;
 pub(crate) mod scan;
 pub(crate) mod script;
@@ -22,7 +23,7 @@ use crate::wire::KeyScan;
 use crate::wire::limits::VALUE_BYTES_MAX;
 use connection::{RedisClient, RedisFailure, RedisResult};
 use masters::Masters;
-use script::{KEEP, READ, RELEASE, REPLACE};
+use script::{KEEP, RELEASE, REPLACE};
 use tracking::RedisTracking;
 
 /// The entries below a prefix.
@@ -67,7 +68,7 @@ impl Redis {
 
 impl EntryStore for Redis {
     async fn find(&self, key: &[u8]) -> EngineResult<Option<StoredEntry>> {
-        let answer = self.client.run(&READ, &self.name_of(key), &[]).await;
+        let answer = self.client.read(&self.name_of(key)).await;
         let answer = match answer {
             // The key holds another type, such as a list, which has no header.
             Err(RedisFailure { text, .. }) if text.contains("WRONGTYPE") => {

@@ -1,9 +1,12 @@
 //! `SCAN` on all masters, one after the other. The lowest bits of a cursor are the master's index
 //! among the sorted addresses, and the others are the master's own cursor.
 
+use futures::future::try_join_all;
+use redis::aio::MultiplexedConnection;
 use redis::{Value, cmd, from_redis_value, pipe};
 
 use super::connection::{RedisClient, RedisFailure, RedisResult};
+use super::layout::Layout;
 use crate::wire::KeyScan;
 use crate::wire::limits::KEY_BYTES_MAX;
 
@@ -40,32 +43,57 @@ pub(crate) async fn scan(
 }
 
 /// Removes all entries whose keys begin with `keys`, but no leases.
+///
+/// Masters are searched one after the other, so a key escapes if it moves to one that was searched
+/// before. Then it is at rest during a second search, which follows if any slot has moved.
 pub(crate) async fn wipe(client: &RedisClient, prefix: &[u8], keys: &[u8]) -> RedisResult<()> {
     let pattern = pattern_of(&[prefix, keys].concat(), b"*");
-    let name_bytes = prefix.len();
-    for server in client.masters().await? {
-        let mut connection = client.open_one(&server).await?;
-        let mut cursor = 0_u64;
-        loop {
-            let mut scan = cmd("SCAN");
-            scan.arg(cursor).arg("MATCH").arg(&pattern).arg("COUNT").arg(SCAN_COUNT);
-            let (next, names): (u64, Vec<Vec<u8>>) = scan.query_async(&mut connection).await?;
-            let ours = names.iter().filter(|name| name.get(name_bytes) != Some(&0xff));
-            let mut unlink = pipe();
-            for name in ours {
-                // One by one, since the keys of a cluster have different slots.
-                unlink.cmd("UNLINK").arg(name).ignore();
-            }
-            if !unlink.is_empty() {
-                unlink.query_async::<()>(&mut connection).await?;
-            }
-            cursor = next;
-            if cursor == 0 {
-                break;
+    let search = async |layout: &mut Layout| {
+        for connection in &mut layout.masters {
+            wipe_master(client, connection, &pattern, prefix.len()).await?;
+        }
+        Ok(())
+    };
+    let mut before = Layout::find(client).await?;
+    search(&mut before).await?;
+    if !client.is_cluster() {
+        return Ok(());
+    }
+    let mut after = Layout::find(client).await?;
+    if after.is_unchanged_since(&before) { Ok(()) } else { search(&mut after).await }
+}
+
+/// Removes the entries that one master finds for a pattern.
+async fn wipe_master(
+    client: &RedisClient,
+    connection: &mut MultiplexedConnection,
+    pattern: &[u8],
+    prefix_bytes: usize,
+) -> RedisResult<()> {
+    let mut cursor = 0_u64;
+    loop {
+        let mut scan = cmd("SCAN");
+        scan.arg(cursor).arg("MATCH").arg(pattern).arg("COUNT").arg(SCAN_COUNT);
+        let (next, names): (u64, Vec<Vec<u8>>) = scan.query_async(connection).await?;
+        let mut unlink = pipe();
+        for name in names.iter().filter(|name| name.get(prefix_bytes) != Some(&0xff)) {
+            // One by one, since the keys of a cluster have different slots.
+            unlink.cmd("UNLINK").arg(name).ignore();
+        }
+        if !unlink.is_empty() {
+            match unlink.query_async::<()>(connection).await {
+                // The keys of a slot that moves are reached only by following redirections.
+                Err(_) if client.is_cluster() => {
+                    try_join_all(unlink.cmd_iter().map(|one| client.query(one))).await?;
+                }
+                answer => answer?,
             }
         }
+        cursor = next;
+        if cursor == 0 {
+            return Ok(());
+        }
     }
-    Ok(())
 }
 
 /// Returns a glob pattern for an exact prefix followed by another pattern.

@@ -31,12 +31,27 @@ pub(crate) fn load_all() -> redis::Pipeline {
     all
 }
 
-/// Returns the value and its remaining lifetime.
-pub(crate) static READ: Script = Script::new(
-    "local left = redis.call('PTTL', KEYS[1])
+/// Returns a command that loads [`READ_ONLY`]: while writes are paused, the hash of an unknown
+/// script waits as a write does. A server that knows no flags of scripts refuses it.
+pub(crate) fn load_read_only() -> redis::Cmd {
+    redis::cmd("EVAL").arg(READ_ONLY.text).arg(0).to_owned()
+}
+
+macro_rules! read_text {
+    () => {
+        "local left = redis.call('PTTL', KEYS[1])
 if left == -2 then return false end
-return { redis.call('GET', KEYS[1]), left }",
-);
+return { redis.call('GET', KEYS[1]), left }"
+    };
+}
+
+/// Returns the value and its remaining lifetime.
+pub(crate) static READ: Script = Script::new(read_text!());
+
+/// [`READ`] for Redis 7 and Valkey, which run it while writes are paused. A run without a key only
+/// makes it known to the server.
+pub(crate) static READ_ONLY: Script =
+    Script::new(concat!("#!lua flags=no-writes\nif not KEYS[1] then return 1 end\n", read_text!()));
 
 /// Replaces a value with a given version: 1 if replaced, 0 if not, -1 if another program has
 /// written it.
