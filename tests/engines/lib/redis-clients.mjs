@@ -19,11 +19,11 @@ const ofNodeRedis = (client) => ({
 function twin({ default: Redis, Cluster = Redis.Cluster }) {
   return {
     single: (port, options = {}) => ofIoredis(new Redis({ host, port, retryStrategy, ...options })),
-    cluster: (ports) =>
+    cluster: (ports, options = {}) =>
       ofIoredis(
         new Cluster(
           ports.map((port) => ({ host, port })),
-          { clusterRetryStrategy: retryStrategy, retryDelayOnFailover: 100 },
+          { clusterRetryStrategy: retryStrategy, retryDelayOnFailover: 100, ...options },
         ),
       ),
     sentinel: (ports) =>

@@ -145,6 +145,35 @@ export class RedisServers {
     return all;
   }
 
+  /** Starts a cluster of `count` masters without replicas; the first three share the slots. */
+  static async masters(program, count) {
+    const lines = (at) => (ports) => [
+      'cluster-enabled yes',
+      `cluster-config-file ${ports[at]}.nodes`,
+      'cluster-require-full-coverage no',
+    ];
+    const all = await RedisServers.#of(
+      program,
+      Array.from({ length: count }, (_, at) => lines(at)),
+    );
+    const ranges = ['0 5460', '5461 10922', '10923 16383'];
+    for (const [at, server] of all.servers.entries()) {
+      await server.ask('CLUSTER', 'SET-CONFIG-EPOCH', String(at + 1));
+      if (at < 3) await server.ask('CLUSTER', 'ADDSLOTSRANGE', ...ranges[at].split(' '));
+      for (const port of all.ports.slice(0, at)) {
+        await server.ask('CLUSTER', 'MEET', '127.0.0.1', String(port));
+      }
+    }
+    const whole = new RegExp(`state:ok.*slots_ok:16384.*known_nodes:${count}\\b`, 's');
+    for (const server of all.servers) {
+      await until('the cluster is whole', async () => {
+        const isWhole = whole.test(await server.ask('CLUSTER', 'INFO'));
+        return isWhole && !(await server.ask('CLUSTER', 'NODES')).includes('handshake');
+      });
+    }
+    return all;
+  }
+
   /** Starts a master, its replica and three sentinels of the name `main`. */
   static async sentinel(program) {
     const watch = (ports) => [

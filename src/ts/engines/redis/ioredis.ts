@@ -4,25 +4,33 @@ import type { EngineServer } from '../engine-store.js';
 import {
   CHANGES,
   listenBy,
+  nextEvent,
   serverName,
   toArguments,
   type ChangeSubscription,
   type Argument,
+  type Emitter,
   type RedisLink,
   type RedisMaster,
   type ChangeListener,
 } from './redis-link.js';
 
 /** What is used of a client, of one server or of a cluster. */
-export interface IoredisClient {
+export interface IoredisClient extends Emitter {
   readonly isCluster?: boolean;
   readonly status: string;
-  readonly options: { readonly host?: string; readonly port?: number; readonly path?: string };
+  readonly options: {
+    readonly host?: string;
+    readonly port?: number;
+    readonly path?: string;
+    readonly enableAutoPipelining?: boolean;
+    readonly enableOfflineQueue?: boolean;
+  };
   on(event: string, listener: (...values: unknown[]) => void): unknown;
-  once(event: string, listener: () => void): unknown;
   connect(): Promise<unknown>;
   callBuffer(...args: readonly Argument[]): Promise<unknown>;
   call(...args: readonly Argument[]): Promise<unknown>;
+  sendCommand(command: unknown): unknown;
   subscribe(channel: string): Promise<unknown>;
   duplicate(options: object): IoredisClient;
   nodes?(role: 'master' | 'slave'): readonly IoredisClient[];
@@ -35,21 +43,25 @@ export function ioredisLink(client: IoredisClient): RedisLink {
   client.on('error', () => undefined);
   const nodes = (role: 'master' | 'slave'): readonly IoredisClient[] =>
     client.isCluster === true ? client.nodes!(role) : role === 'master' ? [client] : [];
+  const isCluster = client.isCluster === true;
+  const endOfAttempt = nextEvent(client, isCluster ? ['ready'] : ['ready', 'close', 'end']);
   return {
     canListen: true,
+    isCluster,
     open: async () => {
       // With any other status it connects by itself, or was told not to.
       if (client.status === 'wait' || client.status === 'end') {
         await client.connect().catch(rethrow);
       }
-      if (client.isCluster === true && client.status !== 'ready') {
-        // Until then its nodes are the addresses it was given, and no masters.
-        await new Promise<void>((resolve) => {
-          client.once('ready', resolve);
-        });
+      // Until a cluster is ready, its nodes are the addresses it was given, and no masters.
+      const mustWait = isCluster
+        ? client.status !== 'ready'
+        : client.options.enableOfflineQueue === false && client.status.startsWith('connect');
+      if (mustWait) {
+        await endOfAttempt();
       }
     },
-    send: (_, args) => client.callBuffer(...toArguments(args)).catch(rethrow),
+    send: (_, args) => send(client, args),
     masters: () => Promise.resolve(nodes('master').map(masterOf)),
     servers: () =>
       [...nodes('master'), ...nodes('slave')].map((node) => ({
@@ -69,9 +81,21 @@ const STATES: Readonly<Record<string, EngineServer['state']>> = {
 function masterOf(client: IoredisClient): RedisMaster {
   return {
     id: serverName(client.options),
-    send: (args) => client.callBuffer(...toArguments(args)).catch(rethrow),
+    send: (args) => send(client, args),
     listen: (prefix, onChange, end) => listen(client, prefix, onChange, end),
   };
+}
+
+function send(client: IoredisClient, [name, ...args]: readonly Argument[]): Promise<unknown> {
+  // With `enableAutoPipelining`, `callBuffer` loses the name of the command, and the pipelines of a
+  // cluster mistake the slots of scripts and of keys in bytes. So it is not shown that option.
+  const sender =
+    client.options.enableAutoPipelining === true
+      ? { options: {}, sendCommand: (command: unknown) => client.sendCommand(command) }
+      : client;
+  // iovalkey finds the key of a command, and so its master, only by the name in lower case.
+  const words = toArguments([(name as string).toLowerCase(), ...args]);
+  return client.callBuffer.apply(sender, words).catch(rethrow);
 }
 
 /**
@@ -93,7 +117,9 @@ function listen(
   const make: Parameters<typeof listenBy>[0] = (onLost) => {
     const subscription = client.duplicate({
       protocol: 2,
+      replyMapping: 'legacy',
       lazyConnect: true,
+      enableAutoPipelining: false,
       retryStrategy: null,
       sentinelRetryStrategy: null,
       autoResubscribe: false,

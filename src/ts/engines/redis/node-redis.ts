@@ -5,22 +5,31 @@ import {
   bufferClass,
   CHANGES,
   listenBy,
+  nextEvent,
   serverName,
   toArguments,
   type ChangeSubscription,
   type Argument,
+  type Emitter,
   type RedisLink,
   type RedisMaster,
   type ChangeListener,
 } from './redis-link.js';
 
-/** What is used of a client of one server. */
-export interface NodeRedisClient {
+/** What all kinds of clients have. */
+interface Connectable extends Emitter {
   readonly isOpen: boolean;
-  readonly isReady: boolean;
-  readonly options?: { readonly socket?: { host?: string; port?: number; path?: string } };
+  /** Missing in the clusters of node-redis 5. */
+  readonly isReady?: boolean;
   connect(): Promise<unknown>;
-  on(event: string, listener: () => void): unknown;
+}
+
+/** What is used of a client of one server. */
+export interface NodeRedisClient extends Connectable {
+  readonly options?: {
+    readonly socket?: { host?: string; port?: number; path?: string };
+    readonly disableOfflineQueue?: boolean;
+  };
   sendCommand(args: readonly Argument[], options?: object): Promise<unknown>;
   duplicate(options: object): NodeRedisClient;
   subscribe(channel: string, listener: (message: unknown) => void, raw: true): Promise<unknown>;
@@ -33,12 +42,9 @@ interface ClusterNode {
 }
 
 /** What is used of a client of a cluster. */
-export interface NodeRedisCluster {
-  readonly isOpen: boolean;
+export interface NodeRedisCluster extends Connectable {
   readonly masters: readonly ClusterNode[];
   readonly replicas: readonly ClusterNode[];
-  connect(): Promise<unknown>;
-  on(event: string, listener: () => void): unknown;
   nodeClient(node: ClusterNode): NodeRedisClient | Promise<NodeRedisClient>;
   sendCommand(
     key: Argument,
@@ -49,11 +55,7 @@ export interface NodeRedisCluster {
 }
 
 /** What is used of a client that Sentinel leads to the master. */
-export interface NodeRedisSentinel {
-  readonly isOpen: boolean;
-  readonly isReady: boolean;
-  connect(): Promise<unknown>;
-  on(event: string, listener: () => void): unknown;
+export interface NodeRedisSentinel extends Connectable {
   sendCommand(isReadonly: boolean, args: readonly Argument[], options: object): Promise<unknown>;
 }
 
@@ -61,9 +63,13 @@ export interface NodeRedisSentinel {
 export function clientLink(client: NodeRedisClient): RedisLink {
   ignoreErrors(client);
   const master = masterOf(serverName(client.options?.socket), client);
+  const endOfAttempt = nextEvent(client, ['ready', 'error', 'end']);
   return {
     canListen: true,
-    open: () => openOnce(client),
+    open: () =>
+      client.isOpen && client.isReady === false && client.options?.disableOfflineQueue === true
+        ? endOfAttempt()
+        : openOnce(client),
     send: (_, args, signal) => client.sendCommand(toArguments(args), sending(signal)),
     masters: () => Promise.resolve([master]),
     servers: () => [{ id: master.id, state: stateOf(client) }],
@@ -75,7 +81,14 @@ export function clusterLink(cluster: NodeRedisCluster): RedisLink {
   ignoreErrors(cluster);
   return {
     canListen: true,
-    open: () => openOnce(cluster),
+    isCluster: true,
+    open: async () => {
+      // Somebody else is connecting it. Not all versions have an event for the end of that.
+      while (cluster.isOpen && !(cluster.isReady ?? cluster.masters.length > 0)) {
+        await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+      }
+      await openOnce(cluster);
+    },
     send: (key, args, signal) =>
       cluster.sendCommand(toArguments([key])[0]!, false, toArguments(args), sending(signal)),
     masters: () =>
@@ -107,18 +120,18 @@ export function sentinelLink(sentinel: NodeRedisSentinel): RedisLink {
 }
 
 /** A client without a listener for its errors ends the process with the first. */
-function ignoreErrors(client: { on(event: string, listener: () => void): unknown }): void {
+function ignoreErrors(client: Emitter): void {
   client.on('error', () => undefined);
 }
 
-async function openOnce(client: {
-  readonly isOpen: boolean;
-  connect(): Promise<unknown>;
-}): Promise<void> {
+async function openOnce(client: Connectable): Promise<void> {
   if (!client.isOpen) {
     await client.connect();
   }
 }
+
+/** How often a cluster that is connecting is looked at. */
+const POLL_MS = 10;
 
 /** Bulk strings come as bytes; what is not sent yet when the signal aborts is not sent. */
 function sending(signal?: AbortSignal): object {
@@ -129,11 +142,8 @@ function sending(signal?: AbortSignal): object {
 /** The type of bulk strings: `$`. */
 const BULK = 36;
 
-function stateOf(client: {
-  readonly isOpen: boolean;
-  readonly isReady: boolean;
-}): EngineServer['state'] {
-  return client.isReady ? 'up' : client.isOpen ? 'suspect' : 'down';
+function stateOf(client: Connectable): EngineServer['state'] {
+  return client.isReady === true ? 'up' : client.isOpen ? 'suspect' : 'down';
 }
 
 function masterOf(id: string, client: NodeRedisClient): RedisMaster {

@@ -40,7 +40,9 @@ export type ChangeListener = (keys: readonly Uint8Array[] | undefined) => void;
 export interface RedisLink {
   /** Whether its masters can be listened to. */
   readonly canListen: boolean;
-  /** Connects the client unless it is. */
+  /** Whether its keys lie in slots, which can move between masters. */
+  readonly isCluster?: boolean;
+  /** Connects the client unless it is, and waits if it would refuse commands until then. */
   open(): Promise<void>;
   /** Sends a command to the server of a key, and again to another where the slot has moved. */
   send(key: Argument, args: readonly Argument[], signal?: AbortSignal): Promise<unknown>;
@@ -69,6 +71,36 @@ export function toArguments(args: readonly Argument[]): Argument[] {
   return args.map((word) =>
     typeof word === 'string' ? word : Buffer.from(word.buffer, word.byteOffset, word.length),
   );
+}
+
+/** Returns a reply as text, whether the library has decoded it or not. */
+export function textOf(reply: unknown): string {
+  return ArrayBuffer.isView(reply) ? new TextDecoder().decode(reply) : String(reply);
+}
+
+/** Returns the message of an error; that of a server begins with its code. */
+export function messageOf(error: unknown): string {
+  return String((error as Error | undefined)?.message);
+}
+
+/** What tells of a connection. */
+export interface Emitter {
+  on(event: string, listener: () => void): unknown;
+  off(event: string, listener: () => void): unknown;
+}
+
+/** Returns a function that waits for the next of `events`; its callers share the listeners. */
+export function nextEvent(client: Emitter, events: readonly string[]): () => Promise<void> {
+  let next: Promise<void> | undefined;
+  return () =>
+    (next ??= new Promise((resolve) => {
+      const listener = (): void => {
+        next = undefined;
+        events.forEach((event) => client.off(event, listener));
+        resolve();
+      };
+      events.forEach((event) => client.on(event, listener));
+    }));
 }
 
 /** Returns the id of a server. */

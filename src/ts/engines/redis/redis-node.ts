@@ -16,7 +16,7 @@ import { readInteger } from '../../base/integer.js';
 import type { Duration } from '../../base/types.js';
 import { ioredisLink, type IoredisClient } from './ioredis.js';
 import { clientLink, type NodeRedisClient } from './node-redis.js';
-import type { Argument, RedisLink } from './redis-link.js';
+import { messageOf, type Argument, type Emitter, type RedisLink } from './redis-link.js';
 import { RedisScript } from './redis-script.js';
 import { readFrame } from './register-frame.js';
 import { cellsFor, REGISTER } from './register-script.js';
@@ -123,11 +123,6 @@ function linkOf(client: object): RedisLink {
   );
 }
 
-/** What tells of a connection. */
-interface Emitter {
-  on(event: string, listener: () => void): unknown;
-}
-
 /** A server to which frames are sent. */
 class RedisRegister implements Transport {
   readonly #link: RedisLink;
@@ -190,7 +185,7 @@ class RedisRegister implements Transport {
       const answer = await this.#script.run(this.#link, `${this.#prefix}node`, words, signal);
       return answer as Uint8Array;
     } catch (error) {
-      const message = String((error as Error | undefined)?.message);
+      const message = messageOf(error);
       if (!REPLIES.test(message)) {
         throw error;
       }

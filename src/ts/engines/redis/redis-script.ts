@@ -1,7 +1,7 @@
 /** Scripts that a server runs as one step, kept there by their names. */
 
 import { toHex } from '../../cluster/links/bytes.js';
-import type { Argument, RedisLink } from './redis-link.js';
+import { messageOf, type Argument, type RedisLink, type RedisMaster } from './redis-link.js';
 
 /** A script of one key. */
 export class RedisScript {
@@ -10,6 +10,11 @@ export class RedisScript {
 
   constructor(...lines: readonly string[]) {
     this.#text = lines.join('\n');
+  }
+
+  /** Makes it known to a server by a run without a key, which needs no right to `SCRIPT LOAD`. */
+  load({ send }: RedisMaster): void {
+    send(['EVAL', this.#text, '0']).catch(() => undefined);
   }
 
   /** Runs it by its name, or by its text where the server does not know it yet. */
@@ -24,7 +29,7 @@ export class RedisScript {
     try {
       return await link.send(key, ['EVALSHA', await this.#name, ...more], signal);
     } catch (error) {
-      if (!String((error as Error | undefined)?.message).startsWith('NOSCRIPT')) {
+      if (!messageOf(error).startsWith('NOSCRIPT')) {
         throw error;
       }
       return link.send(key, ['EVAL', this.#text, ...more], signal);
@@ -37,11 +42,18 @@ async function hashOf(text: string): Promise<string> {
   return toHex(new Uint8Array(hash));
 }
 
+const READ_TEXT = `local left = redis.call('PTTL', KEYS[1])
+if left == -2 then return false end
+return { redis.call('GET', KEYS[1]), left }`;
+
 /** The value and what is left of its life, of the same moment. */
-export const READ = new RedisScript(
-  "local left = redis.call('PTTL', KEYS[1])",
-  'if left == -2 then return false end',
-  "return { redis.call('GET', KEYS[1]), left }",
+export const READ = new RedisScript(READ_TEXT);
+
+/** {@link READ} for Redis 7 and Valkey, which run it while writes are paused. */
+export const READ_ONLY = new RedisScript(
+  '#!lua flags=no-writes',
+  'if not KEYS[1] then return 1 end',
+  READ_TEXT,
 );
 
 /** Stores where a version is held: 1, else 0; -1 where what is held is not ours. */

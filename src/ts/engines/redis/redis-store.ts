@@ -7,22 +7,23 @@
  */
 
 import { connectionError } from '../../cluster/links/cluster-errors.js';
-import { abortable } from '../../base/waiting.js';
+import { abortable, within } from '../../base/waiting.js';
 import { CacheError } from '../../base/errors.js';
 import { CacheSerializationError } from '../../base/serialization-error.js';
 import type { PutOptions, EngineServer, EngineStore, StoredEntry } from '../engine-store.js';
 import { meanOf, Opening } from '../opening.js';
 import { unwrapValue, versionBytes, VersionSource, wrapValue } from '../stored-value.js';
-import { type Argument, type RedisLink } from './redis-link.js';
-import { KEEP, READ, RELEASE, REPLACE } from './redis-script.js';
+import { clearPrefix, LEASE } from './redis-clear.js';
+import { messageOf, textOf, type Argument, type RedisLink } from './redis-link.js';
+import { KEEP, READ, READ_ONLY, RELEASE, REPLACE } from './redis-script.js';
 import { RedisWatch } from './redis-watch.js';
 
 /** The oldest version of the protocol's servers that tells of changes. */
 const VERSION_MIN = 6;
 /** How long connecting may take, and giving a lease back. */
 const OPEN_MS = 5000;
-/** What no key of a user has behind the prefix. */
-const LEASE = 0xff;
+/** When one master has told its version, the others are given this long. */
+const OTHER_MASTERS_MS = 250;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -36,6 +37,8 @@ export class RedisStore implements EngineStore {
   readonly #watches = new Set<RedisWatch>();
   readonly #opening = new Opening(() => this.#probe());
   #rttMs = 0;
+  /** Whether the servers take scripts with flags, as far as is known. */
+  #takesFlags = true;
 
   constructor(link: RedisLink, prefix: string) {
     this.#link = link;
@@ -98,25 +101,12 @@ export class RedisStore implements EngineStore {
         ? KEEP.run(this.#link, name, [], signal)
         : this.#link.send(name, ['PEXPIRE', name, lifeText(ttlMs)], signal),
     );
-    return touched === 1;
+    // With `stringNumbers` integers come as text.
+    return Number(touched) === 1;
   }
 
   async clear(signal: AbortSignal): Promise<void> {
-    const pattern = `${this.#prefix.replace(/[*?[\]\\^-]/g, '\\$&')}*`;
-    await this.#opening.within(signal, async () => {
-      for (const { send } of await this.#link.masters()) {
-        let cursor: unknown = '0';
-        do {
-          signal.throwIfAborted();
-          const found = await send(['SCAN', textOf(cursor), 'MATCH', pattern, 'COUNT', '1000']);
-          const [next, names] = found as [unknown, Uint8Array[]];
-          const ours = names.filter((name) => name[this.#prefixBytes] !== LEASE);
-          // Not by `signal`: a thousand listeners on one are warned of.
-          await Promise.all(ours.map((name) => this.#link.send(name, ['UNLINK', name])));
-          cursor = next;
-        } while (textOf(cursor) !== '0');
-      }
-    });
+    await this.#opening.within(signal, () => clearPrefix(this.#link, this.#prefix, signal));
   }
 
   async lease(
@@ -177,22 +167,37 @@ export class RedisStore implements EngineStore {
     const start = performance.now();
     let answer: unknown;
     try {
-      answer = await READ.run(this.#link, this.#prefix + key, [], signal);
+      answer = await this.#runRead(this.#prefix + key, signal);
     } catch (error) {
-      throw String((error as Error | undefined)?.message).includes('WRONGTYPE')
-        ? foreign(key)
-        : error;
+      throw messageOf(error).includes('WRONGTYPE') ? foreign(key) : error;
     }
     this.#rttMs = meanOf(this.#rttMs, performance.now() - start);
     if (answer === null) {
       return undefined;
     }
-    const [stored, left] = answer as [Uint8Array, number];
+    const [stored, leftMs] = answer as [Uint8Array, number | string];
+    const left = Number(leftMs);
     // A `Buffer` of the library's is a view on more, and cut otherwise.
     const bytes = new Uint8Array(stored.buffer, stored.byteOffset, stored.length);
     return left === 0
       ? undefined
       : { ...unwrapValue(bytes, key), remainingMs: left < 0 ? Infinity : left };
+  }
+
+  async #runRead(name: string, signal: AbortSignal): Promise<unknown> {
+    if (this.#takesFlags) {
+      try {
+        return await READ_ONLY.run(this.#link, name, [], signal);
+      } catch (error) {
+        // Redis 6 cannot compile the flags.
+        if (!messageOf(error).startsWith('ERR ')) {
+          throw error;
+        }
+      }
+    }
+    const answer = await READ.run(this.#link, name, [], signal);
+    this.#takesFlags = false;
+    return answer;
   }
 
   async #replace(
@@ -207,7 +212,7 @@ export class RedisStore implements EngineStore {
     }
     const life = ttlMs === Infinity ? '' : lifeText(ttlMs);
     const args = [version, stored, life];
-    const answer = await REPLACE.run(this.#link, this.#prefix + key, args, signal);
+    const answer = Number(await REPLACE.run(this.#link, this.#prefix + key, args, signal));
     if (answer === -1) {
       throw foreign(key);
     }
@@ -221,10 +226,21 @@ export class RedisStore implements EngineStore {
 
   async #probe(): Promise<void> {
     await this.#link.open();
-    for (const { id, send } of await this.#link.masters()) {
-      const text = textOf(await send(['INFO', 'server']));
-      const version = /^redis_version:([\d.]+)/m.exec(text)?.[1] ?? 'unknown';
-      if (!(Number.parseInt(version) >= VERSION_MIN)) {
+    const masters = await this.#link.masters();
+    // While writes are paused, the hash of an unknown script waits as a write does.
+    masters.forEach((master) => {
+      READ_ONLY.load(master);
+    });
+    const asked = masters.map(({ send }) => send(['INFO', 'server']).then(textOf));
+    // A dead master does not keep the keys of the others out of reach.
+    await firstAnswer(asked);
+    const texts = await Promise.all(
+      asked.map((text) => within(OTHER_MASTERS_MS, text).catch(() => undefined)),
+    );
+    for (const [at, text] of texts.entries()) {
+      const version = /^redis_version:([\d.]+)/m.exec(text ?? '')?.[1] ?? 'unknown';
+      if (text !== undefined && !(Number.parseInt(version) >= VERSION_MIN)) {
+        const { id } = masters[at]!;
         throw new CacheError(
           'ERR_CACHE_UNSUPPORTED',
           `the server ${id} has version ${version}; Redis ${VERSION_MIN}.0 or any Valkey is needed`,
@@ -234,6 +250,12 @@ export class RedisStore implements EngineStore {
   }
 }
 
+/** Resolves when one of the requests does; rejects as the first one does if all fail. */
+function firstAnswer(asked: readonly Promise<string>[]): Promise<unknown> {
+  const settled = Promise.allSettled(asked).then(() => asked[0]);
+  return Promise.race([settled, ...asked.map((answer) => answer.catch(() => settled))]);
+}
+
 function lifeWords(ttlMs: number): Argument[] {
   return ttlMs === Infinity ? [] : ['PX', lifeText(ttlMs)];
 }
@@ -241,10 +263,6 @@ function lifeWords(ttlMs: number): Argument[] {
 /** The servers count whole milliseconds, and add them to a clock of 64 bits. */
 function lifeText(ttlMs: number): string {
   return String(Math.min(Math.ceil(ttlMs), Number.MAX_SAFE_INTEGER));
-}
-
-function textOf(text: unknown): string {
-  return ArrayBuffer.isView(text) ? decoder.decode(text) : String(text);
 }
 
 function foreign(key: string): CacheSerializationError {

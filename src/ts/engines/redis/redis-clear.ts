@@ -1,0 +1,141 @@
+/**
+ * Removes the entries below a prefix from all masters, also while slots move between them.
+ *
+ * Masters are searched one after the other, so a key escapes if it moves to one that was searched
+ * before. Then it is at rest during a second search, which follows if any slot has moved.
+ */
+
+import { messageOf, textOf, type RedisLink, type RedisMaster } from './redis-link.js';
+
+/** What no key of a user has behind the prefix. */
+export const LEASE = 0xff;
+
+/** How long the library is given to learn of a master. */
+const LEARN_MS = 50;
+/** The part of a name that alone decides its slot. */
+const HASH_TAG = /^[^{]*\{([^}]+)\}/;
+/** Among so many numbers behind a prefix there is one for each slot. */
+const NAMES_MAX = 2 ** 18;
+
+const encoder = new TextEncoder();
+
+/** The masters that can hold keys. */
+interface Layout {
+  readonly masters: readonly RedisMaster[];
+  /** Which master has which slots; `undefined` if a slot is moving, or if that is not known. */
+  readonly owners: string | undefined;
+}
+
+/** A line of `CLUSTER NODES`. */
+interface Member {
+  readonly id: string;
+  readonly isMyself: boolean;
+  /** `5`, `0-99`; of the server that was asked also `[5->-TARGET]` and `[5-<-SOURCE]`. */
+  readonly slots: readonly string[];
+}
+
+/** Removes all entries below `prefix`, but no leases. */
+export async function clearPrefix(
+  link: RedisLink,
+  prefix: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const pattern = `${prefix.replace(/[*?[\]\\^-]/g, '\\$&')}*`;
+  const prefixBytes = encoder.encode(prefix).length;
+  const search = async ({ masters }: Layout): Promise<void> => {
+    for (const { send } of masters) {
+      let cursor = '0';
+      do {
+        signal.throwIfAborted();
+        const found = await send(['SCAN', cursor, 'MATCH', pattern, 'COUNT', '1000']);
+        const [next, names] = found as [unknown, Uint8Array[]];
+        const ours = names.filter((name) => name[prefixBytes] !== LEASE);
+        // Not by `signal`: a thousand listeners on one are warned of.
+        await Promise.all(ours.map((name) => link.send(name, ['UNLINK', name])));
+        cursor = textOf(next);
+      } while (cursor !== '0');
+    }
+  };
+  const before = await findLayout(link, prefix, signal);
+  await search(before);
+  const after = await findLayout(link, prefix, signal);
+  if (after.owners === undefined || after.owners !== before.owners) {
+    await search(after);
+  }
+}
+
+/**
+ * Resolves when the library knows every master that can hold a key below `prefix`. It learns of a
+ * new one only from a redirection, so a key of that master is asked for.
+ */
+async function findLayout(link: RedisLink, prefix: string, signal: AbortSignal): Promise<Layout> {
+  for (;;) {
+    signal.throwIfAborted();
+    const masters = await link.masters();
+    if (link.isCluster !== true) {
+      return { masters, owners: '' };
+    }
+    const members = (await Promise.all(masters.map(membersOf))).flat();
+    const known = members.filter(({ isMyself }) => isMyself);
+    const name = nameIn(prefix, slotsOfOthers(members, new Set(known.map(({ id }) => id))));
+    if (name === undefined) {
+      const owners = known
+        .map(({ id, slots }) => [id, slots].join())
+        .sort()
+        .join();
+      return { masters, owners: owners === '' || owners.includes('[') ? undefined : owners };
+    }
+    await link.send(name, ['EXISTS', name], signal).catch(() => undefined);
+    await new Promise((resolve) => setTimeout(resolve, LEARN_MS));
+  }
+}
+
+/** Returns the servers of the cluster as a master sees them; none if it refuses to say. */
+async function membersOf({ send }: RedisMaster): Promise<Member[]> {
+  const reply = await send(['CLUSTER', 'NODES']).catch((error: unknown) => {
+    if (!/^(?:NOPERM|ERR) /.test(messageOf(error))) {
+      throw error;
+    }
+  });
+  return textOf(reply ?? '')
+    .split('\n')
+    .map((line) => {
+      const words = line.trim().split(' ');
+      return { id: words[0]!, isMyself: /myself/.test(words[2] ?? ''), slots: words.slice(8) };
+    });
+}
+
+/** Returns the ranges of slots that belong or move to a master that is not `known`. */
+function slotsOfOthers(members: readonly Member[], known: ReadonlySet<string>): number[][] {
+  return members.flatMap(({ id, slots }) =>
+    slots.flatMap((text) => {
+      const [, first, last = first, target = id] = /(\d+)(?:-(\d+)|->-(\w+))?/.exec(text) ?? [];
+      return known.has(target) ? [] : [[Number(first), Number(last)]];
+    }),
+  );
+}
+
+/** Returns a name below `prefix` in one of the ranges; with a hash tag there may be none. */
+function nameIn(prefix: string, ranges: readonly number[][]): string | undefined {
+  const count = ranges.length === 0 ? 0 : HASH_TAG.test(prefix) ? 1 : NAMES_MAX;
+  for (let number = 0; number < count; number++) {
+    const name = `${prefix}${number}`;
+    const slot = slotOf(name);
+    if (ranges.some(([first, last]) => first! <= slot && slot <= last!)) {
+      return name;
+    }
+  }
+  return undefined;
+}
+
+/** Returns the slot of a name: 14 bits of its CRC-16 (XMODEM). */
+function slotOf(name: string): number {
+  let crc = 0;
+  for (const byte of encoder.encode(HASH_TAG.exec(name)?.[1] ?? name)) {
+    crc ^= byte << 8;
+    for (let bit = 0; bit < 8; bit++) {
+      crc = (crc << 1) ^ (crc & 0x8000 ? 0x1021 : 0);
+    }
+  }
+  return crc & 0x3fff;
+}
