@@ -6,16 +6,17 @@
 //! Sun Nov  6 08:49:37 1994         asctime
 //! ```
 //!
-//! The parser is strict, because an invalid date in Expires means "already expired". Case and
-//! spaces must match, and the day must exist in its month. The weekday must be a valid name, but
-//! may be the wrong day.
+//! The parser is strict, because an invalid date in Expires means "already expired". Spaces must
+//! match, and the day must exist in its month. The weekday must be a valid name, but may be the
+//! wrong day. Letters match in any case (RFC 9111, 4.2).
 
 const DAYS: [&str; 7] =
     ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
 const MONTHS: &str = "JanFebMarAprMayJunJulAugSepOctNovDec";
 
 // The formats after the weekday. A letter of `PARTS` is a digit of that part, `O` a letter of the
-// month, `_` a digit of the day or a space. Every other character stands for itself.
+// month, `_` a digit of the day or a space. Every other character stands for itself; such
+// letters are in upper case.
 const IMF_FIXDATE: &str = ", dd OOO yyyy hh:mm:ss GMT";
 const RFC_850: &str = ", dd-OOO-yy hh:mm:ss GMT";
 const ASCTIME: &str = " OOO _d hh:mm:ss yyyy";
@@ -32,10 +33,11 @@ pub fn http_date(text: &str, now_ms: i64) -> Option<i64> {
         Some(at) => (at, RFC_850),
     };
     let (weekday, rest) = bytes.split_at_checked(length)?;
-    let is_whole = comma.is_some_and(|at| at != 3);
-    let is_weekday = DAYS
-        .iter()
-        .any(|day| day.as_bytes().starts_with(weekday) && (!is_whole || day.len() == length));
+    let is_whole = length != 3;
+    let is_weekday = DAYS.iter().any(|day| {
+        let name = day.as_bytes().get(..if is_whole { day.len() } else { 3 });
+        name.is_some_and(|name| name.eq_ignore_ascii_case(weekday))
+    });
     let ([mut year, day, hour, minute, second], month) = read(rest, format.as_bytes())?;
     if is_whole {
         let this_year = year_of(now_ms);
@@ -56,12 +58,17 @@ fn read(text: &[u8], format: &[u8]) -> Option<([i64; 5], i64)> {
     if text.len() != format.len() {
         return None;
     }
-    for (at, &sign) in format.iter().enumerate() {
-        let byte = text[at];
+    for (at, (&byte, &sign)) in text.iter().zip(format).enumerate() {
+        let sign = match (sign, byte) {
+            (b'_', b' ') => b' ',
+            (b'_', _) => b'd',
+            _ => sign,
+        };
         if sign == b'O' {
             if month == 0 {
-                let mut names = (1..).zip(MONTHS.as_bytes().chunks_exact(3));
-                month = names.find(|(_, name)| text[at..].starts_with(name))?.0;
+                let given = text.get(at..at + 3)?;
+                let mut names = (1..).zip(MONTHS.as_bytes().as_chunks::<3>().0);
+                month = names.find(|(_, name)| name.eq_ignore_ascii_case(given))?.0;
             }
         } else if let Some(part) = PARTS.iter().position(|&part| part == sign) {
             let digit = byte.wrapping_sub(b'0');
@@ -69,9 +76,7 @@ fn read(text: &[u8], format: &[u8]) -> Option<([i64; 5], i64)> {
                 return None;
             }
             parts[part] = parts[part] * 10 + i64::from(digit);
-        } else if sign == b'_' && byte.is_ascii_digit() {
-            parts[1] = i64::from(byte - b'0');
-        } else if byte != if sign == b'_' { b' ' } else { sign } {
+        } else if byte.to_ascii_uppercase() != sign {
             return None;
         }
     }
@@ -137,9 +142,6 @@ mod tests {
             "",
             "0",
             "-1",
-            "THU, 18 Aug 2050 02:01:18 GMT",
-            "Thu, 18 AUG 2050 02:01:18 GMT",
-            "Thu, 18 Aug 2050 02:01:18 gMT",
             "Thu, 18 Aug 2050 02:01:18 UTC",
             "Thu, 18 Aug 2050 02:01:18 AEST",
             "Thu, 18 Aug 50 02:01:18 GMT",

@@ -1,5 +1,7 @@
 //! Durations in whole seconds: delta-seconds (RFC 9111, 1.2.2).
 
+use super::list::TokenList;
+
 /// Larger numbers are read as this one.
 pub const DELTA_MAX: i64 = 1 << 31;
 
@@ -16,11 +18,9 @@ pub(super) fn delta_seconds(text: &str) -> Option<i64> {
     (!text.is_empty()).then_some(seconds)
 }
 
-/// Returns the age that a line of Age gives; `earlier` is that of a previous line. Several lines,
-/// or anything but one number, give the maximum age. RFC 9111 allows a cache to ignore such a line
-/// or to use a list's first member (5.1), but encourages it to treat responses with invalid
-/// freshness information as stale (4.2.1).
-pub(super) fn age_value_ms(line: &str, earlier: Option<i64>) -> i64 {
-    let seconds = if earlier.is_some() { None } else { delta_seconds(line) };
-    seconds.unwrap_or(DELTA_MAX) * 1_000
+/// Returns the age that a line of Age gives: that of its first member, or 0 if that is invalid
+/// (RFC 9111, 5.1). `None` if the line has no member.
+pub(super) fn age_value_ms(line: &str) -> Option<i64> {
+    let first = TokenList::of(line).next()?;
+    Some(delta_seconds(first).unwrap_or(0) * 1_000)
 }

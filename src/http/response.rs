@@ -105,7 +105,7 @@ impl ParsedHead {
             field::DATE => self.date.note(value, now_ms),
             field::LAST_MODIFIED => self.last_modified.note(value, now_ms),
             field::ETAG => self.has_etag = true,
-            field::AGE => self.age_ms = Some(age_value_ms(value, self.age_ms)),
+            field::AGE if self.age_ms.is_none() => self.age_ms = age_value_ms(value),
             field::VARY => {
                 self.varies = true;
                 self.varies_by_all |= vary::is_by_all(value);

@@ -13,15 +13,31 @@ const HIDDEN = 'the browser hides the field from scripts, workers included, so n
 const KEPT =
   'a shared cache by default stores no response that sets a cookie: the next user would get it';
 
+const INVALID_AGE =
+  'wants a response with an invalid `Age` to be stale; RFC 9111, 5.1 says to ignore the field';
+const LISTED_AGE =
+  'wants a response with several `Age` values to be stale; RFC 9111, 5.1 says to use the first';
+
+/** The required tests of npm's edition that contradict RFC 9111, 5.1. The floors leave them out. */
+export const AGE_TESTS = {
+  'age-parse-nonnumeric': INVALID_AGE,
+  'age-parse-negative': INVALID_AGE,
+  'age-parse-float': INVALID_AGE,
+  'age-parse-parameter': INVALID_AGE,
+  'age-parse-numeric-parameter': INVALID_AGE,
+  'age-parse-prefix-twoline': LISTED_AGE,
+  'age-parse-dup-0': LISTED_AGE,
+  'age-parse-dup-0-twoline': LISTED_AGE,
+  'age-parse-dup-old': LISTED_AGE,
+};
+
 /** The reasons. */
 export const REASONS = {
   'stale-close-must-revalidate': HUNG_UP,
   'stale-close-proxy-revalidate': SHARED_ONLY,
   'stale-close-no-cache': HUNG_UP,
   'stale-close-s-maxage=2': SHARED_ONLY,
-  'age-parse-prefix':
-    'wants `Age: 0,7200` reused, while nine others want each other unclear `Age` to count as stale; ' +
-    'stale is always safe, so all of them do',
+  ...AGE_TESTS,
   'partial-store-partial-reuse-partial-absent': SHORT_PART,
   'partial-store-partial-reuse-partial-suffix': SHORT_PART,
   'conditional-lm-fresh-no-lm':

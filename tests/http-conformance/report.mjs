@@ -30,7 +30,8 @@ const EDITIONS = `
 One run each, two more or less by chance. The suite has grown since its last release on npm; the
 *later edition* is its repository's. It has tests the npm edition has not (among them the 17 for RFC
 9213), and wants the opposite in some: an unclear \`Age\` is to be ignored there, and makes a response
-stale in the npm edition. So its figures compare with each other and not with ours.
+stale in the npm edition. Ours follow RFC 9111, 5.1, which costs nine \`age-parse-*\` tests above. The
+figures of the later edition compare with each other and not with ours.
 
 Only the npm edition runs here: tests stand on what the lock file names, and the later one has no
 release. What was to be reached in it is therefore **not measured**: 150 of 160 required and 90 of 105

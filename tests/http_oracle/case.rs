@@ -27,8 +27,9 @@ impl Dice {
 /// Sun, 06 Nov 1994 08:49:37 GMT, in seconds.
 pub(crate) const RECEIVED_AT: u64 = 784_111_777;
 const NOW_DATE: &str = "Sun, 06 Nov 1994 08:49:37 GMT";
-const DATES: [&str; 6] = [
+const DATES: [&str; 7] = [
     NOW_DATE,
+    "sun, 06 NOV 1994 08:50:07 gmt",
     "Sun, 06 Nov 1994 08:49:47 GMT",
     "Sun, 06 Nov 1994 08:49:17 GMT",
     "Sunday, 06-Nov-94 08:49:57 GMT",

@@ -73,9 +73,9 @@ pub(crate) const EXCEPTIONS: &[Exception] = &[
     exception("RFC 9111 4.2.3: apparent age", |case| {
         Case::value(&case.response, "date").is_some_and(|date| date.contains(":49:17"))
     }),
-    // What is no number makes it stale; they take it for 0.
-    exception("RFC 9111 4.2.1: invalid Age", |case| {
-        Case::value(&case.response, "age").is_some_and(|age| age.parse::<u64>().is_err())
+    // The first member counts; they take a list for 0.
+    exception("RFC 9111 5.1: a list in Age", |case| {
+        Case::value(&case.response, "age").is_some_and(|age| age.contains(','))
     }),
     // They read neither RFC 850 dates nor the others.
     exception("RFC 9110 5.6.7: RFC 850 dates", |case| {

@@ -65,12 +65,39 @@ fn an_age_is_the_larger_of_what_is_said_and_what_is_seen() {
     assert_eq!(age("date: Sun, 06 Nov 1994 08:48:37 GMT|age: 10", 5_000), 65_000);
     assert_eq!(age("date: Sun, 06 Nov 1994 09:48:37 GMT|age: 10", 5_000), 15_000);
     assert_eq!(age("age: 10", -5_000), 10_000, "a clock that was set back");
-    for line in ["abc", "-7200", "7200.0", "0, 0", "7200;a=b", "", "0|age: 0"] {
-        assert!(age(&format!("age: {line}"), 0) >= 1_000 << 31, "{line}");
-    }
     let times = Times { requested_at_ms: NOW - 3_000, received_at_ms: NOW };
     let served = headers_to_serve(&lines("a:1|age:10"), times, NOW + 2_500);
     assert_eq!(served, "a:1\nage:15\n", "the delay of the response counts");
+}
+
+#[test]
+fn an_age_counts_as_its_first_member_or_not_at_all() {
+    let seconds = |value: &str| planned("", &format!("age: {value}"), &shared(), 0).age_ms / 1_000;
+    for value in ["7, 0", "7,7200", "7 , x", ", 7", "7|age: 7200", "|age: 7"] {
+        assert_eq!(seconds(value), 7, "{value}");
+    }
+    for value in ["abc", "-7200", "7200.0", "7200;a=b", "\"7\"", "", "x, 7", "x|age: 7", "0, 7"] {
+        assert_eq!(seconds(value), 0, "{value}");
+    }
+    assert_eq!(seconds("99999999999999999999, 0"), 1 << 31);
+    let plan = planned("", "cache-control: max-age=60|age: abc", &shared(), 0);
+    assert_eq!(plan.verdict, Verdict::Fresh);
+}
+
+#[test]
+fn dates_match_in_any_case() {
+    let lifetime = |response: &str| planned("", response, &shared(), 0).lifetime_ms;
+    for date in [
+        "Sun, 06 Nov 1994 09:49:37 GMT",
+        "Sunday, 06-Nov-94 09:49:37 GMT",
+        "Sun Nov  6 09:49:37 1994",
+    ] {
+        for text in [date.to_lowercase(), date.to_uppercase()] {
+            assert_eq!(lifetime(&format!("expires: {text}")), HOUR, "{text}");
+        }
+    }
+    assert_eq!(lifetime("last-modified: sAT, 05 nOV 1994 22:49:37 gMt"), HOUR);
+    assert_eq!(planned("", "date: sun, 06 nov 1994 07:49:37 gmt", &shared(), 0).age_ms, HOUR);
 }
 
 /// Section, request, response, seconds since, verdict, reason.

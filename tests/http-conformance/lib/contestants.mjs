@@ -5,8 +5,12 @@
  * waits three real seconds at a time, and a busy machine costs a test or two. `executed` is what
  * keeps a suite that silently does not run from passing.
  */
+import { AGE_TESTS } from '../reasons.mjs';
 import { runContestant } from './run.mjs';
 import { runWorker } from './worker.mjs';
+
+/** Ours follow RFC 9111, 5.1, and so fail the tests that contradict it. */
+const AGAINST_RFC = Object.keys(AGE_TESTS).length;
 
 /** The contestants in the order they run. */
 export const CONTESTANTS = [
@@ -31,7 +35,7 @@ export const CONTESTANTS = [
     title: 'tidecache, `fetch` in Node',
     is: "`createCache({ partition: () => 'me' }).fetch(fetch)`: one user, whatever his cookies",
     edition: 'private',
-    floors: { executed: 285, required: 138, optimal: 61 },
+    floors: { executed: 285, required: 139 - AGAINST_RFC, optimal: 61 },
     run: (atOnce) => runContestant('private', atOnce),
   },
   {
@@ -39,7 +43,7 @@ export const CONTESTANTS = [
     title: 'tidecache, reverse proxy',
     is: '`examples/proxy/proxy.mjs --permissive`: all that the standard allows',
     edition: 'shared',
-    floors: { executed: 315, required: 147, optimal: 78 },
+    floors: { executed: 315, required: 148 - AGAINST_RFC, optimal: 78 },
     run: (atOnce) => runContestant('proxy', atOnce),
   },
   {
@@ -47,7 +51,7 @@ export const CONTESTANTS = [
     title: 'tidecache, service worker in Chromium',
     is: '`HttpSemantics` for every request, the browser’s own cache kept out',
     edition: 'private',
-    floors: { executed: 285, required: 131, optimal: 61 },
+    floors: { executed: 285, required: 132 - AGAINST_RFC, optimal: 61 },
     run: runWorker,
   },
 ];

@@ -78,9 +78,9 @@ export const EXCEPTIONS = [
     applies: ({ response }) => Date.parse(response.headers.date) < 784_111_777_000,
   },
   {
-    name: 'RFC 9111 4.2.1: an Age that is no number is stale',
+    name: 'RFC 9111 5.1: an Age that only begins with a number is ignored',
     answers: [...DECISIONS, ...RENEWAL, 'age', 'stale', 'timeToLive', 'responseHeaders'],
-    applies: ({ response }) => response.headers.age === 'x',
+    applies: ({ response }) => response.headers.age === '40.5',
   },
   {
     name: 'RFC 9111 5.2.2.2: must-revalidate forbids staleness, not freshness',
