@@ -120,3 +120,50 @@ test('a policy survives JSON, and reads what http-cache-semantics has written', 
   assert.throws(() => new Ours({}, { headers: {} }), /Request headers missing/);
   assert.throws(() => new Ours({ headers: {} }, {}), /Response headers missing/);
 });
+
+const COOKIES = ['a=1; Expires=Wed, 21 Oct 2037 07:28:00 GMT', 'b=2'];
+const REQUEST = { url: '/', headers: { host: 'a.example' } };
+
+/** Returns the private policy of a response with these fields, after a way through JSON. */
+function storedPolicy(fields, request = REQUEST) {
+  const headers = { 'cache-control': 'max-age=60', etag: '"1"', ...fields };
+  const policy = new Ours(request, { headers }, { shared: false });
+  return Ours.fromObject(JSON.parse(JSON.stringify(policy.toObject())));
+}
+
+test('cookies are served as they were given: apart, as an array of one, or as a string', () => {
+  for (const cookies of [COOKIES, [COOKIES[0]], COOKIES[0]]) {
+    const policy = storedPolicy({ 'set-cookie': cookies });
+    assert.deepEqual(policy.responseHeaders()['set-cookie'], cookies);
+    assert.deepEqual(policy.evaluateRequest(REQUEST).response.headers['set-cookie'], cookies);
+  }
+});
+
+test('cookies stay apart after a 304, whichever response has set them', () => {
+  const after = (stored, update) => {
+    const response = { status: 304, headers: { etag: '"1"', 'set-cookie': update } };
+    const { policy } = storedPolicy({ 'set-cookie': stored }).revalidatedPolicy(REQUEST, response);
+    assert.deepEqual(policy.toObject().resh['set-cookie'], policy.responseHeaders()['set-cookie']);
+    return policy.responseHeaders()['set-cookie'];
+  };
+  assert.deepEqual(after(COOKIES, undefined), COOKIES);
+  assert.deepEqual(after(undefined, COOKIES), COOKIES);
+  assert.deepEqual(after('c=3', COOKIES), COOKIES);
+  assert.deepEqual(after(COOKIES, ['c=3']), ['c=3']);
+});
+
+test('arrays of a request stay arrays when it is revalidated', () => {
+  const headers = { ...REQUEST.headers, cookie: ['a=1', 'b=2'], 'if-none-match': ['"7"', '"8"'] };
+  assert.deepEqual(storedPolicy({}).revalidationHeaders({ ...REQUEST, headers }), {
+    ...headers,
+    'if-none-match': '"7", "8", "1"',
+  });
+});
+
+test('every line of a field counts, and any name is a field', () => {
+  const request = { url: '/', headers: { 'cache-control': ['no-transform', 'no-store'] } };
+  assert.equal(storedPolicy({}, request).storable(), false);
+  const policy = storedPolicy({ 'cache-control': ['public', 'max-age=9'], constructor: 'a' });
+  assert.equal(policy.maxAge(), 9);
+  assert.equal(policy.responseHeaders().constructor, 'a');
+});

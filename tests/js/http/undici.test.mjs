@@ -10,6 +10,8 @@ import { load } from '../lib/package.mjs';
 
 const { UndiciStore } = await load('tidecache/http');
 
+const COOKIES = ['a=1; Expires=Wed, 21 Oct 2037 07:28:00 GMT', 'b=2'];
+
 let origin;
 let asked = [];
 
@@ -19,6 +21,7 @@ before(async () => {
     const { searchParams } = new URL(incoming.url, 'http://localhost');
     const headers = { 'cache-control': searchParams.get('cc') ?? 'max-age=60' };
     if (searchParams.has('vary')) headers.vary = searchParams.get('vary');
+    if (searchParams.has('cookies')) headers['set-cookie'] = COOKIES;
     if (searchParams.has('etag')) headers.etag = '"a"';
     if (incoming.headers['if-none-match'] === '"a"') {
       outgoing.writeHead(304, headers).end();
@@ -66,6 +69,21 @@ test('a stale response is validated, and its body served', async () => {
   assert.equal(await ask('/b?cc=no-cache&etag'), 10);
   assert.equal(asked.length, 2);
   await close();
+});
+
+test('the cookies of a public response stay apart', async () => {
+  // As a shared cache, undici stores no response with a cookie.
+  const cache = interceptors.cache({ store: new UndiciStore(), type: 'private' });
+  const dispatcher = new Agent().compose(cache);
+  const url = `http://127.0.0.1:${origin.address().port}/i?cookies&cc=public,max-age=600`;
+  asked = [];
+  for (const way of ['from the origin', 'from the store']) {
+    const { headers, body } = await request(url, { dispatcher });
+    await body.dump();
+    assert.deepEqual(headers['set-cookie'], COOKIES, way);
+  }
+  assert.equal(asked.length, 1);
+  await dispatcher.close();
 });
 
 test('variants are told apart; case and white space make none', async () => {

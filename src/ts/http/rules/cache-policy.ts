@@ -5,94 +5,26 @@
  * gives both classes the same headers and knows every difference by name.
  */
 
-import { fieldsOf } from './head.js';
-import { headBlock, Rules } from './rules.js';
+import { blockOf, fieldsOf, textOf, type NodeValue } from './node-headers.js';
+import type {
+  Evaluation,
+  PolicyHeaders,
+  PolicyObject,
+  PolicyOptions,
+  PolicyRequest,
+  PolicyResponse,
+} from './policy-types.js';
+import { Rules } from './rules.js';
 import type { Plan, RequestHead, ResponseHead, StoredHead } from './rule-types.js';
 
-/** Header fields by their names in lower case. */
-export type PolicyHeaders = Record<string, string | undefined>;
+export type * from './policy-types.js';
 
-/** A request, as in Node's `http`. */
-export interface PolicyRequest {
-  /** Fields by their names in lower case. */
-  readonly headers: PolicyHeaders;
-  /** Default `GET`. */
-  readonly method?: string | undefined;
-  /** Compared without normalisation. By default all URLs match. */
-  readonly url?: string | undefined;
-}
-
-/** A response, as in Node's `http`. */
-export interface PolicyResponse {
-  /** Fields by their names in lower case. */
-  readonly headers: PolicyHeaders;
-  /** Default 200. */
-  readonly status?: number | undefined;
-}
-
-/** Options with the names of `http-cache-semantics`. */
-export interface PolicyOptions {
-  /** Whether several users share the cache. Default true. */
-  readonly shared?: boolean | undefined;
-  /** The heuristic lifetime, as a part of the time since the last modification. Default 0.1. */
-  readonly cacheHeuristic?: number | undefined;
-  /** Lifetime of `immutable` responses without one, in milliseconds. Default one day. */
-  readonly immutableMinTimeToLive?: number | undefined;
-  /** Whether the meaningless pair `pre-check=, post-check=` cancels the restrictions beside it. */
-  readonly ignoreCargoCult?: boolean | undefined;
-}
-
-/** A request to the origin. */
-export interface Revalidation {
-  /** The fields of the request, with conditional ones. */
-  readonly headers: PolicyHeaders;
-  /** Whether the client has to wait for the response. */
-  readonly synchronous: boolean;
-}
-
-/** Whether a stored response answers a request. */
-export interface Evaluation {
-  /** The response to serve, if it may be served. */
-  readonly response: { readonly headers: PolicyHeaders; readonly status: number } | undefined;
-  /** The request to the origin, if one is needed. */
-  readonly revalidation: Revalidation | undefined;
-}
-
-/** A policy as JSON, in the format of `http-cache-semantics`, so that each reads the other's. */
-export interface PolicyObject {
-  /** The version of the format. */
-  readonly v: 1;
-  /** When the response was received, in milliseconds. */
-  readonly t: number;
-  /** Whether the cache is shared. */
-  readonly sh: boolean;
-  /** The option `cacheHeuristic`. */
-  readonly ch: number;
-  /** The option `immutableMinTimeToLive`. */
-  readonly imm: number;
-  /** The option `ignoreCargoCult`. */
-  readonly icc: boolean;
-  /** The status. */
-  readonly st: number;
-  /** The response's header fields. */
-  readonly resh: PolicyHeaders;
-  /** Its `Cache-Control` directives. */
-  readonly rescc: Record<string, string | true>;
-  /** The request's method. */
-  readonly m: string;
-  /** Its URL. */
-  readonly u: string | undefined;
-  /** Its `Host`. */
-  readonly h: string | undefined;
-  /** Whether it had no `Authorization`. */
-  readonly a: boolean;
-  /** Its header fields, if the response has a `Vary`. */
-  readonly reqh: PolicyHeaders | null;
-  /** Its `Cache-Control` directives. */
-  readonly reqcc: Record<string, string | true>;
-}
-
-type OwnPolicy = typeof CachePolicy;
+/** `CachePolicy` or a subclass, whose constructor may take strings only. */
+type OwnPolicy = new (
+  request: PolicyRequest,
+  response: PolicyResponse,
+  options?: PolicyOptions,
+) => CachePolicy;
 
 const DAY_MS = 86_400_000;
 const ERRORS = [500, 502, 503, 504];
@@ -102,10 +34,14 @@ export class CachePolicy {
   #object: PolicyObject;
   #rules: Rules;
 
-  constructor(request: PolicyRequest, response: PolicyResponse, options: PolicyOptions = {}) {
+  constructor(
+    request: PolicyRequest<NodeValue>,
+    response: PolicyResponse<NodeValue>,
+    options: PolicyOptions = {},
+  ) {
     assertHeaders(request, 'Request');
     assertHeaders(response, 'Response');
-    const { headers } = request;
+    const [headers, resh] = [request.headers, response.headers] as [PolicyHeaders, PolicyHeaders];
     this.#object = {
       v: 1,
       t: this.now(),
@@ -114,14 +50,14 @@ export class CachePolicy {
       imm: options.immutableMinTimeToLive ?? DAY_MS,
       icc: options.ignoreCargoCult === true,
       st: response.status ?? 200,
-      resh: response.headers,
-      rescc: directivesOf(response.headers['cache-control']),
+      resh,
+      rescc: directivesOf(textOf(resh['cache-control'])),
       m: request.method ?? 'GET',
       u: request.url,
       h: headers['host'],
-      a: headers['authorization'] === undefined || headers['authorization'] === '',
-      reqh: isGiven(response.headers['vary']) ? headers : null,
-      reqcc: directivesOf(headers['cache-control']),
+      a: !isGiven(headers['authorization']),
+      reqh: isGiven(resh['vary']) ? headers : null,
+      reqcc: directivesOf(textOf(headers['cache-control'])),
     };
     this.#rules = rulesOf(this.#object);
   }
@@ -155,12 +91,12 @@ export class CachePolicy {
   }
 
   /** Whether the stored response answers the request without a request to the origin. */
-  satisfiesWithoutRevalidation(request: PolicyRequest): boolean {
+  satisfiesWithoutRevalidation(request: PolicyRequest<NodeValue>): boolean {
     return this.evaluateRequest(request).revalidation === undefined;
   }
 
   /** Returns whether the stored response answers the request, and what to ask the origin. */
-  evaluateRequest(request: PolicyRequest): Evaluation {
+  evaluateRequest(request: PolicyRequest<NodeValue>): Evaluation {
     assertHeaders(request, 'Request');
     const verdict = this.#matches(request) ? this.#plan(request).verdict : 'miss';
     const isFresh = verdict === 'fresh' && this.#isUsable();
@@ -177,7 +113,8 @@ export class CachePolicy {
   responseHeaders(): PolicyHeaders {
     const stored = this.#stored();
     const headers = this.#rules.headersToStore(stored);
-    return fieldsOf(this.#rules.headersToServe({ ...stored, headers }, this.now()));
+    const block = this.#rules.headersToServe({ ...stored, headers }, this.now());
+    return fieldsOf(block, this.#object.resh) as PolicyHeaders;
   }
 
   /** Returns the stored status. */
@@ -228,10 +165,10 @@ export class CachePolicy {
   }
 
   /** Returns the header fields of a request that revalidates the response. */
-  revalidationHeaders(request: PolicyRequest): PolicyHeaders {
+  revalidationHeaders(request: PolicyRequest<NodeValue>): PolicyHeaders {
     assertHeaders(request, 'Request');
     const block = this.#rules.headersToStore({ status: 200, headers: blockOf(request.headers) });
-    const headers = fieldsOf(block);
+    const headers = fieldsOf(block, request.headers) as PolicyHeaders;
     // The stored response is complete, so a part of it could not be stored.
     delete headers['if-range'];
     if (!this.#matches(request) || !this.#mayValidate(request)) {
@@ -242,7 +179,7 @@ export class CachePolicy {
     const { etag, 'last-modified': modified } = this.#object.resh;
     if (isGiven(etag)) {
       const asked = headers['if-none-match'];
-      headers['if-none-match'] = isGiven(asked) ? `${asked}, ${etag}` : etag;
+      headers['if-none-match'] = isGiven(asked) ? `${textOf(asked)}, ${etag}` : etag;
     }
     if (isGiven(modified) && !isGiven(headers['if-modified-since'])) {
       headers['if-modified-since'] = modified;
@@ -255,11 +192,11 @@ export class CachePolicy {
    * response to the revalidation is about the stored one.
    */
   revalidatedPolicy(
-    request: PolicyRequest,
-    response: PolicyResponse,
+    request: PolicyRequest<NodeValue>,
+    response: PolicyResponse<NodeValue>,
   ): { policy: CachePolicy; modified: boolean; matches: boolean } {
     assertHeaders(request, 'Request');
-    const status = (response as PolicyResponse | undefined)?.status;
+    const status = (response as PolicyResponse<NodeValue> | undefined)?.status;
     const isError = response === undefined || (status !== undefined && ERRORS.includes(status));
     if (isError && this.#maySurviveError()) {
       return { policy: this, modified: false, matches: true };
@@ -269,24 +206,24 @@ export class CachePolicy {
     const head: ResponseHead = { status: 304, headers: blockOf(response.headers) };
     const isAbout = status === undefined || status === 304;
     const matches = isAbout && this.#rules.selects304(stored, head);
-    const { sh, ch, imm, icc, st } = this.#object;
+    const { sh, ch, imm, icc, st, resh } = this.#object;
     const options: PolicyOptions = {
       shared: sh,
       cacheHeuristic: ch,
       immutableMinTimeToLive: imm,
       ignoreCargoCult: icc,
     };
-    const Policy = this.constructor as OwnPolicy;
+    const Policy = this.constructor as typeof CachePolicy;
     if (!matches) {
       return { policy: new Policy(request, response, options), modified: !isAbout, matches };
     }
-    const headers = fieldsOf(this.#rules.freshen(stored, head));
+    const headers = fieldsOf(this.#rules.freshen(stored, head), resh, response.headers);
     const updated = new Policy(request, { headers, status: st }, options);
     return { policy: updated, modified: false, matches };
   }
 
   /** Whether the URL and host are those of the response. `Vary` is not compared. */
-  #matches(request: PolicyRequest): boolean {
+  #matches(request: PolicyRequest<NodeValue>): boolean {
     const { u, h } = this.#object;
     return (!isGiven(u) || u === request.url) && h === request.headers['host'];
   }
@@ -298,7 +235,7 @@ export class CachePolicy {
     return !isOwn && this.storable();
   }
 
-  #mayValidate(request: PolicyRequest): boolean {
+  #mayValidate(request: PolicyRequest<NodeValue>): boolean {
     const plan = this.#plan({ ...request, method: request.method ?? this.#object.m });
     return this.storable() && plan.verdict !== 'miss';
   }
@@ -316,7 +253,7 @@ export class CachePolicy {
     return this.#plan({ method: m, headers });
   }
 
-  #plan({ method, headers }: PolicyRequest): Plan {
+  #plan({ method, headers }: PolicyRequest<NodeValue>): Plan {
     const head: RequestHead = {
       method: method ?? this.#object.m,
       url: this.#object.u ?? '',
@@ -366,20 +303,13 @@ function assertHeaders(message: { headers: unknown } | undefined, name: string):
 }
 
 function isGiven(text: string | undefined): text is string {
-  return text !== undefined && text !== '';
-}
-
-function blockOf(headers: PolicyHeaders): string {
-  const given = Object.entries(headers).filter((pair): pair is [string, string] => {
-    return pair[1] !== undefined;
-  });
-  return headBlock(given);
+  return textOf(text) !== '';
 }
 
 /** Used for {@link CachePolicy.toObject} and stale windows. Decisions do not use it. */
-function directivesOf(line: string | undefined): Record<string, string | true> {
+function directivesOf(line: string): Record<string, string | true> {
   const directives: Record<string, string | true> = {};
-  for (const part of isGiven(line) ? line.trim().split(',') : []) {
+  for (const part of line === '' ? [] : line.trim().split(',')) {
     const [name = '', value] = part.split('=', 2);
     directives[name.trim()] = value === undefined ? true : value.trim().replace(/^"|"$/g, '');
   }

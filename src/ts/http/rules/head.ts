@@ -24,13 +24,3 @@ export function fieldOf(text: string, name: string): string | undefined {
 export function without(text: string, ...names: readonly string[]): string {
   return headBlock(headPairs(text).filter(([name]) => !names.includes(name)));
 }
-
-/** Returns the fields by their names. Lines with the same name are joined. */
-export function fieldsOf(block: string): Record<string, string> {
-  const fields: Record<string, string> = {};
-  for (const [name, value] of headPairs(block)) {
-    const held = fields[name];
-    fields[name] = held === undefined ? value : `${held}, ${value}`;
-  }
-  return fields;
-}
