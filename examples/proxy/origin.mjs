@@ -46,16 +46,18 @@ export function pairsOf({ rawHeaders }) {
 /**
  * Returns a function like `fetch` that asks over kept connections; `close` gives them up. It
  * rejects when the origin cannot be reached, is silent for `timeoutMs`, or sends nonsense.
+ * `onInterim`, its third argument, is called with each 1xx response before the final one.
  */
 export function connectTo(protocol, { timeoutMs = 30_000 } = {}) {
   const { Agent, request: open } = protocol === 'https:' ? https : http;
   const agent = new Agent({ keepAlive: true, maxSockets: 256, timeout: timeoutMs });
-  const ask = async (input, init) => {
+  const ask = async (input, init, onInterim) => {
     const request = new Request(input, init);
     const headers = forwarded([...request.headers]).flat();
     const { host } = new URL(request.url);
     const options = { agent, method: request.method, headers: ['host', host, ...headers] };
     const outgoing = open(request.url, options);
+    if (onInterim !== undefined) outgoing.on('information', onInterim);
     const answer = new Promise((resolve, reject) => {
       outgoing.once('response', resolve);
       outgoing.once('error', reject);

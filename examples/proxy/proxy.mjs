@@ -10,8 +10,8 @@
  *         --permissive          keeps what sets cookies and users' pages, too, as the standard allows
  *
  * Each answer says in `Cache-Status` (RFC 9211) where it came from. An answer may tell this cache
- * apart from browsers by `CDN-Cache-Control` (RFC 9213). SIGINT and SIGTERM end it once the running
- * requests are answered. Needs pkg/.
+ * apart from browsers by `CDN-Cache-Control` (RFC 9213). Interim responses (102, 103) are forwarded.
+ * SIGINT and SIGTERM end it once the running requests are answered. Needs pkg/.
  */
 import { createServer } from 'node:http';
 import { Readable } from 'node:stream';
@@ -63,12 +63,13 @@ function makeCache({ origin, permissive, policy, ...options }) {
     maxBytes: options['max-bytes'],
     cacheStatus: 'tidecache',
     targets: ['CDN-Cache-Control'],
-    fetch: upstream.ask,
     ...(policy !== undefined && { evictionPolicy: policy }),
   });
   const staleIfError = options['stale-if-error'];
   const semantics = new HttpSemantics(staleIfError === undefined ? {} : { staleIfError });
-  return { cache, answer: cache.handler({ fallback: semantics }), close: upstream.close };
+  const answer = (request, onInterim) =>
+    cache.fetch((input, init) => upstream.ask(input, init, onInterim), semantics)(request);
+  return { cache, answer, close: upstream.close };
 }
 
 /** Returns the request as the cache sees it: its URL is the origin's. */
@@ -93,7 +94,8 @@ async function serve(incoming, outgoing, { origin, answer }) {
   if (REFUSED.includes(incoming.method)) return refuse(outgoing, 501, 'Not Implemented');
   if (!incoming.url.startsWith('/')) return refuse(outgoing, 400, 'Bad Request');
   try {
-    const response = await answer(toRequest(incoming, origin));
+    const onInterim = (interim) => forwardInterim(interim, incoming, outgoing);
+    const response = await answer(toRequest(incoming, origin), onInterim);
     outgoing.writeHead(response.status, response.statusText, [...response.headers].flat());
     if (response.body === null || incoming.method === 'HEAD') outgoing.end();
     else await pipeline(Readable.fromWeb(response.body), outgoing);
@@ -101,6 +103,25 @@ async function serve(incoming, outgoing, { origin, answer }) {
     if (outgoing.headersSent) outgoing.destroy();
     else refuse(outgoing, 502, 'Bad Gateway');
   }
+}
+
+/**
+ * Forwards a 1xx response, such as 102 or 103, to the client whose request the origin is answering
+ * (RFC 9110, 15.2). It is not stored.
+ */
+function forwardInterim(interim, incoming, outgoing) {
+  const { statusCode, statusMessage } = interim;
+  // Node has sent 100 already, and HTTP/1.0 has no 1xx.
+  if (statusCode === 100 || incoming.httpVersion !== '1.1') return;
+  // The client has its response; this is a revalidation in the background.
+  if (outgoing.headersSent) return;
+  // Node's `writeEarlyHints` throws for some valid links, and `writeProcessing` takes no fields.
+  const fields = forwarded(pairsOf(interim)).map(([name, value]) => `${name}: ${value}\r\n`);
+  const head = `HTTP/1.1 ${statusCode} ${statusMessage}\r\n${fields.join('')}\r\n`;
+  const write = (socket) => socket.write(head, 'latin1');
+  // A pipelined request gets the socket when the responses before it are sent.
+  if (outgoing.socket === null) outgoing.once('socket', write);
+  else write(outgoing.socket);
 }
 
 function refuse(outgoing, status, reason) {

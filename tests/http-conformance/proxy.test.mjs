@@ -3,6 +3,8 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer, request } from 'node:http';
+import { connect } from 'node:net';
+import { text as textOf } from 'node:stream/consumers';
 import { after, before, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 
@@ -10,6 +12,10 @@ import { inRoot } from '../package/lib/project.mjs';
 
 const SCRIPT = inRoot('examples/proxy/proxy.mjs');
 const PACKED = gzipSync('packed');
+const LINK = '</a.css>; rel=preload; as=style; title="a, b"';
+const INTERIM =
+  'HTTP/1.1 102 Processing\r\n\r\n' +
+  `HTTP/1.1 103 Early Hints\r\nLink: ${LINK}\r\nConnection: x-hop\r\nX-Hop: 1\r\n\r\n`;
 
 let origin;
 let proxy;
@@ -32,6 +38,13 @@ before(async () => {
           ].flat(),
         )
         .end();
+    } else if (incoming.url.startsWith('/hints')) {
+      outgoing.socket.write(INTERIM);
+      outgoing.writeHead(200, fresh).end('final');
+    } else if (incoming.url === '/renewed') {
+      outgoing.socket.write(INTERIM);
+      const stale = 'max-age=0, stale-while-revalidate=600';
+      outgoing.writeHead(200, { 'cache-control': stale, 'x-call': seen.length }).end();
     } else if (incoming.url === '/hang-up') {
       outgoing.destroy();
     } else {
@@ -56,11 +69,22 @@ const originUrl = () => `http://127.0.0.1:${origin.address().port}`;
 /** Resolves with the proxy's answer, as Node receives it. */
 async function ask(path, options = {}) {
   const outgoing = request({ host: '127.0.0.1', port, path, agent: false, ...options });
+  const interim = [];
+  outgoing.on('information', ({ statusCode, headers }) => interim.push([statusCode, headers]));
   outgoing.end(options.body);
   const [response] = await once(outgoing, 'response');
   const chunks = [];
   for await (const chunk of response) chunks.push(chunk);
-  return { status: response.statusCode, headers: response.headers, body: Buffer.concat(chunks) };
+  const { statusCode: status, headers } = response;
+  return { status, headers, interim, body: Buffer.concat(chunks) };
+}
+
+/** Sends requests on one connection, and resolves with all statuses until the proxy closes it. */
+async function statusesOf(...heads) {
+  const socket = connect(port, '127.0.0.1');
+  socket.write(heads.map((head) => `${head}\r\nHost: a\r\n\r\n`).join(''));
+  const lines = (await textOf(socket)).matchAll(/HTTP\/1\.1 (\d+)/g);
+  return Array.from(lines, ([, status]) => Number(status));
 }
 
 test('what was asked for once comes from the cache, and the answer says so', async () => {
@@ -83,6 +107,38 @@ test('a compressed body goes through as it is', async () => {
 
 test('cookies stay apart', async () => {
   assert.deepEqual((await ask('/cookies')).headers['set-cookie'], ['a=1', 'b=2']);
+});
+
+test('102 and 103 are forwarded, and not stored', async () => {
+  const first = await ask('/hints');
+  assert.deepEqual(first.interim, [
+    [102, {}],
+    [103, { link: LINK }],
+  ]);
+  const second = await ask('/hints');
+  assert.match(second.headers['cache-status'], /^tidecache;hit/);
+  assert.deepEqual([second.interim, second.headers.link], [[], undefined]);
+  assert.deepEqual([String(first.body), String(second.body)], ['final', 'final']);
+});
+
+test('interim responses keep their order among pipelined requests', async () => {
+  const heads = ['GET /hints/1 HTTP/1.1', 'GET /hints/2 HTTP/1.1\r\nConnection: close'];
+  assert.deepEqual(await statusesOf(...heads), [102, 103, 200, 102, 103, 200]);
+});
+
+test('a client of HTTP/1.0 gets no interim response, and 100 is sent once', async () => {
+  assert.deepEqual(await statusesOf('GET /hints/old HTTP/1.0'), [200]);
+  const options = { method: 'POST', body: 'x', headers: { expect: '100-continue' } };
+  assert.deepEqual((await ask('/continued', options)).interim, [[100, {}]]);
+});
+
+test('interim responses of a revalidation in the background reach no client', async () => {
+  const { headers } = await ask('/renewed');
+  for (let call = headers['x-call']; call === headers['x-call'];) {
+    const stale = await ask('/renewed');
+    assert.deepEqual(stale.interim, []);
+    call = stale.headers['x-call'];
+  }
 });
 
 test('no path leads to another origin', async () => {
