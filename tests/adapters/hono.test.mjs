@@ -112,7 +112,18 @@ test('what the platform gives to keep a request alive reaches the handler', asyn
   const context = { waitUntil: (promise) => waits.push(promise), passThroughOnException() {} };
   const response = await app.fetch(new Request('http://app/later'), {}, context);
   assert.equal(await response.text(), 'now');
-  assert.deepEqual(await Promise.all(waits), ['later']);
+  assert.ok((await Promise.all(waits)).includes('later'));
+});
+
+test('the cache gets what keeps a request alive, if the platform has it', async () => {
+  const given = [];
+  const answer = async (request, init, context) => new Response(String(given.push(context)));
+  const app = new Hono();
+  app.use(responseCache(app, { fetch: () => answer }));
+  const context = { waitUntil() {} };
+  await app.fetch(new Request('http://app/'), {}, context);
+  await app.fetch(new Request('http://app/'));
+  assert.deepEqual(given, [context, undefined]);
 });
 
 test('what middleware gives to a request is not stored with the response', async () => {

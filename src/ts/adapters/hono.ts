@@ -11,7 +11,12 @@ import { dropOwn, namesOf } from './own-fields.js';
 export interface ResponseCacheLike {
   fetch(
     network: (input: Request | string | URL) => Promise<Response>,
-  ): (input: Request) => Promise<Response>;
+  ): (input: Request, init?: undefined, context?: Execution) => Promise<Response>;
+}
+
+/** The part of a platform's execution context that keeps a request alive. */
+interface Execution {
+  waitUntil?(work: Promise<unknown>): void;
 }
 
 /** The part of a Hono context that the middleware uses. */
@@ -51,7 +56,8 @@ export type HonoMiddleware = (
  * response determines whether it is stored. Set `shared: true` if the cache serves more than one
  * user. Middleware that was added before this one runs for each request, and again for each request
  * of the cache. Its fields, such as cookies and CORS headers, are not stored. Middleware that was
- * added later does not run for stored responses.
+ * added later does not run for stored responses. The cache gets `executionCtx`, if the platform has
+ * one, for its work after the response.
  */
 export function responseCache(app: HonoApp, cache: ResponseCacheLike): HonoMiddleware {
   const passing = new WeakMap<Request, Moments | undefined>();
@@ -63,10 +69,11 @@ export function responseCache(app: HonoApp, cache: ResponseCacheLike): HonoMiddl
       passing.set(request, [before, new Headers(context.res.headers)]);
       return undefined;
     }
+    const execution = executionOf(context);
     const ask = async (input: Request | string | URL): Promise<Response> => {
       const own = new Request(input);
       passing.set(own, undefined);
-      const said = await app.fetch(own, context.env as never, executionOf(context) as never);
+      const said = await app.fetch(own, context.env as never, execution as never);
       const moments = passing.get(own);
       // A response to an upgrade cannot be copied.
       if (moments === undefined || said.status < 200) {
@@ -76,7 +83,7 @@ export function responseCache(app: HonoApp, cache: ResponseCacheLike): HonoMiddl
       dropOwn(response.headers, ...moments);
       return response;
     };
-    return withOwn(await cache.fetch(ask)(request), context.res.headers);
+    return withOwn(await cache.fetch(ask)(request, undefined, execution), context.res.headers);
   };
 }
 
@@ -103,9 +110,9 @@ function withOwn(response: Response, own: Headers): Response {
   return made;
 }
 
-function executionOf(context: HonoContext): unknown {
+function executionOf(context: HonoContext): Execution | undefined {
   try {
-    return context.executionCtx;
+    return context.executionCtx as Execution;
   } catch {
     return undefined;
   }
