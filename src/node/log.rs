@@ -54,6 +54,6 @@ impl Log {
         line.insert("event".into(), event.into());
         line.extend(fields.iter().map(|(name, value)| ((*name).into(), value.clone())));
         // If standard error is closed, there is nowhere to report that.
-        let _ = writeln!(std::io::stderr().lock(), "{}", Value::Object(line));
+        let _ = std::io::stderr().write_all(format!("{}\n", Value::Object(line)).as_bytes());
     }
 }
