@@ -107,6 +107,8 @@ pub fn run(config: Config) -> Result<(), ServerError> {
     // Before the start time is read: the process that had the lock may have answered until now.
     let file = config.state_file.as_deref().map(|path| StateFile::lock(path, &config));
     let file = ServerError::of(&name, file.map(|it| runtime.block_on(it)).transpose())?;
+    // Before the file is taken: a signal that ended the process now would lose its entries.
+    let signals = ServerError::of("signals", runtime.block_on(async { stop_signals() }))?;
     let shared = ServerError::of("random bytes", SharedState::new(config))?;
     let restored = file.as_ref().map_or(Ok(Vec::new()), |file| restore(file, &shared));
     let mut restored = ServerError::of(&name, restored)?.into_iter();
@@ -121,7 +123,8 @@ pub fn run(config: Config) -> Result<(), ServerError> {
     if let Some(messages) = messages {
         local.spawn_local(Rc::clone(&worker).process_messages(messages));
     }
-    let served = local.block_on(&runtime, serve(Rc::clone(&worker), acceptor, file.as_ref()));
+    let serving = serve(Rc::clone(&worker), acceptor, signals, file.as_ref());
+    let served = local.block_on(&runtime, serving);
     drop(local);
     let mut replicas = threads.stop();
     replicas.push(worker.take_replica());
@@ -146,11 +149,9 @@ fn state_file_name(config: &Config) -> String {
 async fn serve(
     worker: Rc<Worker>,
     acceptor: Option<TlsAcceptor>,
+    mut signals: StopSignals,
     state_file: Option<&StateFile>,
 ) -> Result<(), ServerError> {
-    let listen = |kind, name| Ok((ServerError::of("signals", signal(kind))?, name));
-    let mut signals =
-        [listen(SignalKind::terminate(), "SIGTERM")?, listen(SignalKind::interrupt(), "SIGINT")?];
     let listeners = bind_all(worker.config()).await?;
     if let Some(engine) = &worker.engine {
         spawn_local(Rc::clone(engine).poll_health(worker.log));
@@ -316,8 +317,17 @@ fn raise_file_limit() {
     let _ = setrlimit(Resource::Nofile, limit);
 }
 
+/// The signals that stop the server, with their names.
+type StopSignals = [(Signal, &'static str); 2];
+
+/// Catches the signals from now on. Must be called within the runtime.
+fn stop_signals() -> io::Result<StopSignals> {
+    let (terminate, interrupt) = (SignalKind::terminate(), SignalKind::interrupt());
+    Ok([(signal(terminate)?, "SIGTERM"), (signal(interrupt)?, "SIGINT")])
+}
+
 /// Returns the name of the next signal.
-async fn next_signal(signals: &mut [(Signal, &'static str)]) -> &'static str {
+async fn next_signal(signals: &mut StopSignals) -> &'static str {
     let next = signals.iter_mut().map(|(signal, name)| Box::pin(signal.recv().map(|_| *name)));
     select_all(next).await.0
 }

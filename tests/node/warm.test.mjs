@@ -1,11 +1,14 @@
 /** Warm restarts: what `state_file` keeps, and when a node must not use it. */
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 
+import { Client } from '../js/lib/node-clients.mjs';
+import { version } from '../js/lib/resp.mjs';
 import { Native, program, until, withNative } from './lib/native.mjs';
 
 /** Returns the path of a state file, and a function that starts a node with it. */
@@ -98,6 +101,24 @@ test('the limits of the next start apply to what was saved', async (t) => {
   assert.ok(ttl.slice(1) > 3000 && ttl.slice(1) <= 3601, ttl);
 });
 
+test('the floor covers the saved keys, since a lower max_ttl forgets them earlier', async (t) => {
+  const { start } = place(t);
+  const put = async (native, key, ms) => {
+    const client = await Client.open(native.ws);
+    const words = ['TC.PUT', key, version(ms, 0), String(ms + 60_000), '0', 'v'];
+    const replies = await client.ask(['TC.HELLO', '1', '1'], words);
+    await client.close();
+    return String(replies[1]);
+  };
+  const first = await start('--max-drift', '1ms');
+  // Both are above the floor of the first start.
+  const [older, newer] = [Date.now() + 2, Date.now() + 3];
+  await until(() => Date.now() > newer, 'waited');
+  assert.equal(await put(first, 'saved', newer), 'OK');
+  await stop(first);
+  assert.match(await put(await start('--max-ttl', '1h'), 'unknown', older), /^forgot/);
+});
+
 const change = (work) => (file) => fs.writeFileSync(file, work(fs.readFileSync(file)));
 /** Sets the time at which a file was saved, and its versions to zero. */
 const savedAt = (ms) =>
@@ -174,4 +195,51 @@ test('a node that cannot save says so and ends with a failure', async (t) => {
   fs.rmSync(folder, { recursive: true });
   assert.equal((await native.end('SIGTERM')).code, 1);
   await until(() => /the next start will be empty/.test(native.lines.at(-1)), 'says so');
+});
+
+test('files of others with the names of the lock and the partial file are left', async (t) => {
+  const { file, start } = place(t);
+  for (const ending of ['lock', 'tmp']) {
+    fs.writeFileSync(`${file}.${ending}`, 'my notes\n');
+    for (const flags of [['--check'], []]) {
+      assert.match(refusal(file, ...flags), new RegExp(`the .${ending} beside it is no file of`));
+    }
+    assert.equal(fs.readFileSync(`${file}.${ending}`, 'utf8'), 'my notes\n');
+    fs.rmSync(`${file}.${ending}`);
+  }
+  // What a node leaves that is killed while it saves.
+  await saveOne(start);
+  fs.renameSync(file, `${file}.tmp`);
+  assert.deepEqual(await ask(await start(), 'GET k'), ['$-1']);
+  assert.equal(fs.existsSync(`${file}.tmp`), false);
+});
+
+test('a node whose lock was removed saves nothing, since another may have served', async (t) => {
+  const { file, start } = place(t);
+  const first = await start();
+  await ask(first, 'SET k old');
+  fs.rmSync(`${file}.lock`);
+  const second = await start();
+  await ask(second, 'SET k new');
+  const { code } = await first.end('SIGTERM');
+  await second.end('SIGKILL');
+  assert.deepEqual(await ask(await start(), 'GET k'), ['$-1']);
+  assert.equal(code, 1);
+});
+
+test('a node that is told to stop while it starts keeps its entries', async (t) => {
+  const { folder, file, start } = place(t);
+  await saveOne(start);
+  // Many threads take some time to start, after the file is removed.
+  const words = ['--listen', '127.0.0.1:0', '--state-file', file, '--threads', '16'];
+  const child = spawn(program, words, { stdio: 'ignore' });
+  t.after(() => child.kill('SIGKILL'));
+  const watcher = fs.watch(folder, (_event, name) => {
+    if (name !== 'state') return;
+    watcher.close();
+    child.kill('SIGTERM');
+  });
+  t.after(() => watcher.close());
+  assert.deepEqual(await once(child, 'exit'), [0, null]);
+  assert.deepEqual(await ask(await start(), 'GET k'), ['old']);
 });

@@ -20,7 +20,7 @@ use crate::wire::limits::FRAME_BYTES_MAX;
 /// The version of the format.
 pub(super) const VERSION: u32 = 1;
 
-const MAGIC: [u8; 8] = *b"TCSTATE\0";
+pub(super) const MAGIC: [u8; 8] = *b"TCSTATE\0";
 
 const END: u8 = 0;
 const HELD: u8 = 1;

@@ -7,13 +7,13 @@
 //! 2. [`StateFile::take`] removes the file and syncs its folder before the node listens, also if
 //!    the file was of no use. After a crash there is none.
 //! 3. [`StateFile::save`] runs when no thread answers any more, and the file appears whole or not
-//!    at all.
+//!    at all. It writes nothing if the lock file was removed, since step 1 then did not hold.
 
 mod format;
 
 use std::fs::{self, File, OpenOptions, TryLockError};
-use std::io::{self, BufReader, ErrorKind};
-use std::os::unix::fs::OpenOptionsExt;
+use std::io::{self, BufReader, ErrorKind, Read};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::process;
 use std::time::Duration;
@@ -24,7 +24,7 @@ use crate::cluster::{Replica, ReplicaConfig, SavedVersions};
 use crate::node::clock::wall_ms;
 use crate::node::config::Config;
 use crate::node::log::{Level, Log};
-use format::{Header, Reader, VERSION};
+use format::{Header, MAGIC, Reader, VERSION};
 
 /// The right of this process to read and write the file at a path.
 pub(crate) struct StateFile {
@@ -46,7 +46,33 @@ pub(crate) fn check(path: &Path) -> io::Result<()> {
     let probe = beside(path, &format!("check{}", process::id()));
     open(path)?;
     create(&probe)?;
-    fs::remove_file(probe)
+    remove(&probe)?;
+    // Both may be zeros: the lock while its holder stops, the other one after a power failure.
+    let is_zero = |head: &[u8]| head.iter().all(|byte| *byte == 0);
+    check_beside(path, "lock", |head| head.len() <= 1 && is_zero(head))?;
+    check_beside(path, "tmp", |head| MAGIC.starts_with(head) || is_zero(head))
+}
+
+/// Refuses a file beside the state file that the node would overwrite or remove, unless `is_own`
+/// accepts its first bytes.
+fn check_beside(path: &Path, ending: &str, is_own: impl Fn(&[u8]) -> bool) -> io::Result<()> {
+    let path = beside(path, ending);
+    let is_usable = fs::symlink_metadata(&path).and_then(|found| {
+        let mut head = Vec::new();
+        if found.is_file() {
+            let file = OpenOptions::new().read(true).write(true).open(&path)?;
+            file.take(MAGIC.len() as u64).read_to_end(&mut head)?;
+        }
+        Ok(found.is_file() && is_own(&head))
+    });
+    let why = match is_usable {
+        Ok(false) => "is no file of tidecache-node; name another path, or remove it".into(),
+        Err(error) if error.kind() != ErrorKind::NotFound => {
+            format!("cannot be opened: {error}; give it to this user")
+        }
+        _ => return Ok(()),
+    };
+    Err(io::Error::other(format!("the .{ending} beside it {why}")))
 }
 
 impl StateFile {
@@ -119,6 +145,7 @@ impl StateFile {
         let written = private().create_new(true).open(&partial).and_then(|mut file| {
             format::write(&mut file, &header, keys)?;
             file.sync_all()?;
+            self.check_lock()?;
             fs::rename(&partial, &self.path)
         });
         if let Err(error) = written {
@@ -128,6 +155,15 @@ impl StateFile {
         self.sync_folder()?;
         self.log_counts("saved", replicas, started);
         Ok(())
+    }
+
+    /// Fails if the lock file was removed or replaced: another process may have served meanwhile.
+    fn check_lock(&self) -> io::Result<()> {
+        let held = self.lock.metadata()?;
+        match fs::symlink_metadata(beside(&self.path, "lock")) {
+            Ok(found) if (found.dev(), found.ino()) == (held.dev(), held.ino()) => Ok(()),
+            _ => Err(io::Error::other("the .lock beside it was removed while the node ran")),
+        }
     }
 
     /// Returns the replicas, or why the file is of no use.
@@ -141,7 +177,11 @@ impl StateFile {
         if let Some(why) = self.objection(&header, &configs[0], now_ms) {
             return Ok(Err(why));
         }
-        let resume = |config| Replica::resume(config, header.versions);
+        // A replica forgets keys older than `max_ttl` without raising a floor. If that setting is
+        // lower than before, other nodes may still hold older values of the saved keys.
+        let SavedVersions { floor, newest } = header.versions;
+        let versions = SavedVersions { floor: floor.max(newest), newest };
+        let resume = |config| Replica::resume(config, versions);
         let mut replicas: Vec<_> = configs.into_iter().map(resume).collect();
         while let Some(saved) = reader.key()? {
             replicas[shard_of(&saved.key)].restore(now_ms, &saved);
