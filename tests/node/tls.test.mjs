@@ -8,18 +8,29 @@ import path from 'node:path';
 import test from 'node:test';
 import tls from 'node:tls';
 
-import { Client } from '../js/lib/node-clients.mjs';
-import { Wire, withNative } from './lib/native.mjs';
+import { WebSocket } from 'ws';
 
-test('RESP, HTTP and WebSockets over TLS', { timeout: 60_000 }, () => {
+import { Client } from '../js/lib/node-clients.mjs';
+import { load } from '../js/lib/package.mjs';
+import { until, Wire, withNative } from './lib/native.mjs';
+
+const { DistributedCache } = await load('tidecache/cluster');
+
+/** Returns a self-signed certificate for this machine, and the flags of a node that has it. */
+function certificate() {
   const folder = mkdtempSync(path.join(tmpdir(), 'tidecache-'));
   const [cert, key] = ['cert.pem', 'key.pem'].map((name) => path.join(folder, name));
   const words = ['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1'];
   const more = ['-nodes', '-days', '2', '-subj', '/CN=localhost', '-addext'];
   const files = ['subjectAltName=DNS:localhost,IP:127.0.0.1', '-keyout', key, '-out', cert];
   execFileSync('openssl', [...words, ...more, ...files], { stdio: 'ignore' });
-  const ca = readFileSync(cert);
-  return withNative({ flags: ['--tls-cert', cert, '--tls-key', key] }, async (native) => {
+  return { ca: readFileSync(cert), flags: ['--tls-cert', cert, '--tls-key', key] };
+}
+
+const { ca, flags } = certificate();
+
+test('RESP, HTTP and WebSockets over TLS', { timeout: 60_000 }, () => {
+  return withNative({ flags }, async (native) => {
     const options = { host: '127.0.0.1', port: native.respPort, ca };
     const wire = new Wire(tls.connect(options));
     await wire.say('SET k v\r\nGET k\r\n').heard('+OK\r\n$1\r\nv\r\n');
@@ -39,3 +50,38 @@ test('RESP, HTTP and WebSockets over TLS', { timeout: 60_000 }, () => {
     assert.doesNotMatch(plain.text, /PONG/);
   });
 });
+
+test('a client of a cluster says why TLS fails, without its token', { timeout: 60_000 }, (t) =>
+  withNative({ flags }, async (native) => {
+    class OtherName extends WebSocket {
+      constructor(url, protocols) {
+        super(url, protocols, { ca, servername: 'other.test' });
+      }
+    }
+    const untrusted = /reached: TLS error DEPTH_ZERO_SELF_SIGNED_CERT; .*NODE_EXTRA_CA_CERTS/;
+    const plain = /reached: TLS error HPE_INVALID_CONSTANT; use wss: or https:/;
+    const wrong = [
+      ['wss', untrusted],
+      ['https', untrusted],
+      ['wss', /TLS error ERR_TLS_CERT_ALTNAME_INVALID/, OtherName],
+      ['ws', plain],
+      ['http', plain],
+    ];
+    const fail = async ([scheme, expected, Socket = WebSocket]) => {
+      const nodes = [`${scheme}://${native.at['ws+http']}`];
+      const options = { nodes, token: 'a-secret', timeout: '100ms', WebSocket: Socket };
+      const cache = new DistributedCache(options);
+      t.after(() => cache.close());
+      let [code, message] = [];
+      // On a busy machine a call may end before the first attempt to connect.
+      await until(async () => {
+        ({ code, message } = await cache.get('k').then(assert.fail, (error) => error));
+        return message.includes('TLS');
+      }, `named TLS for ${scheme}`);
+      assert.equal(code, 'ERR_CACHE_QUORUM');
+      assert.match(message, expected);
+      assert.doesNotMatch(message, /a-secret/);
+    };
+    await Promise.all(wrong.map(fail));
+  }),
+);

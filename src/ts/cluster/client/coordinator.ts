@@ -59,6 +59,7 @@ export interface NodeRequest {
 
 /** What settles the Promise of a request. */
 interface PendingRequest {
+  readonly ttlMs: number | undefined;
   resolve(result: Result): void;
   reject(failure: Failure): void;
 }
@@ -118,7 +119,7 @@ export class Coordinator implements SessionListener, FrameSource {
     }
     this.#start();
     return this.#promise((resolve, reject) => {
-      this.#requests.set(this.#nextId, { resolve, reject });
+      this.#requests.set(this.#nextId, { resolve, reject, ttlMs: request.ttlMs });
       this.#send(request);
       this.#longestMs = Math.max(this.#longestMs, Math.min(timeoutMs, this.#allowedMs));
     });
@@ -346,7 +347,7 @@ export class Coordinator implements SessionListener, FrameSource {
       const request = this.#requests.get(id);
       this.#requests.delete(id);
       if ('failure' in outcome) {
-        request?.reject(withReasons(outcome.failure, this.links, this.#ids));
+        request?.reject(withReasons(outcome.failure, this.links, this.#ids, request.ttlMs));
       } else {
         request?.resolve(outcome.result);
       }

@@ -11,11 +11,11 @@
 
 import { unref } from '../../base/clock.js';
 import type { Endpoint } from '../links/addresses.js';
-import { UNLIKE } from '../links/cluster-errors.js';
+import { ttlTooLong, UNLIKE } from '../links/cluster-errors.js';
 import type { Failure } from '../links/cluster-errors.js';
 import { openPort } from '../links/link-port.js';
 import { listenToPushes, openFetch, openTransport } from '../links/link-requests.js';
-import { refusalOf, Session, type SessionListener } from '../links/link-session.js';
+import { maxTtlOf, refusalOf, Session, type SessionListener } from '../links/link-session.js';
 import { openSocket } from '../links/link-socket.js';
 
 const PAUSE_MS_MIN = 50;
@@ -36,6 +36,8 @@ const { setImmediate } = globalThis as { setImmediate?(callback: () => void): un
 /** The link to one node: a connection, and another when it is lost. */
 export class NodeLink {
   session: Session | undefined;
+  /** The longest TTL that the node has stated. */
+  maxTtlMs = Infinity;
   #isStopped = false;
   readonly #endpoint: Endpoint;
   readonly #host: SessionListener;
@@ -70,11 +72,12 @@ export class NodeLink {
     return this.#endpoint.kind !== 'port';
   }
 
-  /** Notes whether `bytes` refuse the greeting; with `isAlone` each frame has a greeting. */
+  /** Notes what `bytes` reply to the greeting; with `isAlone` each frame has a greeting. */
   hear(bytes: Uint8Array, isAlone: boolean): void {
     const { session } = this;
     if (bytes.length > 0 && session !== undefined && (isAlone || !session.isProven)) {
       session.refusal = refusalOf(bytes);
+      this.maxTtlMs = maxTtlOf(bytes) || this.maxTtlMs;
     }
   }
 
@@ -274,15 +277,23 @@ export class FrameSender {
   }
 }
 
-/** Adds to a failure why nodes have refused this client; `ids` are those of `links`. */
+/**
+ * Adds to a failure why nodes have refused this client, or the TTL of its request; `ids` are those
+ * of `links`.
+ */
 export function withReasons(
   failure: Failure,
   links: readonly NodeLink[],
   ids: readonly string[],
+  ttlMs = 0,
 ): Failure {
   const refusals = links.map(({ session }) => session?.refusal);
   for (const cause of failure.kind === 'quorum' ? failure.causes : []) {
-    Object.assign(cause, refusals[ids.indexOf(cause.node)]);
+    const node = ids.indexOf(cause.node);
+    const maxTtlMs = links[node]?.maxTtlMs ?? Infinity;
+    // The coordinator rejects such a TTL itself, unless the request began before the greetings.
+    const isTooLong = cause.state === 'refused' && ttlMs > maxTtlMs;
+    Object.assign(cause, isTooLong && { reason: ttlTooLong(maxTtlMs) }, refusals[node]);
     if (cause.state === 'nodes') {
       // One node has clients with other nodes, so none may be asked. `refused` is the closest of
       // the states that programs know.

@@ -108,7 +108,7 @@ function nodeError(cause: NodeCause): CacheConnectionError {
 /** Returns what a state means, and what to do. A page is not told why it got no connection. */
 function meaningOf({ state, reason }: NodeCause): string {
   if (reason !== undefined) {
-    return `has refused this client: ${reason}`;
+    return `${reason.startsWith(TLS) ? 'cannot be reached' : 'has refused this client'}: ${reason}`;
   }
   const origin = (globalThis as { location?: { origin?: string } }).location?.origin;
   const isPage = state === 'open' && origin !== undefined && origin !== 'null';
@@ -118,6 +118,29 @@ function meaningOf({ state, reason }: NodeCause): string {
 
 /** The beginning of the reason if a node has clients that know other nodes. */
 export const UNLIKE = 'NODES ';
+
+/** The beginning of the reason if there is no connection because of TLS. */
+const TLS = 'TLS ';
+
+/**
+ * Returns the reason for an error of `ws` or `fetch` in Node, if it is about TLS. Only the code of
+ * the error is used, since its message may quote the request.
+ */
+export function tlsFailure(error: unknown): { readonly reason: string } | undefined {
+  const { code, cause } = (error ?? {}) as { code?: unknown; cause?: { code?: unknown } | null };
+  const name = String(code ?? cause?.code);
+  // A TLS port answers plain HTTP with an alert, which the parser of HTTP (`HPE_`) rejects.
+  const remedy = /CERT|^UNABLE_TO_VERIFY/.test(name)
+    ? "check its certificate's names and dates, and NODE_EXTRA_CA_CERTS"
+    : /^(EPROTO$|ERR_SSL_|HPE_INVALID_CONSTANT)/.test(name) &&
+      'use wss: or https: if the node has TLS, else ws: or http:';
+  return remedy ? { reason: `${TLS}error ${name}; ${remedy}` } : undefined;
+}
+
+/** Returns the words for a TTL above the limit of nodes. */
+export const ttlTooLong = (maxTtlMs: number): string =>
+  `the ttl is longer than the nodes allow: ${maxTtlMs} ms; start them with a longer --max-ttl ` +
+  '(CacheNode: maxTtl)';
 
 function isUnlike({ reason }: NodeCause): boolean {
   return reason?.startsWith(UNLIKE) === true;
@@ -196,7 +219,7 @@ export function errorOf(failure: unknown, key?: string): unknown {
       return new CacheQuorumError({ operation, required, received, causes: list }, about);
     }
     case 'ttl':
-      return outOfRange(`the ttl is longer than the nodes allow: ${known.maxTtlMs} ms`);
+      return outOfRange(ttlTooLong(known.maxTtlMs));
     case 'timeout':
       return outOfRange(`the timeout is longer than the nodes allow: ${known.maxOpMs} ms`);
     case 'busy':

@@ -13,6 +13,7 @@
 import { within } from '../../base/waiting.js';
 import type { Endpoint } from './addresses.js';
 import { readBody } from './bytes.js';
+import { tlsFailure } from './cluster-errors.js';
 import {
   ALONE,
   ALONE_WITH_PUSHES,
@@ -141,7 +142,10 @@ function carry(
     const controller = new AbortController();
     underWay.add(controller);
     bytes += length;
-    const answer = ask(frame, controller.signal).catch((): FrameReply => [LOST]);
+    const answer = ask(frame, controller.signal).catch((error: unknown): FrameReply => {
+      session.refusal = tlsFailure(error) ?? session.refusal;
+      return [LOST];
+    });
     const [status, replies] = await within<FrameReply, FrameReply>(
       session.host.longestMs(),
       answer,

@@ -64,7 +64,7 @@ export class Session {
   readonly node: number;
   isOver = false;
   isProven = false;
-  /** Why the node refused the last greeting, if it did. */
+  /** Why the node refused the last greeting, or TLS the connection, if one of them did. */
   refusal: { readonly reason: string } | null | undefined;
   /** Set while the session is up. */
   writer: FrameWriter | undefined;
@@ -159,6 +159,15 @@ export function refusalOf(bytes: Uint8Array): Session['refusal'] {
         found[1] ?? found[3] ?? `it speaks version ${found[2]!}, the client 1; upgrade the older`,
     }
   );
+}
+
+/** The fourth number of the reply to a greeting is the longest TTL of the node. */
+const MAX_TTL = /^\*\d+\s+\+hello(?:\s+:(\d+)){4}/;
+const MAX_TTL_BYTES_MAX = 128;
+
+/** Returns the longest TTL that a reply to the greeting states; `NaN` for other replies. */
+export function maxTtlOf(bytes: Uint8Array): number {
+  return Number(MAX_TTL.exec(new TextDecoder().decode(bytes.subarray(0, MAX_TTL_BYTES_MAX)))?.[1]);
 }
 
 /** Resolves with the token; rejects if the function that gives it fails or takes too long. */

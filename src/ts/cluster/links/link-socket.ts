@@ -7,6 +7,7 @@
 
 import { base64url } from '../../base/base64url.js';
 import type { Endpoint } from './addresses.js';
+import { tlsFailure } from './cluster-errors.js';
 import { askToken, HANDSHAKE_MS, lockedOut, ORDERED, type Session } from './link-session.js';
 import { nodeBuiltin } from '../../base/platform.js';
 
@@ -27,6 +28,8 @@ interface Socket {
 interface CloseReason {
   readonly code?: unknown;
   readonly message?: unknown;
+  /** The cause, which `ws` reports and the platforms' own sockets do not. */
+  readonly error?: unknown;
 }
 
 /** The close code of a server that rejects the token. */
@@ -58,6 +61,8 @@ export async function openSocket(
         host.refused(node);
       } else if (/ 429$/.test(String(event.message))) {
         session.refusal = lockedOut();
+      } else {
+        session.refusal = tlsFailure(event.error) ?? session.refusal;
       }
       session.end();
     }
