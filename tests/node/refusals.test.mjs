@@ -5,9 +5,9 @@ import test from 'node:test';
 import { Redis as Upstash } from '@upstash/redis';
 
 import { load } from '../js/lib/package.mjs';
-import { Native, withNative } from './lib/native.mjs';
+import { Native, until, withNative } from './lib/native.mjs';
 
-const { DistributedCache } = await load('tidecache/cluster');
+const { CacheNode, DistributedCache } = await load('tidecache/cluster');
 const LIMIT = { timeout: 60_000 };
 const MONTH = String(30 * 86_400);
 
@@ -21,6 +21,37 @@ test('a TTL above the largest is refused with the flag to raise it', LIMIT, () =
     const put = await native.fetch('/v1/kv/login', { method: 'PUT', body: 'ada', headers });
     assert.equal(put.status, 400);
     assert.match(await put.text(), expected);
+  }),
+);
+
+test('a client of a cluster names that flag too, also in its first call', LIMIT, () =>
+  withNative({}, async (native) => {
+    for (const node of [native.ws, native.http]) {
+      const cache = new DistributedCache({ nodes: [node], maxTtl: '30d', timeout: '5s' });
+      for (let call = 0; call < 2; call++) {
+        await assert.rejects(cache.set('login', 'ada', '30d'), /86400000 ms.* longer --max-ttl/);
+      }
+      await cache.close();
+    }
+  }),
+);
+
+test('another version of WebSockets gets 426 with the version to use', LIMIT, (t) =>
+  withNative({}, async (native) => {
+    const node = new CacheNode();
+    t.after(() => node[Symbol.asyncDispose]());
+    for (const url of [native.ws, (await node.listen()).url]) {
+      const wire = native.connect(Number(new URL(url).port));
+      wire.say(
+        'GET / HTTP/1.1\r\nhost: a\r\nconnection: upgrade\r\nupgrade: websocket\r\n' +
+          `sec-websocket-version: 25\r\nsec-websocket-key: ${'A'.repeat(22)}==\r\n` +
+          'sec-websocket-protocol: tidecache.resp3.v1\r\n\r\n',
+      );
+      await until(() => wire.text.includes('\r\n\r\n'), 'answered');
+      wire.end();
+      assert.match(wire.text, /^HTTP\/1\.1 426 [^]*\r\nsec-websocket-version: 13\r\n/);
+      assert.match(wire.text, /\r\nupgrade: websocket\r\n/);
+    }
   }),
 );
 

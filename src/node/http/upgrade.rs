@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::rc::Rc;
 
 use hyper::body::Incoming;
-use hyper::header::SEC_WEBSOCKET_PROTOCOL;
+use hyper::header::{SEC_WEBSOCKET_PROTOCOL, SEC_WEBSOCKET_VERSION};
 use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use tokio::io::AsyncWriteExt;
@@ -19,9 +19,19 @@ use crate::node::access::TICKET;
 use crate::node::net::{misdirected, websocket};
 use crate::node::shards::worker::Worker;
 
+/// The version of the WebSocket protocol.
+const VERSION: &str = "13";
+
 /// Handles a request for a WebSocket.
 pub(crate) fn answer(context: RequestContext) -> HttpResponse {
     let RequestContext { worker, from, request, .. } = context;
+    if request.headers().get(SEC_WEBSOCKET_VERSION).is_some_and(|version| version != VERSION) {
+        // RFC 6455, 4.4.
+        let mut reply = reply::upgrade_required();
+        *reply.body_mut() = full(format!("a WebSocket must have the version {VERSION}\n"));
+        reply::set_header(&mut reply, SEC_WEBSOCKET_VERSION, VERSION);
+        return reply;
+    }
     let offered = auth::offered(request.headers());
     if !offered.contains(&auth::PROTOCOL) {
         let why = format!("a WebSocket must offer the subprotocol {}", auth::PROTOCOL);

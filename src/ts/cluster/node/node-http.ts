@@ -67,6 +67,10 @@ export async function admit(
   if (!isAllowed(node, header('origin'))) {
     return { refusal: errorResponse(403) };
   }
+  // RFC 6455, 4.4. Requests between edge workers name no version, and `ws` also accepts 8.
+  if (!['13', '8'].includes(header('sec-websocket-version') ?? '13')) {
+    return { refusal: errorResponse(426, { ...UPGRADE, 'sec-websocket-version': '13' }) };
+  }
   const offered = (header('sec-websocket-protocol') ?? '').split(',').map((text) => text.trim());
   if (!offered.includes(PROTOCOL)) {
     return { refusal: errorResponse(400) };
@@ -99,7 +103,7 @@ async function answerFrames(node: NodeHost, request: HttpRequest): Promise<HttpR
     case 'OPTIONS':
       return { status: 204, headers: PREFLIGHT, body: undefined };
     case 'GET':
-      return errorResponse(426, { upgrade: 'websocket', connection: 'upgrade' });
+      return errorResponse(426, UPGRADE);
     default:
       return errorResponse(405, { allow: 'POST, GET, OPTIONS' });
   }
@@ -157,6 +161,8 @@ function offeredToken(offered: readonly string[]): Uint8Array | undefined {
 }
 
 const JSON_TYPE = 'application/json';
+
+const UPGRADE = { upgrade: 'websocket', connection: 'upgrade' };
 
 const PREFLIGHT = {
   'access-control-allow-methods': 'POST',
