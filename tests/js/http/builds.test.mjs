@@ -51,5 +51,5 @@ test('a record of another build is served, found by its tag, and written alike',
   await cache.clearPartition('ann');
   await (await fill(URL_A)).text();
   await cache.close();
-  assert.deepEqual(Object.keys(await put()).sort(), Object.keys(RECORD).sort());
+  assert.deepEqual(Object.keys(await put()).sort(), [...Object.keys(RECORD), 'type'].sort());
 });

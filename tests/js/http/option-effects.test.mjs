@@ -178,7 +178,20 @@ const purged = async (options) => {
   return cache.purge(options);
 };
 
+/** Resolves with what a navigation gets while there is no network. */
+const navigated = async (options) => {
+  let isOnline = true;
+  const fetch = async () => (isOnline ? new Response('kept') : Promise.reject(new Error('down')));
+  const { cache } = world({ fetch });
+  await cache.precache([{ url: PAGE, revision: '1' }]);
+  isOnline = false;
+  const request = Object.defineProperty(new Request(`${PAGE}/2`), 'mode', { value: 'navigate' });
+  return (await cache.handler(options)(request)).text();
+};
+
 const HANDLER = {
+  offlinePage: (option) => navigated(option(PAGE)),
+  appShell: (option) => navigated(option(PAGE)),
   routes: (option) => handled(option([http.route(PAGE, new NetworkFirst())])),
   fallback: (option) => handled(option(new NetworkFirst())),
   networkTimeoutSeconds: async (option) => {

@@ -7,6 +7,8 @@ import { CacheError, outOfRange } from '../../base/errors.js';
 import { Bucket } from '../storage/bucket.js';
 import type { BucketHost, BucketLimits } from '../storage/bucket-host.js';
 import { Collapsing } from './collapsing.js';
+import { OpenBodies, SHORT_WAIT_MS } from './open-bodies.js';
+import { within } from '../../base/waiting.js';
 import { headText } from '../rules/head.js';
 import type { HttpConfig, StrategyConfig } from '../storage/options.js';
 import { removalOf, type Removed } from '../storage/removal.js';
@@ -15,7 +17,7 @@ import type { Rules } from '../rules/rules.js';
 import { openStore, storedNames } from '../storage/storage.js';
 import { TabSync } from '../storage/tab-sync.js';
 import type { HttpCacheEvent, HttpCacheStats } from '../rules/types.js';
-import { httpModule } from '../rules/module.js';
+import { compileBeside, httpModule } from '../rules/module.js';
 
 /** Most keys that are remembered as unstorable. Requests for them do not wait for each other. */
 const UNSTORABLE_MAX = 1_000;
@@ -35,6 +37,7 @@ const COUNTED: Readonly<Record<HttpCacheEvent['type'], readonly (keyof Counts)[]
   miss: ['misses'],
   revalidated: ['revalidations'],
   stored: ['stored'],
+  changed: [],
   refused: ['refused'],
   evicted: ['evictions'],
   purged: [],
@@ -65,10 +68,11 @@ export class CacheState implements BucketHost {
   readonly #work = new Set<Promise<unknown>>();
   readonly #room = new Quota(this);
   /** Prefix of the names of its buckets in the storage. No other cache has the same. */
-  readonly #prefix: string;
+  readonly prefix: string;
   #tabs: TabSync | undefined;
   /** Functions that make bodies continue to the store even if their callers do not read them. */
   readonly hurries = new Set<() => void>();
+  readonly openBodies = new OpenBodies();
   /** Whether `close` was called. New requests then bypass the cache. */
   isClosing = false;
   /**
@@ -80,7 +84,7 @@ export class CacheState implements BucketHost {
   constructor(config: HttpConfig) {
     this.config = config;
     this.flights = new Collapsing(config.name);
-    this.#prefix = `${config.name.replaceAll('%', '%25').replaceAll('/', '%2F')}/`;
+    this.prefix = `${config.name.replaceAll('%', '%25').replaceAll('/', '%2F')}/`;
   }
 
   /**
@@ -139,9 +143,16 @@ export class CacheState implements BucketHost {
     // The same script may call `init` after this.
     await Promise.resolve();
     await httpModule.underWay;
-    const bucket = this.bucket(name);
-    await bucket.ready();
-    return bucket;
+    try {
+      const bucket = this.bucket(name);
+      await bucket.ready();
+      return bucket;
+    } catch (error) {
+      if (await compileBeside(error)) {
+        return this.ready(name);
+      }
+      throw error;
+    }
   }
 
   #checkOpen(): void {
@@ -168,7 +179,7 @@ export class CacheState implements BucketHost {
 
   #open(name: string): Bucket {
     const { config } = this;
-    const store = openStore(config.storage, this.#prefix + name, (error) => {
+    const store = openStore(config.storage, this.prefix + name, (error) => {
       this.emit('error', '', name, String(error), error);
     });
     this.#tabs ??= new TabSync(config.name, config.storage, (of, news) => {
@@ -180,7 +191,7 @@ export class CacheState implements BucketHost {
   /** Resolves with all buckets of this cache, including those that only other contexts use. */
   async all(): Promise<readonly Bucket[]> {
     this.#checkOpen();
-    const prefix = this.#prefix;
+    const { prefix } = this;
     const stored = await storedNames(this.config.storage);
     const ours = stored.filter((name) => name.startsWith(prefix));
     const names = new Set([
@@ -214,7 +225,7 @@ export class CacheState implements BucketHost {
     const status = response.type === 'opaqueredirect' ? 303 : response.status;
     const forget = async (): Promise<void> => {
       await httpModule.underWay;
-      const answer = { status, headers: headText(response.headers) };
+      const answer = { status, headers: headText(new Headers(response.headers)) };
       const urls = targets.flatMap((target) =>
         rules.invalidates({ method, url: target, headers: '' }, answer),
       );
@@ -268,17 +279,17 @@ export class CacheState implements BucketHost {
     }
   }
 
-  /** Makes {@link settled} wait for `work`, and reports its error. */
-  track(work: Promise<unknown>, url = '', cacheName = ''): Promise<unknown> {
-    const tracked = work
-      .catch((error: unknown) => {
-        if ((error as Error | undefined)?.name !== 'AbortError') {
-          this.emit('error', url, cacheName, String(error), error);
-        }
-      })
-      .finally(() => this.#work.delete(tracked));
+  /** Makes {@link settled} wait for `work`, at most `until`, and reports its error. */
+  track(work: Promise<unknown>, url = '', cacheName = '', until = work): Promise<unknown> {
+    const reported = work.catch((error: unknown) => {
+      if ((error as Error | undefined)?.name !== 'AbortError') {
+        this.emit('error', url, cacheName, String(error), error);
+      }
+    });
+    const awaited = until === work ? reported : Promise.race([reported, until]);
+    const tracked = awaited.finally(() => this.#work.delete(tracked));
     this.#work.add(tracked);
-    return tracked;
+    return reported;
   }
 
   /** Resolves when no work is in progress in the background. */
@@ -294,6 +305,8 @@ export class CacheState implements BucketHost {
     for (const hurry of this.hurries) {
       hurry();
     }
+    await within(SHORT_WAIT_MS, this.settled());
+    await this.openBodies.close();
     await this.settled();
     this.isClosed = true;
     this.#tabs?.close();

@@ -144,20 +144,21 @@ export class Collapsing {
       return false;
     }
     const name = `tidecache/${this.#name}/${key}`;
-    const tryLock = (options: { ifAvailable?: boolean; signal?: AbortSignal }): Promise<boolean> =>
+    // Resolves with whether another tab has the lock. Where storage is forbidden, locks are, too.
+    const isTaken = (options: { ifAvailable?: boolean; signal?: AbortSignal }): Promise<boolean> =>
       new Promise((resolve) => {
         const work = (lock: unknown): Promise<void> | undefined => {
-          resolve(lock !== null);
+          resolve(lock === null);
           return lock === null ? undefined : landed;
         };
         locks.request(name, options, work).catch(() => {
           resolve(false);
         });
       });
-    if (await tryLock({ ifAvailable: true })) {
+    if (!(await isTaken({ ifAvailable: true }))) {
       return false;
     }
-    await tryLock({ signal: AbortSignal.timeout(ms) });
+    await isTaken({ signal: AbortSignal.timeout(ms) });
     return true;
   }
 }

@@ -7,13 +7,17 @@ import type { Bucket } from '../storage/bucket.js';
 import { credentialsOf } from '../rules/credentials.js';
 import type { CacheState } from './cache-state.js';
 import { COOKIES, fieldOf, headText } from '../rules/head.js';
-import { ask, type Answer } from './network.js';
+import { isRead } from './any-fetch.js';
+import { ask, type Answer, type Network } from './network.js';
+import { LONG_WAIT_MS } from './open-bodies.js';
+import { isUsual } from './responses.js';
+import { within } from '../../base/waiting.js';
 import type { StrategyConfig } from '../storage/options.js';
 import { keyOf, type StoredRecord } from '../storage/record.js';
 import type { VariantOf } from '../storage/records.js';
 import { cacheStorage } from '../storage/storage.js';
 import type { RequestHead, Rules } from '../rules/rules.js';
-import type { FetchFunction, HandlerContext, Plugin, PluginCall } from '../rules/types.js';
+import type { HandlerContext, Plugin, PluginCall } from '../rules/types.js';
 
 /** The data with which a request is handled. */
 export interface Circumstances {
@@ -25,7 +29,7 @@ export interface Circumstances {
   readonly config: StrategyConfig;
   readonly request: Request;
   readonly context: HandlerContext | undefined;
-  readonly network: FetchFunction;
+  readonly network: Network;
   readonly timeoutMs: number;
   /** Name of the strategy for `Cache-Status`; `''` for `HttpSemantics`. */
   readonly strategy: string;
@@ -41,14 +45,21 @@ export class Exchange {
   declare readonly ownRules: () => Rules;
   declare readonly config: StrategyConfig;
   declare readonly request: Request;
-  readonly head: RequestHead;
+  head: RequestHead;
   declare readonly timeoutMs: number;
   declare readonly strategy: string;
   declare readonly isListed: boolean;
   readonly #deadline: number;
   readonly #context: HandlerContext | undefined;
-  readonly #network: FetchFunction;
+  readonly #network: Network;
   readonly #tasks: Promise<unknown>[] = [];
+  /** A request whose body is never sent, for plugins to read. */
+  readonly #spare: Request | undefined;
+  /** Ends the waiting of `settled` for the tasks. */
+  #release = (): void => undefined;
+  readonly #released = new Promise<void>((resolve) => (this.#release = resolve));
+  /** Whether it is a POST whose key a plugin has made of its body. It counts as a GET then. */
+  isQuery = false;
   /** Bytes of the stored body in the response. */
   servedBytes = 0;
   #preload: Promise<unknown> | undefined;
@@ -66,6 +77,8 @@ export class Exchange {
     this.#network = network;
     this.#preload = context?.preloadResponse;
     const { method, url, headers } = rest.request;
+    const isSpared = !isRead(rest.request) && rest.config.plugins.length > 0;
+    this.#spare = isSpared ? rest.request.clone() : undefined;
     this.head = {
       method,
       url: url.split('#', 1)[0]!,
@@ -117,7 +130,29 @@ export class Exchange {
 
   /** Lets `work` continue after the response. */
   background(work: Promise<unknown>): void {
-    this.#tasks.push(this.engine.track(work, this.request.url, this.bucket.name));
+    this.#tasks.push(this.engine.track(work, this.request.url, this.bucket.name, this.#released));
+  }
+
+  /**
+   * Returns a body for the store, and its end if it has no known length. Then `settled` waits for
+   * it for some seconds, and again when it has ended.
+   */
+  watch(
+    { headers }: Answer,
+    body: ReadableStream<Uint8Array>,
+    isAttended: boolean,
+  ): { stream: ReadableStream<Uint8Array>; ended?: Promise<true> } {
+    if (fieldOf(headers, 'content-length') !== undefined) {
+      return { stream: body };
+    }
+    const { engine, bucket, isListed } = this;
+    const open = engine.openBodies.watch(body, bucket.maxBytes, isAttended || isListed);
+    void within(LONG_WAIT_MS, open.ended, async () => {
+      this.#release();
+      await open.ended;
+      await engine.track(this.#settle());
+    });
+    return open;
   }
 
   /** Resolves with the stored response that matches, fresh or stale. */
@@ -128,7 +163,9 @@ export class Exchange {
     const fitting = this.variants().filter((record) => {
       const isYoung = this.strategy === '' || now - record.receivedAt <= maxAgeMs;
       // Browsers reject an opaque response to a request with CORS.
-      return isYoung && (!record.isOpaque || this.request.mode === 'no-cors');
+      return (
+        isYoung && (record.isOpaque ? this.request.mode === 'no-cors' : isUsual(record.status))
+      );
     });
     const isWhole = ({ part }: StoredRecord): boolean => part === undefined;
     return fitting.find(isWhole) ?? fitting.find((record) => this.#isCovered(record));
@@ -188,8 +225,8 @@ export class Exchange {
   }
 
   /** Removes responses that an unsafe request has made invalid, from all buckets. */
-  async forgetOutdated(answer: Answer): Promise<void> {
-    await this.engine.forgetOutdated(this.rules, this.request, answer.response);
+  async forgetOutdated({ response }: Answer): Promise<void> {
+    await (this.isQuery || this.engine.forgetOutdated(this.rules, this.request, response));
   }
 
   /** Returns the plugins that have `hook`. */
@@ -199,7 +236,8 @@ export class Exchange {
 
   /** Returns the argument that all hooks have in common. */
   call(): PluginCall {
-    return { request: this.request, cacheName: this.bucket.name, event: this.#context };
+    const request = this.#spare?.clone() ?? this.request;
+    return { request, cacheName: this.bucket.name, event: this.#context };
   }
 
   /**
@@ -213,14 +251,21 @@ export class Exchange {
 
   /** Resolves with the key after the plugins' changes. */
   async keyFor(mode: 'read' | 'write'): Promise<string> {
-    let wanted: Request | string = this.request;
+    const given = this.call().request;
+    const mayBeQuery = given.method === 'POST' && this.strategy !== '' && given !== this.request;
+    const wasRead = mayBeQuery ? watchBody(given) : undefined;
+    let wanted: Request | string = given;
     for (const plugin of this.plugins('cacheKeyWillBeUsed')) {
-      const request = wanted instanceof Request ? wanted : new Request(wanted, this.request);
+      const request = wanted instanceof Request ? wanted : new Request(wanted, this.call().request);
       wanted = await plugin.cacheKeyWillBeUsed!({ ...this.call(), request, mode });
     }
     const url = new URL(wanted instanceof Request ? wanted.url : wanted, this.request.url);
+    url.hash = '';
     if (this.config.ignoreSearch) {
       url.search = '';
+    } else if (wasRead?.() === true && url.href !== this.head.url) {
+      this.isQuery = true;
+      this.head = { ...this.head, method: 'GET' };
     }
     return keyOf(this.isListed ? '' : await this.#user(), url.href);
   }
@@ -261,8 +306,20 @@ export class Exchange {
 
   async #settle(): Promise<void> {
     // Tasks may add more tasks.
-    while (this.#tasks.length > 0) {
-      await Promise.allSettled(this.#tasks.splice(0));
+    for (let count = 0; count < this.#tasks.length;) {
+      count = this.#tasks.length;
+      await Promise.allSettled(this.#tasks);
     }
   }
+}
+
+/** Returns a function that tells whether the body of a request was read, or cloned for that. */
+function watchBody(request: Request): () => boolean {
+  let isCloned = false;
+  const clone = request.clone.bind(request);
+  Object.defineProperty(request, 'clone', {
+    value: () => ((isCloned = true), clone()),
+    configurable: true,
+  });
+  return () => isCloned || request.bodyUsed;
 }

@@ -1,5 +1,6 @@
 /** The five strategies of Workbox. */
 
+import { isRead } from './any-fetch.js';
 import type { Exchange } from './exchange.js';
 import { within } from '../../base/waiting.js';
 import { LANDED, type Turn } from './collapsing.js';
@@ -118,7 +119,7 @@ async function fromNetwork(exchange: Exchange): Promise<Response> {
 /** Resolves with a turn; `undefined` if other requests could not use the response. */
 export async function takeTurn(exchange: Exchange): Promise<Turn | undefined> {
   const { engine, bucket, key, flight, request } = exchange;
-  if (engine.isUnstorable(key) || request.method !== 'GET') {
+  if (engine.isUnstorable(key) || exchange.head.method !== 'GET') {
     return undefined;
   }
   const { landed, progress } = engine.flights.landing(flight) ?? {};
@@ -170,6 +171,6 @@ export async function bypass(exchange: Exchange, fwd: 'bypass' | 'method'): Prom
   return passOn(exchange, answer, answer.body, { fwd });
 }
 
-function isCacheable({ request }: Exchange): boolean {
-  return request.method === 'GET' || request.method === 'HEAD';
+function isCacheable({ head }: Exchange): boolean {
+  return isRead(head);
 }

@@ -2,14 +2,21 @@
 
 import { describe, wrongType } from '../../base/errors.js';
 import { checkNames, readString } from '../../base/options.js';
+import { extrasOf, isRead, requestOf, send } from './any-fetch.js';
 import { CacheState, cannotCache } from './cache-state.js';
 import { Exchange } from './exchange.js';
 import { readHttpOptions, readSeconds, readUrl } from '../storage/options.js';
+import { isOwn, type Network } from './network.js';
+import { pruneCopies } from './page-copies.js';
+import { Pages } from './pages.js';
+import { PRECACHE } from '../storage/quota.js';
+import type { Removed } from '../storage/removal.js';
 import { Precache } from './precache.js';
-import { findStrategy, registered, type Route } from './routes.js';
+import { findAnswer, registered, type AnyRoute } from './routes.js';
 import { Rules } from '../rules/rules.js';
 import { HttpSemantics, planOf, type Strategy } from './strategies.js';
 import type {
+  AppShell,
   FetchFunction,
   Handler,
   HandlerContext,
@@ -18,15 +25,16 @@ import type {
   PrecacheEntry,
   PrecacheResult,
   PurgeOptions,
+  RouteCall,
 } from '../rules/types.js';
-import { httpModule } from '../rules/module.js';
+import { compileBeside, httpModule } from '../rules/module.js';
 
 /** Options of {@link HttpCache.handler}. */
 export interface HandlerOptions {
   /**
    * The routes in order. The first one that matches answers. Those of `registerRoute` come last.
    */
-  routes?: readonly Route[];
+  routes?: readonly AnyRoute[];
   /**
    * Answers requests that no route matches: a strategy or a function like `fetch`. Default
    * `new HttpSemantics()`.
@@ -34,6 +42,10 @@ export interface HandlerOptions {
   fallback?: Strategy | FetchFunction;
   /** Timeout of the network for all strategies; a strategy's own applies if it is shorter. */
   networkTimeoutSeconds?: number;
+  /** A precached page that is shown when a navigation fails. */
+  offlinePage?: string;
+  /** The precached page of a single-page app. It answers navigations that no route matches. */
+  appShell?: string | AppShell;
 }
 
 /**
@@ -86,7 +98,7 @@ export class HttpCache {
    * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`
    */
   handler(options: HandlerOptions = {}): Handler {
-    checkNames(options, ['routes', 'fallback', 'networkTimeoutSeconds']);
+    checkNames(options, ['routes', 'fallback', 'networkTimeoutSeconds', 'offlinePage', 'appShell']);
     const { routes = [], fallback = this.#default, networkTimeoutSeconds } = options;
     const timeoutMs =
       networkTimeoutSeconds === undefined
@@ -95,25 +107,48 @@ export class HttpCache {
     if (!Array.isArray(routes)) {
       throw wrongType(`routes is ${describe(routes)}; give an array of route(match, strategy)`);
     }
-    for (const { strategy } of [...(routes as readonly Route[]), ...registered]) {
+    const all = [...(routes as readonly AnyRoute[]), ...registered].map(({ strategy }) => strategy);
+    for (const strategy of [...all, fallback].filter((one) => typeof one !== 'function')) {
       this.#claim(strategy);
     }
-    if (typeof fallback !== 'function') {
-      this.#claim(fallback);
-    }
-    return async (request, context) => {
-      if (!/^https?:/.test(request.url)) {
-        return passThrough(request, context, this.#network);
-      }
+    const pages = new Pages(this.#precache, options.offlinePage, options.appShell);
+    const respond = async (call: RouteCall): Promise<Response> => {
+      const { request, event } = call;
       const isListed = request.method === 'GET' && this.#precache.find(request.url) !== undefined;
-      const found = isListed
-        ? this.#precache.strategy
-        : (findStrategy(routes, request, context) ?? fallback);
-      const isPassedBy = this.#engine.isClosing && typeof found !== 'function';
-      const strategy = isPassedBy ? this.#network : found;
-      return typeof strategy === 'function'
-        ? this.#pass(request, context, strategy)
-        : this.#answer(request, context, strategy, this.#network, timeoutMs);
+      const found = isListed ? this.#precache.strategy : findAnswer(routes, call);
+      if (typeof found === 'function') {
+        return this.#pass(request, event, found, false);
+      }
+      const { isClosing } = this.#engine;
+      const shell = found || isClosing ? undefined : await pages.shell(call);
+      const strategy = found ?? fallback;
+      if (shell !== undefined) {
+        // Browsers warn of a preload that is not used.
+        event?.waitUntil?.(Promise.allSettled([event.preloadResponse]));
+        return shell;
+      }
+      if (typeof strategy === 'function') {
+        return this.#pass(request, event, (one) => send(strategy, one));
+      }
+      return isClosing
+        ? this.#pass(request, event, this.#network)
+        : this.#answer(request, event, strategy, this.#network, timeoutMs);
+    };
+    return async (request, event) => {
+      if (!/^https?:/.test(request.url)) {
+        return this.#network(request);
+      }
+      const call = { url: new URL(request.url), request, event, sameOrigin: isOwn(request.url) };
+      try {
+        return pages.awaited(request) ?? pages.deliver(request, await respond(call));
+      } catch (error) {
+        const isWanted = !request.signal.aborted && !this.#engine.isClosing;
+        const instead = isWanted ? await pages.instead(call) : undefined;
+        if (instead === undefined) {
+          throw error;
+        }
+        return instead;
+      }
     };
   }
 
@@ -130,17 +165,19 @@ export class HttpCache {
     }
     this.#claim(strategy);
     return async (input, init) => {
-      if (!('Request' in globalThis)) {
-        // Jest's jsdom has no `Request`. The test's replacement for `fetch` answers.
+      const { isClosing } = this.#engine;
+      const request = await requestOf(input, init);
+      if (request === undefined) {
         return network(input, init);
       }
-      const request = new Request(input, init);
+      const extras = extrasOf(init, request);
+      const ask: Network = (one) => send(network, one, extras);
       if (!/^https?:/.test(request.url)) {
-        return network(request);
+        return ask(request);
       }
-      return this.#engine.isClosing
-        ? this.#pass(request, undefined, network)
-        : this.#answer(request, undefined, strategy, network);
+      return isClosing
+        ? this.#pass(request, undefined, ask)
+        : this.#answer(request, undefined, strategy, ask);
     };
   }
 
@@ -164,6 +201,11 @@ export class HttpCache {
    */
   async prunePrecache(): Promise<number> {
     return this.#precache.prune();
+  }
+
+  /** Resolves with the precached file for a URL; `undefined` if there is none. */
+  async matchPrecache(url: string | URL): Promise<Response | undefined> {
+    return this.#precache.match(readUrl(url, 'the URL to match'));
   }
 
   /** Fetches and stores responses. Resolves with how many of them are stored now. */
@@ -194,7 +236,7 @@ export class HttpCache {
     const meant = url === undefined ? undefined : readUrl(url, 'url');
     const start = prefix === undefined ? undefined : readUrl(prefix, 'prefix');
     const urls = meant === undefined ? [] : [meant];
-    const count = await this.#engine.removeAll({ urls, prefix: start, tag });
+    const count = await this.#removeAll({ urls, prefix: start, tag });
     this.#engine.emit('purged', meant ?? start ?? '', '', `${count} entries`);
     return count;
   }
@@ -208,7 +250,7 @@ export class HttpCache {
 
   /** Removes all responses. Resolves with their number. */
   async clear(): Promise<number> {
-    return this.#engine.removeAll({ prefix: '' });
+    return this.#removeAll({ prefix: '' });
   }
 
   /** Returns the counters, frozen. */
@@ -234,8 +276,13 @@ export class HttpCache {
     await this.close();
   }
 
-  #network: FetchFunction = (input, init) =>
-    (this.#engine.config.fetch ?? globalThis.fetch)(input, init);
+  #network: Network = (request) => send(this.#engine.config.fetch ?? globalThis.fetch, request);
+
+  async #removeAll(removed: Removed): Promise<number> {
+    const count = await this.#engine.removeAll(removed);
+    await pruneCopies(this.#engine, this.#engine.buckets.get(PRECACHE));
+    return count;
+  }
 
   #claim(strategy: Strategy): void {
     const plan = planOf(strategy);
@@ -249,7 +296,7 @@ export class HttpCache {
     request: Request,
     context: HandlerContext | undefined,
     strategy: Strategy,
-    network: FetchFunction,
+    network: Network,
     timeoutMs = Infinity,
   ): Promise<Response> {
     const engine = this.#engine;
@@ -263,6 +310,9 @@ export class HttpCache {
         throw error;
       }
       const arriving = httpModule.underWay;
+      if (await compileBeside(error)) {
+        return this.#answer(request, context, strategy, network, timeoutMs);
+      }
       if (arriving === undefined) {
         engine.emit('error', request.url, config.cacheName, String(error), error);
         return this.#pass(request, context, network);
@@ -272,12 +322,11 @@ export class HttpCache {
       try {
         return await this.#pass(request, context, network);
       } catch (failure) {
-        const { method, signal } = request;
         const isReady = await arriving.then(
           () => true,
           () => false,
         );
-        if (!isReady || signal.aborted || (method !== 'GET' && method !== 'HEAD')) {
+        if (!isReady || request.signal.aborted || !isRead(request)) {
           throw failure;
         }
         return this.#answer(request, undefined, strategy, network, timeoutMs);
@@ -299,14 +348,19 @@ export class HttpCache {
     return exchange.run(flow);
   }
 
-  /** Answers from the network. Removes responses that a write has made invalid. */
+  /**
+   * Answers by `network`, or with the browser's preloaded response. Removes responses that a write
+   * has made invalid.
+   */
   async #pass(
     request: Request,
     context: HandlerContext | undefined,
-    network: FetchFunction,
+    network: Network,
+    usesPreload = request.mode === 'navigate',
   ): Promise<Response> {
-    const response = await passThrough(request, context, network);
-    if (request.method !== 'GET' && request.method !== 'HEAD') {
+    const preloaded = usesPreload ? await context?.preloadResponse : undefined;
+    const response = preloaded instanceof Response ? preloaded : await network(request);
+    if (!isRead(request)) {
       const rules = this.#rulesOf(this.#default);
       const work = this.#engine.forgetOutdated(rules, request, response);
       context?.waitUntil?.(work);
@@ -327,15 +381,4 @@ export class HttpCache {
     }
     return rules;
   }
-}
-
-/** Answers from the network, or with the browser's preloaded response. */
-async function passThrough(
-  request: Request,
-  context: HandlerContext | undefined,
-  network: FetchFunction,
-): Promise<Response> {
-  const isNavigation = request.mode === 'navigate';
-  const preloaded = isNavigation ? await context?.preloadResponse : undefined;
-  return preloaded instanceof Response ? preloaded : network(request);
 }

@@ -27,6 +27,7 @@ export {
   Strategy,
 } from './strategies.js';
 export type {
+  AppShell,
   ByteSize,
   FetchFunction,
   Handler,
@@ -43,6 +44,8 @@ export type {
   PrecacheResult,
   PurgeOptions,
   RouteCall,
+  RouteHandler,
+  RouteHandlerCall,
   RouteMatch,
   StorageOption,
   StrategyOptions,

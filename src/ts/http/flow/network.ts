@@ -1,9 +1,13 @@
 /** Sends requests to the network. */
 
+import { isReadable } from './any-fetch.js';
+import { isUnique } from './responses.js';
 import { headText } from '../rules/head.js';
 import { askingTime } from '../storage/removal.js';
 import { headPairs, type ResponseHead } from '../rules/rules.js';
-import type { FetchFunction } from '../rules/types.js';
+
+/** Sends a request. */
+export type Network = (request: Request) => Promise<Response>;
 
 /** A response from the network. Its body was not read, except perhaps the first chunk. */
 export interface Answer extends ResponseHead {
@@ -12,6 +16,8 @@ export interface Answer extends ResponseHead {
   readonly body: ReadableStream<Uint8Array> | null;
   /** The URL after redirects, if there were any. */
   readonly finalUrl: string | undefined;
+  /** A clone of the response, if the store should keep the browser's own one. */
+  readonly original?: Response | undefined;
   readonly requestedAt: number;
   readonly receivedAt: number;
   /** The time of the request on the clock that removals use, which ignores the option `clock`. */
@@ -21,7 +27,7 @@ export interface Answer extends ResponseHead {
 /** A request to the network. */
 export interface NetworkRequest {
   readonly request: Request;
-  readonly network: FetchFunction;
+  readonly network: Network;
   readonly options: RequestInit | undefined;
   /** Header lines that make the request conditional. */
   readonly conditional: string;
@@ -31,8 +37,8 @@ export interface NetworkRequest {
   readonly isTimed: boolean;
 }
 
-/** Statuses of responses without a body. */
-export const NULL_BODY: readonly number[] = [101, 103, 204, 205, 304];
+/** A `Content-Type` line of a body that is meant never to end. */
+export const ENDLESS = /^content-type:\s*(text\/event-stream|multipart\/x-mixed-replace)/im;
 
 /** Sends a request to the network, or uses the browser's preloaded response. */
 export async function ask(question: NetworkRequest): Promise<Answer> {
@@ -41,11 +47,15 @@ export async function ask(question: NetworkRequest): Promise<Answer> {
   const preloaded = await question.preload;
   const response = preloaded instanceof Response ? preloaded : await send(question);
   const receivedAt = now();
-  const { status, headers } = response;
-  const body = question.isTimed ? await withFirstByte(response.body) : response.body;
+  const times = { requestedAt, receivedAt, askedAt };
+  if (!isReadable(response)) {
+    return { response, body: null, status: 0, headers: '', finalUrl: undefined, ...times };
+  }
+  const headers = headText(response.headers);
+  const isTimed = question.isTimed && !ENDLESS.test(headers);
+  const body = isTimed ? await withFirstByte(response) : response.body;
   const finalUrl = response.redirected ? response.url : undefined;
-  const head = { status, headers: headText(headers), finalUrl };
-  return { response, body, ...head, requestedAt, receivedAt, askedAt };
+  return { response, body, status: response.status, headers, finalUrl, ...times };
 }
 
 /** Sends a request with the options and conditional fields. */
@@ -82,15 +92,18 @@ export function isOwn(url: string): boolean {
   return location?.origin === undefined || new URL(url).origin === location.origin;
 }
 
-/** Resolves with `body` after its first chunk has arrived, or its end. */
-async function withFirstByte(
-  body: ReadableStream<Uint8Array> | null,
-): Promise<ReadableStream<Uint8Array> | null> {
-  if (body === null) {
+/** Resolves with the body of a response after its first chunk has arrived, or its end. */
+async function withFirstByte(response: Response): Promise<ReadableStream<Uint8Array> | null> {
+  if (response.body === null) {
     return null;
   }
-  const reader = body.getReader();
+  const isPassedOn = isUnique(response);
+  const reader = (isPassedOn ? response.clone() : response).body!.getReader();
   let next: ReadableStreamReadResult<Uint8Array> | undefined = await reader.read();
+  if (isPassedOn) {
+    reader.cancel().catch(() => undefined);
+    return response.body;
+  }
   return new ReadableStream<Uint8Array>({
     async pull(controller) {
       const { done, value } = next ?? (await reader.read());

@@ -3,7 +3,8 @@
 import { describe, wrongType } from '../../base/errors.js';
 import type { CacheState } from './cache-state.js';
 import { readUrl } from '../storage/options.js';
-import { keyOf } from '../storage/record.js';
+import { copyPages, pruneCopies } from './page-copies.js';
+import { keyOf, type StoredRecord } from '../storage/record.js';
 import { PRECACHE } from '../storage/quota.js';
 import { CacheFirst } from './strategies.js';
 import type { HandlerContext, PrecacheEntry, PrecacheResult } from '../rules/types.js';
@@ -49,23 +50,26 @@ export class Precache {
   async add(entries: readonly PrecacheEntry[]): Promise<PrecacheResult> {
     const waiting = [...new Set(this.list(entries))];
     const bucket = await this.#engine.ready(PRECACHE);
-    const counts = { updated: 0, kept: 0 };
+    const [updated, kept] = [new Set<StoredRecord>(), new Set<StoredRecord>()];
     const work = async (): Promise<void> => {
       for (let url = waiting.shift(); url !== undefined; url = waiting.shift()) {
         const key = keyOf('', this.#keyUrl(url));
-        if (bucket.find(key).length > 0) {
-          counts.kept += 1;
+        const [held] = bucket.find(key);
+        if (held !== undefined) {
+          kept.add(held);
           continue;
         }
         const status = await this.#fetch(url);
-        if (bucket.find(key).length === 0) {
+        const [stored] = bucket.find(key);
+        if (stored === undefined) {
           throw new Error(`precache: ${url} was not stored (status ${status})`);
         }
-        counts.updated += 1;
+        updated.add(stored);
       }
     };
     await Promise.all(Array.from({ length: AT_ONCE }, work));
-    return counts;
+    await this.#engine.track(copyPages(this.#engine, bucket, [...updated, ...kept], updated));
+    return { updated: updated.size, kept: kept.size };
   }
 
   /** Checks a list, adds it, and returns its URLs. */
@@ -107,11 +111,39 @@ export class Precache {
     return pathname.endsWith('/') && this.#revisions.has(wanted.href) ? wanted.href : undefined;
   }
 
+  /**
+   * Returns the URL of the listed file that servers commonly give for a request: `about.html` for
+   * `/about`, `docs/index.html` for `/docs`. For pages and their elements the query is ignored.
+   */
+  findSimilar({ url, destination }: Request): string | undefined {
+    const { origin, pathname, search } = new URL(url);
+    const paths = [
+      pathname,
+      `${pathname}.html`,
+      `${pathname}/`,
+      pathname.replace(/index\.html$/, ''),
+    ];
+    const found = paths.map((path) => this.find(origin + path + (destination ? '' : search)));
+    return found.find(Boolean);
+  }
+
+  /** Resolves with a listed file; `undefined` if it is not listed, or neither stored nor online. */
+  async match(url: string, context?: HandlerContext): Promise<Response | undefined> {
+    const listed = this.find(url);
+    // Without the preload, which is of another URL.
+    const waitUntil = (work: Promise<unknown>): void => context?.waitUntil?.(work);
+    return listed === undefined
+      ? undefined
+      : this.#answer(new Request(listed), { waitUntil }, this.strategy).catch(() => undefined);
+  }
+
   /** Removes files and versions that are no longer listed. Resolves with their number. */
   async prune(): Promise<number> {
     const bucket = await this.#engine.ready(PRECACHE);
     const listed = new Set([...this.#revisions.keys()].map((url) => keyOf('', this.#keyUrl(url))));
-    return bucket.remove(bucket.records().filter(({ key }) => !listed.has(key)));
+    const count = await bucket.remove(bucket.records().filter(({ key }) => !listed.has(key)));
+    await pruneCopies(this.#engine, bucket);
+    return count;
   }
 
   #keyUrl(url: string): string {

@@ -2,31 +2,51 @@
 
 import { isA } from '../../base/realm.js';
 import { describe, wrongType } from '../../base/errors.js';
-import { isOwn } from './network.js';
-import { planOf, type Strategy } from './strategies.js';
-import type { HandlerContext, RouteCall, RouteMatch } from '../rules/types.js';
+import { planOf, Strategy } from './strategies.js';
+import type { RouteCall, RouteHandler, RouteMatch } from '../rules/types.js';
 
-/** A strategy with a condition for its requests. */
-export interface Route {
+/** A strategy or a function, with a condition for its requests. */
+export interface Route<H = Strategy> {
   /** Returns whether the route answers a request. */
   readonly matches: (call: RouteCall) => unknown;
-  /** The strategy that answers. */
-  readonly strategy: Strategy;
+  /** The strategy or function that answers. */
+  readonly strategy: H;
 }
 
+/** A route of either kind. */
+export type AnyRoute = Route<Strategy | RouteHandler>;
+
 /** The routes of {@link registerRoute}, which all handlers use. */
-export const registered: Route[] = [];
+export const registered: AnyRoute[] = [];
 
 /**
  * Returns a route. It matches GET and HEAD requests, or only those with `method`.
  *
  * ```ts
  * route('/assets/*', new CacheFirst());
+ * route('/users/:id', ({ params }) => new Response(params.id));
  * ```
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`
  */
-export function route(match: RouteMatch, strategy: Strategy, method?: string): Route {
-  if (planOf(strategy) === undefined) {
+export function route(
+  match: RouteMatch,
+  handler: RouteHandler,
+  method?: string,
+): Route<RouteHandler>;
+/** Returns a route that a strategy answers. */
+export function route(match: RouteMatch, strategy: Strategy, method?: string): Route;
+export function route(
+  match: RouteMatch,
+  strategy: AnyRoute['strategy'],
+  method?: string,
+): AnyRoute {
+  return routeOf(match, strategy, method);
+}
+
+function routeOf(match: RouteMatch, strategy: AnyRoute['strategy'], method?: string): AnyRoute {
+  // A class whose `new` was forgotten is a function, too.
+  const isHandler = typeof strategy === 'function' && !(strategy.prototype instanceof Strategy);
+  if (!isHandler && planOf(strategy) === undefined) {
     throw wrongType(`the strategy is ${describe(strategy)}; give one, such as new CacheFirst()`);
   }
   const isMatch = matcherOf(match);
@@ -39,24 +59,43 @@ export function route(match: RouteMatch, strategy: Strategy, method?: string): R
 }
 
 /** Adds a route to all handlers of this page or worker, after their own routes. */
-export function registerRoute(match: RouteMatch, strategy: Strategy, method?: string): Route {
-  const made = route(match, strategy, method);
+export function registerRoute(
+  match: RouteMatch,
+  handler: RouteHandler,
+  method?: string,
+): Route<RouteHandler>;
+/** Adds a route that a strategy answers to all handlers of this page or worker. */
+export function registerRoute(match: RouteMatch, strategy: Strategy, method?: string): Route;
+export function registerRoute(
+  match: RouteMatch,
+  strategy: AnyRoute['strategy'],
+  method?: string,
+): AnyRoute {
+  const made = routeOf(match, strategy, method);
   registered.push(made);
   return made;
 }
 
-/** Returns the strategy of the first route that matches. */
-export function findStrategy(
-  routes: readonly Route[],
-  request: Request,
-  event: HandlerContext | undefined,
-): Strategy | undefined {
-  const url = new URL(request.url);
-  const call = { url, request, event, sameOrigin: isOwn(request.url) };
-  return [...routes, ...registered].find(({ matches }) => matches(call))?.strategy;
+/** Returns the strategy of the first route that matches, or its function with the arguments. */
+export function findAnswer(
+  routes: readonly AnyRoute[],
+  call: RouteCall,
+): Strategy | (() => Promise<Response>) | undefined {
+  for (const { matches, strategy } of [...routes, ...registered]) {
+    const found = matches(call);
+    if (found) {
+      const params = (typeof found === 'object' ? found : {}) as Record<string, string>;
+      return typeof strategy === 'function' ? async () => strategy({ ...call, params }) : strategy;
+    }
+  }
+  return undefined;
 }
 
-function matcherOf(match: RouteMatch): (call: RouteCall) => unknown {
+/**
+ * Returns a function that tells whether a request matches; with its parameters, if there are any.
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`
+ */
+export function matcherOf(match: RouteMatch): (call: RouteCall) => unknown {
   if (typeof match === 'function') {
     return match;
   }
@@ -65,7 +104,8 @@ function matcherOf(match: RouteMatch): (call: RouteCall) => unknown {
     const pattern = new RegExp(match.source, match.flags.replace(/[gy]/g, ''));
     return ({ url, sameOrigin }) => {
       const found = pattern.exec(url.href);
-      return found !== null && (sameOrigin || found.index === 0);
+      const isMatch = found !== null && (sameOrigin || found.index === 0);
+      return isMatch && (found.length === 1 || Object.assign(found.slice(1), found.groups));
     };
   }
   if (typeof match !== 'string' || !/^(\/|https?:\/\/)/.test(match)) {
@@ -74,9 +114,26 @@ function matcherOf(match: RouteMatch): (call: RouteCall) => unknown {
         'or a function',
     );
   }
-  const text = match.replace(/[.+?^${}()|[\]\\]/g, '\\$&').replaceAll('*', '.*');
+  const names: string[] = [];
+  const text = match
+    .replace(/[.+?^${}()|[\]\\]/g, '\\$&')
+    .replaceAll('*', '.*')
+    .replace(/\/:([a-z_]\w*)/gi, (_, name: string) => (names.push(name), '/([^/?]+)'));
   const pattern = new RegExp(`^${text}$`);
+  const test = (part: string): unknown => {
+    const found = pattern.exec(part);
+    const pairs = found && names.map((name, at) => [name, decode(found[at + 1]!)]);
+    return pairs !== null && (pairs.length === 0 || Object.fromEntries(pairs));
+  };
   return match.startsWith('/')
-    ? ({ url, sameOrigin }) => sameOrigin && pattern.test(url.pathname)
-    : ({ url }) => pattern.test(url.href.slice(0, url.href.length - url.hash.length));
+    ? ({ url, sameOrigin }) => sameOrigin && test(url.pathname)
+    : ({ url }) => test(url.href.slice(0, url.href.length - url.hash.length));
+}
+
+function decode(segment: string): string {
+  try {
+    return decodeURIComponent(segment);
+  } catch {
+    return segment;
+  }
 }

@@ -8,7 +8,7 @@ import type { Answer } from './network.js';
 import type { StoredRecord } from '../storage/record.js';
 import { askingTime } from '../storage/removal.js';
 import { gatewayTimeout, passOn, serve, type StatusParts } from './serve.js';
-import { store } from './storing.js';
+import { store, storeQuietly } from './storing.js';
 import { variesUnseen, type CacheStatusParts, type Plan } from '../rules/rules.js';
 
 /** Error statuses instead of which a stale response may be served (RFC 5861, 4). */
@@ -215,6 +215,10 @@ async function settle(
   fwd: Parts,
   answer: Answer,
 ): Promise<void> {
+  const { status } = answer;
+  if (status !== 304 && !ERRORS.includes(status) && exchange.request.method === 'GET') {
+    return storeQuietly(exchange, answer);
+  }
   const late = await conclude(exchange, found, fwd, answer, undefined);
   // The stream for the store only continues if this one is read.
   await late.arrayBuffer();

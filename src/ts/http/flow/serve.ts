@@ -3,7 +3,8 @@
 import { cacheStatus } from '../rules/cache-status.js';
 import type { Exchange } from './exchange.js';
 import { COOKIES, without } from '../rules/head.js';
-import { NULL_BODY, type Answer } from './network.js';
+import { isOwn, type Answer } from './network.js';
+import { isUnique, isWorker, NULL_BODY, responseOf } from './responses.js';
 import type { StoredRecord } from '../storage/record.js';
 import type { StoredBody } from '../storage/response-store.js';
 import { headPairs, type CacheStatusParts } from '../rules/rules.js';
@@ -68,12 +69,14 @@ async function respond(
     headers = fields,
     statusText = '',
   ): Response => {
-    const response = new Response(body as BodyInit | null, {
+    const head = {
       status,
       statusText,
       headers: headersOf(headers, exchange, { hit: true, ...parts }),
-    });
-    return named(response, record.finalUrl ?? head.url, record.finalUrl !== undefined);
+    };
+    const { finalUrl, type = isOwn(finalUrl ?? record.url) ? 'basic' : 'cors' } = record;
+    const origin = { url: finalUrl ?? exchange.head.url, redirected: finalUrl !== undefined, type };
+    return responseOf(body as BodyInit | null, head, origin);
   };
   const bare = without(fields, ...OF_THE_BODY);
   const hasBody = request.method !== 'HEAD' && !NULL_BODY.includes(record.status);
@@ -104,36 +107,37 @@ async function respond(
   }
   const body = await bucket.read(record);
   exchange.servedBytes = record.bytes;
+  // The browser's own response was stored. It refuses one of the type `cors` in other modes.
+  const isOriginal = isWorker() && body instanceof Response && body.url !== '';
+  if (isOriginal && (body.type !== 'cors' || /cors/.test(request.mode))) {
+    return body;
+  }
   return body === undefined ? undefined : make(status, bodyOf(body), fields, statusText);
 }
 
 /** Returns a response from the network with `Cache-Status` added, and with `body`. */
 export function passOn(
   exchange: Exchange,
-  { response, body: whole, headers }: Answer,
+  { response, body: whole, status, headers }: Answer,
   body: ReadableStream<Uint8Array> | null,
   parts: Omit<CacheStatusParts, 'cache'>,
 ): Response {
   const { engine, request } = exchange;
-  const { status, statusText } = response;
+  const { url, redirected, type, statusText } = response;
   const isUntouched = body === whole && whole === response.body;
-  // Opaque responses, errors and opaque redirects cannot be copied.
-  if (status < 200 || (isUntouched && engine.config.cacheStatus === false)) {
+  if (status === 0 || isUnique(response) || (isUntouched && engine.config.cacheStatus === false)) {
     return response;
   }
-  const made = new Response(NULL_BODY.includes(status) ? null : body, {
-    status,
-    statusText,
-    headers: headersOf(headers, exchange, { fwdStatus: status, ...parts }),
-  });
-  return named(made, response.url === '' ? request.url : response.url, response.redirected);
+  const fields = headersOf(headers, exchange, { fwdStatus: status, ...parts });
+  const origin = { url: url || request.url, redirected, type };
+  return responseOf(body, { status, statusText, headers: fields }, origin);
 }
 
 /** Returns the response 504 for a request that the cache cannot answer. */
 export function gatewayTimeout(exchange: Exchange, reason: string): Response {
   const headers = headersOf('', exchange, { fwd: 'request', detail: reason });
-  const made = new Response(null, { status: 504, statusText: 'Gateway Timeout', headers });
-  return named(made, exchange.request.url);
+  const origin = { url: exchange.request.url, redirected: false, type: 'default' } as const;
+  return responseOf(null, { status: 504, statusText: 'Gateway Timeout', headers }, origin);
 }
 
 /** Returns the header fields with `Cache-Status` added. */
@@ -154,12 +158,4 @@ function headersOf(text: string, { engine, strategy }: Exchange, parts: StatusPa
 
 function bodyOf(body: StoredBody | Response): StoredBody | null {
   return body instanceof Response ? body.body : body;
-}
-
-/** Sets the URL of a response, which the constructor leaves empty. */
-function named(response: Response, url: string, redirected = false): Response {
-  return Object.defineProperties(response, {
-    url: { value: url, configurable: true },
-    redirected: { value: redirected, configurable: true },
-  });
 }

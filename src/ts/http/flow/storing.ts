@@ -4,11 +4,15 @@ import type { Exchange } from './exchange.js';
 import type { Progress, Turn } from './collapsing.js';
 import { BufferedBody, TooLong } from '../storage/buffered-body.js';
 import { fieldOf, headText, without } from '../rules/head.js';
-import { NULL_BODY, type Answer } from './network.js';
+import { digestOf, hasChanged } from './changes.js';
+import { ENDLESS, isOwn, type Answer } from './network.js';
+import { SHORT_WAIT_MS } from './open-bodies.js';
+import { isUnique, isUsual, NULL_BODY, responseOf } from './responses.js';
+import { within } from '../../base/waiting.js';
 import { newId, type StoredRecord } from '../storage/record.js';
 import { passOn } from './serve.js';
 import type { CacheStatusParts, RequestHead, StoredHead } from '../rules/rules.js';
-import { split } from '../rules/split.js';
+import { split, type Halves } from '../rules/split.js';
 
 /**
  * Stores a response if that is allowed, and returns the one for the caller. `turn` ends when the
@@ -40,7 +44,12 @@ export function store(
     exchange.background(write(exchange, answer, null).finally(() => turn?.leave()));
     return passOn(exchange, answer, answer.body, said);
   }
-  const { caller, store: kept, hurry } = split(answer.body);
+  const { response } = answer;
+  const isPassedOn = isUnique(response);
+  // Only the browser's own response keeps its URL and type, in the store and for the page.
+  const original = isPassedOn && answer.status !== 206 ? response.clone() : undefined;
+  const { caller, store: half, hurry } = isPassedOn ? copyOf(response) : split(answer.body);
+  const { stream: kept, ended } = exchange.watch(answer, half, !isPassedOn);
   const { flights, hurries, isClosing } = exchange.engine;
   hurries.add(hurry);
   if (isClosing) {
@@ -48,7 +57,9 @@ export function store(
   }
   const isShared = turn !== undefined && announce(exchange, answer, turn, hurry);
   const progress = turn ?? { isLanding: false };
-  const work = write(exchange, answer, kept, progress).finally(() => {
+  void (ended && turn && within(SHORT_WAIT_MS, ended, () => turn.leave()));
+  const work = write(exchange, { ...answer, original }, kept, progress).finally(() => {
+    original?.body?.cancel().catch(() => undefined);
     hurries.delete(hurry);
     turn?.leave();
   });
@@ -57,6 +68,11 @@ export function store(
     flights.note(exchange.flight, work, progress);
   }
   return passOn(exchange, answer, caller, said);
+}
+
+/** Returns a copy of the body for the store; the caller keeps the response itself. */
+function copyOf(response: Response): Omit<Halves, 'caller'> & { caller: null } {
+  return { caller: null, store: response.clone().body!, hurry: () => undefined };
 }
 
 /**
@@ -104,7 +120,12 @@ export async function storeQuietly(exchange: Exchange, answer: Answer): Promise<
   }
   const reason = refusal(exchange, answer);
   if (reason === '') {
-    await write(exchange, answer, answer.status === 0 ? answer.response : answer.body);
+    const { response, status } = answer;
+    const original = status !== 0 && isUnique(response) ? response.clone() : undefined;
+    const whole = original ? response.body : answer.body;
+    const body = whole && exchange.watch(answer, whole, false).stream;
+    await write(exchange, { ...answer, original }, status === 0 ? response : body);
+    original?.body?.cancel().catch(() => undefined);
     return;
   }
   await refuse(exchange, answer, reason);
@@ -134,6 +155,12 @@ function refusal(exchange: Exchange, answer: Answer): string {
   if (response.type === 'opaque') {
     return config.opaque === undefined ? 'opaque: see the option opaque' : '';
   }
+  if (!isUsual(status)) {
+    return `status ${status}`;
+  }
+  if (ENDLESS.test(headers)) {
+    return 'it is a stream without an end';
+  }
   if (exchange.variantOf(headers) === undefined) {
     return 'Vary: *';
   }
@@ -150,8 +177,8 @@ function refusal(exchange: Exchange, answer: Answer): string {
     // Plugins may remove the fields of one user, so this is checked again after them.
     return storable || (isOfUser && mayChange(exchange)) ? '' : reason;
   }
-  // Plugins may allow other statuses, but not parts, 304 and opaque redirects.
-  const isWhole = status >= 200 && status !== 206 && status !== 304;
+  // Plugins may allow other statuses, but not parts and 304.
+  const isWhole = status !== 206 && status !== 304;
   const isAsked = isWhole && mayChange(exchange);
   if (status !== 200 && !isAsked) {
     return `status ${status}; this strategy stores 200`;
@@ -206,8 +233,9 @@ async function write(
     await answer.body?.cancel();
     return;
   }
-  const key = await exchange.keyFor('write');
+  const key = exchange.isQuery ? exchange.key : await exchange.keyFor('write');
   const head = headOf(exchange, answer, isOpaque ? '' : undefined);
+  const { type } = given.response;
   const record: StoredRecord = {
     ...head,
     id: newId(key, answer.askedAt),
@@ -217,18 +245,26 @@ async function write(
     bytes: 0,
     tags: [...config.tags, ...tagsOf(answer)],
     ...(answer.status === 206 && { part: partOf(exchange, head.headers) }),
+    ...(type !== (isOwn(head.finalUrl ?? head.url) ? 'basic' : 'cors') && { type }),
     ...(isOpaque && { isOpaque: true as const }),
   };
+  const whole = (): StoredRecord | undefined =>
+    bucket.find(key, () => record.variant).find(({ part }) => !part);
+  const old = isOpaque ? undefined : whole();
   const reason = isOpaque
     ? await bucket.put(record, body, config.opaque)
     : await putStream(exchange, record, answer, progress);
   exchange.emit(reason === '' ? 'stored' : 'refused', reason);
+  const next = old && whole();
+  if (next?.id === record.id && hasChanged(old!, next)) {
+    exchange.emit('changed', 'the content differs from the stored one');
+  }
 }
 
 async function putStream(
-  { bucket }: Exchange,
+  { bucket, engine }: Exchange,
   record: StoredRecord,
-  { body, response }: Answer,
+  { body, response, original }: Answer,
   progress: Progress,
 ): Promise<string> {
   // For other origins it is unknown whether `Content-Length` is that of a compressed body.
@@ -242,7 +278,14 @@ async function putStream(
   } catch (error) {
     return error instanceof TooLong ? 'it is longer than maxBytes' : 'the body ended early';
   }
-  return bucket.put(record, gathered);
+  if (!gathered.isWhole) {
+    original?.body?.cancel().catch(() => undefined);
+    return bucket.put(record, gathered);
+  }
+  gathered.original = original;
+  // Only the event `changed` needs the hash.
+  const digest = engine.config.on && { digest: await digestOf(gathered) };
+  return bucket.put({ ...record, ...digest }, gathered);
 }
 
 /** Runs `cacheWillUpdate`. Resolves with the response to store, or `undefined`. */
@@ -253,8 +296,8 @@ async function throughPlugins(exchange: Exchange, answer: Answer): Promise<Answe
     return answer;
   }
   const { status, statusText, headers } = answer.response;
-  const original = new Response(body, { status, statusText, headers });
-  let response: Response | null | undefined = original;
+  const given = responseOf(body, { status, statusText, headers }, answer.response);
+  let response: Response | null | undefined = given;
   for (const plugin of plugins) {
     response = await plugin.cacheWillUpdate!({ ...exchange.call(), response });
     if (!response) {
@@ -262,12 +305,13 @@ async function throughPlugins(exchange: Exchange, answer: Answer): Promise<Answe
       return undefined;
     }
   }
-  if (response === original) {
+  if (response === given) {
     return { ...answer, body: response.body };
   }
   // A plugin's response may have the head of the original, with a wrong length.
   const head = without(headText(response.headers), 'content-length');
-  return { ...answer, response, status: response.status, headers: head, body: response.body };
+  const changed = { response, status: response.status, headers: head, body: response.body };
+  return { ...answer, ...changed, original: undefined };
 }
 
 function tagsOf({ headers }: Answer): string[] {

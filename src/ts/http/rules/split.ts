@@ -86,7 +86,8 @@ class Splitter {
   #hasRoom(): boolean {
     const lacks = (half: Controller | undefined): boolean =>
       half !== undefined && (half.desiredSize ?? 0) <= 0;
-    return !(lacks(this.#store) || (!this.#isHurried && lacks(this.#caller)));
+    const isHurried = this.#isHurried && this.#store !== undefined;
+    return !(lacks(this.#store) || (!isHurried && lacks(this.#caller)));
   }
 
   async #cancelCaller(reason: unknown): Promise<void> {

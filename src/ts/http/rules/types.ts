@@ -27,8 +27,9 @@ export interface HttpCacheEvent {
   /**
    * `hit`, `stale`: served from the cache. `miss`: the network had to be asked. `revalidated`: the
    * origin confirmed that the stored response is still valid. `stored`, `refused`: a response was
-   * stored or not; `reason` says why not. `evicted`, `purged`: entries were removed. `quota`:
-   * there was no space left. `error`: something failed, but the response was delivered.
+   * stored or not; `reason` says why not. `changed`, after `stored`: it has replaced a response
+   * with other content. `evicted`, `purged`: entries were removed. `quota`: there was no space
+   * left. `error`: something failed, but the response was delivered.
    */
   readonly type:
     | 'hit'
@@ -36,6 +37,7 @@ export interface HttpCacheEvent {
     | 'miss'
     | 'revalidated'
     | 'stored'
+    | 'changed'
     | 'refused'
     | 'evicted'
     | 'purged'
@@ -67,7 +69,10 @@ export interface Plugin {
   cacheWillUpdate?(
     call: PluginCall & { readonly response: Response },
   ): Response | null | undefined | Promise<Response | null | undefined>;
-  /** Returns the URL or request under which the response is stored and found. */
+  /**
+   * Returns the URL or request under which the response is stored and found. If it reads the body of
+   * a POST and returns another URL, strategies but `HttpSemantics` treat the POST as a GET.
+   */
   cacheKeyWillBeUsed?(
     call: PluginCall & { readonly mode: 'read' | 'write' },
   ): Request | string | Promise<Request | string>;
@@ -75,7 +80,7 @@ export interface Plugin {
   cachedResponseWillBeUsed?(
     call: PluginCall & { readonly cachedResponse: Response },
   ): Response | null | undefined | Promise<Response | null | undefined>;
-  /** Called when the network failed. */
+  /** Called when the network failed. The body of the request can still be read. */
   fetchDidFail?(call: PluginCall & { readonly error: unknown }): void | Promise<void>;
   /** Returns a response to serve instead of an error, or nothing. */
   handlerDidError?(
@@ -148,9 +153,27 @@ export interface RouteCall {
 
 /**
  * The requests of a route: a path of the same origin or a whole URL, each with `*` for any text,
- * such as `'/api/*'`; a `RegExp` for the whole URL; or a function.
+ * such as `'/api/*'`, and `:name` after a slash for a segment, such as `'/users/:id'`;
+ * a `RegExp` for the whole URL; or a function.
  */
 export type RouteMatch = string | RegExp | ((call: RouteCall) => unknown);
+
+/** Argument of a function that answers the requests of a route. */
+export interface RouteHandlerCall extends RouteCall {
+  /** The decoded segments by their `:name`; the groups of a `RegExp` by name and from `0`. */
+  readonly params: Readonly<Record<string, string>>;
+}
+
+/** Answers the requests of a route in place of a strategy. */
+export type RouteHandler = (call: RouteHandlerCall) => Response | Promise<Response>;
+
+/** The page of a single-page app. */
+export interface AppShell {
+  /** The URL of a precached page. */
+  url: string;
+  /** Navigations that go to the server, such as `['/auth/*']`. */
+  except?: readonly RouteMatch[];
+}
 
 /** A file of the application with its version. */
 export interface PrecacheEntry {

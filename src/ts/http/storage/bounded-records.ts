@@ -9,6 +9,9 @@ import type { ByteIndex } from './ranked-index.js';
 import { isNewer, weightOf, type StoredRecord } from './record.js';
 import { Records, slotOf, type VariantOf } from './records.js';
 
+/** Most variants of one URL and user. A new one evicts the oldest. */
+const VARIANTS_MAX = 1_000;
+
 /** Records within limits. */
 export class BoundedRecords {
   readonly #records = new Records();
@@ -83,6 +86,16 @@ export class BoundedRecords {
 
   /** Adds a new record or replaces its head, unless the policy refuses it. */
   admit(record: StoredRecord): { stored: boolean; gone: string[] } {
+    const result = this.#add(record);
+    const oldest = this.#records.oldestBeyond(record.key, VARIANTS_MAX);
+    if (oldest !== undefined) {
+      this.#index.delete(slotOf(oldest));
+      result.gone.push(...this.#evict([slotOf(oldest)]));
+    }
+    return result;
+  }
+
+  #add(record: StoredRecord): { stored: boolean; gone: string[] } {
     const slot = slotOf(record);
     const before = this.#records.at(slot);
     const { stored, victims } = this.#index.put(slot, weightOf(record));
@@ -109,7 +122,7 @@ export class BoundedRecords {
       // If two contexts have stored a record at the same time, both keep the newer one.
       return isSame ? [] : [record.id];
     }
-    const first = this.admit(record);
+    const first = this.#add(record);
     if (first.stored) {
       return first.gone;
     }
@@ -117,7 +130,7 @@ export class BoundedRecords {
     // it.
     const weight = weightOf(record);
     const gone = [...first.gone, ...(weight <= this.#maxBytes ? this.free(weight) : [])];
-    const second = this.admit(record);
+    const second = this.#add(record);
     return [...gone, ...second.gone, ...(second.stored ? [] : [record.id])];
   }
 

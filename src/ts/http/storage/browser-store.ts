@@ -3,7 +3,7 @@
  *
  * Bodies have synthetic URLs, so that the browser's rules for `Vary` and queries do not apply. Each
  * body also has its record in a header field, from which the records are restored if IndexedDB is
- * missing or was lost.
+ * missing or was lost. Responses that are stored as the browser made them have no such field.
  */
 
 import { checkFormat } from '../../base/format.js';
@@ -74,7 +74,8 @@ export class BrowserStore implements ResponseStore {
       return 0;
     }
     const known = body.isWhole ? { ...record, bytes: body.bytes } : record;
-    await (await this.#cache()).put(urlOf(record.id), wrapped(body.body(), known));
+    const stored = body.original?.clone() ?? wrapped(body.body(), known);
+    await (await this.#cache()).put(urlOf(record.id), stored);
     return body.bytes;
   }
 

@@ -24,6 +24,8 @@ export class BufferedBody {
   readonly #limit: number;
   /** Number of bytes that were read. */
   bytes: number;
+  /** The browser's own response with this body, which Cache Storage keeps in its place. */
+  original: Response | undefined;
 
   private constructor(
     chunks: readonly Uint8Array[],

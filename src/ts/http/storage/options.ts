@@ -3,6 +3,7 @@
 import { milliseconds } from '../../base/duration.js';
 import { describe, outOfRange, wrongNumber, wrongType } from '../../base/errors.js';
 import { checkFunction, checkNames, readFlag, readString } from '../../base/options.js';
+import { warnOnce } from '../../base/warning.js';
 import type {
   ByteSize,
   FetchFunction,
@@ -85,6 +86,14 @@ const SEMANTICS_NAMES: readonly (keyof HttpSemanticsOptions)[] = [
   'heuristicFraction',
 ];
 
+const HOOKS: readonly string[] = [
+  'cacheWillUpdate',
+  'cacheKeyWillBeUsed',
+  'cachedResponseWillBeUsed',
+  'fetchDidFail',
+  'handlerDidError',
+] satisfies (keyof Plugin)[];
+
 const UNITS: Readonly<Record<string, number>> = { B: 1, kB: 1e3, KB: 1e3, MB: 1e6, GB: 1e9 };
 
 /**
@@ -137,6 +146,7 @@ export function readStrategy(options: HttpSemanticsOptions, isSemantic: boolean)
   if (!Array.isArray(plugins) || plugins.some((plugin) => Object(plugin) !== plugin)) {
     throw wrongType(`plugins is ${describe(plugins)}; give an array of objects with hooks`);
   }
+  (plugins as readonly Plugin[]).forEach(checkHooks);
   checkNames(matchOptions, ['ignoreSearch', 'ignoreVary']);
   const { ignoreSearch = false, ignoreVary = false } = matchOptions;
   if (readString(cacheName, 'cacheName') === '') {
@@ -173,6 +183,17 @@ export function readStrategy(options: HttpSemanticsOptions, isSemantic: boolean)
       heuristicFraction: readFraction(options.heuristicFraction),
     },
   };
+}
+
+/** Warns of functions that are never called. Methods of a class count if named like hooks. */
+function checkHooks(plugin: Plugin): void {
+  const methods = Object.getOwnPropertyNames(Object.getPrototypeOf(plugin) ?? {});
+  for (const name of [...Object.keys(plugin), ...methods.filter((it) => /Will|Did/.test(it))]) {
+    const isHook = typeof plugin[name as keyof Plugin] === 'function' && !name.startsWith('_');
+    if (isHook && !HOOKS.includes(name)) {
+      warnOnce(`a plugin has '${name}', which is never called; the hooks are ${HOOKS.join(', ')}`);
+    }
+  }
 }
 
 /** Returns the name of a policy; throws if it is unknown. */

@@ -64,8 +64,8 @@ export class Quota {
 
   async #divide(): Promise<void> {
     const { config } = this.#engine;
-    const storage = config.storage === 'auto' && cacheStorage() ? navigator.storage : undefined;
-    const { quota = Infinity } = (await storage?.estimate()) ?? {};
+    const isOfBrowser = config.storage === 'auto' && cacheStorage() !== undefined;
+    const { quota = Infinity } = isOfBrowser ? await estimate() : {};
     const all = await this.#engine.all();
     const buckets = evictable(all);
     // Buckets of other contexts have unknown limits, so they count with the default.
@@ -77,6 +77,15 @@ export class Quota {
     if (left < 1) {
       await Promise.all(buckets.map((bucket) => bucket.fit(wanted(bucket) * left)));
     }
+  }
+}
+
+/** Safari before 17 has no estimate, and browsers refuse it where storage is forbidden. */
+async function estimate(): Promise<StorageEstimate> {
+  try {
+    return await navigator.storage.estimate();
+  } catch {
+    return {};
   }
 }
 

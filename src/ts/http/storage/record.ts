@@ -22,6 +22,10 @@ export interface StoredRecord extends StoredHead {
   readonly revision?: string | undefined;
   /** Only for a 206: its `Content-Range`, and the `Range` of the request. */
   readonly part?: { readonly is: string; readonly asked: string };
+  /** Its `type`, unless that is `basic` for the own origin or `cors` for another one. */
+  readonly type?: ResponseType;
+  /** A hash of the body, if the cache has a listener. */
+  readonly digest?: number;
   /** Whether it is opaque, so that scripts cannot read it. */
   readonly isOpaque?: true;
 }

@@ -62,6 +62,12 @@ export class Records {
     return [...chosen, ...parts].reverse().sort((a, b) => b.receivedAt - a.receivedAt);
   }
 
+  /** Returns the oldest whole response of a key that has more than `count`. */
+  oldestBeyond(key: string, count: number): StoredRecord | undefined {
+    const { whole } = this.#kinOf(key);
+    return whole.size > count ? whole.values().next().value : undefined;
+  }
+
   /** Returns all opaque records except the newest `count`. */
   opaqueAfter(count: number): StoredRecord[] {
     const opaque = this.all().filter(({ isOpaque }) => isOpaque);

@@ -35,13 +35,20 @@ export async function storedNames(storage: StorageOption): Promise<readonly stri
   if (typeof storage === 'object') {
     return fileStores?.list(storage.directory) ?? [];
   }
-  const names = storage === 'auto' ? await cacheStorage()?.keys() : undefined;
+  const keys = storage === 'auto' ? cacheStorage()?.keys() : undefined;
+  // Where storage is forbidden, nothing is stored.
+  const names = await keys?.catch(() => undefined);
   return names?.flatMap((name) => (name.startsWith(OURS) ? name.slice(OURS.length) : [])) ?? [];
 }
 
 /** Returns the browser's Cache Storage. That of other runtimes is incomplete. */
 export function cacheStorage(): CacheStorage | undefined {
-  // Deno's has no origin, so bodies could not have URLs.
-  const { caches, location } = globalThis as Partial<typeof globalThis>;
-  return location === undefined ? undefined : caches;
+  try {
+    // Deno's has no origin, so bodies could not have URLs.
+    const { caches, location } = globalThis as Partial<typeof globalThis>;
+    return location === undefined ? undefined : caches;
+  } catch {
+    // A sandboxed frame may not even look at it.
+    return undefined;
+  }
 }

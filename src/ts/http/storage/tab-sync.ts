@@ -28,8 +28,12 @@ export class TabSync {
   ) {
     // Memory is not shared, and Node's channel would keep the process alive.
     const isKept = storage === 'auto' && cacheStorage() !== undefined;
-    if (isKept && typeof BroadcastChannel !== 'undefined') {
-      this.#channel = new BroadcastChannel(`tidecache/http/${name}`);
+    try {
+      this.#channel = isKept ? new BroadcastChannel(`tidecache/http/${name}`) : undefined;
+    } catch {
+      // Some browsers have none, and Firefox refuses it where storage is forbidden.
+    }
+    if (this.#channel) {
       this.#channel.onmessage = ({ data }) => {
         const { bucket, news } = data as Message;
         hear(bucket, news);

@@ -1,0 +1,85 @@
+/**
+ * Bodies without a `Content-Length` while they are stored. Each may be endless, so nobody waits
+ * long for one, and together they take no more memory than their cache has.
+ */
+
+import { within } from '../../base/waiting.js';
+import { TooLong } from '../storage/buffered-body.js';
+
+/** How long other requests, and `close`, wait for such a body. */
+export const SHORT_WAIT_MS = 1_000;
+/** How long `settled` waits for it. */
+export const LONG_WAIT_MS = 5_000;
+/** How long it is read if the cache cannot see whether its caller is still there. */
+const UNATTENDED_MS = 60_000;
+
+/** A body that the cache can give up. */
+export interface OpenBody {
+  readonly stream: ReadableStream<Uint8Array>;
+  /** Resolves when the stream has ended in any way. */
+  readonly ended: Promise<true>;
+}
+
+/** The open bodies of one cache. */
+export class OpenBodies {
+  /** The function that gives up each. */
+  readonly #open = new Set<(reason: unknown) => void>();
+  #bytes = 0;
+  #isClosed = false;
+
+  /** Returns `body` as a stream that fails when the open bodies have more than `maxBytes`. */
+  watch(body: ReadableStream<Uint8Array>, maxBytes: number, isAttended: boolean): OpenBody {
+    const reader = body.getReader();
+    let bytes = 0;
+    let controller: ReadableStreamDefaultController<Uint8Array>;
+    let resolve: (isEnded: true) => void;
+    const ended = new Promise<true>((given) => (resolve = given));
+    const end = (): void => {
+      this.#bytes -= this.#open.delete(giveUp) ? bytes : 0;
+      resolve(true);
+    };
+    const giveUp = (reason: unknown): void => {
+      end();
+      controller.error(reason);
+      reader.cancel(reason).catch(() => undefined);
+    };
+    const pull = async (): Promise<void> => {
+      const { done, value } = await reader.read();
+      if (done) {
+        // After `giveUp` this throws, which has no effect.
+        controller.close();
+        end();
+      } else if (this.#open.has(giveUp)) {
+        bytes += value.byteLength;
+        this.#bytes += value.byteLength;
+        if (this.#bytes > maxBytes) {
+          throw new TooLong();
+        }
+        controller.enqueue(value);
+      }
+    };
+    this.#open.add(giveUp);
+    const stream = new ReadableStream<Uint8Array>({
+      start: (given) => void (controller = given),
+      pull: () => pull().catch(giveUp),
+      cancel: giveUp,
+    });
+    const limitMs = isAttended ? Infinity : UNATTENDED_MS;
+    void within(this.#isClosed ? SHORT_WAIT_MS : limitMs, ended, () => {
+      giveUp(endless());
+    });
+    return { stream, ended };
+  }
+
+  /** Gives up all bodies that have not ended, and soon those that come later. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    for (const giveUp of this.#open) {
+      giveUp(endless());
+    }
+    // Lets those who wait for an end go on first.
+    await Promise.resolve();
+  }
+}
+
+const endless = (): Error => new DOMException('the body does not end', 'AbortError');

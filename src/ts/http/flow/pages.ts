@@ -1,0 +1,131 @@
+/** Navigations: the app shell, the offline page, and stored pages that were redirected. */
+
+import { describe, wrongType } from '../../base/errors.js';
+import { checkNames } from '../../base/options.js';
+import { warnOnce } from '../../base/warning.js';
+import { readUrl } from '../storage/options.js';
+import type { Precache } from './precache.js';
+import { isWorker } from './responses.js';
+import { matcherOf } from './routes.js';
+import type { AppShell, HandlerContext, RouteCall } from '../rules/types.js';
+
+/** How long a page waits for the browser to follow the redirect to it. */
+const FOLLOW_MS = 10_000;
+
+/** The pages of one handler. */
+export class Pages {
+  readonly #precache: Precache;
+  readonly #offline: string | undefined;
+  readonly #shell: string | undefined;
+  readonly #except: readonly ((call: RouteCall) => unknown)[];
+  /** Pages by the URL to which the browser was sent for them. */
+  readonly #awaited = new Map<string, Response>();
+
+  /** @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT` */
+  constructor(precache: Precache, offlinePage?: string, appShell?: string | AppShell) {
+    const shell = typeof appShell === 'string' ? { url: appShell } : appShell;
+    if (shell !== undefined) {
+      checkNames(shell, ['url', 'except']);
+    }
+    const { except = [] } = shell ?? {};
+    if (!Array.isArray(except)) {
+      throw wrongType(`appShell.except is ${describe(except)}; give an array, such as ['/api/*']`);
+    }
+    this.#precache = precache;
+    this.#offline = offlinePage === undefined ? undefined : this.#read(offlinePage, 'offlinePage');
+    this.#shell = shell && this.#read(shell.url, 'appShell');
+    this.#except = except.map(matcherOf);
+  }
+
+  /** Returns the page to which the browser has just been redirected, once. */
+  awaited({ mode, method, url }: Request): Response | undefined {
+    const at = url.split('#', 1)[0]!;
+    const page = mode === 'navigate' && method === 'GET' ? this.#awaited.get(at) : undefined;
+    return page && (this.#awaited.delete(at), page);
+  }
+
+  /**
+   * Resolves with the response for a request that no route matches, if the app shell applies: its
+   * own precached page, or the shell. A name with an extension is asked for first: it may be a file.
+   */
+  async shell(call: RouteCall): Promise<Response | undefined> {
+    const { request, url, event } = call;
+    if (!this.#isOfShell(call)) {
+      return undefined;
+    }
+    const own = await this.#similar(call);
+    const isFile = /\.\w+$/.test(url.pathname);
+    return own ?? (isFile ? undefined : this.#page(this.#shell, request, event));
+  }
+
+  /** Resolves with what replaces a request that has failed, if anything does. */
+  async instead(call: RouteCall): Promise<Response | undefined> {
+    const { request, event } = call;
+    const shell = this.#isOfShell(call) ? this.#shell : undefined;
+    return (await this.#similar(call)) ?? this.#page(shell ?? this.#offline, request, event);
+  }
+
+  /**
+   * Returns a response as browsers accept it. To a request that follows no redirects, as
+   * navigations do not, they refuse one that was redirected. If its relative links need the other
+   * URL, the browser is sent there.
+   */
+  deliver(request: Request, response: Response): Response {
+    if (!isWorker() || request.redirect === 'follow' || !response.redirected) {
+      return response;
+    }
+    const [page, { url }] = [new Response(response.body, response), response];
+    if (request.mode !== 'navigate' || folderOf(url) === folderOf(request.url)) {
+      return page;
+    }
+    this.#awaited.set(url, page);
+    setTimeout(() => this.#awaited.delete(url), FOLLOW_MS);
+    return Response.redirect(url);
+  }
+
+  #isOfShell(call: RouteCall): boolean {
+    const { mode, method } = call.request;
+    const isPage = this.#shell !== undefined && mode === 'navigate' && method === 'GET';
+    return isPage && !this.#except.some((matches) => matches(call));
+  }
+
+  /** Resolves with the precached file that servers commonly give for the URL. */
+  async #similar({ request, url, event }: RouteCall): Promise<Response | undefined> {
+    const listed = request.method === 'GET' ? this.#precache.findSimilar(request) : undefined;
+    if (listed === undefined) {
+      return undefined;
+    }
+    if (request.mode === 'navigate' && folderOf(listed) !== folderOf(url.href)) {
+      // From `/docs` to `/docs/`, where the relative links of the page are right.
+      return Response.redirect(folderOf(listed) + url.search);
+    }
+    const file = await this.#precache.match(listed, event);
+    return file && this.deliver(request, file);
+  }
+
+  /** Resolves with a precached page for a navigation, which keeps its URL. */
+  async #page(
+    url: string | undefined,
+    { mode }: Request,
+    event: HandlerContext | undefined,
+  ): Promise<Response | undefined> {
+    const page = url && mode === 'navigate' ? await this.#precache.match(url, event) : undefined;
+    return page && new Response(page.body, page);
+  }
+
+  #read(given: string, name: string): string {
+    if (typeof given !== 'string') {
+      throw wrongType(`${name} is ${describe(given)}; give the URL of a precached page`);
+    }
+    const url = readUrl(given, name);
+    // The script may call `precache` after `handler`.
+    queueMicrotask(() => {
+      if (this.#precache.find(url) === undefined) {
+        warnOnce(`${name} is ${describe(given)}, which is not precached; add it to precache()`);
+      }
+    });
+    return url;
+  }
+}
+
+const folderOf = (url: string): string => new URL('.', url).href;

@@ -1,0 +1,42 @@
+/** Creates responses that look like those of `fetch`, and says where no copy can. */
+
+/** Statuses of responses without a body. */
+export const NULL_BODY: readonly number[] = [101, 103, 204, 205, 304];
+
+/** What the constructor of a response cannot set. */
+export interface Origin {
+  readonly url: string;
+  readonly redirected: boolean;
+  readonly type: ResponseType;
+}
+
+/** Whether this is a service worker. Its page sees nothing that a script defines on a response. */
+export const isWorker = (): boolean => 'ServiceWorkerGlobalScope' in globalThis;
+
+/** Whether a response with this status can be created. */
+export const isUsual = (status: number): boolean => status >= 200 && status < 600;
+
+/** Whether the caller has to get this very response, because a copy would differ. */
+export function isUnique({ status, redirected, type }: Response): boolean {
+  return !isUsual(status) || (isWorker() && (redirected || type === 'cors'));
+}
+
+/** Returns a response that has `origin`, as have its clones. */
+export function responseOf(
+  body: BodyInit | null,
+  { status, statusText = '', headers }: ResponseInit & { status: number; headers: HeadersInit },
+  { url, redirected, type }: Origin,
+): Response {
+  // Node's `fetch` decodes reason phrases as UTF-8; the constructor takes only Latin-1.
+  const init = { status, statusText: /^[\t -~\x80-\xff]*$/.test(statusText) ? statusText : '' };
+  const response = new Response(NULL_BODY.includes(status) ? null : body, { ...init, headers });
+  return define(response, { url, redirected, type, statusText });
+}
+
+function define(response: Response, values: object): Response {
+  const clone = (): Response => define(Response.prototype.clone.call(response), values);
+  for (const [name, value] of Object.entries({ ...values, clone })) {
+    Object.defineProperty(response, name, { value, configurable: true, writable: true });
+  }
+  return response;
+}

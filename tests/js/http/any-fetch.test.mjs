@@ -1,0 +1,124 @@
+/** The cache takes any function like `fetch`, and returns responses as that does. */
+import assert from 'node:assert/strict';
+import { Agent } from 'node:http';
+import { createServer } from 'node:net';
+import { text } from 'node:stream/consumers';
+import test from 'node:test';
+
+import nodeFetch from 'node-fetch';
+import * as undici from 'undici';
+
+import { reply, startOrigin } from '../lib/origin.mjs';
+import { load } from '../lib/package.mjs';
+
+const { CacheFirst, createCache, NetworkFirst } = await load('tidecache/http');
+
+const FRESH = { 'cache-control': 'max-age=60' };
+const look = ({ url, redirected, type, status, statusText }) =>
+  [url, redirected, type, status, statusText].join(' ');
+
+/** An origin that repeats the request, and confirms what it has said. */
+const echo = (t) =>
+  startOrigin(t, async (request, response) => {
+    const { method, headers } = request;
+    const body = [method, headers['x-who'], headers['content-length'], await text(request)];
+    const fields = { 'cache-control': 'no-cache', etag: '"1"', 'set-cookie': ['a=1', 'b=2'] };
+    const isSame = headers['if-none-match'] === '"1"';
+    reply(response, fields, isSame ? undefined : body.join(' ').trim(), isSame ? 304 : 200);
+  });
+
+for (const [name, network] of Object.entries({
+  'undici from npm': undici.fetch,
+  'undici with options of its own': (url, init) => undici.fetch(url, { ...init, keepalive: false }),
+  'node-fetch': nodeFetch,
+  'a function that takes text': (url, init) => fetch(url.replace('none', ''), init),
+  'a function that converts to text': (url, init) => fetch(String(url), init),
+  'a function that takes a request': (request) => fetch(request.clone()),
+}))
+  test(`${name} sends methods, fields and bodies, and revalidates`, async (t) => {
+    const origin = await echo(t);
+    const cache = createCache();
+    const [get, headers] = [cache.fetch(network), { 'x-who': 'Ada' }];
+    const first = await get(origin.url, { headers });
+    assert.deepEqual(first.headers.getSetCookie(), ['a=1', 'b=2']);
+    assert.equal(await first.text(), 'GET Ada');
+    await cache.settled();
+    const again = await get(origin.url, { headers });
+    assert.match(again.headers.get('cache-status'), /fwd-status=304/);
+    assert.equal(await again.text(), 'GET Ada');
+    const posted = await get(origin.url, { method: 'POST', headers, body: 'hello' });
+    assert.equal(await posted.text(), 'POST Ada 5 hello');
+    assert.deepEqual(origin.asked, ['GET /', 'GET /', 'POST /']);
+  });
+
+test('a first request with a body, a foreign request and an agent reach their fetch', async (t) => {
+  const origin = await echo(t);
+  const request = new undici.Request(origin.url, { method: 'PUT', body: 'hello' });
+  const put = await createCache().fetch((...all) => undici.fetch(...all))(request);
+  assert.equal(await put.text(), 'PUT  5 hello');
+  const agent = new Agent();
+  const asked = t.mock.method(agent, 'createConnection');
+  await (await createCache().fetch((...all) => nodeFetch(...all))(origin.url, { agent })).text();
+  assert.equal(asked.mock.callCount(), 1);
+});
+
+test('a write is not sent twice for a mistake of the function after it', async (t) => {
+  const origin = await echo(t);
+  const network = async (...all) => (await fetch(...all)).jsno();
+  const sent = createCache().fetch(network)(origin.url, { method: 'DELETE' });
+  await assert.rejects(sent, /jsno is not a function/);
+  assert.deepEqual(origin.asked, ['DELETE /']);
+});
+
+test('what a mock returns is passed on, also for a relative URL', async () => {
+  const mocked = { ok: true, status: 200, json: async () => 7 };
+  const events = [];
+  const cache = createCache({ on: ({ type }) => events.push(type) });
+  for (const strategy of [undefined, new CacheFirst(), new NetworkFirst()]) {
+    const get = cache.fetch(async () => mocked, strategy);
+    assert.equal(await get('https://a.example/'), mocked);
+    assert.equal(await get('https://a.example/', { method: 'POST' }), mocked);
+    assert.equal(await get('/api'), mocked);
+  }
+  await cache.settled();
+  assert.ok(!events.includes('error') && !events.includes('stored'), String(events));
+});
+
+test('URL, redirect and type are those of fetch: of misses, hits and clones', async (t) => {
+  const origin = await startOrigin(t, (_, response, { pathname }) =>
+    pathname === '/old' ? reply(response, { location: '/new' }, '', 302) : reply(response, FRESH),
+  );
+  const cache = createCache();
+  const get = cache.fetch(fetch, new CacheFirst());
+  for (const path of ['/old', '/old', '/new#top', '/new']) {
+    const [ours, plain] = [await get(origin.url + path), await fetch(origin.url + path)];
+    const clone = ours.clone().clone();
+    assert.deepEqual([look(ours), look(clone)], [look(plain), look(plain)]);
+    assert.equal(await clone.text(), await plain.text());
+    await cache.settled();
+  }
+  assert.equal(cache.stats().hits, 2);
+});
+
+for (const line of ['200 Готово', '999 Request denied'])
+  test(`the status line "${line}" passes through`, async (t) => {
+    const head = `HTTP/1.1 ${line}\r\ncontent-length: 2\r\ncache-control: max-age=60\r\n`;
+    const server = createServer((socket) => {
+      socket.once('data', () => socket.end(`${head}connection: close\r\n\r\nok`));
+    });
+    await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve));
+    t.after(() => server.close());
+    const url = `http://127.0.0.1:${server.address().port}/`;
+    const cache = createCache();
+    for (const strategy of [
+      undefined,
+      undefined,
+      new NetworkFirst({ networkTimeoutSeconds: 60 }),
+    ]) {
+      const response = await cache.fetch(fetch, strategy)(url);
+      assert.equal(look(response), look(await fetch(url)));
+      assert.equal(await response.text(), 'ok');
+      await cache.settled();
+    }
+    assert.equal(cache.stats().errors, 0);
+  });
