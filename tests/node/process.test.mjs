@@ -44,7 +44,10 @@ test('the systemd unit passes all files that the example configuration names', (
   for (const [, name, source] of unit.matchAll(/^LoadCredential=(.+):(.+)$/gm)) {
     assert.equal(source, `/etc/tidecache/${name}`);
     const text = name.endsWith('.toml') ? packaged(name) : 'a-s3cret';
-    const own = text.replaceAll('/run/credentials/tidecache-node.service', folder);
+    const state = `/var/lib/${/^StateDirectory=(.+)$/m.exec(unit)[1]}`;
+    const own = text
+      .replaceAll('/run/credentials/tidecache-node.service', folder)
+      .replaceAll(`"${state}/`, `"${folder}/`);
     writeFileSync(path.join(folder, name), own);
   }
   const [, flags] = /^ExecStart=\S+ (.+)$/m.exec(unit);

@@ -305,9 +305,9 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   }
 
   /**
-   * Goes over to the nodes of another epoch. Raise the epoch of every node first: it starts empty,
-   * and refuses clients of the old one (`ERR_CACHE_EPOCH`). The same epoch again may give the same
-   * nodes other addresses.
+   * Goes over to the nodes of another epoch. Start them beside the old ones, and no call fails.
+   * Clients on different sets do not see each other's writes: `clear` when the last has moved. The
+   * same epoch again may give the same nodes other addresses.
    * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: a lower epoch, or other nodes in the same.
    */
   async reconfigure(nodes: DistributedOptions<V>['nodes'], epoch: number): Promise<void> {
