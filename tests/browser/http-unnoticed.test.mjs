@@ -13,10 +13,10 @@ after(() => browser.close());
 
 const TYPES = { css: 'text/css', js: 'text/javascript' };
 
-async function bundle(contents) {
+async function bundle(contents, file = 'http-browser.js') {
   const { outputFiles } = await build({
     stdin: { contents, resolveDir: project },
-    alias: { 'tidecache/http': packageFile('http-browser.js') },
+    alias: { 'tidecache/http': packageFile(file) },
     bundle: true,
     write: false,
   });
@@ -34,8 +34,8 @@ const serve = (t, files) =>
   });
 
 /** Opens a site under a worker whose handler has `options`, which precaches `listed`. */
-async function visit(t, files, options, listed = [], imports = '') {
-  const worker = await bundle(`${imports}
+async function visit(t, files, options, listed = [], { imports = '', file } = {}) {
+  const source = `${imports}
     import { CacheFirst, createCache, NetworkFirst, NetworkOnly, route } from 'tidecache/http';
     const cache = createCache();
     const files = cache.precache(${JSON.stringify(listed)}.map((url) => ({ url, revision: '1' })));
@@ -44,7 +44,8 @@ async function visit(t, files, options, listed = [], imports = '') {
     addEventListener('install', (event) => event.waitUntil(files));
     addEventListener('fetch', (event) => event.respondWith(
       event.request.url.endsWith('/settled') ? settled() : handler(event.request, event)));
-    Object.assign(self, { cache });`);
+    Object.assign(self, { cache });`;
+  const worker = await bundle(source, file);
   const origin = await serve(t, { '/': 'home', '/sw.js': worker, ...files });
   const context = await browser.newContext();
   t.after(() => context.close());
@@ -63,7 +64,11 @@ async function visit(t, files, options, listed = [], imports = '') {
   return { origin, page, open, worker: context.serviceWorkers()[0] };
 }
 
-for (const strategy of ['undefined', 'new CacheFirst()', 'new NetworkFirst()'])
+for (const [strategy, file] of [
+  ['undefined'],
+  ['new CacheFirst()'],
+  ['new NetworkFirst()', 'http-lite.js'],
+])
   test(`redirected files find their neighbours, online and offline: ${strategy}`, async (t) => {
     const other = await serve(t, { '/data': 'data' });
     const files = {
@@ -78,7 +83,7 @@ for (const strategy of ['undefined', 'new CacheFirst()', 'new NetworkFirst()'])
       '/login': 'sign in',
     };
     const options = `{ fallback: ${strategy}, networkTimeoutSeconds: 60 }`;
-    const { origin, page, open } = await visit(t, files, options);
+    const { origin, page, open } = await visit(t, files, options, [], { file });
     for (const round of ['miss', 'stored', 'offline']) {
       await (round === 'offline' && Promise.all([origin.stop(), other.stop()]));
       await open('/app');
@@ -137,7 +142,7 @@ test("Workbox's BackgroundSyncPlugin keeps a write that has failed, and sends it
   const imports = `import { BackgroundSyncPlugin } from 'workbox-background-sync';
     self.later = new BackgroundSyncPlugin('writes', { onSync() {} });`;
   const options = `{ routes: [route(/.*/, new NetworkOnly({ plugins: [self.later] }), 'POST')] }`;
-  const { open, page, worker } = await visit(t, {}, options, [], imports);
+  const { open, page, worker } = await visit(t, {}, options, [], { imports });
   const bodies = [];
   const api = await startOrigin(t, (request, response) => {
     if (bodies.length === 0) return request.destroy();

@@ -151,6 +151,7 @@ async function main() {
     'nats.d.cts',
     'redis.d.cts',
     'redis-node.d.cts',
+    'http-lite.d.cts',
     'register.d.cts',
     'vite.d.cts',
   ].flatMap((file) => undocumented(path.join(project, 'node_modules/tidecache', file)));

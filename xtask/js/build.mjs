@@ -66,6 +66,15 @@ const ENTRIES = [
     variants: ['http-source-none', 'slot-index-none'],
   },
   {
+    entry: 'http-lite',
+    outputs: ['http-lite.js', 'http-lite.cjs'],
+    types: 'http-lite',
+    variants: [
+      ...['rules-lite', 'module-lite', 'semantics-lite', 'any-fetch-lite'],
+      ...['node-files-none', 'slot-index-none'],
+    ],
+  },
+  {
     entry: 'http',
     outputs: ['http-workerd.js'],
     types: 'http',
@@ -111,7 +120,7 @@ const COPIES = [
 const PEERS = ['@nats-io/nats-core', 'vite'];
 
 /** Entries that Jest's jsdom never loads: what `jsdom-globals.ts` looks for is there. */
-const AT_HOME = /browser|workerd|fastify|register|vite/;
+const AT_HOME = /browser|workerd|lite|fastify|register|vite/;
 
 /** As small as can be; classes that people see keep their names by themselves (`named`). */
 const BUNDLING = {
@@ -200,7 +209,7 @@ async function checkTypes() {
 const WHOLE = {
   local: ['default', 'slim', 'workerd', 'lru', 'lru-workerd', 'bytes', 'bytes-workerd'],
   cluster: ['cluster'],
-  http: ['http'],
+  http: ['http', 'http-lite'],
 };
 
 /** By this Node finds the names of a CommonJS file; it looks like dead code. */
@@ -259,7 +268,7 @@ async function bundleCode({ entry, variants = [], hasNoWasm }, output, manglePro
     external: PEERS,
     format,
     // Without white space esbuild leaves out `@__PURE__`, by which bundlers drop unused modules.
-    minifyWhitespace: entry !== 'http' || format === 'cjs',
+    minifyWhitespace: !WHOLE.http.includes(entry) || format === 'cjs',
     inject: AT_HOME.test(output) ? [] : [inRoot('src/ts/base/jsdom-globals.ts')],
     outfile: inPackage(output),
     // For Node before 20.19 and 22.12, whose `import` finds the names in this note at the end.

@@ -59,6 +59,8 @@ const LIMITS = [
   { name: 'http slim entry', file: 'http-slim.js', limit: 25_380 },
   // The goal is 30,000, and is missed.
   { name: 'a service worker, bundled', file: 'http-browser.js', limit: 37_320, uses: WORKER },
+  // The goal is 17,500, and is missed.
+  { name: 'the same by http/lite', file: 'http-lite.js', limit: 17_500, uses: WORKER },
   {
     name: 'only createCache, bundled',
     file: 'http-browser.js',

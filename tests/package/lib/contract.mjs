@@ -91,6 +91,11 @@ export const CHANNEL_NAMES = ['CacheError', 'broadcast', 'joinBy'];
 /** What `tidecache/metrics` exports. */
 export const METRICS_NAMES = ['instrument', 'metricsText', 'publish'];
 
+/** What `tidecache/http/lite` exports. */
+export const HTTP_LITE_NAMES = HTTP_NAMES.filter(
+  (name) => !['CachePolicy', 'HttpSemantics', 'UndiciStore', 'init'].includes(name),
+);
+
 /** What `tidecache/register` exports. */
 export const REGISTER_NAMES = ['register', 'watchUpdates'];
 

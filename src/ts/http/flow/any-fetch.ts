@@ -6,7 +6,7 @@
  * it for a URL and converts it to text. That is the sign that it needs `(url, init)` instead.
  */
 
-import { isUsual, isWorker, responseOf } from './responses.js';
+import { isRead, isUsual, isWorker, responseOf } from './responses.js';
 import type { FetchFunction } from '../rules/types.js';
 
 /** The functions that are known to need a URL. */
@@ -93,10 +93,6 @@ function offerOf(
   Object.defineProperty(request, 'toString', { value, configurable: true });
   return offer;
 }
-
-/** Whether a request is a GET or HEAD. */
-export const isRead = ({ method }: { method: string }): boolean =>
-  method === 'GET' || method === 'HEAD';
 
 function headOf({ method, headers: given, redirect, signal }: Request): RequestInit {
   const headers: Record<string, string> = {};

@@ -1,6 +1,6 @@
 /** The five strategies of Workbox. */
 
-import { isRead } from './any-fetch.js';
+import { isRead } from './responses.js';
 import type { Exchange } from './exchange.js';
 import { within } from '../../base/waiting.js';
 import { LANDED, type Turn } from './collapsing.js';

@@ -2,7 +2,7 @@
 
 import { describe, wrongType } from '../../base/errors.js';
 import { checkNames, readString } from '../../base/options.js';
-import { extrasOf, isRead, requestOf, send } from './any-fetch.js';
+import { extrasOf, requestOf, send } from './any-fetch.js';
 import { CacheState, cannotCache } from './cache-state.js';
 import { Exchange } from './exchange.js';
 import { readHttpOptions, readSeconds, readUrl } from '../storage/options.js';
@@ -12,6 +12,7 @@ import { Pages } from './pages.js';
 import { PRECACHE } from '../storage/quota.js';
 import type { Removed } from '../storage/removal.js';
 import { Precache } from './precache.js';
+import { isRead } from './responses.js';
 import { findAnswer, registered, type AnyRoute } from './routes.js';
 import { Rules } from '../rules/rules.js';
 import { HttpSemantics, planOf, type Strategy } from './strategies.js';

@@ -46,7 +46,7 @@ export class Pages {
 
   /**
    * Resolves with the response for a request that no route matches, if the app shell applies: its
-   * own precached page, or the shell. A name with an extension is asked for first: it may be a file.
+   * own precached page, or the shell. A name with an extension may be a file: it gets no shell.
    */
   async shell(call: RouteCall): Promise<Response | undefined> {
     const { request, url, event } = call;

@@ -112,8 +112,8 @@ export class Precache {
   }
 
   /**
-   * Returns the URL of the listed file that servers commonly give for a request: `about.html` for
-   * `/about`, `docs/index.html` for `/docs`. For pages and their elements the query is ignored.
+   * Returns the URL of the listed file that servers commonly give for a request: with `.html` or
+   * the index page added to its path. For pages and their elements the query is ignored.
    */
   findSimilar({ url, destination }: Request): string | undefined {
     const { origin, pathname, search } = new URL(url);

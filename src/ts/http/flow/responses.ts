@@ -13,6 +13,10 @@ export interface Origin {
 /** Whether this is a service worker. Its page sees nothing that a script defines on a response. */
 export const isWorker = (): boolean => 'ServiceWorkerGlobalScope' in globalThis;
 
+/** Whether a request is a GET or HEAD. */
+export const isRead = ({ method }: { method: string }): boolean =>
+  method === 'GET' || method === 'HEAD';
+
 /** Whether a response with this status can be created. */
 export const isUsual = (status: number): boolean => status >= 200 && status < 600;
 

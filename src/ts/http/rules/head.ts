@@ -1,6 +1,6 @@
 /** Header fields as text for the rules: a line `name:value` for each, with names in lower case. */
 
-import { headBlock, headPairs } from './rules.js';
+import { headBlock, headPairs } from './blocks.js';
 
 /** The `Set-Cookie` lines of a header block. */
 export const COOKIES = /^set-cookie:.*\n/gm;

@@ -14,6 +14,7 @@ import type {
   Storable,
   StoredHead,
 } from './rule-types.js';
+import { ownUrls, variesUnseen } from './blocks.js';
 import { httpModule } from './module.js';
 import {
   AGE,
@@ -39,31 +40,17 @@ import {
   VERDICTS,
 } from '../../wasm/numbers/http.js';
 
+export * from './blocks.js';
 export type * from './rule-types.js';
+
+/** Whether this build has the rules for `HttpSemantics` and shared caches. */
+export const HAS_STANDARD: boolean = true;
 
 /** Stored responses that the core keeps for each {@link Rules}. */
 const KEPT_MAX = 256;
 
 /** The reasons of responses that are one user's. */
 const OF_USER: readonly number[] = [PRIVATE, AUTHORIZATION, SET_COOKIE, CREDENTIALS];
-
-/** A `Vary` line that names `Cookie`. */
-const BY_COOKIE = /^vary:(.*[ ,])?cookie *(,|$)/im;
-
-let isCookieSeen: boolean | undefined;
-
-/** Whether a response varies by cookies, although scripts cannot read them here. */
-export function variesUnseen({ headers }: ResponseHead): boolean {
-  return !seesCookies() && BY_COOKIE.test(headers);
-}
-
-/** Whether requests show their cookies. In browsers they do not. */
-function seesCookies(): boolean {
-  isCookieSeen ??=
-    typeof Request === 'undefined' ||
-    new Request('http://a.test', { headers: { cookie: 'a' } }).headers.has('cookie');
-  return isCookieSeen;
-}
 
 /** Texts of the reasons by number, cached at their first use. */
 const reasons: string[] = [];
@@ -198,11 +185,7 @@ export class Rules {
     if (this.#ask(INVALIDATES, [method, headers], status) === 0) {
       return [];
     }
-    const target = new URL(url);
-    const references = this.#answer().split('\n');
-    const found = ['', ...references].map((reference) => resolve(reference, target));
-    const own = found.filter((url) => url?.origin === target.origin);
-    return [...new Set(own.map((url) => url!.href))];
+    return ownUrls(url, this.#answer().split('\n'));
   }
 
   /** Returns the place of `stored` in the module's memory. Copies it there if necessary. */
@@ -282,39 +265,5 @@ export class Rules {
       this.#ask(TARGETS, [options.targets.join('\n').toLowerCase()]);
     }
     return core;
-  }
-}
-
-/** Returns the header block for name and value pairs such as those of `Headers`. */
-export function headBlock(pairs: Iterable<readonly [string, string]>): string {
-  let block = '';
-  for (const [name, value] of pairs) {
-    block += `${name}:${value}\n`;
-  }
-  return block;
-}
-
-/** Returns the name and value pairs of a header block. */
-export function headPairs(block: string): [string, string][] {
-  const pairs: [string, string][] = [];
-  for (let start = 0; start < block.length;) {
-    const found = block.indexOf('\n', start);
-    const end = found < 0 ? block.length : found;
-    const colon = block.indexOf(':', start);
-    if (colon >= 0 && colon < end) {
-      pairs.push([block.slice(start, colon), block.slice(colon + 1, end).trim()]);
-    }
-    start = end + 1;
-  }
-  return pairs;
-}
-
-function resolve(reference: string, base: URL): URL | undefined {
-  try {
-    const url = new URL(reference, base);
-    url.hash = '';
-    return url;
-  } catch {
-    return undefined;
   }
 }

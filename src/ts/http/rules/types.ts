@@ -70,8 +70,8 @@ export interface Plugin {
     call: PluginCall & { readonly response: Response },
   ): Response | null | undefined | Promise<Response | null | undefined>;
   /**
-   * Returns the URL or request under which the response is stored and found. If it reads the body of
-   * a POST and returns another URL, strategies but `HttpSemantics` treat the POST as a GET.
+   * Returns the URL or request under which the response is stored and found. If it reads the body
+   * of a POST and returns another URL, strategies but `HttpSemantics` treat the POST as a GET.
    */
   cacheKeyWillBeUsed?(
     call: PluginCall & { readonly mode: 'read' | 'write' },

@@ -14,7 +14,7 @@ import type {
   StorageOption,
 } from '../rules/types.js';
 import { policyNames } from './byte-index.js';
-import type { RuleOptions } from '../rules/rules.js';
+import { HAS_STANDARD, type RuleOptions } from '../rules/rules.js';
 
 /** The checked options of a cache. */
 export interface HttpConfig {
@@ -105,6 +105,9 @@ export function readHttpOptions(options: HttpCacheOptions): HttpConfig {
   checkNames(options, CACHE_NAMES);
   const { name = 'tidecache', maxBytes = '50MB', shared = false, cacheStatus } = options;
   const { storage = 'auto', targets = [], permissive = false } = options;
+  if (!HAS_STANDARD && (shared || targets.length > 0)) {
+    throw wrongType('shared and targets need the rules of HTTP; import tidecache/http');
+  }
   if (permissive && !shared) {
     throw wrongType('permissive is for caches that users share; give shared: true, too');
   }

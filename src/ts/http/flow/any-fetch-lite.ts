@@ -1,0 +1,15 @@
+/** In place of `any-fetch.ts` in `tidecache/http/lite`, which takes the platform's classes only. */
+
+import type * as Any from './any-fetch.js';
+
+/** Returns the request for arguments of `fetch`. */
+export const requestOf: typeof Any.requestOf = async (input, init) => new Request(input, init);
+
+/** A `Request` keeps all options. */
+export const extrasOf: typeof Any.extrasOf = () => ({});
+
+/** Sends a request with `network`. */
+export const send: typeof Any.send = (network, request) => network(request);
+
+/** The cache can read every response. */
+export const isReadable: typeof Any.isReadable = () => true;

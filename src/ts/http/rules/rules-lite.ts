@@ -1,0 +1,93 @@
+/**
+ * The rules that the named strategies need in a private cache, without WebAssembly. The build takes
+ * this file for `rules.ts` in `tidecache/http/lite`, which saves a worker 18 kB. Tests compare it
+ * with the module.
+ */
+
+import { headBlock, headPairs, ownUrls } from './blocks.js';
+import { fieldOf } from './head.js';
+import type { RangePlan, RequestHead, ResponseHead, StoredHead } from './rule-types.js';
+import type { Rules as AllRules } from './rules.js';
+
+export * from './blocks.js';
+
+/** Whether this build has the rules for `HttpSemantics` and shared caches. */
+export const HAS_STANDARD = false;
+
+/** The fields of the connection (RFC 9111, 3.1). */
+const OF_CONNECTION =
+  /^((proxy-)?connection|keep-alive|proxy-auth.*|te|transfer-encoding|upgrade)$/;
+
+type Needed = 'variantKey' | 'headersToStore' | 'headersToServe' | 'validates' | 'range';
+
+/** The methods of the same names in `rules.ts`, for whole responses. */
+export class Rules implements Pick<AllRules, Needed | 'invalidates'> {
+  variantKey(vary = '', request = ''): string | undefined {
+    const names = [...new Set(members(vary.toLowerCase()))].sort();
+    const pairs = names.flatMap((name): [string, string][] => {
+      const value = fieldOf(request, name);
+      const isAnyCase = /^accept(-language|-encoding|-charset)?$/.test(name);
+      const list = members(isAnyCase ? value?.toLowerCase() : value);
+      const sorted = name === 'accept-language' ? list.sort() : list;
+      return value === undefined ? [] : [[name, sorted.join(', ')]];
+    });
+    return names.includes('*') ? undefined : headBlock(pairs);
+  }
+
+  headersToStore({ headers }: ResponseHead): string {
+    const listed = /no-cache="([^"]*)/i.exec(fieldOf(headers, 'cache-control') ?? '')?.[1];
+    const named = members([listed, fieldOf(headers, 'connection')].join().toLowerCase());
+    const isKept = (name: string): boolean => !OF_CONNECTION.test(name) && !named.includes(name);
+    return headBlock(headPairs(headers).filter(([name]) => isKept(name)));
+  }
+
+  headersToServe({ headers, requestedAt, receivedAt }: StoredHead, now: number): string {
+    // RFC 9111, 4.2.3.
+    const said = Number(/^\d+(?= *(,|$))/.exec(fieldOf(headers, 'age') ?? '')?.[0] ?? 0) * 1000;
+    const apparent = receivedAt - dateOf(headers, 'date') || 0;
+    const initial = Math.max(apparent, said + Math.max(0, receivedAt - requestedAt));
+    const age = Math.floor((initial + Math.max(0, now - receivedAt)) / 1000);
+    return `${headers.replace(/^age:.*\n/gm, '')}age:${age}\n`;
+  }
+
+  validates({ headers }: RequestHead, stored: StoredHead): boolean {
+    const tags = fieldOf(headers, 'if-none-match');
+    const own = fieldOf(stored.headers, 'etag')?.replace('W/', '');
+    const isSame =
+      tags === undefined
+        ? dateOf(stored.headers, 'last-modified') <= dateOf(headers, 'if-modified-since')
+        : tags === '*' || members(tags).some((tag) => tag.replace('W/', '') === own);
+    return stored.status === 200 && isSame;
+  }
+
+  range({ method, headers }: RequestHead, stored: StoredHead, length: number): RangePlan {
+    const [, from, to] = /^bytes= *(\d*)-(\d*)$/i.exec(fieldOf(headers, 'range') ?? '') ?? [];
+    const ifRange = fieldOf(headers, 'if-range');
+    const validator = fieldOf(stored.headers, ifRange?.startsWith('"') ? 'etag' : 'last-modified');
+    const isValid = from && to ? Number(from) <= Number(to) : Boolean(from || to);
+    if (
+      !isValid ||
+      method !== 'GET' ||
+      stored.status !== 200 ||
+      (ifRange ?? validator) !== validator
+    ) {
+      return { kind: 'whole' };
+    }
+    const start = from ? Number(from) : Math.max(0, length - Number(to));
+    const end = from && to ? Math.min(length, Number(to) + 1) : length;
+    return start < end
+      ? { kind: 'part', start, end, contentRange: `bytes ${start}-${end - 1}/${length}` }
+      : { kind: 'unsatisfiable', contentRange: `bytes */${length}` };
+  }
+
+  invalidates({ method, url }: RequestHead, { headers, status }: ResponseHead): readonly string[] {
+    const isWrite = !/^(GET|HEAD|OPTIONS|TRACE)$/.test(method) && status >= 200 && status < 400;
+    const references = ['location', 'content-location'].map((name) => fieldOf(headers, name) ?? '');
+    return isWrite ? ownUrls(url, references) : [];
+  }
+}
+
+const members = (list = ''): string[] => list.split(',').flatMap((member) => member.trim() || []);
+
+/** Returns NaN for none, with which every comparison is false. */
+const dateOf = (headers: string, name: string): number => Date.parse(fieldOf(headers, name) ?? '');
