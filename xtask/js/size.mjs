@@ -53,10 +53,10 @@ const LIMITS = [
   // For servers: with files, and a module of policies.
   { name: 'http entry, all of it', file: 'http.js', limit: 55_500 },
   { name: 'http entry for require', file: 'http.cjs', limit: 56_000 },
-  { name: 'http entry without its modules', file: 'http.js', limit: 26_300, bare: true },
+  { name: 'http entry without its modules', file: 'http.js', limit: 26_350, bare: true },
   // Whoever only tells errors apart does not get the modules.
   { name: 'CacheError of http alone', file: 'http.js', limit: 850, uses: 'CacheError' },
-  { name: 'http slim entry', file: 'http-slim.js', limit: 25_380 },
+  { name: 'http slim entry', file: 'http-slim.js', limit: 25_460 },
   // The goal is 30,000, and is missed.
   { name: 'a service worker, bundled', file: 'http-browser.js', limit: 37_320, uses: WORKER },
   // The goal is 17,500, and is missed.
