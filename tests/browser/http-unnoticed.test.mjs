@@ -29,7 +29,7 @@ const serve = (t, files) =>
     const file = files[pathname];
     const type = TYPES[pathname.split('.').at(-1)] ?? 'text/html';
     const headers = { 'content-type': type, 'access-control-allow-origin': '*' };
-    if (file?.to) reply(response, { location: file.to }, '', 302);
+    if (file?.to) reply(response, { ...headers, location: file.to }, '', 302);
     else reply(response, headers, file ?? 'not found', file === undefined ? 404 : 200);
   });
 
@@ -70,7 +70,7 @@ for (const [strategy, file] of [
   ['new NetworkFirst()', 'http-lite.js'],
 ])
   test(`redirected files find their neighbours, online and offline: ${strategy}`, async (t) => {
-    const other = await serve(t, { '/data': 'data' });
+    const other = await serve(t, { '/moved': { to: '/data' }, '/data': 'data' });
     const files = {
       '/app': '<link rel="stylesheet" href="/a.css"><script type="module" src="/a.js"></script>',
       '/a.css': { to: '/v2/a.css' },
@@ -92,10 +92,10 @@ for (const [strategy, file] of [
         const fetched = [await look(await fetch('/api')), await look(await fetch(data))];
         await fetch('/settled');
         return [getComputedStyle(document.body).color, document.title, ...fetched];
-      }, `${other.url}/data`);
+      }, `${other.url}/moved`);
       const fetched = [
         `${origin.url}/login true basic sign in`,
-        `${other.url}/data false cors data`,
+        `${other.url}/data true cors data`,
       ];
       assert.deepEqual(seen, ['rgb(1, 2, 3)', 'works', ...fetched], round);
     }
@@ -136,6 +136,19 @@ test('the app shell answers navigations, but not those of routes, files and exce
   assert.ok(!origin.asked.includes('GET /a/b'));
   await origin.stop();
   assert.equal(await open('/users/john.doe'), '/users/john.doe: home');
+});
+
+test('a page that the worker asks for itself answers any navigation, redirected or not', async (t) => {
+  const files = { '/pages/shell.html': { to: '/shell' }, '/shell': 'shell' };
+  const imports = `addEventListener('fetch', (event) => {
+    const shell = () => handler(new Request('/pages/shell.html'));
+    if (event.request.url.endsWith('/by/hand')) event.respondWith(shell());
+  });`;
+  const options = `{ fallback: new NetworkOnly({
+    plugins: [{ handlerDidError: () => cache.matchPrecache('/pages/shell.html') }] }) }`;
+  const { origin, open } = await visit(t, files, options, ['/pages/shell.html'], { imports });
+  await origin.stop();
+  for (const path of ['/by/hand', '/by/hook']) assert.equal(await open(path), `${path}: shell`);
 });
 
 test("Workbox's BackgroundSyncPlugin keeps a write that has failed, and sends it", async (t) => {

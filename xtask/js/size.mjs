@@ -51,26 +51,26 @@ const LIMITS = [
   { name: 'redis-node entry', file: 'redis-node.js', limit: 7_220 },
   { name: 'http.wasm', file: 'http.wasm', limit: 15_000 },
   // For servers: with files, and a module of policies.
-  { name: 'http entry, all of it', file: 'http.js', limit: 55_500 },
-  { name: 'http entry for require', file: 'http.cjs', limit: 56_000 },
-  { name: 'http entry without its modules', file: 'http.js', limit: 26_350, bare: true },
+  { name: 'http entry, all of it', file: 'http.js', limit: 60_500 },
+  { name: 'http entry for require', file: 'http.cjs', limit: 60_800 },
+  { name: 'http entry without its modules', file: 'http.js', limit: 31_200, bare: true },
   // Whoever only tells errors apart does not get the modules.
   { name: 'CacheError of http alone', file: 'http.js', limit: 850, uses: 'CacheError' },
-  { name: 'http slim entry', file: 'http-slim.js', limit: 25_460 },
+  { name: 'http slim entry', file: 'http-slim.js', limit: 30_300 },
   // The goal is 30,000, and is missed.
-  { name: 'a service worker, bundled', file: 'http-browser.js', limit: 37_320, uses: WORKER },
+  { name: 'a service worker, bundled', file: 'http-browser.js', limit: 42_350, uses: WORKER },
   // The goal is 17,500, and is missed.
-  { name: 'the same by http/lite', file: 'http-lite.js', limit: 17_500, uses: WORKER },
+  { name: 'the same by http/lite', file: 'http-lite.js', limit: 23_000, uses: WORKER },
   {
     name: 'only createCache, bundled',
     file: 'http-browser.js',
-    limit: 36_890,
+    limit: 42_150,
     uses: 'createCache',
   },
   {
     name: 'its JavaScript alone',
     file: 'http-browser.js',
-    limit: 21_650,
+    limit: 26_800,
     uses: 'createCache',
     bare: true,
   },

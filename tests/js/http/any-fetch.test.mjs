@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { Agent } from 'node:http';
 import { createServer } from 'node:net';
+import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import test from 'node:test';
 
@@ -33,6 +34,11 @@ for (const [name, network] of Object.entries({
   'node-fetch': nodeFetch,
   'a function that takes text': (url, init) => fetch(url.replace('none', ''), init),
   'a function that converts to text': (url, init) => fetch(String(url), init),
+  'a function with a base URL': (url, init) => fetch(new URL(url, 'http://127.0.0.1:1'), init),
+  'a function that reads init first': (url, init = {}) => {
+    const headers = new Headers(init.headers);
+    return fetch(String(url), { ...init, headers });
+  },
   'a function that takes a request': (request) => fetch(request.clone()),
 }))
   test(`${name} sends methods, fields and bodies, and revalidates`, async (t) => {
@@ -62,11 +68,32 @@ test('a first request with a body, a foreign request and an agent reach their fe
   assert.equal(asked.mock.callCount(), 1);
 });
 
+test('a function keeps its default options, and its requests after a mistake', async (t) => {
+  const origin = await echo(t);
+  let mistakes = 1;
+  const network = async (request, init = { headers: { 'x-who': 'Ada' } }) =>
+    mistakes-- > 0 ? request.trim() : fetch(request, init);
+  const get = createCache().fetch(network);
+  await (await get(origin.url)).text();
+  assert.equal(await (await get(origin.url, { method: 'PUT', body: 'a' })).text(), 'PUT Ada 1 a');
+});
+
+test('a write with a stream of Node removes what is stored', async (t) => {
+  const origin = await echo(t);
+  const cache = createCache();
+  const get = cache.fetch(nodeFetch);
+  await (await get(origin.url)).text();
+  await cache.settled();
+  const body = Readable.from([Buffer.from('hello')]);
+  assert.equal(await (await get(origin.url, { method: 'PUT', body })).text(), 'PUT   hello');
+  assert.equal(cache.stats().entries, 0);
+});
+
 test('a write is not sent twice for a mistake of the function after it', async (t) => {
   const origin = await echo(t);
-  const network = async (...all) => (await fetch(...all)).jsno();
+  const network = async (...all) => (await fetch(...all)).trim();
   const sent = createCache().fetch(network)(origin.url, { method: 'DELETE' });
-  await assert.rejects(sent, /jsno is not a function/);
+  await assert.rejects(sent, /trim is not a function/);
   assert.deepEqual(origin.asked, ['DELETE /']);
 });
 

@@ -64,9 +64,18 @@ test('a POST is cached by a key of its body, and a write to its URL removes it',
 });
 
 test('a key that is not made of the body caches no POST', async () => {
-  const plugins = [{ cacheKeyWillBeUsed: ({ request }) => request.url.split('?')[0] }];
-  const { ask } = start(counting, () => ({ fallback: new CacheFirst({ plugins }) }));
-  assert.deepEqual([await ask('/a?t', post('x')), await ask('/a?t', post('x'))], ['1', '2']);
+  const strip = ({ request }) => request.url.split('?')[0];
+  const read = async ({ request }) => ({ method: 'POST', body: await request.clone().text() });
+  for (const hooks of [
+    [strip],
+    [(call) => new Request(strip(call), call.request.clone())],
+    [async (call) => new Request(strip(call), await read(call))],
+    [async (call) => (await read(call)) && call.request, strip],
+  ]) {
+    const plugins = hooks.map((cacheKeyWillBeUsed) => ({ cacheKeyWillBeUsed }));
+    const { ask } = start(counting, () => ({ fallback: new CacheFirst({ plugins }) }));
+    assert.deepEqual([await ask('/a?t', post('x')), await ask('/a?t', post('x'))], ['1', '2']);
+  }
 });
 
 test('each hook can read the body of a request that has failed', async () => {
@@ -111,9 +120,11 @@ test('a precached file stands in for a similar URL only when the network fails',
     isOnline ? new Response(url.slice(SITE.length)) : Promise.reject(new Error('down')),
   );
   await cache.precache(['/about.html', '/list'].map((url) => ({ url: SITE + url, revision: '1' })));
-  assert.equal(await ask('/about', { cache: 'no-store' }), '/about');
+  const page = { cache: 'no-store', headers: { accept: 'text/html' } };
+  assert.equal(await ask('/about', page), '/about');
   isOnline = false;
-  assert.equal(await ask('/about'), '/about.html');
+  assert.equal(await ask('/about', page), '/about.html');
+  await assert.rejects(ask('/about'), /down/);
   await assert.rejects(ask('/list?page=2'), /down/);
   assert.equal(await (await cache.matchPrecache(`${SITE}/list`)).text(), '/list');
   assert.equal(await cache.matchPrecache(`${SITE}/other`), undefined);

@@ -80,6 +80,17 @@ test('open bodies together take no more than maxBytes', async (t) => {
   assert.equal(refused.length, 8);
 });
 
+test('the open bodies of one cache name leave the others their bytes', async (t) => {
+  const { cache, bodies, get, refused } = start(t, 'text/plain');
+  const reader = (await get(URL_A)).body.getReader();
+  bodies[0].enqueue(new Uint8Array(20_000));
+  await reader.read();
+  const small = new CacheFirst({ cacheName: 'small', maxBytes: 10_000 });
+  await (await cache.fetch(async () => new Response('a'), small)(URL_A)).text();
+  await turn();
+  assert.deepEqual([refused, cache.stats().entries], [[], 1]);
+});
+
 test('a stream that the store has left is read at the pace of its caller', async () => {
   let chunks = 0;
   const pull = (controller) => {

@@ -5,9 +5,6 @@ import type * as Any from './any-fetch.js';
 /** Returns the request for arguments of `fetch`. */
 export const requestOf: typeof Any.requestOf = async (input, init) => new Request(input, init);
 
-/** A `Request` keeps all options. */
-export const extrasOf: typeof Any.extrasOf = () => ({});
-
 /** Sends a request with `network`. */
 export const send: typeof Any.send = (network, request) => network(request);
 

@@ -12,8 +12,15 @@ import type { FetchFunction } from '../rules/types.js';
 /** The functions that are known to need a URL. */
 const takeUrls = new WeakSet<FetchFunction>();
 
-/** A property of `init` that only a copy such as `{ ...init }` reads. */
-const COPIED = /* @__PURE__ */ Symbol();
+/** What a request converts to if `init` cannot have the rest: no URL, whatever the base. */
+const NO_URL = 'http://[object Request]';
+
+/** The error of a function that takes the request for a string. */
+const AS_TEXT =
+  /\.(starts|ends|includes|replace|match|split|slice|indexOf|sub|toLower|trim)\w* is not a f/;
+
+/** The source of a function whose second parameter has a default that matters. */
+const HAS_DEFAULT = /^[^)]*,[^)]*=(?!\s*(\{\s*\}|undefined|void))/;
 
 /** Returns the request for arguments of `fetch`; `undefined` if this platform has none for them. */
 export async function requestOf(
@@ -23,72 +30,82 @@ export async function requestOf(
   try {
     const foreign = input as Request;
     const isForeign = !(input instanceof Request) && typeof foreign.url === 'string';
-    return new Request(isForeign ? new Request(foreign.url, await initOf(foreign)) : input, init);
+    const base = isForeign ? new Request(foreign.url, await initOf(foreign)) : input;
+    // node-fetch takes streams without `duplex`.
+    const isStream = typeof (init?.body as { pipe?: unknown } | undefined)?.pipe === 'function';
+    return new Request(base, isStream ? ({ duplex: 'half', ...init } as RequestInit) : init);
   } catch {
     // A relative URL for a mock, or no `Request` at all in Jest's jsdom.
     return undefined;
   }
 }
 
-/** Returns the options that a `Request` does not keep, such as `agent` and `dispatcher`. */
-export function extrasOf(init: RequestInit | undefined, request: Request): RequestInit {
-  const isExtra = ([name]: [string, unknown]): boolean => !(name in request);
-  return Object.fromEntries(Object.entries(init ?? {}).filter(isExtra));
-}
-
-/** Sends a request with `network`. Resolves with a standard response, where it can be made one. */
+/**
+ * Sends a request with `network`. `input` and `given` are the arguments that it was made of.
+ * Resolves with a standard response, where it can be made one.
+ */
 export async function send(
   network: FetchFunction,
   request: Request,
-  extras?: RequestInit,
+  input?: unknown,
+  given?: RequestInit,
 ): Promise<Response> {
   if (isWorker()) {
     return network(request);
   }
+  // A `Request` does not keep options such as `agent` and `dispatcher`.
+  const { agent } = Object(input) as { agent?: unknown };
+  const options = Object.entries({ ...(agent !== undefined && { agent }), ...given });
+  const extras = Object.fromEntries(options.filter(([name]) => !(name in request)));
   const byUrl = async (): Promise<Response> =>
-    network(request.url, { ...extras, ...(await initOf(request)) });
+    standard(await network(request.url, { ...extras, ...(await initOf(request)) }));
   if (takeUrls.has(network)) {
-    return standard(await byUrl());
+    return byUrl();
   }
-  const offer = offerOf(request, extras);
+  const takesInit = network.length !== 1 || !HAS_DEFAULT.test(String(network));
+  const offer = offerOf(request, extras, given?.body, takesInit);
   try {
-    return await standard(await network(request, offer.init));
+    return await standard(await network(request, takesInit ? offer.init : undefined));
   } catch (error) {
-    // Such as `url.startsWith is not a function`. Only a read may be repeated on suspicion.
-    const { name, message } = Object(error) as Error;
-    const isMisused = isRead(request) && name === 'TypeError' && /not a function/.test(message);
-    if (!isMisused && !(offer.isRefused && name === 'TypeError' && /URL/.test(message))) {
-      throw error;
+    const text = String(error);
+    if (offer.isRefused && /^TypeError.*URL/.test(text)) {
+      return await byUrl().then((response) => (takeUrls.add(network), response));
     }
-    // If that fails in the same way, the first error tells more.
-    const response = await byUrl().catch((second: unknown) => {
-      throw isMisused ? error : second;
-    });
-    takeUrls.add(network);
-    return standard(response);
+    // On this suspicion only what does no harm twice, or was not sent, is repeated.
+    const isUnsent = network.length > 1 && request.body !== null && !request.bodyUsed;
+    if (AS_TEXT.test(text) && (isRead(request) || isUnsent)) {
+      return await byUrl();
+    }
+    throw error;
   }
 }
 
 /**
  * Makes a request convert to its URL, and fill `init` with the rest at that moment. Where that is
- * too late, because `init` was copied or a body has to be read, the text is no URL.
+ * too late, because `init` was read or the body is no string, it converts to no URL.
  */
 function offerOf(
   request: Request,
-  extras?: RequestInit,
+  extras: RequestInit,
+  body: unknown,
+  takesInit: boolean,
 ): { init: RequestInit; isRefused: boolean } {
-  let isInTime = isRead(request);
-  const init = {
-    ...extras,
-    get [COPIED](): undefined {
-      isInTime = false;
-      return undefined;
-    },
-  };
+  let isInTime =
+    takesInit && (typeof body === 'string' || isRead(request) || request.body === null);
+  let isFilled = false;
+  const target: RequestInit = { ...extras };
+  const init = new Proxy(target, {
+    get: (...all): unknown => ((isInTime = isFilled), Reflect.get(...all)),
+    ownKeys: () => ((isInTime = isFilled), Reflect.ownKeys(target)),
+  });
   const offer = { init, isRefused: false };
   const value = (): string => {
+    if (isInTime && !isFilled) {
+      Object.assign(target, headOf(request), typeof body === 'string' && { body });
+      isFilled = true;
+    }
     offer.isRefused = !isInTime;
-    return isInTime ? (Object.assign(init, headOf(request)), request.url) : '[object Request]';
+    return isInTime ? request.url : NO_URL;
   };
   Object.defineProperty(request, 'toString', { value, configurable: true });
   return offer;
@@ -107,7 +124,7 @@ async function initOf(request: Request): Promise<RequestInit> {
 
 /** What the responses of other libraries and of mocks have. */
 type Foreign = Partial<Omit<Response, 'body' | 'headers'>> & {
-  readonly body?: Partial<ReadableStream & AsyncIterable<Uint8Array>> | null;
+  readonly body?: Partial<ReadableStream & AsyncIterable<Uint8Array> & { destroy(): void }> | null;
   readonly headers?: Partial<Headers> & { raw?(): Record<string, string[]> };
 };
 
@@ -130,13 +147,16 @@ async function standard(response: Response): Promise<Response> {
   );
   const { url = '', redirected = false, type = 'default' } = response as Foreign;
   return responseOf(
-    chunks ? streamOf(chunks) : await response.arrayBuffer(),
+    chunks ? streamOf(chunks, () => body?.destroy?.()) : await response.arrayBuffer(),
     { status, statusText, headers: lines.length > 0 ? lines : response.headers },
     { url, redirected, type },
   );
 }
 
-function streamOf(chunks: AsyncIterator<Uint8Array, void>): ReadableStream<Uint8Array> {
+function streamOf(
+  chunks: AsyncIterator<Uint8Array, void>,
+  cancel: () => void,
+): ReadableStream<Uint8Array> {
   return new ReadableStream({
     async pull(controller) {
       const { done, value } = await chunks.next();
@@ -146,6 +166,6 @@ function streamOf(chunks: AsyncIterator<Uint8Array, void>): ReadableStream<Uint8
         controller.enqueue(value);
       }
     },
-    cancel: () => void chunks.return?.(),
+    cancel,
   });
 }

@@ -10,6 +10,9 @@ import type { StoredHead } from '../rules/rules.js';
 /** Longest time to wait for another's request, because some bodies never end. */
 const WAIT_MS = 10_000;
 
+/** After this time a request counts as lost: workerd ends those of a client that has left. */
+const LOST_MS = 30_000;
+
 /** The progress of a response that is being stored. */
 export interface Progress {
   /** Whether the whole body has arrived and only has to be written. */
@@ -40,8 +43,9 @@ interface InFlight {
   readonly landed: Promise<void>;
   readonly told: Promise<StoredHead>;
   readonly progress: Progress;
-  /** The signal of the request that is in progress. */
-  readonly signal: AbortSignal | undefined;
+  /** Whether it has ended by an abort. In workerd no request may read the signal of another. */
+  isAborted: boolean;
+  readonly begunAt: number;
   join(): void;
 }
 
@@ -69,7 +73,7 @@ export class Collapsing {
 
   /** Whether a request for `key` is in progress. */
   has(key: string): boolean {
-    return this.#flights.has(key);
+    return this.#flight(key) !== undefined;
   }
 
   /**
@@ -77,7 +81,7 @@ export class Collapsing {
    * way.
    */
   landing(key: string): Landing | undefined {
-    return this.#flights.get(key) ?? this.#aside.get(key);
+    return this.#flight(key) ?? this.#aside.get(key);
   }
 
   /** Registers `work` that stores a part of `key`. Requests for the whole do not wait for it. */
@@ -96,7 +100,7 @@ export class Collapsing {
    */
   async enter(key: string, patience?: Patience): Promise<Turn> {
     const ms = Math.min(WAIT_MS, patience?.ms ?? WAIT_MS);
-    const flight = this.#flights.get(key);
+    const flight = this.#flight(key);
     if (flight !== undefined) {
       const use = flight.told.then((head) => {
         if (patience?.mayUse(head) !== true) {
@@ -107,7 +111,7 @@ export class Collapsing {
       });
       const waiting = within(ms, Promise.race([flight.landed, use]));
       await (patience === undefined ? waiting : abortable(waiting, patience.signal));
-      if (flight.signal?.aborted === true && this.#flights.get(key) !== flight) {
+      if (flight.isAborted) {
         // The other request was aborted: one of the waiting requests replaces it, and the others
         // wait for that one.
         return Object.assign(await this.enter(key, patience), { hasWaited: true });
@@ -123,6 +127,7 @@ export class Collapsing {
       hasWaited: false,
       tell,
       leave: (): void => {
+        own.isAborted = patience?.signal.aborted === true;
         endFlight(this.#flights, key, own);
         land();
       },
@@ -130,10 +135,22 @@ export class Collapsing {
     const join = (): void => {
       turn.onAwaited();
     };
-    const own = { landed, told, join, progress: turn, signal: patience?.signal };
+    const own = {
+      landed,
+      told,
+      join,
+      progress: turn,
+      isAborted: false,
+      begunAt: performance.now(),
+    };
     this.#flights.set(key, own);
     turn.hasWaited = await this.#lock(key, landed, ms);
     return turn;
+  }
+
+  #flight(key: string): InFlight | undefined {
+    const flight = this.#flights.get(key);
+    return flight && performance.now() - flight.begunAt < LOST_MS ? flight : undefined;
   }
 
   /** Resolves when this tab has the lock of the key, with whether another tab had it before. */

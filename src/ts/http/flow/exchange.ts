@@ -8,9 +8,8 @@ import { credentialsOf } from '../rules/credentials.js';
 import type { CacheState } from './cache-state.js';
 import { COOKIES, fieldOf, headText } from '../rules/head.js';
 import { ask, type Answer, type Network } from './network.js';
-import { LONG_WAIT_MS } from './open-bodies.js';
-import { isRead, isUsual } from './responses.js';
-import { within } from '../../base/waiting.js';
+import { LONG_WAIT_MS, unless } from './open-bodies.js';
+import { inPlace, isRead, isUsual, isWorker, responseOf } from './responses.js';
 import type { StrategyConfig } from '../storage/options.js';
 import { keyOf, type StoredRecord } from '../storage/record.js';
 import type { VariantOf } from '../storage/records.js';
@@ -76,7 +75,9 @@ export class Exchange {
     this.#network = network;
     this.#preload = context?.preloadResponse;
     const { method, url, headers } = rest.request;
-    const isSpared = !isRead(rest.request) && rest.config.plugins.length > 0;
+    // The clone holds the whole body in memory, so it is made only for who needs it.
+    const hasKey = method === 'POST' && this.plugins('cacheKeyWillBeUsed').length > 0;
+    const isSpared = hasKey || (!isRead(rest.request) && this.plugins('fetchDidFail').length > 0);
     this.#spare = isSpared ? rest.request.clone() : undefined;
     this.head = {
       method,
@@ -101,13 +102,18 @@ export class Exchange {
       if (this.#isNamed) {
         this.rules = this.ownRules();
       }
-      return await flow(this);
+      const response = await flow(this);
+      // A request that the worker has made itself may stand for any, also for a navigation.
+      const isMade = isWorker() && this.request.referrer === 'about:client';
+      return isMade && response.redirected && isUsual(response.status)
+        ? responseOf(response.body, response, response)
+        : response;
     } catch (error) {
       const instead = await this.#rescue(error);
       if (instead === undefined) {
         throw error;
       }
-      return instead;
+      return inPlace(this.request, instead);
     } finally {
       if (this.#preload !== undefined) {
         // Browsers warn of a preload that is not used.
@@ -145,11 +151,10 @@ export class Exchange {
       return { stream: body };
     }
     const { engine, bucket, isListed } = this;
-    const open = engine.openBodies.watch(body, bucket.maxBytes, isAttended || isListed);
-    void within(LONG_WAIT_MS, open.ended, async () => {
+    const open = engine.openBodies.watch(body, bucket, isAttended || isListed);
+    unless(open.ended, LONG_WAIT_MS, () => {
       this.#release();
-      await open.ended;
-      await engine.track(this.#settle());
+      void open.ended.then(() => engine.track(this.#settle()));
     });
     return open;
   }
@@ -250,20 +255,24 @@ export class Exchange {
 
   /** Resolves with the key after the plugins' changes. */
   async keyFor(mode: 'read' | 'write'): Promise<string> {
-    const given = this.call().request;
-    const mayBeQuery = given.method === 'POST' && this.strategy !== '' && given !== this.request;
-    const wasRead = mayBeQuery ? watchBody(given) : undefined;
-    let wanted: Request | string = given;
+    let wanted: Request | string = this.call().request;
+    const mayBeQuery = this.request.method === 'POST' && this.strategy !== '';
     for (const plugin of this.plugins('cacheKeyWillBeUsed')) {
-      const request = wanted instanceof Request ? wanted : new Request(wanted, this.call().request);
+      const request: Request =
+        wanted instanceof Request
+          ? wanted
+          : new Request(wanted, this.isQuery ? {} : this.call().request);
+      const wasRead = mayBeQuery ? watchBody(request) : undefined;
       wanted = await plugin.cacheKeyWillBeUsed!({ ...this.call(), request, mode });
+      const { url, method } = wanted instanceof Request ? wanted : { url: wanted, method: 'GET' };
+      const isKey = wasRead?.() === true && method === 'GET' && String(url) !== request.url;
+      this.isQuery ||= isKey && request.method === 'POST' && !this.config.ignoreSearch;
     }
     const url = new URL(wanted instanceof Request ? wanted.url : wanted, this.request.url);
-    url.hash = '';
     if (this.config.ignoreSearch) {
       url.search = '';
-    } else if (wasRead?.() === true && url.href !== this.head.url) {
-      this.isQuery = true;
+    }
+    if (this.isQuery) {
       this.head = { ...this.head, method: 'GET' };
     }
     return keyOf(this.isListed ? '' : await this.#user(), url.href);
@@ -312,13 +321,10 @@ export class Exchange {
   }
 }
 
-/** Returns a function that tells whether the body of a request was read, or cloned for that. */
+/** Returns a function that tells whether the body of a request or of a clone was read. */
 function watchBody(request: Request): () => boolean {
-  let isCloned = false;
-  const clone = request.clone.bind(request);
-  Object.defineProperty(request, 'clone', {
-    value: () => ((isCloned = true), clone()),
-    configurable: true,
-  });
-  return () => isCloned || request.bodyUsed;
+  const [all, clone] = [[request], request.clone.bind(request)];
+  const value = (): Request => all[all.push(clone()) - 1]!;
+  Object.defineProperty(request, 'clone', { value, configurable: true });
+  return () => all.some(({ bodyUsed }) => bodyUsed);
 }

@@ -2,7 +2,7 @@
 
 import { describe, wrongType } from '../../base/errors.js';
 import { checkNames, readString } from '../../base/options.js';
-import { extrasOf, requestOf, send } from './any-fetch.js';
+import { requestOf, send } from './any-fetch.js';
 import { CacheState, cannotCache } from './cache-state.js';
 import { Exchange } from './exchange.js';
 import { readHttpOptions, readSeconds, readUrl } from '../storage/options.js';
@@ -12,7 +12,7 @@ import { Pages } from './pages.js';
 import { PRECACHE } from '../storage/quota.js';
 import type { Removed } from '../storage/removal.js';
 import { Precache } from './precache.js';
-import { isRead } from './responses.js';
+import { inPlace, isRead } from './responses.js';
 import { findAnswer, registered, type AnyRoute } from './routes.js';
 import { Rules } from '../rules/rules.js';
 import { HttpSemantics, planOf, type Strategy } from './strategies.js';
@@ -118,7 +118,7 @@ export class HttpCache {
       const isListed = request.method === 'GET' && this.#precache.find(request.url) !== undefined;
       const found = isListed ? this.#precache.strategy : findAnswer(routes, call);
       if (typeof found === 'function') {
-        return this.#pass(request, event, found, false);
+        return inPlace(request, await this.#pass(request, event, found, false));
       }
       const { isClosing } = this.#engine;
       const shell = found || isClosing ? undefined : await pages.shell(call);
@@ -165,20 +165,20 @@ export class HttpCache {
       throw wrongType(`fetch is given ${describe(network)}; give a function such as fetch`);
     }
     this.#claim(strategy);
-    return async (input, init) => {
+    // The third argument is for adapters whose runtime has `waitUntil`.
+    return async (input, init, context?: HandlerContext) => {
       const { isClosing } = this.#engine;
       const request = await requestOf(input, init);
       if (request === undefined) {
         return network(input, init);
       }
-      const extras = extrasOf(init, request);
-      const ask: Network = (one) => send(network, one, extras);
+      const ask: Network = (one) => send(network, one, input, init);
       if (!/^https?:/.test(request.url)) {
         return ask(request);
       }
       return isClosing
-        ? this.#pass(request, undefined, ask)
-        : this.#answer(request, undefined, strategy, ask);
+        ? this.#pass(request, context, ask)
+        : this.#answer(request, context, strategy, ask);
     };
   }
 

@@ -3,11 +3,13 @@
  * long for one, and together they take no more memory than their cache has.
  */
 
-import { within } from '../../base/waiting.js';
+import type { Bucket } from '../storage/bucket.js';
 import { TooLong } from '../storage/buffered-body.js';
 
 /** How long other requests, and `close`, wait for such a body. */
 export const SHORT_WAIT_MS = 1_000;
+/** How long other requests wait for one whose type is that of a file, which mostly ends. */
+const FILE_WAIT_MS = 3_000;
 /** How long `settled` waits for it. */
 export const LONG_WAIT_MS = 5_000;
 /** How long it is read if the cache cannot see whether its caller is still there. */
@@ -24,18 +26,26 @@ export interface OpenBody {
 export class OpenBodies {
   /** The function that gives up each. */
   readonly #open = new Set<(reason: unknown) => void>();
-  #bytes = 0;
+  /** The bytes that they have together, by the name of their bucket. */
+  readonly #bytes = new Map<string, number>();
   #isClosed = false;
 
-  /** Returns `body` as a stream that fails when the open bodies have more than `maxBytes`. */
-  watch(body: ReadableStream<Uint8Array>, maxBytes: number, isAttended: boolean): OpenBody {
+  /** Returns `body` as a stream that fails when the open bodies exceed their bucket. */
+  watch(body: ReadableStream<Uint8Array>, bucket: Bucket, isAttended: boolean): OpenBody {
     const reader = body.getReader();
     let bytes = 0;
     let controller: ReadableStreamDefaultController<Uint8Array>;
     let resolve: (isEnded: true) => void;
     const ended = new Promise<true>((given) => (resolve = given));
+    const add = (more: number): number => {
+      const sum = (this.#bytes.get(bucket.name) ?? 0) + more;
+      this.#bytes.set(bucket.name, sum);
+      bytes += more;
+      return sum;
+    };
     const end = (): void => {
-      this.#bytes -= this.#open.delete(giveUp) ? bytes : 0;
+      this.#open.delete(giveUp);
+      add(-bytes);
       resolve(true);
     };
     const giveUp = (reason: unknown): void => {
@@ -50,9 +60,7 @@ export class OpenBodies {
         controller.close();
         end();
       } else if (this.#open.has(giveUp)) {
-        bytes += value.byteLength;
-        this.#bytes += value.byteLength;
-        if (this.#bytes > maxBytes) {
+        if (add(value.byteLength) > bucket.maxBytes) {
           throw new TooLong();
         }
         controller.enqueue(value);
@@ -64,10 +72,11 @@ export class OpenBodies {
       pull: () => pull().catch(giveUp),
       cancel: giveUp,
     });
-    const limitMs = isAttended ? Infinity : UNATTENDED_MS;
-    void within(this.#isClosed ? SHORT_WAIT_MS : limitMs, ended, () => {
-      giveUp(endless());
-    });
+    if (this.#isClosed || !isAttended) {
+      unless(ended, this.#isClosed ? SHORT_WAIT_MS : UNATTENDED_MS, () => {
+        giveUp(endless());
+      });
+    }
     return { stream, ended };
   }
 
@@ -80,6 +89,21 @@ export class OpenBodies {
     // Lets those who wait for an end go on first.
     await Promise.resolve();
   }
+}
+
+/** Returns how long other requests wait for an open body with these fields. */
+export const waitFor = (headers: string): number =>
+  /^content-type:.*(html|xml|\/json|\+json|script|css|image\/|font\/|wasm)/im.test(headers)
+    ? FILE_WAIT_MS
+    : SHORT_WAIT_MS;
+
+/** Calls `late` after `ms` unless `ended` has resolved. The timer keeps no process alive. */
+export function unless(ended: Promise<unknown>, ms: number, late: () => void): void {
+  const timer = setTimeout(late, ms);
+  (timer as { unref?: () => void }).unref?.();
+  void ended.then(() => {
+    clearTimeout(timer);
+  });
 }
 
 const endless = (): Error => new DOMException('the body does not end', 'AbortError');

@@ -5,7 +5,7 @@ import { checkNames } from '../../base/options.js';
 import { warnOnce } from '../../base/warning.js';
 import { readUrl } from '../storage/options.js';
 import type { Precache } from './precache.js';
-import { isWorker } from './responses.js';
+import { inPlace } from './responses.js';
 import { matcherOf } from './routes.js';
 import type { AppShell, HandlerContext, RouteCall } from '../rules/types.js';
 
@@ -66,21 +66,20 @@ export class Pages {
   }
 
   /**
-   * Returns a response as browsers accept it. To a request that follows no redirects, as
-   * navigations do not, they refuse one that was redirected. If its relative links need the other
-   * URL, the browser is sent there.
+   * Returns a response as browsers accept it. If it was redirected, and its relative links need the
+   * other URL, the browser is sent there.
    */
   deliver(request: Request, response: Response): Response {
-    if (!isWorker() || request.redirect === 'follow' || !response.redirected) {
-      return response;
-    }
-    const [page, { url }] = [new Response(response.body, response), response];
-    if (request.mode !== 'navigate' || folderOf(url) === folderOf(request.url)) {
+    const page = inPlace(request, response);
+    const isPage = page !== response && request.mode === 'navigate';
+    if (!isPage || folderOf(response.url) === folderOf(request.url)) {
       return page;
     }
-    this.#awaited.set(url, page);
-    setTimeout(() => this.#awaited.delete(url), FOLLOW_MS);
-    return Response.redirect(url);
+    const target = new URL(response.url);
+    target.search ||= new URL(request.url).search;
+    this.#awaited.set(target.href, page);
+    setTimeout(() => this.#awaited.delete(target.href), FOLLOW_MS);
+    return Response.redirect(target);
   }
 
   #isOfShell(call: RouteCall): boolean {
@@ -106,11 +105,12 @@ export class Pages {
   /** Resolves with a precached page for a navigation, which keeps its URL. */
   async #page(
     url: string | undefined,
-    { mode }: Request,
+    request: Request,
     event: HandlerContext | undefined,
   ): Promise<Response | undefined> {
-    const page = url && mode === 'navigate' ? await this.#precache.match(url, event) : undefined;
-    return page && new Response(page.body, page);
+    const isPage = url !== undefined && request.mode === 'navigate';
+    const page = isPage ? await this.#precache.match(url, event) : undefined;
+    return page && inPlace(request, page);
   }
 
   #read(given: string, name: string): string {

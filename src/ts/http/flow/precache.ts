@@ -112,19 +112,16 @@ export class Precache {
   }
 
   /**
-   * Returns the URL of the listed file that servers commonly give for a request: with `.html` or
-   * the index page added to its path. For pages and their elements the query is ignored.
+   * Returns the URL of the listed file that servers commonly give for a request. The path of a page
+   * may lack `.html` or the name of the index page. The query is ignored, except for `fetch`.
    */
-  findSimilar({ url, destination }: Request): string | undefined {
+  findSimilar({ url, mode, destination, headers }: Request): string | undefined {
     const { origin, pathname, search } = new URL(url);
-    const paths = [
-      pathname,
-      `${pathname}.html`,
-      `${pathname}/`,
-      pathname.replace(/index\.html$/, ''),
-    ];
-    const found = paths.map((path) => this.find(origin + path + (destination ? '' : search)));
-    return found.find(Boolean);
+    const isPage = mode === 'navigate' || headers.get('accept')?.startsWith('text/html') === true;
+    const pages = [`${pathname}.html`, `${pathname}/`, pathname.replace(/index\.html$/, '')];
+    const query = isPage || destination ? '' : search;
+    const paths = [pathname, ...(isPage ? pages : [])];
+    return paths.map((path) => this.find(origin + path + query)).find(Boolean);
   }
 
   /** Resolves with a listed file; `undefined` if it is not listed, or neither stored nor online. */

@@ -21,8 +21,17 @@ export const isRead = ({ method }: { method: string }): boolean =>
 export const isUsual = (status: number): boolean => status >= 200 && status < 600;
 
 /** Whether the caller has to get this very response, because a copy would differ. */
-export function isUnique({ status, redirected, type }: Response): boolean {
-  return !isUsual(status) || (isWorker() && (redirected || type === 'cors'));
+export function isUnique({ status, redirected }: Response): boolean {
+  return !isUsual(status) || (isWorker() && redirected);
+}
+
+/**
+ * Returns a response that takes the URL of the request. Browsers refuse a redirected one for a
+ * request that follows no redirects, as navigations do not.
+ */
+export function inPlace({ redirect }: Request, response: Response): Response {
+  const isRefused = isWorker() && redirect !== 'follow' && response.redirected;
+  return isRefused ? new Response(response.body, response) : response;
 }
 
 /** Returns a response that has `origin`, as have its clones. */

@@ -6,9 +6,8 @@ import { BufferedBody, TooLong } from '../storage/buffered-body.js';
 import { fieldOf, headText, without } from '../rules/head.js';
 import { digestOf, hasChanged } from './changes.js';
 import { ENDLESS, isOwn, type Answer } from './network.js';
-import { SHORT_WAIT_MS } from './open-bodies.js';
+import { unless, waitFor } from './open-bodies.js';
 import { isUnique, isUsual, NULL_BODY, responseOf } from './responses.js';
-import { within } from '../../base/waiting.js';
 import { newId, type StoredRecord } from '../storage/record.js';
 import { passOn } from './serve.js';
 import type { CacheStatusParts, RequestHead, StoredHead } from '../rules/rules.js';
@@ -57,7 +56,12 @@ export function store(
   }
   const isShared = turn !== undefined && announce(exchange, answer, turn, hurry);
   const progress = turn ?? { isLanding: false };
-  void (ended && turn && within(SHORT_WAIT_MS, ended, () => turn.leave()));
+  if (ended && turn) {
+    unless(ended, waitFor(answer.headers), () => {
+      turn.leave();
+      hurry(exchange.engine.isClosing);
+    });
+  }
   const work = write(exchange, { ...answer, original }, kept, progress).finally(() => {
     original?.body?.cancel().catch(() => undefined);
     hurries.delete(hurry);

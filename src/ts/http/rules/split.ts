@@ -12,8 +12,8 @@ const AHEAD_BYTES = 1 << 20;
 export interface Halves {
   readonly caller: ReadableStream<Uint8Array>;
   readonly store: ReadableStream<Uint8Array>;
-  /** Ignores the caller's pace from now on, and gives the store the whole body. */
-  hurry(): void;
+  /** Ignores the caller's pace and gives the store the whole body; with false, no longer. */
+  hurry(isHurried?: boolean): void;
 }
 
 /** Splits a body. If the caller cancels, the store's stream gets an error. */
@@ -53,9 +53,12 @@ class Splitter {
       },
       strategy,
     );
-    const hurry = (): void => {
-      this.#isHurried = true;
+    const hurry = (isHurried = true): void => {
+      this.#isHurried = isHurried;
       this.#wake();
+      if (!isHurried && this.#caller === undefined) {
+        this.#cancelCaller(undefined).catch(() => undefined);
+      }
     };
     this.halves = { caller, store, hurry };
     void this.#run();

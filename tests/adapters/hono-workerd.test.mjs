@@ -1,0 +1,111 @@
+/** Hono behind the response cache in workerd, which cancels a request's work when it ends. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { get } from 'node:http';
+import path from 'node:path';
+import { after, test } from 'node:test';
+import { setTimeout as pause } from 'node:timers/promises';
+
+import { build } from 'esbuild';
+import { Miniflare } from 'miniflare';
+
+import { write } from '../package/lib/project.mjs';
+import { TODAY } from '../package/lib/workerd.mjs';
+import { project } from './lib/apps.mjs';
+
+/** Longer than workerd lets `waitUntil` run. */
+const LIMIT = { timeout: 60_000 };
+
+/**
+ * Each call of `/page` sends its head and then its body when `/release` has allowed one more step.
+ * It waits by timers of its own request, so it stops for good if workerd cancels that request.
+ */
+const WORKER = `
+import { Hono } from 'hono';
+import { responseCache } from 'tidecache/hono';
+import { createCache } from 'tidecache/http';
+
+const state = { calls: 0, steps: 0, stored: 0 };
+const on = ({ type }) => void (type === 'stored' && state.stored++);
+const step = async () => {
+  while (state.steps === 0) await scheduler.wait(5);
+  state.steps--;
+};
+const app = new Hono();
+app.get('/state', (context) => context.json(state));
+app.get('/release', (context) => context.json(state.steps++));
+app.use(responseCache(app, createCache({ shared: true, storage: 'memory', on })));
+app.get('/page', async (context) => {
+  const text = new TextEncoder().encode('call ' + ++state.calls);
+  await step();
+  const start = async (controller) => {
+    await step();
+    controller.enqueue(text);
+    controller.close();
+  };
+  const headers = { 'cache-control': context.req.query('control') };
+  return new Response(new ReadableStream({ start }), { headers });
+});
+export default app;
+`;
+
+await write(project, { 'hono-workerd/app.js': WORKER });
+const scriptPath = path.join(project, 'hono-workerd/bundled/app.js');
+await build({
+  bundle: true,
+  conditions: ['workerd', 'worker', 'browser'],
+  entryPoints: [path.join(project, 'hono-workerd/app.js')],
+  format: 'esm',
+  loader: { '.wasm': 'copy' },
+  outfile: scriptPath,
+});
+const miniflare = new Miniflare({
+  cf: false,
+  compatibilityDate: TODAY,
+  modules: true,
+  modulesRoot: path.dirname(scriptPath),
+  modulesRules: [{ type: 'CompiledWasm', include: ['**/*.wasm'] }],
+  scriptPath,
+  unsafeDirectSockets: [{ host: '127.0.0.1' }],
+});
+after(() => miniflare.dispose());
+const base = await miniflare.unsafeGetDirectURL();
+
+const read = async (target) => (await fetch(new URL(target, base))).text();
+const state = async () => JSON.parse(await read('/state'));
+
+/** Resolves when the worker's counter `name` has reached `count`. */
+async function until(name, count, { signal }) {
+  while ((await state())[name] < count) await pause(10, undefined, { signal });
+}
+
+/** Lets one call of the handler finish. */
+async function release() {
+  await read('/release');
+  await read('/release');
+}
+
+test('a stale response is renewed after its request has ended', LIMIT, async (context) => {
+  const page = '/page?control=max-age=0,stale-while-revalidate=600';
+  const { calls, stored } = await state();
+  await release();
+  assert.equal(await read(page), `call ${calls + 1}`);
+  await until('stored', stored + 1, context);
+  assert.equal(await read(page), `call ${calls + 1}`);
+  await release();
+  await until('stored', stored + 2, context);
+  await release();
+  assert.equal(await read(page), `call ${calls + 2}`);
+  await until('stored', stored + 3, context);
+});
+
+test('a request gets the response of another whose client has left', LIMIT, async (context) => {
+  const page = '/page?control=max-age=600';
+  const { calls } = await state();
+  const first = get(new URL(page, base));
+  await until('calls', calls + 1, context);
+  await once(first.destroy(), 'error');
+  const second = read(page);
+  await release();
+  assert.equal(await second, `call ${calls + 1}`);
+});
