@@ -1,4 +1,4 @@
-/** examples/service-worker in Chromium, as `cargo xtask demo` serves it. */
+/** examples/almanac in Chromium, as `cargo xtask demo` serves it. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -8,7 +8,7 @@ import { after, test } from 'node:test';
 import { inRoot } from '../package/lib/project.mjs';
 import { startChromium } from './lib/browsers.mjs';
 
-const EXAMPLE = 'examples/service-worker/';
+const EXAMPLE = 'examples/almanac/';
 
 /** Serves the playground; port 0 is a new one. */
 async function startServer(port = 0) {

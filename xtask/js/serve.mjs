@@ -47,7 +47,7 @@ export function fileOf(pathname) {
   return file.startsWith(folder + path.sep) ? file : undefined;
 }
 
-/** What the service worker's example may keep, and for how long: its own worker is the lesson. */
+/** What the almanac may keep, and for how long: its own worker is the lesson. */
 const KEPT = 'max-age=10, stale-while-revalidate=600';
 
 /** Answers one request. */
@@ -57,7 +57,7 @@ async function answer(request, response) {
     if (file === undefined) throw new Error('outside');
     const content = await readFile(file);
     const type = TYPES[path.extname(file)] ?? 'application/octet-stream';
-    const isKept = file.includes(path.join('service-worker', 'harbours'));
+    const isKept = file.includes(path.join('almanac', 'harbours'));
     const headers = { 'content-type': type, 'cache-control': isKept ? KEPT : 'no-store' };
     response.writeHead(200, headers);
     response.end(content);
@@ -82,7 +82,7 @@ function main([port = '8080', only]) {
     }
     console.log(`the playground is at ${url} (Ctrl-C ends it)`);
     console.log(`a cluster of three workers is at ${url}examples/three-workers/`);
-    console.log(`a page that works without a network is at ${url}examples/service-worker/`);
+    console.log(`a page that works without a network is at ${url}examples/almanac/`);
     console.log('`cargo xtask demo --page` compiles and serves a page in Rust');
   });
 }

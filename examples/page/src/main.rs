@@ -15,10 +15,10 @@ use harbour::TidesPanel;
 
 /// Names and addresses; the last one does not exist.
 const HARBOURS: [(&str, &str); 4] = [
-    ("Lantern Rock", "../service-worker/harbours/lantern.json"),
-    ("Skerry Sound", "../service-worker/harbours/skerry.json"),
-    ("Marsh End", "../service-worker/harbours/marsh.json"),
-    ("Atlantis", "../service-worker/harbours/atlantis.json"),
+    ("Lantern Rock", "../almanac/harbours/lantern.json"),
+    ("Skerry Sound", "../almanac/harbours/skerry.json"),
+    ("Marsh End", "../almanac/harbours/marsh.json"),
+    ("Atlantis", "../almanac/harbours/atlantis.json"),
 ];
 
 /// A button for each harbour, and what is known of the chosen one.
