@@ -1,0 +1,10 @@
+import { CacheFirst, createCache, NetworkFirst, route } from 'tidecache/http';
+
+const cache = createCache({ name: 'app' });
+const files = cache.precache(self.__WB_MANIFEST);
+const pages = route(({ request }) => request.mode === 'navigate', new NetworkFirst());
+const images = route('/images/*', new CacheFirst({ cacheName: 'images', maxBytes: '20MB' }));
+const handler = cache.handler({ routes: [pages, images], offlinePage: '/offline.html' });
+addEventListener('install', (event) => event.waitUntil(files));
+addEventListener('activate', (event) => event.waitUntil(cache.prunePrecache()));
+addEventListener('fetch', (event) => event.respondWith(handler(event.request, event)));

@@ -1,0 +1,5 @@
+import { serviceWorker } from 'tidecache/vite';
+
+export default {
+  plugins: [serviceWorker({ exclude: ['images/**', 'harbours/**'] })],
+};

@@ -1,0 +1,191 @@
+/** examples/service-worker, which is the app of the guide, built by Vite and run in Chromium. */
+import assert from 'node:assert/strict';
+import { cp, readFile } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import path from 'node:path';
+import { after, test } from 'node:test';
+
+import * as vite from 'vite';
+
+import { inRoot, makeProject, write } from '../package/lib/project.mjs';
+import { startChromium } from './lib/browsers.mjs';
+
+const EXAMPLE = inRoot('examples/service-worker');
+/** Ends a test that waits for something that never comes. */
+const LIMIT = { timeout: 180_000 };
+const TYPES = {
+  '.css': 'text/css',
+  '.html': 'text/html',
+  '.js': 'text/javascript',
+  '.svg': 'image/svg+xml',
+};
+
+const browser = await startChromium();
+after(() => browser.close());
+
+const read = (...parts) => readFile(path.join(...parts), 'utf8');
+const until = (tab, condition, value) => tab.waitForFunction(condition, value, { polling: 20 });
+const shows = (tab, title) =>
+  until(tab, (wanted) => document.querySelector('h1')?.textContent === wanted, title);
+const isInstalled = (tab) => tab.evaluate(async () => void (await navigator.serviceWorker.ready));
+
+/** Returns a handler for the files of `folder`, which the browser's own cache has to revalidate. */
+const filesOf = (folder, base) => async (request, response) => {
+  const name = decodeURIComponent(request.url.split('?')[0].slice(base.length)) || 'index.html';
+  const body = await readFile(path.join(folder, name)).catch(() => undefined);
+  const type = TYPES[path.extname(name)] ?? 'text/plain';
+  response.writeHead(body ? 200 : 404, { 'cache-control': 'no-cache', 'content-type': type });
+  response.end(body);
+};
+
+/** Copies the example with `files` added, and returns it with a server and a browser profile. */
+async function startApp(t, name, files = {}, settings = {}) {
+  const root = await makeProject(name);
+  const filter = (file) => !/^(node_modules|dist)$/.test(path.basename(file));
+  await cp(EXAMPLE, root, { filter, recursive: true });
+  await write(root, files);
+  const config = { logLevel: 'error', root, ...settings };
+  // One port for all that serves the app; without a handler the network is gone.
+  let handle;
+  const server = createServer((request, response) =>
+    handle === undefined ? request.socket.destroy() : handle(request, response),
+  );
+  await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve));
+  const context = await browser.newContext();
+  context.setDefaultTimeout(90_000);
+  const errors = [];
+  context.on('weberror', (error) => errors.push(error.error()));
+  let development;
+  t.after(async () => {
+    await context.close();
+    await development?.close();
+    server.closeAllConnections();
+    server.close();
+    assert.deepEqual(errors, []);
+  });
+  const url = `http://127.0.0.1:${server.address().port}`;
+  return {
+    root,
+    url,
+    build: () => vite.build(config),
+    serve: (base = '/') => (handle = filesOf(path.join(root, 'dist'), base)),
+    async develop() {
+      const options = { hmr: { server }, middlewareMode: true, watch: null };
+      development = await vite.createServer({ ...config, server: options });
+      handle = development.middlewares;
+      return development;
+    },
+    goOffline: () => (handle = undefined),
+    async open(pathname) {
+      const tab = await context.newPage();
+      await tab.goto(url + pathname);
+      return tab;
+    },
+  };
+}
+
+test('the guide shows the files of the example, and its worker has ten lines at most', async () => {
+  const guide = await read(inRoot('docs/guides/service-worker.md'));
+  for (const name of ['src/sw.js', 'src/main.js', 'vite.config.js']) {
+    assert.ok(guide.includes(`\n${await read(EXAMPLE, name)}\`\`\``), name);
+  }
+  assert.ok((await read(EXAMPLE, 'src/sw.js')).trimEnd().split('\n').length <= 10);
+});
+
+test('the example updates two tabs by its button, and works offline', LIMIT, async (t) => {
+  const app = await startApp(t, 'vite-example');
+  await app.build();
+  app.serve();
+  const first = await app.open('/');
+  await isInstalled(first);
+  const second = await app.open('/');
+
+  const page = await read(app.root, 'index.html');
+  await write(app.root, { 'index.html': page.replace('<h1>Harbours', '<h1>Ports') });
+  // A check for a new version must not find a build that is half written.
+  app.goOffline();
+  await app.build();
+  app.serve();
+  await second.reload();
+  await shows(second, 'Harbours');
+  await first.evaluate(async () => {
+    const registration = await navigator.serviceWorker.ready;
+    while (!registration.installing && !registration.waiting) {
+      await registration.update().catch(() => {});
+    }
+  });
+  await first.locator('#update').waitFor();
+  await second.locator('#update').click();
+  for (const tab of [first, second]) await shows(tab, 'Ports');
+
+  await first.goto(`${app.url}/harbours/lantern.html`);
+  // Responses are stored in the background.
+  const isStored = (url) =>
+    first.evaluate(async (one) => {
+      const response = await fetch(one);
+      await response.arrayBuffer();
+      return /; ?hit/.test(response.headers.get('cache-status'));
+    }, url);
+  while (!(await isStored('/images/lantern.svg')));
+  app.goOffline();
+  do await first.reload();
+  while ((await first.title()) === 'You are offline');
+  await shows(first, 'Lantern Rock');
+  assert.ok(await first.evaluate(() => document.images[0].naturalWidth > 0));
+  await first.goto(`${app.url}/harbours/skerry.html`);
+  await shows(first, 'You are offline');
+  await first.goto(`${app.url}/`);
+  await shows(first, 'Ports');
+});
+
+test('below a relative base, files with unusual names are there offline', LIMIT, async (t) => {
+  const names = {
+    'a b.txt': 'a b.txt',
+    'no#1.txt': 'no%231.txt',
+    'größe/潮🌊.txt': 'größe/潮🌊.txt',
+    '100%.txt': '100%25.txt',
+    'icon@2x[1].txt': 'icon@2x[1].txt',
+  };
+  const files = Object.fromEntries(Object.keys(names).map((name) => [`public/${name}`, name]));
+  const worker = await read(EXAMPLE, 'src/sw.js');
+  files['src/sw.js'] = worker.replace("'/offline.html'", "'/deep/app/offline.html'");
+  const app = await startApp(t, 'vite-names', files, { base: './' });
+  await app.build();
+  app.serve('/deep/app/');
+  const tab = await app.open('/deep/app/');
+  await isInstalled(tab);
+  app.goOffline();
+  await tab.reload();
+  await shows(tab, 'Harbours');
+  const texts = await tab.evaluate(
+    (urls) => Promise.all(urls.map(async (url) => (await fetch(url)).text())),
+    Object.values(names),
+  );
+  assert.deepEqual(texts, Object.keys(names));
+});
+
+test('development removes the worker of a build, and hot reloading works', LIMIT, async (t) => {
+  // Without `watchUpdates`, which would reload the tab too.
+  const app = await startApp(t, 'vite-development', { 'src/main.js': '' });
+  await app.build();
+  app.serve();
+  const tab = await app.open('/');
+  await isInstalled(tab);
+  const server = await app.develop();
+  const isConnected = new Promise((resolve) => server.ws.on('connection', resolve));
+  await tab.goto('about:blank');
+  await tab.goto(`${app.url}/#part`, { waitUntil: 'commit' });
+  await until(tab, () => document.querySelector('script[src="/@vite/client"]') !== null);
+  await isConnected;
+  const found = await tab.evaluate(async () => ({
+    controller: navigator.serviceWorker.controller,
+    registrations: (await navigator.serviceWorker.getRegistrations()).length,
+    script: document.querySelector('script[src*="register-sw"]'),
+  }));
+  assert.deepEqual(found, { controller: null, registrations: 0, script: null });
+
+  const page = await read(app.root, 'index.html');
+  await write(app.root, { 'index.html': page.replace('<h1>Harbours', '<h1>Ports') });
+  server.watcher.emit('change', path.join(app.root, 'index.html'));
+  await shows(tab, 'Ports');
+});
