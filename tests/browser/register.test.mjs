@@ -1,7 +1,7 @@
 /** `tidecache/register` in tabs of Chromium, with a worker that only says its version. */
 import assert from 'node:assert/strict';
 import path from 'node:path';
-import { after, test } from 'node:test';
+import { after, describe, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 
 import { makeProject } from '../package/lib/project.mjs';
@@ -86,22 +86,29 @@ async function assertReloadedOnce(tabs, version) {
   }
 }
 
-test('the first version reloads nothing; a later one asks, and reloads each tab once', async (t) => {
-  const site = await startSite(t, CLAIM);
-  const first = await site.open();
-  await until(first, () => navigator.serviceWorker.controller !== null);
-  assert.deepEqual(await stateOf(first), { asked: 0, reloads: 0 });
-  const tabs = [first, await site.open()];
-  await site.deploy(first);
-  for (const tab of tabs) {
-    await isAsked(tab, 1);
-    assert.deepEqual(await stateOf(tab), { asked: 1, reloads: 0 });
-  }
-  await apply(tabs[1]);
-  await assertReloadedOnce(tabs, 2);
-});
+/** The tests with tabs. They mostly wait for the browser, so they run at the same time. */
+const rules = new Map();
+const rule = (name, check) => rules.set(name, check);
 
-test('a version that waits at page load is offered, and apply takes the newest', async (t) => {
+rule(
+  'the first version reloads nothing; a later one asks, and reloads each tab once',
+  async (t) => {
+    const site = await startSite(t, CLAIM);
+    const first = await site.open();
+    await until(first, () => navigator.serviceWorker.controller !== null);
+    assert.deepEqual(await stateOf(first), { asked: 0, reloads: 0 });
+    const tabs = [first, await site.open()];
+    await site.deploy(first);
+    for (const tab of tabs) {
+      await isAsked(tab, 1);
+      assert.deepEqual(await stateOf(tab), { asked: 1, reloads: 0 });
+    }
+    await apply(tabs[1]);
+    await assertReloadedOnce(tabs, 2);
+  },
+);
+
+rule('a version that waits at page load is offered, and apply takes the newest', async (t) => {
   const site = await startSite(t, CLAIM);
   const first = await site.open();
   await site.deploy(first);
@@ -115,7 +122,7 @@ test('a version that waits at page load is offered, and apply takes the newest',
 });
 
 for (const [who, index] of Object.entries({ it: 0, 'another tab': 1 })) {
-  test(`the tab of the first visit has no controller, and reloads if ${who} applies`, async (t) => {
+  rule(`the tab of the first visit has no controller, and reloads if ${who} applies`, async (t) => {
     const site = await startSite(t);
     const tabs = [await site.open(), await site.open()];
     assert.equal(await tabs[0].evaluate(() => navigator.serviceWorker.controller), null);
@@ -126,7 +133,7 @@ for (const [who, index] of Object.entries({ it: 0, 'another tab': 1 })) {
   });
 }
 
-test('a version that need not wait reloads a tab without a controller only by apply', async (t) => {
+rule('a version that need not wait reloads a tab without a controller only by apply', async (t) => {
   const site = await startSite(t);
   const tab = await site.open();
   await site.deploy(tab);
@@ -137,7 +144,7 @@ test('a version that need not wait reloads a tab without a controller only by ap
   await assertReloadedOnce([tab], 2);
 });
 
-test('a worker that the browser refuses goes to onError', async (t) => {
+rule('a worker that the browser refuses goes to onError', async (t) => {
   const tab = await (await startSite(t)).open();
   const outcome = await tab.evaluate(async (entry) => {
     const { register } = await import(entry);
@@ -146,6 +153,10 @@ test('a worker that the browser refuses goes to onError', async (t) => {
     return [await register('/missing.js', options), errors];
   }, ENTRY);
   assert.deepEqual(outcome, [undefined, ['TypeError']]);
+});
+
+describe('in Chromium', { concurrency: true }, () => {
+  for (const [name, check] of rules) test(name, check);
 });
 
 test('without service workers nothing happens and nothing is thrown', async (t) => {
