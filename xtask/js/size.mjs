@@ -40,11 +40,11 @@ const LIMITS = [
   { name: 'lru entry, all of it', file: 'lru.js', limit: 28_330 },
   { name: 'lru entry without the module', file: 'lru.js', limit: 12_660, bare: true },
   { name: 'the largest adapter', file: 'fastify.js', limit: 1_950 },
-  { name: 'cluster entry, all of it', file: 'cluster.js', limit: 114_780 },
-  { name: 'cluster entry for require', file: 'cluster.cjs', limit: 114_970 },
-  { name: 'cluster entry without its modules', file: 'cluster.js', limit: 29_190, bare: true },
+  { name: 'cluster entry, all of it', file: 'cluster.js', limit: 115_120 },
+  { name: 'cluster entry for require', file: 'cluster.cjs', limit: 115_330 },
+  { name: 'cluster entry without its modules', file: 'cluster.js', limit: 29_570, bare: true },
   // What a page downloads that has nodes elsewhere.
-  { name: 'a client alone, bundled', file: 'cluster.js', limit: 64_400, uses: 'DistributedCache' },
+  { name: 'a client alone, bundled', file: 'cluster.js', limit: 64_800, uses: 'DistributedCache' },
   { name: 'nats entry', file: 'nats.js', limit: 11_400 },
   // Half a kilobyte is the way by requests, which edge workers need; as much is for moving slots.
   { name: 'redis entry', file: 'redis.js', limit: 14_140 },

@@ -18,7 +18,7 @@ export interface NodeCause {
   readonly state: 'timeout' | 'pending' | 'refused' | 'busy' | 'auth' | 'clock' | 'epoch' | 'open';
   /** Milliseconds from the request until this was known. */
   readonly ms: number;
-  /** The node's own explanation, if it has refused this client. */
+  /** The node's own explanation, if it has refused this client; or why TLS has failed. */
   readonly reason?: string;
 }
 

@@ -215,6 +215,14 @@ test(
 );
 
 test(
+  'a TTL above maxTtl names the setting of the nodes too',
+  withCluster({}, async (cluster) => {
+    const message = /raise maxTtl here and on the nodes .*--max-ttl/;
+    await assert.rejects(cluster.client().set('k', 1, '30d'), { name: 'RangeError', message });
+  }),
+);
+
+test(
   'a value that is loaded and cannot be stored is returned all the same',
   withCluster({}, async (cluster) => {
     const near = cluster.address('a');

@@ -116,8 +116,8 @@ export function readTtl(ttl: Duration, name: string, maxTtl: number): number {
   const ms = milliseconds(ttl, name);
   if (ms > maxTtl) {
     throw outOfRange(
-      `${name} is ${describe(ttl)}; replicas forget when an entry ends, so it has to: give at ` +
-        `most maxTtl, ${maxTtl} ms`,
+      `${name} is ${describe(ttl)}; give at most maxTtl, ${maxTtl} ms, or raise maxTtl here and ` +
+        'on the nodes (tidecache-node: --max-ttl)',
     );
   }
   // The nodes count whole milliseconds.
