@@ -85,7 +85,7 @@ test('a write with a stream of Node removes what is stored', async (t) => {
   await (await get(origin.url)).text();
   await cache.settled();
   const body = Readable.from([Buffer.from('hello')]);
-  assert.equal(await (await get(origin.url, { method: 'PUT', body })).text(), 'PUT   hello');
+  assert.equal(await (await get(origin.url, { method: 'PUT', body })).text(), 'PUT  5 hello');
   assert.equal(cache.stats().entries, 0);
 });
 

@@ -16,7 +16,7 @@ function start(answer, options = () => ({})) {
     asked.push(`${request.method} ${await request.text()}`.trim());
     return answer(asked.length, request);
   };
-  const cache = createCache({ fetch, on: ({ type }) => events.push(type) });
+  const cache = createCache({ fetch, on: (event) => events.push(event) });
   const handler = cache.handler(options());
   const ask = async (path, init) => {
     const body = await (await handler(new Request(SITE + path, init))).text();
@@ -89,16 +89,16 @@ test('each hook can read the body of a request that has failed', async () => {
   assert.deepEqual(read, ['name=Ada', 'name=Ada']);
 });
 
-test('the event changed comes for other content, whatever the validators say', async () => {
+test('the event stored tells other content from the same, whatever the validators say', async () => {
   const bodies = ['one', 'one', 'two', 'two', 'three'];
   const answer = (count) => new Response(bodies[count - 1], { headers: { etag: `"${count}"` } });
   const { ask, events } = start(answer, () => ({ fallback: new StaleWhileRevalidate() }));
   const changes = [];
   while (changes.length < bodies.length) {
     await ask('/news');
-    changes.push(events.splice(0).at(-1));
+    changes.push(events.at(-1).changed);
   }
-  assert.deepEqual(changes, ['stored', 'stored', 'changed', 'stored', 'changed']);
+  assert.deepEqual(changes, [undefined, false, true, false, true]);
 });
 
 test('a hook that is never called is warned of once, by its name', (t) => {

@@ -31,9 +31,10 @@ export async function requestOf(
     const foreign = input as Request;
     const isForeign = !(input instanceof Request) && typeof foreign.url === 'string';
     const base = isForeign ? new Request(foreign.url, await initOf(foreign)) : input;
-    // node-fetch takes streams without `duplex`.
+    // node-fetch takes streams without `duplex`. As a text the build leaves that name alone.
+    const name = 'duplex';
     const isStream = typeof (init?.body as { pipe?: unknown } | undefined)?.pipe === 'function';
-    return new Request(base, isStream ? ({ duplex: 'half', ...init } as RequestInit) : init);
+    return new Request(base, isStream ? { [name]: 'half', ...init } : init);
   } catch {
     // A relative URL for a mock, or no `Request` at all in Jest's jsdom.
     return undefined;

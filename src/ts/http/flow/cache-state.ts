@@ -37,7 +37,6 @@ const COUNTED: Readonly<Record<HttpCacheEvent['type'], readonly (keyof Counts)[]
   miss: ['misses'],
   revalidated: ['revalidations'],
   stored: ['stored'],
-  changed: [],
   refused: ['refused'],
   evicted: ['evictions'],
   purged: [],
@@ -247,12 +246,14 @@ export class CacheState implements BucketHost {
     cacheName: string,
     reason: string,
     error?: unknown,
+    more?: Pick<HttpCacheEvent, 'changed'>,
   ): void {
     for (const count of COUNTED[type]) {
       this.counts[count] += 1;
     }
     try {
-      this.config.on?.({ type, url, cacheName, reason, ...(error !== undefined && { error }) });
+      const event = { type, url, cacheName, reason, ...more };
+      this.config.on?.(error === undefined ? event : { ...event, error });
     } catch {
       // The listener's error does not affect the response.
     }

@@ -258,10 +258,13 @@ async function write(
   const reason = isOpaque
     ? await bucket.put(record, body, config.opaque)
     : await putStream(exchange, record, answer, progress);
-  exchange.emit(reason === '' ? 'stored' : 'refused', reason);
   const next = old && whole();
-  if (next?.id === record.id && hasChanged(old!, next)) {
-    exchange.emit('changed', 'the content differs from the stored one');
+  if (next?.id === record.id) {
+    const changed = hasChanged(old!, next);
+    const why = changed ? 'other content than before' : 'the same content again';
+    exchange.engine.emit('stored', exchange.request.url, bucket.name, why, undefined, { changed });
+  } else {
+    exchange.emit(reason === '' ? 'stored' : 'refused', reason);
   }
 }
 
@@ -287,7 +290,7 @@ async function putStream(
     return bucket.put(record, gathered);
   }
   gathered.original = original;
-  // Only the event `changed` needs the hash.
+  // Only `changed` of the event needs the hash.
   const digest = engine.config.on && { digest: await digestOf(gathered) };
   return bucket.put({ ...record, ...digest }, gathered);
 }

@@ -27,9 +27,8 @@ export interface HttpCacheEvent {
   /**
    * `hit`, `stale`: served from the cache. `miss`: the network had to be asked. `revalidated`: the
    * origin confirmed that the stored response is still valid. `stored`, `refused`: a response was
-   * stored or not; `reason` says why not. `changed`, after `stored`: it has replaced a response
-   * with other content. `evicted`, `purged`: entries were removed. `quota`: there was no space
-   * left. `error`: something failed, but the response was delivered.
+   * stored or not; `reason` says why not. `evicted`, `purged`: entries were removed. `quota`:
+   * there was no space left. `error`: something failed, but the response was delivered.
    */
   readonly type:
     | 'hit'
@@ -37,7 +36,6 @@ export interface HttpCacheEvent {
     | 'miss'
     | 'revalidated'
     | 'stored'
-    | 'changed'
     | 'refused'
     | 'evicted'
     | 'purged'
@@ -51,6 +49,8 @@ export interface HttpCacheEvent {
   readonly reason: string;
   /** The error, with type `error`. */
   readonly error?: unknown;
+  /** With `stored`, if it has replaced a response: whether that had other content. */
+  readonly changed?: boolean;
 }
 
 /** Argument of a plugin's hooks; each hook gets some more fields. */
