@@ -251,7 +251,10 @@ const TABLE = {
     prefix: (option) => purged(option(PAGE)),
     tag: (option) => purged(option('t')),
   },
-  'HttpCacheOptions.on': { error: 'it is what a listener is told' },
+  'HttpCacheOptions.on': {
+    changed: 'it is what a listener is told',
+    error: 'it is what a listener is told',
+  },
   CachePolicy: { ...POLICY, ...REQUEST, status: 'it is a response' },
   'CachePolicy.satisfiesWithoutRevalidation': REQUEST,
   'CachePolicy.evaluateRequest': REQUEST,

@@ -32,9 +32,9 @@ export async function requestOf(
     const isForeign = !(input instanceof Request) && typeof foreign.url === 'string';
     const base = isForeign ? new Request(foreign.url, await initOf(foreign)) : input;
     // node-fetch takes streams without `duplex`. As a text the build leaves that name alone.
-    const name = 'duplex';
+    const half = Object.fromEntries([['duplex', 'half']]);
     const isStream = typeof (init?.body as { pipe?: unknown } | undefined)?.pipe === 'function';
-    return new Request(base, isStream ? { [name]: 'half', ...init } : init);
+    return new Request(base, isStream ? { ...half, ...init } : init);
   } catch {
     // A relative URL for a mock, or no `Request` at all in Jest's jsdom.
     return undefined;

@@ -265,7 +265,7 @@ export class Exchange {
       const wasRead = mayBeQuery ? watchBody(request) : undefined;
       wanted = await plugin.cacheKeyWillBeUsed!({ ...this.call(), request, mode });
       const { url, method } = wanted instanceof Request ? wanted : { url: wanted, method: 'GET' };
-      const isKey = wasRead?.() === true && method === 'GET' && String(url) !== request.url;
+      const isKey = wasRead?.() === true && method === 'GET' && url !== request.url;
       this.isQuery ||= isKey && request.method === 'POST' && !this.config.ignoreSearch;
     }
     const url = new URL(wanted instanceof Request ? wanted.url : wanted, this.request.url);

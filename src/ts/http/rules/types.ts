@@ -71,7 +71,7 @@ export interface Plugin {
   ): Response | null | undefined | Promise<Response | null | undefined>;
   /**
    * Returns the URL or request under which the response is stored and found. If it reads the body
-   * of a POST and returns another URL as text, strategies but `HttpSemantics` treat the POST as a GET.
+   * of a POST and returns another URL as text, the named strategies treat the POST as a GET.
    */
   cacheKeyWillBeUsed?(
     call: PluginCall & { readonly mode: 'read' | 'write' },
