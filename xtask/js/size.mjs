@@ -33,6 +33,7 @@ const LIMITS = [
   { name: 'entry without WebAssembly', file: 'js.js', limit: 47_430 },
   { name: 'workerd entry', file: 'workerd.js', limit: 21_730 },
   { name: 'metrics entry', file: 'metrics.js', limit: 1_790 },
+  { name: 'register entry', file: 'register.js', limit: 660 },
   { name: 'persist entry', file: 'persist.js', limit: 10_120 },
   { name: 'channel entry', file: 'channel.js', limit: 9_920 },
   { name: 'bytes.wasm', file: 'bytes.wasm', limit: 9_500 },

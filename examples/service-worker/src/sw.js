@@ -1,9 +1,9 @@
 import { CacheFirst, createCache, NetworkFirst, route } from 'tidecache/http';
-
 const cache = createCache({ name: 'app' });
 const files = cache.precache(self.__WB_MANIFEST);
-const pages = route(({ request }) => request.mode === 'navigate', new NetworkFirst());
-const images = route('/images/*', new CacheFirst({ cacheName: 'images', maxBytes: '20MB' }));
+const fresh = { fetchOptions: { cache: 'no-cache' } }; // past the browser's own cache
+const pages = route(({ request }) => request.mode === 'navigate', new NetworkFirst(fresh));
+const images = route('/images/*', new CacheFirst({ ...fresh, cacheName: 'img', maxBytes: '20MB' }));
 const handler = cache.handler({ routes: [pages, images], offlinePage: '/offline.html' });
 addEventListener('install', (event) => event.waitUntil(files));
 addEventListener('activate', (event) => event.waitUntil(cache.prunePrecache()));
