@@ -91,7 +91,7 @@ const RULES = {
     assert.doesNotMatch(network.leaf.lines.join(''), /maximum payload/i);
   },
 
-  async 'a mirror that is behind is not believed'(t, open, bucket) {
+  async 'a mirror that is behind, or of an earlier bucket, is not believed'(t, open, bucket) {
     const [stream, mirror] = [`KV_${bucket}`, `mirror-${bucket}`];
     await network.addBucket(bucket);
     const leaf = await open(network.leaf);
@@ -104,10 +104,12 @@ const RULES = {
     // The mirror needs some seconds to notice that its origin is new, and answers every other read.
     await network.api(`STREAM.DELETE.${stream}`);
     await network.addBucket(bucket);
-    await leaf.put('other', Uint8Array.of(1));
-    const version = await leaf.put('k', Uint8Array.of(2));
-    const held = await Promise.all(Array.from({ length: 20 }, () => leaf.read('k')));
-    assert.deepEqual(new Set(held.map((entry) => entry.version)), new Set([version]));
+    // First the mirror has the same sequence as the new bucket, then a lower one.
+    for (const byte of [2, 3]) {
+      await leaf.put('k', Uint8Array.of(byte));
+      const held = await Promise.all(Array.from({ length: 20 }, () => leaf.read('k')));
+      assert.deepEqual(new Set(held.map(({ bytes }) => bytes[0])), new Set([byte]));
+    }
   },
 
   async 'a client of a leaf node allows direct reads where they are off'(t, open, bucket) {
@@ -127,6 +129,13 @@ const RULES = {
     await leaf.put('k', new Uint8Array(760 * 1024));
     assert.equal((await leaf.read('k')).bytes.length, 760 * 1024);
     assert.equal((await network.api(`STREAM.INFO.KV_${bucket}`)).config.allow_direct, false);
+  },
+
+  async 'a user who may not read directly asks the leader'(t, open, bucket) {
+    await network.addBucket(bucket);
+    const leaf = await open(network.limitedLeaf);
+    await leaf.put('k', Uint8Array.of(1));
+    for (const held of [await leaf.read('k'), await leaf.read('k')]) assert.equal(held.bytes[0], 1);
   },
 
   async 'a member without JetStream, and a leaf node with max_payload 2MB, ask the leader'(

@@ -27,11 +27,13 @@ const ACCOUNTS = `
   no_auth_user: app
 `;
 
-/** The only user of this server may not change streams. */
+/** The only user of this server may neither change streams nor read them directly. */
 const NO_UPDATES = `
   authorization {
     users: [{ user: u, password: u }]
-    default_permissions: { publish: { deny: "$JS.hub.API.STREAM.UPDATE.>" } }
+    default_permissions: {
+      publish: { deny: ["$JS.hub.API.STREAM.UPDATE.>", "$JS.hub.API.DIRECT.>"] }
+    }
   }
   no_auth_user: u
 `;

@@ -75,7 +75,7 @@ pub(crate) fn check(
         lacks("allow_msg_ttl", true.into(), "entries would never expire (a marker TTL sets it)"),
         lacks("allow_rollup_hdrs", true.into(), "entries could not be removed"),
         lacks("max_msgs_per_subject", 1.into(), "old values would reappear"),
-        lacks("retention", "limits".into(), "entries would vanish"),
+        (config["retention"] == "interest").then(|| "retention interest loses entries".into()),
         has("discard_new_per_subject", "lets no value change"),
         has("no_ack", "leaves writes unanswered"),
         (!includes_all(&config["subjects"])).then(|| "its subjects differ".into()),

@@ -10,13 +10,13 @@ use std::pin::pin;
 use std::time::Duration;
 
 use async_nats::{Message, ServerInfo};
-use futures::future::select;
+use futures::future::{Either, select};
 use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, timeout_at};
 
-use super::message::BucketMessage;
-use super::requests::{JetStream, JetStreamRequest, pause};
+use super::message::{BucketMessage, time_ms};
+use super::requests::{DIRECT_GET, JetStream, JetStreamRequest, UPDATE, pause};
 use crate::node::engine::store::EngineResult;
 use crate::wire::limits::VALUE_BYTES_MAX;
 
@@ -37,7 +37,7 @@ pub(crate) enum DirectRead {
     Done(Option<BucketMessage>),
     /// The server's reply, which has an error.
     Refused(Value),
-    /// The bucket allows no direct reads, and could not be changed.
+    /// The user may not read directly, or the bucket does not allow it and could not be changed.
     NotAllowed,
 }
 
@@ -65,6 +65,14 @@ impl DirectReads {
         jetstream: &JetStream,
         subject: &str,
     ) -> EngineResult<DirectRead> {
+        match select(pin!(jetstream.denied(DIRECT_GET)), pin!(self.read(jetstream, subject))).await
+        {
+            Either::Left(_) => Ok(DirectRead::NotAllowed),
+            Either::Right((read, _)) => read,
+        }
+    }
+
+    async fn read(&self, jetstream: &JetStream, subject: &str) -> EngineResult<DirectRead> {
         let request = JetStreamRequest {
             subject: format!("$JS.API.DIRECT.GET.{}", self.stream),
             payload: json!({ "multi_last": [subject] }).to_string().into(),
@@ -88,6 +96,7 @@ impl DirectReads {
             } else if config["allow_direct"] == true {
                 if let [message, end] = &jetstream.exchange(&request).await?[..]
                     && up_to(end) >= state["last_seq"].as_u64()
+                    && self.is_of_bucket(message, &info["created"])
                     && let Some(message) = BucketMessage::read_direct(message, age_ms_max)
                 {
                     return Ok(DirectRead::Done(Some(message)));
@@ -101,13 +110,19 @@ impl DirectReads {
         }
     }
 
+    /// Whether a message is not one that a mirror still has of an earlier bucket of this name.
+    fn is_of_bucket(&self, message: &Message, created: &Value) -> bool {
+        let stored_ms = header(message, "Nats-Time-Stamp").and_then(|time| time_ms(&time.into()));
+        header(message, "Nats-Stream") == Some(&self.stream) || stored_ms > time_ms(created)
+    }
+
     async fn allow(&self, jetstream: &JetStream, mut config: Value) {
         config["allow_direct"] = true.into();
         let name = format!("STREAM.UPDATE.{}", self.stream);
         let end = self.allowing_ends.get().unwrap_or_else(|| Instant::now() + UPDATE_TIMEOUT);
         self.allowing_ends.set(Some(end));
         let (update, denied) =
-            (pin!(jetstream.api(&name, &config)), pin!(jetstream.update_denied()));
+            (pin!(jetstream.api(&name, &config)), pin!(jetstream.denied(UPDATE)));
         // A user without this permission reads as if the bucket were local.
         let _ = timeout_at(end, select(update, denied)).await;
     }
@@ -115,7 +130,11 @@ impl DirectReads {
 
 /// Returns the last sequence of the server that has answered a direct read.
 fn up_to(end: &Message) -> Option<u64> {
-    end.headers.as_ref()?.get("Nats-UpTo-Sequence")?.as_str().parse().ok()
+    header(end, "Nats-UpTo-Sequence")?.parse().ok()
+}
+
+fn header<'a>(message: &'a Message, name: &str) -> Option<&'a str> {
+    Some(message.headers.as_ref()?.get(name)?.as_str())
 }
 
 /// With this `max_payload` the largest value passes in base64.

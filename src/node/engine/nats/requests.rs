@@ -41,8 +41,8 @@ pub(crate) struct JetStream {
     last_number: Cell<u64>,
     /// How often the connection was lost.
     losses: watch::Receiver<u64>,
-    /// Whether the server has denied the permission to change a stream.
-    is_update_denied: watch::Receiver<bool>,
+    /// Those of [`UPDATE`] and [`DIRECT_GET`] for which the server has denied the permission.
+    denials: watch::Receiver<Vec<&'static str>>,
     /// The subject and the payload of probes.
     probe: (String, Bytes),
     /// The number of the last probe, which late requests share, and when it was sent.
@@ -87,11 +87,15 @@ enum NoReply {
     NotSent(String),
 }
 
+/// Parts of the subjects of requests that a user may lack the permission for.
+pub(crate) const UPDATE: &str = ".STREAM.UPDATE.";
+pub(crate) const DIRECT_GET: &str = ".DIRECT.GET.";
+
 impl JetStream {
     /// Connects to any of the servers.
     pub(crate) async fn open(address: &Address, subjects: &Subjects) -> EngineResult<Self> {
         let (lost, losses) = watch::channel(0);
-        let (denied, is_update_denied) = watch::channel(false);
+        let (denied, denials) = watch::channel(Vec::new());
         let mut options = ConnectOptions::new()
             .name("tidecache-node")
             .require_tls(address.is_tls)
@@ -101,10 +105,12 @@ impl JetStream {
             .event_callback(move |event| {
                 if event == Event::Disconnected {
                     lost.send_modify(|count| *count += 1);
-                } else if let Event::ServerError(error) = event
-                    && error.to_string().to_uppercase().contains(".STREAM.UPDATE.")
-                {
-                    denied.send_replace(true);
+                } else if let Event::ServerError(error) = event {
+                    let text = error.to_string().to_uppercase();
+                    denied.send_modify(|all| {
+                        let is_denied = |name: &&str| all.contains(name) || text.contains(name);
+                        *all = [UPDATE, DIRECT_GET].into_iter().filter(is_denied).collect();
+                    });
                 }
                 ready(())
             });
@@ -130,7 +136,7 @@ impl JetStream {
             waiting,
             last_number: Cell::new(0),
             losses,
-            is_update_denied,
+            denials,
             probe: (
                 format!("$JS.API.STREAM.MSG.GET.{}", subjects.stream),
                 json!({ "last_by_subj": subjects.probe() }).to_string().into(),
@@ -153,9 +159,10 @@ impl JetStream {
         losses
     }
 
-    /// Resolves when the server has denied a change of a stream. Such a request gets no reply.
-    pub(crate) async fn update_denied(&self) {
-        let _ = self.is_update_denied.clone().wait_for(|is_denied| *is_denied).await;
+    /// Resolves when the server has denied [`UPDATE`] or [`DIRECT_GET`]. Such a request gets no
+    /// reply.
+    pub(crate) async fn denied(&self, name: &'static str) {
+        let _ = self.denials.clone().wait_for(|all| all.contains(&name)).await;
     }
 
     /// Whether there is a connection. The library would send requests after reconnecting, when

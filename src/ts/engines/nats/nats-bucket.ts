@@ -47,6 +47,7 @@ interface StreamConfig {
 
 interface StreamInfo {
   readonly config: StreamConfig;
+  readonly created: string;
   readonly cluster?: { readonly name?: string; readonly leader?: string };
   readonly state: {
     readonly messages: number;
@@ -179,7 +180,7 @@ function checkBucket(config: StreamConfig, { stream, all }: NatsSubjects, wanted
       'allow_msg_ttl is not true, so that entries never end (a marker TTL sets it)',
     config.allow_rollup_hdrs !== true && 'allow_rollup_hdrs is not true, so that nothing goes',
     config.max_msgs_per_subject !== 1 && 'its history is not 1, so that old values come back',
-    config.retention !== 'limits' && 'retention is not limits, so that entries vanish',
+    config.retention === 'interest' && 'retention is interest, so that entries vanish',
     config.discard_new_per_subject === true && 'discard_new_per_subject lets no value change',
     config.no_ack === true && 'no_ack leaves writes unanswered',
     config.subjects?.includes(all) !== true && `its subjects are not ${all}`,

@@ -7,6 +7,7 @@
  * sequence first, and a direct read counts only if its server has come that far.
  */
 
+import { abortable } from '../../base/waiting.js';
 import { streamInfo, type Bucket } from './nats-bucket.js';
 import type { NatsConnection, NatsHeaders } from './nats-client.js';
 import { pauseAtRandom, REPLY_MS, type ApiReply, type NatsLink } from './nats-link.js';
@@ -48,6 +49,8 @@ export class DirectReads {
   #allowing: Promise<unknown> | undefined;
   #wasTried = false;
   readonly #endAllowing = new AbortController();
+  /** Aborts when the server has denied the permission for direct reads. */
+  readonly #denial = new AbortController();
 
   constructor(link: NatsLink, subjects: NatsSubjects) {
     this.#link = link;
@@ -56,13 +59,13 @@ export class DirectReads {
 
   /**
    * Returns the newest message of a subject, if there is one, or the error of the server;
-   * `undefined` if the bucket allows no direct reads.
+   * `undefined` if the bucket or the user's permissions allow no direct reads.
    */
   async last(
     subject: string,
     signal: AbortSignal,
   ): Promise<(ApiReply & { held?: HeldMessage }) | undefined> {
-    for (let isFirst = true; ; isFirst = false) {
+    for (let isFirst = true; !this.#denial.signal.aborted; isFirst = false) {
       if (!isFirst) {
         await pauseAtRandom();
       }
@@ -90,12 +93,18 @@ export class DirectReads {
       if (Number(end?.headers.get('Nats-UpTo-Sequence')) >= info.state.last_seq) {
         const { headers, data } = message!;
         const [sequence, time] = [headers.get('Nats-Sequence'), headers.get('Nats-Time-Stamp')];
+        const isMirror = headers.get('Nats-Stream') !== this.#subjects.stream;
+        if (isMirror && Date.parse(time) <= Date.parse(info.created)) {
+          // It still has the messages of an earlier bucket of this name.
+          continue;
+        }
         const maxAgeMs = info.config.max_age / 1e6;
         // A copy: the client's bytes are part of a larger buffer.
         const payload = new Uint8Array(data);
         return { held: heldMessage(Number(sequence), time, headers.toString(), payload, maxAgeMs) };
       }
     }
+    return undefined;
   }
 
   /** Takes an error that the server has reported. A request that it denies may get no reply. */
@@ -103,15 +112,22 @@ export class DirectReads {
     if (String(error).includes('.STREAM.UPDATE.')) {
       this.#endAllowing.abort();
     }
+    if (/permission.*\.DIRECT\.GET\./i.test(String(error))) {
+      this.#denial.abort();
+    }
   }
 
-  /** Returns a message and the status that follows it, or only a status. */
-  #read(subject: string, signal: AbortSignal): Promise<DirectReply[]> {
+  /** Returns a message and the status that follows it, only a status, or if denied nothing. */
+  async #read(subject: string, signal: AbortSignal): Promise<DirectReply[]> {
     const connection = this.#link.connection as NatsConnection & FullConnection;
     const to = `$JS.API.DIRECT.GET.${this.#subjects.stream}`;
     const payload = JSON.stringify({ multi_last: [subject] });
-    return this.#link.exchange(to, true, signal, async () => {
-      const replies = [];
+    const denied = this.#denial.signal;
+    const reading = this.#link.exchange(to, true, signal, async () => {
+      const replies: DirectReply[] = [];
+      if (denied.aborted) {
+        return replies;
+      }
       const options = { strategy: 'count', maxMessages: 2, maxWait: REPLY_MS };
       for await (const reply of await connection.requestMany(to, payload, options)) {
         replies.push(reply);
@@ -120,6 +136,13 @@ export class DirectReads {
         }
       }
       return replies;
+    });
+    return abortable(reading, denied).catch((error: unknown) => {
+      this.takeError((error as Error).cause);
+      if (!denied.aborted) {
+        throw error;
+      }
+      return [];
     });
   }
 
