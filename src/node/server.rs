@@ -1,6 +1,7 @@
 //! The server's life: open listeners, serve until a signal, drain connections.
 
 use std::fmt;
+use std::future::pending;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
@@ -120,11 +121,17 @@ pub fn run(config: Config) -> Result<(), ServerError> {
     let worker = Worker::new(shared, shards);
     worker.resume(first);
     let local = LocalSet::new();
-    if let Some(messages) = messages {
-        local.spawn_local(Rc::clone(&worker).process_messages(messages));
-    }
     let serving = serve(Rc::clone(&worker), acceptor, signals, file.as_ref());
-    let served = local.block_on(&runtime, serving);
+    // No task of its own: a panic there has to end the process, before anything is saved.
+    let processing = async {
+        if let Some(messages) = messages {
+            Rc::clone(&worker).process_messages(messages).await;
+        }
+        pending().await
+    };
+    let served = local.block_on(&runtime, async {
+        select(pin!(serving), pin!(processing)).await.factor_first().0
+    });
     drop(local);
     let mut replicas = threads.stop();
     replicas.push(worker.take_replica());
