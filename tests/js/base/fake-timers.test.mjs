@@ -36,15 +36,15 @@ test('an LRUCache made before fake timers goes by them', async () => {
 });
 
 test('an LRUCache read under fake timers expires after them', async () => {
-  const cache = new LRUCache({ max: 10, ttl: 20 });
+  const cache = new LRUCache({ max: 10, ttl: 1_000 });
   await faked(TIME, (clock) => {
     cache.set('a', 1);
-    clock.tick(1_000);
+    clock.tick(60_000);
     cache.set('b', 1);
     assert.deepEqual([cache.get('a'), cache.get('b')], [undefined, 1]);
   });
   assert.equal(cache.get('b'), 1);
-  await new Promise((resolve) => setTimeout(resolve, 40));
+  await new Promise((resolve) => setTimeout(resolve, 1_050));
   assert.equal(cache.get('b'), undefined);
 });
 
