@@ -16,7 +16,8 @@ e2e(
       const proxy = await world.proxy('b');
       const plan = { nodes: world.addresses({ b: proxy }), options: { hedge } };
       const load = await Load.start(world, `slow-${hedge ? 'hedged' : 'plain'}`, plan);
-      await pause(1_500);
+      // A client hedges only after 20 answers of a node.
+      await pause(hedge ? 3_000 : 1_500);
       const since = now();
       proxy.toClient.delayMs = DELAY_MS;
       await pause(1_500);
@@ -48,6 +49,7 @@ e2e(
     }
     // On a busy machine all nodes are late, and nobody asks another because of one: tests/cluster.rs
     // counts them in a time of its own.
-    assert.ok(told.false.p50 > 20 || told.true.hedges > 0, 'nobody has hedged');
+    const isBusy = Math.max(told.false.p50, told.true.p50) > 20;
+    assert.ok(isBusy || told.true.hedges > 0, 'nobody has hedged');
   },
 );

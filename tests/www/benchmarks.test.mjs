@@ -7,7 +7,7 @@ import { visit, waitForText } from './visit.mjs';
 
 test('a run shows each cell of each contestant with its spread', async () => {
   await visit('benchmarks', async (page) => {
-    await page.getByLabel('Entries').selectOption('1000');
+    await page.getByLabel('Entries', { exact: true }).selectOption('1000');
     await page.getByRole('button', { name: 'Run' }).click();
     await page.getByText('7 rounds;').waitFor({ timeout: 60_000 });
     const table = page.getByRole('table', { name: 'Nanoseconds an operation' });

@@ -46,7 +46,7 @@ const ACTS = {
   response: (page) => page.locator('.time-line').waitFor(),
   benchmarks: async (page) => {
     if (!isWritten) {
-      await page.getByLabel('Entries').selectOption('1000');
+      await page.getByLabel('Entries', { exact: true }).selectOption('1000');
       await press(page, 'Run again');
     }
     await page.getByText('7 rounds;').waitFor({ timeout: 60_000 });
