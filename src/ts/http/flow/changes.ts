@@ -4,10 +4,10 @@ import { fieldOf } from '../rules/head.js';
 import type { BufferedBody } from '../storage/buffered-body.js';
 import type { StoredRecord } from '../storage/record.js';
 
-/** Resolves with the FNV-1a hash of a body that is in memory. */
-export async function digestOf(body: BufferedBody): Promise<number> {
+/** Returns the FNV-1a hash of a body that is in memory. */
+export function digestOf(body: BufferedBody): number {
   let hash = 0x811c9dc5;
-  for await (const chunk of body.chunks()) {
+  for (const chunk of body.beginning) {
     for (let at = 0; at < chunk.length; at++) {
       hash = Math.imul(hash ^ chunk[at]!, 0x01000193);
     }

@@ -14,6 +14,7 @@ import type { StrategyConfig } from '../storage/options.js';
 import { keyOf, type StoredRecord } from '../storage/record.js';
 import type { VariantOf } from '../storage/records.js';
 import { cacheStorage } from '../storage/storage.js';
+import type { Halves } from '../rules/split.js';
 import type { RequestHead, Rules } from '../rules/rules.js';
 import type { HandlerContext, Plugin, PluginCall } from '../rules/types.js';
 
@@ -139,24 +140,20 @@ export class Exchange {
   }
 
   /**
-   * Returns a body for the store, and its end if it has no known length. Then `settled` waits for
-   * it for some seconds, and again when it has ended.
+   * Returns the end of a body that is being stored, if it has no known length. Then `settled` waits
+   * for it for some seconds, and again when it has ended.
    */
-  watch(
-    { headers }: Answer,
-    body: ReadableStream<Uint8Array>,
-    isAttended: boolean,
-  ): { stream: ReadableStream<Uint8Array>; ended?: Promise<true> } {
+  watch({ headers }: Answer, body: Halves, isAttended: boolean): Promise<void> | undefined {
     if (fieldOf(headers, 'content-length') !== undefined) {
-      return { stream: body };
+      return undefined;
     }
     const { engine, bucket, isListed } = this;
-    const open = engine.openBodies.watch(body, bucket, isAttended || isListed);
-    unless(open.ended, LONG_WAIT_MS, () => {
+    const ended = engine.openBodies.watch(body, bucket, isAttended || isListed);
+    unless(ended, LONG_WAIT_MS, () => {
       this.#release();
-      void open.ended.then(() => engine.track(this.#settle()));
+      void ended.then(() => engine.track(this.#settle()));
     });
-    return open;
+    return ended;
   }
 
   /** Resolves with the stored response that matches, fresh or stale. */

@@ -3,6 +3,7 @@
  * long for one, and together they take no more memory than their cache has.
  */
 
+import type { Halves } from '../rules/split.js';
 import type { Bucket } from '../storage/bucket.js';
 import { TooLong } from '../storage/buffered-body.js';
 
@@ -15,76 +16,47 @@ export const LONG_WAIT_MS = 5_000;
 /** How long it is read if the cache cannot see whether its caller is still there. */
 const UNATTENDED_MS = 60_000;
 
-/** A body that the cache can give up. */
-export interface OpenBody {
-  readonly stream: ReadableStream<Uint8Array>;
-  /** Resolves when the stream has ended in any way. */
-  readonly ended: Promise<true>;
-}
-
 /** The open bodies of one cache. */
 export class OpenBodies {
-  /** The function that gives up each. */
-  readonly #open = new Set<(reason: unknown) => void>();
+  readonly #open = new Set<Halves>();
   /** The bytes that they have together, by the name of their bucket. */
   readonly #bytes = new Map<string, number>();
   #isClosed = false;
 
-  /** Returns `body` as a stream that fails when the open bodies exceed their bucket. */
-  watch(body: ReadableStream<Uint8Array>, bucket: Bucket, isAttended: boolean): OpenBody {
-    const reader = body.getReader();
-    let bytes = 0;
-    let controller: ReadableStreamDefaultController<Uint8Array>;
-    let resolve: (isEnded: true) => void;
-    const ended = new Promise<true>((given) => (resolve = given));
-    const add = (more: number): number => {
-      const sum = (this.#bytes.get(bucket.name) ?? 0) + more;
-      this.#bytes.set(bucket.name, sum);
-      bytes += more;
-      return sum;
-    };
-    const end = (): void => {
-      this.#open.delete(giveUp);
-      add(-bytes);
-      resolve(true);
-    };
-    const giveUp = (reason: unknown): void => {
-      end();
-      controller.error(reason);
-      reader.cancel(reason).catch(() => undefined);
-    };
-    const pull = async (): Promise<void> => {
-      const { done, value } = await reader.read();
-      if (done) {
-        // After `giveUp` this throws, which has no effect.
-        controller.close();
-        end();
-      } else if (this.#open.has(giveUp)) {
-        if (add(value.byteLength) > bucket.maxBytes) {
-          throw new TooLong();
+  /**
+   * Gives a body up when the open bodies exceed their bucket. Resolves when it has ended for the
+   * store, in any way.
+   */
+  watch(body: Halves, bucket: Bucket, isAttended: boolean): Promise<void> {
+    let own = 0;
+    const ended = new Promise<void>((resolve) => {
+      body.onStored = (bytes) => {
+        const more = bytes ?? -own;
+        const sum = (this.#bytes.get(bucket.name) ?? 0) + more;
+        this.#bytes.set(bucket.name, sum);
+        own += more;
+        if (bytes === undefined) {
+          this.#open.delete(body);
+          resolve();
+        } else if (sum > bucket.maxBytes) {
+          body.giveUp(new TooLong());
         }
-        controller.enqueue(value);
-      }
-    };
-    this.#open.add(giveUp);
-    const stream = new ReadableStream<Uint8Array>({
-      start: (given) => void (controller = given),
-      pull: () => pull().catch(giveUp),
-      cancel: giveUp,
+      };
     });
+    this.#open.add(body);
     if (this.#isClosed || !isAttended) {
       unless(ended, this.#isClosed ? SHORT_WAIT_MS : UNATTENDED_MS, () => {
-        giveUp(endless());
+        body.giveUp(endless());
       });
     }
-    return { stream, ended };
+    return ended;
   }
 
   /** Gives up all bodies that have not ended, and soon those that come later. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    for (const giveUp of this.#open) {
-      giveUp(endless());
+    for (const body of this.#open) {
+      body.giveUp(endless());
     }
     // Lets those who wait for an end go on first.
     await Promise.resolve();

@@ -11,7 +11,7 @@ import { isUnique, isUsual, NULL_BODY, responseOf } from './responses.js';
 import { newId, type StoredRecord } from '../storage/record.js';
 import { passOn } from './serve.js';
 import type { CacheStatusParts, RequestHead, StoredHead } from '../rules/rules.js';
-import { split, type Halves } from '../rules/split.js';
+import { split, withoutCaller } from '../rules/split.js';
 
 /**
  * Stores a response if that is allowed, and returns the one for the caller. `turn` ends when the
@@ -47,8 +47,9 @@ export function store(
   const isPassedOn = isUnique(response);
   // Only the browser's own response keeps its URL and type, in the store and for the page.
   const original = isPassedOn && answer.status !== 206 ? response.clone() : undefined;
-  const { caller, store: half, hurry } = isPassedOn ? copyOf(response) : split(answer.body);
-  const { stream: kept, ended } = exchange.watch(answer, half, !isPassedOn);
+  const halves = isPassedOn ? withoutCaller(response.clone().body!) : split(answer.body);
+  const { caller, store: kept, hurry } = halves;
+  const ended = exchange.watch(answer, halves, !isPassedOn);
   const { flights, hurries, isClosing } = exchange.engine;
   hurries.add(hurry);
   if (isClosing) {
@@ -72,11 +73,6 @@ export function store(
     flights.note(exchange.flight, work, progress);
   }
   return passOn(exchange, answer, caller, said);
-}
-
-/** Returns a copy of the body for the store; the caller keeps the response itself. */
-function copyOf(response: Response): Omit<Halves, 'caller'> & { caller: null } {
-  return { caller: null, store: response.clone().body!, hurry: () => undefined };
 }
 
 /**
@@ -127,8 +123,13 @@ export async function storeQuietly(exchange: Exchange, answer: Answer): Promise<
     const { response, status } = answer;
     const original = status !== 0 && isUnique(response) ? response.clone() : undefined;
     const whole = original ? response.body : answer.body;
-    const body = whole && exchange.watch(answer, whole, false).stream;
-    await write(exchange, { ...answer, original }, status === 0 ? response : body);
+    const halves = whole && withoutCaller(whole);
+    void (halves && exchange.watch(answer, halves, false));
+    await write(
+      exchange,
+      { ...answer, original },
+      status === 0 ? response : halves && halves.store,
+    );
     original?.body?.cancel().catch(() => undefined);
     return;
   }
@@ -291,7 +292,7 @@ async function putStream(
   }
   gathered.original = original;
   // Only `changed` of the event needs the hash.
-  const digest = engine.config.on && { digest: await digestOf(gathered) };
+  const digest = engine.config.on && { digest: digestOf(gathered) };
   return bucket.put({ ...record, ...digest }, gathered);
 }
 

@@ -13,12 +13,24 @@ export interface Halves {
   readonly caller: ReadableStream<Uint8Array>;
   readonly store: ReadableStream<Uint8Array>;
   /** Ignores the caller's pace and gives the store the whole body; with false, no longer. */
-  hurry(isHurried?: boolean): void;
+  readonly hurry: (isHurried?: boolean) => void;
+  /** Ends the store's stream with an error. The caller's goes on. */
+  giveUp(reason: unknown): void;
+  /** Called with the length of each chunk for the store, and with nothing when none follows. */
+  onStored: (bytes?: number) => void;
 }
 
 /** Splits a body. If the caller cancels, the store's stream gets an error. */
 export function split(body: ReadableStream<Uint8Array>): Halves {
   return new Splitter(body.getReader()).halves;
+}
+
+/** Returns the halves of a body that only the store reads. */
+export function withoutCaller(body: ReadableStream<Uint8Array>): Halves {
+  const halves = split(body);
+  halves.hurry();
+  void halves.caller.cancel();
+  return Object.assign(halves, { hurry: () => undefined });
 }
 
 type Controller = ReadableStreamDefaultController<Uint8Array>;
@@ -60,7 +72,11 @@ class Splitter {
         this.#cancelCaller(undefined).catch(() => undefined);
       }
     };
-    this.halves = { caller, store, hurry };
+    const giveUp = (reason: unknown): void => {
+      this.#store?.error(reason);
+      this.#cancelStore(reason).catch(() => undefined);
+    };
+    this.halves = { caller, store, hurry, giveUp, onStored: () => undefined };
     void this.#run();
   }
 
@@ -78,11 +94,16 @@ class Splitter {
         }
         // A copy, because the caller may transfer or overwrite its chunk.
         this.#store?.enqueue(new Uint8Array(value));
+        if (this.#store !== undefined) {
+          this.halves.onStored(value.byteLength);
+        }
         this.#caller?.enqueue(value);
       }
     } catch (error) {
       this.#caller?.error(error);
       this.#store?.error(error);
+    } finally {
+      this.halves.onStored();
     }
   }
 
@@ -100,12 +121,12 @@ class Splitter {
       return;
     }
     this.#store?.error(reason ?? new DOMException('the caller has cancelled', 'AbortError'));
-    this.#store = undefined;
-    await this.#reader.cancel(reason);
+    await this.#cancelStore(reason);
   }
 
   async #cancelStore(reason: unknown): Promise<void> {
     this.#store = undefined;
+    this.halves.onStored();
     this.#wake();
     if (this.#caller === undefined) {
       await this.#reader.cancel(reason);

@@ -18,7 +18,8 @@ function checkEnd(bytes: number, length: number): void {
 
 /** A body of which the beginning or all is in memory. */
 export class BufferedBody {
-  readonly #chunks: readonly Uint8Array[];
+  /** The chunks that are in memory. */
+  readonly beginning: readonly Uint8Array[];
   readonly #rest: ReadableStreamDefaultReader<Uint8Array> | undefined;
   readonly #length: number;
   readonly #limit: number;
@@ -34,7 +35,7 @@ export class BufferedBody {
     length: number,
     limit: number,
   ) {
-    this.#chunks = chunks;
+    this.beginning = chunks;
     this.#rest = rest;
     this.#length = length;
     this.#limit = limit;
@@ -76,7 +77,7 @@ export class BufferedBody {
 
   /** Yields the chunks. Those after the first {@link HELD_BYTES_MAX} bytes come only once. */
   async *chunks(): AsyncGenerator<Uint8Array, void> {
-    yield* this.#chunks;
+    yield* this.beginning;
     const rest = this.#rest;
     while (rest !== undefined) {
       const { done, value } = await rest.read();
@@ -96,7 +97,7 @@ export class BufferedBody {
   /** Returns the body for a `Response`. */
   body(): Blob | ReadableStream<Uint8Array> {
     if (this.isWhole) {
-      return new Blob(this.#chunks as Uint8Array<ArrayBuffer>[]);
+      return new Blob(this.beginning as Uint8Array<ArrayBuffer>[]);
     }
     const chunks = this.chunks();
     return new ReadableStream<Uint8Array>({
