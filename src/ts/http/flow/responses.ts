@@ -41,15 +41,20 @@ export function responseOf(
   { url, redirected, type }: Origin,
 ): Response {
   // Node's `fetch` decodes reason phrases as UTF-8; the constructor takes only Latin-1.
-  const init = { status, statusText: /^[\t -~\x80-\xff]*$/.test(statusText) ? statusText : '' };
-  const response = new Response(NULL_BODY.includes(status) ? null : body, { ...init, headers });
+  const isLatin = /^[\t -~\x80-\xff]*$/.test(statusText);
+  const init = { status, statusText: isLatin ? statusText : '', headers };
+  const response = new Response(NULL_BODY.includes(status) ? null : body, init);
   return define(response, { url, redirected, type, statusText });
 }
 
-function define(response: Response, values: object): Response {
-  const clone = (): Response => define(Response.prototype.clone.call(response), values);
-  for (const [name, value] of Object.entries({ ...values, clone })) {
+/** Gives a response these values where it has others; each property costs a hit microseconds. */
+function define(response: Response, values: Origin & Pick<Response, 'statusText'>): Response {
+  const set = (name: string, value: unknown): Response =>
     Object.defineProperty(response, name, { value, configurable: true, writable: true });
+  for (const name of ['url', 'redirected', 'type', 'statusText'] as const) {
+    if (response[name] !== values[name]) {
+      set(name, values[name]);
+    }
   }
-  return response;
+  return set('clone', () => define(Response.prototype.clone.call(response), values));
 }
