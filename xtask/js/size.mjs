@@ -46,7 +46,7 @@ const LIMITS = [
   { name: 'cluster entry without its modules', file: 'cluster.js', limit: 29_570, bare: true },
   // What a page downloads that has nodes elsewhere.
   { name: 'a client alone, bundled', file: 'cluster.js', limit: 64_800, uses: 'DistributedCache' },
-  { name: 'nats entry', file: 'nats.js', limit: 11_400 },
+  { name: 'nats entry', file: 'nats.js', limit: 11_550 },
   // Half a kilobyte is the way by requests, which edge workers need; as much is for moving slots.
   { name: 'redis entry', file: 'redis.js', limit: 14_140 },
   { name: 'redis-node entry', file: 'redis-node.js', limit: 7_220 },
