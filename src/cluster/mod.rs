@@ -33,6 +33,8 @@ mod exchange;
 mod health;
 mod hint;
 mod lease;
+#[cfg(feature = "js-client")]
+pub(crate) mod link;
 mod node;
 mod operation;
 mod placement;

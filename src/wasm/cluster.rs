@@ -17,6 +17,9 @@ use core::time::Duration;
 
 use wasm_bindgen::prelude::wasm_bindgen;
 
+use crate::cluster::link::{
+    ALONE_WITH_PUSHES, KEEP_MS, LinkReport, NodeLink, ORDERED, ReplyReader, SentMessage,
+};
 use crate::cluster::{
     Action, ClientRequest, Config, Consistency, Coordinator, Input, LoadLease, Now, Output, Purpose,
 };
@@ -24,8 +27,6 @@ use crate::time::Instant;
 use crate::wire::{self, KnownNodes, Version};
 
 use super::client_config;
-use super::node_link::{ALONE_WITH_PUSHES, NodeLink, ORDERED};
-use super::replies::{LinkReport, ReplyReader, SentMessage};
 use super::turn_writer::{DROP, END, NANOS_PER_MS, TurnWriter};
 
 /// A client of a cluster, without its connections.
@@ -246,9 +247,6 @@ impl ClientCore {
         writer.finish()
     }
 }
-
-/// How long a node remembers the list of nodes of a client that sends single HTTP requests.
-const KEEP_MS: u64 = 10_000;
 
 fn links_of(config: &Config) -> Vec<NodeLink> {
     config.nodes.iter().map(|_| NodeLink::new()).collect()

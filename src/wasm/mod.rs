@@ -36,14 +36,10 @@ mod local;
 mod millis;
 #[cfg(feature = "js-node")]
 mod node;
-#[cfg(feature = "js-client")]
-mod node_link;
 #[cfg(feature = "js-node")]
 mod object;
 #[cfg(feature = "js-bytes")]
 mod pairs;
-#[cfg(feature = "js-client")]
-mod replies;
 #[cfg(feature = "js-client")]
 mod turn_writer;
 #[cfg(feature = "js-unpack")]

@@ -73,7 +73,7 @@ const FILES: [(&str, &[(&str, Source)]); 6] = [
         "client",
         &[
             ("src/wasm/turn_writer.rs", Constants(&[])),
-            ("src/wasm/node_link.rs", Constants(&LINK_NUMBERS)),
+            ("src/cluster/link.rs", Constants(&LINK_NUMBERS)),
         ],
     ),
     ("policies", &[("src/policy/mod.rs", Policies("ALL", "POLICIES"))]),
@@ -148,7 +148,8 @@ fn constants(rust: &str, names: &[&str], known: &mut BTreeMap<String, i64>) -> S
             continue;
         }
         let comment = mem::take(&mut comment);
-        let code = line.trim_start_matches("pub(super) ").trim_start_matches("pub ");
+        let code = line.trim_start_matches("pub(crate) ");
+        let code = code.trim_start_matches("pub(super) ").trim_start_matches("pub ");
         let Some((name, value)) =
             code.strip_prefix("const ").and_then(|code| code.split_once(": "))
         else {

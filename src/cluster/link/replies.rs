@@ -10,44 +10,44 @@ use crate::wire::{Decoder, Frame, Push, Reply};
 
 /// A message that waits for its reply.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct SentMessage {
+pub(crate) struct SentMessage {
     /// The id from the coordinator; [`NO_REQUEST`] if it does not wait for the reply.
-    pub(super) id: u64,
-    pub(super) is_hello: bool,
+    pub(crate) id: u64,
+    pub(crate) is_hello: bool,
     /// The length of the frame if this is its last message, otherwise 0.
-    pub(super) ends: usize,
+    pub(crate) ends: usize,
 }
 
 /// The id of a greeting that was added here. Those of the coordinator are greater than 1.
-pub(super) const NO_REQUEST: u64 = 0;
+pub(crate) const NO_REQUEST: u64 = 0;
 
 /// The id of the list of nodes after a greeting.
-pub(super) const NODES: u64 = 1;
+pub(crate) const NODES: u64 = 1;
 
 /// What the replies say about the connection.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
-pub(super) struct LinkReport {
+pub(crate) struct LinkReport {
     /// Whether the data is invalid or incomplete, so that the connection has to be closed.
-    pub(super) is_broken: bool,
+    pub(crate) is_broken: bool,
     /// Whether the node refuses the greeting.
-    pub(super) is_refused: bool,
+    pub(crate) is_refused: bool,
     /// Whether the node has accepted the greeting.
-    pub(super) is_proven: bool,
+    pub(crate) is_proven: bool,
 }
 
 /// Passes replies and pushes of one node to the coordinator.
-pub(super) struct ReplyReader<'a> {
-    pub(super) node: u32,
-    pub(super) now: Now,
-    pub(super) coordinator: &'a mut Coordinator,
+pub(crate) struct ReplyReader<'a> {
+    pub(crate) node: u32,
+    pub(crate) now: Now,
+    pub(crate) coordinator: &'a mut Coordinator,
 }
 
 /// The reply to a greeting, until that to the list of nodes arrives.
-pub(super) type PendingGreeting = Option<(SentMessage, Reply)>;
+pub(crate) type PendingGreeting = Option<(SentMessage, Reply)>;
 
 impl LinkReport {
     /// Whether the connection has to be closed.
-    pub(super) const fn is_over(self) -> bool {
+    pub(crate) const fn is_over(self) -> bool {
         self.is_broken || self.is_refused
     }
 }
@@ -55,7 +55,7 @@ impl LinkReport {
 impl ReplyReader<'_> {
     /// Handles the reply to a message. The reply to a greeting is passed on when the node has
     /// accepted the list of nodes.
-    pub(super) fn take(
+    pub(crate) fn take(
         &mut self,
         sent: SentMessage,
         reply: Reply,
@@ -96,7 +96,7 @@ impl ReplyReader<'_> {
     }
 
     /// Passes on the pushes in `bytes` and ignores everything else.
-    pub(super) fn pushes(&mut self, mut bytes: &[u8]) {
+    pub(crate) fn pushes(&mut self, mut bytes: &[u8]) {
         let mut decoder = Decoder::of_replies();
         while let Ok(Some(frame)) = decoder.decode(&mut bytes) {
             self.push(frame);
@@ -105,7 +105,7 @@ impl ReplyReader<'_> {
 }
 
 /// Decodes messages. The next reply belongs to the first message in `awaited`.
-pub(super) fn read_replies(
+pub(crate) fn read_replies(
     reader: &mut ReplyReader<'_>,
     decoder: &mut Decoder,
     (awaited, greeted): (&mut VecDeque<SentMessage>, &mut PendingGreeting),

@@ -4,6 +4,8 @@
 //! the messages. If each frame is an HTTP request with its own answer, the node may open a session
 //! for each. So every frame then starts with a greeting of some 40 bytes.
 
+mod replies;
+
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::mem;
@@ -11,33 +13,35 @@ use core::mem;
 use crate::cluster::Input;
 use crate::wire::{self, Batch, Decoder, KnownNodes, Reply, Request, WireError};
 
-use super::replies::{
-    LinkReport, NO_REQUEST, NODES, PendingGreeting, ReplyReader, SentMessage, read_replies,
-};
+pub(crate) use replies::{LinkReport, ReplyReader, SentMessage};
+use replies::{NO_REQUEST, NODES, PendingGreeting, read_replies};
 
 // How replies are matched with frames.
 
 /// Replies arrive in the order of all messages of the connection, with pushes between them.
-pub(super) const ORDERED: u32 = 0;
+pub(crate) const ORDERED: u32 = 0;
 /// Each frame has its own answer.
-const ALONE: u32 = 1;
+pub(crate) const ALONE: u32 = 1;
 /// Each frame has its own answer; pushes arrive separately.
-pub(super) const ALONE_WITH_PUSHES: u32 = 2;
+pub(crate) const ALONE_WITH_PUSHES: u32 = 2;
 
 // The results of a frame with its own answer.
 
 /// There are replies.
-const ANSWERED: u32 = 0;
+pub(crate) const ANSWERED: u32 = 0;
 /// The client has no valid token.
-const NO_AUTH: u32 = 1;
+pub(crate) const NO_AUTH: u32 = 1;
 /// The token does not allow this.
-const NO_PERM: u32 = 2;
+pub(crate) const NO_PERM: u32 = 2;
 /// The node is overloaded.
-const BUSY: u32 = 3;
+pub(crate) const BUSY: u32 = 3;
 /// There was no answer in time.
-const FAILED: u32 = 4;
+pub(crate) const FAILED: u32 = 4;
 /// The node cannot be reached.
-const LOST: u32 = 5;
+pub(crate) const LOST: u32 = 5;
+
+/// How long a node remembers the list of nodes of a client that sends single HTTP requests.
+pub(crate) const KEEP_MS: u64 = 10_000;
 
 /// A full frame with its messages.
 #[derive(Debug)]
@@ -48,7 +52,7 @@ struct OutgoingFrame {
 
 /// The state of the connection to one node, which may be closed.
 #[derive(Debug)]
-pub(super) struct NodeLink {
+pub(crate) struct NodeLink {
     is_up: bool,
     kind: u32,
     batch: Batch,
@@ -67,7 +71,7 @@ pub(super) struct NodeLink {
 
 impl NodeLink {
     /// Returns a closed connection.
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self {
             is_up: false,
             kind: ORDERED,
@@ -86,12 +90,12 @@ impl NodeLink {
 
     /// Records that the connection is open. `greeting` is the start of every frame, if frames have
     /// their own answers.
-    pub(super) fn connect(&mut self, kind: u32, greeting: Option<Request>) {
+    pub(crate) fn connect(&mut self, kind: u32, greeting: Option<Request>) {
         *self = Self { is_up: true, kind, greeting, ..Self::new() };
     }
 
     /// Whether the node sends pushes about changes.
-    pub(super) fn is_pushed_to(&self) -> bool {
+    pub(crate) fn is_pushed_to(&self) -> bool {
         self.kind != ALONE
     }
 
@@ -99,7 +103,7 @@ impl NodeLink {
     ///
     /// # Errors
     /// There is no connection, or the message is too long; then nothing was added.
-    pub(super) fn add(
+    pub(crate) fn add(
         &mut self,
         sent: SentMessage,
         message: &Request,
@@ -170,13 +174,13 @@ impl NodeLink {
     }
 
     /// Returns the number of bytes to send.
-    pub(super) fn pending_bytes(&self) -> usize {
+    pub(crate) fn pending_bytes(&self) -> usize {
         self.full_bytes + self.batch.len()
     }
 
     /// Returns the next frame to send and records its messages; `None` if there is none. A long
     /// frame waits while a megabyte is unanswered.
-    pub(super) fn take_frame(&mut self) -> Option<Vec<u8>> {
+    pub(crate) fn take_frame(&mut self) -> Option<Vec<u8>> {
         let length = self.full.front().map_or(self.batch.len(), |frame| frame.bytes.len());
         let unanswered: usize = self.awaited.iter().map(|sent| sent.ends).sum();
         if length > SHORT_BYTES && unanswered > 0 && unanswered + length > UNANSWERED_BYTES_MAX {
@@ -204,12 +208,12 @@ impl NodeLink {
     }
 
     /// Processes the bytes of a connection with ordered replies.
-    pub(super) fn receive(&mut self, reader: &mut ReplyReader<'_>, bytes: &[u8]) -> LinkReport {
+    pub(crate) fn receive(&mut self, reader: &mut ReplyReader<'_>, bytes: &[u8]) -> LinkReport {
         read_replies(reader, &mut self.decoder, (&mut self.awaited, &mut self.greeted), bytes)
     }
 
     /// Processes the result of a frame with its own answer. Messages without a reply have failed.
-    pub(super) fn take_answer(
+    pub(crate) fn take_answer(
         &mut self,
         reader: &mut ReplyReader<'_>,
         frame: u32,
