@@ -18,6 +18,7 @@
 //! | 6 | `wasm`, `node`, [`native`] | JavaScript's interface; the server; the platform's clocks |
 //! | 7 | [`sync`] | the cache that threads share |
 //! | 8 | [`future`] | the cache that async tasks share |
+//! | 9 | `client` | `cluster::Client`: the coordinator with connections, or an engine |
 //!
 //! # The walk of one `get`
 //!
@@ -46,6 +47,7 @@
 //! | `std` | yes | the system's clock; without it the crate is `no_std` + `alloc` |
 //! | `web` | yes | the clock of pages and workers, on wasm32-unknown-unknown alone |
 //! | `tokio` | no | `TokioClock`: a cache follows a runtime's time, also a paused one |
+//! | `client` | no | `cluster::Client`: the distributed cache, on tokio and in browsers |
 //! | `node` | no | the server `tidecache-node` |
 //! | `js-*`, `bare` | no | the modules of the npm package; no interface for programs |
 #![cfg_attr(not(feature = "std"), no_std)]
@@ -54,6 +56,8 @@
 extern crate alloc;
 
 pub mod bytes;
+#[cfg(feature = "client")]
+mod client;
 pub mod cluster;
 mod deprecated;
 #[cfg(all(feature = "std", target_has_atomic = "64"))]
@@ -77,7 +81,7 @@ pub mod wire;
 #[allow(deprecated)]
 #[doc(hidden)]
 pub use deprecated::js;
-#[cfg(feature = "tokio")]
+#[cfg(all(feature = "tokio", not(all(target_arch = "wasm32", target_os = "unknown"))))]
 pub use native::TokioClock;
 #[cfg(feature = "std")]
 pub use native::{Cache, SystemClock, TickingClock, sweep};
@@ -91,3 +95,8 @@ pub use time::{Clock, Instant, ManualClock, Timer};
 #[cfg(all(doctest, feature = "std"))]
 #[doc = include_str!("../docs/rust.md")]
 struct Readme;
+
+/// The examples of the client's manual, compiled as tests.
+#[cfg(all(doctest, feature = "client"))]
+#[doc = include_str!("../docs/rust-cluster.md")]
+struct ClientManual;

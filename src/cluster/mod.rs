@@ -5,9 +5,10 @@
 //! read may miss, but never returns an old value.** If the answers leave open whether a newer write
 //! was acknowledged, the read is a miss.
 //!
-//! Nothing here does I/O or reads a clock: [`Coordinator::handle`] takes events,
-//! [`Coordinator::poll`] returns what to do, and [`Coordinator::deadline`] says when to call it
-//! again.
+//! **Programs use `Client`**, which the feature `client` adds: the coordinator with connections, on
+//! tokio and in browsers. Nothing else here does I/O or reads a clock: [`Coordinator::handle`]
+//! takes events, [`Coordinator::poll`] returns what to do, and [`Coordinator::deadline`] says when
+//! to call it again.
 //!
 //! # Guarantees
 //!
@@ -33,7 +34,11 @@ mod exchange;
 mod health;
 mod hint;
 mod lease;
-#[cfg(feature = "js-client")]
+#[cfg(any(feature = "client", feature = "js-client"))]
+#[cfg_attr(
+    not(feature = "js-client"),
+    expect(dead_code, reason = "only transports of JavaScript have separate pushes")
+)]
 pub(crate) mod link;
 mod node;
 mod operation;
@@ -48,6 +53,11 @@ mod timers;
 mod touch;
 mod write;
 
+#[cfg(feature = "client")]
+pub use crate::client::{
+    Client, ClientBuilder, ClientError, ClientStats, Codec, LoadError, NodeAddress, NodeFailure,
+    NodeStatus, QuorumFailure, ValueError,
+};
 #[allow(deprecated)]
 pub use crate::deprecated::{ClusterRequest as Request, ClusterTicket as Ticket, Know, Why};
 pub use crate::index::HashKey;

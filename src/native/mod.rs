@@ -3,7 +3,7 @@
 mod clock;
 mod sweeper;
 mod ticking;
-#[cfg(feature = "tokio")]
+#[cfg(all(feature = "tokio", not(all(target_arch = "wasm32", target_os = "unknown"))))]
 mod tokio;
 
 use core::hash::{BuildHasher, Hash};
@@ -12,7 +12,7 @@ use hashbrown::DefaultHashBuilder;
 
 use crate::store::{self, CacheBuilder, ConfigError};
 
-#[cfg(feature = "tokio")]
+#[cfg(all(feature = "tokio", not(all(target_arch = "wasm32", target_os = "unknown"))))]
 pub use self::tokio::TokioClock;
 pub use clock::SystemClock;
 pub use sweeper::{Sweep, sweep};

@@ -10,6 +10,7 @@ pub(super) const PACKAGE: &[&str] = &[
     "src",
     "!src/node",
     "!src/native",
+    "!src/client",
     "!src/bin",
     "Cargo.toml",
     "Cargo.lock",

@@ -117,7 +117,7 @@ pub(super) const STEPS: &[Step] = &[
         counting: ExitCode, cargo: Cargo::Compiles,
         from: &[RUST, &["*.rs"]],
         commands: &[
-            "cargo clippy --quiet --all-targets {programs} -- -D warnings",
+            "cargo clippy --quiet --all-targets --test client {programs} -- -D warnings",
         ],
     },
     Step {
@@ -152,7 +152,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "rust", about: "the native tests and the doc examples",
         counting: Libtest, cargo: Cargo::Programs,
-        from: &[RUST, &["*.rs", "tests/golden", "tests/released/0.1.0", "docs/rust.md"]],
+        from: &[RUST, &["*.rs", "tests/golden", "tests/released/0.1.0", "docs/rust*"]],
         commands: &[
             "cargo test --quiet --no-fail-fast {programs}",
         ],
@@ -167,6 +167,14 @@ pub(super) const STEPS: &[Step] = &[
             "TIDECACHE_THREADS=3 {node-test} --test-force-exit --test-concurrency=1 \
              tests/node/clients.test.mjs tests/node/cluster.test.mjs \
              tests/node/http.test.mjs tests/node/process.test.mjs tests/node/scan.test.mjs",
+        ],
+    },
+    Step {
+        name: "rust-client", about: "cluster::Client with real nodes, engines and the package",
+        counting: Libtest, cargo: Cargo::Programs,
+        from: &[PACKAGE, RUST, &["tests/client", "tests/client.rs", "docs/rust-cluster.md"]],
+        commands: &[
+            "cargo test --quiet {programs} --test client",
         ],
     },
     Step {

@@ -1,0 +1,218 @@
+//! The addresses of nodes, and the ids that follow from them.
+//!
+//! The id of a node decides which keys it holds, so it has to be the one that the npm package
+//! derives by the URL Standard. Its parser would be a large part of a page's download. Addresses
+//! that it would rewrite in other ways than those below are refused.
+
+use core::fmt;
+use core::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+
+use super::error::ClientError;
+use super::platform::Port;
+
+/// A node of a cluster: where it is, and its share of the keys.
+///
+/// URLs, `host:port`, `(host, port)` and [`SocketAddr`] convert to it. The schemes are `ws`, `wss`,
+/// `http` and `https`. In browsers the last two use `fetch`; on servers all use a WebSocket.
+///
+/// ```
+/// use tidecache::cluster::{Client, NodeAddress};
+///
+/// // Pages reach the same nodes through a proxy, so every client names them alike.
+/// let nodes = ["a", "b", "c"].map(|id| NodeAddress::new(format!("ws://cache-{id}:5000")).id(id));
+/// let client = Client::builder().nodes(nodes).build()?;
+/// assert_eq!(client.nodes()[0].id, "a");
+/// # Ok::<(), tidecache::cluster::ClientError>(())
+/// ```
+#[derive(Clone)]
+pub struct NodeAddress {
+    place: Place,
+    id: Option<String>,
+    weight: u32,
+    zone: String,
+}
+
+#[derive(Clone)]
+enum Place {
+    Url(String),
+    Port(Port),
+}
+
+/// Where a node is reached, and by what.
+#[derive(Debug, Clone, PartialEq)]
+pub(super) enum Endpoint {
+    /// A URL of `ws` or `wss`, with its port and without a slash at its end.
+    Socket(String),
+    /// The same with `http` or `https`.
+    Http(String),
+    Port(Port),
+}
+
+/// A checked node.
+#[derive(Debug, Clone)]
+pub(super) struct Member {
+    pub(super) id: String,
+    pub(super) weight: u32,
+    pub(super) zone: String,
+    pub(super) endpoint: Endpoint,
+}
+
+impl NodeAddress {
+    /// Returns the node at a URL such as `wss://cache.example:5000`. It is checked when the client
+    /// is built.
+    pub fn new(url: impl Into<String>) -> Self {
+        Self { place: Place::Url(url.into()), id: None, weight: 1, zone: String::new() }
+    }
+
+    #[cfg_attr(
+        not(all(target_arch = "wasm32", target_os = "unknown")),
+        expect(dead_code, reason = "only browsers have ports")
+    )]
+    pub(super) fn of_port(id: impl Into<String>, port: Port) -> Self {
+        Self { place: Place::Port(port), id: Some(id.into()), weight: 1, zone: String::new() }
+    }
+
+    /// Sets the id, which decides which keys the node holds: 1 to 255 bytes, the same in every
+    /// client. The default is `host:port` and the path of the URL.
+    #[must_use]
+    pub fn id(mut self, id: impl Into<String>) -> Self {
+        self.id = Some(id.into());
+        self
+    }
+
+    /// Sets its share of the keys relative to the other nodes, 1 to 65,535. The default is 1.
+    #[must_use]
+    pub const fn weight(mut self, weight: u32) -> Self {
+        self.weight = weight;
+        self
+    }
+
+    /// Sets the zone whose nodes may fail together. The replicas of a key are spread over zones.
+    #[must_use]
+    pub fn zone(mut self, zone: impl Into<String>) -> Self {
+        self.zone = zone.into();
+        self
+    }
+
+    /// Checks the node, which is the `number`th of its list. No error shows the URL: there may be a
+    /// secret in it.
+    pub(super) fn check(self, number: usize) -> Result<Member, ClientError> {
+        let invalid = |what: &str| ClientError::invalid(format!("node {number} {what}"));
+        let (endpoint, own_id) = match self.place {
+            Place::Url(url) => read_url(url.trim_ascii()).map_err(invalid)?,
+            Place::Port(port) => (Endpoint::Port(port), String::new()),
+        };
+        let id = self.id.unwrap_or(own_id);
+        if !(1..=ID_BYTES_MAX).contains(&id.len()) {
+            return Err(invalid("has an id that is empty or too long; give 1 to 255 bytes"));
+        }
+        if !(1..=u32::from(u16::MAX)).contains(&self.weight) {
+            return Err(invalid("has a weight that is out of range; give 1 to 65535"));
+        }
+        Ok(Member { id, weight: self.weight, zone: self.zone, endpoint })
+    }
+}
+
+impl fmt::Debug for NodeAddress {
+    // The URL is unchecked, and may have a password.
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let member = self.clone().check(1).ok();
+        out.debug_tuple("NodeAddress").field(&member).finish()
+    }
+}
+
+impl From<&str> for NodeAddress {
+    fn from(url: &str) -> Self {
+        Self::new(url)
+    }
+}
+
+impl From<String> for NodeAddress {
+    fn from(url: String) -> Self {
+        Self::new(url)
+    }
+}
+
+impl From<(&str, u16)> for NodeAddress {
+    fn from((host, port): (&str, u16)) -> Self {
+        let is_ipv6 = host.contains(':') && !host.starts_with('[');
+        Self::new(if is_ipv6 { format!("[{host}]:{port}") } else { format!("{host}:{port}") })
+    }
+}
+
+impl From<SocketAddr> for NodeAddress {
+    fn from(address: SocketAddr) -> Self {
+        Self::new(address.to_string())
+    }
+}
+
+/// The items of slices and of borrowed vectors.
+impl<T: Clone + Into<NodeAddress>> From<&T> for NodeAddress {
+    fn from(address: &T) -> Self {
+        address.clone().into()
+    }
+}
+
+/// Clients send the ids of all nodes to each node.
+const ID_BYTES_MAX: usize = 255;
+
+/// Returns the endpoint and the id of a URL, or what is wrong with it.
+fn read_url(url: &str) -> Result<(Endpoint, String), &'static str> {
+    let (scheme, rest) = url.split_once("://").unwrap_or(("", url));
+    let scheme = scheme.to_ascii_lowercase();
+    let default_port = match scheme.as_str() {
+        "" => None,
+        "ws" | "http" => Some(80),
+        "wss" | "https" => Some(443),
+        _ => return Err("is no ws, wss, http or https URL; give Redis or NATS as engine(url)"),
+    };
+    if rest.contains(['@', '?', '#']) {
+        return Err("has a user, a query or a fragment in its URL; give a secret as token");
+    }
+    if rest.contains(',') {
+        return Err("has a comma in its URL; give each node by itself, as list.split(',') does");
+    }
+    let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    let (host, port) = match authority.rsplit_once(':') {
+        Some((host, port)) if !port.ends_with(']') => (host, port.parse::<u16>().ok()),
+        _ => (authority, default_port),
+    };
+    let port = port.filter(|&port| port > 0);
+    let port = port.ok_or("has no port from 1 to 65535; give a URL such as ws://host:5000")?;
+    let host = read_host(host).ok_or(
+        "has an invalid host; give a name in ASCII, four decimal numbers, or IPv6 in brackets",
+    )?;
+    let path = path.trim_end_matches('/');
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/-._~%!$&'()*+;=:".contains(&byte);
+    if !path.bytes().all(is_plain) || path.split('/').any(|part| part == "." || part == "..") {
+        return Err("has a path with dots or special characters; write those with % escapes");
+    }
+    let id = format!("{host}:{port}{path}");
+    let endpoint = match scheme.as_str() {
+        "" => Endpoint::Socket(format!("ws://{id}")),
+        "ws" | "wss" => Endpoint::Socket(format!("{scheme}://{id}")),
+        _ => Endpoint::Http(format!("{scheme}://{id}")),
+    };
+    Ok((endpoint, id))
+}
+
+/// Returns a host as the URL Standard writes it.
+fn read_host(host: &str) -> Option<String> {
+    if let Some(inner) = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+        let address: Ipv6Addr = inner.parse().ok()?;
+        let [.., high, low] = address.segments();
+        // Rust writes these with dots.
+        let is_mapped = address.to_ipv4_mapped().is_some();
+        return Some(if is_mapped {
+            format!("[::ffff:{high:x}:{low:x}]")
+        } else {
+            format!("[{address}]")
+        });
+    }
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
+    let last = host.trim_end_matches('.').rsplit('.').next()?;
+    // This is also true for an empty host.
+    let is_number = last.bytes().all(|byte| byte.is_ascii_digit());
+    let is_valid = if is_number { host.parse::<Ipv4Addr>().is_ok() } else { true };
+    (is_valid && host.bytes().all(is_plain)).then(|| host.to_ascii_lowercase())
+}

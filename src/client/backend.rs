@@ -1,0 +1,83 @@
+//! What holds the entries of a client: a quorum of nodes, or an engine.
+//!
+//! The client checks keys, encodes and decodes values, counts, and lets calls for one key share a
+//! load. Everything else is the backend's, also the near cache.
+
+use core::pin::Pin;
+use core::time::Duration;
+
+use super::address::NodeAddress;
+use super::error::ClientError;
+use super::status::{ClientStats, NodeStatus};
+use super::value::Encoded;
+use crate::cluster::Consistency;
+
+/// The result of a call to a backend. To drop it cancels the call; a write may still take effect.
+pub(super) type Answer<'a, T> = Pin<Box<dyn Future<Output = Result<T, ClientError>> + Send + 'a>>;
+
+/// Holds the entries.
+///
+/// Each call ends within its timeout, and a failure never reads as a miss. The first call connects.
+/// Keys have at most `KEY_BYTES_MAX` bytes, and TTLs and timeouts are whole milliseconds, at least
+/// one. The backend checks the length of values. To drop it closes it.
+pub(super) trait Backend: Send + Sync {
+    /// Returns the value of a key. Only a read of [`Consistency::One`] may use a near copy.
+    fn get<'a>(
+        &'a self,
+        key: &'a str,
+        consistency: Consistency,
+        timeout: Duration,
+    ) -> Answer<'a, Option<Encoded>>;
+
+    /// Stores a value.
+    fn put<'a>(
+        &'a self,
+        key: &'a str,
+        value: Encoded,
+        ttl: Duration,
+        timeout: Duration,
+    ) -> Answer<'a, ()>;
+
+    /// Removes a key; returns whether it had a live entry.
+    fn delete<'a>(&'a self, key: &'a str, timeout: Duration) -> Answer<'a, bool>;
+
+    /// Gives an entry a new TTL; returns whether there is one.
+    fn touch<'a>(&'a self, key: &'a str, ttl: Duration, timeout: Duration) -> Answer<'a, bool>;
+
+    /// Removes all entries.
+    fn clear(&self, timeout: Duration) -> Answer<'_, ()>;
+
+    /// Returns the value of a key, or the lease to load it. Waits while another client loads it,
+    /// which may take longer than `timeout`.
+    fn load<'a>(&'a self, key: &'a str, timeout: Duration) -> Answer<'a, Lookup>;
+
+    /// Waits until reads and writes can succeed.
+    fn connect(&self, timeout: Duration) -> Answer<'_, ()>;
+
+    /// Returns the nodes or servers as they are known, without asking them.
+    fn nodes(&self) -> Vec<NodeStatus>;
+
+    /// Fills in what the backend counts: `near_hits`, and what a quorum of nodes does.
+    fn count(&self, stats: &mut ClientStats);
+
+    /// Changes to other nodes.
+    fn reconfigure(&self, nodes: Vec<NodeAddress>, epoch: u64) -> Result<(), ClientError>;
+
+    /// Closes the connections. Calls in progress and later ones fail with [`ClientError::Closed`].
+    /// The future ends when leases that were returned before have been sent, or after a short time.
+    fn close(&self) -> Answer<'_, ()>;
+}
+
+/// What a load begins with.
+pub(super) enum Lookup {
+    /// The key has a value.
+    Found(Encoded),
+    /// It has none, and this client is to load it.
+    Lease(Box<dyn Lease>),
+}
+
+/// The right to load a key. It goes on while the loader runs; to drop it returns it.
+pub(super) trait Lease: Send + Sync {
+    /// Stores what was loaded. Returns `false` if the key was written meanwhile.
+    fn fill(&self, value: Encoded, ttl: Duration, timeout: Duration) -> Answer<'_, bool>;
+}

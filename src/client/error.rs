@@ -1,0 +1,251 @@
+//! The errors of a client.
+
+use core::fmt;
+use core::time::Duration;
+use std::sync::Arc;
+
+use super::value::ValueError;
+use crate::cluster::Cause;
+
+/// Why a call of a [`Client`](super::Client) failed. A failure is never returned as a miss.
+///
+/// No message has a token, a password or a value in it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ClientError {
+    /// Too few replicas answered. A write may have taken effect, or still do so.
+    Quorum(QuorumFailure),
+    /// The engine cannot be reached, did not answer in time, or returned an error. A write may have
+    /// taken effect.
+    Engine(String),
+    /// An option or an argument is invalid; the text says which, and what to give instead.
+    InvalidArgument(String),
+    /// The key is too long. Nothing was sent.
+    KeyTooLong {
+        /// Its length in bytes.
+        bytes: usize,
+        /// The longest that is accepted.
+        limit: usize,
+    },
+    /// The encoded value is too long. Nothing was sent.
+    ValueTooLarge {
+        /// Its length in bytes.
+        bytes: usize,
+        /// The longest that is accepted.
+        limit: usize,
+    },
+    /// The TTL is longer than the client or the nodes allow.
+    TtlTooLong {
+        /// The longest TTL that they allow.
+        longest: Duration,
+    },
+    /// The timeout is longer than the nodes allow. Nothing was sent.
+    TimeoutTooLong {
+        /// The longest timeout that they allow.
+        longest: Duration,
+    },
+    /// Too many calls of this client are waiting. Nothing was sent.
+    Busy {
+        /// How many may wait.
+        limit: usize,
+    },
+    /// A value cannot be encoded, or a stored one is not of the type that was asked for.
+    Value {
+        /// Its key.
+        key: String,
+        /// What is wrong with it.
+        error: ValueError,
+    },
+    /// The nodes or the engine cannot do this; the text says what to do instead.
+    Unsupported(String),
+    /// The call was made outside a tokio runtime.
+    NoRuntime,
+    /// The client is closed.
+    Closed,
+}
+
+/// Too few replicas answered.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct QuorumFailure {
+    /// Whether it was a write, which may have taken effect.
+    pub is_write: bool,
+    /// The number of answers that were needed.
+    pub required: u32,
+    /// The number of answers that counted.
+    pub received: u32,
+    /// Each node whose answer was missing or did not count.
+    pub causes: Vec<NodeFailure>,
+}
+
+/// A node whose answer was missing or did not count.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct NodeFailure {
+    /// The id of the node.
+    pub node: String,
+    /// The kind of failure.
+    pub cause: Cause,
+    /// What the node or the connection said, if anything: a TLS error, the node's epoch.
+    pub reason: Option<String>,
+    /// How long the node was waited for.
+    pub elapsed: Duration,
+}
+
+/// Why [`Client::try_get_with`](super::Client::try_get_with) failed.
+#[derive(Debug)]
+pub enum LoadError<E> {
+    /// The loader returned this error. All calls that waited for it get the same one.
+    Loader(Arc<E>),
+    /// The cache failed.
+    Client(ClientError),
+}
+
+impl ClientError {
+    /// Returns the code that the npm package gives the same error, such as `ERR_CACHE_QUORUM`.
+    pub fn code(&self) -> &'static str {
+        match self {
+            Self::Quorum(failure) if failure.other_nodes().is_some() => "ERR_CACHE_NODES",
+            Self::Quorum(_) => "ERR_CACHE_QUORUM",
+            Self::Engine(_) => "ERR_CACHE_CONNECTION",
+            Self::InvalidArgument(_) | Self::TtlTooLong { .. } | Self::TimeoutTooLong { .. } => {
+                "ERR_CACHE_INVALID_ARGUMENT"
+            }
+            Self::KeyTooLong { .. } | Self::ValueTooLarge { .. } => "ERR_CACHE_TOO_LARGE",
+            Self::Busy { .. } => "ERR_CACHE_BUSY",
+            Self::Value { .. } => "ERR_CACHE_SERIALIZATION",
+            Self::Unsupported(_) | Self::NoRuntime => "ERR_CACHE_UNSUPPORTED",
+            Self::Closed => "ERR_CACHE_CLOSED",
+        }
+    }
+
+    /// Whether the nodes or the engine did not serve the call, so that it may succeed later.
+    pub const fn is_unavailable(&self) -> bool {
+        matches!(self, Self::Quorum(_) | Self::Engine(_) | Self::Busy { .. })
+    }
+
+    pub(super) fn invalid(text: impl Into<String>) -> Self {
+        Self::InvalidArgument(text.into())
+    }
+}
+
+impl fmt::Display for ClientError {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Quorum(failure) => failure.fmt(out),
+            Self::Engine(text) | Self::InvalidArgument(text) | Self::Unsupported(text) => {
+                out.write_str(text)
+            }
+            Self::KeyTooLong { bytes, limit } => {
+                write!(out, "the key has {bytes} bytes, and the limit is {limit}; use a hash of it")
+            }
+            Self::ValueTooLarge { bytes, limit } => write!(
+                out,
+                "the value has {bytes} bytes, and the limit is {limit}; store it in parts"
+            ),
+            Self::TtlTooLong { longest } => write!(
+                out,
+                "the TTL is longer than {} ms; give a shorter one, or raise max_ttl here and on \
+                 the nodes (tidecache-node: --max-ttl)",
+                longest.as_millis()
+            ),
+            Self::TimeoutTooLong { longest } => write!(
+                out,
+                "the timeout is longer than the nodes allow; give at most {} ms",
+                longest.as_millis()
+            ),
+            Self::Busy { limit } => write!(
+                out,
+                "this client has too much waiting: {limit} calls, or 64 MiB of values; await some \
+                 before you begin others"
+            ),
+            Self::Value { key, error } => write!(out, "the value of \"{key}\" {error}"),
+            Self::NoRuntime => out.write_str(
+                "the client needs a tokio runtime; call it in #[tokio::main], or in \
+                 Runtime::block_on of a runtime built with enable_all()",
+            ),
+            Self::Closed => out.write_str("the client is closed; build a new one"),
+        }
+    }
+}
+
+impl core::error::Error for ClientError {}
+
+impl QuorumFailure {
+    /// Returns a node whose other clients know other nodes, one that said which if there is one.
+    fn other_nodes(&self) -> Option<&NodeFailure> {
+        let unlike = self.causes.iter().filter(|failure| failure.cause == Cause::Nodes);
+        unlike.max_by_key(|failure| failure.reason.is_some())
+    }
+}
+
+impl fmt::Display for QuorumFailure {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(failure) = self.other_nodes() {
+            return failure.fmt(out);
+        }
+        let Self { is_write, required, received, ref causes } = *self;
+        let call = if is_write { "write" } else { "read" };
+        write!(out, "{received} of {required} nodes that a {call} needs have answered")?;
+        for failure in causes {
+            write!(out, ". {failure}")?;
+        }
+        if is_write { out.write_str(". The write may have taken effect") } else { Ok(()) }
+    }
+}
+
+impl fmt::Display for NodeFailure {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (what, remedy) = match self.cause {
+            Cause::Timeout => ("did not answer in time", ""),
+            Cause::Pending => ("was not waited for, as the others had failed already", ""),
+            Cause::Down => ("cannot be reached", "; see that it runs at this address"),
+            Cause::Busy => ("has too much to do", "; send less at once, or try again later"),
+            Cause::Epoch => ("is in another epoch", "; call reconfigure with its epoch"),
+            Cause::Auth => ("refuses the token", "; see the options tokens and origins there"),
+            Cause::Refused => ("refused", "; it may have just started, or have a lower limit"),
+            Cause::Clock => ("has a clock that is too far off", "; set the clocks by NTP"),
+            Cause::Conflict => ("has just started, or knows something newer", "; try again"),
+            Cause::Nodes => (
+                "has clients that know other nodes",
+                "; give every client the same ids, or other nodes another epoch",
+            ),
+        };
+        write!(out, "{} {what}", self.node)?;
+        match &self.reason {
+            // These reasons bring their own remedy.
+            Some(reason) if matches!(self.cause, Cause::Down | Cause::Refused) => {
+                write!(out, ": {reason}")
+            }
+            Some(reason) => write!(out, " ({reason}){remedy}"),
+            None => out.write_str(remedy),
+        }
+    }
+}
+
+impl<E> From<ClientError> for LoadError<E> {
+    fn from(error: ClientError) -> Self {
+        Self::Client(error)
+    }
+}
+
+impl<E> Clone for LoadError<E> {
+    fn clone(&self) -> Self {
+        match self {
+            Self::Loader(error) => Self::Loader(Arc::clone(error)),
+            Self::Client(error) => Self::Client(error.clone()),
+        }
+    }
+}
+
+impl<E: fmt::Display> fmt::Display for LoadError<E> {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Loader(error) => write!(out, "the loader failed: {error}"),
+            Self::Client(error) => error.fmt(out),
+        }
+    }
+}
+
+// Also for `anyhow::Error` and boxed errors, which are no `Error` themselves.
+impl<E: fmt::Debug + fmt::Display> core::error::Error for LoadError<E> {}

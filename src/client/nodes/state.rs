@@ -1,0 +1,404 @@
+//! The coordinator with its calls, connections and near copies. Nothing here waits or does I/O.
+
+use core::mem;
+use core::task::{Poll, Waker};
+use core::time::Duration;
+
+use hashbrown::HashMap;
+
+use super::super::address::Endpoint;
+use super::super::error::ClientError;
+use super::super::platform;
+use super::super::status::{ClientStats, NodeStatus};
+use super::super::value::Encoded;
+use super::calls::{Calls, Leases, NO_CALL, Wish, remember};
+use super::failure::error_of;
+use super::membership::Membership;
+use super::peer::{LinkTask, Peer};
+use crate::cluster::link::{KEEP_MS, SentMessage};
+use crate::cluster::{
+    Action, Cause, ClientRequest, Config, Coordinator, Error, Input, Missing, NodeState, Now,
+    Outcome, Output, Purpose, QuorumError,
+};
+use crate::time::Instant;
+use crate::wire::{KnownNodes, Version};
+
+/// All that the calls and tasks of a client share. After any change, call [`State::end_turn`].
+pub(super) struct State {
+    /// The time of the present change.
+    pub(super) now: Now,
+    pub(super) coordinator: Coordinator,
+    pub(super) config: Config,
+    pub(super) peers: Vec<Peer>,
+    pub(super) calls: Calls,
+    /// The ids of the nodes, and a hash of how keys are distributed.
+    known: (Vec<u8>, u64),
+    leases: Leases,
+    /// The calls of `connect`: id, beginning and end.
+    connects: Vec<(u64, Instant, Instant)>,
+    near: HashMap<Vec<u8>, (Version, Encoded)>,
+    near_hits: u64,
+    /// The timeout of requests that no call waits for.
+    timeout: Duration,
+    phase: Phase,
+    /// The number of the newest task of a connection.
+    newest_task: u64,
+    /// The waker of the main task, and when its timer is due.
+    main_task: Option<Waker>,
+    armed: Instant,
+    closers: Vec<Waker>,
+    woken: Vec<Waker>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    /// There are no tasks: no call was made, or their runtime has ended.
+    Idle,
+    Running,
+    /// The last messages are sent, until this time at most.
+    Closing(Instant),
+    Closed,
+}
+
+/// What the main task has to do.
+pub(super) struct Plan {
+    /// The tasks of connections to start.
+    pub(super) starts: Vec<(LinkTask, Endpoint)>,
+    /// The numbers of all those that are to run.
+    pub(super) running: Vec<u64>,
+    pub(super) wake_at: Instant,
+}
+
+impl State {
+    pub(super) fn new(Membership { members, config }: Membership, timeout: Duration) -> Self {
+        let Ok(coordinator) = Coordinator::new(config.clone()) else {
+            unreachable!("a membership is checked")
+        };
+        Self {
+            now: platform::now(),
+            known: coordinator.known(),
+            coordinator,
+            config,
+            peers: members.into_iter().map(Peer::new).collect(),
+            calls: Calls::default(),
+            leases: Leases::default(),
+            connects: Vec::new(),
+            near: HashMap::new(),
+            near_hits: 0,
+            timeout,
+            phase: Phase::Idle,
+            newest_task: 0,
+            main_task: None,
+            armed: Instant::NEVER,
+            closers: Vec::new(),
+            woken: Vec::new(),
+        }
+    }
+
+    /// Begins a call and returns its id.
+    pub(super) fn begin(
+        &mut self,
+        wish: Wish,
+        timeout: Duration,
+        waker: &Waker,
+    ) -> Result<u64, ClientError> {
+        if self.is_closed() {
+            return Err(ClientError::Closed);
+        }
+        if self.phase == Phase::Idle {
+            // The tasks have ended since the call looked.
+            self.woken.push(waker.clone());
+        }
+        let Wish::Request(action) = wish else {
+            let id = self.calls.add(waker, None, Duration::ZERO);
+            self.connects.push((id, self.now.instant, self.now.instant + timeout));
+            self.dial(u32::MAX);
+            return Ok(id);
+        };
+        let (near_key, ttl) = match action {
+            Action::Get { ref key, .. } | Action::Load { ref key } => {
+                ((self.config.near > 0).then(|| key.clone()), Duration::ZERO)
+            }
+            Action::Put { ttl, .. } | Action::Touch { ttl, .. } | Action::Fill { ttl, .. } => {
+                (None, ttl)
+            }
+            _ => (None, Duration::ZERO),
+        };
+        let id = self.calls.add(waker, near_key, ttl);
+        self.coordinator.handle(self.now, Input::Request(ClientRequest { id, timeout, action }));
+        Ok(id)
+    }
+
+    /// Forgets a call that was dropped. Its request goes on until its timeout at most.
+    pub(super) fn cancel(&mut self, id: u64) {
+        if let Some(Ok(Outcome::Load(lease))) = self.calls.remove(id) {
+            self.release(&lease.key);
+        }
+    }
+
+    /// Ends one load of a key.
+    pub(super) fn release(&mut self, key: &[u8]) {
+        if self.leases.end(key) {
+            self.tell(Action::Release { key: key.into() });
+        }
+    }
+
+    /// Returns the near copy of a key, if it is valid now.
+    pub(super) fn near_copy(&mut self, key: &[u8]) -> Option<Encoded> {
+        let (version, copy) = self.near.get(key).filter(|_| self.phase == Phase::Running)?;
+        let is_valid = self.coordinator.near_version(platform::now(), key) == Some(*version);
+        self.near_hits += u64::from(is_valid);
+        is_valid.then(|| copy.clone())
+    }
+
+    pub(super) fn nodes(&self) -> Vec<NodeStatus> {
+        let nodes = self.peers.iter().zip(self.coordinator.nodes());
+        let statuses = nodes.map(|(peer, health)| NodeStatus {
+            id: peer.id.clone(),
+            state: if self.phase == Phase::Running { health.state } else { NodeState::Down },
+            round_trip: health.round_trip,
+        });
+        statuses.collect()
+    }
+
+    pub(super) const fn count(&self, stats: &mut ClientStats) {
+        let counted = self.coordinator.stats();
+        (stats.repairs, stats.hints) = (counted.repairs, counted.hints);
+        (stats.hedges, stats.failovers) = (counted.hedges, counted.failovers);
+        stats.near_hits = self.near_hits;
+    }
+
+    /// Changes to the nodes of a higher epoch, or to other addresses of the same nodes.
+    pub(super) fn reconfigure(&mut self, next: Membership) -> Result<(), ClientError> {
+        if self.is_closed() {
+            return Err(ClientError::Closed);
+        }
+        next.check_follows(&self.config)?;
+        let Membership { members, config } = next;
+        if self.coordinator.reconfigure(self.now, config.clone()).is_ok() {
+            (self.config, self.known) = (config, self.coordinator.known());
+            self.peers = members.into_iter().map(Peer::new).collect();
+        } else {
+            // The epoch is the same. To the coordinator a node that has moved was lost.
+            for member in members {
+                let has_moved =
+                    |peer: &Peer| peer.id == member.id && peer.endpoint != member.endpoint;
+                let Some(node) = self.peers.iter().position(has_moved) else { continue };
+                if mem::replace(&mut self.peers[node], Peer::new(member)).task != 0 {
+                    self.forget_connection(node as u32);
+                }
+            }
+        }
+        self.woken.extend(self.main_task.take());
+        Ok(())
+    }
+
+    /// Fails all calls; is ready when the last messages have been answered.
+    pub(super) fn close(&mut self, waker: &Waker) -> Poll<()> {
+        if !self.is_closed() {
+            self.woken.extend(self.calls.wakers());
+            self.calls.close();
+            self.near = HashMap::new();
+            for key in self.leases.take_all() {
+                self.tell(Action::Release { key });
+            }
+            let closing = Phase::Closing(self.now.instant + CLOSING);
+            self.phase = if self.phase == Phase::Running { closing } else { Phase::Closed };
+        }
+        if self.phase == Phase::Closed {
+            return Poll::Ready(());
+        }
+        self.closers.push(waker.clone());
+        Poll::Pending
+    }
+
+    /// Returns whether the caller has to start the main task.
+    pub(super) fn take_start(&mut self) -> bool {
+        let is_idle = self.phase == Phase::Idle;
+        self.phase = if is_idle { Phase::Running } else { self.phase };
+        is_idle
+    }
+
+    /// Does what is due, and returns what the main task has to do; `None` if it is to end.
+    pub(super) fn plan(&mut self, waker: &Waker) -> Option<Plan> {
+        self.coordinator.handle(self.now, Input::Wake);
+        for key in self.leases.take_due(self.now.instant) {
+            self.tell(Action::Renew { key });
+        }
+        self.pass_outputs();
+        let mut starts = Vec::new();
+        for (node, peer) in (0..).zip(&mut self.peers).filter(|(_, peer)| peer.task == 0) {
+            self.newest_task += 1;
+            peer.task = self.newest_task;
+            starts.push((LinkTask { node, number: peer.task }, peer.endpoint.clone()));
+        }
+        remember(&mut self.main_task, waker);
+        self.armed = self.deadline();
+        let running = self.peers.iter().map(|peer| peer.task).collect();
+        (!self.is_done()).then_some(Plan { starts, running, wake_at: self.armed })
+    }
+
+    /// Records the end of the main task. Unless the client is closed, its runtime has ended, and
+    /// the calls that wait start another.
+    pub(super) fn stop(&mut self) {
+        for node in 0..self.peers.len() {
+            if mem::take(&mut self.peers[node].task) != 0 {
+                self.forget_connection(node as u32);
+            }
+        }
+        self.phase = if self.is_closed() { Phase::Closed } else { Phase::Idle };
+        self.main_task = None;
+        self.woken.extend(self.calls.wakers());
+        self.woken.append(&mut self.closers);
+    }
+
+    /// Passes on what the coordinator has put out, and returns whom to wake.
+    pub(super) fn end_turn(&mut self) -> Vec<Waker> {
+        self.pass_outputs();
+        for peer in self.peers.iter_mut().filter(|peer| peer.has_news()) {
+            self.woken.extend(peer.waker.take());
+        }
+        if self.deadline() < self.armed || self.is_done() {
+            self.woken.extend(self.main_task.take());
+        }
+        mem::take(&mut self.woken)
+    }
+
+    fn pass_outputs(&mut self) {
+        loop {
+            while let Some(output) = self.coordinator.poll() {
+                self.pass(output);
+            }
+            let has_changed =
+                |peer: &Peer| peer.is_full != (peer.link.pending_bytes() > FULL_BYTES);
+            let Some(node) = self.peers.iter().position(has_changed) else { break };
+            let is_full = !self.peers[node].is_full;
+            self.peers[node].is_full = is_full;
+            self.coordinator.handle(self.now, Input::Congested { node: node as u32, is_full });
+        }
+        let dials = self.coordinator.take_dials();
+        self.dial(dials);
+        if !self.connects.is_empty() {
+            self.settle_connects();
+        }
+    }
+
+    fn pass(&mut self, output: Output) {
+        match output {
+            Output::Send { node, id, why, message } => {
+                let sent = SentMessage { id, is_hello: why == Purpose::Hello, ends: 0 };
+                // A client that other nodes refuse must not lock out the others here.
+                let keep_ms = if self.coordinator.is_apart() { 0 } else { KEEP_MS };
+                let known = KnownNodes { ids: &self.known.0, spread: self.known.1, keep_ms };
+                if self.peers[node as usize].link.add(sent, &message, &known).is_err() {
+                    self.coordinator.handle(self.now, Input::Failed { node, id });
+                }
+            }
+            Output::Done { id, outcome } => self.finish(id, outcome),
+            Output::Drop { key } => drop(self.near.remove(&key)),
+        }
+    }
+
+    /// Gives a call its outcome.
+    fn finish(&mut self, id: u64, outcome: Outcome) {
+        if let Outcome::Load(lease) = &outcome {
+            self.leases.hold(self.now.instant, &lease.key);
+        }
+        let Some(call) = self.calls.waiting(id) else {
+            if let Outcome::Load(lease) = outcome {
+                self.release(&lease.key);
+            }
+            return;
+        };
+        // Without pushes from the node, a copy would stay after the value has changed.
+        if let (Outcome::Hit(hit), Some(key)) = (&outcome, call.near_key.take())
+            && hit.may_keep
+            && self.peers[hit.node as usize].link.is_pushed_to()
+        {
+            let copy = Encoded { bytes: hit.value.clone(), flags: hit.flags };
+            self.near.insert(key, (hit.version, copy));
+        }
+        let result = match outcome {
+            Outcome::Failed(error) => Err(error_of(error, &self.peers, call.ttl)),
+            outcome => Ok(outcome),
+        };
+        self.woken.extend(call.finish(result));
+    }
+
+    /// Ends the calls of `connect` for which enough nodes take every write, or will not in time.
+    fn settle_connects(&mut self) {
+        let (now, quorum) = (self.now.instant, self.config.quorum);
+        let required = quorum.read.max(quorum.write);
+        let nodes = self.peers.len() as u32;
+        let missing: Vec<u32> = (0..nodes).filter(|&node| !self.is_up(node)).collect();
+        let received = nodes - missing.len() as u32;
+        let why = |node: u32| self.coordinator.why_silent(node);
+        let missing: Vec<(u32, Cause)> =
+            missing.into_iter().map(|node| (node, why(node))).collect();
+        let refusals = missing.iter().filter(|(_, cause)| *cause == Cause::Auth).count() as u32;
+        let is_warm = self.coordinator.warm_at(self.now).is_none();
+        for (id, since, until) in mem::take(&mut self.connects) {
+            let is_late = now >= until;
+            if received >= required && (is_warm || is_late) {
+                self.finish(id, Outcome::Released);
+            } else if is_late || nodes - refusals < required {
+                let causes = missing.iter().map(|&(node, cause)| Missing {
+                    node,
+                    cause: if cause == Cause::Timeout && !is_late { Cause::Pending } else { cause },
+                    elapsed: now.saturating_since(since),
+                });
+                let causes = causes.collect();
+                let error = QuorumError { is_write: false, required, received, causes };
+                self.finish(id, Outcome::Failed(Error::Quorum(error)));
+            } else {
+                self.connects.push((id, since, until));
+            }
+        }
+    }
+
+    fn is_up(&self, node: u32) -> bool {
+        self.coordinator.is_up(node) && !self.coordinator.is_apart()
+    }
+
+    /// Makes a request that no call waits for.
+    fn tell(&mut self, action: Action) {
+        let request = ClientRequest { id: NO_CALL, timeout: self.timeout, action };
+        self.coordinator.handle(self.now, Input::Request(request));
+    }
+
+    /// Ends the pauses of the connections to `nodes`, one bit each.
+    fn dial(&mut self, nodes: u32) {
+        for (_, peer) in (0..).zip(&mut self.peers).filter(|(node, _)| nodes & 1 << node != 0) {
+            peer.is_dialed = true;
+            self.woken.extend(peer.waker.take());
+        }
+    }
+
+    /// Returns when the main task has to run again.
+    fn deadline(&self) -> Instant {
+        let mut at = self.coordinator.deadline().unwrap_or(Instant::NEVER);
+        at = at.min(self.leases.renew_at.unwrap_or(Instant::NEVER));
+        if !self.connects.is_empty() {
+            let ends = self.connects.iter().map(|&(_, _, until)| until);
+            at = ends.chain(self.coordinator.warm_at(self.now)).fold(at, Instant::min);
+        }
+        if let Phase::Closing(until) = self.phase { at.min(until) } else { at }
+    }
+
+    const fn is_closed(&self) -> bool {
+        matches!(self.phase, Phase::Closing(_) | Phase::Closed)
+    }
+
+    /// Whether the client is closing, and waits for no message any more.
+    fn is_done(&self) -> bool {
+        let Phase::Closing(until) = self.phase else { return false };
+        let [_, messages, _] = self.coordinator.load();
+        messages == 0 || self.now.instant >= until
+    }
+}
+
+/// A node with more bytes unsent than this is asked for nothing more.
+const FULL_BYTES: usize = 5 << 19;
+
+/// How long a client that is closed waits for its last messages.
+const CLOSING: Duration = Duration::from_millis(250);

@@ -1,0 +1,111 @@
+//! Starts nodes and JavaScript clients for the tests.
+
+use std::io::{BufRead, BufReader};
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+use tidecache::cluster::{Client, ClientBuilder};
+
+/// Long enough for a busy machine, and what nodes allow.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A process of `tidecache-node`, which is killed when this is dropped.
+pub(crate) struct Node {
+    child: Child,
+    /// `HOST:PORT` of its WebSockets and HTTP.
+    pub(crate) address: String,
+}
+
+impl Node {
+    /// Starts a node with these flags, on a port that the system chooses.
+    pub(crate) fn start(flags: &[&str]) -> Self {
+        let any = "127.0.0.1:0";
+        let mut child = Command::new(env!("CARGO_BIN_EXE_tidecache-node"))
+            .args(["--listen", "off", "--ws", any, "--http", any])
+            .args(flags)
+            .stderr(Stdio::piped())
+            .spawn()
+            .expect("tidecache-node is built");
+        let mut lines = BufReader::new(child.stderr.take().unwrap()).lines().map_while(Result::ok);
+        let mut log = String::new();
+        let address = lines.by_ref().find_map(|line| {
+            log.push_str(&line);
+            let event: serde_json::Value = serde_json::from_str(&line).ok()?;
+            (event["event"] == "listening").then(|| event["at"].as_str().unwrap().to_string())
+        });
+        // A node whose log is not read would stop.
+        std::thread::spawn(move || lines.for_each(drop));
+        Self { child, address: address.unwrap_or_else(|| panic!("the node has ended: {log}")) }
+    }
+
+    pub(crate) fn url(&self) -> String {
+        format!("ws://{}", self.address)
+    }
+
+    /// Ends it as `kill -9` does.
+    pub(crate) fn kill(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        self.kill();
+    }
+}
+
+/// Starts three nodes with these flags.
+pub(crate) fn three_nodes(flags: &[&str]) -> [Node; 3] {
+    [(); 3].map(|()| Node::start(flags))
+}
+
+/// Returns the options of a client of these nodes.
+pub(crate) fn options(nodes: &[Node]) -> ClientBuilder {
+    Client::builder().nodes(nodes.iter().map(Node::url)).timeout(TIMEOUT)
+}
+
+/// Returns a client that is connected, to nodes that take every write.
+pub(crate) async fn connected(options: ClientBuilder) -> Client {
+    let client = options.build().unwrap();
+    client.connect().await.unwrap();
+    client
+}
+
+pub(crate) async fn pause(millis: u64) {
+    tokio::time::sleep_until(tokio::time::Instant::now() + Duration::from_millis(millis)).await;
+}
+
+/// Waits until `holds` returns true; panics with `what` after half a minute.
+pub(crate) async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
+    let end = Instant::now() + Duration::from_secs(30);
+    while !holds().await {
+        assert!(Instant::now() < end, "waited in vain until {what}");
+        pause(10).await;
+    }
+}
+
+/// Runs a module in Node and returns what it prints; panics if it fails. It has `assert`,
+/// `DistributedCache`, `jsonCodec`, `WebSocket`, `urls` (of `nodes`), and `entry(name)`, which
+/// imports an entry of the package, such as `redis`.
+pub(crate) async fn javascript(nodes: &[Node], script: &str) -> String {
+    let urls: Vec<String> = nodes.iter().map(Node::url).collect();
+    let module = format!(
+        "import assert from 'node:assert/strict';
+        import {{ createRequire }} from 'node:module';
+        import {{ WebSocket }} from 'ws';
+        const {{ exports }} = createRequire(import.meta.url)('./pkg/package.json');
+        const fileOf = (to) => typeof to === 'string' ? to : fileOf(to.import ?? to.default);
+        const entry = (name) => import(`./pkg/${{fileOf(exports[`./${{name}}`])}}`);
+        const {{ DistributedCache, jsonCodec }} = await entry('cluster');
+        const urls = {urls:?};
+        setTimeout(() => {{ throw new Error('the script hangs'); }}, 60_000).unref();
+        {script}"
+    );
+    let mut command = Command::new("node");
+    command.args(["--input-type=module", "--eval", &module]);
+    command.current_dir(env!("CARGO_MANIFEST_DIR"));
+    let output = tokio::task::spawn_blocking(move || command.output()).await.unwrap().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).unwrap()
+}
