@@ -14,6 +14,8 @@ mod builder;
 mod engine;
 mod error;
 mod handle;
+#[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
+mod js_values;
 mod loads;
 mod nodes;
 mod platform;
@@ -28,7 +30,7 @@ pub use builder::ClientBuilder;
 pub use error::{ClientError, LoadError, NodeFailure, QuorumFailure};
 pub use handle::Client;
 pub use status::{ClientStats, NodeStatus};
-pub use value::{Codec, ValueError};
+pub use value::{Codec, JsBytes, JsDate, JsMap, JsSet, ValueError};
 
 /// Locks a mutex, also after a panic. No code of the application runs under these locks.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

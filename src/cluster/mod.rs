@@ -55,8 +55,8 @@ mod write;
 
 #[cfg(feature = "client")]
 pub use crate::client::{
-    Client, ClientBuilder, ClientError, ClientStats, Codec, LoadError, NodeAddress, NodeFailure,
-    NodeStatus, QuorumFailure, ValueError,
+    Client, ClientBuilder, ClientError, ClientStats, Codec, JsBytes, JsDate, JsMap, JsSet,
+    LoadError, NodeAddress, NodeFailure, NodeStatus, QuorumFailure, ValueError,
 };
 #[allow(deprecated)]
 pub use crate::deprecated::{ClusterRequest as Request, ClusterTicket as Ticket, Know, Why};

@@ -1,0 +1,263 @@
+//! Round trips within Rust. `tests/client/values.rs` has those with JavaScript.
+
+mod untrusted;
+
+use core::fmt::Debug;
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::UNIX_EPOCH;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{Codec, Encoded, JsBytes, JsDate, JsMap, JsSet, ValueError, date, decode, encode};
+
+#[track_caller]
+fn returns_in<T: Serialize + DeserializeOwned + Debug>(codec: Codec, value: &T) {
+    let back: T = decode(codec, &encode(codec, value).expect("it is valid")).expect("it is valid");
+    // The text tells -0 from 0, and takes NaN for NaN.
+    assert_eq!(format!("{back:?}"), format!("{value:?}"));
+}
+
+#[track_caller]
+fn returns<T: Serialize + DeserializeOwned + Debug>(value: T) {
+    returns_in(Codec::Structured, &value);
+    returns_in(Codec::Structured, &vec![value]);
+}
+
+fn text<T: Serialize>(codec: Codec, value: &T) -> String {
+    String::from_utf8(encode(codec, value).expect("it is valid").bytes).expect("it is valid")
+}
+
+fn read<T: DeserializeOwned>(text: &str) -> Result<T, ValueError> {
+    decode(Codec::Structured, &Encoded { bytes: text.into(), flags: 2 })
+}
+
+#[track_caller]
+fn refusal<T: DeserializeOwned + Debug>(text: &str) -> String {
+    read::<T>(text).unwrap_err().to_string()
+}
+
+/// `SplitMix64`, seeded by `SEED` or by the time.
+struct Random(u64);
+
+impl Random {
+    fn new() -> Self {
+        let now = || UNIX_EPOCH.elapsed().expect("it is valid").as_nanos() as u64;
+        let seed =
+            std::env::var("SEED").map_or_else(|_| now(), |seed| seed.parse().expect("it is valid"));
+        println!("SEED={seed}");
+        Self(seed)
+    }
+
+    fn bits(&mut self) -> u64 {
+        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
+        let mixed = (self.0 ^ self.0 >> 30).wrapping_mul(0xBF58_476D_1CE4_E5B9);
+        let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94D0_49BB_1331_11EB);
+        mixed ^ mixed >> 31
+    }
+
+    fn below(&mut self, end: usize) -> usize {
+        (self.bits() % end as u64) as usize
+    }
+
+    fn many<T, C: FromIterator<T>>(&mut self, mut one: impl FnMut(&mut Self) -> T) -> C {
+        (0..self.below(5)).map(|_| one(self)).collect()
+    }
+
+    fn string(&mut self) -> String {
+        let pieces = ["a", "1", "\"", "\\", "\n", "\0", "é", "😀", "\u{feff}", "__proto__", "Some"];
+        self.many(|random| pieces[random.below(pieces.len())])
+    }
+
+    fn integer(&mut self) -> i128 {
+        (i128::from(self.bits()) << 64 | i128::from(self.bits())) >> self.below(128)
+    }
+
+    fn any(&mut self, depth: usize) -> Any {
+        let inner = |random: &mut Self| random.any(depth - 1);
+        match self.below(if depth == 0 { 8 } else { 15 }) {
+            0 => Any::Unit,
+            1 => Any::Integer(self.integer(), self.integer().cast_unsigned()),
+            2 => Any::Float(f64::from_bits(self.bits()), f32::from_bits(self.bits() as u32)),
+            3 => Any::Text(self.string()),
+            4 => Any::Bytes(JsBytes(self.many(|random| random.bits() as u8))),
+            5 => Any::Maybe(
+                [None, Some(None), Some(Some(None)), Some(Some(Some(())))][self.below(4)],
+            ),
+            6 => Any::Date(JsDate(UNIX_EPOCH + Duration::from_nanos(self.bits()))),
+            7 => Any::Set(JsSet(self.many(Self::string))),
+            8 => Any::Object(self.many(|random| (random.string(), inner(random)))),
+            9 => Any::Map(self.many(|random| (random.integer() as i64, inner(random)))),
+            10 => Any::Pairs(JsMap(self.many(|random| (inner(random), inner(random))))),
+            11 => Any::Fields { flag: self.below(2) == 0, next: Some(Box::new(inner(self))) },
+            _ => Any::List(self.many(inner)),
+        }
+    }
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+enum Any {
+    Unit,
+    Integer(i128, u128),
+    Float(f64, f32),
+    Text(String),
+    Bytes(JsBytes),
+    #[allow(clippy::option_option)]
+    Maybe(Option<Option<Option<()>>>),
+    Date(JsDate),
+    Set(JsSet<BTreeSet<String>>),
+    Object(BTreeMap<String, Any>),
+    Map(BTreeMap<i64, Any>),
+    Pairs(JsMap<Vec<(Any, Any)>>),
+    Fields {
+        flag: bool,
+        next: Option<Box<Any>>,
+    },
+    List(Vec<Any>),
+}
+
+#[test]
+fn random_values_return_as_they_were() {
+    let mut random = Random::new();
+    for _ in 0..3000 {
+        returns(random.any(4));
+    }
+}
+
+#[test]
+fn numbers_at_the_edges_return_as_they_were() {
+    returns((i128::MIN, i128::MAX, u128::MAX, i64::MIN, u64::MAX, 1_u64 << 53, (1_u64 << 53) - 1));
+    returns([f64::NAN, f64::INFINITY, f64::NEG_INFINITY, -0.0, 5e-324, f64::MAX, 1e21, 1e15]);
+    returns([7.038_531e-26, f32::MAX, f32::NAN, -0.0]);
+    returns(f64::NAN);
+    returns(json!([1, 1.0, -1, u64::MAX, 1e300, { "Some": null }]));
+    returns(Some(json!({ "Some": null })));
+    returns(Some(Value::Null));
+}
+
+#[test]
+fn values_that_serde_buffers_return_as_they_were() {
+    #[derive(Debug, Serialize, Deserialize)]
+    #[serde(tag = "type")]
+    enum Tagged {
+        Empty,
+        Fields { at: JsDate, bytes: JsBytes, plain: Vec<u8>, ids: BTreeMap<u64, Option<()>> },
+    }
+    #[derive(Debug, Serialize, Deserialize)]
+    struct Flattened {
+        id: u64,
+        #[serde(flatten)]
+        rest: BTreeMap<String, Untagged>,
+    }
+    #[derive(Debug, Serialize, Deserialize)]
+    #[serde(untagged)]
+    enum Untagged {
+        Integer(u64),
+        Float(f64),
+        Set(JsSet<Vec<char>>),
+    }
+    let ids = [(1, Some(())), (u64::MAX, None)].into();
+    returns(Tagged::Fields {
+        at: JsDate(UNIX_EPOCH),
+        bytes: JsBytes(vec![1]),
+        plain: vec![2],
+        ids,
+    });
+    returns(Tagged::Empty);
+    let rest = [Untagged::Integer(1), Untagged::Float(1.0), Untagged::Set(JsSet(vec!['é']))];
+    let rest = ["a", "b", "__proto__"].map(String::from).into_iter().zip(rest).collect();
+    returns(Flattened { id: u64::MAX, rest });
+}
+
+#[test]
+fn every_day_of_the_calendar_has_its_text() {
+    let mut random = Random::new();
+    let far = (0..3000).map(|_| (random.bits() % 200_000_000).cast_signed() - 100_000_000);
+    for day in far.chain(-800..800).chain(10_900..11_100) {
+        let seconds = day * 86_400 + 86_399;
+        assert_eq!(
+            date::parse(&date::format(seconds, 1).expect("it is valid")),
+            Some((seconds, 1))
+        );
+    }
+    assert_eq!(date::format(951_782_400, 0).expect("it is valid"), "2000-02-29T00:00:00.000Z");
+    assert_eq!(
+        date::format(8_640_000_000_000, 0).expect("it is valid"),
+        "+275760-09-13T00:00:00.000Z"
+    );
+    assert_eq!(
+        date::format(-8_640_000_000_000, 0).expect("it is valid"),
+        "-271821-04-20T00:00:00.000Z"
+    );
+    assert_eq!(date::format(8_640_000_000_000, 1), None);
+    assert_eq!(date::parse("1970-01-01T01:30:00.5+01:30"), Some((0, 500_000_000)));
+    assert_eq!(date::parse("1900-02-29T00:00:00Z"), None);
+    returns(JsDate(UNIX_EPOCH - Duration::from_millis(1500)));
+}
+
+#[test]
+fn the_json_codec_writes_what_serde_json_writes() {
+    let wrapped = (JsDate(UNIX_EPOCH), JsSet([1]), JsBytes(vec![2]), 0.1_f32, "\"\n\u{1}é");
+    let maps = (JsMap(BTreeMap::from([(u64::MAX, 1.0)])), BTreeMap::from([(true, ())]));
+    let value = (wrapped, maps, Any::Fields { flag: true, next: None }, json!({ "__proto__": 1 }));
+    assert_eq!(text(Codec::Json, &value), serde_json::to_string(&value).expect("it is valid"));
+    returns_in(Codec::Json, &(value.1, value.2, value.3, value.0.0, value.0.1, value.0.2));
+}
+
+#[test]
+fn the_json_codec_refuses_what_javascript_would_read_as_another_value() {
+    let refusal = |error: Result<Encoded, ValueError>| error.unwrap_err().to_string();
+    assert!(
+        refusal(encode(Codec::Json, &[1.0, f64::NAN])).contains("at [1]: JSON cannot hold NaN")
+    );
+    assert!(refusal(encode(Codec::Json, &u64::MAX)).contains("beyond 2^53"));
+    assert!(refusal(encode(Codec::Json, &BTreeMap::from([([1], 1)]))).contains("a key that is"));
+    let foreign = Encoded { bytes: format!("\u{feff} {} ", u64::MAX).into(), flags: 0 };
+    assert_eq!(decode(Codec::Json, &foreign), Ok(u64::MAX));
+}
+
+#[test]
+fn a_value_of_the_other_codec_is_refused_with_the_name_of_that_codec() {
+    for (writer, reader) in [(Codec::Json, Codec::Structured), (Codec::Structured, Codec::Json)] {
+        let error = decode::<u8>(reader, &encode(writer, &1).expect("it is valid")).unwrap_err();
+        assert!(error.to_string().contains(&format!("`Codec::{writer:?}`")), "{error}");
+    }
+}
+
+#[test]
+fn equal_primitives_are_written_once() {
+    let bytes: Vec<u8> = (0..=255).cycle().take(100_000).collect();
+    assert!(text(Codec::Structured, &bytes).len() < 400_000);
+    returns(bytes);
+    returns(vec![json!([0, 0.0, false, null, "", 2, true, 1, 512]); 40]);
+}
+
+#[test]
+fn an_error_says_where_and_what_and_quotes_nothing_that_is_stored() {
+    #[derive(Debug, Serialize, Deserialize)]
+    #[serde(deny_unknown_fields)]
+    struct Order {
+        items: Vec<BTreeMap<String, u8>>,
+    }
+    assert_eq!(
+        refusal::<Order>(r#"[{"items":1},[2,3],{},{"secret":4},"secret"]"#),
+        "cannot be read at .items[1][entry 0]: it is a string, and the type wants u8; read it as \
+         the type that was written, or delete the key"
+    );
+    for message in [
+        refusal::<Order>(r#"[{"secret":1},777]"#),
+        refusal::<Order>(r#"[["Map",1,2],0,[]]"#),
+        refusal::<u8>("[777]"),
+        refusal::<u8>("[777.5]"),
+        refusal::<u64>(r#"[["BigInt","777777777777777777777777"]]"#),
+        refusal::<char>(r#"["secret"]"#),
+        refusal::<Any>(r#"["secret"]"#),
+        refusal::<JsDate>(r#"["secret"]"#),
+        refusal::<std::net::IpAddr>(r#"["secret"]"#),
+        refusal::<Value>(r#"[["secret",777]]"#),
+    ] {
+        assert!(!message.contains("secret") && !message.contains("777"), "{message}");
+    }
+}
