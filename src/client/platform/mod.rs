@@ -87,7 +87,7 @@ pub(super) enum LinkFailure {
     Lost(Option<String>),
 }
 
-/// The subprotocol of WebSockets. The token is a second one ([`bearer_protocol`]).
+/// The subprotocol of a WebSocket. The token is a second one ([`bearer_protocol`]).
 pub(super) const PROTOCOL: &str = "tidecache.resp3.v1";
 
 /// The longest message or answer: a frame may ask for many values of a megabyte each.
