@@ -6,3 +6,5 @@
 mod calls;
 #[path = "client/support.rs"]
 mod support;
+#[path = "client/values.rs"]
+mod values;
