@@ -21,8 +21,6 @@ mod json;
 mod reader;
 mod ser;
 mod stored;
-#[cfg(test)]
-mod tests;
 #[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
 mod to_js;
 mod wrappers;
@@ -62,3 +60,6 @@ pub(super) fn decode<T: DeserializeOwned>(
     let budget = Budget::for_stored(encoded.bytes.len());
     T::deserialize(Reader::new(&Source { graph, budget, is_json: codec == Codec::Json }, root))
 }
+
+#[cfg(test)]
+mod tests;
