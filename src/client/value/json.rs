@@ -4,6 +4,7 @@
 use core::fmt::Write;
 
 use super::error::{DELETE, ValueError};
+use super::float;
 use super::graph::{DEPTH_MAX, Graph, Id, Part, SAFE_MAX, Span};
 
 /// What an integer beyond 2^53 in the text means.
@@ -165,7 +166,7 @@ impl Parser<'_> {
                 return Some(Part::BigInt(self.graph.add_text(text)));
             }
         }
-        text.parse().ok().map(Part::Float)
+        float::parse(text).map(Part::Float)
     }
 
     /// Reads at least one digit, and returns their number, or `u64::MAX` if it is larger.
@@ -221,8 +222,7 @@ pub(super) fn write(
         Part::Null => out.push_str("null"),
         Part::Bool(bool) => out.push_str(if bool { "true" } else { "false" }),
         Part::Integer(integer) => write_integer(out, integer),
-        // With ".0" if it is whole, so that Rust reads a float again.
-        Part::Float(float) if float.is_finite() => _ = write!(out, "{float:?}"),
+        Part::Float(float) if float.is_finite() => float::write(out, float),
         Part::Float(_) => return Err(not_json("NaN or an infinity")),
         Part::String(span) => write_string(out, graph.text(span)),
         Part::IllFormed(span) => out.push_str(graph.text(span)),

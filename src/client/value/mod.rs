@@ -14,6 +14,7 @@ mod date;
 mod de;
 mod error;
 mod flat;
+mod float;
 #[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
 mod from_js;
 mod graph;

@@ -5,6 +5,7 @@ use serde::de::Expected;
 
 use super::date;
 use super::error::{READ_OTHER_TYPE, Step, ValueError};
+use super::float;
 use super::graph::{Binary, Budget, DEPTH_MAX, Element, Graph, Id, Part, SAFE_MAX, Span};
 
 pub(super) type Names = &'static [&'static str];
@@ -145,7 +146,7 @@ impl<'a> Reader<'a> {
             Part::Binary(class, span) if self.is_element => {
                 Ok(element(class, self.source.graph.binary(span)) as f64)
             }
-            _ => self.digits()?.and_then(|d| d.parse().ok()).ok_or_else(|| self.mismatch(wanted)),
+            _ => self.digits()?.and_then(float::parse).ok_or_else(|| self.mismatch(wanted)),
         }
     }
 
@@ -277,7 +278,7 @@ impl<'a> Items<'a> {
                 let span = Span { start: span.start + index * len, len };
                 let bits = element(class, graph.binary(span));
                 match class.element() {
-                    Element::Float => Part::Float(float(bits as u64, len)),
+                    Element::Float => Part::Float(from_bits(bits as u64, len)),
                     _ if bits.unsigned_abs() <= SAFE_MAX.into() => Part::Integer(bits as i64),
                     _ => {
                         let part = Part::Binary(class, span);
@@ -364,7 +365,7 @@ fn element(class: Binary, bytes: &[u8]) -> i128 {
 }
 
 /// Returns the float of IEEE 754 that has so many bytes.
-fn float(bits: u64, bytes: u32) -> f64 {
+fn from_bits(bits: u64, bytes: u32) -> f64 {
     match bytes {
         8 => f64::from_bits(bits),
         4 => f32::from_bits(bits as u32).into(),

@@ -3,6 +3,7 @@
 use serde::ser::{self, Serialize};
 
 use super::error::{Step, ValueError};
+use super::float;
 use super::graph::{Binary, DEPTH_MAX, Graph, Id, PROTO, Part, SAFE_MAX, SOME, Span};
 use super::json::{not_json, too_deep};
 use super::wrappers::{DATE, MAP, SET};
@@ -164,9 +165,7 @@ impl<'a> ser::Serializer for &'a mut Builder {
 
     /// JavaScript sees `0.1_f32` as 0.1, unless rounding twice would give another `f32`.
     fn serialize_f32(self, value: f32) -> Added {
-        let short = format!("{value:?}").parse::<f64>().ok();
-        let short = short.filter(|&short| (short as f32).to_bits() == value.to_bits());
-        self.serialize_f64(short.unwrap_or(value.into()))
+        self.serialize_f64(float::shortest(value))
     }
 
     fn serialize_f64(self, value: f64) -> Added {
