@@ -1,7 +1,8 @@
 //! `--changed [BASE]`: the steps that the changed files can break.
 
 use super::sources::SHARED;
-use super::steps::{STEPS, Step};
+use super::step::Step;
+use super::steps::STEPS;
 use crate::project::Project;
 use crate::shell::{Failure, Tool};
 

@@ -13,6 +13,7 @@ mod output;
 mod report;
 mod schedule;
 mod sources;
+mod step;
 mod steps;
 
 use std::num::NonZero;
@@ -25,7 +26,8 @@ use self::count::{Counting, Tally};
 use self::output::Output;
 use self::report::{Failed, Report};
 use self::schedule::Event;
-use self::steps::{Cargo, STEPS, Step};
+use self::step::{Cargo, Step};
+use self::steps::STEPS;
 use crate::build;
 use crate::project::Project;
 use crate::setup::{self, Depth, WasmCompiler};

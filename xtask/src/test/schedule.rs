@@ -9,7 +9,7 @@ use std::sync::mpsc::channel;
 use std::thread;
 use std::time::Duration;
 
-use super::steps::{Cargo, Step};
+use super::step::{Cargo, Step};
 
 /// What happens in a run.
 pub(super) enum Event<'a, R> {

@@ -1,43 +1,9 @@
 //! The table of test steps. To add one, add its line; `test/command.rs` says what a command may
 //! hold besides words, `test/count.rs` how tests are counted.
 
-use super::count::Counting::{self, ExitCode, Libtest, NodeTest};
+use super::count::Counting::{ExitCode, Libtest, NodeTest};
 use super::sources::{PACKAGE, RUST, WASM_TESTS};
-
-/// What a step wants of cargo.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Cargo {
-    /// Nothing.
-    Unused,
-    /// It compiles much of the time.
-    Compiles,
-    /// The native programs and tests, which are built once for all who want them.
-    Programs,
-}
-
-/// One line of the table.
-pub(super) struct Step {
-    /// What `--only` calls it.
-    pub(super) name: &'static str,
-    /// One line for `--list`.
-    pub(super) about: &'static str,
-    /// How its tests are counted.
-    pub(super) counting: Counting,
-    /// What it wants of cargo.
-    pub(super) cargo: Cargo,
-    /// Which files can break it, for `--changed`: groups of paths, of which the last that fits
-    /// decides; `!` says no, `*` stands for any beginning.
-    pub(super) from: &'static [&'static [&'static str]],
-    /// Its commands, all of which run.
-    pub(super) commands: &'static [&'static str],
-}
-
-impl Step {
-    /// Returns whether it uses what the build made.
-    pub(super) fn uses_package(&self) -> bool {
-        self.from.contains(&PACKAGE)
-    }
-}
+use super::step::{Cargo, Step};
 
 /// Every step, in the order in which they start where there is room: the longest first, so that
 /// none of them is alone at the end.
