@@ -186,6 +186,8 @@ impl State {
                 let Some(node) = self.peers.iter().position(has_moved) else { continue };
                 if mem::replace(&mut self.peers[node], Peer::new(member)).task != 0 {
                     self.forget_connection(node as u32);
+                    // Calls wait for a new port, though none waits for one that was lost.
+                    self.coordinator.handle(self.now, Input::Lost { node: node as u32 });
                 }
             }
         }
