@@ -17,6 +17,7 @@
 //! - `{chromium-page}`: what has wasm-pack run them in Chromium;
 //! - `{page-tests}`, `{page}`: wasm-pack running the tests of examples/page, before and after the
 //!   browser's name;
+//! - `{network}`: cargo running `tests/wasm_network.rs` beside its servers;
 //! - `{linted}`: has clippy compile, so that a complaint fails the tests.
 //!
 //! A command that compiles for wasm32 runs under the compiler that has the target.
@@ -176,6 +177,11 @@ const SHORTHANDS: &[(&str, &str)] = &[
     ("{node-test}", "node --test --test-reporter=spec --test-timeout=600000"),
     ("{programs}", "--workspace --features xtask/replay,node,client"),
     ("{cargo-test-wasm}", "{wasm-runner} cargo test --target wasm32-unknown-unknown {wasm-tests}"),
+    (
+        "{network}",
+        "WASM_BINDGEN_TEST_TIMEOUT=120 {wasm-runner} node tests/wasm_network/servers.mjs \
+         cargo test --target wasm32-unknown-unknown {wasm-features} --test wasm_network",
+    ),
     ("{wasm-runner}", "CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUNNER=wasm-bindgen-test-runner"),
     (
         "{chromium-page}",
@@ -188,8 +194,8 @@ const SHORTHANDS: &[(&str, &str)] = &[
     ("{page}", "--mode no-install examples/page --target-dir ../../target"),
     // `cargo clippy` would compile all dependencies once more, for a minute.
     ("{linted}", "RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=-Dwarnings"),
-    ("{wasm-tests}", "{wasm-features} --test wasm --test wasm_cluster"),
-    ("{wasm-features}", "--no-default-features --features js-core,js-cluster"),
+    ("{wasm-tests}", "{wasm-features} --test wasm --test wasm_client --test wasm_cluster"),
+    ("{wasm-features}", "--no-default-features --features js-core,js-cluster,client"),
 ];
 
 #[cfg(test)]

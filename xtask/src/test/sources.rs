@@ -36,6 +36,8 @@ pub(super) const PACKAGE: &[&str] = &[
 pub(super) const WASM_TESTS: &[&str] = &[
     "tests/wasm.rs",
     "tests/wasm",
+    "tests/wasm_client.rs",
+    "tests/wasm_client",
     "tests/wasm_cluster.rs",
     "tests/wasm_cluster",
     "tests/wasm_future.rs",

@@ -93,7 +93,7 @@ pub(super) const STEPS: &[Step] = &[
         commands: &[
             "cargo clippy --quiet --lib --no-default-features -- -D warnings",
             "cargo clippy --quiet --target wasm32-unknown-unknown --lib {wasm-tests} \
-             -- -D warnings",
+             --test wasm_network -- -D warnings",
             "cargo clippy --quiet --target wasm32-unknown-unknown --lib --no-default-features \
              --features js-core,js-bytes,js-http,js-slots,js-cluster,js-unpack,js-digits,bare \
              -- -D warnings",
@@ -222,6 +222,18 @@ pub(super) const STEPS: &[Step] = &[
         from: &[RUST, WASM_TESTS],
         commands: &[
             "WASM_BINDGEN_USE_BROWSER=1 GECKODRIVER={GECKODRIVER} {cargo-test-wasm}",
+        ],
+    },
+    Step {
+        name: "wasm-network", about: "the Rust client in Chromium and Firefox, with real nodes",
+        counting: Libtest, cargo: Cargo::Programs,
+        from: &[PACKAGE, RUST, &["tests/wasm_network.rs", "tests/wasm_network", "examples"]],
+        commands: &[
+            "WASM_BINDGEN_USE_BROWSER=1 CHROMEDRIVER={CHROMEDRIVER} {network}",
+            "WASM_BINDGEN_USE_DEDICATED_WORKER=1 CHROMEDRIVER={CHROMEDRIVER} {network}",
+            "WASM_BINDGEN_USE_SERVICE_WORKER=1 CHROMEDRIVER={CHROMEDRIVER} {network} \
+             -- --skip nodes_in_workers",
+            "WASM_BINDGEN_USE_BROWSER=1 GECKODRIVER={GECKODRIVER} {network}",
         ],
     },
     Step {

@@ -1,0 +1,102 @@
+//! `cluster::Client` over `MessagePort`s, to nodes in the same module. In Node, pages and workers.
+//!
+//! `tests/wasm_network.rs` has the transports that need servers.
+#![cfg(all(target_arch = "wasm32", feature = "client", feature = "js-cluster"))]
+
+#[path = "wasm_client/nodes.rs"]
+mod nodes;
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use futures::future::join;
+use gloo_timers::future::TimeoutFuture;
+use js_sys::JSON;
+use nodes::{Nodes, until};
+use tidecache::cluster::{Client, ClientError, NodeAddress};
+use wasm_bindgen::JsValue;
+use wasm_bindgen_test::wasm_bindgen_test;
+
+#[wasm_bindgen_test]
+fn a_client_and_the_address_of_a_port_may_go_to_other_threads() {
+    fn is_shared<T: Send + Sync>() {}
+    is_shared::<Client>();
+    is_shared::<NodeAddress>();
+}
+
+#[wasm_bindgen_test]
+async fn one_client_reads_what_another_has_written() {
+    let nodes = Nodes::new();
+    let (writer, reader) = (nodes.client(), nodes.client());
+    writer.set("tide", &("high", 410)).await.expect("it is stored");
+    assert_eq!(reader.get("tide").await, Ok(Some(("high".to_string(), 410))));
+    assert_eq!(reader.delete("tide").await, Ok(true));
+    assert_eq!(writer.get::<u8>("tide").await, Ok(None));
+}
+
+#[wasm_bindgen_test]
+async fn two_clients_load_a_key_once_with_loaders_that_are_not_send() {
+    let (nodes, loads) = (Nodes::new(), Cell::new(0));
+    let (one, other) = (nodes.client(), nodes.client());
+    let load = || async {
+        loads.set(loads.get() + 1);
+        TimeoutFuture::new(20).await;
+        7_u32
+    };
+    assert_eq!(join(one.get_with("k", load()), other.get_with("k", load())).await, (Ok(7), Ok(7)));
+    assert_eq!(loads.get(), 1);
+}
+
+#[wasm_bindgen_test]
+async fn a_call_to_silent_nodes_ends_by_its_timeout() {
+    let nodes = Nodes::new();
+    let client = nodes.client();
+    client.connect().await.expect("the nodes answer");
+    nodes.silence();
+    let hasty = client.with_timeout(Duration::from_millis(50));
+    assert!(matches!(hasty.get::<u8>("k").await, Err(ClientError::Quorum(_))));
+}
+
+#[wasm_bindgen_test]
+async fn messages_of_the_application_on_the_same_port_are_ignored() {
+    let nodes = Nodes::new();
+    let client = nodes.client();
+    client.set("k", &1).await.expect("it is stored");
+    for message in [JsValue::NULL, "text".into(), json(r#"{"other":1}"#)] {
+        nodes.post(&message);
+    }
+    assert_eq!(client.get("k").await, Ok(Some(1)));
+}
+
+#[wasm_bindgen_test]
+async fn a_port_that_is_closed_or_carries_no_frame_is_not_used_again() {
+    for frame in ["null", "7", r#""text""#, r#"{"byteLength":4,"length":4}"#] {
+        let nodes = Nodes::new();
+        let client = nodes.client();
+        client.set("k", &1).await.expect("it is stored");
+        nodes.post(&json(&format!(r#"{{"tidecache":{frame}}}"#)));
+        until(|| nodes.connections() == 0).await;
+        let error = client.get::<u8>("k").await.expect_err("no node is left");
+        assert!(error.is_unavailable(), "{error}");
+
+        client.reconfigure(nodes.addresses(), 1).expect("the ids are the same");
+        assert_eq!(client.get("k").await, Ok(Some(1)), "{frame}");
+    }
+}
+
+#[wasm_bindgen_test]
+async fn a_client_that_is_closed_or_dropped_tells_its_nodes_and_stops_listening() {
+    let nodes = Nodes::new();
+    let (closed, dropped) = (nodes.client(), nodes.client());
+    assert_eq!(join(closed.connect(), dropped.connect()).await, (Ok(()), Ok(())));
+    closed.close().await;
+    drop(dropped);
+    until(|| nodes.connections() == 0).await;
+    // A listener that was left would call a freed closure, which throws and ends Node.
+    nodes.post(&"late".into());
+    TimeoutFuture::new(10).await;
+}
+
+fn json(text: &str) -> JsValue {
+    JSON::parse(text).expect("it is JSON")
+}

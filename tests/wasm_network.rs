@@ -1,0 +1,205 @@
+//! `cluster::Client` in a browser: by WebSocket and fetch to processes of `tidecache-node`, and by
+//! ports to workers with the nodes of the npm package.
+//!
+//! `tests/wasm_network/servers.mjs` runs this, and starts and kills the servers that it asks for.
+#![cfg(all(target_arch = "wasm32", feature = "client"))]
+
+use std::time::Duration;
+
+use futures::future::{join_all, try_join_all};
+use gloo_timers::future::TimeoutFuture;
+use js_sys::{Array, JSON, Promise};
+use tidecache::cluster::{Client, ClientError, NodeAddress, NodeState};
+use wasm_bindgen::prelude::wasm_bindgen;
+use wasm_bindgen::{JsCast, JsValue};
+use wasm_bindgen_futures::JsFuture;
+use wasm_bindgen_test::wasm_bindgen_test;
+use web_sys::{MessageChannel, Response};
+
+const TOKEN: &str = "a-token-of-the-tests";
+const SCHEMES: [&str; 2] = ["ws", "http"];
+
+#[wasm_bindgen]
+extern "C" {
+    fn fetch(url: &str) -> Promise;
+
+    type Blob;
+    #[wasm_bindgen(constructor)]
+    fn new(parts: &Array, options: &JsValue) -> Blob;
+    #[wasm_bindgen(js_namespace = URL, js_name = createObjectURL)]
+    fn url_of(blob: &Blob) -> String;
+
+    type Worker;
+    #[wasm_bindgen(constructor)]
+    fn new(url: &str, options: &JsValue) -> Worker;
+    #[wasm_bindgen(method, js_name = postMessage)]
+    fn post(this: &Worker, message: &str, transfer: &Array);
+    #[wasm_bindgen(method)]
+    fn terminate(this: &Worker);
+}
+
+#[wasm_bindgen_test]
+async fn what_is_written_by_one_transport_is_read_by_the_other() {
+    let hosts = start_nodes("").await;
+    let [sockets, requests] = SCHEMES.map(|scheme| client(scheme, &hosts, TOKEN));
+    sockets.set("k", "by socket").await.expect("it is stored");
+    assert_eq!(requests.get("k").await, Ok(Some("by socket".to_string())));
+    assert_eq!(requests.get_with("loaded", async { 7 }).await, Ok(7));
+    assert_eq!(sockets.get_with("loaded", async { 8 }).await, Ok(7));
+}
+
+#[wasm_bindgen_test]
+async fn more_frames_than_a_connection_takes_at_once_all_arrive() {
+    let hosts = start_nodes("").await;
+    let value = "tide".repeat(50_000);
+    for scheme in SCHEMES {
+        let client = client(scheme, &hosts, TOKEN);
+        let keys: Vec<String> = (0..12).map(|n| format!("{scheme}:{n}")).collect();
+        try_join_all(keys.iter().map(|key| client.set(key, &value))).await.expect("all are stored");
+        for read in join_all(keys.iter().map(|key| client.get::<String>(key))).await {
+            assert!(read.expect("the nodes answer").is_some_and(|read| read == value));
+        }
+    }
+}
+
+#[wasm_bindgen_test]
+async fn a_killed_node_fails_no_call_and_is_used_again_when_it_is_back() {
+    let hosts = start_nodes("").await;
+    let clients = SCHEMES.map(|scheme| client(scheme, &hosts, TOKEN));
+    let all_see = |count| join_all(clients.iter().map(move |client| until_up(client, count)));
+    all_see(3).await;
+    ask(&format!("kill?host={}", hosts[0])).await;
+    all_see(2).await;
+    ask(&format!("start?host={}", hosts[0])).await;
+    all_see(3).await;
+}
+
+#[wasm_bindgen_test]
+async fn a_page_that_cannot_connect_is_told_of_the_option_origins() {
+    let hosts = start_nodes("origin=https://other.example").await;
+    for scheme in SCHEMES {
+        failure(&client(scheme, &hosts, TOKEN), "origins has http://127.0.0.1:").await;
+    }
+}
+
+#[wasm_bindgen_test]
+async fn a_wrong_token_is_the_cause_and_is_not_quoted() {
+    let hosts = start_nodes("").await;
+    for scheme in SCHEMES {
+        let error = failure(&client(scheme, &hosts, "a-wrong-secret"), "refuses the token").await;
+        assert!(!format!("{error} {error:?}").contains("secret"));
+    }
+}
+
+#[wasm_bindgen_test]
+async fn a_server_that_is_no_node_fails_the_call_with_a_reason() {
+    for (scheme, fault, reason) in [
+        ("ws", "text", "no frame"),
+        ("http", "missing", "status 404"),
+        ("http", "locked", "wrong tokens"),
+        ("http", "redirect", "redirects"),
+        ("http", "endless", "status 500"),
+    ] {
+        let client = client(scheme, &[format!("{}/{fault}", control().await)], TOKEN);
+        failure(&client, reason).await;
+    }
+    assert_eq!(ask("count?of=followed").await, "0");
+    until_count("endless", "0").await;
+}
+
+#[wasm_bindgen_test]
+async fn requests_and_sockets_end_with_their_client() {
+    for scheme in SCHEMES {
+        let client = client(scheme, &[format!("{}/silent", control().await)], TOKEN);
+        failure(&client, "in time").await;
+        until_count("silent", "1").await;
+        drop(client);
+        until_count("silent", "0").await;
+    }
+}
+
+/// A service worker cannot start workers, so its command leaves this one out.
+#[wasm_bindgen_test]
+async fn nodes_in_workers_serve_a_client_while_one_is_terminated() {
+    let script = format!("import 'http://{}/examples/three-workers/node.mjs'", control().await);
+    let kind = JSON::parse(r#"{"type":"text/javascript"}"#).expect("JSON");
+    let url = url_of(&Blob::new(&Array::of1(&script.into()), &kind));
+    let (mut workers, mut nodes) = (Vec::new(), Vec::new());
+    for id in ["a", "b", "c"] {
+        let options = JSON::parse(&format!(r#"{{"type":"module","name":"{id}"}}"#)).expect("JSON");
+        let worker = Worker::new(&url, &options);
+        let channel = MessageChannel::new().expect("browsers have channels");
+        worker.post("attach", &Array::of1(&channel.port1()));
+        nodes.push(NodeAddress::port(id, &channel.port2()));
+        workers.push(worker);
+    }
+    let client = Client::builder().nodes(nodes).build().expect("the options are valid");
+    let client = client.with_timeout(Duration::from_secs(5));
+    until_up(&client, 3).await;
+    workers[0].terminate();
+    client.set("k", &1).await.expect("two nodes are left");
+    assert_eq!(client.get("k").await, Ok(Some(1)));
+    workers.iter().for_each(Worker::terminate);
+}
+
+/// Returns a client that is patient enough for a busy machine.
+fn client(scheme: &str, hosts: &[String], token: &str) -> Client {
+    let nodes = hosts.iter().map(|host| format!("{scheme}://{host}"));
+    let client = Client::builder().nodes(nodes).token(token).build();
+    client.expect("the options are valid").with_timeout(Duration::from_secs(5))
+}
+
+/// Reads, which must fail, until the error says `reason`.
+async fn failure(client: &Client, reason: &str) -> ClientError {
+    let hasty = client.with_timeout(Duration::from_millis(100));
+    let mut seen = String::new();
+    for _ in 0..200 {
+        let error = hasty.get::<u8>("k").await.expect_err("no node serves it");
+        seen = error.to_string();
+        if seen.contains(reason) {
+            return error;
+        }
+        TimeoutFuture::new(50).await;
+    }
+    panic!("no error says `{reason}`: {seen}")
+}
+
+/// Writes, which must succeed, until `count` nodes are up.
+async fn until_up(client: &Client, count: usize) {
+    loop {
+        client.set("k", &count).await.expect("two nodes answer");
+        if client.nodes().iter().filter(|node| node.state == NodeState::Up).count() == count {
+            return;
+        }
+        TimeoutFuture::new(20).await;
+    }
+}
+
+/// Waits until the faulty server has this many open requests or sockets of a kind.
+async fn until_count(of: &str, count: &str) {
+    while ask(&format!("count?of={of}")).await != count {
+        TimeoutFuture::new(10).await;
+    }
+}
+
+/// Returns the hosts and ports of three new nodes.
+async fn start_nodes(query: &str) -> Vec<String> {
+    join_all([(); 3].map(|()| async { ask(&format!("start?{query}")).await })).await
+}
+
+/// Returns the answer of servers.mjs.
+async fn ask(path: &str) -> String {
+    text_at(&format!("http://{}/{path}", control().await)).await
+}
+
+/// Returns the host and port of servers.mjs, from a file that the test runner serves.
+async fn control() -> String {
+    text_at("/target/wasm-network.txt").await
+}
+
+async fn text_at(url: &str) -> String {
+    let response: Response = JsFuture::from(fetch(url)).await.expect(url).unchecked_into();
+    assert!(response.ok(), "{url}: run this by tests/wasm_network/servers.mjs");
+    let text = JsFuture::from(response.text().expect("a body")).await;
+    text.expect("it is complete").as_string().expect("a text")
+}
