@@ -4,6 +4,16 @@
 
 #[path = "client/calls.rs"]
 mod calls;
+#[path = "client/faults.rs"]
+mod faults;
+#[path = "client/loads.rs"]
+mod loads;
+#[path = "client/options.rs"]
+mod options;
+#[path = "client/relay.rs"]
+mod relay;
+#[path = "client/secrets.rs"]
+mod secrets;
 #[path = "client/support.rs"]
 mod support;
 #[path = "client/values.rs"]

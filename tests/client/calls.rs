@@ -127,7 +127,7 @@ async fn a_closed_client_and_its_clones_refuse_calls() {
     })
     .await;
     let clone = cache.clone();
-    let (waiting, ()) = futures::join!(clone.get::<u8>("k"), cache.close());
+    let (waiting, ()) = futures::future::join(clone.get::<u8>("k"), cache.close()).await;
     assert_eq!(waiting, Err(ClientError::Closed));
     assert_eq!(clone.set("k", &1).await.unwrap_err().code(), "ERR_CACHE_CLOSED");
     assert_eq!(clone.reconfigure(["ws://127.0.0.1:1"], 2), Err(ClientError::Closed));

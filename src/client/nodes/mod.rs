@@ -10,11 +10,13 @@
 //! | `membership.rs` | checks nodes and quorums |
 //! | `state.rs` | gives the coordinator its events, and passes on its outputs |
 //! | `calls.rs` | the calls that wait, and the leases that they hold |
-//! | `failure.rs` | their errors |
+//! | `connects.rs` | the calls that wait for enough nodes |
+//! | `failure.rs` | the errors of calls |
 //! | `peer.rs` | the connection to one node, as the state knows it |
 //! | `tasks.rs` | the timer, and the task that keeps each connection |
 
 mod calls;
+mod connects;
 mod failure;
 mod membership;
 mod peer;

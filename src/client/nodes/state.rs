@@ -12,14 +12,12 @@ use super::super::platform;
 use super::super::status::{ClientStats, NodeStatus};
 use super::super::value::Encoded;
 use super::calls::{Calls, Leases, NO_CALL, Wish, remember};
+use super::connects::Connects;
 use super::failure::error_of;
 use super::membership::Membership;
 use super::peer::{LinkTask, Peer};
 use crate::cluster::link::{KEEP_MS, SentMessage};
-use crate::cluster::{
-    Action, Cause, ClientRequest, Config, Coordinator, Error, Input, Missing, NodeState, Now,
-    Outcome, Output, Purpose, QuorumError,
-};
+use crate::cluster::{Action, ClientRequest, Config, Coordinator, Input, NodeState, Now, Outcome, Output, Purpose};
 use crate::time::Instant;
 use crate::wire::{KnownNodes, Version};
 
@@ -34,8 +32,7 @@ pub(super) struct State {
     /// The ids of the nodes, and a hash of how keys are distributed.
     known: (Vec<u8>, u64),
     leases: Leases,
-    /// The calls of `connect`: id, beginning and end.
-    connects: Vec<(u64, Instant, Instant)>,
+    connects: Connects,
     near: HashMap<Vec<u8>, (Version, Encoded)>,
     near_hits: u64,
     /// The timeout of requests that no call waits for.
@@ -82,7 +79,7 @@ impl State {
             peers: members.into_iter().map(Peer::new).collect(),
             calls: Calls::default(),
             leases: Leases::default(),
-            connects: Vec::new(),
+            connects: Connects::default(),
             near: HashMap::new(),
             near_hits: 0,
             timeout,
@@ -111,7 +108,7 @@ impl State {
         }
         let Wish::Request(action) = wish else {
             let id = self.calls.add(waker, None, Duration::ZERO);
-            self.connects.push((id, self.now.instant, self.now.instant + timeout));
+            self.connects.add(id, self.now.instant, timeout);
             self.dial(u32::MAX);
             return Ok(id);
         };
@@ -280,8 +277,8 @@ impl State {
         }
         let dials = self.coordinator.take_dials();
         self.dial(dials);
-        if !self.connects.is_empty() {
-            self.settle_connects();
+        for (id, outcome) in self.connects.settle(self.now, &self.coordinator, self.config.quorum) {
+            self.finish(id, outcome);
         }
     }
 
@@ -327,41 +324,6 @@ impl State {
         self.woken.extend(call.finish(result));
     }
 
-    /// Ends the calls of `connect` for which enough nodes take every write, or will not in time.
-    fn settle_connects(&mut self) {
-        let (now, quorum) = (self.now.instant, self.config.quorum);
-        let required = quorum.read.max(quorum.write);
-        let nodes = self.peers.len() as u32;
-        let missing: Vec<u32> = (0..nodes).filter(|&node| !self.is_up(node)).collect();
-        let received = nodes - missing.len() as u32;
-        let why = |node: u32| self.coordinator.why_silent(node);
-        let missing: Vec<(u32, Cause)> =
-            missing.into_iter().map(|node| (node, why(node))).collect();
-        let refusals = missing.iter().filter(|(_, cause)| *cause == Cause::Auth).count() as u32;
-        let is_warm = self.coordinator.warm_at(self.now).is_none();
-        for (id, since, until) in mem::take(&mut self.connects) {
-            let is_late = now >= until;
-            if received >= required && (is_warm || is_late) {
-                self.finish(id, Outcome::Released);
-            } else if is_late || nodes - refusals < required {
-                let causes = missing.iter().map(|&(node, cause)| Missing {
-                    node,
-                    cause: if cause == Cause::Timeout && !is_late { Cause::Pending } else { cause },
-                    elapsed: now.saturating_since(since),
-                });
-                let causes = causes.collect();
-                let error = QuorumError { is_write: false, required, received, causes };
-                self.finish(id, Outcome::Failed(Error::Quorum(error)));
-            } else {
-                self.connects.push((id, since, until));
-            }
-        }
-    }
-
-    fn is_up(&self, node: u32) -> bool {
-        self.coordinator.is_up(node) && !self.coordinator.is_apart()
-    }
-
     /// Makes a request that no call waits for.
     fn tell(&mut self, action: Action) {
         let request = ClientRequest { id: NO_CALL, timeout: self.timeout, action };
@@ -380,10 +342,7 @@ impl State {
     fn deadline(&self) -> Instant {
         let mut at = self.coordinator.deadline().unwrap_or(Instant::NEVER);
         at = at.min(self.leases.renew_at.unwrap_or(Instant::NEVER));
-        if !self.connects.is_empty() {
-            let ends = self.connects.iter().map(|&(_, _, until)| until);
-            at = ends.chain(self.coordinator.warm_at(self.now)).fold(at, Instant::min);
-        }
+        at = at.min(self.connects.deadline(self.now, &self.coordinator));
         if let Phase::Closing(until) = self.phase { at.min(until) } else { at }
     }
 

@@ -1,0 +1,151 @@
+//! `get_with`: one load in the cluster.
+
+use std::future::pending;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::channel::oneshot;
+use futures::future::{Either, join, join_all, select, try_join_all};
+use tidecache::cluster::{Client, ClientError, Codec, LoadError};
+
+use crate::relay::Relay;
+use crate::support::{Node, connected, javascript, options, pause, three_nodes, until};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn many_calls_of_several_clients_load_once_also_for_longer_than_a_lease() {
+    let nodes = three_nodes(&[]);
+    let clients = join_all((0..3).map(|_| connected(options(&nodes)))).await;
+    let loads = Arc::new(AtomicU32::new(0));
+    let calls = (0..90).map(|call| {
+        let (cache, loads) = (clients[call % 3].clone(), Arc::clone(&loads));
+        tokio::spawn(async move {
+            let load = async {
+                pause(2500).await;
+                loads.fetch_add(1, SeqCst) + 7
+            };
+            cache.get_with("k", load).await
+        })
+    });
+    assert_eq!(try_join_all(calls).await.unwrap(), vec![Ok(7); 90]);
+    assert_eq!(clients.iter().map(|cache| cache.stats().loads).sum::<u64>(), 1);
+    assert!(clients[0].stats().coalesced > 0);
+    assert_eq!(clients[0].get("k").await, Ok(Some(7)));
+}
+
+#[tokio::test]
+async fn javascript_waits_for_the_load_of_a_rust_client() {
+    let nodes = three_nodes(&[]);
+    let cache = connected(options(&nodes).codec(Codec::Json)).await;
+    let load = async {
+        until("JavaScript waits", async || cache.get("waits").await == Ok(Some(true))).await;
+        pause(300).await;
+        "of Rust".to_string()
+    };
+    let script = "const options = { nodes: urls, WebSocket, timeout: '5s', codec: jsonCodec };
+        const cache = new DistributedCache(options);
+        const value = cache.getOrSet('k', () => 'of JavaScript');
+        await cache.set('waits', true);
+        console.log(await value);
+        await cache.close();";
+    let other = async {
+        until("Rust loads", async || cache.stats().loads == 1).await;
+        javascript(&nodes, script).await
+    };
+    let (ours, theirs) = join(cache.get_with("k", load), other).await;
+    assert_eq!((ours.unwrap().as_str(), theirs.trim()), ("of Rust", "of Rust"));
+}
+
+#[tokio::test]
+async fn the_error_of_a_loader_reaches_the_calls_that_waited_and_is_not_stored() {
+    let nodes = [Node::start(&[])];
+    let cache = connected(options(&nodes)).await;
+    let failing = (0..5).map(|call| cache.try_get_with("k", async move { Err::<u8, _>(call) }));
+    let of_other_type = cache.try_get_with("k", async { Err::<u8, _>("other") });
+    let (results, other) = join(join_all(failing), of_other_type).await;
+    assert!(results.iter().all(|one| matches!(one, Err(LoadError::Loader(call)) if **call == 0)));
+    assert_eq!(other.unwrap_err().to_string(), "the loader failed: other");
+    assert_eq!(cache.stats().load_errors, 2);
+    let second = connected(options(&nodes)).await;
+    assert_eq!(second.get_with("k", async { 1 }).await, Ok(1));
+}
+
+#[tokio::test]
+async fn when_the_call_that_loads_is_dropped_another_one_loads() {
+    let nodes = [Node::start(&[])];
+    let (cache, other) = (connected(options(&nodes)).await, connected(options(&nodes)).await);
+    for (key, next) in [("of this client", &cache), ("of another", &other)] {
+        let (begins, has_begun) = oneshot::channel();
+        let hanging = cache.get_with::<u8>(key, async {
+            begins.send(()).unwrap();
+            pending().await
+        });
+        let Either::Right((_, hanging)) = select(Box::pin(hanging), has_begun).await else {
+            panic!("the load has ended");
+        };
+        let dropping = pause(100).map(|()| drop(hanging));
+        assert_eq!(join(next.get_with(key, async { 2 }), dropping).await.0, Ok(2));
+    }
+    // A lease that arrives for a dropped call is returned; renewed, it would last a minute.
+    assert_eq!(cache.get_with("early", pending::<u8>()).now_or_never(), None);
+    pause(100).await;
+    let load = tokio::time::timeout(Duration::from_secs(30), other.get_with("early", async { 3 }));
+    assert_eq!(load.await, Ok(Ok(3)));
+}
+
+#[tokio::test]
+async fn a_write_or_a_delete_during_a_load_wins() {
+    let nodes = three_nodes(&[]);
+    let (cache, other) = (connected(options(&nodes)).await, connected(options(&nodes)).await);
+    let overtaken = async {
+        // Versions of two clients are ordered by their clocks.
+        pause(600).await;
+        other.set("written", &2).await.unwrap();
+        1
+    };
+    assert_eq!(cache.get_with("written", overtaken).await, Ok(1));
+    let overtaken = async {
+        cache.delete("deleted").await.unwrap();
+        // This call came after the delete, so it does not wait for the older load.
+        assert_eq!(cache.get_with("deleted", async { 3 }).await, Ok(3));
+        1
+    };
+    assert_eq!(cache.get_with("deleted", overtaken).await, Ok(1));
+    assert_eq!(cache.get_many(["written", "deleted"]).await, Ok(vec![Some(2), Some(3)]));
+    assert_eq!(cache.stats().unstored, 2);
+}
+
+#[tokio::test]
+async fn a_call_does_not_take_the_value_of_a_lookup_that_began_before_it() {
+    let nodes = [Node::start(&[])];
+    let (cache, other) = (connected(options(&nodes)).await, connected(options(&nodes)).await);
+    other.set("k", &1).await.unwrap();
+    let mut early = Box::pin(cache.get_with("k", async { 0 }));
+    assert_eq!(early.as_mut().now_or_never(), None);
+    // The node answers in order, so the lookup has its value after this.
+    cache.get::<u8>("other").await.unwrap();
+    other.set("k", &2).await.unwrap();
+    assert_eq!(join(cache.get_with("k", async { 0 }), early).await, (Ok(2), Ok(1)));
+}
+
+#[tokio::test]
+async fn a_value_that_is_too_large_is_returned_and_not_stored() {
+    let nodes = [Node::start(&[])];
+    let cache = connected(options(&nodes)).await;
+    let loaded = cache.get_with("k", async { "x".repeat(2 << 20) }).await;
+    assert_eq!((loaded.map(|text| text.len()), cache.stats().unstored), (Ok(2 << 20), 1));
+}
+
+#[tokio::test]
+async fn without_nodes_a_loader_runs_only_if_the_options_say_so() {
+    let relay = Relay::silent().await;
+    let options = Client::builder().nodes([&relay.url]).timeout(Duration::from_millis(50));
+    let strict = options.clone().build().unwrap();
+    assert!(matches!(strict.get_with("k", async { 1 }).await, Err(ClientError::Quorum(_))));
+    assert_eq!(strict.stats().loads, 0);
+    let lenient = options.load_when_unavailable(true).build().unwrap();
+    let calls = (1..4).map(|call| lenient.get_with("k", async move { call }));
+    assert_eq!(join_all(calls).await, [Ok(1), Ok(1), Ok(1)]);
+    assert_eq!(lenient.stats().unstored, 1);
+}

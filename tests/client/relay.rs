@@ -1,0 +1,61 @@
+//! A TCP relay before a node, so that the node can be silent, or come back at the same address.
+
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::sync::{Arc, Mutex};
+
+use tokio::net::{TcpListener, TcpStream};
+
+use crate::support::Node;
+
+pub(crate) struct Relay {
+    pub(crate) url: String,
+    shared: Arc<Shared>,
+}
+
+#[derive(Default)]
+struct Shared {
+    /// Without one, connections are accepted and never read.
+    target: Mutex<Option<String>>,
+    accepted: AtomicUsize,
+}
+
+impl Relay {
+    /// Starts a relay that leads nowhere; it ends with the runtime.
+    pub(crate) async fn silent() -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("ws://{}", listener.local_addr().unwrap());
+        let shared = Arc::<Shared>::default();
+        let known = Arc::clone(&shared);
+        tokio::spawn(async move {
+            while let Ok((stream, _)) = listener.accept().await {
+                known.accepted.fetch_add(1, SeqCst);
+                tokio::spawn(pass(stream, known.target.lock().unwrap().clone()));
+            }
+        });
+        Self { url, shared }
+    }
+
+    pub(crate) async fn to(node: &Node) -> Self {
+        let relay = Self::silent().await;
+        relay.lead_to(node);
+        relay
+    }
+
+    /// Leads new connections to this node.
+    pub(crate) fn lead_to(&self, node: &Node) {
+        *self.shared.target.lock().unwrap() = Some(node.address.clone());
+    }
+
+    /// Returns how many connections were made to it.
+    pub(crate) fn accepted(&self) -> usize {
+        self.shared.accepted.load(SeqCst)
+    }
+}
+
+async fn pass(mut client: TcpStream, target: Option<String>) {
+    let Some(target) = target else { return std::future::pending().await };
+    if let Ok(mut node) = TcpStream::connect(target).await {
+        let _ = (client.set_nodelay(true), node.set_nodelay(true));
+        let _ = tokio::io::copy_bidirectional(&mut client, &mut node).await;
+    }
+}
