@@ -23,6 +23,7 @@ const WRITERS = {
   memory: ({ tables }) => tables.map(markdown),
   bytes: (report) => report.map(({ table }) => markdown(table)),
   node: ({ tables }) => tables.map(markdown),
+  'rust-client': ({ tables }) => tables.map(markdown),
   startup: ({ tables }) => tables.map(markdown),
   cluster: ({ text }) => [`\`\`\`text\n${text}\n\`\`\``],
   size: (report) => [sizes(report)],

@@ -7,7 +7,7 @@
  *     node benches/js/main.mjs --only sync,size   some parts: sync, promise, memory, native, startup,
  *                                                 growth, size; and those that are left out
  *                                                 otherwise: cluster, node, http,
- *                                                 bytes, browser
+ *                                                 rust-client, bytes, browser
  *         --browser           the synchronous cells in headless Chromium too
  *         --rounds N          5 by default; fewer give times and no ratios
  *         --cells REGEXP      cells by name, such as '100k|1M' or '^mix'
@@ -38,6 +38,7 @@ import { runMemory } from './memory.mjs';
 import { runNative } from './native.mjs';
 import { runServer } from './node.mjs';
 import { runPromise } from './promise.mjs';
+import { runRustClient } from './rust-client.mjs';
 import { runSize } from './size.mjs';
 import { runStartup } from './startup.mjs';
 import { ROUNDS_MIN } from './statistics.mjs';
@@ -57,11 +58,12 @@ const PARTS = {
   browser: runBrowser,
   cluster: runCluster,
   node: runServer,
+  'rust-client': runRustClient,
   http: runHttp,
   bytes: runBytes,
 };
 /** What only runs when it is asked for. */
-const ASKED_FOR = ['browser', 'cluster', 'node', 'http', 'bytes'];
+const ASKED_FOR = ['browser', 'cluster', 'node', 'rust-client', 'http', 'bytes'];
 const OURS = 'tidecache:';
 /** How long the timed parts of one run of one cell are together. */
 const CELL_MS = 300;
