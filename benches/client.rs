@@ -98,7 +98,8 @@ fn main() -> Result<(), Failure> {
         }
         load(&who, op == "get", tasks, WARM_UP).await?;
         let (cpu, begun) = (cpu_ns(), Instant::now());
-        let calls = load(&who, op == "get", tasks, Duration::from_millis(ms.parse()?)).await? as f64;
+        let calls =
+            load(&who, op == "get", tasks, Duration::from_millis(ms.parse()?)).await? as f64;
         let (wall, cpu) = (begun.elapsed().as_secs_f64() * 1e9 / calls, (cpu_ns() - cpu) / calls);
         println!(r#"{{"wallNs":{wall},"cpuNs":{cpu}}}"#);
         Ok(())

@@ -43,7 +43,8 @@ impl Connects {
         }
         let (nodes, required) = (coordinator.nodes(), quorum.read.max(quorum.write));
         let missing = (0..).zip(&nodes).filter(|(_, health)| health.state != NodeState::Up);
-        let missing: Vec<_> = missing.map(|(node, _)| (node, coordinator.why_silent(node))).collect();
+        let missing: Vec<_> =
+            missing.map(|(node, _)| (node, coordinator.why_silent(node))).collect();
         let received = (nodes.len() - missing.len()) as u32;
         let refusals = missing.iter().filter(|(_, cause)| *cause == Cause::Auth).count();
         let is_hopeless = nodes.len() - refusals < required as usize;
@@ -58,7 +59,8 @@ impl Connects {
                     cause: if cause == Cause::Timeout && !is_late { Cause::Pending } else { cause },
                     elapsed: now.instant.saturating_since(since),
                 });
-                let error = QuorumError { is_write: false, required, received, causes: causes.collect() };
+                let error =
+                    QuorumError { is_write: false, required, received, causes: causes.collect() };
                 Outcome::Failed(Error::Quorum(error))
             } else {
                 return true;

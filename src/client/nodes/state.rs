@@ -17,7 +17,9 @@ use super::failure::error_of;
 use super::membership::Membership;
 use super::peer::{LinkTask, Peer};
 use crate::cluster::link::{KEEP_MS, SentMessage};
-use crate::cluster::{Action, ClientRequest, Config, Coordinator, Input, NodeState, Now, Outcome, Output, Purpose};
+use crate::cluster::{
+    Action, ClientRequest, Config, Coordinator, Input, NodeState, Now, Outcome, Output, Purpose,
+};
 use crate::time::Instant;
 use crate::wire::{KnownNodes, Version};
 

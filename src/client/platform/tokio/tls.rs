@@ -77,7 +77,10 @@ fn connector(mut trusted: Vec<CertificateDer<'static>>) -> Option<TlsConnector> 
         .with_safe_default_protocol_versions()
         .ok()?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(Verifier { chains: chains.build().ok()?, trusted }))
+        .with_custom_certificate_verifier(Arc::new(Verifier {
+            chains: chains.build().ok()?,
+            trusted,
+        }))
         .with_no_client_auth();
     Some(TlsConnector::from(Arc::new(config)))
 }
