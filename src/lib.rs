@@ -15,7 +15,9 @@
 //! | 4 | [`near`] | which copies of what the nodes hold may still be used |
 //! | 4 | [`wire`] | what nodes and clients say to each other |
 //! | 5 | [`cluster`] | quorum reads and writes over replicas, as a pure state machine |
-//! | 6 | `wasm`, `node`, [`native`] | JavaScript's interface; the server; the platform's clocks |
+//! | 6 | `wasm`, [`native`] | JavaScript's interface; the platform's clocks |
+//! | 6 | `engine` | entries in Redis, Valkey and NATS |
+//! | 7 | `node` | the server |
 //! | 7 | [`sync`] | the cache that threads share |
 //! | 8 | [`future`] | the cache that async tasks share |
 //! | 9 | `client` | `cluster::Client`: the coordinator with connections, or an engine |
@@ -60,6 +62,8 @@ pub mod bytes;
 mod client;
 pub mod cluster;
 mod deprecated;
+#[cfg(feature = "node")]
+mod engine;
 #[cfg(all(feature = "std", target_has_atomic = "64"))]
 pub mod future;
 pub mod http;

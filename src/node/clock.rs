@@ -1,16 +1,8 @@
-//! Times as milliseconds since the Unix epoch.
-
-use std::time::{SystemTime, UNIX_EPOCH};
+//! Times of the configuration file as milliseconds since the Unix epoch.
 
 use toml::value::{Datetime, Offset};
 
 use crate::http::date::days_since_1970;
-
-/// Returns the system's wall clock.
-pub(crate) fn wall_ms() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    since.as_millis() as u64
-}
 
 /// Converts a date and time with its offset; `None` without one, and for times before 1970.
 pub(crate) fn utc_ms(at: &Datetime) -> Option<u64> {

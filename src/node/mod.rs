@@ -12,7 +12,7 @@
 //!
 //! | rank | folder or file | contents |
 //! |---|---|---|
-//! | 0 | `access`, `base64`, `clock` | tickets and failed logins; encoding; time |
+//! | 0 | `access`, `clock` | tickets and failed logins; dates |
 //! | 1 | `log` | JSON lines on standard error |
 //! | 2 | `config` | flags, environment and file, checked |
 //! | 3 | `engine`, `state_file` | gateways to Redis, Valkey and NATS; warm restarts |
@@ -41,7 +41,6 @@
 //! not read its replies is disconnected.
 
 pub(crate) mod access;
-pub(crate) mod base64;
 pub(crate) mod clock;
 pub(crate) mod config;
 pub(crate) mod engine;
@@ -51,8 +50,8 @@ pub(crate) mod net;
 pub(crate) mod server;
 pub(crate) mod shards;
 pub(crate) mod state_file;
+pub use crate::engine::address::Address;
 pub use config::Config;
-pub use config::address::Address;
 pub use config::error::ConfigError;
 pub use config::flags::{CliAction, HELP, parse};
 pub use config::pem::Pem;

@@ -7,7 +7,7 @@ use std::path::Path;
 use super::source::{File, Item};
 
 /// The doors and the server are no interface.
-const OTHERS: [&str; 4] = ["src/wasm", "src/node", "src/bin", "src/ts"];
+const OTHERS: [&str; 5] = ["src/wasm", "src/engine", "src/node", "src/bin", "src/ts"];
 
 /// An item by the module that has it and its name.
 type Place = (String, String);

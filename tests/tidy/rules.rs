@@ -3,7 +3,7 @@
 use super::imports;
 use super::source::{Language, Source};
 
-/// The rooms and their ranks. Those of rank 6 are the shells: only they know a platform. Programs
+/// The rooms and their ranks. From rank 6 on they are shells: only they know a platform. Programs
 /// stand on all of them.
 const RANKS: [(&str, u32); 17] = [
     ("index", 0),
@@ -15,10 +15,10 @@ const RANKS: [(&str, u32); 17] = [
     ("wire", 4),
     ("near", 4),
     ("cluster", 5),
-    ("engine", 5),
+    ("engine", 6),
     ("wasm", 6),
     ("native", 6),
-    ("node", 6),
+    ("node", 7),
     ("sync", 7),
     ("future", 8),
     ("client", 9),
@@ -26,9 +26,8 @@ const RANKS: [(&str, u32); 17] = [
 ];
 
 /// The folders and files of `src/node`, and their ranks: the table at the top of its `mod.rs`.
-const SERVER_RANKS: [(&str, u32); 12] = [
+const SERVER_RANKS: [(&str, u32); 11] = [
     ("access", 0),
-    ("base64", 0),
     ("clock", 0),
     ("log", 1),
     ("config", 2),

@@ -255,8 +255,16 @@ const RUST_INPUTS: &[&str] = &[
 ];
 
 /// What lies below src/ and is in no module: the TypeScript, and the rooms that need std.
-const NO_INPUTS: &[&str] =
-    &["src/ts", "src/bin", "src/node", "src/native", "src/sync", "src/future", "src/client"];
+const NO_INPUTS: &[&str] = &[
+    "src/ts",
+    "src/bin",
+    "src/engine",
+    "src/node",
+    "src/native",
+    "src/sync",
+    "src/future",
+    "src/client",
+];
 
 const CARGO: &[&str] = &[
     "rustc",

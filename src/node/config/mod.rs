@@ -4,7 +4,6 @@
 //! the file. All settings are checked before anything listens. Errors name the setting and never
 //! repeat a secret.
 
-pub(crate) mod address;
 pub(crate) mod error;
 pub(crate) mod file;
 pub(crate) mod files;
@@ -19,9 +18,9 @@ use std::env;
 use std::path::{Path, PathBuf};
 
 use crate::cluster::session::Token;
+use crate::engine::address::Address;
 use crate::node::log::Level;
 use crate::policy::PolicyKind;
-use address::Address;
 use error::ConfigError;
 use names::NAMES;
 use pem::Pem;

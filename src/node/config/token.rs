@@ -5,7 +5,8 @@ use std::path::Path;
 use super::error::ConfigError;
 use super::{files, text};
 use crate::cluster::session::{Scope, Token};
-use crate::node::clock::{utc_ms, wall_ms};
+use crate::engine::clock::wall_ms;
+use crate::node::clock::utc_ms;
 
 /// Returns a token with all rights, and warns of what looks like a mistake. A secret in quotes,
 /// which some tools strip, is accepted with and without them.

@@ -2,13 +2,13 @@
 
 use futures::future::join_all;
 
-use super::header::{HEADER_BYTES, LONG, PLAIN_BYTES_MAX, decode, has_header};
 use super::locks::KeyAccess;
 use super::status::EngineStatus;
-use super::store::{
+use super::updates;
+use crate::engine::header::{HEADER_BYTES, LONG, PLAIN_BYTES_MAX, decode, has_header};
+use crate::engine::store::{
     EngineError, EngineResult, EntryStore, PutOptions, StoredEntry, WriteCondition,
 };
-use super::updates;
 use crate::wire::limits::{FRAME_BYTES_MAX, VALUES_BYTES_MAX};
 use crate::wire::{Command, Decoder, Encoder, EngineCommand, KeyScan, Protocol, Update, Words};
 

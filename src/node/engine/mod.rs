@@ -9,16 +9,10 @@
 //! `commands.rs` runs the commands on any [`EntryStore`]. A gateway keeps no copies of entries, and
 //! no writes that wait.
 
-pub(crate) mod changes;
 pub(crate) mod commands;
-pub(crate) mod header;
 pub(crate) mod locks;
-pub(crate) mod nats;
-pub(crate) mod reconnect;
-pub(crate) mod redis;
 pub(crate) mod replies;
 pub(crate) mod status;
-pub(crate) mod store;
 pub(crate) mod updates;
 
 use std::rc::Rc;
@@ -26,16 +20,16 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until, timeout};
 
-use crate::node::config::address::{Address, EngineKind};
+use crate::engine::address::{Address, EngineKind};
+use crate::engine::nats::Nats;
+use crate::engine::redis::Redis;
+use crate::engine::store::{EngineError, EntryStore};
 use crate::node::log::{Level, Log};
 use crate::wire::{Encoder, Protocol};
 use locks::KeyLock;
 pub(crate) use locks::KeyLocks;
-use nats::Nats;
-use redis::Redis;
 pub(crate) use replies::ReplyQueue;
 use status::EngineStatus;
-use store::{EngineError, EntryStore};
 
 /// An engine and its health.
 pub(crate) struct Engine {

@@ -2,9 +2,9 @@
 
 use std::cell::{Cell, RefCell};
 
-use super::header::VersionGenerator;
-use super::store::{EngineResult, EntryStore};
-use crate::node::clock::wall_ms;
+use crate::engine::clock::wall_ms;
+use crate::engine::header::VersionGenerator;
+use crate::engine::store::{EngineResult, EntryStore};
 use crate::wire::{ENGINE_PROTOCOL, Encoder};
 
 /// The status of a gateway.

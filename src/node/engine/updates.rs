@@ -3,10 +3,10 @@
 //! Engines have no such commands for values with a header. So the entry is read, and replaced if
 //! its version is still the same; otherwise the command starts again.
 
-use super::header::{LONG, PLAIN_BYTES_MAX, decode};
 use super::status::EngineStatus;
-use super::store::{EngineError, EngineResult, EntryStore, PutOptions, WriteCondition};
-use crate::node::clock::wall_ms;
+use crate::engine::clock::wall_ms;
+use crate::engine::header::{LONG, PLAIN_BYTES_MAX, decode};
+use crate::engine::store::{EngineError, EngineResult, EntryStore, PutOptions, WriteCondition};
 use crate::wire::{Change, Encoder, StoredValue, Update, UpdateAction};
 
 pub(super) async fn run(

@@ -20,7 +20,7 @@ use super::reply::{
     HandlerResult, HttpResponse, error_response, method_not_allowed, refusal, unavailable,
 };
 use super::request::RequestContext;
-use crate::node::clock::wall_ms;
+use crate::engine::clock::wall_ms;
 use crate::node::net::session::ClientSession;
 use crate::node::shards::worker::Worker;
 use crate::wire::limits::{FRAME_BYTES_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX};

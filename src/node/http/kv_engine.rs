@@ -10,8 +10,8 @@ use super::entry::{Found, METHODS, check_reply, deleted, max_age, reply_error, s
 use super::reply::{
     HandlerResult, HttpResponse, error_response, method_not_allowed, refusal, unavailable,
 };
-use crate::node::engine::header::{PLAIN_BYTES_MAX, VersionGenerator, decode};
-use crate::node::engine::store::WriteCondition;
+use crate::engine::header::{PLAIN_BYTES_MAX, VersionGenerator, decode};
+use crate::engine::store::WriteCondition;
 use crate::node::net::session::ClientSession;
 use crate::wire::{Decoder, Protocol, Value};
 

@@ -15,7 +15,7 @@ use crate::cluster::session::{
     Collector, CommandContext, CommandInterceptor, Host, Intercepted, NoInterceptor,
     OpenTransaction, Session, SessionStatus, Trust,
 };
-use crate::node::clock::wall_ms;
+use crate::engine::clock::wall_ms;
 use crate::node::engine::{Engine, KeyLocks, ReplyQueue, commands};
 use crate::node::shards::merge::ReplyMerger;
 use crate::node::shards::worker::{Notifier, Worker};

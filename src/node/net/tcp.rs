@@ -230,7 +230,7 @@ mod tests {
     use tokio::task::LocalSet;
 
     use super::*;
-    use crate::node::clock::wall_ms;
+    use crate::engine::clock::wall_ms;
     use crate::node::shards::shared::SharedState;
     use crate::node::{CliAction, parse};
 

@@ -10,7 +10,7 @@ use super::worker::Worker;
 use crate::cluster::session::{
     Collector, HostTotals, OpenTransaction, RemoteSession, Replies, Session, SessionStatus,
 };
-use crate::node::clock::wall_ms;
+use crate::engine::clock::wall_ms;
 use crate::wire::limits::{FRAME_BYTES_MAX, VALUE_BYTES_MAX, VALUES_BYTES_MAX};
 use crate::wire::{Encoder, Protocol};
 

@@ -12,9 +12,9 @@ use tokio::sync::Notify;
 
 use crate::cluster::ReplicaConfig;
 use crate::cluster::session::{Agreement, Trust};
+use crate::engine::clock::wall_ms;
 use crate::index::{HashKey, hash};
 use crate::node::access::{FAILED_LOGINS_MAX, FailedLogins, Tickets};
-use crate::node::clock::wall_ms;
 use crate::node::config::Config;
 
 /// The state of one server.

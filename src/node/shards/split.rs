@@ -10,7 +10,7 @@ use super::worker::Worker;
 use crate::cluster::session::{
     CommandContext, CommandInterceptor, Host, Intercepted, RemoteSession, Replies,
 };
-use crate::node::clock::wall_ms;
+use crate::engine::clock::wall_ms;
 use crate::wire::limits::FRAME_BYTES_MAX;
 use crate::wire::{Client, Command, Encoder, Frame, Protocol, Request, Update, Words};
 

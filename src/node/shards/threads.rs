@@ -14,7 +14,7 @@ use super::shared::SharedState;
 use super::worker::Worker;
 use crate::cluster::Replica;
 use crate::cluster::session::Invalidations;
-use crate::node::clock::wall_ms;
+use crate::engine::clock::wall_ms;
 use crate::wire::limits::FRAME_BYTES_MAX;
 
 /// All threads but the first; dropping this stops them.

@@ -14,7 +14,7 @@ use super::peers::{ShardResponses, Shards};
 use super::shared::SharedState;
 use crate::cluster::session::{Host, HostConfig, Session};
 use crate::cluster::{Replica, ReplicaConfig};
-use crate::node::clock::wall_ms;
+use crate::engine::clock::wall_ms;
 use crate::node::config::Config;
 use crate::node::engine::Engine;
 use crate::node::log::{Level, Log};

@@ -21,7 +21,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
 use crate::cluster::{Replica, ReplicaConfig, SavedVersions};
-use crate::node::clock::wall_ms;
+use crate::engine::clock::wall_ms;
 use crate::node::config::Config;
 use crate::node::log::{Level, Log};
 use format::{Header, MAGIC, Reader, VERSION};

@@ -8,6 +8,7 @@ pub(super) const RUST: &[&str] =
 /// What the npm package is made from.
 pub(super) const PACKAGE: &[&str] = &[
     "src",
+    "!src/engine",
     "!src/node",
     "!src/native",
     "!src/client",

@@ -29,8 +29,8 @@ use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::subjects::Subjects;
-use crate::node::config::address::Address;
-use crate::node::engine::store::{EngineError, EngineResult, PING_TIMEOUT};
+use crate::engine::address::Address;
+use crate::engine::store::{EngineError, EngineResult, PING_TIMEOUT};
 
 /// A connection to `JetStream`.
 pub(crate) struct JetStream {

@@ -12,8 +12,8 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::connection::{RedisClient, RedisFailure, RedisResult, Server, timeouts};
-use crate::node::engine::changes::{ChangeFeed, INCOMPLETE_INTERVAL, OnChange};
-use crate::node::engine::store::{EngineResult, PING_TIMEOUT};
+use crate::engine::changes::{ChangeFeed, INCOMPLETE_INTERVAL, OnChange};
+use crate::engine::store::{EngineResult, PING_TIMEOUT};
 
 /// Watches all masters.
 pub(crate) struct RedisTracking {

@@ -10,10 +10,10 @@ use futures::future::join_all;
 
 use super::message::{BucketMessage, removal_headers};
 use super::stream::OpenBucket;
-use crate::node::config::address::{Address, NatsBucket};
-use crate::node::engine::changes::ChangeFeed;
-use crate::node::engine::reconnect::Reconnecting;
-use crate::node::engine::store::{EngineError, EngineResult};
+use crate::engine::address::{Address, NatsBucket};
+use crate::engine::changes::ChangeFeed;
+use crate::engine::reconnect::Reconnecting;
+use crate::engine::store::{EngineError, EngineResult};
 
 /// A connection to a bucket, opened when it is needed.
 pub(crate) struct BucketEntries {

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use super::entries::BucketEntries;
 use super::stream::{OpenBucket, check_answer};
-use crate::node::engine::store::{EngineError, EngineResult, PING_TIMEOUT};
+use crate::engine::store::{EngineError, EngineResult, PING_TIMEOUT};
 
 /// Watches changes forever.
 pub(crate) async fn listen(entries: &BucketEntries) {

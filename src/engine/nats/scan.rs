@@ -9,8 +9,8 @@ use std::rc::Rc;
 use futures::future::join_all;
 
 use super::entries::{AT_ONCE, BucketEntries, KeyListing};
+use crate::engine::store::EngineResult;
 use crate::index::hash;
-use crate::node::engine::store::EngineResult;
 use crate::wire::KeyScan;
 
 /// Returns some keys and the next cursor, 0 at the end.

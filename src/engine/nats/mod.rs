@@ -31,7 +31,7 @@ use super::store::{
     EngineError, EngineInfo, EngineResult, EntryStore, PING_TIMEOUT, PutOptions, StoredEntry,
     WriteCondition,
 };
-use crate::node::config::address::{Address, NatsBucket};
+use crate::engine::address::{Address, NatsBucket};
 use crate::wire::KeyScan;
 use crate::wire::limits::VALUE_BYTES_MAX;
 use entries::BucketEntries;

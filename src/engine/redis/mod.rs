@@ -18,7 +18,7 @@ use super::store::{
     EngineError, EngineInfo, EngineResult, EntryStore, PING_TIMEOUT, PutOptions, StoredEntry,
     WriteCondition,
 };
-use crate::node::config::address::{Address, RedisTopology};
+use crate::engine::address::{Address, RedisTopology};
 use crate::wire::KeyScan;
 use crate::wire::limits::VALUE_BYTES_MAX;
 use connection::{RedisClient, RedisFailure, RedisResult};

@@ -5,7 +5,7 @@
 
 use data_encoding::BASE64URL_NOPAD;
 
-use crate::node::base64;
+use crate::engine::base64;
 
 pub(crate) struct Subjects {
     /// The bucket's stream.

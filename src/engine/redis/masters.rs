@@ -8,7 +8,7 @@ use redis::cmd;
 use tokio::time::{Instant, timeout};
 
 use super::connection::{RedisClient, RedisFailure, RedisResult, Server};
-use crate::node::engine::store::{EngineError, EngineResult, PING_TIMEOUT, version_numbers};
+use crate::engine::store::{EngineError, EngineResult, PING_TIMEOUT, version_numbers};
 
 /// Finds the masters and caches them for a second.
 pub(crate) struct Masters {

@@ -13,8 +13,8 @@ use super::direct::{DirectRead, DirectReads};
 use super::message::{BucketMessage, time_ms};
 use super::requests::{JetStream, JetStreamRequest};
 use super::subjects::Subjects;
-use crate::node::config::address::{Address, NatsBucket};
-use crate::node::engine::store::{EngineError, EngineResult};
+use crate::engine::address::{Address, NatsBucket};
+use crate::engine::store::{EngineError, EngineResult};
 
 /// A bucket that has been checked.
 pub(crate) struct OpenBucket {

@@ -5,8 +5,8 @@ use async_nats::ServerInfo;
 use serde_json::{Value, json};
 
 use super::subjects::Subjects;
-use crate::node::config::address::NatsBucket;
-use crate::node::engine::store::{EngineError, EngineResult, version_numbers};
+use crate::engine::address::NatsBucket;
+use crate::engine::store::{EngineError, EngineResult, version_numbers};
 use crate::wire::limits::VALUE_BYTES_MAX;
 
 /// Checks the largest message, and the version of a server with `JetStream`. Others only pass

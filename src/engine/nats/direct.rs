@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::message::{BucketMessage, time_ms};
 use super::requests::{DIRECT_GET, JetStream, JetStreamRequest, UPDATE, pause};
-use crate::node::engine::store::EngineResult;
+use crate::engine::store::EngineResult;
 use crate::wire::limits::VALUE_BYTES_MAX;
 
 /// The direct reads of one bucket.

@@ -18,9 +18,9 @@ use redis::{
 use tokio::time::timeout;
 
 use super::script::{READ, READ_ONLY, Script, load_all, load_read_only};
-use crate::node::config::address::{Address, RedisTopology};
-use crate::node::engine::reconnect::Reconnecting;
-use crate::node::engine::store::PING_TIMEOUT;
+use crate::engine::address::{Address, RedisTopology};
+use crate::engine::reconnect::Reconnecting;
+use crate::engine::store::PING_TIMEOUT;
 
 /// Why a command has failed.
 #[derive(Clone)]

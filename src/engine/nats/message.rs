@@ -6,10 +6,9 @@
 
 use async_nats::{HeaderMap, Message};
 use serde_json::Value;
-use toml::value::Datetime;
 
-use crate::node::base64;
-use crate::node::clock::utc_ms;
+use crate::engine::base64;
+use crate::http::date::days_since_1970;
 
 /// The newest message of a subject.
 #[derive(Debug, PartialEq, Eq)]
@@ -102,9 +101,28 @@ pub(crate) fn marker_headers() -> HeaderMap {
     headers
 }
 
-/// Parses a time of the server into milliseconds since the Unix epoch.
+/// Parses a time of the server (RFC 3339) into milliseconds since the Unix epoch.
 pub(crate) fn time_ms(answer: &Value) -> Option<u64> {
-    utc_ms(&answer.as_str()?.parse::<Datetime>().ok()?)
+    let (date, rest) = answer.as_str()?.split_once('T')?;
+    let (time, zone) = rest.split_at(rest.find(['Z', '+', '-'])?);
+    let (time, fraction) = time.split_once('.').unwrap_or((time, ""));
+    let ([year, month, day], [hour, minute, second]) = (numbers(date, '-')?, numbers(time, ':')?);
+    let offset_minutes = match zone.split_at(1) {
+        ("Z", "") => 0,
+        (sign, offset) => {
+            let [hours, minutes] = numbers(offset, ':')?;
+            (hours * 60 + minutes) * if sign == "-" { -1 } else { 1 }
+        }
+    };
+    let minutes = (days_since_1970(year, month, day) * 24 + hour) * 60 + minute - offset_minutes;
+    let ms: u16 = format!("{fraction:0<3.3}").parse().ok()?;
+    u64::try_from((minutes * 60 + second) * 1000 + i64::from(ms)).ok()
+}
+
+/// Parses exactly `N` small numbers.
+fn numbers<const N: usize>(text: &str, separator: char) -> Option<[i64; N]> {
+    let numbers = text.split(separator).map(|part| part.parse::<u16>().ok().map(i64::from));
+    numbers.collect::<Option<Vec<_>>>()?.try_into().ok()
 }
 
 /// Returns the lifetime of a message in milliseconds, if it has one.
@@ -170,6 +188,21 @@ mod tests {
             "data": "dg==",
         });
         BucketMessage::read(&json!({ "message": message }), age_ms_max).expect("an answer")
+    }
+
+    #[test]
+    fn times_are_read_with_any_fraction_and_offset() {
+        for (text, ms) in [
+            ("2000-02-29T00:00:01Z", Some(11_016 * 86_400_000 + 1000)),
+            ("1970-01-01T00:00:01.5Z", Some(1500)),
+            ("1970-01-01T01:30:00.123456789+01:30", Some(123)),
+            ("1970-01-01T00:00:00-01:00", Some(3_600_000)),
+            ("0001-01-01T00:00:00Z", None),
+            ("1970-01-01T00:00:00", None),
+            ("1970-01-01T00:00Z", None),
+        ] {
+            assert_eq!(time_ms(&text.into()), ms, "{text}");
+        }
     }
 
     #[test]
