@@ -79,12 +79,18 @@ impl VersionGenerator {
 
     /// Adds a header with flags 0 and a new version to a plain value.
     pub(crate) fn encode(&mut self, value: &[u8]) -> (Vec<u8>, [u8; 16]) {
-        let version = self.draw();
-        let mut stored = Vec::with_capacity(HEADER_BYTES + value.len());
-        stored.extend_from_slice(&[MARK, FORMAT, 0, 0]);
-        stored.extend_from_slice(&version);
-        stored.extend_from_slice(value);
-        (stored, version)
+        let header = self.header(0);
+        let mut version = [0; 16];
+        version.copy_from_slice(&header[4..]);
+        ([&header, value].concat(), version)
+    }
+
+    /// Returns a header with the flags of a codec and a new version.
+    pub(crate) fn header(&mut self, flags: u8) -> [u8; HEADER_BYTES] {
+        let mut header = [0; HEADER_BYTES];
+        header[..3].copy_from_slice(&[MARK, FORMAT, flags]);
+        header[4..].copy_from_slice(&self.draw());
+        header
     }
 }
 

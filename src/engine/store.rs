@@ -1,8 +1,9 @@
 //! The interface between commands and engines: commands know no engine, and engines know no RESP.
 
-use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
+use super::changes::{ChangeFeed, OnChange};
 use super::header::{FORMAT, newer_version};
 use crate::wire::{self, KeyScan, StoreCondition};
 
@@ -13,6 +14,9 @@ use crate::wire::{self, KeyScan, StoreCondition};
 pub(crate) trait EntryStore {
     /// Returns the entry of a key, even if another program has written it.
     async fn find(&self, key: &[u8]) -> EngineResult<Option<StoredEntry>>;
+
+    /// Like [`find`](Self::find), without the lifetime, which may cost more.
+    async fn read(&self, key: &[u8]) -> EngineResult<Option<Vec<u8>>>;
 
     /// Stores a value; returns whether the condition was met.
     async fn put(&self, key: &[u8], stored: &[u8], options: PutOptions) -> EngineResult<bool>;
@@ -33,6 +37,9 @@ pub(crate) trait EntryStore {
     /// Takes the lease to load a key; returns `false` while another token holds it.
     async fn claim(&self, key: &[u8], token: &[u8], ttl_ms: u64) -> EngineResult<bool>;
 
+    /// Gives a lease a new lifetime; returns `false` unless this token holds it.
+    async fn renew(&self, key: &[u8], token: &[u8], ttl_ms: u64) -> EngineResult<bool>;
+
     /// Releases a lease; returns `false` if another token holds it.
     async fn release(&self, key: &[u8], token: &[u8]) -> EngineResult<bool>;
 
@@ -43,14 +50,20 @@ pub(crate) trait EntryStore {
     /// exists all the time.
     async fn scan(&self, request: KeyScan<'_>) -> EngineResult<(u64, Vec<Vec<u8>>)>;
 
-    /// Waits until every change is reported.
-    async fn listen(&self) -> EngineResult<()>;
+    /// Reports changes to a feed, forever.
+    async fn watch(&self, changes: &ChangeFeed<impl OnChange>);
 
     /// Describes the engine; fails if it lacks a required feature.
     async fn info(&self) -> EngineResult<EngineInfo>;
 
     /// Whether the engine responds within [`PING_TIMEOUT`].
     async fn is_reachable(&self) -> bool;
+
+    /// Has the next call find the servers anew, unless the engine's library does that itself.
+    fn reconnect(&self);
+
+    /// Returns what the engine accepts.
+    fn limits(&self) -> EngineLimits;
 }
 
 /// A stored value and its remaining lifetime in milliseconds, -1 without an end.
@@ -101,12 +114,17 @@ pub(crate) struct EngineInfo {
     /// The engine's name for clients: `redis` or `nats`.
     pub(crate) name: &'static str,
     pub(crate) version: String,
+    /// The servers that accept writes, and whether they respond.
+    pub(crate) servers: Arc<[(String, bool)]>,
+}
+
+/// What an engine accepts.
+#[derive(Clone, Copy)]
+pub(crate) struct EngineLimits {
     /// The shortest lifetime, in milliseconds.
     pub(crate) ttl_ms_min: u64,
     /// The longest value with its header, in bytes.
     pub(crate) stored_bytes_max: usize,
-    /// The servers that accept writes, and whether they respond.
-    pub(crate) servers: Rc<[(String, bool)]>,
 }
 
 /// The error of a call, as text of a RESP error.
@@ -115,6 +133,8 @@ pub(crate) struct EngineError {
     pub(crate) text: String,
     /// Whether the engine has failed, rather than refused an unsupported call.
     pub(crate) is_failure: bool,
+    /// Whether the connection was lost, so that the next call opens a new one.
+    pub(crate) is_lost: bool,
 }
 
 /// The result of a call.
@@ -124,12 +144,16 @@ impl EngineError {
     /// The engine has failed. RESP errors have one line, so control characters are replaced.
     pub(crate) fn failure(why: impl std::fmt::Display) -> Self {
         let text = format!("ENGINE {why}").replace(char::is_control, " ");
-        Self { text: text.chars().take(ERROR_CHARS_MAX).collect(), is_failure: true }
+        Self {
+            text: text.chars().take(ERROR_CHARS_MAX).collect(),
+            is_failure: true,
+            is_lost: false,
+        }
     }
 
     /// The call is not supported; `text` begins with a code.
     pub(crate) fn unsupported(text: impl Into<String>) -> Self {
-        Self { text: text.into(), is_failure: false }
+        Self { text: text.into(), is_failure: false, is_lost: false }
     }
 
     /// Another program has written the value.

@@ -162,6 +162,7 @@ async fn serve(
     let listeners = bind_all(worker.config()).await?;
     if let Some(engine) = &worker.engine {
         spawn_local(Rc::clone(engine).poll_health(worker.log));
+        spawn_local(Rc::clone(engine).watch());
     }
     log_start(&worker);
     let mut accepting = Vec::new();

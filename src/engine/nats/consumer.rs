@@ -15,20 +15,21 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use super::entries::BucketEntries;
 use super::stream::{OpenBucket, check_answer};
+use crate::engine::changes::{ChangeFeed, OnChange};
 use crate::engine::store::{EngineError, EngineResult, PING_TIMEOUT};
 
 /// Watches changes forever.
-pub(crate) async fn listen(entries: &BucketEntries) {
+pub(crate) async fn listen(entries: &BucketEntries, changes: &ChangeFeed<impl OnChange>) {
     loop {
         if let Ok(bucket) = entries.bucket().await {
             let mut losses = bucket.jetstream.losses();
             if let Ok(Ok(consumer)) = timeout(PING_TIMEOUT, Consumer::open(&bucket)).await {
-                entries.changes.set_complete();
+                changes.set_complete();
                 let name = consumer.name.clone();
                 let lost = std::pin::pin!(losses.changed());
-                let forwarding = std::pin::pin!(forward(entries, &bucket, consumer));
+                let forwarding = std::pin::pin!(forward(entries, changes, &bucket, consumer));
                 let end = select(forwarding, lost).await;
-                entries.changes.set_incomplete();
+                changes.set_incomplete();
                 if matches!(end, Either::Left(_)) {
                     // If this is lost, the server removes the consumer after a while.
                     let stream = &bucket.subjects.stream;
@@ -42,7 +43,12 @@ pub(crate) async fn listen(entries: &BucketEntries) {
 }
 
 /// Reports changes until a message is missing.
-async fn forward(entries: &BucketEntries, bucket: &OpenBucket, mut consumer: Consumer) {
+async fn forward(
+    entries: &BucketEntries,
+    changes: &ChangeFeed<impl OnChange>,
+    bucket: &OpenBucket,
+    mut consumer: Consumer,
+) {
     let client = bucket.jetstream.client();
     while let Ok(Some(message)) = timeout(HEARTBEAT_TIMEOUT, consumer.messages.next()).await {
         if message.status == Some(StatusCode::IDLE_HEARTBEAT) {
@@ -63,11 +69,11 @@ async fn forward(entries: &BucketEntries, bucket: &OpenBucket, mut consumer: Con
             return;
         }
         if *message.subject == *bucket.subjects.cleared() {
-            entries.changes.publish(None);
+            changes.publish(None);
         } else if let Some(name) = bucket.subjects.key_of(&message.subject)
             && let Some(key) = name.strip_prefix(&entries.prefix[..])
         {
-            entries.changes.publish(Some(key));
+            changes.publish(Some(key));
         }
     }
 }

@@ -5,7 +5,6 @@
 //! brings the value as it is, but from any replica or mirror. So the leader is asked for its last
 //! sequence first, and a direct read counts only if its server has come that far.
 
-use std::cell::Cell;
 use std::pin::pin;
 use std::time::Duration;
 
@@ -17,6 +16,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::message::{BucketMessage, time_ms};
 use super::requests::{DIRECT_GET, JetStream, JetStreamRequest, UPDATE, pause};
+use crate::engine::shared::Shared;
 use crate::engine::store::EngineResult;
 use crate::wire::limits::VALUE_BYTES_MAX;
 
@@ -28,7 +28,7 @@ pub(crate) struct DirectReads {
     /// The one attempt to set `allow_direct`.
     allowing: OnceCell<()>,
     /// When that attempt ends. If its caller gives up earlier, the next one continues it.
-    allowing_ends: Cell<Option<Instant>>,
+    allowing_ends: Shared<Option<Instant>>,
 }
 
 /// The result of a direct read.
@@ -47,7 +47,7 @@ impl DirectReads {
             stream: stream.into(),
             cluster,
             allowing: OnceCell::new(),
-            allowing_ends: Cell::new(None),
+            allowing_ends: Shared::new(None),
         }
     }
 

@@ -1,7 +1,6 @@
 //! Access to the entries of a bucket, shared by calls, scans and the consumer.
 
-use std::cell::RefCell;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use async_nats::HeaderMap;
 use bytes::Bytes;
@@ -11,8 +10,8 @@ use futures::future::join_all;
 use super::message::{BucketMessage, removal_headers};
 use super::stream::OpenBucket;
 use crate::engine::address::{Address, NatsBucket};
-use crate::engine::changes::ChangeFeed;
 use crate::engine::reconnect::Reconnecting;
+use crate::engine::shared::Shared;
 use crate::engine::store::{EngineError, EngineResult};
 
 /// A connection to a bucket, opened when it is needed.
@@ -21,21 +20,20 @@ pub(crate) struct BucketEntries {
     pub(crate) settings: NatsBucket,
     /// The prefix of all keys; empty if the bucket has no other users.
     pub(crate) prefix: Vec<u8>,
-    pub(crate) bucket: Reconnecting<Rc<OpenBucket>, EngineError>,
-    pub(crate) changes: ChangeFeed,
+    pub(crate) bucket: Reconnecting<Arc<OpenBucket>, EngineError>,
     /// The keys of the scan under way.
-    pub(crate) listed: RefCell<Option<KeyListing>>,
+    pub(crate) listed: Shared<Option<KeyListing>>,
 }
 
 /// Keys with their hashes, sorted.
-pub(crate) type KeyListing = Rc<[(u64, Vec<u8>)]>;
+pub(crate) type KeyListing = Arc<[(u64, Vec<u8>)]>;
 
 impl BucketEntries {
-    /// Returns the open bucket. Opens it again if it is gone.
-    pub(crate) async fn bucket(&self) -> EngineResult<Rc<OpenBucket>> {
+    /// Returns the open bucket. Opens it again if it is no longer usable.
+    pub(crate) async fn bucket(&self) -> EngineResult<Arc<OpenBucket>> {
         // The future is large and would be part of every call.
         let open = async { Box::pin(OpenBucket::open(&self.address, &self.settings)).await };
-        self.bucket.get(|bucket| !bucket.is_gone(), open.map_ok(Rc::new)).await
+        self.bucket.get(|bucket| bucket.is_usable(), open.map_ok(Arc::new)).await
     }
 
     pub(crate) fn name_of(&self, key: &[u8]) -> Vec<u8> {

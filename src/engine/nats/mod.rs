@@ -16,9 +16,6 @@ pub(crate) mod scan;
 pub(crate) mod stream;
 pub(crate) mod subjects;
 
-use std::cell::RefCell;
-use std::rc::Rc;
-
 use async_nats::HeaderMap;
 use bytes::Bytes;
 use serde_json::{Value, json};
@@ -27,9 +24,10 @@ use tokio::time::timeout;
 use super::changes::{ChangeFeed, OnChange};
 use super::header::decode;
 use super::reconnect::Reconnecting;
+use super::shared::Shared;
 use super::store::{
-    EngineError, EngineInfo, EngineResult, EntryStore, PING_TIMEOUT, PutOptions, StoredEntry,
-    WriteCondition,
+    EngineError, EngineInfo, EngineLimits, EngineResult, EntryStore, PING_TIMEOUT, PutOptions,
+    StoredEntry, WriteCondition,
 };
 use crate::engine::address::{Address, NatsBucket};
 use crate::wire::KeyScan;
@@ -39,23 +37,36 @@ use message::{BucketMessage, marker_headers, release_headers, removal_headers, t
 use stream::{OpenBucket, check_answer};
 
 /// The entries of a bucket, or those below a prefix.
-pub(crate) struct Nats(Rc<BucketEntries>);
+pub(crate) struct Nats(BucketEntries);
 
 impl Nats {
-    pub(crate) fn new(
-        address: Address,
-        settings: NatsBucket,
-        prefix: &str,
-        publish: OnChange,
-    ) -> Self {
-        Self(Rc::new(BucketEntries {
+    pub(crate) fn new(address: Address, settings: NatsBucket, prefix: &str) -> Self {
+        Self(BucketEntries {
             address,
             settings,
             prefix: prefix.into(),
             bucket: Reconnecting::new(),
-            changes: ChangeFeed::new(publish),
-            listed: RefCell::default(),
-        }))
+            listed: Shared::default(),
+        })
+    }
+
+    /// Replaces the lease of a key; returns `false` unless `token` holds it.
+    async fn replace_lease(
+        &self,
+        key: &[u8],
+        token: &[u8],
+        payload: Bytes,
+        headers: HeaderMap,
+    ) -> EngineResult<bool> {
+        let bucket = self.0.bucket().await?;
+        let subject = bucket.subjects.of_lease(&self.0.name_of(key));
+        let message = bucket.last_message(&subject).await?;
+        let is_own = |message: &BucketMessage| {
+            message.stored == token && bucket.ttl_left_ms(message).is_some()
+        };
+        let Some(message) = message.filter(is_own) else { return Ok(false) };
+        // Another token may hold the lease by now.
+        bucket.publish(&subject, payload, headers, Some(message.sequence)).await
     }
 }
 
@@ -63,6 +74,10 @@ impl EntryStore for Nats {
     async fn find(&self, key: &[u8]) -> EngineResult<Option<StoredEntry>> {
         let found = self.0.message(key).await?;
         Ok(found.map(|(message, ttl_left_ms)| StoredEntry { stored: message.stored, ttl_left_ms }))
+    }
+
+    async fn read(&self, key: &[u8]) -> EngineResult<Option<Vec<u8>>> {
+        Ok(self.0.message(key).await?.map(|(message, _)| message.stored))
     }
 
     async fn put(&self, key: &[u8], stored: &[u8], options: PutOptions) -> EngineResult<bool> {
@@ -119,17 +134,14 @@ impl EntryStore for Nats {
         put_if_absent(&bucket, &subject, &token, &ttl_headers).await
     }
 
+    async fn renew(&self, key: &[u8], token: &[u8], ttl_ms: u64) -> EngineResult<bool> {
+        let headers = ttl_headers(Some(ttl_ms.max(TTL_MS_MIN)));
+        self.replace_lease(key, token, Bytes::copy_from_slice(token), headers).await
+    }
+
     async fn release(&self, key: &[u8], token: &[u8]) -> EngineResult<bool> {
-        let bucket = self.0.bucket().await?;
-        let subject = bucket.subjects.of_lease(&self.0.name_of(key));
-        let message = bucket.last_message(&subject).await?;
-        let is_own = |message: &BucketMessage| {
-            message.stored == token && bucket.ttl_left_ms(message).is_some()
-        };
-        let Some(message) = message.filter(is_own) else { return Ok(false) };
-        // Another token may hold the lease by now. A marker replaces it, since the buckets of
-        // standard tools deny the deletion of messages.
-        bucket.publish(&subject, Bytes::new(), release_headers(), Some(message.sequence)).await
+        // A marker replaces it, since the buckets of standard tools deny the deletion of messages.
+        self.replace_lease(key, token, Bytes::new(), release_headers()).await
     }
 
     async fn wipe(&self, prefix: &[u8]) -> EngineResult<()> {
@@ -149,9 +161,8 @@ impl EntryStore for Nats {
         scan::scan(&self.0, request).await
     }
 
-    async fn listen(&self) -> EngineResult<()> {
-        let entries = Rc::clone(&self.0);
-        self.0.changes.start(async move || consumer::listen(&entries).await).await
+    async fn watch(&self, changes: &ChangeFeed<impl OnChange>) {
+        consumer::listen(&self.0, changes).await;
     }
 
     async fn info(&self) -> EngineResult<EngineInfo> {
@@ -166,8 +177,6 @@ impl EntryStore for Nats {
         Ok(EngineInfo {
             name: "nats",
             version: info.version,
-            ttl_ms_min: TTL_MS_MIN,
-            stored_bytes_max: STORED_BYTES_MAX,
             servers: std::iter::once((leader, true)).chain(others).collect(),
         })
     }
@@ -175,6 +184,12 @@ impl EntryStore for Nats {
     async fn is_reachable(&self) -> bool {
         let request = async { self.0.bucket().await?.load_info(&Value::Null).await };
         matches!(timeout(PING_TIMEOUT, request).await, Ok(Ok(_)))
+    }
+
+    fn reconnect(&self) {}
+
+    fn limits(&self) -> EngineLimits {
+        EngineLimits { ttl_ms_min: TTL_MS_MIN, stored_bytes_max: STORED_BYTES_MAX }
     }
 }
 

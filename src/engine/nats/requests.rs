@@ -11,11 +11,11 @@
 //! Replies are matched here, since the library's own requests never free the state of unanswered
 //! ones.
 
-use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::future::ready;
 use std::pin::pin;
-use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use async_nats::connection::State;
@@ -25,11 +25,12 @@ use futures::StreamExt;
 use futures::future::{Either, select};
 use serde_json::{Value, json};
 use tokio::sync::{oneshot, watch};
-use tokio::task::{JoinHandle, spawn_local};
+use tokio::task::{JoinHandle, spawn};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::subjects::Subjects;
 use crate::engine::address::Address;
+use crate::engine::shared::Shared;
 use crate::engine::store::{EngineError, EngineResult, PING_TIMEOUT};
 
 /// A connection to `JetStream`.
@@ -38,7 +39,7 @@ pub(crate) struct JetStream {
     /// The subject of replies, without their numbers.
     inbox: String,
     waiting: PendingReplies,
-    last_number: Cell<u64>,
+    last_number: AtomicU64,
     /// How often the connection was lost.
     losses: watch::Receiver<u64>,
     /// Those of [`UPDATE`] and [`DIRECT_GET`] for which the server has denied the permission.
@@ -46,17 +47,17 @@ pub(crate) struct JetStream {
     /// The subject and the payload of probes.
     probe: (String, Bytes),
     /// The number of the last probe, which late requests share, and when it was sent.
-    last_probe: Cell<Option<(u64, Instant)>>,
+    last_probe: Shared<Option<(u64, Instant)>>,
     /// The highest number of a probe that was answered.
     answered_probe: watch::Receiver<u64>,
     /// Whether `JetStream` has been there. From then on requests wait for it when it is away.
-    pub(crate) was_reached: Cell<bool>,
+    pub(crate) was_reached: Shared<bool>,
     /// The task that delivers replies.
     listening: JoinHandle<()>,
 }
 
 /// The receivers of replies by number.
-type PendingReplies = Rc<RefCell<HashMap<u64, Pending>>>;
+type PendingReplies = Arc<Shared<HashMap<u64, Pending>>>;
 
 /// A request that waits for replies.
 struct Pending {
@@ -123,33 +124,41 @@ impl JetStream {
         let failed = |error: &dyn std::error::Error| {
             EngineError::failure(format!("no connection to NATS: {error}"))
         };
-        let client = options.connect(hosts).await.map_err(|error| failed(&error))?;
+        let client = options.connect(hosts).await.map_err(|error| {
+            use async_nats::ConnectErrorKind::{Dns, Io, TimedOut};
+            EngineError { is_lost: matches!(error.kind(), Dns | Io | TimedOut), ..failed(&error) }
+        })?;
         let inbox = client.new_inbox();
         let answers = client.subscribe(format!("{inbox}.*")).await;
         let waiting = PendingReplies::default();
         let answers = answers.map_err(|error| failed(&error))?;
         let (probed, answered_probe) = watch::channel(0);
-        let listening = spawn_local(deliver(answers, Rc::clone(&waiting), probed));
+        let listening = spawn(deliver(answers, Arc::clone(&waiting), probed));
         Ok(Self {
             client,
             inbox,
             waiting,
-            last_number: Cell::new(0),
+            last_number: AtomicU64::new(0),
             losses,
             denials,
             probe: (
                 format!("$JS.API.STREAM.MSG.GET.{}", subjects.stream),
                 json!({ "last_by_subj": subjects.probe() }).to_string().into(),
             ),
-            last_probe: Cell::new(None),
+            last_probe: Shared::new(None),
             answered_probe,
-            was_reached: Cell::new(false),
+            was_reached: Shared::new(false),
             listening,
         })
     }
 
     pub(crate) const fn client(&self) -> &Client {
         &self.client
+    }
+
+    /// Whether the tasks of the connection run; they end with their runtime.
+    pub(crate) fn is_running(&self) -> bool {
+        !self.listening.is_finished()
     }
 
     /// Returns a counter of lost connections that can be awaited.
@@ -235,7 +244,7 @@ impl JetStream {
         let number = self.next_number();
         let (sender, answer) = oneshot::channel();
         let pending = Pending { is_batch: *is_batch, replies: Vec::new(), sender };
-        self.waiting.borrow_mut().insert(number, pending);
+        self.waiting.lock().insert(number, pending);
         let _place = PendingGuard { waiting: &self.waiting, number };
         let mut losses = self.losses();
         let reply = format!("{}.{number}", self.inbox);
@@ -287,8 +296,7 @@ impl JetStream {
     }
 
     fn next_number(&self) -> u64 {
-        self.last_number.set(self.last_number.get() + 1);
-        self.last_number.get()
+        self.last_number.fetch_add(1, Ordering::Relaxed) + 1
     }
 }
 
@@ -313,7 +321,7 @@ struct PendingGuard<'a> {
 
 impl Drop for PendingGuard<'_> {
     fn drop(&mut self) {
-        self.waiting.borrow_mut().remove(&self.number);
+        self.waiting.lock().remove(&self.number);
     }
 }
 
@@ -325,14 +333,15 @@ async fn deliver(mut answers: Subscriber, waiting: PendingReplies, probed: watch
             probed.send_modify(|highest| *highest = number.max(*highest));
             continue;
         }
-        let Some(mut pending) = waiting.borrow_mut().remove(&number) else { continue };
+        let mut waiting = waiting.lock();
+        let Some(mut pending) = waiting.remove(&number) else { continue };
         let is_last = !pending.is_batch || message.status.is_some();
         pending.replies.push(message);
         if is_last {
             // The caller may have given up.
             let _ = pending.sender.send(pending.replies);
         } else {
-            waiting.borrow_mut().insert(number, pending);
+            waiting.insert(number, pending);
         }
     }
 }

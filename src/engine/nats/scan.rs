@@ -4,7 +4,7 @@
 //! hash of the last key. A scan that begins lists the keys anew. So every key that exists all the
 //! time is returned, whichever listing the scan continues with.
 
-use std::rc::Rc;
+use std::sync::Arc;
 
 use futures::future::join_all;
 
@@ -18,14 +18,14 @@ pub(crate) async fn scan(
     entries: &BucketEntries,
     request: KeyScan<'_>,
 ) -> EngineResult<(u64, Vec<Vec<u8>>)> {
-    let cached = entries.listed.borrow().clone().filter(|_| request.cursor > 0);
+    let cached = entries.listed.get().filter(|_| request.cursor > 0);
     let listed = match cached {
         Some(listed) => listed,
         None => list(entries).await?,
     };
     let (next, some) = page(&listed, request.cursor, request.count);
     // Other scans under way list the keys again.
-    *entries.listed.borrow_mut() = (next > 0).then(|| Rc::clone(&listed));
+    *entries.listed.lock() = (next > 0).then(|| Arc::clone(&listed));
     let matching: Vec<_> = some.iter().filter(|(_, key)| request.matches(key)).collect();
     let mut keys = Vec::new();
     for some in matching.chunks(AT_ONCE) {

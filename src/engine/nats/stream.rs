@@ -1,6 +1,5 @@
 //! An open bucket, and the server's clock.
 
-use std::cell::Cell;
 use std::time::Duration;
 
 use async_nats::HeaderMap;
@@ -14,6 +13,7 @@ use super::message::{BucketMessage, time_ms};
 use super::requests::{JetStream, JetStreamRequest};
 use super::subjects::Subjects;
 use crate::engine::address::{Address, NatsBucket};
+use crate::engine::shared::Shared;
 use crate::engine::store::{EngineError, EngineResult};
 
 /// A bucket that has been checked.
@@ -23,9 +23,9 @@ pub(crate) struct OpenBucket {
     /// The bucket's limit on the age of messages; 0 for none.
     age_ms_max: u64,
     direct: DirectReads,
-    clock: Cell<ServerClock>,
+    clock: Shared<ServerClock>,
     /// Whether the bucket was missing in the last reply.
-    is_gone: Cell<bool>,
+    is_gone: Shared<bool>,
 }
 
 /// A measurement of the server's clock.
@@ -59,19 +59,20 @@ impl OpenBucket {
         check(&found["config"], &subjects, settings)?;
         let age_ms_max = found["config"]["max_age"].as_u64().unwrap_or(0) / 1_000_000;
         let clock = clock.ok_or_else(|| EngineError::failure("NATS has sent no time"))?;
-        let (clock, is_gone) = (Cell::new(clock), Cell::new(false));
+        let (clock, is_gone) = (Shared::new(clock), Shared::new(false));
         let direct = DirectReads::new(&subjects.stream, found["cluster"].take());
         Ok(Self { jetstream, subjects, age_ms_max, direct, clock, is_gone })
     }
 
-    /// Whether the bucket is missing: it was deleted, or lost by a server that kept it in memory.
-    pub(crate) const fn is_gone(&self) -> bool {
-        self.is_gone.get()
+    /// Returns `false` if the bucket was deleted, or lost by a server that kept it in memory, and
+    /// if the runtime of the connection has ended.
+    pub(crate) fn is_usable(&self) -> bool {
+        !self.is_gone.get() && self.jetstream.is_running()
     }
 
     /// Returns the error of a reply, and notes a missing bucket.
     fn check(&self, answer: &Value, what: &str) -> EngineResult<()> {
-        self.is_gone.set(self.is_gone() || code_of(answer) == Some(NO_STREAM));
+        *self.is_gone.lock() |= code_of(answer) == Some(NO_STREAM);
         check_answer(answer, what, &[])
     }
 

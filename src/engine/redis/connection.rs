@@ -1,8 +1,9 @@
 //! Connections to Redis or Valkey: one to a single server, or the library's connections to a
 //! cluster. Lost connections are reopened by the next call.
 
-use std::cell::Cell;
-use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use redis::aio::MultiplexedConnection;
@@ -29,7 +30,7 @@ pub(crate) struct RedisFailure {
     pub(crate) code: Option<String>,
     pub(crate) text: String,
     /// Whether the connection is lost.
-    is_lost: bool,
+    pub(crate) is_lost: bool,
 }
 
 /// The result of a command.
@@ -59,15 +60,15 @@ pub(crate) type Server = (String, u16);
 pub(crate) struct RedisClient {
     address: Address,
     topology: RedisTopology,
-    /// The timeout of a command.
-    limit: Duration,
+    /// The timeout of a command; `None` if each caller has its own.
+    limit: Option<Duration>,
     connection: Reconnecting<OpenConnection, RedisFailure>,
     /// Whether the servers take scripts with flags, as far as is known.
-    takes_flags: Cell<bool>,
+    takes_flags: AtomicBool,
 }
 
 /// An open connection, and whether it was lost.
-type OpenConnection = (RedisConnection, Rc<Cell<bool>>);
+type OpenConnection = (RedisConnection, Arc<AtomicBool>);
 
 #[derive(Clone)]
 enum RedisConnection {
@@ -76,8 +77,8 @@ enum RedisConnection {
 }
 
 impl RedisClient {
-    pub(crate) fn new(address: Address, topology: RedisTopology, limit: Duration) -> Self {
-        let takes_flags = Cell::new(true);
+    pub(crate) fn new(address: Address, topology: RedisTopology, limit: Option<Duration>) -> Self {
+        let takes_flags = AtomicBool::new(true);
         Self { address, topology, limit, connection: Reconnecting::new(), takes_flags }
     }
 
@@ -97,7 +98,7 @@ impl RedisClient {
             let failure = RedisFailure::from(error);
             // The library reopens connections to a cluster.
             if failure.is_lost && !self.is_cluster() {
-                is_lost.set(true);
+                is_lost.store(true, Relaxed);
             }
             failure
         })
@@ -138,7 +139,7 @@ impl RedisClient {
     pub(crate) async fn read(&self, key: &[u8]) -> RedisResult<Value> {
         // Opening finds out what the server takes.
         self.connection().await?;
-        if self.takes_flags.get() {
+        if self.takes_flags.load(Relaxed) {
             match self.run(&READ_ONLY, key, &[]).await {
                 // A cluster may have masters of Redis 6 beside newer ones.
                 Err(RedisFailure { code: Some(code), .. }) if code == "ERR" => {}
@@ -146,7 +147,7 @@ impl RedisClient {
             }
         }
         let answer = self.run(&READ, key, &[]).await?;
-        self.takes_flags.set(false);
+        self.takes_flags.store(false, Relaxed);
         Ok(answer)
     }
 
@@ -175,7 +176,7 @@ impl RedisClient {
     async fn connection(&self) -> RedisResult<OpenConnection> {
         // The future is large and would be part of every call.
         let open = async { Box::pin(self.open()).await };
-        self.connection.get(|(_, is_lost)| !is_lost.get(), open).await
+        self.connection.get(|(_, is_lost)| !is_lost.load(Relaxed), open).await
     }
 
     async fn open(&self) -> RedisResult<OpenConnection> {
@@ -187,20 +188,20 @@ impl RedisClient {
             if let Ok(answer) = timeout(LOAD_TIMEOUT, loading).await {
                 self.note_flags(answer);
             }
-            return Ok((RedisConnection::Cluster(connection), Rc::default()));
+            return Ok((RedisConnection::Cluster(connection), Arc::default()));
         }
         let mut connection = self.open_one(&self.masters().await?[0]).await?;
         // If this is not allowed, scripts are sent when they are first needed.
         let _ = load_all().query_async::<()>(&mut connection).await;
         self.note_flags(load_read_only().query_async(&mut connection).await);
-        Ok((RedisConnection::One(connection), Rc::default()))
+        Ok((RedisConnection::One(connection), Arc::default()))
     }
 
     /// Notes what the servers have answered to [`load_read_only`]. This is known before the first
     /// read, because a read that is repeated could be overtaken by a write.
     fn note_flags(&self, answer: Result<Value, RedisError>) {
         let answer = answer.and_then(Value::extract_error);
-        self.takes_flags.set(!answer.is_err_and(|error| error.code() == Some("ERR")));
+        self.takes_flags.store(!answer.is_err_and(|error| error.code() == Some("ERR")), Relaxed);
     }
 
     async fn open_cluster(&self) -> RedisResult<ClusterConnection> {
@@ -208,9 +209,10 @@ impl RedisClient {
             .map(|server| self.info(server, ProtocolVersion::RESP2))
             .collect();
         let client = ClusterClient::builder(seeds?).retries(RETRIES).build()?;
-        let config = ClusterConfig::new()
-            .set_connection_timeout(PING_TIMEOUT)
-            .set_response_timeout(self.limit);
+        let mut config = ClusterConfig::new().set_connection_timeout(PING_TIMEOUT);
+        if let Some(limit) = self.limit {
+            config = config.set_response_timeout(limit);
+        }
         Ok(client.get_async_connection_with_config(config).await?)
     }
 
@@ -261,7 +263,7 @@ impl RedisClient {
     async fn query_sentinel(&self, sentinel: &Server, name: &str) -> RedisResult<Option<Server>> {
         // Sentinels have logins of their own, so none is sent.
         let client = Client::open(self.address_of(sentinel).into_connection_info()?)?;
-        let config = timeouts(PING_TIMEOUT);
+        let config = timeouts(Some(PING_TIMEOUT));
         let mut connection = client.get_multiplexed_async_connection_with_config(&config).await?;
         let request = cmd("SENTINEL").arg("GET-MASTER-ADDR-BY-NAME").arg(name).to_owned();
         Ok(request.query_async(&mut connection).await?)
@@ -289,10 +291,10 @@ impl RedisClient {
 }
 
 /// Returns the configuration of a connection whose commands take at most `limit`.
-pub(crate) fn timeouts(limit: Duration) -> AsyncConnectionConfig {
+pub(crate) fn timeouts(limit: Option<Duration>) -> AsyncConnectionConfig {
     AsyncConnectionConfig::new()
         .set_connection_timeout(Some(PING_TIMEOUT))
-        .set_response_timeout(Some(limit))
+        .set_response_timeout(limit)
 }
 
 /// Parses a reply to `CLUSTER SLOTS`. A master without a host is at `own_host`.

@@ -1,19 +1,19 @@
 //! The servers that accept writes, and their versions.
 
-use std::cell::RefCell;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use futures::future::join_all;
 use redis::cmd;
 use tokio::time::{Instant, timeout};
 
 use super::connection::{RedisClient, RedisFailure, RedisResult, Server};
+use crate::engine::shared::Shared;
 use crate::engine::store::{EngineError, EngineResult, PING_TIMEOUT, version_numbers};
 
 /// Finds the masters and caches them for a second.
 pub(crate) struct Masters {
-    client: Rc<RedisClient>,
-    cached: RefCell<Option<CachedMasters>>,
+    client: Arc<RedisClient>,
+    cached: Shared<Option<CachedMasters>>,
 }
 
 /// The last result.
@@ -24,16 +24,16 @@ struct CachedMasters {
 }
 
 /// Names and versions; no version if a server does not respond.
-type Servers = Rc<[(String, Option<String>)]>;
+type Servers = Arc<[(String, Option<String>)]>;
 
 impl Masters {
-    pub(crate) const fn new(client: Rc<RedisClient>) -> Self {
-        Self { client, cached: RefCell::new(None) }
+    pub(crate) const fn new(client: Arc<RedisClient>) -> Self {
+        Self { client, cached: Shared::new(None) }
     }
 
     /// Returns all masters. They are queried at most once a second, however many clients connect.
     pub(crate) async fn all(&self) -> RedisResult<Servers> {
-        let cached = self.cached.borrow().clone();
+        let cached = self.cached.get();
         if let Some(cached) = cached.filter(|cached| cached.at.elapsed() < PING_TIMEOUT / 2) {
             return Ok(cached.servers);
         }
@@ -50,8 +50,8 @@ impl Masters {
             return Err(failure);
         }
         let servers: Servers = servers.into();
-        *self.cached.borrow_mut() =
-            Some(CachedMasters { at: Instant::now(), servers: Rc::clone(&servers) });
+        *self.cached.lock() =
+            Some(CachedMasters { at: Instant::now(), servers: Arc::clone(&servers) });
         Ok(servers)
     }
 

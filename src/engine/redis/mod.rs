@@ -7,31 +7,30 @@ pub(crate) mod scan;
 pub(crate) mod script;
 pub(crate) mod tracking;
 
-use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use redis::{Value, cmd};
 use tokio::time::timeout;
 
-use super::changes::OnChange;
+use super::changes::{ChangeFeed, OnChange};
 use super::store::{
-    EngineError, EngineInfo, EngineResult, EntryStore, PING_TIMEOUT, PutOptions, StoredEntry,
-    WriteCondition,
+    EngineError, EngineInfo, EngineLimits, EngineResult, EntryStore, PING_TIMEOUT, PutOptions,
+    StoredEntry, WriteCondition,
 };
 use crate::engine::address::{Address, RedisTopology};
 use crate::wire::KeyScan;
 use crate::wire::limits::VALUE_BYTES_MAX;
 use connection::{RedisClient, RedisFailure, RedisResult};
 use masters::Masters;
-use script::{KEEP, RELEASE, REPLACE};
+use script::{KEEP, RELEASE, RENEW, REPLACE};
 use tracking::RedisTracking;
 
 /// The entries below a prefix.
 pub(crate) struct Redis {
     /// The prefix of all keys.
     prefix: Vec<u8>,
-    client: Rc<RedisClient>,
-    tracking: Rc<RedisTracking>,
+    client: Arc<RedisClient>,
     masters: Masters,
 }
 
@@ -40,14 +39,12 @@ impl Redis {
         address: Address,
         topology: RedisTopology,
         prefix: &str,
-        limit: Duration,
-        publish: OnChange,
+        limit: Option<Duration>,
     ) -> Self {
         let prefix = prefix.as_bytes().to_vec();
-        let client = Rc::new(RedisClient::new(address, topology, limit));
-        let masters = Masters::new(Rc::clone(&client));
-        let tracking = Rc::new(RedisTracking::new(Rc::clone(&client), prefix.clone(), publish));
-        Self { prefix, client, tracking, masters }
+        let client = Arc::new(RedisClient::new(address, topology, limit));
+        let masters = Masters::new(Arc::clone(&client));
+        Self { prefix, client, masters }
     }
 
     /// Returns the name of a key in Redis.
@@ -84,6 +81,15 @@ impl EntryStore for Redis {
                 Ok(Some(StoredEntry { stored, ttl_left_ms: ttl_left_ms.max(-1) }))
             }
             _ => Ok(None),
+        }
+    }
+
+    async fn read(&self, key: &[u8]) -> EngineResult<Option<Vec<u8>>> {
+        match self.client.query(cmd("GET").arg(self.name_of(key))).await {
+            Ok(Value::BulkString(stored)) => Ok(Some(stored)),
+            Ok(_) => Ok(None),
+            Err(failure) if failure.text.contains("WRONGTYPE") => Ok(Some(Vec::new())),
+            Err(failure) => Err(failure.into()),
         }
     }
 
@@ -142,6 +148,11 @@ impl EntryStore for Redis {
         Ok(self.client.query(&request).await? != Value::Nil)
     }
 
+    async fn renew(&self, key: &[u8], token: &[u8], ttl_ms: u64) -> EngineResult<bool> {
+        let (name, ttl) = (self.lease_of(key), clamped_ttl(ttl_ms).to_string());
+        Ok(number(&self.client.run(&RENEW, &name, &[token, ttl.as_bytes()]).await?) == 1)
+    }
+
     async fn release(&self, key: &[u8], token: &[u8]) -> EngineResult<bool> {
         Ok(number(&self.client.run(&RELEASE, &self.lease_of(key), &[token]).await?) == 1)
     }
@@ -154,21 +165,15 @@ impl EntryStore for Redis {
         Ok(scan::scan(&self.client, &self.prefix, request).await?)
     }
 
-    async fn listen(&self) -> EngineResult<()> {
-        self.tracking.listen().await
+    async fn watch(&self, changes: &ChangeFeed<impl OnChange>) {
+        RedisTracking { client: &self.client, prefix: &self.prefix, changes }.track().await;
     }
 
     async fn info(&self) -> EngineResult<EngineInfo> {
         let servers = self.masters.all().await?;
         let version = masters::version_of(&servers)?;
         let servers = servers.iter().map(|(name, version)| (name.clone(), version.is_some()));
-        Ok(EngineInfo {
-            name: "redis",
-            version,
-            ttl_ms_min: 1,
-            stored_bytes_max: VALUE_BYTES_MAX,
-            servers: servers.collect(),
-        })
+        Ok(EngineInfo { name: "redis", version, servers: servers.collect() })
     }
 
     async fn is_reachable(&self) -> bool {
@@ -180,11 +185,19 @@ impl EntryStore for Redis {
         }
         matches!(answer, Ok(Ok(_)))
     }
+
+    fn reconnect(&self) {
+        self.client.close();
+    }
+
+    fn limits(&self) -> EngineLimits {
+        EngineLimits { ttl_ms_min: 1, stored_bytes_max: VALUE_BYTES_MAX }
+    }
 }
 
 impl From<RedisFailure> for EngineError {
     fn from(failure: RedisFailure) -> Self {
-        Self::failure(failure.text)
+        Self { is_lost: failure.is_lost, ..Self::failure(failure.text) }
     }
 }
 

@@ -48,19 +48,20 @@ pub(crate) async fn scan(
 /// before. Then it is at rest during a second search, which follows if any slot has moved.
 pub(crate) async fn wipe(client: &RedisClient, prefix: &[u8], keys: &[u8]) -> RedisResult<()> {
     let pattern = pattern_of(&[prefix, keys].concat(), b"*");
-    let search = async |layout: &mut Layout| {
-        for connection in &mut layout.masters {
-            wipe_master(client, connection, &pattern, prefix.len()).await?;
-        }
-        Ok(())
-    };
     let mut before = Layout::find(client).await?;
-    search(&mut before).await?;
+    for connection in &mut before.masters {
+        wipe_master(client, connection, &pattern, prefix.len()).await?;
+    }
     if !client.is_cluster() {
         return Ok(());
     }
     let mut after = Layout::find(client).await?;
-    if after.is_unchanged_since(&before) { Ok(()) } else { search(&mut after).await }
+    if !after.is_unchanged_since(&before) {
+        for connection in &mut after.masters {
+            wipe_master(client, connection, &pattern, prefix.len()).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Removes the entries that one master finds for a pattern.

@@ -80,3 +80,9 @@ pub(crate) static RELEASE: Script = Script::new(
     "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end
 return 0",
 );
+
+/// Gives a lease with a given token a new lifetime. Only the Rust client does.
+pub(crate) static RENEW: Script = Script::new(
+    "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end
+return redis.call('PEXPIRE', KEYS[1], ARGV[2])",
+);

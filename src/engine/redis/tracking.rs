@@ -1,9 +1,8 @@
 //! Watches changes, including those by other programs: each master pushes the keys below the prefix
 //! (`CLIENT TRACKING … BCAST`, RESP3) on a connection of its own.
 
-use std::cell::Cell;
 use std::collections::HashMap;
-use std::rc::Rc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use redis::aio::MultiplexedConnection;
@@ -13,28 +12,18 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::connection::{RedisClient, RedisFailure, RedisResult, Server, timeouts};
 use crate::engine::changes::{ChangeFeed, INCOMPLETE_INTERVAL, OnChange};
-use crate::engine::store::{EngineResult, PING_TIMEOUT};
+use crate::engine::store::PING_TIMEOUT;
 
 /// Watches all masters.
-pub(crate) struct RedisTracking {
-    client: Rc<RedisClient>,
-    prefix: Vec<u8>,
-    changes: ChangeFeed,
+pub(crate) struct RedisTracking<'a, P> {
+    pub(crate) client: &'a RedisClient,
+    pub(crate) prefix: &'a [u8],
+    pub(crate) changes: &'a ChangeFeed<P>,
 }
 
-impl RedisTracking {
-    pub(crate) fn new(client: Rc<RedisClient>, prefix: Vec<u8>, publish: OnChange) -> Self {
-        Self { client, prefix, changes: ChangeFeed::new(publish) }
-    }
-
-    /// Waits until every change is reported.
-    pub(crate) async fn listen(self: &Rc<Self>) -> EngineResult<()> {
-        let tracking = Rc::clone(self);
-        self.changes.start(async move || tracking.track().await).await
-    }
-
+impl<P: OnChange> RedisTracking<'_, P> {
     /// Watches all masters forever.
-    async fn track(&self) {
+    pub(crate) async fn track(&self) {
         let (changes, mut pushes) = unbounded_channel();
         let mut connections: HashMap<Server, TrackingConnection> = HashMap::new();
         loop {
@@ -90,14 +79,13 @@ impl RedisTracking {
         server: &Server,
         changes: UnboundedSender<(u64, PushInfo)>,
     ) -> RedisResult<TrackingConnection> {
-        thread_local!(static LAST: Cell<u64> = const { Cell::new(0) });
-        let number = LAST.get() + 1;
-        LAST.set(number);
+        static NEXT: AtomicU64 = AtomicU64::new(0);
+        let number = NEXT.fetch_add(1, Ordering::Relaxed);
         let sender = move |push: PushInfo| changes.send((number, push)).map_err(drop);
-        let config = timeouts(PING_TIMEOUT).set_push_sender(sender);
+        let config = timeouts(Some(PING_TIMEOUT)).set_push_sender(sender);
         let mut client = self.client.open_with(server, ProtocolVersion::RESP3, config).await?;
         let mut tracking = cmd("CLIENT");
-        tracking.arg("TRACKING").arg("ON").arg("BCAST").arg("PREFIX").arg(&self.prefix);
+        tracking.arg("TRACKING").arg("ON").arg("BCAST").arg("PREFIX").arg(self.prefix);
         tracking.query_async::<Value>(&mut client).await?;
         Ok(TrackingConnection { number, client, checked_at: Instant::now() })
     }
@@ -131,7 +119,7 @@ impl RedisTracking {
         for name in names {
             let Value::BulkString(name) = name else { continue };
             // Skips leases, which begin with 0xFF.
-            let key = name.strip_prefix(&self.prefix[..]).filter(|key| key.first() != Some(&0xff));
+            let key = name.strip_prefix(self.prefix).filter(|key| key.first() != Some(&0xff));
             if let Some(key) = key {
                 self.changes.publish(Some(key));
             }

@@ -151,7 +151,8 @@ async fn run_engine(
             out.error(b"NOPROTO pushes need HELLO 3");
         }
         EngineCommand::Watch { .. } => {
-            store.listen().await?;
+            status.subscribed.notify_one();
+            status.changes.completed().await;
             out.ok();
         }
     }

@@ -20,9 +20,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until, timeout};
 
-use crate::engine::address::{Address, EngineKind};
-use crate::engine::nats::Nats;
-use crate::engine::redis::Redis;
+use crate::engine::address::Address;
+use crate::engine::any::AnyStore;
 use crate::engine::store::{EngineError, EntryStore};
 use crate::node::log::{Level, Log};
 use crate::wire::{Encoder, Protocol};
@@ -35,13 +34,7 @@ use status::EngineStatus;
 pub(crate) struct Engine {
     pub(crate) status: EngineStatus,
     limit: Duration,
-    backend: Backend,
-}
-
-/// The kinds of engines.
-enum Backend {
-    Redis(Box<Redis>),
-    Nats(Nats),
+    store: AnyStore,
 }
 
 impl Engine {
@@ -53,15 +46,9 @@ impl Engine {
         limit: Duration,
         publish: impl Fn(Option<&[u8]>) + 'static,
     ) -> Self {
-        let (name, publish) = (address.name(), Rc::new(publish));
-        let backend = match address.kind.clone() {
-            EngineKind::Redis(topology) => {
-                Backend::Redis(Box::new(Redis::new(address, topology, prefix, limit, publish)))
-            }
-            EngineKind::Nats(bucket) => Backend::Nats(Nats::new(address, bucket, prefix, publish)),
-        };
-        let status = EngineStatus { name, prefix: prefix.into(), ..EngineStatus::default() };
-        Self { status, limit, backend }
+        let name = address.name();
+        let store = AnyStore::new(address, prefix, Some(limit)).expect("a server has all engines");
+        Self { status: EngineStatus::new(name, prefix, Box::new(publish)), limit, store }
     }
 
     /// Runs the command in `frame` and returns its reply, within the longest timeout of operations.
@@ -71,14 +58,7 @@ impl Engine {
         let mut answer = Vec::new();
         let work = async {
             lock.acquired().await;
-            match &self.backend {
-                Backend::Redis(redis) => {
-                    commands::run(status, &**redis, frame, protocol, &mut answer).await
-                }
-                Backend::Nats(nats) => {
-                    commands::run(status, nats, frame, protocol, &mut answer).await
-                }
-            }
+            commands::run(status, &self.store, frame, protocol, &mut answer).await
         };
         let done = timeout(self.limit, work).await;
         let error = match done {
@@ -94,14 +74,18 @@ impl Engine {
         answer
     }
 
+    /// Watches changes from the first subscription on, forever.
+    pub(crate) async fn watch(self: Rc<Self>) {
+        let EngineStatus { changes, subscribed, .. } = &self.status;
+        subscribed.notified().await;
+        changes.run(self.store.watch(changes)).await;
+    }
+
     /// Checks the engine's health forever, and logs changes.
     pub(crate) async fn poll_health(self: Rc<Self>, log: Log) {
         let mut last = None;
         loop {
-            let is_up = match &self.backend {
-                Backend::Redis(redis) => redis.is_reachable().await,
-                Backend::Nats(nats) => nats.is_reachable().await,
-            };
+            let is_up = self.store.is_reachable().await;
             self.status.is_up.set(is_up);
             if last.replace(is_up) != Some(is_up) {
                 let level = if is_up { Level::Info } else { Level::Warn };

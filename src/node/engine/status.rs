@@ -2,13 +2,15 @@
 
 use std::cell::{Cell, RefCell};
 
+use tokio::sync::Notify;
+
+use crate::engine::changes::{ChangeFeed, OnChange};
 use crate::engine::clock::wall_ms;
 use crate::engine::header::VersionGenerator;
 use crate::engine::store::{EngineResult, EntryStore};
 use crate::wire::{ENGINE_PROTOCOL, Encoder};
 
 /// The status of a gateway.
-#[derive(Default)]
 pub(crate) struct EngineStatus {
     pub(crate) name: &'static str,
     /// The prefix of all keys.
@@ -18,9 +20,25 @@ pub(crate) struct EngineStatus {
     pub(crate) failures: Cell<u64>,
     /// Whether the last health check succeeded.
     pub(crate) is_up: Cell<bool>,
+    pub(crate) changes: ChangeFeed<Box<dyn OnChange>>,
+    /// Notified when a client asks for changes.
+    pub(crate) subscribed: Notify,
 }
 
 impl EngineStatus {
+    pub(crate) fn new(name: &'static str, prefix: &str, publish: Box<dyn OnChange>) -> Self {
+        Self {
+            name,
+            prefix: prefix.into(),
+            versions: RefCell::default(),
+            calls: Cell::new(0),
+            failures: Cell::new(0),
+            is_up: Cell::new(false),
+            changes: ChangeFeed::new(publish),
+            subscribed: Notify::new(),
+        }
+    }
+
     /// Describes the engine; fails if no server can be reached.
     pub(crate) async fn hello(
         &self,
@@ -50,8 +68,8 @@ impl EngineStatus {
         let numbers = [
             ("protocol", ENGINE_PROTOCOL),
             ("wall", wall_ms()),
-            ("min_ttl", info.ttl_ms_min),
-            ("max_value", info.stored_bytes_max as u64),
+            ("min_ttl", store.limits().ttl_ms_min),
+            ("max_value", store.limits().stored_bytes_max as u64),
             ("watch", 1),
         ];
         for (name, number) in numbers {
