@@ -9,6 +9,7 @@ use std::fmt;
 use std::net::Ipv6Addr;
 
 use percent_encoding::percent_decode_str;
+use tokio_rustls::rustls::pki_types::CertificateDer;
 
 /// The address of an engine. Neither `Debug` nor errors show the password.
 #[derive(Clone, PartialEq, Eq)]
@@ -20,6 +21,10 @@ pub struct Address {
     pub(crate) user: Option<String>,
     /// A NATS token is a password without a user.
     pub(crate) password: Option<String>,
+    /// Certificates that are trusted beside those of the system.
+    pub(crate) roots: Vec<CertificateDer<'static>>,
+    /// The name under which NATS lists the connection.
+    pub(crate) program: &'static str,
 }
 
 /// The engine at an address.
@@ -80,7 +85,8 @@ impl Address {
         if kind == EngineKind::Redis(RedisTopology::One) && hosts.len() > 1 {
             return Err("for several servers use redis+cluster:// or redis+sentinel://".into());
         }
-        let address = Self { kind, hosts, is_tls, user: None, password: None };
+        let (roots, program) = (Vec::new(), "tidecache-node");
+        let address = Self { kind, hosts, is_tls, user: None, password: None, roots, program };
         let Some(login) = login else { return Ok(address) };
         let (user, password) = match login.split_once(':') {
             Some(login) => login,

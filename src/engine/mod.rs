@@ -21,3 +21,4 @@ pub(crate) mod reconnect;
 pub(crate) mod redis;
 pub(crate) mod shared;
 pub(crate) mod store;
+pub(crate) mod tls;

@@ -32,6 +32,7 @@ use super::subjects::Subjects;
 use crate::engine::address::Address;
 use crate::engine::shared::Shared;
 use crate::engine::store::{EngineError, EngineResult, PING_TIMEOUT};
+use crate::engine::tls;
 
 /// A connection to `JetStream`.
 pub(crate) struct JetStream {
@@ -98,7 +99,7 @@ impl JetStream {
         let (lost, losses) = watch::channel(0);
         let (denied, denials) = watch::channel(Vec::new());
         let mut options = ConnectOptions::new()
-            .name("tidecache-node")
+            .name(address.program)
             .require_tls(address.is_tls)
             .connection_timeout(PING_TIMEOUT)
             .ping_interval(PING_TIMEOUT)
@@ -115,6 +116,10 @@ impl JetStream {
                 }
                 ready(())
             });
+        // With a configuration the library refuses servers without TLS.
+        if address.is_tls || !address.roots.is_empty() {
+            options = options.tls_client_config(tls::config(&address.roots));
+        }
         options = match (address.user.clone(), address.password.clone()) {
             (Some(user), Some(password)) => options.user_and_password(user, password),
             (None, Some(token)) => options.token(token),

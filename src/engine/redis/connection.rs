@@ -1,7 +1,7 @@
 //! Connections to Redis or Valkey: one to a single server, or the library's connections to a
 //! cluster. Lost connections are reopened by the next call.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use redis::cluster_routing::{
 };
 use redis::{
     AsyncConnectionConfig, Client, Cmd, ConnectionAddr, ConnectionInfo, IntoConnectionInfo,
-    ProtocolVersion, RedisConnectionInfo, RedisError, Value, cmd,
+    ProtocolVersion, RedisConnectionInfo, RedisError, TlsCertificates, Value, cmd,
 };
 use tokio::time::timeout;
 
@@ -22,6 +22,7 @@ use super::script::{READ, READ_ONLY, Script, load_all, load_read_only};
 use crate::engine::address::{Address, RedisTopology};
 use crate::engine::reconnect::Reconnecting;
 use crate::engine::store::PING_TIMEOUT;
+use crate::engine::tls;
 
 /// Why a command has failed.
 #[derive(Clone)]
@@ -65,6 +66,8 @@ pub(crate) struct RedisClient {
     connection: Reconnecting<OpenConnection, RedisFailure>,
     /// Whether the servers take scripts with flags, as far as is known.
     takes_flags: AtomicBool,
+    /// The trusted certificates in PEM, unless they are just those of the system.
+    roots: OnceLock<Option<Vec<u8>>>,
 }
 
 /// An open connection, and whether it was lost.
@@ -78,8 +81,8 @@ enum RedisConnection {
 
 impl RedisClient {
     pub(crate) fn new(address: Address, topology: RedisTopology, limit: Option<Duration>) -> Self {
-        let takes_flags = AtomicBool::new(true);
-        Self { address, topology, limit, connection: Reconnecting::new(), takes_flags }
+        let (takes_flags, roots) = (AtomicBool::new(true), OnceLock::new());
+        Self { address, topology, limit, connection: Reconnecting::new(), takes_flags, roots }
     }
 
     /// Whether keys lie in slots, which can move between masters.
@@ -208,7 +211,11 @@ impl RedisClient {
         let seeds: Result<Vec<_>, _> = (self.address.hosts.iter())
             .map(|server| self.info(server, ProtocolVersion::RESP2))
             .collect();
-        let client = ClusterClient::builder(seeds?).retries(RETRIES).build()?;
+        let mut builder = ClusterClient::builder(seeds?).retries(RETRIES);
+        if let Some(certificates) = self.certificates() {
+            builder = builder.certs(certificates);
+        }
+        let client = builder.build()?;
         let mut config = ClusterConfig::new().set_connection_timeout(PING_TIMEOUT);
         if let Some(limit) = self.limit {
             config = config.set_response_timeout(limit);
@@ -228,7 +235,7 @@ impl RedisClient {
         protocol: ProtocolVersion,
         config: AsyncConnectionConfig,
     ) -> RedisResult<MultiplexedConnection> {
-        let client = Client::open(self.info(server, protocol)?)?;
+        let client = self.client_of(self.info(server, protocol)?)?;
         Ok(client.get_multiplexed_async_connection_with_config(&config).await?)
     }
 
@@ -262,11 +269,24 @@ impl RedisClient {
 
     async fn query_sentinel(&self, sentinel: &Server, name: &str) -> RedisResult<Option<Server>> {
         // Sentinels have logins of their own, so none is sent.
-        let client = Client::open(self.address_of(sentinel).into_connection_info()?)?;
+        let client = self.client_of(self.address_of(sentinel).into_connection_info()?)?;
         let config = timeouts(Some(PING_TIMEOUT));
         let mut connection = client.get_multiplexed_async_connection_with_config(&config).await?;
         let request = cmd("SENTINEL").arg("GET-MASTER-ADDR-BY-NAME").arg(name).to_owned();
         Ok(request.query_async(&mut connection).await?)
+    }
+
+    fn client_of(&self, info: ConnectionInfo) -> Result<Client, RedisError> {
+        match self.certificates() {
+            Some(certificates) => Client::build_with_tls(info, certificates),
+            None => Client::open(info),
+        }
+    }
+
+    fn certificates(&self) -> Option<TlsCertificates> {
+        let Address { is_tls, roots, .. } = &self.address;
+        let pem = self.roots.get_or_init(|| is_tls.then(|| tls::prepare(roots)).flatten());
+        pem.clone().map(|pem| TlsCertificates { client_tls: None, root_cert: Some(pem) })
     }
 
     fn info(&self, server: &Server, protocol: ProtocolVersion) -> RedisResult<ConnectionInfo> {
