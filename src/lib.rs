@@ -50,6 +50,7 @@
 //! | `web` | yes | the clock of pages and workers, on wasm32-unknown-unknown alone |
 //! | `tokio` | no | `TokioClock`: a cache follows a runtime's time, also a paused one |
 //! | `client` | no | `cluster::Client`: the distributed cache, on tokio and in browsers |
+//! | `redis`, `nats` | no | that client on Redis or Valkey, and on NATS; not in browsers |
 //! | `node` | no | the server `tidecache-node` |
 //! | `js-*`, `bare` | no | the modules of the npm package; no interface for programs |
 #![cfg_attr(not(feature = "std"), no_std)]
@@ -62,7 +63,10 @@ pub mod bytes;
 mod client;
 pub mod cluster;
 mod deprecated;
-#[cfg(feature = "node")]
+#[cfg(all(
+    any(feature = "node", feature = "redis", feature = "nats"),
+    not(all(target_arch = "wasm32", target_os = "unknown"))
+))]
 mod engine;
 #[cfg(all(feature = "std", target_has_atomic = "64"))]
 pub mod future;

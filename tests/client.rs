@@ -4,6 +4,8 @@
 
 #[path = "client/calls.rs"]
 mod calls;
+#[path = "client/engines/mod.rs"]
+mod engines;
 #[path = "client/faults.rs"]
 mod faults;
 #[path = "client/loads.rs"]

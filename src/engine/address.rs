@@ -13,6 +13,7 @@ use tokio_rustls::rustls::pki_types::CertificateDer;
 
 /// The address of an engine. Neither `Debug` nor errors show the password.
 #[derive(Clone, PartialEq, Eq)]
+#[cfg_attr(not(feature = "node"), expect(unreachable_pub, reason = "the server exports it"))]
 pub struct Address {
     pub(crate) kind: EngineKind,
     /// The servers to connect to first.

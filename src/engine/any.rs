@@ -9,6 +9,7 @@ use super::nats::Nats;
 #[cfg(any(feature = "redis", feature = "node"))]
 use super::redis::Redis;
 use super::store::{EngineInfo, EngineLimits, EngineResult, EntryStore, PutOptions, StoredEntry};
+#[cfg(feature = "node")]
 use crate::wire::KeyScan;
 
 /// One of the engines that were compiled. It is `Send` and `Sync`, and so are its futures.
@@ -99,6 +100,7 @@ impl EntryStore for AnyStore {
         with!(self, store => store.wipe(prefix).await)
     }
 
+    #[cfg(feature = "node")]
     async fn scan(&self, request: KeyScan<'_>) -> EngineResult<(u64, Vec<Vec<u8>>)> {
         with!(self, store => store.scan(request).await)
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::changes::{ChangeFeed, OnChange};
 use super::header::{FORMAT, newer_version};
+#[cfg(feature = "node")]
 use crate::wire::{self, KeyScan, StoreCondition};
 
 /// Entries by key. Stored values begin with a header (`header.rs`).
@@ -48,6 +49,7 @@ pub(crate) trait EntryStore {
 
     /// Returns some keys and the next position, 0 at the end. A full scan returns every key that
     /// exists all the time.
+    #[cfg(feature = "node")]
     async fn scan(&self, request: KeyScan<'_>) -> EngineResult<(u64, Vec<Vec<u8>>)>;
 
     /// Reports changes to a feed, forever.
@@ -89,6 +91,7 @@ pub(crate) enum WriteCondition {
     IfVersion([u8; 16]),
 }
 
+#[cfg(feature = "node")]
 impl From<StoreCondition> for WriteCondition {
     fn from(condition: StoreCondition) -> Self {
         match condition {
@@ -99,6 +102,7 @@ impl From<StoreCondition> for WriteCondition {
     }
 }
 
+#[cfg(feature = "node")]
 impl From<wire::Condition> for WriteCondition {
     fn from(condition: wire::Condition) -> Self {
         match condition {

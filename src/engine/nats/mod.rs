@@ -12,6 +12,7 @@ pub(crate) mod direct;
 pub(crate) mod entries;
 pub(crate) mod message;
 pub(crate) mod requests;
+#[cfg(feature = "node")]
 pub(crate) mod scan;
 pub(crate) mod stream;
 pub(crate) mod subjects;
@@ -30,6 +31,7 @@ use super::store::{
     StoredEntry, WriteCondition,
 };
 use crate::engine::address::{Address, NatsBucket};
+#[cfg(feature = "node")]
 use crate::wire::KeyScan;
 use crate::wire::limits::VALUE_BYTES_MAX;
 use entries::BucketEntries;
@@ -157,6 +159,7 @@ impl EntryStore for Nats {
         bucket.publish(&subject, Bytes::new(), marker_headers(), None).await.map(drop)
     }
 
+    #[cfg(feature = "node")]
     async fn scan(&self, request: KeyScan<'_>) -> EngineResult<(u64, Vec<Vec<u8>>)> {
         scan::scan(&self.0, request).await
     }

@@ -1,9 +1,9 @@
 //! Connections to Redis or Valkey: one to a single server, or the library's connections to a
 //! cluster. Lost connections are reopened by the next call.
 
-use std::sync::{Arc, OnceLock};
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use redis::aio::MultiplexedConnection;

@@ -19,6 +19,7 @@ use super::store::{
     StoredEntry, WriteCondition,
 };
 use crate::engine::address::{Address, RedisTopology};
+#[cfg(feature = "node")]
 use crate::wire::KeyScan;
 use crate::wire::limits::VALUE_BYTES_MAX;
 use connection::{RedisClient, RedisFailure, RedisResult};
@@ -161,6 +162,7 @@ impl EntryStore for Redis {
         Ok(scan::wipe(&self.client, &self.prefix, prefix).await?)
     }
 
+    #[cfg(feature = "node")]
     async fn scan(&self, request: KeyScan<'_>) -> EngineResult<(u64, Vec<Vec<u8>>)> {
         Ok(scan::scan(&self.client, &self.prefix, request).await?)
     }

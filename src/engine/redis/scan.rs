@@ -3,14 +3,21 @@
 
 use futures::future::try_join_all;
 use redis::aio::MultiplexedConnection;
-use redis::{Value, cmd, from_redis_value, pipe};
+#[cfg(feature = "node")]
+use redis::{Value, from_redis_value};
+use redis::{cmd, pipe};
 
-use super::connection::{RedisClient, RedisFailure, RedisResult};
+#[cfg(feature = "node")]
+use super::connection::RedisFailure;
+use super::connection::{RedisClient, RedisResult};
 use super::layout::Layout;
+#[cfg(feature = "node")]
 use crate::wire::KeyScan;
+#[cfg(feature = "node")]
 use crate::wire::limits::KEY_BYTES_MAX;
 
 /// Returns some keys and the next cursor, 0 at the end.
+#[cfg(feature = "node")]
 pub(crate) async fn scan(
     client: &RedisClient,
     prefix: &[u8],

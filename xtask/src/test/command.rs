@@ -175,7 +175,7 @@ const TEST_ENDINGS: &[&str] = &[".test.mjs", ".test.cjs", ".test.js", ".test.ts"
 const SHORTHANDS: &[(&str, &str)] = &[
     // A file that hangs is ended before the whole step is.
     ("{node-test}", "node --test --test-reporter=spec --test-timeout=600000"),
-    ("{programs}", "--workspace --features xtask/replay,node,client"),
+    ("{programs}", "--workspace --features xtask/replay,node,client,redis,nats"),
     ("{cargo-test-wasm}", "{wasm-runner} cargo test --target wasm32-unknown-unknown {wasm-tests}"),
     (
         "{network}",

@@ -84,6 +84,9 @@ pub(super) const STEPS: &[Step] = &[
         from: &[RUST, &["*.rs"]],
         commands: &[
             "cargo clippy --quiet --all-targets --test client {programs} -- -D warnings",
+            // Each engine compiles without the other, and without the server.
+            "cargo clippy --quiet --lib --features redis -- -D warnings",
+            "cargo clippy --quiet --lib --features nats -- -D warnings",
         ],
     },
     Step {

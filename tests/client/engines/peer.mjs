@@ -1,0 +1,96 @@
+/**
+ * The JavaScript side of the tests of engines: it starts the servers and holds a cache of the npm
+ * package. Each line of the input is the body of an async function, as a JSON string; each line of
+ * the output is its result. Everything ends with the input.
+ */
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import process from 'node:process';
+import { createInterface } from 'node:readline';
+import { setTimeout as pause } from 'node:timers/promises';
+
+import { DistributedCache } from '../../../pkg/cluster.js';
+import { NatsServers } from '../../engines/lib/nats-servers.mjs';
+import { PROGRAMS, RedisServers } from '../../engines/lib/redis-servers.mjs';
+import { reservePorts } from '../../lib/ports.mjs';
+
+const hosts = (servers) => servers.map(({ port }) => `127.0.0.1:${port}`).join(',');
+
+const peer = {
+  pause,
+
+  /** Starts an engine, and returns its address. `more` are lines of its configuration. */
+  async start(kind, more = []) {
+    this.kind = kind;
+    this.all = await {
+      redis: () => RedisServers.start(PROGRAMS.redis, more),
+      valkey: () => RedisServers.start(PROGRAMS.valkey, more),
+      cluster: () => RedisServers.masters(PROGRAMS.redis, 3),
+      sentinel: () => RedisServers.sentinel(PROGRAMS.redis),
+      nats: () => NatsServers.start({ more: more.join('\n') }),
+    }[kind]();
+    const { servers } = this.all;
+    [this.server] = servers;
+    if (kind === 'cluster') return `redis+cluster://${hosts(servers)}`;
+    if (kind === 'sentinel') return `redis+sentinel://${hosts(servers.slice(2))}/main`;
+    return `${kind}://${hosts(servers)}`;
+  },
+
+  /** Starts an engine with TLS, and returns its address and certificate. */
+  async startSecure(kind) {
+    const folder = mkdtempSync(path.join(tmpdir(), 'tidecache-tls-'));
+    process.on('exit', () => rmSync(folder, { recursive: true }));
+    const [key, cert] = ['key.pem', 'cert.pem'].map((name) => path.join(folder, name));
+    const words = [
+      ...['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes'],
+      ...['-keyout', key, '-out', cert, '-days', '2', '-subj', '/CN=localhost'],
+      ...['-addext', 'subjectAltName=IP:127.0.0.1'],
+      ...['-addext', 'basicConstraints=critical,CA:FALSE'],
+    ];
+    execFileSync('openssl', words, { stdio: 'ignore' });
+    const pem = readFileSync(cert, 'utf8');
+    if (kind === 'nats') {
+      const address = await this.start(kind, [`tls { cert_file: "${cert}", key_file: "${key}" }`]);
+      return [address.replace('nats', 'tls'), pem];
+    }
+    const [port] = await reservePorts(1);
+    const files = [`tls-cert-file ${cert}`, `tls-key-file ${key}`];
+    await this.start(kind, [`tls-port ${port}`, ...files, 'tls-auth-clients no']);
+    return [`rediss://127.0.0.1:${port}`, pem];
+  },
+
+  /** Connects `peer.cache` to the engine, with the defaults of the npm package. */
+  async connect() {
+    let engine;
+    if (this.kind === 'nats') {
+      const { natsEngine } = await import('../../../pkg/nats.js');
+      engine = natsEngine({ servers: this.server.url, bucket: 'tidecache' });
+    } else {
+      const { redisEngine } = await import('../../../pkg/redis.js');
+      const { Cluster, Redis } = await import('ioredis');
+      const at = { host: '127.0.0.1', port: this.server.port };
+      const client = this.kind === 'cluster' ? new Cluster([at]) : new Redis(at);
+      engine = redisEngine({ client: client.on('error', () => {}) });
+    }
+    this.cache = new DistributedCache({ engine, timeout: '10s' });
+    await this.cache.connect();
+  },
+
+  async restart() {
+    await this.server.start();
+    await this.server.ready?.();
+  },
+};
+
+const AsyncFunction = (async () => {}).constructor;
+for await (const line of createInterface({ input: process.stdin })) {
+  const answer = await new AsyncFunction('peer', JSON.parse(line))(peer).then(
+    (value) => ({ value }),
+    (error) => ({ error: String(error.stack) }),
+  );
+  process.stdout.write(`${JSON.stringify(answer)}\n`);
+}
+await peer.all?.stop();
+process.exit(0);

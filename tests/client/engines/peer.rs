@@ -1,0 +1,60 @@
+//! The process of `peer.mjs`, which holds the servers and a JavaScript client.
+
+use std::io::{BufRead, BufReader, Write};
+use std::process::{Child, ChildStdout, Command, Stdio};
+use std::time::Duration;
+
+use serde_json::Value;
+use tidecache::cluster::{Client, ClientBuilder};
+use tokio::task::block_in_place;
+
+/// Ends with its servers when it is dropped.
+pub(super) struct Peer {
+    child: Child,
+    answers: BufReader<ChildStdout>,
+    pub(super) url: String,
+}
+
+impl Peer {
+    pub(super) fn new() -> Self {
+        let mut node = Command::new("node");
+        node.arg("tests/client/engines/peer.mjs").stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut child = node.spawn().expect("Node is installed");
+        let answers = BufReader::new(child.stdout.take().expect("a pipe"));
+        Self { child, answers, url: String::new() }
+    }
+
+    /// Starts `redis`, `valkey`, `cluster`, `sentinel` or `nats`, with more lines of configuration.
+    pub(super) fn start(kind: &str, more: &[&str]) -> Self {
+        let mut peer = Self::new();
+        let url = peer.run(&format!("return peer.start({kind:?}, {more:?})"));
+        url.as_str().expect("an address").clone_into(&mut peer.url);
+        peer
+    }
+
+    /// Runs the body of an async function, and returns its result.
+    pub(super) fn run(&mut self, code: &str) -> Value {
+        let mut line = String::new();
+        writeln!(self.child.stdin.as_ref().expect("a pipe"), "{}", Value::from(code)).unwrap();
+        block_in_place(|| self.answers.read_line(&mut line)).unwrap();
+        let mut answer: Value = serde_json::from_str(&line).expect("the peer answers");
+        assert!(answer["error"].is_null(), "{code}: {}", answer["error"]);
+        answer["value"].take()
+    }
+
+    /// Returns options with a timeout that is enough on a busy machine.
+    pub(super) fn builder(&self) -> ClientBuilder {
+        Client::builder().engine(&self.url).timeout(Duration::from_secs(10))
+    }
+
+    pub(super) fn client(&self) -> Client {
+        self.builder().build().unwrap()
+    }
+}
+
+impl Drop for Peer {
+    fn drop(&mut self) {
+        // Closes the input first.
+        let _ = self.child.wait();
+    }
+}
