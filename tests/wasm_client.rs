@@ -5,6 +5,8 @@
 
 #[path = "wasm_client/nodes.rs"]
 mod nodes;
+#[path = "wasm_client/values.rs"]
+mod values;
 
 use std::cell::Cell;
 use std::time::Duration;

@@ -200,7 +200,7 @@ fn every_day_of_the_calendar_has_its_text() {
 #[test]
 fn the_json_codec_writes_what_serde_json_writes() {
     let wrapped = (JsDate(UNIX_EPOCH), JsSet([1]), JsBytes(vec![2]), 0.1_f32, "\"\n\u{1}é");
-    let maps = (JsMap(BTreeMap::from([(u64::MAX, 1.0)])), BTreeMap::from([(true, ())]));
+    let maps = (JsMap(BTreeMap::from([(u64::MAX, 1.0)])), BTreeMap::from([(true, 1)]));
     let value = (wrapped, maps, Any::Fields { flag: true, next: None }, json!({ "__proto__": 1 }));
     assert_eq!(text(Codec::Json, &value), serde_json::to_string(&value).expect("it is valid"));
     returns_in(Codec::Json, &(value.1, value.2, value.3, value.0.0, value.0.1, value.0.2));
