@@ -78,7 +78,7 @@ async fn a_killed_node_fails_no_call_and_is_used_again_when_it_is_back() {
 async fn a_page_that_cannot_connect_is_told_of_the_option_origins() {
     let hosts = start_nodes("origin=https://other.example").await;
     for scheme in SCHEMES {
-        failure(&client(scheme, &hosts, TOKEN), "origins has http://127.0.0.1:").await;
+        failure(&client(scheme, &hosts, TOKEN), "origins lists http://127.0.0.1:").await;
     }
 }
 
