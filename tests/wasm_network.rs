@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures::future::{join_all, try_join_all};
 use gloo_timers::future::TimeoutFuture;
 use js_sys::{Array, JSON, Promise};
-use tidecache::cluster::{Client, ClientError, NodeAddress, NodeState};
+use tidecache::cluster::{Client, ClientError, Consistency, NodeAddress, NodeState};
 use wasm_bindgen::prelude::wasm_bindgen;
 use wasm_bindgen::{JsCast, JsValue};
 use wasm_bindgen_futures::JsFuture;
@@ -46,6 +46,25 @@ async fn what_is_written_by_one_transport_is_read_by_the_other() {
     assert_eq!(requests.get("k").await, Ok(Some("by socket".to_string())));
     assert_eq!(requests.get_with("loaded", async { 7 }).await, Ok(7));
     assert_eq!(sockets.get_with("loaded", async { 8 }).await, Ok(7));
+}
+
+#[wasm_bindgen_test]
+async fn a_near_cache_is_used_only_where_nodes_can_push_changes() {
+    let hosts = start_nodes("").await;
+    let near = |scheme| {
+        let nodes = hosts.iter().map(|host| format!("{scheme}://{host}"));
+        let client = Client::builder().nodes(nodes).token(TOKEN).near_cache(10).build();
+        client.expect("the options are valid").with_timeout(Duration::from_secs(5))
+    };
+    let [sockets, requests] = SCHEMES.map(|scheme| near(scheme).with_consistency(Consistency::One));
+    sockets.set("k", &1).await.expect("it is stored");
+    while sockets.stats().near_hits < 5 {
+        for client in [&requests, &sockets] {
+            client.get::<u8>("k").await.expect("a node answers");
+        }
+        TimeoutFuture::new(10).await;
+    }
+    assert_eq!(requests.stats().near_hits, 0);
 }
 
 #[wasm_bindgen_test]
@@ -121,16 +140,27 @@ async fn requests_and_sockets_end_with_their_client() {
 /// A service worker cannot start workers, so its command leaves this one out.
 #[wasm_bindgen_test]
 async fn nodes_in_workers_serve_a_client_while_one_is_terminated() {
-    let script = format!("import 'http://{}/examples/three-workers/node.mjs'", control().await);
+    let script = format!(
+        "import {{ CacheNode }} from 'http://{}/pkg/cluster.js';
+        const node = new CacheNode({{ id: name }});
+        if (name === 'b') onmessage = ({{ ports }}) => node.attach(ports[0]);
+        else node.attach(self);",
+        control().await
+    );
     let kind = JSON::parse(r#"{"type":"text/javascript"}"#).expect("JSON");
     let url = url_of(&Blob::new(&Array::of1(&script.into()), &kind));
     let (mut workers, mut nodes) = (Vec::new(), Vec::new());
     for id in ["a", "b", "c"] {
         let options = JSON::parse(&format!(r#"{{"type":"module","name":"{id}"}}"#)).expect("JSON");
         let worker = Worker::new(&url, &options);
-        let channel = MessageChannel::new().expect("browsers have channels");
-        worker.post("attach", &Array::of1(&channel.port1()));
-        nodes.push(NodeAddress::port(id, &channel.port2()));
+        // One node is behind a channel; the others are reached by their workers.
+        nodes.push(if id == "b" {
+            let channel = MessageChannel::new().expect("browsers have channels");
+            worker.post("attach", &Array::of1(&channel.port1()));
+            NodeAddress::port(id, &channel.port2())
+        } else {
+            NodeAddress::port(id, worker.unchecked_ref())
+        });
         workers.push(worker);
     }
     let client = Client::builder().nodes(nodes).build().expect("the options are valid");

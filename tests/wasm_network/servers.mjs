@@ -28,11 +28,6 @@ function count(name, open) {
   open.on('close', () => counts[name]--);
 }
 
-async function script(response, { pathname }) {
-  const text = await readFile(path.join(root, pathname));
-  response.writeHead(200, { 'content-type': 'text/javascript' }).end(text);
-}
-
 /** What is answered, by the first part of the path. */
 const ROUTES = {
   async start(response, { host, origin }) {
@@ -47,8 +42,10 @@ const ROUTES = {
   },
   count: (response, { of }) => response.end(String(counts[of])),
   // The test runner does not serve modules with a type that workers accept.
-  examples: script,
-  pkg: script,
+  async pkg(response, { pathname }) {
+    const text = await readFile(path.join(root, pathname));
+    response.writeHead(200, { 'content-type': 'text/javascript' }).end(text);
+  },
 
   missing: (response) => response.writeHead(404).end('not found'),
   locked: (response) => response.writeHead(429).end(),
