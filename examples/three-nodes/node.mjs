@@ -1,15 +1,15 @@
 /**
  * One node of the cluster, a process of its own:
  *
- *     CACHE_TOKEN=secret node examples/three-nodes/node.mjs ID PORT
+ *     CACHE_TOKEN=secret node examples/three-nodes/node.mjs ID PORT [ORIGIN]...
  */
 import process from 'node:process';
 
 // In a program of yours: from 'tidecache/cluster'. To listen for WebSockets Node takes `ws`, too.
 import { CacheNode } from '../../pkg/cluster.js';
 
-const [id, port = '0'] = process.argv.slice(2);
-const node = new CacheNode({ id, tokens: [process.env.CACHE_TOKEN] });
+const [id, port = '0', ...origins] = process.argv.slice(2);
+const node = new CacheNode({ id, tokens: [process.env.CACHE_TOKEN], origins });
 const { url } = await node.listen({ port: Number(port) });
 
 if (process.send === undefined) {

@@ -13,6 +13,12 @@ export class NodeProcesses {
   /** What opens the nodes. */
   token = randomBytes(18).toString('base64url');
   #running = new Map();
+  #origins;
+
+  /** `origins` are those of the pages that may connect. */
+  constructor({ origins = [] } = {}) {
+    this.#origins = origins;
+  }
 
   /** The ids of those that run. */
   get running() {
@@ -22,7 +28,8 @@ export class NodeProcesses {
   /** Starts a node, at the port that it had before if there was one. */
   async start(id) {
     const port = id in this.addresses ? new URL(this.addresses[id]).port : '0';
-    const child = fork(SCRIPT, [id, port], { env: { ...process.env, CACHE_TOKEN: this.token } });
+    const env = { ...process.env, CACHE_TOKEN: this.token };
+    const child = fork(SCRIPT, [id, port, ...this.#origins], { env });
     const failed = once(child, 'exit').then(([code]) => {
       throw new Error(`node ${id} has ended with ${code}`);
     });

@@ -84,6 +84,7 @@ function main([port = '8080', only]) {
     console.log(`a cluster of three workers is at ${url}examples/three-workers/`);
     console.log(`a page that works without a network is at ${url}examples/almanac/`);
     console.log('`cargo xtask demo --page` compiles and serves a page in Rust');
+    console.log('`cargo xtask demo --board`: Rust and JavaScript pages and axum in one cluster');
   });
 }
 

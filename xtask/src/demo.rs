@@ -2,12 +2,12 @@
 
 use crate::build;
 use crate::project::Project;
-use crate::setup::{self, Depth};
+use crate::setup::{self, Depth, WasmCompiler};
 use crate::shell::{Failure, Tool};
 
 /// Runs the demonstration in Node, caches first and then a cluster, and serves the pages until
 /// interrupted, unless `--once`. With `--engine` it is that of an existing engine, with `--page` it
-/// is the page in Rust.
+/// is the page in Rust, with `--board` that of Rust and JavaScript in one cluster.
 pub(crate) fn demo(project: &Project, arguments: &[String]) -> Result<(), Failure> {
     let options = parse(arguments)?;
     if options.page {
@@ -15,6 +15,9 @@ pub(crate) fn demo(project: &Project, arguments: &[String]) -> Result<(), Failur
     }
     let compiler = setup::run(project, Depth::Build)?;
     build::run(project, compiler)?;
+    if options.board {
+        return board(project, compiler, options.once);
+    }
     if let Some(script) = options.engine {
         setup::engines(project)?;
         let once = options.once.then_some("--once");
@@ -38,6 +41,16 @@ fn page(project: &Project, once: bool) -> Result<(), Failure> {
     if once { Ok(()) } else { server.inherited() }
 }
 
+/// Compiles the server and the page of examples/board, and serves them unless `once`.
+fn board(project: &Project, compiler: WasmCompiler, once: bool) -> Result<(), Failure> {
+    Tool::new(project, "cargo").args(BOARD.split(' ')).inherited()?;
+    let page = compiler.cargo(project).args(BOARD.split(' '));
+    page.args(["--target", "wasm32-unknown-unknown"]).inherited()?;
+    Tool::new(project, "wasm-bindgen").args(BOARD_BINDGEN.split(' ')).inherited()?;
+    let server = Tool::new(project, "node").arg("examples/board/main.mjs");
+    if once { Ok(()) } else { server.inherited() }
+}
+
 /// Runs the benchmarks in Node with `arguments` as they are.
 pub(crate) fn bench(project: &Project, arguments: &[String]) -> Result<(), Failure> {
     let compiler = setup::run(project, Depth::Build)?;
@@ -56,6 +69,7 @@ pub(crate) fn docs(project: &Project) -> Result<(), Failure> {
 struct Options<'a> {
     once: bool,
     page: bool,
+    board: bool,
     trace: Option<&'a str>,
     /// The example that shows the engine.
     engine: Option<&'static str>,
@@ -68,6 +82,7 @@ fn parse(arguments: &[String]) -> Result<Options<'_>, Failure> {
         match argument {
             "--once" => options.once = true,
             "--page" => options.page = true,
+            "--board" => options.board = true,
             "--trace" => {
                 let file = rest.next().ok_or_else(|| Failure::new("--trace needs a file"))?;
                 options.trace = Some(file);
@@ -81,7 +96,7 @@ fn parse(arguments: &[String]) -> Result<Options<'_>, Failure> {
                 options.engine = Some(script);
             }
             unknown => {
-                let known = "--once, --page, --trace FILE, --engine NAME";
+                let known = "--once, --page, --board, --trace FILE, --engine NAME";
                 return Err(Failure::new(format!("demo: no argument `{unknown}` ({known})")));
             }
         }
@@ -101,6 +116,11 @@ const PAGE: &str = "build --manifest-path examples/page/Cargo.toml --target-dir 
                     --target wasm32-unknown-unknown";
 const PAGE_BINDGEN: &str = "--target web --no-typescript --out-dir examples/page/pkg \
      --out-name page target/wasm32-unknown-unknown/debug/tidecache-page.wasm";
+
+/// What has cargo compile the server of the board, and with a target its page.
+const BOARD: &str = "build --manifest-path examples/board/Cargo.toml --target-dir target";
+const BOARD_BINDGEN: &str = "--target web --no-typescript --out-dir examples/board/public/rust/pkg \
+     --out-name board target/wasm32-unknown-unknown/debug/tidecache-board.wasm";
 
 #[cfg(test)]
 mod tests {
