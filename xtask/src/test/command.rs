@@ -18,6 +18,7 @@
 //! - `{page-tests}`, `{page}`: wasm-pack running the tests of examples/page, before and after the
 //!   browser's name;
 //! - `{network}`: cargo running `tests/wasm_network.rs` beside its servers;
+//! - `{board}`: cargo compiling examples/board;
 //! - `{linted}`: has clippy compile, so that a complaint fails the tests.
 //!
 //! A command that compiles for wasm32 runs under the compiler that has the target.
@@ -181,6 +182,10 @@ const SHORTHANDS: &[(&str, &str)] = &[
         "{network}",
         "WASM_BINDGEN_TEST_TIMEOUT=120 {wasm-runner} node tests/wasm_network/servers.mjs \
          cargo test --target wasm32-unknown-unknown {wasm-features} --test wasm_network",
+    ),
+    (
+        "{board}",
+        "cargo build --quiet --manifest-path examples/board/Cargo.toml --target-dir target",
     ),
     ("{wasm-runner}", "CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUNNER=wasm-bindgen-test-runner"),
     (

@@ -67,7 +67,7 @@ pub(super) const STEPS: &[Step] = &[
         counting: NodeTest, cargo: Cargo::Programs,
         from: &[PACKAGE, &["tests/browser", "examples"]],
         commands: &[
-            "{node-test} --test-concurrency=2 {tests:tests/browser!http-}",
+            "{node-test} --test-concurrency=2 {tests:tests/browser!http-,rust-}",
         ],
     },
     Step {
@@ -230,7 +230,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "wasm-network", about: "the Rust client in Chromium and Firefox, with real nodes",
         counting: Libtest, cargo: Cargo::Programs,
-        from: &[PACKAGE, RUST, &["tests/wasm_network.rs", "tests/wasm_network", "examples"]],
+        from: &[PACKAGE, RUST, &["tests/wasm_network.rs", "tests/wasm_network"]],
         commands: &[
             "WASM_BINDGEN_USE_BROWSER=1 CHROMEDRIVER={CHROMEDRIVER} {network}",
             "WASM_BINDGEN_USE_DEDICATED_WORKER=1 CHROMEDRIVER={CHROMEDRIVER} {network}",
@@ -248,6 +248,28 @@ pub(super) const STEPS: &[Step] = &[
              --target-dir target",
             "{linted} {page-tests} --chrome --chromedriver {CHROMEDRIVER} {page}",
             "{linted} {page-tests} --firefox --geckodriver {GECKODRIVER} {page}",
+        ],
+    },
+    Step {
+        name: "board", about: "a Rust page, a JavaScript page and axum share a cluster; clippy",
+        counting: ExitCode, cargo: Cargo::Compiles,
+        from: &[PACKAGE, RUST, &["examples", "tests/browser"]],
+        commands: &[
+            "{linted} {board}",
+            "{linted} {board} --target wasm32-unknown-unknown",
+            "wasm-bindgen --target web --no-typescript --out-dir examples/board/public/rust/pkg \
+             --out-name board target/wasm32-unknown-unknown/debug/tidecache-board.wasm",
+            "{node-test} {tests:tests/browser/rust-}",
+        ],
+    },
+    Step {
+        name: "client-size", about: "a page with the Rust client is within its limit",
+        counting: ExitCode, cargo: Cargo::Compiles,
+        from: &[RUST, &["xtask/client-size"]],
+        commands: &[
+            "cargo build --quiet --release --manifest-path xtask/client-size/Cargo.toml \
+             --target-dir target --target wasm32-unknown-unknown",
+            "node xtask/client-size/measure.mjs",
         ],
     },
     Step {
@@ -338,7 +360,8 @@ pub(super) const STEPS: &[Step] = &[
         commands: &[
             "cargo fmt --all --check",
             "cargo fmt --check --manifest-path xtask/no-std/Cargo.toml",
-            "rustfmt --check --edition 2024 examples/axum/src/main.rs examples/page/src/main.rs",
+            "rustfmt --check --edition 2024 examples/axum/src/main.rs examples/page/src/main.rs \
+             examples/board/src/main.rs xtask/client-size/src/lib.rs",
             "prettier --check **/*.{ts,mts,cts,js,mjs,cjs} package.json webdriver.json",
         ],
     },
@@ -359,6 +382,7 @@ pub(super) const STEPS: &[Step] = &[
             "cargo deny --locked check licenses bans sources",
             "cargo deny --locked --manifest-path examples/axum/Cargo.toml check licenses",
             "cargo deny --locked --manifest-path examples/page/Cargo.toml check licenses",
+            "cargo deny --locked --manifest-path examples/board/Cargo.toml check licenses",
         ],
     },
     Step {
