@@ -82,6 +82,15 @@ fn manual_prints_the_test_that_runs_in_a_page() {
     assert!(read("docs/rust.md").contains(&format!("```rs\n{test}```")));
 }
 
+/// Nor can it compile this one, whose size is measured.
+#[test]
+fn manual_prints_the_smallest_page_with_a_client() {
+    let read = |path| fs::read_to_string(path).expect("the file is there");
+    let file = read("xtask/client-size/src/lib.rs");
+    let (_, page) = file.split_once("\n\n").expect("a comment comes first");
+    assert!(read("docs/rust-cluster.md").contains(&format!("```rs\n{page}```")));
+}
+
 /// Runs `rules` over every file of the house and lists all that they complain of.
 fn enforce(rules: &[Rule]) {
     let sources: Vec<Source> = ROOTS.iter().flat_map(|root| read(Path::new(root))).collect();
