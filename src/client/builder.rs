@@ -1,4 +1,4 @@
-//! The options of a client.
+//! Sets the options of a client, and builds it.
 
 use core::fmt;
 use core::time::Duration;
@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use super::address::NodeAddress;
 use super::error::ClientError;
-use super::handle::{Client, whole_timeout, whole_ttl};
+use super::handle::Client;
 use super::nodes::Nodes;
+use super::options::{Options, whole_timeout, whole_ttl};
 use super::token::Token;
 use super::value::Codec;
 use super::{engine, platform};
@@ -17,116 +18,86 @@ use crate::future::MaybeSend;
 /// The options of a [`Client`]. Their defaults are those of `DistributedCache` in the npm package.
 ///
 /// All clients of a cluster need the same nodes, epoch, replication factor and quorums.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 #[must_use = "call build()"]
-pub struct ClientBuilder {
-    pub(super) nodes: Vec<NodeAddress>,
-    pub(super) engine: Option<String>,
-    pub(super) prefix: Option<String>,
-    pub(super) epoch: u64,
-    pub(super) replicas: Option<u32>,
-    pub(super) read_quorum: Option<u32>,
-    pub(super) write_quorum: Option<u32>,
-    pub(super) read_repair: ReadRepair,
-    pub(super) hedge: bool,
-    pub(super) token: Token,
-    /// Files in PEM.
-    pub(super) root_certificates: Vec<Vec<u8>>,
-    pub(super) near: u32,
-    pub(super) codec: Codec,
-    pub(super) consistency: Consistency,
-    pub(super) default_ttl: Duration,
-    pub(super) max_ttl: Duration,
-    pub(super) timeout: Duration,
-    pub(super) loads_when_unavailable: bool,
-}
+pub struct ClientBuilder(Options);
 
-impl Default for ClientBuilder {
-    fn default() -> Self {
-        Self {
-            nodes: Vec::new(),
-            engine: None,
-            prefix: None,
-            epoch: 1,
-            replicas: None,
-            read_quorum: None,
-            write_quorum: None,
-            read_repair: ReadRepair::Blocking,
-            hedge: true,
-            token: Token::None,
-            root_certificates: Vec::new(),
-            near: 0,
-            codec: Codec::default(),
-            consistency: Consistency::Quorum,
-            default_ttl: Duration::from_secs(300),
-            max_ttl: Duration::from_secs(24 * 3600),
-            timeout: Duration::from_secs(1),
-            loads_when_unavailable: false,
-        }
+impl Client {
+    /// Returns a client of these nodes with the default options.
+    ///
+    /// # Errors
+    /// [`ClientError::InvalidArgument`] for an invalid address, or if there is none.
+    pub fn new(nodes: impl IntoIterator<Item: Into<NodeAddress>>) -> Result<Self, ClientError> {
+        Self::builder().nodes(nodes).build()
+    }
+
+    /// Returns the default options.
+    pub fn builder() -> ClientBuilder {
+        ClientBuilder::default()
     }
 }
 
 impl ClientBuilder {
     /// Adds nodes, up to 32 in all: URLs, `(host, port)` or [`NodeAddress`].
     pub fn nodes(mut self, nodes: impl IntoIterator<Item: Into<NodeAddress>>) -> Self {
-        self.nodes.extend(nodes.into_iter().map(Into::into));
+        self.0.nodes.extend(nodes.into_iter().map(Into::into));
         self
     }
 
     /// Keeps the entries in an engine instead of nodes: `redis://…` with the feature `redis`,
     /// `nats://…` with the feature `nats`.
     pub fn engine(mut self, url: impl Into<String>) -> Self {
-        self.engine = Some(url.into());
+        self.0.engine = Some(url.into());
         self
     }
 
     /// Sets the prefix of all keys in the engine.
     pub fn prefix(mut self, prefix: impl Into<String>) -> Self {
-        self.prefix = Some(prefix.into());
+        self.0.prefix = Some(prefix.into());
         self
     }
 
     /// Sets the number of this set of nodes; the default is 1. Nodes refuse clients of other
     /// epochs.
     pub const fn epoch(mut self, epoch: u64) -> Self {
-        self.epoch = epoch;
+        self.0.epoch = epoch;
         self
     }
 
     /// Sets on how many nodes each key is stored: by default 3, or all if there are fewer.
     pub const fn replication_factor(mut self, replicas: u32) -> Self {
-        self.replicas = Some(replicas);
+        self.0.replicas = Some(replicas);
         self
     }
 
     /// Sets how many replicas a read needs: by default 2, or 1 of fewer than 3.
     pub const fn read_quorum(mut self, answers: u32) -> Self {
-        self.read_quorum = Some(answers);
+        self.0.read_quorum = Some(answers);
         self
     }
 
     /// Sets how many replicas a write needs: by default the fewest that are a majority and include
     /// one replica of every read.
     pub const fn write_quorum(mut self, answers: u32) -> Self {
-        self.write_quorum = Some(answers);
+        self.0.write_quorum = Some(answers);
         self
     }
 
     /// Sets how a read updates replicas that have an older version.
     pub const fn read_repair(mut self, repair: ReadRepair) -> Self {
-        self.read_repair = repair;
+        self.0.read_repair = repair;
         self
     }
 
     /// Sets whether a read asks another replica when one is slower than usual; the default is true.
     pub const fn hedge(mut self, hedge: bool) -> Self {
-        self.hedge = hedge;
+        self.0.hedge = hedge;
         self
     }
 
     /// Sets the token for the nodes. White space around it is ignored.
     pub fn token(mut self, token: impl Into<String>) -> Self {
-        self.token = Token::Fixed(token.into());
+        self.0.token = Token::Fixed(token.into());
         self
     }
 
@@ -136,7 +107,7 @@ impl ClientBuilder {
     where
         F: Future<Output = Result<String, E>> + MaybeSend + 'static,
     {
-        self.token = Token::Asked(Arc::new(move || {
+        self.0.token = Token::Asked(Arc::new(move || {
             let token = ask();
             Box::pin(async move { token.await.ok() })
         }));
@@ -145,7 +116,7 @@ impl ClientBuilder {
 
     /// Trusts these certificates in PEM, beside those of the system. Browsers ignore them.
     pub fn root_certificates(mut self, pem: impl Into<Vec<u8>>) -> Self {
-        self.root_certificates.push(pem.into());
+        self.0.root_certificates.push(pem.into());
         self
     }
 
@@ -154,45 +125,45 @@ impl ClientBuilder {
     /// Only reads of [`Consistency::One`] use them, since a copy is old until the news of a write
     /// arrives. Set that with [`consistency`](Self::consistency) or [`Client::with_consistency`].
     pub const fn near_cache(mut self, entries: u32) -> Self {
-        self.near = entries;
+        self.0.near = entries;
         self
     }
 
     /// Sets how many replicas a read needs; the default is a quorum.
     pub const fn consistency(mut self, consistency: Consistency) -> Self {
-        self.consistency = consistency;
+        self.0.consistency = consistency;
         self
     }
 
     /// Sets how values are stored. The default is that of the npm package.
     pub const fn codec(mut self, codec: Codec) -> Self {
-        self.codec = codec;
+        self.0.codec = codec;
         self
     }
 
     /// Sets the TTL of `set` and `get_with`; the default is 5 minutes.
     pub const fn default_ttl(mut self, ttl: Duration) -> Self {
-        self.default_ttl = ttl;
+        self.0.default_ttl = ttl;
         self
     }
 
     /// Sets the longest TTL on nodes; the default is 24 hours. They have to allow it, too.
     pub const fn max_ttl(mut self, ttl: Duration) -> Self {
-        self.max_ttl = ttl;
+        self.0.max_ttl = ttl;
         self
     }
 
     /// Sets how long a call may take, with connecting; the default is 1 second. Nodes allow 5
     /// unless they were started with another `--max-timeout`.
     pub const fn timeout(mut self, timeout: Duration) -> Self {
-        self.timeout = timeout;
+        self.0.timeout = timeout;
         self
     }
 
     /// Sets whether `get_with` runs its loader when the cache cannot be reached, and returns the
     /// value without storing it. By default it fails, so that the origin is not flooded.
     pub const fn load_when_unavailable(mut self, loads: bool) -> Self {
-        self.loads_when_unavailable = loads;
+        self.0.loads_when_unavailable = loads;
         self
     }
 
@@ -203,28 +174,28 @@ impl ClientBuilder {
     /// [`ClientError::TtlTooLong`] if the default TTL is above `max_ttl`;
     /// [`ClientError::Unsupported`] for an engine that was not compiled in.
     pub fn build(mut self) -> Result<Client, ClientError> {
-        self.timeout = whole_timeout(self.timeout)?;
-        self.default_ttl = whole_ttl(self.default_ttl)?;
-        let backend = match &self.engine {
-            Some(_) if !self.nodes.is_empty() => {
+        self.0.timeout = whole_timeout(self.0.timeout)?;
+        self.0.default_ttl = whole_ttl(self.0.default_ttl)?;
+        let backend = match &self.0.engine {
+            Some(_) if !self.0.nodes.is_empty() => {
                 return Err(ClientError::invalid("there are nodes and an engine; give only one"));
             }
-            Some(url) => engine::open(url, &self)?,
-            None if self.prefix.is_some() => {
+            Some(url) => engine::open(url, &self.0)?,
+            None if self.0.prefix.is_some() => {
                 return Err(ClientError::invalid("nodes have no prefix; put it into the keys"));
             }
             None => {
-                let connector = platform::connector(&self.root_certificates)?;
-                Box::new(Nodes::new(&self, connector)?)
+                let connector = platform::connector(&self.0.root_certificates)?;
+                Box::new(Nodes::new(&self.0, connector)?)
             }
         };
-        Ok(Client::over(backend, &self))
+        Ok(Client::over(backend, &self.0))
     }
 }
 
 impl fmt::Debug for ClientBuilder {
     // The token and the URL of an engine are secrets.
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.debug_struct("ClientBuilder").field("nodes", &self.nodes).finish_non_exhaustive()
+        out.debug_struct("ClientBuilder").field("nodes", &self.0.nodes).finish_non_exhaustive()
     }
 }

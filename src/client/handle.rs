@@ -12,9 +12,9 @@ use serde::de::DeserializeOwned;
 
 use super::address::NodeAddress;
 use super::backend::Backend;
-use super::builder::ClientBuilder;
 use super::error::ClientError;
-use super::loads::Flights;
+use super::flights::Flights;
+use super::options::{Options, whole_timeout, whole_ttl};
 use super::status::{ClientStats, NodeStatus};
 use super::value::{self, Codec, Encoded};
 use crate::cluster::Consistency;
@@ -74,21 +74,8 @@ pub(super) struct Counts {
 }
 
 impl Client {
-    /// Returns a client of these nodes with the default options.
-    ///
-    /// # Errors
-    /// [`ClientError::InvalidArgument`] for an invalid address, or if there is none.
-    pub fn new(nodes: impl IntoIterator<Item: Into<NodeAddress>>) -> Result<Self, ClientError> {
-        Self::builder().nodes(nodes).build()
-    }
-
-    /// Returns the default options.
-    pub fn builder() -> ClientBuilder {
-        ClientBuilder::default()
-    }
-
-    pub(super) fn over(backend: Box<dyn Backend>, options: &ClientBuilder) -> Self {
-        let ClientBuilder { codec, loads_when_unavailable, timeout, consistency, .. } = *options;
+    pub(super) fn over(backend: Box<dyn Backend>, options: &Options) -> Self {
+        let Options { codec, loads_when_unavailable, timeout, consistency, .. } = *options;
         let (flights, counts) = (Flights::default(), Counts::default());
         let inner = Arc::new(Inner { backend, flights, counts, codec, loads_when_unavailable });
         Self { inner, timeout, ttl: options.default_ttl, consistency }
@@ -97,7 +84,8 @@ impl Client {
     /// Returns a clone whose calls have another timeout.
     ///
     /// ```no_run
-    /// # async fn run(cache: tidecache::cluster::Client) -> Result<(), Box<dyn std::error::Error>> {
+    /// # use tidecache::cluster::{Client, ClientError};
+    /// # async fn run(cache: Client) -> Result<(), ClientError> {
     /// let hurried = cache.with_timeout(std::time::Duration::from_millis(50));
     /// let price: Option<f64> = hurried.get("price").await?;
     /// # Ok(()) }
@@ -324,30 +312,6 @@ impl fmt::Debug for Client {
 /// How many reads of `get_many` run at once: fewer than a node takes without a queue.
 const READS_AT_ONCE: usize = 128;
 
-/// The longest timeout, so that no deadline overflows.
-const TIMEOUT_MAX: Duration = Duration::from_secs(24 * 3600);
-
 pub(super) fn count(counter: &AtomicU64) {
     counter.fetch_add(1, Relaxed);
-}
-
-/// Returns a TTL in whole milliseconds, which is what nodes and engines count.
-pub(super) fn whole_ttl(ttl: Duration) -> Result<Duration, ClientError> {
-    if ttl.is_zero() {
-        return Err(ClientError::invalid("the TTL is zero; give a longer one, or call delete"));
-    }
-    Ok(rounded_up(ttl))
-}
-
-/// Returns a timeout in whole milliseconds.
-pub(super) fn whole_timeout(timeout: Duration) -> Result<Duration, ClientError> {
-    if timeout.is_zero() || timeout > TIMEOUT_MAX {
-        return Err(ClientError::invalid("the timeout is zero or endless; give one such as 1 s"));
-    }
-    Ok(rounded_up(timeout))
-}
-
-fn rounded_up(span: Duration) -> Duration {
-    let millis = u64::from(span.subsec_nanos().div_ceil(1_000_000));
-    Duration::from_millis(span.as_secs().saturating_mul(1000).saturating_add(millis))
 }

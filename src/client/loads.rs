@@ -1,32 +1,20 @@
-//! `get_with`: one load of a key in the cluster, and one lookup of it in this client.
-//!
-//! The first call for a key leads a *flight*: it looks the key up, runs its loader if it gets the
-//! lease, and stores the value. Other calls wait for the end of the flight. If the leader is
-//! dropped, one of them leads the next flight with its own loader.
-//!
-//! A value that the leader has *found* may be too old for a call that joined it:
-//! 1. the leader's read is answered with version 1;
-//! 2. another client writes version 2, which is acknowledged;
-//! 3. a call begins and joins the flight, whose answer is still on its way.
-//!
-//! So such a call takes a found value only from a flight that began after it: the next one.
+//! `get_with`: one load of a key in the cluster.
 
 use core::any::Any;
 use core::convert::Infallible;
 use core::time::Duration;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use futures::FutureExt;
 use futures::channel::oneshot;
-use futures::future::Shared;
-use hashbrown::HashMap;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::backend::{Lease, Lookup};
 use super::error::{ClientError, LoadError};
-use super::handle::{Client, count, whole_ttl};
-use super::lock;
+use super::flights::{FlightEnd, Leader};
+use super::handle::{Client, count};
+use super::options::whole_ttl;
 use super::value::Encoded;
 use crate::cluster::Consistency;
 
@@ -36,7 +24,8 @@ impl Client {
     ///
     /// ```no_run
     /// # async fn render(_: u32) -> String { String::new() }
-    /// # async fn run(cache: tidecache::cluster::Client) -> Result<(), Box<dyn std::error::Error>> {
+    /// # use tidecache::cluster::{Client, ClientError};
+    /// # async fn run(cache: Client) -> Result<(), ClientError> {
     /// let page: String = cache.get_with("page:7", render(7)).await?;
     /// # Ok(()) }
     /// ```
@@ -211,82 +200,4 @@ enum Role<'a> {
     Leader(Leader<'a>, Option<Box<dyn Lease>>),
     /// Return this error of another call's loader.
     Failed(Arc<dyn Any + Send + Sync>),
-}
-
-#[derive(Clone)]
-enum FlightEnd {
-    Found(Arc<Encoded>),
-    Loaded(Arc<Encoded>),
-    LoaderFailed(Arc<dyn Any + Send + Sync>),
-    Failed(ClientError),
-}
-
-/// The flights that calls may join.
-#[derive(Default)]
-pub(super) struct Flights(Mutex<OpenFlights>);
-
-#[derive(Default)]
-struct OpenFlights {
-    by_key: HashMap<String, (u64, PendingEnd)>,
-    /// The number of the newest flight.
-    newest: u64,
-}
-
-type PendingEnd = Shared<oneshot::Receiver<FlightEnd>>;
-
-/// The call that leads a flight. To drop it ends the flight without a result.
-struct Leader<'a> {
-    flights: &'a Flights,
-    key: &'a str,
-    number: u64,
-    end: Option<oneshot::Sender<FlightEnd>>,
-}
-
-impl Flights {
-    /// Lets no further call join the flight of a key, since the key is being written.
-    pub(super) fn detach(&self, key: &str) {
-        lock(&self.0).by_key.remove(key);
-    }
-
-    /// Lets no further call join any flight.
-    pub(super) fn detach_all(&self) {
-        lock(&self.0).by_key.clear();
-    }
-
-    /// Returns the end of the flight of `key`, and whether it began after this call; or the lead of
-    /// a new flight. `begun` keeps the number of the newest flight when the call began.
-    fn join<'a>(
-        &'a self,
-        key: &'a str,
-        begun: &mut Option<u64>,
-    ) -> Result<(PendingEnd, bool), Leader<'a>> {
-        let mut open = lock(&self.0);
-        let begun = *begun.get_or_insert(open.newest);
-        if let Some((number, end)) = open.by_key.get(key) {
-            return Ok((end.clone(), *number > begun));
-        }
-        open.newest += 1;
-        let (number, (sender, receiver)) = (open.newest, oneshot::channel());
-        open.by_key.insert(key.into(), (number, receiver.shared()));
-        Err(Leader { flights: self, key, number, end: Some(sender) })
-    }
-}
-
-impl Leader<'_> {
-    /// Gives the waiting calls the result, after no further call can join.
-    fn end(mut self, end: FlightEnd) {
-        let sender = self.end.take();
-        drop(self);
-        // It fails if nobody waits.
-        let _ = sender.map(|sender| sender.send(end));
-    }
-}
-
-impl Drop for Leader<'_> {
-    fn drop(&mut self) {
-        let mut open = lock(&self.flights.0);
-        if open.by_key.get(self.key).is_some_and(|(number, _)| *number == self.number) {
-            open.by_key.remove(self.key);
-        }
-    }
 }

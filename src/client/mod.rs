@@ -2,7 +2,7 @@
 //!
 //! A call passes through:
 //! 1. `handle.rs`: [`Client`] checks the arguments, and `value/` encodes or decodes the value;
-//! 2. `loads.rs`: calls of `get_with` for one key share a load;
+//! 2. `loads.rs` and `flights.rs`: calls of `get_with` for one key share a load;
 //! 3. `backend.rs`: the interface of what holds the entries, which is one of
 //!    - `nodes/`: the coordinator of `cluster`, with a task for each connection;
 //!    - `engine/`: Redis, Valkey or NATS;
@@ -13,11 +13,13 @@ mod backend;
 mod builder;
 mod engine;
 mod error;
+mod flights;
 mod handle;
 #[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
 mod js_values;
 mod loads;
 mod nodes;
+mod options;
 mod platform;
 mod status;
 mod token;

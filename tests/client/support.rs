@@ -12,7 +12,7 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
 /// A process of `tidecache-node`, which is killed when this is dropped.
 pub(crate) struct Node {
     child: Child,
-    /// `HOST:PORT` of its WebSockets and HTTP.
+    /// `HOST:PORT`, for sockets and HTTP.
     pub(crate) address: String,
 }
 

@@ -7,12 +7,12 @@
 mod tokio;
 
 use super::backend::Backend;
-use super::builder::ClientBuilder;
 use super::error::ClientError;
+use super::options::Options;
 
 /// Returns the backend for the engine at `url`, which connects when it is first used.
 #[allow(unused_variables, reason = "without an engine there are no options to read")]
-pub(super) fn open(url: &str, options: &ClientBuilder) -> Result<Box<dyn Backend>, ClientError> {
+pub(super) fn open(url: &str, options: &Options) -> Result<Box<dyn Backend>, ClientError> {
     #[cfg(all(
         any(feature = "redis", feature = "nats"),
         not(all(target_arch = "wasm32", target_os = "unknown"))

@@ -1,8 +1,8 @@
 //! The nodes of an epoch, and the configuration of their coordinator.
 
 use super::super::address::{Member, NodeAddress};
-use super::super::builder::ClientBuilder;
 use super::super::error::ClientError;
+use super::super::options::Options;
 use crate::cluster::{Config, NODES_MAX, NodeConfig, Quorum};
 
 /// Checked nodes with quorums that overlap.
@@ -14,7 +14,7 @@ pub(super) struct Membership {
 impl Membership {
     /// Checks the nodes of an epoch against the options. `writer` makes versions unique.
     pub(super) fn new(
-        options: &ClientBuilder,
+        options: &Options,
         nodes: Vec<NodeAddress>,
         epoch: u64,
         writer: u64,
@@ -22,7 +22,7 @@ impl Membership {
         if !(1..=NODES_MAX).contains(&nodes.len()) {
             let count = nodes.len();
             return Err(ClientError::invalid(format!(
-                "there are {count} nodes; give 1 to {NODES_MAX}, such as nodes([\"ws://host:5000\"])"
+                "there are {count} nodes; give 1 to {NODES_MAX}, such as ws://host:5000"
             )));
         }
         if !(1..=EPOCH_MAX).contains(&epoch) {
@@ -74,7 +74,7 @@ impl Membership {
 /// JavaScript's clients have to count as far.
 const EPOCH_MAX: u64 = (1 << 53) - 1;
 
-fn quorum(options: &ClientBuilder, nodes: u32) -> Result<Quorum, ClientError> {
+fn quorum(options: &Options, nodes: u32) -> Result<Quorum, ClientError> {
     let within = |name: &str, count: u32, least: u32, most: u32, why: &str| {
         if (least..=most).contains(&count) {
             return Ok(count);

@@ -12,12 +12,13 @@
 //! | `calls.rs` | the calls that wait, and the leases that they hold |
 //! | `connects.rs` | the calls that wait for enough nodes |
 //! | `failure.rs` | the errors of calls |
-//! | `peer.rs` | the connection to one node, as the state knows it |
+//! | `peer.rs`, `links.rs` | the connection to one node as the state knows it, and its events |
 //! | `tasks.rs` | the timer, and the task that keeps each connection |
 
 mod calls;
 mod connects;
 mod failure;
+mod links;
 mod membership;
 mod peer;
 mod state;
@@ -30,9 +31,9 @@ use std::sync::{Arc, Mutex};
 
 use super::address::NodeAddress;
 use super::backend::{Answer, Backend, Lease, Lookup};
-use super::builder::ClientBuilder;
 use super::error::ClientError;
 use super::lock;
+use super::options::Options;
 use super::platform::{self, Connector};
 use super::status::{ClientStats, NodeStatus};
 use super::token::Token;
@@ -47,7 +48,7 @@ use state::State;
 pub(super) struct Nodes {
     shared: Arc<Shared>,
     /// What later epochs are checked against.
-    options: ClientBuilder,
+    options: Options,
     writer: u64,
 }
 
@@ -60,7 +61,7 @@ struct Shared {
 }
 
 impl Nodes {
-    pub(super) fn new(options: &ClientBuilder, connector: Connector) -> Result<Self, ClientError> {
+    pub(super) fn new(options: &Options, connector: Connector) -> Result<Self, ClientError> {
         options.token.check()?;
         let (mut options, writer) = (options.clone(), platform::random());
         let nodes = core::mem::take(&mut options.nodes);

@@ -1,15 +1,11 @@
-//! One node as the state knows it, and the events of its connection.
+//! One node as the state knows it.
 
 use core::task::Waker;
 use core::time::Duration;
 
 use super::super::address::{Endpoint, Member};
-use super::super::platform::{LOCKED_OUT, LinkFailure, Received};
-use super::calls::remember;
-use super::state::State;
-use crate::cluster::Input;
-use crate::cluster::link::{ALONE, BUSY, LinkReport, NodeLink, ORDERED, ReplyReader};
-use crate::wire::{Decoder, Reply, Request};
+use crate::cluster::link::NodeLink;
+use crate::wire::{Decoder, Reply};
 
 /// A node, and the connection to it.
 pub(super) struct Peer {
@@ -28,13 +24,13 @@ pub(super) struct Peer {
     /// Whether a call needs the node, so that the pause before the next attempt ends early.
     pub(super) is_dialed: bool,
     /// Whether frames wait for the connection or for replies, either of which wakes the task.
-    is_held: bool,
-    session: Session,
+    pub(super) is_held: bool,
+    pub(super) session: Session,
 }
 
 /// How far the present connection has come.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Session {
+pub(super) enum Session {
     /// The node has not answered the greeting, or there is no connection.
     New,
     Accepted,
@@ -49,24 +45,6 @@ enum Session {
 pub(super) struct LinkTask {
     pub(super) node: u32,
     pub(super) number: u64,
-}
-
-/// What the task of a connection has to do next.
-pub(super) enum Order {
-    Send(Vec<u8>),
-    /// Let the calls that are ready to run add their messages first, then ask again.
-    Yield,
-    Wait,
-    Close,
-}
-
-/// Whether the task of a connection can send a frame.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Readiness {
-    Blocked,
-    Ready,
-    /// It is ready, and has just yielded.
-    Eager,
 }
 
 impl Peer {
@@ -97,12 +75,12 @@ impl Peer {
         (self.link.pending_bytes() > 0 && !self.is_held) || self.is_over()
     }
 
-    fn is_over(&self) -> bool {
+    pub(super) fn is_over(&self) -> bool {
         matches!(self.session, Session::Rejected | Session::Withdrawn)
     }
 
     /// Notes what the replies to a greeting and to the list of nodes say.
-    fn note_greeting(&mut self, mut bytes: &[u8]) {
+    pub(super) fn note_greeting(&mut self, mut bytes: &[u8]) {
         let mut decoder = Decoder::of_replies();
         for _ in 0..2 {
             let reply = match decoder.decode(&mut bytes) {
@@ -123,110 +101,6 @@ impl Peer {
             };
             return;
         }
-    }
-}
-
-impl State {
-    /// Returns the node of a task, unless the task was stopped.
-    pub(super) fn peer_of(&mut self, task: LinkTask) -> Option<&mut Peer> {
-        self.peers.get_mut(task.node as usize).filter(|peer| peer.task == task.number)
-    }
-
-    /// Records that a connection is open.
-    pub(super) fn link_up(&mut self, task: LinkTask, is_ordered: bool) {
-        // Answers to single frames cannot have pushes.
-        let greeting = Request::Hello { epoch: self.config.epoch, pushes: false };
-        let Some(peer) = self.peer_of(task) else { return };
-        let kind = if is_ordered { ORDERED } else { ALONE };
-        peer.link.connect(kind, (!is_ordered).then_some(greeting));
-        (peer.session, peer.is_full) = (Session::New, false);
-        self.coordinator.handle(self.now, Input::Up { node: task.node });
-    }
-
-    /// Handles what has arrived over a connection.
-    pub(super) fn receive(&mut self, task: LinkTask, received: &Received) {
-        if self.peer_of(task).is_none_or(|peer| peer.is_over()) {
-            return;
-        }
-        let peer = &mut self.peers[task.node as usize];
-        // The task is awake, and asks for its order next.
-        peer.waker = None;
-        let (node, now, coordinator) = (task.node, self.now, &mut self.coordinator);
-        let mut reader = ReplyReader { node, now, coordinator };
-        let report = match *received {
-            Received::Bytes(ref bytes) => {
-                if peer.session != Session::Accepted {
-                    peer.note_greeting(bytes);
-                }
-                peer.link.receive(&mut reader, bytes)
-            }
-            Received::Answer { frame, status, ref bytes } => {
-                peer.note_greeting(bytes);
-                if status == BUSY {
-                    peer.reason = Some(format!("it is overloaded, or {LOCKED_OUT}"));
-                }
-                peer.link.take_answer(&mut reader, frame, status, bytes)
-            }
-        };
-        self.judge(node, report);
-    }
-
-    /// Marks the connections that have to be closed after replies of `node`.
-    fn judge(&mut self, node: u32, report: LinkReport) {
-        let (is_apart, peer) = (self.coordinator.is_apart(), &mut self.peers[node as usize]);
-        if report.is_proven {
-            (peer.session, peer.reason) = (Session::Accepted, None);
-        }
-        // A port that is closed is lost for good; it is greeted again instead.
-        if report.is_over() && (peer.is_kept() || !is_apart) {
-            peer.session = Session::Rejected;
-        }
-        for peer in self.peers.iter_mut().filter(|peer| is_apart && peer.is_kept()) {
-            if peer.session == Session::Accepted {
-                peer.session = Session::Withdrawn;
-            }
-        }
-    }
-
-    /// Returns what the task of a connection has to do; `waker` is woken when that changes.
-    pub(super) fn order(&mut self, task: LinkTask, readiness: Readiness, waker: &Waker) -> Order {
-        let has_company = self.calls.len() > 1;
-        let Some(peer) = self.peer_of(task).filter(|peer| !peer.is_over()) else {
-            return Order::Close;
-        };
-        if readiness == Readiness::Ready && has_company && peer.link.pending_bytes() > 0 {
-            return Order::Yield;
-        }
-        let frame = if readiness == Readiness::Blocked { None } else { peer.link.take_frame() };
-        if frame.is_none() {
-            peer.is_held = peer.link.pending_bytes() > 0;
-            remember(&mut peer.waker, waker);
-        }
-        frame.map_or(Order::Wait, Order::Send)
-    }
-
-    /// Records that a connection is lost or could not be opened. Returns whether the node had
-    /// accepted it.
-    pub(super) fn link_down(&mut self, task: LinkTask, failure: LinkFailure) -> bool {
-        let Some(peer) = self.peer_of(task) else { return false };
-        let was_accepted = peer.session == Session::Accepted;
-        let is_stranger = failure == LinkFailure::Auth;
-        if !peer.is_over() {
-            peer.reason = if let LinkFailure::Lost(reason) = failure { reason } else { None };
-        }
-        if is_stranger {
-            self.coordinator.handle(self.now, Input::Stranger { node: task.node });
-        }
-        self.forget_connection(task.node);
-        was_accepted
-    }
-
-    /// Fails the messages on the connection to `node`.
-    pub(super) fn forget_connection(&mut self, node: u32) {
-        let peer = &mut self.peers[node as usize];
-        (peer.link, peer.session, peer.is_dialed) = (NodeLink::new(), Session::New, false);
-        let input = if peer.is_kept() { Input::Lost { node } } else { Input::Down { node } };
-        self.coordinator.handle(self.now, input);
     }
 }
 

@@ -13,8 +13,8 @@ use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 
 use crate::client::backend::Backend;
-use crate::client::builder::ClientBuilder;
 use crate::client::error::ClientError;
+use crate::client::options::Options;
 use crate::client::token::Token;
 use crate::cluster::Consistency;
 use crate::engine::address::Address;
@@ -24,10 +24,7 @@ use backend::EngineBackend;
 use near::NearCopies;
 
 /// Checks the options and returns the backend; `None` if the feature of its engine is missing.
-pub(super) fn open(
-    url: &str,
-    options: &ClientBuilder,
-) -> Result<Option<Box<dyn Backend>>, ClientError> {
+pub(super) fn open(url: &str, options: &Options) -> Result<Option<Box<dyn Backend>>, ClientError> {
     let address = Address::parse(url)
         .map_err(|why| ClientError::invalid(format!("the engine's address is invalid: {why}")))?;
     refuse_options_of_nodes(options)?;
@@ -42,8 +39,8 @@ pub(super) fn open(
 }
 
 /// An option that an engine does not have is never ignored.
-fn refuse_options_of_nodes(options: &ClientBuilder) -> Result<(), ClientError> {
-    let plain = ClientBuilder::default();
+fn refuse_options_of_nodes(options: &Options) -> Result<(), ClientError> {
+    let plain = Options::default();
     let given = [
         ("epoch", options.epoch != plain.epoch),
         ("replication_factor", options.replicas.is_some()),

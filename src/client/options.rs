@@ -1,0 +1,82 @@
+//! The options of a client, their defaults, and the checks of durations.
+
+use core::time::Duration;
+
+use super::address::NodeAddress;
+use super::error::ClientError;
+use super::token::Token;
+use super::value::Codec;
+use crate::cluster::{Consistency, ReadRepair};
+
+/// The options as they were given. They have secrets, and so no `Debug`.
+#[derive(Clone)]
+pub(super) struct Options {
+    pub(super) nodes: Vec<NodeAddress>,
+    pub(super) engine: Option<String>,
+    pub(super) prefix: Option<String>,
+    pub(super) epoch: u64,
+    pub(super) replicas: Option<u32>,
+    pub(super) read_quorum: Option<u32>,
+    pub(super) write_quorum: Option<u32>,
+    pub(super) read_repair: ReadRepair,
+    pub(super) hedge: bool,
+    pub(super) token: Token,
+    /// Files in PEM.
+    pub(super) root_certificates: Vec<Vec<u8>>,
+    pub(super) near: u32,
+    pub(super) codec: Codec,
+    pub(super) consistency: Consistency,
+    pub(super) default_ttl: Duration,
+    pub(super) max_ttl: Duration,
+    pub(super) timeout: Duration,
+    pub(super) loads_when_unavailable: bool,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self {
+            nodes: Vec::new(),
+            engine: None,
+            prefix: None,
+            epoch: 1,
+            replicas: None,
+            read_quorum: None,
+            write_quorum: None,
+            read_repair: ReadRepair::Blocking,
+            hedge: true,
+            token: Token::None,
+            root_certificates: Vec::new(),
+            near: 0,
+            codec: Codec::default(),
+            consistency: Consistency::Quorum,
+            default_ttl: Duration::from_secs(300),
+            max_ttl: Duration::from_secs(24 * 3600),
+            timeout: Duration::from_secs(1),
+            loads_when_unavailable: false,
+        }
+    }
+}
+
+/// The longest timeout, so that no deadline overflows.
+const TIMEOUT_MAX: Duration = Duration::from_secs(24 * 3600);
+
+/// Returns a TTL in whole milliseconds, which is what nodes and engines count.
+pub(super) fn whole_ttl(ttl: Duration) -> Result<Duration, ClientError> {
+    if ttl.is_zero() {
+        return Err(ClientError::invalid("the TTL is zero; give a longer one, or call delete"));
+    }
+    Ok(rounded_up(ttl))
+}
+
+/// Returns a timeout in whole milliseconds.
+pub(super) fn whole_timeout(timeout: Duration) -> Result<Duration, ClientError> {
+    if timeout.is_zero() || timeout > TIMEOUT_MAX {
+        return Err(ClientError::invalid("the timeout is zero or endless; give one such as 1 s"));
+    }
+    Ok(rounded_up(timeout))
+}
+
+fn rounded_up(span: Duration) -> Duration {
+    let millis = u64::from(span.subsec_nanos().div_ceil(1_000_000));
+    Duration::from_millis(span.as_secs().saturating_mul(1000).saturating_add(millis))
+}
