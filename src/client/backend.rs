@@ -51,6 +51,11 @@ pub(super) trait Backend: Send + Sync {
     /// which may take longer than `timeout`.
     fn load<'a>(&'a self, key: &'a str, timeout: Duration) -> Answer<'a, Lookup>;
 
+    /// Fails if it is known already that a write with this TTL would.
+    fn check_ttl(&self, _ttl: Duration) -> Result<(), ClientError> {
+        Ok(())
+    }
+
     /// Waits until reads and writes can succeed.
     fn connect(&self, timeout: Duration) -> Answer<'_, ()>;
 

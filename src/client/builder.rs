@@ -8,7 +8,7 @@ use super::address::NodeAddress;
 use super::error::ClientError;
 use super::handle::Client;
 use super::nodes::Nodes;
-use super::options::{Options, whole_timeout, whole_ttl};
+use super::options::{Options, TTL_MAX, whole_timeout, whole_ttl};
 use super::token::Token;
 use super::value::Codec;
 use super::{engine, platform};
@@ -176,6 +176,7 @@ impl ClientBuilder {
     pub fn build(mut self) -> Result<Client, ClientError> {
         self.0.timeout = whole_timeout(self.0.timeout)?;
         self.0.default_ttl = whole_ttl(self.0.default_ttl)?;
+        self.0.max_ttl = self.0.max_ttl.min(TTL_MAX);
         let backend = match &self.0.engine {
             Some(_) if !self.0.nodes.is_empty() => {
                 return Err(ClientError::invalid("there are nodes and an engine; give only one"));

@@ -1,15 +1,9 @@
-//! Calls of `get_with` for one key share a lookup and a loader.
+//! Calls of `get_with` for one key share a loader.
 //!
-//! The first call for a key leads a *flight*: it looks the key up, runs its loader if it gets the
-//! lease, and stores the value. Other calls wait for the end of the flight. If the leader is
-//! dropped, one of them leads the next flight with its own loader.
-//!
-//! A value that the leader has *found* may be too old for a call that joined it:
-//! 1. the leader's read is answered with version 1;
-//! 2. another client writes version 2, which is acknowledged;
-//! 3. a call begins and joins the flight, whose answer is still on its way.
-//!
-//! So such a call takes a found value only from a flight that began after it: the next one.
+//! Calls for a key are members of its *flight*. Each looks the key up by itself, unless a loader
+//! runs already, so no call waits for another one to return a cached value. The first member that
+//! gets the lease runs its loader and ends the flight for all. If it is dropped instead, the others
+//! begin a new flight.
 
 use core::any::Any;
 use std::sync::{Arc, Mutex};
@@ -26,78 +20,94 @@ use super::value::Encoded;
 /// The result of a flight.
 #[derive(Clone)]
 pub(super) enum FlightEnd {
-    Found(Arc<Encoded>),
     Loaded(Arc<Encoded>),
+    /// The key was written during the load, so this value may be old.
+    Superseded(Arc<Encoded>),
     LoaderFailed(Arc<dyn Any + Send + Sync>),
     Failed(ClientError),
 }
 
-/// The flights that calls may join.
+/// The flights that calls may join, with their numbers of members.
 #[derive(Default)]
-pub(super) struct Flights(Mutex<OpenFlights>);
+pub(super) struct Flights(Mutex<HashMap<String, (Arc<Flight>, usize)>>);
 
-#[derive(Default)]
-struct OpenFlights {
-    by_key: HashMap<String, (u64, PendingEnd)>,
-    /// The number of the newest flight.
-    newest: u64,
+struct Flight {
+    /// The member that loads has taken it.
+    sender: Mutex<Option<oneshot::Sender<FlightEnd>>>,
+    end: Shared<oneshot::Receiver<FlightEnd>>,
 }
 
-type PendingEnd = Shared<oneshot::Receiver<FlightEnd>>;
-
-/// The call that leads a flight. To drop it ends the flight without a result.
-pub(super) struct Leader<'a> {
+/// A call in a flight.
+pub(super) struct Member<'a> {
     flights: &'a Flights,
-    pub(super) key: &'a str,
-    number: u64,
-    end: Option<oneshot::Sender<FlightEnd>>,
+    key: &'a str,
+    flight: Arc<Flight>,
+    /// Only the member that loads has it.
+    sender: Option<oneshot::Sender<FlightEnd>>,
 }
 
 impl Flights {
+    /// Joins the flight of a key, or begins one.
+    pub(super) fn join<'a>(&'a self, key: &'a str) -> Member<'a> {
+        let mut open = lock(&self.0);
+        let (flight, members) = open.entry_ref(key).or_insert_with(|| {
+            let (sender, receiver) = oneshot::channel();
+            (Arc::new(Flight { sender: Mutex::new(Some(sender)), end: receiver.shared() }), 0)
+        });
+        *members += 1;
+        Member { flights: self, key, flight: Arc::clone(flight), sender: None }
+    }
+
     /// Lets no further call join the flight of a key, since the key is being written.
     pub(super) fn detach(&self, key: &str) {
-        lock(&self.0).by_key.remove(key);
+        lock(&self.0).remove(key);
     }
 
     /// Lets no further call join any flight.
     pub(super) fn detach_all(&self) {
-        lock(&self.0).by_key.clear();
-    }
-
-    /// Returns the end of the flight of `key`, and whether it began after this call; or the lead of
-    /// a new flight. `begun` keeps the number of the newest flight when the call began.
-    pub(super) fn join<'a>(
-        &'a self,
-        key: &'a str,
-        begun: &mut Option<u64>,
-    ) -> Result<(PendingEnd, bool), Leader<'a>> {
-        let mut open = lock(&self.0);
-        let begun = *begun.get_or_insert(open.newest);
-        if let Some((number, end)) = open.by_key.get(key) {
-            return Ok((end.clone(), *number > begun));
-        }
-        open.newest += 1;
-        let (number, (sender, receiver)) = (open.newest, oneshot::channel());
-        open.by_key.insert(key.into(), (number, receiver.shared()));
-        Err(Leader { flights: self, key, number, end: Some(sender) })
+        lock(&self.0).clear();
     }
 }
 
-impl Leader<'_> {
-    /// Gives the waiting calls the result, after no further call can join.
-    pub(super) fn end(mut self, end: FlightEnd) {
-        let sender = self.end.take();
-        drop(self);
+impl Member<'_> {
+    /// Whether a member has begun to load.
+    pub(super) fn is_loading(&self) -> bool {
+        lock(&self.flight.sender).is_none()
+    }
+
+    /// Makes this member the one that loads; returns false if there is another.
+    pub(super) fn lead(&mut self) -> bool {
+        self.sender = lock(&self.flight.sender).take();
+        self.sender.is_some()
+    }
+
+    /// Returns the result of the flight, or an error if the member that loads is dropped.
+    pub(super) fn end(&self) -> Shared<oneshot::Receiver<FlightEnd>> {
+        self.flight.end.clone()
+    }
+
+    /// Gives the other members the result, after no further call can join.
+    pub(super) fn finish(mut self, end: FlightEnd) {
+        self.leave(true);
         // It fails if nobody waits.
-        let _ = sender.map(|sender| sender.send(end));
+        let _ = self.sender.take().map(|sender| sender.send(end));
+    }
+
+    fn leave(&self, ends_flight: bool) {
+        let mut open = lock(&self.flights.0);
+        if let Some((flight, members)) = open.get_mut(self.key)
+            && Arc::ptr_eq(flight, &self.flight)
+        {
+            *members -= 1;
+            if ends_flight || *members == 0 {
+                open.remove(self.key);
+            }
+        }
     }
 }
 
-impl Drop for Leader<'_> {
+impl Drop for Member<'_> {
     fn drop(&mut self) {
-        let mut open = lock(&self.flights.0);
-        if open.by_key.get(self.key).is_some_and(|(number, _)| *number == self.number) {
-            open.by_key.remove(self.key);
-        }
+        self.leave(self.sender.is_some());
     }
 }

@@ -2,11 +2,13 @@
 
 use core::fmt;
 use core::time::Duration;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
 
-use futures::StreamExt;
+use futures::channel::oneshot;
+use futures::future::{Shared, join};
 use futures::stream::FuturesOrdered;
+use futures::{FutureExt, StreamExt};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -14,6 +16,7 @@ use super::address::NodeAddress;
 use super::backend::Backend;
 use super::error::ClientError;
 use super::flights::Flights;
+use super::lock;
 use super::options::{Options, whole_timeout, whole_ttl};
 use super::status::{ClientStats, NodeStatus};
 use super::value::{self, Codec, Encoded};
@@ -44,8 +47,9 @@ use crate::wire::limits::KEY_BYTES_MAX;
 /// Clones are cheap and share connections, near cache and counters. The connections are opened by
 /// the first call, restored when they are lost, and closed with the last clone.
 ///
-/// Every call ends within its timeout. To drop its future cancels it, but a write that was begun
-/// may still take effect. Keys have up to 1 KiB, and encoded values on nodes up to 1 MiB.
+/// A call ends within its timeout, which does not run while a write waits behind large values. To
+/// drop its future cancels it, but a write that was begun may still take effect.
+/// Keys have up to 1 KiB, and encoded values on nodes up to 1 MiB.
 #[derive(Clone)]
 pub struct Client {
     pub(super) inner: Arc<Inner>,
@@ -59,6 +63,9 @@ pub(super) struct Inner {
     pub(super) backend: Box<dyn Backend>,
     pub(super) flights: Flights,
     pub(super) counts: Counts,
+    /// Is ready when `closer` was dropped.
+    pub(super) closed: Shared<oneshot::Receiver<()>>,
+    closer: Mutex<Option<oneshot::Sender<()>>>,
     pub(super) codec: Codec,
     pub(super) loads_when_unavailable: bool,
 }
@@ -77,7 +84,17 @@ impl Client {
     pub(super) fn over(backend: Box<dyn Backend>, options: &Options) -> Self {
         let Options { codec, loads_when_unavailable, timeout, consistency, .. } = *options;
         let (flights, counts) = (Flights::default(), Counts::default());
-        let inner = Arc::new(Inner { backend, flights, counts, codec, loads_when_unavailable });
+        let (closer, closed) = oneshot::channel();
+        let (closer, closed) = (Mutex::new(Some(closer)), closed.shared());
+        let inner = Arc::new(Inner {
+            backend,
+            flights,
+            counts,
+            closed,
+            closer,
+            codec,
+            loads_when_unavailable,
+        });
         Self { inner, timeout, ttl: options.default_ttl, consistency }
     }
 
@@ -239,8 +256,9 @@ impl Client {
     /// the last replica. Call it before the runtime ends, which would drop those.
     pub async fn close(&self) {
         self.inner.flights.detach_all();
-        // To close cannot fail.
-        let _ = self.inner.backend.close().await;
+        let closer = lock(&self.inner.closer).take();
+        // To close cannot fail. Loaders end second, so that no call takes over from them.
+        let _ = join(self.inner.backend.close(), async { drop(closer) }).await;
     }
 
     /// Reads a key, and counts the hit or miss.

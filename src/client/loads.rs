@@ -2,17 +2,19 @@
 
 use core::any::Any;
 use core::convert::Infallible;
+use core::pin::pin;
 use core::time::Duration;
 use std::sync::Arc;
 
 use futures::FutureExt;
 use futures::channel::oneshot;
+use futures::future::{Either, select};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::backend::{Lease, Lookup};
 use super::error::{ClientError, LoadError};
-use super::flights::{FlightEnd, Leader};
+use super::flights::{FlightEnd, Member};
 use super::handle::{Client, count};
 use super::options::whole_ttl;
 use super::value::Encoded;
@@ -33,7 +35,7 @@ impl Client {
     /// The timeout applies to each request, not to the loader or to the wait for another one. If
     /// the call that loads is dropped, another call loads. A value is returned but not stored if
     /// the key was written or deleted during the load, or if the cache does not take it. `load`
-    /// must not wait for its own key.
+    /// must not wait for its own key, and runs only while this future is polled.
     ///
     /// # Errors
     /// As [`get`](Self::get); and if the loaded value cannot be encoded or its TTL is too long.
@@ -62,7 +64,6 @@ impl Client {
         T: Serialize + DeserializeOwned,
         E: Send + Sync + 'static,
     {
-        let ttl = whole_ttl(self.ttl)?;
         let (leader, lease) = loop {
             match self.find_or_lead(key).await? {
                 Role::Reader(encoded) => return Ok(self.decode(key, &encoded)?),
@@ -75,120 +76,109 @@ impl Client {
                 }
             }
         };
-        let value = match load.await {
-            Ok(value) => value,
-            Err(error) => {
+        let value = match select(pin!(load), self.inner.closed.clone()).await {
+            Either::Left((Ok(value), _)) => value,
+            Either::Left((Err(error), _)) => {
                 count(&self.inner.counts.load_errors);
                 let error = Arc::new(error);
-                leader.end(FlightEnd::LoaderFailed(Arc::<E>::clone(&error)));
+                leader.finish(FlightEnd::LoaderFailed(Arc::<E>::clone(&error)));
                 return Err(LoadError::Loader(error));
             }
+            Either::Right(_) => return Err(ClientError::Closed.into()),
         };
         let encoded = self.encode(key, &value);
-        let stored = match encoded {
-            Ok(encoded) => self.fill(key, lease, encoded, ttl).await,
-            Err(error) => Err(error),
-        };
-        leader.end(stored.clone().map_or_else(FlightEnd::Failed, FlightEnd::Loaded));
-        Ok(stored.map(|_| value)?)
+        self.store(key, (leader, lease), encoded).await?;
+        Ok(value)
     }
 
     /// Returns the value of a key, or the task to load it.
     async fn find_or_lead<'a>(&'a self, key: &'a str) -> Result<Role<'a>, ClientError> {
         let (timeout, counts) = (self.check(key)?, &self.inner.counts);
-        let mut is_unavailable = false;
-        if self.consistency == Consistency::One {
-            match self.inner.backend.get(key, Consistency::One, timeout).await {
-                Ok(Some(found)) => return Ok(self.hit(Arc::new(found))),
-                Ok(None) => {}
-                Err(error) if self.loads_after(&error) => is_unavailable = true,
-                Err(error) => return Err(error),
-            }
-        }
-        let mut begun = None;
-        let leader = loop {
-            let is_first = begun.is_none();
-            let (end, is_newer) = match self.inner.flights.join(key, &mut begun) {
-                Ok(flight) => flight,
-                Err(leader) => break leader,
-            };
-            if is_first {
-                count(&counts.coalesced);
-            }
-            match end.await {
-                Ok(FlightEnd::Found(found)) if is_newer => return Ok(self.hit(found)),
-                Ok(FlightEnd::Found(_)) | Err(oneshot::Canceled) => {}
-                Ok(FlightEnd::Loaded(loaded)) => {
+        self.inner.backend.check_ttl(whole_ttl(self.ttl)?)?;
+        let mut may_be_late = true;
+        loop {
+            let mut member = self.inner.flights.join(key);
+            if !member.is_loading()
+                && let Either::Right((found, _)) =
+                    select(member.end(), pin!(self.look_up(key, timeout))).await
+            {
+                let lease = match found {
+                    Ok(Lookup::Found(found)) => {
+                        count(&counts.hits);
+                        return Ok(Role::Reader(Arc::new(found)));
+                    }
+                    Ok(Lookup::Lease(lease)) => Some(lease),
+                    Err(error) if self.inner.loads_when_unavailable && error.is_unavailable() => {
+                        None
+                    }
+                    Err(error) => return Err(error),
+                };
+                if member.lead() {
                     count(&counts.misses);
-                    return Ok(Role::Reader(loaded));
+                    count(&counts.loads);
+                    return Ok(Role::Leader(member, lease));
                 }
-                Ok(FlightEnd::LoaderFailed(error)) => {
-                    count(&counts.misses);
-                    return Ok(Role::Failed(error));
-                }
+                may_be_late = false;
+            }
+            let role = match member.end().await {
+                Err(oneshot::Canceled) => continue,
+                // This call may have begun after the write. It looks again only once, since nodes
+                // that have just started refuse every loaded value.
+                Ok(FlightEnd::Superseded(_)) if core::mem::take(&mut may_be_late) => continue,
+                Ok(FlightEnd::Loaded(value) | FlightEnd::Superseded(value)) => Role::Reader(value),
+                Ok(FlightEnd::LoaderFailed(error)) => Role::Failed(error),
                 Ok(FlightEnd::Failed(error)) => return Err(error),
-            }
-        };
-        if is_unavailable { Ok(self.miss(leader, None)) } else { self.lead(leader, timeout).await }
-    }
-
-    /// Looks the key of a flight up.
-    async fn lead<'a>(
-        &self,
-        leader: Leader<'a>,
-        timeout: Duration,
-    ) -> Result<Role<'a>, ClientError> {
-        match self.inner.backend.load(leader.key, timeout).await {
-            Ok(Lookup::Found(found)) => {
-                let found = Arc::new(found);
-                leader.end(FlightEnd::Found(Arc::clone(&found)));
-                Ok(self.hit(found))
-            }
-            Ok(Lookup::Lease(lease)) => Ok(self.miss(leader, Some(lease))),
-            Err(error) if self.loads_after(&error) => Ok(self.miss(leader, None)),
-            Err(error) => {
-                leader.end(FlightEnd::Failed(error.clone()));
-                Err(error)
-            }
+            };
+            count(&counts.coalesced);
+            count(&counts.misses);
+            return Ok(role);
         }
     }
 
-    /// Stores a loaded value, and returns the lease. Without one it is not stored.
-    async fn fill(
+    /// Returns the value of a key, also from the near cache, or the lease to load it.
+    async fn look_up(&self, key: &str, timeout: Duration) -> Result<Lookup, ClientError> {
+        let backend = &self.inner.backend;
+        if self.consistency == Consistency::One
+            && let Some(found) = backend.get(key, Consistency::One, timeout).await?
+        {
+            return Ok(Lookup::Found(found));
+        }
+        backend.load(key, timeout).await
+    }
+
+    /// Stores a loaded value if there is a lease, and gives it to the calls that wait.
+    async fn store(
         &self,
         key: &str,
-        lease: Option<Box<dyn Lease>>,
-        value: Encoded,
-        ttl: Duration,
-    ) -> Result<Arc<Encoded>, ClientError> {
-        let stored = match &lease {
-            Some(lease) => lease.fill(value.clone(), ttl, self.check(key)?).await,
-            None => Ok(false),
-        };
-        match stored {
-            Ok(true) => {}
-            // The program has to change these; with any other failure it can use the value.
-            Err(error @ (ClientError::TtlTooLong { .. } | ClientError::InvalidArgument(_))) => {
+        (leader, lease): (Member<'_>, Option<Box<dyn Lease>>),
+        value: Result<Encoded, ClientError>,
+    ) -> Result<(), ClientError> {
+        let value = match value {
+            Ok(value) => Arc::new(value),
+            Err(error) => {
+                leader.finish(FlightEnd::Failed(error.clone()));
                 return Err(error);
             }
-            Ok(false) | Err(_) => count(&self.inner.counts.unstored),
+        };
+        let (ttl, timeout) = (whole_ttl(self.ttl)?, self.check(key)?);
+        let stored = match lease {
+            Some(lease) => Some(lease.fill(Encoded::clone(&value), ttl, timeout).await),
+            None => None,
+        };
+        if !matches!(stored, Some(Ok(true))) {
+            count(&self.inner.counts.unstored);
         }
-        Ok(Arc::new(value))
-    }
-
-    fn loads_after(&self, error: &ClientError) -> bool {
-        self.inner.loads_when_unavailable && error.is_unavailable()
-    }
-
-    fn hit<'a>(&self, found: Arc<Encoded>) -> Role<'a> {
-        count(&self.inner.counts.hits);
-        Role::Reader(found)
-    }
-
-    fn miss<'a>(&self, leader: Leader<'a>, lease: Option<Box<dyn Lease>>) -> Role<'a> {
-        count(&self.inner.counts.misses);
-        count(&self.inner.counts.loads);
-        Role::Leader(leader, lease)
+        leader.finish(match stored {
+            Some(Ok(false)) => FlightEnd::Superseded(value),
+            _ => FlightEnd::Loaded(value),
+        });
+        match stored {
+            // The program has to change these; with any other failure it can use the value.
+            Some(Err(
+                error @ (ClientError::TtlTooLong { .. } | ClientError::InvalidArgument(_)),
+            )) => Err(error),
+            _ => Ok(()),
+        }
     }
 }
 
@@ -197,7 +187,7 @@ enum Role<'a> {
     /// Decode this value.
     Reader(Arc<Encoded>),
     /// Run its loader.
-    Leader(Leader<'a>, Option<Box<dyn Lease>>),
+    Leader(Member<'a>, Option<Box<dyn Lease>>),
     /// Return this error of another call's loader.
     Failed(Arc<dyn Any + Send + Sync>),
 }

@@ -57,6 +57,9 @@ impl Default for Options {
     }
 }
 
+/// The highest `max_ttl`, so that no deadline overflows: a hundred years.
+pub(super) const TTL_MAX: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
+
 /// The longest timeout, so that no deadline overflows.
 const TIMEOUT_MAX: Duration = Duration::from_secs(24 * 3600);
 

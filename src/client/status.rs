@@ -14,7 +14,7 @@ pub struct ClientStats {
     pub misses: u64,
     /// Hits that asked no node.
     pub near_hits: u64,
-    /// Calls of `get_with` that joined another one.
+    /// Calls of `get_with` that got the result of another one's loader.
     pub coalesced: u64,
     /// Loaders that were started.
     pub loads: u64,

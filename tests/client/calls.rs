@@ -113,7 +113,8 @@ async fn a_near_copy_serves_reads_of_one_replica_until_the_key_changes() {
     near.get::<i32>("k").await.unwrap();
     assert_eq!(near.stats().near_hits, hits, "its own write drops the copy at once");
     writer.clear().await.unwrap();
-    until("the copy is cleared", async || near.get::<i32>("k").await == Ok(None)).await;
+    // Also a loop that waits for nothing else hears of it.
+    while near.get::<i32>("k").await != Ok(None) {}
 }
 
 #[tokio::test]

@@ -176,4 +176,8 @@ async fn a_ttl_or_a_timeout_above_the_limits_of_the_nodes_fails_with_the_limit()
     let patient = options(&nodes).timeout(Duration::from_secs(6)).build().unwrap();
     let too_long = Err(ClientError::TimeoutTooLong { longest: TIMEOUT });
     until("the nodes have answered", async || patient.get::<u8>("k").await == too_long).await;
+    assert_eq!(patient.connect().await, too_long.map(drop));
+    let endless = options(&nodes).max_ttl(Duration::MAX).build().unwrap();
+    let stored = endless.set_with_ttl("k", &1, Duration::MAX).await;
+    assert!(matches!(stored, Err(ClientError::TtlTooLong { .. })));
 }

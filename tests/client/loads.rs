@@ -11,7 +11,7 @@ use futures::future::{Either, join, join_all, select, try_join_all};
 use tidecache::cluster::{Client, ClientError, Codec, LoadError};
 
 use crate::relay::Relay;
-use crate::support::{Node, connected, javascript, options, pause, three_nodes, until};
+use crate::support::{Node, TIMEOUT, connected, javascript, options, pause, three_nodes, until};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn many_calls_of_several_clients_load_once_also_for_longer_than_a_lease() {
@@ -61,7 +61,8 @@ async fn javascript_waits_for_the_load_of_a_rust_client() {
 async fn the_error_of_a_loader_reaches_the_calls_that_waited_and_is_not_stored() {
     let nodes = [Node::start(&[])];
     let cache = connected(options(&nodes)).await;
-    let failing = (0..5).map(|call| cache.try_get_with("k", async move { Err::<u8, _>(call) }));
+    let fail = async |call| pause(50).map(|()| Err::<u8, _>(call)).await;
+    let failing = (0..5).map(|call| cache.try_get_with("k", fail(call)));
     let of_other_type = cache.try_get_with("k", async { Err::<u8, _>("other") });
     let (results, other) = join(join_all(failing), of_other_type).await;
     assert!(results.iter().all(|one| matches!(one, Err(LoadError::Loader(call)) if **call == 0)));
@@ -145,7 +146,62 @@ async fn without_nodes_a_loader_runs_only_if_the_options_say_so() {
     assert!(matches!(strict.get_with("k", async { 1 }).await, Err(ClientError::Quorum(_))));
     assert_eq!(strict.stats().loads, 0);
     let lenient = options.load_when_unavailable(true).build().unwrap();
-    let calls = (1..4).map(|call| lenient.get_with("k", async move { call }));
+    let calls = (1..4).map(|call| lenient.get_with("k", pause(50).map(move |()| call)));
     assert_eq!(join_all(calls).await, [Ok(1), Ok(1), Ok(1)]);
     assert_eq!(lenient.stats().unstored, 1);
+}
+
+#[tokio::test]
+async fn a_cached_value_is_returned_while_an_earlier_call_is_not_polled() {
+    let nodes = [Node::start(&[])];
+    let cache = connected(options(&nodes)).await;
+    cache.set("k", &1).await.unwrap();
+    let mut held = Box::pin(cache.get_with("k", async { 0 }));
+    assert_eq!(held.as_mut().now_or_never(), None);
+    assert_eq!(cache.get_with("k", async { 0 }).await, Ok(1));
+}
+
+#[tokio::test]
+async fn each_call_has_its_own_timeout_and_ttl() {
+    let relay = Relay::silent().await;
+    let cache = Client::builder().nodes([&relay.url]).timeout(TIMEOUT * 100).build().unwrap();
+    let hurried = cache.with_timeout(Duration::from_millis(50));
+    let (patient, hasty) = (cache.get_with("k", async { 1 }), hurried.get_with("k", async { 2 }));
+    let first = select(Box::pin(patient), Box::pin(hasty)).await;
+    assert!(matches!(first, Either::Right((Err(ClientError::Quorum(_)), _))));
+    let endless = cache.with_ttl(Duration::MAX);
+    assert!(matches!(
+        endless.get_with("k", async { 3 }).await,
+        Err(ClientError::TtlTooLong { .. })
+    ));
+    assert_eq!(cache.stats().loads, 0);
+}
+
+#[tokio::test]
+async fn a_call_that_begins_after_a_write_does_not_get_the_value_of_an_older_load() {
+    let nodes = [Node::start(&[])];
+    let (cache, other) = (connected(options(&nodes)).await, connected(options(&nodes)).await);
+    let (ends, has_ended) = oneshot::channel();
+    let later = async {
+        until("the load runs", async || cache.stats().loads == 1).await;
+        pause(600).await;
+        other.set("k", &2).await.unwrap();
+        join(cache.get_with("k", async { 3 }), async { ends.send(1) }).await.0
+    };
+    assert_eq!(
+        join(cache.get_with("k", has_ended.map(Result::unwrap)), later).await,
+        (Ok(1), Ok(2))
+    );
+}
+
+#[tokio::test]
+async fn close_ends_a_load_and_the_calls_that_wait_for_it() {
+    let nodes = [Node::start(&[])];
+    let cache = connected(options(&nodes)).await;
+    let calls = join_all((0..3).map(|_| cache.get_with("k", pending::<u8>())));
+    let close = async {
+        until("the load runs", async || cache.stats().loads == 1).await;
+        cache.close().await;
+    };
+    assert_eq!(join(calls, close).await.0, vec![Err(ClientError::Closed); 3]);
 }

@@ -46,12 +46,13 @@ async fn a_function_is_asked_for_the_token_again_until_the_node_takes_it() {
         match ASKED.fetch_add(1, SeqCst) {
             0 => Err("the vault is down"),
             1 => Ok("an-expired-token-0123456789".into()),
+            2 => panic!("a fault of the application"),
             _ => Ok(TOKEN.into()),
         }
     };
     let cache = options(&nodes).token_with(ask).build().unwrap();
     until("a write succeeds", async || cache.set("k", &1).await.is_ok()).await;
-    assert_eq!(ASKED.load(SeqCst), 3);
+    assert_eq!(ASKED.load(SeqCst), 4);
 }
 
 /// Starts a node with a self-signed certificate for 127.0.0.1, and returns that.

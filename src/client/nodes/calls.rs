@@ -38,9 +38,15 @@ pub(super) const NO_CALL: u64 = 0;
 impl Calls {
     /// Adds a call and returns its id.
     pub(super) fn add(&mut self, waker: &Waker, near_key: Option<Vec<u8>>, ttl: Duration) -> u64 {
-        self.newest += 1;
+        self.new_id();
         let call = Call { waker: Some(waker.clone()), result: None, near_key, ttl };
         self.by_id.insert(self.newest, call);
+        self.newest
+    }
+
+    /// Returns an id that no call and no request has.
+    pub(super) const fn new_id(&mut self) -> u64 {
+        self.newest += 1;
         self.newest
     }
 

@@ -35,7 +35,7 @@ impl Connects {
         &mut self,
         now: Now,
         coordinator: &Coordinator,
-        quorum: Quorum,
+        (quorum, timeout): (Quorum, Duration),
     ) -> Vec<(u64, Outcome)> {
         let mut outcomes = Vec::new();
         if self.0.is_empty() {
@@ -52,7 +52,10 @@ impl Connects {
         self.0.retain(|&Connect { id, since, until }| {
             let is_late = now.instant >= until;
             let outcome = if received >= required && (is_warm || is_late) {
-                Outcome::Released
+                // With this timeout all other calls would fail.
+                let longest = coordinator.longest();
+                let too_long = Outcome::Failed(Error::TimeoutTooLong { longest });
+                if timeout > longest { too_long } else { Outcome::Released }
             } else if is_late || is_hopeless {
                 let causes = missing.iter().map(|&(node, cause)| Missing {
                     node,

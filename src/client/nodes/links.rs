@@ -1,6 +1,7 @@
 //! What the tasks of connections tell the state, and what it has them do.
 
 use core::task::Waker;
+use core::time::Duration;
 
 use super::super::platform::{LOCKED_OUT, LinkFailure, Received};
 use super::calls::remember;
@@ -108,10 +109,11 @@ impl State {
     }
 
     /// Records that a connection is lost or could not be opened. Returns whether the node had
-    /// accepted it.
-    pub(super) fn link_down(&mut self, task: LinkTask, failure: LinkFailure) -> bool {
-        let Some(peer) = self.peer_of(task) else { return false };
+    /// accepted it, and whether it has ever answered a greeting.
+    pub(super) fn link_down(&mut self, task: LinkTask, failure: LinkFailure) -> (bool, bool) {
+        let Some(peer) = self.peer_of(task) else { return (false, false) };
         let was_accepted = peer.session == Session::Accepted;
+        let is_known = peer.max_ttl != Duration::MAX;
         let is_stranger = failure == LinkFailure::Auth;
         if !peer.is_over() {
             peer.reason = if let LinkFailure::Lost(reason) = failure { reason } else { None };
@@ -120,7 +122,7 @@ impl State {
             self.coordinator.handle(self.now, Input::Stranger { node: task.node });
         }
         self.forget_connection(task.node);
-        was_accepted
+        (was_accepted, is_known)
     }
 
     /// Fails the messages on the connection to `node`.

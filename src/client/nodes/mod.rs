@@ -10,6 +10,7 @@
 //! | `membership.rs` | checks nodes and quorums |
 //! | `state.rs` | gives the coordinator its events, and passes on its outputs |
 //! | `calls.rs` | the calls that wait, and the leases that they hold |
+//! | `lookups.rs` | the calls of `get_with` that share a request |
 //! | `connects.rs` | the calls that wait for enough nodes |
 //! | `failure.rs` | the errors of calls |
 //! | `peer.rs`, `links.rs` | the connection to one node as the state knows it, and its events |
@@ -19,6 +20,7 @@ mod calls;
 mod connects;
 mod failure;
 mod links;
+mod lookups;
 mod membership;
 mod peer;
 mod state;
@@ -83,8 +85,11 @@ impl Backend for Nodes {
     ) -> Answer<'a, Option<Encoded>> {
         Box::pin(async move {
             if consistency == Consistency::One
-                && let Some(copy) = lock(&self.shared.state).near_copy(key.as_bytes())
+                && let Some((copy, hits)) = self.shared.near_copy(key)
             {
+                if hits.is_multiple_of(NEAR_HITS_A_TURN) {
+                    yield_now().await;
+                }
                 return Ok(Some(copy));
             }
             let action = Action::Get { key: key.into(), consistency };
@@ -145,6 +150,10 @@ impl Backend for Nodes {
 
     fn connect(&self, timeout: Duration) -> Answer<'_, ()> {
         Box::pin(async move { self.shared.call(Wish::Connection, timeout).await.map(drop) })
+    }
+
+    fn check_ttl(&self, ttl: Duration) -> Result<(), ClientError> {
+        self.shared.check_ttl(ttl)
     }
 
     fn nodes(&self) -> Vec<NodeStatus> {
@@ -217,6 +226,10 @@ impl Shared {
         .await
     }
 
+    fn near_copy(&self, key: &str) -> Option<(Encoded, u64)> {
+        lock(&self.state).near_copy(key.as_bytes())
+    }
+
     fn check(&self, value: Encoded, ttl: Duration) -> Result<Encoded, ClientError> {
         self.check_ttl(ttl)?;
         let (bytes, limit) = (value.bytes.len(), VALUE_BYTES_MAX);
@@ -227,6 +240,21 @@ impl Shared {
         let longest = self.max_ttl;
         if ttl > longest { Err(ClientError::TtlTooLong { longest }) } else { Ok(()) }
     }
+}
+
+/// After so many near hits other tasks run, among them those that bring the news of writes.
+const NEAR_HITS_A_TURN: u64 = 64;
+
+async fn yield_now() {
+    let mut has_yielded = false;
+    poll_fn(|context| {
+        if core::mem::replace(&mut has_yielded, true) {
+            return Poll::Ready(());
+        }
+        context.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
 }
 
 /// How often one call starts the tasks, each time after the runtime that ran them has ended.

@@ -14,6 +14,7 @@ use super::super::value::Encoded;
 use super::calls::{Calls, Leases, NO_CALL, Wish, remember};
 use super::connects::Connects;
 use super::failure::error_of;
+use super::lookups::{Lookups, Subject};
 use super::membership::Membership;
 use super::peer::{LinkTask, Peer};
 use crate::cluster::link::{KEEP_MS, SentMessage};
@@ -34,10 +35,11 @@ pub(super) struct State {
     /// The ids of the nodes, and a hash of how keys are distributed.
     known: (Vec<u8>, u64),
     leases: Leases,
+    lookups: Lookups,
     connects: Connects,
     near: HashMap<Vec<u8>, (Version, Encoded)>,
     near_hits: u64,
-    /// The timeout of requests that no call waits for.
+    /// The timeout of the client's options.
     timeout: Duration,
     phase: Phase,
     /// The number of the newest task of a connection.
@@ -81,6 +83,7 @@ impl State {
             peers: members.into_iter().map(Peer::new).collect(),
             calls: Calls::default(),
             leases: Leases::default(),
+            lookups: Lookups::default(),
             connects: Connects::default(),
             near: HashMap::new(),
             near_hits: 0,
@@ -124,11 +127,27 @@ impl State {
             _ => (None, Duration::ZERO),
         };
         let id = self.calls.add(waker, near_key, ttl);
-        self.coordinator.handle(self.now, Input::Request(ClientRequest { id, timeout, action }));
+        if let Action::Load { key } = action {
+            let subject = (key, timeout);
+            if !self.lookups.join(&subject, id) {
+                self.look_up(subject, vec![id]);
+            }
+        } else {
+            self.coordinator
+                .handle(self.now, Input::Request(ClientRequest { id, timeout, action }));
+        }
         Ok(id)
     }
 
-    /// Forgets a call that was dropped. Its request goes on until its timeout at most.
+    fn look_up(&mut self, subject: Subject, calls: Vec<u64>) {
+        let (id, timeout) = (self.calls.new_id(), subject.1);
+        let request =
+            ClientRequest { id, timeout, action: Action::Load { key: subject.0.clone() } };
+        self.lookups.begin(id, subject, calls);
+        self.coordinator.handle(self.now, Input::Request(request));
+    }
+
+    /// Forgets a call that was dropped. Its request goes on, since the coordinator cancels none.
     pub(super) fn cancel(&mut self, id: u64) {
         if let Some(Ok(Outcome::Load(lease))) = self.calls.remove(id) {
             self.release(&lease.key);
@@ -142,12 +161,12 @@ impl State {
         }
     }
 
-    /// Returns the near copy of a key, if it is valid now.
-    pub(super) fn near_copy(&mut self, key: &[u8]) -> Option<Encoded> {
+    /// Returns the near copy of a key, if it is valid now, and the number of near hits.
+    pub(super) fn near_copy(&mut self, key: &[u8]) -> Option<(Encoded, u64)> {
         let (version, copy) = self.near.get(key).filter(|_| self.phase == Phase::Running)?;
         let is_valid = self.coordinator.near_version(platform::now(), key) == Some(*version);
         self.near_hits += u64::from(is_valid);
-        is_valid.then(|| copy.clone())
+        is_valid.then(|| (copy.clone(), self.near_hits))
     }
 
     pub(super) fn nodes(&self) -> Vec<NodeStatus> {
@@ -279,7 +298,9 @@ impl State {
         }
         let dials = self.coordinator.take_dials();
         self.dial(dials);
-        for (id, outcome) in self.connects.settle(self.now, &self.coordinator, self.config.quorum) {
+        for (id, outcome) in
+            self.connects.settle(self.now, &self.coordinator, (self.config.quorum, self.timeout))
+        {
             self.finish(id, outcome);
         }
     }
@@ -295,8 +316,27 @@ impl State {
                     self.coordinator.handle(self.now, Input::Failed { node, id });
                 }
             }
-            Output::Done { id, outcome } => self.finish(id, outcome),
+            Output::Done { id, outcome } => self.hand_out(id, outcome),
             Output::Drop { key } => drop(self.near.remove(&key)),
+        }
+    }
+
+    /// Gives the outcome of a request to its calls.
+    fn hand_out(&mut self, id: u64, outcome: Outcome) {
+        let Some((subject, mut calls, mut late)) = self.lookups.end(id) else {
+            return self.finish(id, outcome);
+        };
+        if matches!(outcome, Outcome::Failed(_)) {
+            calls.append(&mut late);
+        }
+        // If all were dropped, `finish` returns the lease.
+        calls.retain(|&call| self.calls.waiting(call).is_some());
+        let last = calls.pop().unwrap_or(NO_CALL);
+        calls.into_iter().for_each(|call| self.finish(call, outcome.clone()));
+        self.finish(last, outcome);
+        late.retain(|&call| self.calls.waiting(call).is_some());
+        if !late.is_empty() {
+            self.look_up(subject, late);
         }
     }
 

@@ -7,6 +7,7 @@
 //! [1] M. Brooker, "Exponential Backoff and Jitter", AWS Architecture Blog, 2015.
 
 use core::future::poll_fn;
+use core::panic::AssertUnwindSafe;
 use core::pin::pin;
 use core::task::{Context, Poll};
 use core::time::Duration;
@@ -92,18 +93,21 @@ impl Link {
     /// Connects, and again whenever the connection is lost.
     async fn keep(self, endpoint: Endpoint) {
         let mut alarm = Alarm::default();
-        let (mut attempt, mut longest) = (0, PAUSE_MAX);
+        let mut attempt = 0;
         loop {
             let begun = platform::now().instant;
-            let failure = match self.open(&endpoint, &mut alarm).await {
-                Ok(connection) => self.serve(connection, &mut alarm).await,
-                Err(failure) => failure,
-            };
-            if self.shared.change(|state| state.link_down(self.task, failure)) {
-                (attempt, longest) = (0, PAUSE_MAX_KNOWN);
-            } else {
-                attempt = DOUBLINGS_MAX.min(attempt + 1);
-            }
+            let session = AssertUnwindSafe(async {
+                match self.open(&endpoint, &mut alarm).await {
+                    Ok(connection) => self.serve(connection, &mut alarm).await,
+                    Err(failure) => failure,
+                }
+            });
+            let panicked = |_| LinkFailure::Lost(Some(PANICKED.into()));
+            let failure = session.catch_unwind().await.unwrap_or_else(panicked);
+            let (was_accepted, is_known) =
+                self.shared.change(|state| state.link_down(self.task, failure));
+            attempt = if was_accepted { 0 } else { DOUBLINGS_MAX.min(attempt + 1) };
+            let longest = if is_known { PAUSE_MAX_KNOWN } else { PAUSE_MAX };
             if matches!(endpoint, Endpoint::Port(_)) {
                 return;
             }
@@ -252,5 +256,7 @@ const DIAL_EVERY: Duration = Duration::from_millis(100);
 
 /// How long connecting may take, with the function that returns the token.
 const HANDSHAKE: Duration = Duration::from_secs(5);
+const PANICKED: &str = "connecting has panicked; check the function of token_with, and that the \
+    runtime was built with enable_all()";
 const NO_HANDSHAKE: &str =
     "no connection within 5 s; check the address, firewalls, and the function of token_with";

@@ -2,12 +2,15 @@
 
 use core::task::{Context, Poll, ready};
 use core::time::Duration;
+use std::io;
 
+use futures::stream::FuturesUnordered;
 use futures::{SinkExt, StreamExt};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
-use tokio_tungstenite::tungstenite::http::Uri;
+use tokio::net::{TcpStream, lookup_host};
+use tokio::time::timeout;
+use tokio_tungstenite::tungstenite::http::uri::{Authority, Uri};
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use tokio_tungstenite::tungstenite::{ClientRequestBuilder, Error, Message};
@@ -42,11 +45,16 @@ impl Connector {
         };
         let uri: Uri = url.parse().map_err(|_| lost("its URL is invalid"))?;
         let host = uri.host().unwrap_or_default().trim_matches(['[', ']']).to_owned();
-        let stream = TcpStream::connect((&*host, uri.port_u16().unwrap_or_default())).await;
+        let (is_tls, port) = (uri.scheme_str() == Some("wss"), uri.port_u16().unwrap_or_default());
+        let stream = connect(&host, port).await;
         let stream =
             stream.map_err(|error| lost(format!("{error}; see that it runs at this address")))?;
         tune(&stream);
-        let is_tls = uri.scheme_str() == Some("wss");
+        // Browsers leave the default port out of `Host`, and proxies may compare it as text.
+        let is_default = port == if is_tls { 443 } else { 80 };
+        let authority = uri.authority().map_or("", Authority::as_str);
+        let plain = url.replacen(authority, uri.host().unwrap_or_default(), 1).parse();
+        let uri = if is_default { plain.unwrap_or(uri) } else { uri };
         let mut request = ClientRequestBuilder::new(uri).with_sub_protocol(PROTOCOL);
         if let Some(token) = token {
             request = request.with_sub_protocol(bearer_protocol(token));
@@ -58,6 +66,25 @@ impl Connector {
         }
     }
 }
+
+/// Connects to the first address of a host that answers. One that is silent does not keep the
+/// others waiting for long (RFC 8305).
+async fn connect(host: &str, port: u16) -> io::Result<TcpStream> {
+    let mut addresses = lookup_host((host, port)).await?;
+    let mut attempts = FuturesUnordered::new();
+    let mut failure = io::Error::other("its name has no address");
+    loop {
+        attempts.extend(addresses.next().map(TcpStream::connect));
+        match timeout(NEXT_ADDRESS_AFTER, attempts.next()).await {
+            Ok(Some(Ok(stream))) => return Ok(stream),
+            Ok(Some(Err(error))) => failure = error,
+            Ok(None) => return Err(failure),
+            Err(_) => {}
+        }
+    }
+}
+
+const NEXT_ADDRESS_AFTER: Duration = Duration::from_millis(250);
 
 /// Sends without delay, and has the system notice a peer that is gone without a word. A connection
 /// works without these settings, so failures are ignored.
