@@ -12,6 +12,7 @@
 //! | `calls.rs` | the calls that wait, and the leases that they hold |
 //! | `lookups.rs` | the calls of `get_with` that share a request |
 //! | `connects.rs` | the calls that wait for enough nodes |
+//! | `near.rs` | the values of the near cache |
 //! | `failure.rs` | the errors of calls |
 //! | `peer.rs`, `links.rs` | the connection to one node as the state knows it, and its events |
 //! | `tasks.rs` | the timer, and the task that keeps each connection |
@@ -22,6 +23,7 @@ mod failure;
 mod links;
 mod lookups;
 mod membership;
+mod near;
 mod peer;
 mod state;
 mod tasks;

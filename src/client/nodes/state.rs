@@ -4,8 +4,6 @@ use core::mem;
 use core::task::{Poll, Waker};
 use core::time::Duration;
 
-use hashbrown::HashMap;
-
 use super::super::address::Endpoint;
 use super::super::error::ClientError;
 use super::super::platform;
@@ -16,13 +14,14 @@ use super::connects::Connects;
 use super::failure::error_of;
 use super::lookups::{Lookups, Subject};
 use super::membership::Membership;
+use super::near::NearCopies;
 use super::peer::{LinkTask, Peer};
 use crate::cluster::link::{KEEP_MS, SentMessage};
 use crate::cluster::{
     Action, ClientRequest, Config, Coordinator, Input, NodeState, Now, Outcome, Output, Purpose,
 };
 use crate::time::Instant;
-use crate::wire::{KnownNodes, Version};
+use crate::wire::KnownNodes;
 
 /// All that the calls and tasks of a client share. After any change, call [`State::end_turn`].
 pub(super) struct State {
@@ -37,8 +36,7 @@ pub(super) struct State {
     leases: Leases,
     lookups: Lookups,
     connects: Connects,
-    near: HashMap<Vec<u8>, (Version, Encoded)>,
-    near_hits: u64,
+    near: NearCopies,
     /// The timeout of the client's options.
     timeout: Duration,
     phase: Phase,
@@ -85,8 +83,7 @@ impl State {
             leases: Leases::default(),
             lookups: Lookups::default(),
             connects: Connects::default(),
-            near: HashMap::new(),
-            near_hits: 0,
+            near: NearCopies::default(),
             timeout,
             phase: Phase::Idle,
             newest_task: 0,
@@ -163,10 +160,8 @@ impl State {
 
     /// Returns the near copy of a key, if it is valid now, and the number of near hits.
     pub(super) fn near_copy(&mut self, key: &[u8]) -> Option<(Encoded, u64)> {
-        let (version, copy) = self.near.get(key).filter(|_| self.phase == Phase::Running)?;
-        let is_valid = self.coordinator.near_version(platform::now(), key) == Some(*version);
-        self.near_hits += u64::from(is_valid);
-        is_valid.then(|| (copy.clone(), self.near_hits))
+        let is_running = self.phase == Phase::Running;
+        Some((is_running.then(|| self.near.get(&self.coordinator, key))??, self.near.hits))
     }
 
     pub(super) fn nodes(&self) -> Vec<NodeStatus> {
@@ -183,7 +178,7 @@ impl State {
         let counted = self.coordinator.stats();
         (stats.repairs, stats.hints) = (counted.repairs, counted.hints);
         (stats.hedges, stats.failovers) = (counted.hedges, counted.failovers);
-        stats.near_hits = self.near_hits;
+        stats.near_hits = self.near.hits;
     }
 
     /// Changes to the nodes of a higher epoch, or to other addresses of the same nodes.
@@ -218,7 +213,7 @@ impl State {
         if !self.is_closed() {
             self.woken.extend(self.calls.wakers());
             self.calls.close();
-            self.near = HashMap::new();
+            self.near.clear();
             for key in self.leases.take_all() {
                 self.tell(Action::Release { key });
             }
@@ -317,7 +312,7 @@ impl State {
                 }
             }
             Output::Done { id, outcome } => self.hand_out(id, outcome),
-            Output::Drop { key } => drop(self.near.remove(&key)),
+            Output::Drop { key } => self.near.remove(&key),
         }
     }
 
@@ -356,8 +351,7 @@ impl State {
             && hit.may_keep
             && self.peers[hit.node as usize].link.is_pushed_to()
         {
-            let copy = Encoded { bytes: hit.value.clone(), flags: hit.flags };
-            self.near.insert(key, (hit.version, copy));
+            self.near.keep(key, hit);
         }
         let result = match outcome {
             Outcome::Failed(error) => Err(error_of(error, &self.peers, call.ttl)),
