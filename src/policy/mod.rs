@@ -23,7 +23,7 @@
 //! | LFU | 12, and 24 a frequency | 8 |
 //! | W-TinyLFU | 19 (sketch 11) | 15 |
 //! | S3-FIFO | 19 (ghosts 11) | 15 |
-//! | `adaptive` | 19 to 20 (ghosts 10, shadows 1 to 2), more below 16,384 | 15 to 16 |
+//! | `adaptive` | 14 for ghosts, and 7 kB; 19 at 1,000 entries | 10 to 15 |
 //!
 //! These are the figures at the entry limit; arrays that still grow have spare capacity.
 
@@ -75,8 +75,8 @@ pub enum PolicyKind {
     /// than that of the entry it would displace. May refuse entries heavier than an eighth of the
     /// weight limit.
     WTinyLfu,
-    /// Uses whichever of six settings, from LRU to LIRS, would have had the most hits lately. May
-    /// refuse entries heavier than an eighth of the weight limit.
+    /// Measures how many hits each kind of key brings, by its uses and its age, and evicts what
+    /// brings the fewest. May refuse entries heavier than an eighth of the weight limit.
     Adaptive,
 }
 
@@ -179,12 +179,12 @@ pub trait Policy<T: Moment> {
     /// Amortised O(1).
     fn leave_candidates(&mut self, _left: u32) {}
 
-    /// Returns which hits the owner need not report. O(1).
+    /// Returns which hits the owner need not report: none, under every policy of this crate.
     fn settled(&self) -> Settled {
         Settled::NONE
     }
 
-    /// Returns the number of ghosts. O(1). Only with the feature `std`: in a WebAssembly module
+    /// Returns the number of ghosts. O(n). Only with the feature `std`: in a WebAssembly module
     /// this method would take space although nothing calls it.
     #[cfg(feature = "std")]
     fn ghosts(&self) -> u32 {

@@ -1,6 +1,6 @@
 //! Lists of slots that count their entries and weight, and the limits for them.
 
-use crate::index::{Link, Links, List, NO_SLOT};
+use crate::index::{Links, List, NO_SLOT};
 
 /// The limits of a cache or of a part of it: a number of entries and a weight.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,19 +61,19 @@ impl Region {
     }
 
     /// Adds `slot`, which is in no list, at the front.
-    pub(super) fn push<L: Link>(&mut self, links: &mut Links<L>, slot: u32, weight: u64) {
+    pub(super) fn push(&mut self, links: &mut Links, slot: u32, weight: u64) {
         links.push_front(&mut self.list, slot);
         self.entries += 1;
         self.weight = self.weight.wrapping_add(weight);
     }
 
-    pub(super) fn take<L: Link>(&mut self, links: &mut Links<L>, slot: u32, weight: u64) {
+    pub(super) fn take(&mut self, links: &mut Links, slot: u32, weight: u64) {
         links.unlink(&mut self.list, slot);
         self.entries -= 1;
         self.weight = self.weight.wrapping_sub(weight);
     }
 
-    pub(super) fn renew<L: Link>(&mut self, links: &mut Links<L>, slot: u32) {
+    pub(super) fn renew(&mut self, links: &mut Links, slot: u32) {
         if self.list.front != slot {
             links.unlink(&mut self.list, slot);
             links.push_front(&mut self.list, slot);
@@ -86,7 +86,7 @@ impl Region {
     }
 
     /// Returns the last slot other than `except`, or [`NO_SLOT`].
-    pub(super) fn back<L: Link>(&self, links: &Links<L>, except: u32) -> u32 {
+    pub(super) fn back(&self, links: &Links, except: u32) -> u32 {
         match self.list.back {
             NO_SLOT => NO_SLOT,
             back if back == except => links.towards_front(back),
@@ -96,9 +96,9 @@ impl Region {
 
     /// Checks the number of slots and their weight, and returns the slots.
     #[cfg(any(test, debug_assertions))]
-    pub(super) fn validate<L: Link>(
+    pub(super) fn validate(
         &self,
-        links: &Links<L>,
+        links: &Links,
         weight_of: impl Fn(u32) -> u64,
     ) -> alloc::vec::Vec<u32> {
         let held = links.slots(self.list);

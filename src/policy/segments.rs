@@ -1,6 +1,6 @@
-//! The lists of W-TinyLFU and `adaptive`: a window, and a main region in two parts.
+//! The lists of W-TinyLFU: a window, and a main region in two parts.
 
-use crate::index::{Link, Links, Moment, NO_SLOT, Slab};
+use crate::index::{Links, Moment, NO_SLOT, Slab};
 
 use super::region::{Region, Share};
 
@@ -20,23 +20,20 @@ pub(super) const TESTED_FIRST: u64 = 8;
 /// The most entries that are examined to decide one admission.
 const EXAMINED_MAX: u32 = 64;
 
-/// Slots with a region and a weight: those of the cache or of a shadow.
+/// Slots with a region.
 pub(super) trait SlotRegions {
     /// Returns the region of `slot`.
     fn region(&self, slot: u32) -> u32;
 
     /// Changes the region of `slot`.
     fn set_region(&mut self, slot: u32, region: u32);
-
-    /// Returns the weight of the entry in `slot`.
-    fn weight(&self, slot: u32) -> u64;
 }
 
 /// The window, probation and protected lists. The last two are the *main* region. Its last entry is
 /// that of probation, or of protected if probation is empty.
 #[derive(Debug, Clone)]
-pub(super) struct Segments<L = u32> {
-    pub(super) links: Links<L>,
+pub(super) struct Segments {
+    pub(super) links: Links,
     /// By number: [`WINDOW`], [`PROBATION`], [`PROTECTED`].
     pub(super) lists: [Region; 3],
     /// The new entry, between `admit` and `on_claim`.
@@ -51,13 +48,9 @@ pub(super) struct IncomingEntry {
     pub(super) region: u32,
 }
 
-impl<L: Link> Segments<L> {
+impl Segments {
     pub(super) fn new() -> Self {
         Self { links: Links::new(), lists: [Region::default(); 3], coming: None }
-    }
-
-    pub(super) fn weight(&self) -> u64 {
-        self.lists.iter().fold(0, |sum, list| sum.wrapping_add(list.weight))
     }
 
     pub(super) fn coming_weight(&self) -> u64 {
@@ -79,9 +72,9 @@ impl<L: Link> Segments<L> {
     /// Transactions on Storage 18(3), 2022.
     ///
     /// Examines at most [`EXAMINED_MAX`] entries and ignores the rest.
-    pub(super) fn is_worth<S: SlotRegions>(
+    pub(super) fn is_worth<T: Moment>(
         &self,
-        slots: &S,
+        slots: &Slab<T>,
         count_of: impl Fn(u32) -> u32,
         worth: u32,
         displaced: u64,
@@ -111,7 +104,7 @@ impl<L: Link> Segments<L> {
     }
 
     /// Returns the slot of the main region that is evicted after `slot`.
-    fn main_before<S: SlotRegions>(&self, slots: &S, slot: u32, except: u32) -> u32 {
+    fn main_before<T: Moment>(&self, slots: &Slab<T>, slot: u32, except: u32) -> u32 {
         let mut next = self.links.towards_front(slot);
         if next == except && next != NO_SLOT {
             next = self.links.towards_front(next);
@@ -123,33 +116,33 @@ impl<L: Link> Segments<L> {
     }
 
     /// Adds `slot`, which is in no list, at the front of a region.
-    pub(super) fn put<S: SlotRegions>(&mut self, slots: &mut S, slot: u32, region: u32) {
+    pub(super) fn put<T: Moment>(&mut self, slots: &mut Slab<T>, slot: u32, region: u32) {
         slots.set_region(slot, region);
         self.lists[region as usize].push(&mut self.links, slot, slots.weight(slot));
     }
 
-    pub(super) fn shift<S: SlotRegions>(&mut self, slots: &mut S, slot: u32, region: u32) {
+    pub(super) fn shift<T: Moment>(&mut self, slots: &mut Slab<T>, slot: u32, region: u32) {
         self.release(slots, slot);
         self.put(slots, slot, region);
     }
 
-    pub(super) fn renew<S: SlotRegions>(&mut self, slots: &S, slot: u32) {
+    pub(super) fn renew<T: Moment>(&mut self, slots: &Slab<T>, slot: u32) {
         self.lists[slots.region(slot) as usize].renew(&mut self.links, slot);
     }
 
     /// Records that the weight of the entry in `slot` changes to `weight`.
-    pub(super) fn reweigh<S: SlotRegions>(&mut self, slots: &S, slot: u32, weight: u64) {
+    pub(super) fn reweigh<T: Moment>(&mut self, slots: &Slab<T>, slot: u32, weight: u64) {
         self.lists[slots.region(slot) as usize].reweigh(slots.weight(slot), weight);
     }
 
-    pub(super) fn release<S: SlotRegions>(&mut self, slots: &S, slot: u32) {
+    pub(super) fn release<T: Moment>(&mut self, slots: &Slab<T>, slot: u32) {
         let list = &mut self.lists[slots.region(slot) as usize];
         list.take(&mut self.links, slot, slots.weight(slot));
     }
 
     /// Checks that every slot is in the list of its region, and returns the number of slots.
     #[cfg(any(test, debug_assertions))]
-    pub(super) fn validate<S: SlotRegions>(&self, slots: &S) -> u32 {
+    pub(super) fn validate<T: Moment>(&self, slots: &Slab<T>) -> u32 {
         for (region, list) in (0..).zip(&self.lists) {
             let held = list.validate(&self.links, |slot| slots.weight(slot));
             assert!(held.iter().all(|&slot| slots.region(slot) == region), "a list by its region");
@@ -165,9 +158,5 @@ impl<T: Moment> SlotRegions for Slab<T> {
 
     fn set_region(&mut self, slot: u32, region: u32) {
         self.set_mark(slot, self.mark(slot) & !REGION | region);
-    }
-
-    fn weight(&self, slot: u32) -> u64 {
-        Slab::weight(self, slot)
     }
 }

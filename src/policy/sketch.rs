@@ -140,13 +140,6 @@ impl Sketch {
     }
 }
 
-/// Mixes the bits of a hash: each input bit changes about half of the output bits.
-pub(super) fn mix(mut bits: u32) -> u32 {
-    bits = (bits ^ bits >> 16).wrapping_mul(0x85eb_ca6b);
-    bits = (bits ^ bits >> 13).wrapping_mul(0xc2b2_ae35);
-    bits ^ bits >> 16
-}
-
 #[cfg(test)]
 mod tests {
     use alloc::collections::BTreeMap;

@@ -11,12 +11,12 @@ use alloc::boxed::Box;
 use wasm_bindgen::prelude::wasm_bindgen;
 
 use crate::index::NO_SLOT;
-use crate::policy::{Candidates, PolicyKind, Settled, SmallPolicy};
+use crate::policy::{PolicyKind, SmallPolicy};
 use crate::store::{Capacity, Slots};
 
 use super::Millis;
 
-/// The maximum number of hits in the log, with a slot and a stamp each.
+/// The maximum number of hits in the log.
 const HIT_LOG: usize = 64;
 
 /// Up to this entry limit, memory for all entries is reserved at once, as in
@@ -82,7 +82,7 @@ struct Board {
     left: u32,
     /// A slot with a higher mark is no candidate any more.
     cut: u32,
-    /// The number of candidates that TypeScript has evicted; written by TypeScript.
+    /// The number of entries that TypeScript has evicted; written by TypeScript.
     evicted: u32,
     /// No entry expires before this moment (f64, ms).
     next_deadline: f64,
@@ -94,12 +94,8 @@ struct Board {
     evictions: f64,
     /// The number of expired entries (f64).
     expirations: f64,
-    /// The address of the hit log: slot and stamp, a u32 each.
+    /// The address of the hit log: slots, a u32 each.
     log: u32,
-    /// Hits of entries with this period need not be logged; see [`Settled`].
-    period: u32,
-    /// The stamp from which the period is no longer valid.
-    period_end: u32,
 }
 
 /// The slots of one cache.
@@ -120,7 +116,7 @@ impl LocalCore {
     #[wasm_bindgen(constructor)]
     pub fn new(policy: u32, max_entries: u32, max_weight: f64) -> Self {
         let kind = KINDS[(policy as usize).min(KINDS.len() - 1)];
-        let log = if policy >= FIRST_LOGGED { 2 * HIT_LOG } else { 0 };
+        let log = if policy >= FIRST_LOGGED { HIT_LOG } else { 0 };
         let scale = scale_for(max_weight);
         let capacity = Capacity {
             entries: max_entries.min(Capacity::UNLIMITED.entries),
@@ -160,6 +156,15 @@ impl LocalCore {
         }
         self.post();
         slot.unwrap_or(NO_SLOT)
+    }
+
+    /// Returns the slot of the victim of `adaptive`, which a new entry with this hash takes over.
+    /// The caller writes its deadline and hash, under the conditions of [`Slots::candidates`]. The
+    /// board stays as it is.
+    #[wasm_bindgen(js_name = passOn)]
+    pub fn pass_on(&mut self, hash: u32) -> u32 {
+        self.drain();
+        self.slots.pass_on(hash)
     }
 
     /// Changes the deadline and weight of the entry in `slot`. Returns false if the entry became
@@ -203,14 +208,17 @@ impl LocalCore {
     #[inline(never)] // For size: several callers.
     fn begin(&mut self) {
         self.slots.forget_removals();
-        if self.log.is_empty() {
-            let evicted = core::mem::take(&mut self.board.evicted);
-            self.slots.note_evicted(evicted, self.board.left);
-            return;
-        }
+        let evicted = core::mem::take(&mut self.board.evicted);
+        self.slots.note_evicted(evicted, self.board.left);
+        self.drain();
+    }
+
+    /// Tells the policy of the hits in the log. Those that have one read no stamps.
+    #[inline(never)]
+    fn drain(&mut self) {
         let logged = core::mem::take(&mut self.board.logged) as usize;
-        for hit in self.log[..2 * logged].chunks_exact(2) {
-            self.slots.touch(hit[0], hit[1]);
+        if logged != 0 {
+            self.slots.touch_all(&self.log[..logged], 0);
         }
     }
 
@@ -219,13 +227,7 @@ impl LocalCore {
     fn post(&mut self) {
         let removals = self.slots.removals();
         let stats = self.slots.stats();
-        // Policies with a hit log have no candidates, and the others do not need `settled`.
-        let (mut candidates, mut settled) = (Candidates::default(), Settled::NONE);
-        if self.log.is_empty() {
-            candidates = self.slots.candidates();
-        } else {
-            settled = self.slots.settled();
-        }
+        let candidates = self.slots.candidates();
         *self.board = Board {
             records: address(self.slots.slab().as_ptr()),
             removals: address(removals.as_ptr()),
@@ -242,8 +244,6 @@ impl LocalCore {
             evictions: stats.evictions as f64,
             expirations: stats.expirations as f64,
             log: address(self.log.as_ptr()),
-            period: settled.period,
-            period_end: settled.until,
         };
     }
 

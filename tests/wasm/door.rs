@@ -58,10 +58,9 @@ impl Door {
                 write_word(self.record(slot) + 8, stamp);
             }
             LFU => {
-                let (logged, stamp) = (self.logged(), self.next_stamp());
+                let logged = self.logged();
                 let log = read_word(self.core.board() + 80);
-                write_word(log + 8 * logged, slot);
-                write_word(log + 8 * logged + 4, stamp);
+                write_word(log + 4 * logged, slot);
                 write_word(self.core.board() + 12, logged + 1);
                 if logged + 1 == HIT_LOG {
                     self.core.act(11, 0, 0.0);

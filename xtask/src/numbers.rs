@@ -33,10 +33,7 @@ const FILES: [(&str, &[(&str, Source)]); 6] = [
         "local",
         &[
             ("src/index/slab.rs", Constants(&["NO_SLOT"])),
-            (
-                "src/policy/mod.rs",
-                Constants(&["STAMP_LIMIT", "BITS=SETTLED", "SHIFT=SETTLED_SHIFT"]),
-            ),
+            ("src/policy/mod.rs", Constants(&["STAMP_LIMIT"])),
             ("src/store/config.rs", Constants(&["ENTRIES_MAX"])),
             ("src/wasm/local.rs", Constants(&[])),
             ("src/wasm/local.rs", Policies("KINDS", "POLICIES")),

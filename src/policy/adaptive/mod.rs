@@ -1,251 +1,296 @@
-//! `adaptive`: changes its eviction rules with the workload.
+//! `adaptive`: measures what it is worth to keep each kind of key, and evicts what is worth least.
 //!
-//! No policy is the best for every workload: `TinyLFU` with a small window misses new entries that
-//! are soon used again, LRU fails on scans and loops, and LIRS adapts slowly when the popular keys
-//! change. This policy has six *settings* (`setting.rs`), from LRU through `TinyLFU` [1] with
-//! windows of several sizes to LIRS [2] and FRD [3]. All of them work on the same three lists. Each
-//! setting also runs in a *shadow*, a small cache without values that sees a sample of the keys, as
-//! in SHARDS [4]. The *chooser* compares the hits of the shadows and changes the setting of the
-//! cache when the lead is worth the cost. Entries then move to their new regions during the
-//! operations that follow.
+//! No fixed rule is the best for every workload. This policy has none: it counts how often keys of
+//! each class and age are used again (`uses.rs`), evicted ones too (`ghosts.rs`), and derives a
+//! table of *ranks* from that (`ranks.rs`, `learner.rs`). Under a loop old keys get high ranks,
+//! under a scan new keys get low ones, and where recency counts the ranks are those of LRU. The
+//! idea is that of EVA [1] and LHD [2]; the ghosts, the ring and the margin let it learn from few
+//! requests.
 //!
-//! The mark of a slot holds the entry's use count and the tick of its last use; a *ghost* holds the
-//! same for an evicted key. So no frequency sketch is needed. LIRS needs no stack either: an entry
-//! would be in the stack exactly if it was used after the last entry of the main region.
+//! **An eviction** compares two ranks. New entries wait in a short ring (`newcomers.rs`); all others
+//! are *residents*. A hand samples those (`hand.rs`) and keeps the lowest as the *candidate*. The
+//! oldest newcomer is evicted, unless its rank exceeds the candidate's by a margin: then the
+//! candidate is, and the newcomer becomes a resident. If a newcomer would have beaten recent
+//! candidates but loses to this one, the hand searches on, since neighbouring slots are often
+//! alike.
 //!
-//! **Weights.** Regions are percentages of both limits. When the weight limit is reached, a
-//! candidate must have been used more often than all entries that it would displace together [5]. A
-//! new entry heavier than an eighth of the limit is tested like this before it enters, in every
-//! setting. The shadows ignore weights.
+//! **A hit** counts a reuse and writes the mark, unless the key was used in the same tick. Time is
+//! counted in calls, so the result is the same whether hits are reported one by one or in batches.
 //!
-//! **Time** is counted in requests, by their stamps, so the result is the same whether uses are
-//! reported one by one or in batches. A use of an entry with a high count and a recent last use
-//! changes nothing, and the owner need not report it (see [`Settled`]). That is every second hit or
-//! more, and costs no hits on any measured trace.
+//! **Weights.** While the weight limit decides, heavier entries have lower ranks. A new entry
+//! heavier than an eighth of the limit enters only if its rank is above the candidate's.
 //!
-//! **Attacks.** The sample and the ghost table depend on the seed of the owner's hashes, which
-//! attackers do not know. One in 128 popular entries that lose by frequency is kept anyway, so that
-//! entries with high counts cannot fill the cache for ever.
+//! **Attacks.** The table of ghosts depends on the seed of the owner's hashes. Keys that are
+//! requested often and then never again lower the ranks of their class at their age, and go.
 //!
-//! Cost: O(1), amortised where arrays grow. Bytes an entry: 8 for links, 10 for ghosts, and for the
-//! shadows 1 to 2 in a cache of 16,384 entries or more, 7 in one of 4,096, and 26 in one of 1,000.
+//! Cost: O(1), amortised where arrays grow; no step takes longer than a few microseconds. 14 bytes
+//! an entry for ghosts from the first eviction on, and 7 kB of tables.
 //!
-//! [1] G. Einziger, R. Friedman, B. Manes, "`TinyLFU`: A Highly Efficient Cache Admission Policy",
-//! ACM Transactions on Storage 13(4), 2017.
-//! [2] S. Jiang, X. Zhang, "LIRS: An Efficient Low Inter-reference Recency Set Replacement Policy
-//! to Improve Buffer Cache Performance", SIGMETRICS 2002.
-//! [3] S. Park, C. Park, "FRD: A Filtering based Buffer Cache Algorithm that Considers both
-//! Frequency and Reuse Distance", MSST 2017.
-//! [4] C. Waldspurger, N. Park, A. Garthwaite, I. Ahmad, "Efficient MRC Construction with SHARDS",
-//! FAST 2015.
-//! [5] G. Einziger, O. Eytan, R. Friedman, B. Manes, "Lightweight Robust Size Aware Cache
-//! Management", ACM Transactions on Storage 18(3), 2022.
+//! [1] N. Beckmann, D. Sanchez, "Maximizing Cache Performance Under Uncertainty", HPCA 2017.
+//! [2] N. Beckmann, H. Chen, A. Cidon, "LHD: Improving Cache Hit Rate by Maximizing Hit Density",
+//! NSDI 2018.
 
-mod chooser;
+// The small modules inline nothing by themselves.
+#![allow(clippy::inline_always)]
+
 mod ghosts;
-mod regions;
-mod sampling;
-mod setting;
-mod shadows;
+mod hand;
+mod learner;
+mod newcomers;
+mod ranks;
 mod uses;
 
 use crate::index::{Moment, NO_SLOT, Slab};
 
-use self::chooser::Chooser;
-use self::ghosts::GhostUses;
-use self::regions::Regions;
-use self::setting::SETTINGS;
-use self::shadows::Shadows;
-use self::uses::{PERIOD_SHIFT, SlotUses, TICK_MAX, Uses};
+use self::hand::Hand;
+use self::learner::{Learner, less};
+use self::newcomers::Newcomers;
+use self::ranks::logarithm;
+use self::uses::NEW;
 
 use super::region::Share;
-use super::segments::{SlotRegions, TESTED_FIRST};
-use super::sketch::mix;
-use super::{NewEntry, Policy, Settled};
+use super::segments::TESTED_FIRST;
+use super::{NewEntry, Policy};
 
-/// Evicts by the setting whose shadow has had the most hits lately.
+/// Evicts what has brought the fewest hits for its room lately.
 #[derive(Debug, Clone)]
 pub struct Adaptive {
-    regions: Regions,
-    ghosts: GhostUses,
-    shadows: Option<Shadows>,
-    chooser: Chooser,
+    learner: Learner,
+    newcomers: Newcomers,
+    hand: Hand,
     room: Share,
-    /// One in this many keys is sampled; a power of two.
-    rate: u32,
-    /// The current tick. Ticks count requests.
-    tick: u32,
-    /// How many requests remain of this tick.
-    left: u32,
-    /// The stamp of the last request, or [`NO_STAMP`].
-    seen: u32,
-    /// The uses of the key of the new entry, between `admit` and `on_claim`.
-    incoming: Uses,
+    /// The entries at the last eviction; 0 before the first.
+    full_at: u32,
+    /// The entries of the full cache, as of the last tick or step.
+    entries: u32,
+    /// Whether weights count.
+    is_weighed: bool,
+    /// The resident with the lowest rank that the hand has seen, or [`NO_SLOT`].
+    candidate: u32,
+    /// Its rank when the hand last moved, or [`NO_RANK`].
+    least: i32,
+    /// About the lowest rank of recent candidates. It rises unless such ranks are found again.
+    floor: i32,
+    evictions: u32,
+    /// The class of the new entry, between `admit` and `on_claim`.
+    incoming: u32,
 }
 
-/// Ticks in as many requests as there are entries. Counts are halved every ten such rounds.
-const TICKS_PER_TURN: u32 = 205;
-/// There was no request yet, or the stamps were renumbered.
-const NO_STAMP: u32 = u32::MAX;
-/// A cache with a higher entry limit than this counts as unlimited. Its shadows are sized by the
-/// entries held at an eviction, and rebuilt when that number has changed by [`RESIZE_FACTOR`].
+/// Higher than every rank.
+const NO_RANK: i32 = 1 << 16;
+/// The slots that the hand passes in search of a candidate.
+const SEARCH: u32 = 16;
+/// It also passes two slots every so many evictions.
+const EVICTIONS_A_MOVE: u32 = 4;
+/// A cache with a higher entry limit has none.
 const NO_LIMIT: u32 = super::STAMP_LIMIT / 2;
-/// See [`NO_LIMIT`].
-const RESIZE_FACTOR: u32 = 4;
+/// A rank is lower by this many sixteenths of the logarithm of the weight. With all 16, hits would
+/// be the most, and far fewer of the requested bytes would be hit.
+const WEIGHT_SIXTEENTHS: i32 = 8;
 
 impl Adaptive {
     /// Returns the policy of a cache with the capacity `room`. Allocates nothing.
     pub(super) fn new(room: Share) -> Self {
         Self {
-            regions: Regions::new(room, SETTINGS[0]),
-            ghosts: GhostUses::default(),
-            shadows: None,
-            chooser: Chooser::new(0),
+            learner: Learner::new(),
+            newcomers: Newcomers::default(),
+            hand: Hand::default(),
             room,
-            rate: 1,
-            tick: 0,
-            left: 0,
-            seen: NO_STAMP,
-            incoming: Uses { count: 0, last: 0 },
+            full_at: 0,
+            entries: 0,
+            is_weighed: false,
+            candidate: NO_SLOT,
+            least: NO_RANK,
+            floor: 0,
+            evictions: 0,
+            incoming: 0,
         }
     }
 
-    /// Changes the entry limit. The regions keep their sizes until the next change of the setting.
+    /// Changes the entry limit.
     pub(super) fn resize(&mut self, entries: u32) {
-        self.room.entries = entries;
-        self.regions.room.entries = entries;
+        (self.room.entries, self.full_at) = (entries, 0);
     }
 
-    /// Advances the time to the request with `stamp`, and counts the requests that the owner did
-    /// not report.
-    fn advance(&mut self, stamp: u32) {
-        let passed = if self.seen == NO_STAMP { 1 } else { stamp - self.seen };
-        self.seen = stamp;
-        if passed <= self.left {
-            self.left -= passed;
-            return;
-        }
-        let (over, span) = (passed - self.left - 1, self.span());
-        let ticks = over / span + 1;
-        self.tick = self.tick.wrapping_add(ticks) & TICK_MAX;
-        self.left = ticks * span - 1 - over;
-    }
-
-    fn span(&self) -> u32 {
-        self.regions.entries() / TICKS_PER_TURN + 1
-    }
-
-    /// Passes a request to the shadows if its key is in the sample.
-    fn observe(&mut self, hash: u32) {
-        let Some(shadows) = &mut self.shadows else { return };
-        if mix(hash ^ 0x2545_f491) & (self.rate - 1) != 0 {
-            return;
-        }
-        let hits = shadows.request(hash, self.tick);
-        if let Some(best) = self.chooser.count(hits, shadows.entries()) {
-            self.regions.adopt(SETTINGS[best]);
+    /// Counts a request.
+    #[inline(always)]
+    fn pass<T: Moment>(&mut self, slots: &Slab<T>) {
+        self.learner.due -= 1;
+        if self.learner.due == 0 {
+            self.advance(slots);
         }
     }
 
-    /// Makes shadows for a cache of `entries`, unless the present ones fit.
-    fn fit_shadows(&mut self, entries: u32) {
-        if let Some(shadows) = &self.shadows {
-            let watched = shadows.entries().saturating_mul(self.rate);
-            if entries / RESIZE_FACTOR <= watched && watched / RESIZE_FACTOR <= entries {
-                return;
+    /// Estimates how many entries the full cache has, and lets the learner do what is due.
+    #[inline(never)]
+    fn advance<T: Moment>(&mut self, slots: &Slab<T>) {
+        let Share { entries: limit, weight } = self.room;
+        let (len, held) = (slots.len() as f32, slots.weight_held() as u64 as f32);
+        let fitting = if held > 0.0 { len * (weight as f32 / held) + 0.5 } else { f32::MAX };
+        let entries =
+            if self.full_at == 0 { less(fitting, limit as f32) as u32 } else { self.full_at };
+        self.entries = if entries < NO_LIMIT { entries } else { slots.len() }.max(1);
+        self.is_weighed = weight != u64::MAX && self.entries < limit;
+        self.learner.advance(slots, self.entries);
+    }
+
+    /// Returns the rank of a key with this mark and weight.
+    #[inline(always)]
+    fn rank(&self, mark: u32, weight: impl FnOnce() -> u64) -> i32 {
+        let rank = self.learner.ranks.of(self.learner.now.cell(mark));
+        if self.is_weighed { rank - handicap(weight()) } else { rank }
+    }
+
+    /// Moves the hand over `count` slots, and keeps the resident with the lowest rank other than
+    /// `except` as the candidate. The one before may have been used meanwhile, so it is ranked anew.
+    #[inline(never)]
+    fn search<T: Moment>(&mut self, slots: &Slab<T>, except: u32, count: u32) {
+        let (mut slot, mut left) = (self.candidate, count);
+        let (mut candidate, mut least) = (NO_SLOT, NO_RANK);
+        loop {
+            let mark = slots.records().get(slot as usize).map_or(NEW, |record| record.mark);
+            if mark & NEW == 0 && slot != except {
+                let rank = self.rank(mark, || slots.weight(slot));
+                (candidate, least) = if rank < least { (slot, rank) } else { (candidate, least) };
             }
+            if left == 0 {
+                break;
+            }
+            (slot, left) = (self.hand.next(slots), left - 1);
         }
-        self.rate = sampling::rate(entries);
-        self.shadows = Some(Shadows::new(((entries + self.rate / 2) / self.rate).max(1)));
-        self.chooser = Chooser::new(self.chooser.current());
+        (self.candidate, self.least) = (candidate, least);
+    }
+
+    /// Returns which of the oldest newcomer, whose rank is `rank`, and the candidate is evicted.
+    #[inline(never)]
+    fn contest<T: Moment>(
+        &mut self,
+        slots: &Slab<T>,
+        except: u32,
+        newcomer: u32,
+        rank: i32,
+    ) -> u32 {
+        let is_behind = rank < self.least;
+        self.floor += i32::from(is_behind);
+        self.search(slots, except, if is_behind { SEARCH } else { 0 });
+        while newcomer == NO_SLOT && self.candidate == NO_SLOT {
+            self.search(slots, except, SEARCH);
+        }
+        let loser = self.candidate;
+        if rank < self.least {
+            return newcomer;
+        }
+        (self.floor, self.candidate) = (self.floor.min(self.least) + 1, NO_SLOT);
+        self.search(slots, loser, SEARCH);
+        loser
+    }
+
+    /// Remembers a key that is not held.
+    #[inline(always)]
+    fn bury(&mut self, hash: u32, mark: u32, entries: u32) {
+        self.learner.ghosts.fit(entries);
+        self.learner.ghosts.put(hash, mark, self.learner.now);
+    }
+
+    /// Whether a heavy new entry is worth what it would displace.
+    #[cold]
+    fn is_worth<T: Moment>(
+        &mut self,
+        slots: &Slab<T>,
+        NewEntry { hash, weight, .. }: NewEntry,
+    ) -> bool {
+        if self.room.excess((slots.weight_held() as u64).saturating_add(weight)) == 0 {
+            return true;
+        }
+        let mark = self.learner.now.mark(self.incoming);
+        self.is_weighed = true;
+        self.search(slots, NO_SLOT, SEARCH);
+        let is_worth = self.candidate == NO_SLOT || self.rank(mark, || weight) > self.least;
+        if !is_worth {
+            // Counts this request, so that the key has a better chance next time.
+            self.bury(hash, mark, slots.len());
+        }
+        is_worth
     }
 }
 
+/// Returns by how much a weight lowers a rank.
+fn handicap(weight: u64) -> i32 {
+    (logarithm(weight as f32) - logarithm(1.0)) * WEIGHT_SIXTEENTHS / 16
+}
+
 impl<T: Moment> Policy<T> for Adaptive {
+    #[inline]
     fn admit(&mut self, slots: &Slab<T>, newcomer: NewEntry) -> bool {
-        let NewEntry { hash, weight, stamp } = newcomer;
-        self.advance(stamp);
-        if self.shadows.is_none() && self.room.entries < NO_LIMIT {
-            self.fit_shadows(self.room.entries);
-        }
-        let ghost = self.ghosts.take(hash, self.tick);
-        self.incoming = ghost.unwrap_or(Uses { count: 0, last: self.tick }).and_one(self.tick);
-        self.observe(hash);
-        if weight > self.room.weight / TESTED_FIRST {
-            let displaced = self.room.excess((slots.weight_held() as u64).saturating_add(weight));
-            let Uses { count, last } = self.incoming;
-            if displaced > 0 && !self.regions.is_worth(slots, count, displaced, NO_SLOT, last) {
-                // Counts this request, so that the key has a better chance next time.
-                self.ghosts.put(hash, self.incoming, last, slots.len());
-                return false;
-            }
-        }
-        self.regions.expect(slots, weight, ghost);
-        true
+        self.pass(slots);
+        self.incoming = match self.learner.ghosts.take(newcomer.hash, self.learner.now) {
+            Some(mark) => self.learner.reuse(mark),
+            None => 0,
+        };
+        newcomer.weight <= self.room.weight / TESTED_FIRST || self.is_worth(slots, newcomer)
     }
 
+    #[inline]
     fn on_claim(&mut self, slots: &mut Slab<T>, slot: u32, _: u32) {
-        slots.set_mark(slot, self.incoming.mark());
-        self.regions.claim(slots, slot);
+        self.newcomers.fit(slots, self.entries);
+        slots.set_mark(slot, self.learner.now.mark(NEW | self.incoming));
+        self.newcomers.push(slots, slot);
     }
 
-    fn on_hit(&mut self, slots: &mut Slab<T>, slot: u32, stamp: u32) {
-        self.advance(stamp);
-        let (before, region) = (slots.uses(slot), slots.region(slot));
-        if before.are_settled(self.tick) {
-            return;
+    #[inline]
+    fn on_hit(&mut self, slots: &mut Slab<T>, slot: u32, _: u32) {
+        self.pass(slots);
+        let (mark, now) = (slots.mark(slot), self.learner.now);
+        if now.age(mark) != 0 {
+            slots.set_mark(slot, now.mark(mark & NEW | self.learner.reuse(mark)));
         }
-        slots.set_mark(slot, before.and_one(self.tick).mark() | region);
-        self.regions.hit(slots, slot, before);
-        self.observe(slots.hash(slot));
     }
 
-    fn on_replace(&mut self, slots: &mut Slab<T>, slot: u32, stamp: u32, weight: u64) {
-        self.on_hit(slots, slot, stamp);
-        self.regions.reweigh(slots, slot, weight);
-    }
-
+    #[inline]
     fn on_release(&mut self, slots: &mut Slab<T>, slot: u32) {
-        self.regions.release(slots, slot);
+        if slots.mark(slot) & NEW != 0 {
+            self.newcomers.remove(slot);
+        }
     }
 
+    #[inline]
     fn victim(&mut self, slots: &mut Slab<T>, except: u32, _: u32) -> Option<u32> {
-        if self.room.entries >= NO_LIMIT {
-            self.fit_shadows(slots.len());
-        }
-        let victim = self.regions.victim(slots, except, self.tick);
-        if victim == NO_SLOT {
+        if slots.len() <= u32::from(except != NO_SLOT) {
             return None;
         }
-        self.ghosts.put(slots.hash(victim), slots.uses(victim), self.tick, slots.len());
+        self.full_at = slots.len();
+        self.evictions = self.evictions.wrapping_add(1);
+        if self.evictions.is_multiple_of(EVICTIONS_A_MOVE) {
+            self.search(slots, except, 2);
+        }
+        let newcomer = self.newcomers.pop(except);
+        let mut rank = NO_RANK;
+        if newcomer != NO_SLOT {
+            rank = self.rank(slots.mark(newcomer), || slots.weight(newcomer)) - self.learner.margin;
+        }
+        let has_chance = rank >= self.floor.min(self.least);
+        let victim =
+            if has_chance { self.contest(slots, except, newcomer, rank) } else { newcomer };
+        if newcomer != NO_SLOT {
+            slots.set_mark(newcomer, slots.mark(newcomer) & !NEW);
+        }
+        self.bury(slots.hash(victim), slots.mark(victim), self.full_at);
         Some(victim)
     }
 
-    fn on_renumber(&mut self) {
-        self.seen = NO_STAMP;
-    }
-
-    fn settled(&self) -> Settled {
-        let left = (1 << PERIOD_SHIFT) - 1 - (self.tick & ((1 << PERIOD_SHIFT) - 1));
-        let until = self.seen.wrapping_add(1 + self.left + left * self.span());
-        Settled { period: self.tick >> PERIOD_SHIFT, until }
-    }
-
     fn bytes(&self) -> usize {
-        self.regions.bytes() + self.ghosts.bytes() + self.shadows.as_ref().map_or(0, Shadows::bytes)
+        let ghosts = self.learner.ghosts.places() * size_of::<u32>();
+        self.learner.ranks.bytes() + ghosts + self.newcomers.bytes() + self.hand.bytes()
     }
 
     #[cfg(any(test, debug_assertions))]
     fn validate(&self, slots: &Slab<T>) {
-        assert_eq!(self.regions.validate(slots), slots.len(), "every slot is in one region");
-        self.ghosts.validate();
-        if let Some(shadows) = &self.shadows {
-            shadows.validate();
-        }
+        self.newcomers.validate(slots);
     }
 
     #[cfg(feature = "std")]
     fn ghosts(&self) -> u32 {
-        self.ghosts.len()
+        let Learner { ghosts, now, .. } = &self.learner;
+        (0..ghosts.places()).filter_map(|place| ghosts.mark_at(place, *now)).count() as u32
     }
 }

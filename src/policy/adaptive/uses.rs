@@ -1,104 +1,103 @@
-//! The mark of a slot in this policy: its region, its use count, and the tick of its last use.
+//! What `adaptive` knows of a key: its class and the tick of its last use.
 //!
-//! There are 205 ticks in as many requests as there are entries. A count is that of the last use;
-//! each *fade* since then halves it when it is read, so old popularity is forgotten without a walk
-//! over the entries.
+//! A *class* is how often the key was used again (0 to 7) and how long the last gap was (0 to 3).
+//! An *age* is the ticks since the last use; ages are grouped in *bins*, three for each doubling. A
+//! *cell* is a class with a bin.
+//!
+//! | bits of a mark | |
+//! |---|---|
+//! | 0, 1 | the gap |
+//! | 2 to 4 | the count |
+//! | 6 | [`NEW`] |
+//! | 8 to 31 | the tick of the last use |
 
-use crate::index::{Moment, Slab};
-use crate::policy::Settled;
-use crate::policy::segments::SlotRegions;
+/// The number of classes.
+pub(super) const CLASSES: usize = 4 * (COUNT_MAX as usize + 1);
+/// The number of bins.
+pub(super) const BINS: usize = 24;
 
-/// Slots of the cache, or keys of a shadow, with their uses.
-pub(super) trait SlotUses: SlotRegions {
-    /// Returns the uses of the key in `slot`.
-    fn uses(&self, slot: u32) -> Uses;
-}
+/// The bits of a mark that hold the class.
+pub(super) const CLASS: u32 = 31;
+/// The bit of a mark that is set while the entry is a newcomer. Free slots have it, too.
+pub(super) const NEW: u32 = 64;
+/// The shift of the tick in a mark.
+pub(super) const TICK_SHIFT: u32 = 8;
+/// Older keys count as so old: 32 times as many requests as there are entries.
+pub(super) const AGE_MAX: u32 = 1019;
 
-/// How often a key was used, up to 15 times, and the tick of its last use.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Uses {
-    pub(super) count: u32,
-    pub(super) last: u32,
-}
+const COUNT_MAX: u32 = 7;
+/// A gap in this bin or a later one halves the count: six times as many requests as entries.
+const BIN_LONG_AGO: u32 = 17;
 
-const COUNT_SHIFT: u32 = 2;
-/// The maximum count, and the mask of its bits.
-pub(super) const COUNT_MAX: u32 = 15;
-const TICK_SHIFT: u32 = 6;
-/// The last tick before ticks start again at 0.
-pub(super) const TICK_MAX: u32 = u32::MAX >> TICK_SHIFT;
-/// The binary logarithm of the ticks in a period.
-pub(super) const PERIOD_SHIFT: u32 = Settled::SHIFT - TICK_SHIFT;
-/// The binary logarithm of the ticks between two fades.
-const FADE_SHIFT: u32 = 11;
+/// A tick in the bits of a mark, with all lower bits set, so that no subtraction borrows from it.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Tick(u32);
 
-impl Uses {
-    pub(super) const fn of(mark: u32) -> Self {
-        Self { count: mark >> COUNT_SHIFT & COUNT_MAX, last: mark >> TICK_SHIFT }
+impl Tick {
+    pub(super) const FIRST: Self = Self(LOW);
+
+    pub(super) const fn next(self) -> Self {
+        Self(self.0.wrapping_add(1 << TICK_SHIFT))
     }
 
-    /// Returns the uses as a mark whose region bits are 0.
-    pub(super) const fn mark(self) -> u32 {
-        self.last << TICK_SHIFT | self.count << COUNT_SHIFT
+    /// Returns the number of the tick; it starts again after 2²⁴.
+    #[inline(always)]
+    pub(super) const fn number(self) -> u32 {
+        self.0 >> TICK_SHIFT
     }
 
-    pub(super) const fn count_at(self, now: u32) -> u32 {
-        let fades = (now >> FADE_SHIFT).wrapping_sub(self.last >> FADE_SHIFT);
-        // Four halvings leave nothing of any count.
-        let fades = fades & TICK_MAX >> FADE_SHIFT;
-        if fades < 4 { self.count >> fades } else { 0 }
+    /// Returns the mark of a use in this tick, with these lower bits.
+    #[inline(always)]
+    pub(super) const fn mark(self, low: u32) -> u32 {
+        self.0 & !LOW | low
     }
 
-    pub(super) fn and_one(self, now: u32) -> Self {
-        Self { count: COUNT_MAX.min(self.count_at(now) + 1), last: now }
+    /// Returns the ticks since the use that `mark` stands for.
+    #[inline(always)]
+    pub(super) const fn age(self, mark: u32) -> u32 {
+        self.0.wrapping_sub(mark) >> TICK_SHIFT
     }
 
-    /// Whether another use at the tick `now` need not be counted: there were at least twelve, and
-    /// the last one was in the current period. A period has 0.6 times as many requests as there are
-    /// entries.
-    pub(super) const fn are_settled(self, now: u32) -> bool {
-        self.mark() & Settled::BITS == Settled::BITS
-            && self.last >> PERIOD_SHIFT == now >> PERIOD_SHIFT
+    /// Returns the cell of a key with `mark`.
+    #[inline(always)]
+    pub(super) const fn cell(self, mark: u32) -> usize {
+        (mark & CLASS) as usize * BINS + bin(self.age(mark)) as usize
     }
 
-    /// Whether the last use is later than that of `other`.
-    ///
-    /// Wrong if more than half of all ticks lie between them: such an entry may stay longer than it
-    /// should.
-    pub(super) const fn is_after(self, other: Self) -> bool {
-        self.last.wrapping_sub(other.last).wrapping_sub(1) & TICK_MAX < TICK_MAX / 2
-    }
-}
-
-impl<T: Moment> SlotUses for Slab<T> {
-    fn uses(&self, slot: u32) -> Uses {
-        Uses::of(self.mark(slot))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use crate::policy::segments::REGION;
-
-    use super::*;
-
-    #[test]
-    fn a_count_fades_and_stops_at_fifteen() {
-        let mut uses = Uses { count: 0, last: 2_000 };
-        for count in 1..=20 {
-            uses = uses.and_one(2_001);
-            assert_eq!(uses.count, count.min(15));
-        }
-        let left = [2_047, 2_048, 4_096, 6_144, 8_192].map(|now| uses.count_at(now));
-        assert_eq!(left, [15, 7, 3, 1, 0]);
-        assert_eq!(Uses::of(uses.mark() | REGION), uses, "the region is apart");
-    }
-
-    #[test]
-    fn time_goes_on_when_the_ticks_begin_anew() {
-        let at = |last| Uses { count: 8, last };
-        assert!(at(0).is_after(at(TICK_MAX)) && !at(TICK_MAX).is_after(at(0)));
-        assert!(!at(5).is_after(at(5)) && at(6).is_after(at(5)));
-        assert_eq!(at(TICK_MAX).count_at(0), 4);
+    /// Returns the class of a key with `mark` after a use in this tick.
+    #[inline(always)]
+    pub(super) const fn class_after(self, mark: u32) -> u32 {
+        let bin = bin(self.age(mark));
+        let count = count(mark) >> (bin >= BIN_LONG_AGO) as u32;
+        // The gaps end at a quarter of, once and four times as many requests as there are entries.
+        let gap = (bin >= 4) as u32 + (bin >= 10) as u32 + (bin >= 16) as u32;
+        (count + (count < COUNT_MAX) as u32) << 2 | gap
     }
 }
+
+const LOW: u32 = (1 << TICK_SHIFT) - 1;
+
+/// Returns how often the key with this mark or class was used again.
+#[inline(always)]
+pub(super) const fn count(mark: u32) -> u32 {
+    (mark & CLASS) >> 2
+}
+
+/// Returns the bin of an age: the logarithm of its cube. The offset leaves no bin without an age.
+#[inline(always)]
+pub(super) const fn bin(age: u32) -> u32 {
+    let age = 4 + if age < AGE_MAX { age } else { AGE_MAX };
+    25 - (age * age * age).leading_zeros()
+}
+
+/// The first age of each bin, and the end of the last.
+pub(super) const BIN_STARTS: [u16; BINS + 1] = {
+    let (mut starts, mut age) = ([0; BINS + 1], 0);
+    while age <= AGE_MAX {
+        starts[bin(age) as usize + 1] = age as u16 + 1;
+        age += 1;
+    }
+    starts
+};
+
+const _: () = assert!(bin(0) == 0 && bin(u32::MAX) as usize == BINS - 1);

@@ -14,6 +14,18 @@ impl<T: Moment, P: Policies> Slots<T, P> {
         self.policy.welcome(RecordUses { slab: &mut self.slab, slots, stamp });
     }
 
+    /// Tells `adaptive` that a new entry with `hash` takes over the slot of its victim, and returns
+    /// that slot. The owner writes the record's deadline and hash, and counts the eviction, as with
+    /// [`Slots::candidates`]. Amortised O(1).
+    #[cfg(feature = "js-core")]
+    pub(crate) fn pass_on(&mut self, hash: u32) -> u32 {
+        let (policy, slab) = (self.policy.get_mut(), &mut self.slab);
+        policy.admit(slab, NewEntry { hash, weight: 0, stamp: 0 });
+        let slot = policy.victim(slab, NO_SLOT, 0).unwrap_or(NO_SLOT);
+        policy.on_claim(slab, slot, 0);
+        slot
+    }
+
     /// Whether one entry has to go for a new one of this `weight`, and nothing is weighed. O(1).
     #[inline]
     pub(super) fn is_only_full(&self, weight: u64) -> bool {

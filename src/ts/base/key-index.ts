@@ -11,8 +11,8 @@ export interface KeyIndex {
   put(key: string, slot: number, hash?: number): void;
   /** Returns the hash of `key`, if the index uses one. */
   hash?(key: string): number;
-  /** Returns a hash of all characters of `key`, for policies that recognise keys by it. */
-  wholeHash?(key: string): number;
+  /** Returns the hash by which a policy recognises `key`, also after its entry has left. */
+  policyHash?(key: string): number;
   /** Removes `key`. `pairs[2 * slot]` still is the key; `hash` is that of the slot's record. */
   delete(key: string, slot: number, hash?: number): void;
   /** Removes all keys. */

@@ -18,8 +18,8 @@ export class AnyIndex extends HashIndex {
     return typeof key === 'string' ? super.hash(key) : 0;
   }
 
-  override wholeHash(key: string): number {
-    return typeof key === 'string' ? super.wholeHash(key) : hashOf(textOf(key), this.seed);
+  override policyHash(key: string): number {
+    return typeof key === 'string' ? super.policyHash(key) : hashOf(textOf(key), this.seed);
   }
 
   override put(key: string, slot: number, hash?: number): void {

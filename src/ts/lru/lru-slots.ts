@@ -5,7 +5,7 @@
  * `src/ts/lru/ages.ts` has the TTLs, and the entries in the slots never expire.
  */
 
-import { EVICT, LFU, NO_SLOT, REMOVALS, REMOVE } from '../slots/board.js';
+import { EVICT, NO_SLOT, REMOVALS, REMOVE } from '../slots/board.js';
 import type { KeyIndex } from '../base/key-index.js';
 import { refreshViews, words } from '../wasm/memory.js';
 import { readOptions } from '../base/options.js';
@@ -129,6 +129,6 @@ export class LruSlots extends SlotTable<unknown> {
   }
 
   protected override makeIndex(maxSize: number): KeyIndex {
-    return new AnyIndex(maxSize, this.pairs, this.seed, this.policy > LFU ? undefined : this);
+    return new AnyIndex(maxSize, this.pairs, this.seed, this);
   }
 }

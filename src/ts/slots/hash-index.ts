@@ -5,6 +5,7 @@
 import { wrongKey } from '../base/errors.js';
 import { hashOf } from '../base/hash.js';
 import type { KeyIndex } from '../base/key-index.js';
+import { ADAPTIVE, LFU } from './board.js';
 import { MapIndex } from './map-index.js';
 import { refreshViews, words } from '../wasm/memory.js';
 
@@ -12,6 +13,11 @@ import { refreshViews, words } from '../wasm/memory.js';
 const SAMPLE = 6;
 /** If a search passes more keys with the same hash than this, other characters are hashed. */
 const ALIKE_MAX = 4;
+/**
+ * `adaptive` recognises keys by the same hash. There other characters are hashed already when more
+ * than one miss in so many meets a key with the same hash, for eight times as many misses.
+ */
+const MISSES_A_DOUBT = 64;
 /** After so many such changes, all characters are hashed. */
 const MOVES_MAX = 4;
 /** The same if a key that is found comes after more keys with the same hash than this. */
@@ -38,8 +44,9 @@ const INITIAL_ENTRIES = 16;
 /** Up to so many entries get a table of twice the size, which makes misses faster. */
 const FEW = 1 << 12;
 
-/** A cache whose records contain the hashes of keys. */
+/** A cache whose records contain hashes of keys: those of the index, or whole ones for a policy. */
 interface Keeper {
+  readonly policy: number;
   /** Position of the records in memory, in units of 8 bytes. */
   readonly records: number;
 }
@@ -70,6 +77,9 @@ export class HashIndex implements KeyIndex {
   /** Distance of the last hashed character from the end of a key. */
   back = 1;
   moves = 0;
+  /** Grows by `doubtStep` when a miss meets a key with the same hash, and falls with each miss. */
+  doubt = 0;
+  readonly doubtStep: number;
   /** The last key that was not found, which is often inserted next, and its hash. */
   missed: string | undefined;
   seen = 0;
@@ -88,13 +98,14 @@ export class HashIndex implements KeyIndex {
     this.shift = Math.clz32(this.mask);
     this.pairs = pairs;
     this.seed = seed;
-    this.#keeper = keeper;
+    this.doubtStep = keeper?.policy === ADAPTIVE ? MISSES_A_DOUBT : 0;
+    this.#keeper = keeper && (this.doubtStep !== 0 || keeper.policy <= LFU) ? keeper : undefined;
     if (this.#placesMin > SAMPLED_PLACES_MAX) {
       this.least = Infinity;
     }
     // The hash that the record keeps for a policy is that of all characters, which large tables use
     // too.
-    this.#isTold = keeper !== undefined || this.least === Infinity;
+    this.#isTold = this.#keeper !== undefined || this.least === Infinity;
   }
 
   find(key: string): number | undefined {
@@ -119,7 +130,8 @@ export class HashIndex implements KeyIndex {
     for (let place = hash >>> this.shift; ; place = (place + 1) & mask) {
       const slot = table[2 * place + 1]! - 1;
       if (slot < 0) {
-        if (alike > ALIKE_MAX && this.least !== Infinity) {
+        this.doubt = Math.max(0, this.doubt + alike * this.doubtStep - 1);
+        if ((alike > ALIKE_MAX || this.doubt > 8 * MISSES_A_DOUBT) && this.least !== Infinity) {
           this.#lookElsewhere(key, other);
           return undefined;
         }
@@ -145,9 +157,10 @@ export class HashIndex implements KeyIndex {
     return key === this.missed ? this.seen : this.#hash(key);
   }
 
-  /** Returns a hash of all of `key`. */
-  wholeHash(key: string): number {
-    return this.least === Infinity ? this.hash(key) : hashOf(key, this.seed);
+  /** Returns the hash of the index if that tells keys apart well enough, else one of all of `key`. */
+  policyHash(key: string): number {
+    const isEnough = this.doubtStep !== 0 || this.least === Infinity;
+    return isEnough ? this.hash(key) : hashOf(key, this.seed);
   }
 
   #hash(key: string): number {
@@ -292,6 +305,7 @@ export class HashIndex implements KeyIndex {
       back++;
     }
     this.back = back;
+    this.doubt = 0;
     this.least = this.moves++ < MOVES_MAX ? SAMPLE : Infinity;
     this.#rehash(this.mask + 1);
   }

@@ -2,6 +2,7 @@
 
 import { LocalCore } from '../../../target/wasm/core/core.js';
 import {
+  ADAPTIVE,
   CANDIDATES,
   CLEAR,
   CUT,
@@ -20,8 +21,6 @@ import {
   LOGGED,
   NEXT_DEADLINE,
   NO_SLOT,
-  PERIOD,
-  PERIOD_END,
   POLICIES,
   REASONS,
   RECORDS,
@@ -30,8 +29,6 @@ import {
   REMOVED,
   RENUMBER,
   RESIZE,
-  SETTLED,
-  SETTLED_SHIFT,
   SIEVE,
   STAMP_LIMIT,
   SWEEP,
@@ -53,7 +50,8 @@ import type { RemovalReason } from '../base/types.js';
  *
  * The board also lists the next victims of LRU, FIFO and SIEVE. An insert into a full cache takes
  * over the slot of the next one without a call, unless entries have weights, an entry has expired,
- * or the new deadline is the earliest: see {@link SlotTable.takeOver}.
+ * or the new deadline is the earliest: see {@link SlotTable.takeOver}. Under `adaptive` it then
+ * makes a short call, which only names the victim.
  *
  * Fields are not `#private`, because every hit reads several of them.
  */
@@ -91,14 +89,15 @@ export class SlotTable<V> {
     const { storage, maxSize } = config;
     this.index = storage?.open() ?? this.makeIndex(maxSize);
     const isWeighed = config.weigh !== undefined || storage !== undefined;
-    this.takesOver = this.policy <= SIEVE && !isWeighed && maxSize !== Infinity;
+    const namesVictims = this.policy <= SIEVE || this.policy === ADAPTIVE;
+    this.takesOver = namesVictims && !isWeighed && maxSize !== Infinity;
     refreshViews();
     this.log = words[this.board + LOG]! >>> 2;
   }
 
   /** Returns an index for at most `maxSize` entries. */
   protected makeIndex(maxSize: number): KeyIndex {
-    return new HashIndex(maxSize, this.pairs, this.seed, this.policy > LFU ? undefined : this);
+    return new HashIndex(maxSize, this.pairs, this.seed, this);
   }
 
   /** Number of entries, expired ones included. */
@@ -120,27 +119,17 @@ export class SlotTable<V> {
   mark(slot: number): void {
     const stamp = this.stamp++;
     if (this.policy >= LFU) {
-      this.#noteInLog(slot, stamp);
+      this.#noteInLog(slot);
     } else if (this.policy !== FIFO) {
       words[2 * (this.records + 2 * slot) + 2] = stamp;
     }
   }
 
-  /** Adds a hit to the log, unless it would change nothing. */
-  #noteInLog(slot: number, stamp: number): void {
-    const { board } = this;
-    const mark = words[2 * (this.records + 2 * slot) + 2]!;
-    const isPast = stamp >= words[board + PERIOD_END]!;
-    const isRecent = mark >>> SETTLED_SHIFT === words[board + PERIOD] && !isPast;
-    if (isRecent && (mark & SETTLED) === SETTLED) {
-      return;
-    }
-    const logged = words[board + LOGGED]!;
-    const at = this.log + 2 * logged;
-    words[at] = slot;
-    words[at + 1] = stamp;
-    words[board + LOGGED] = logged + 1;
-    if (logged + 1 === HIT_LOG || isPast) {
+  /** Adds a hit to the log. */
+  #noteInLog(slot: number): void {
+    const logged = words[this.board + LOGGED]!++;
+    words[this.log + logged] = slot;
+    if (logged === HIT_LOG - 1) {
       this.core.act(DRAIN, 0, 0);
     }
   }
@@ -153,7 +142,7 @@ export class SlotTable<V> {
       const own = this.index.hash?.(key);
       // The record keeps the hash for the policy or for the index.
       const hash =
-        this.policy > LFU ? (this.index.wholeHash?.(key) ?? hashOf(key, this.seed)) : (own ?? 0);
+        this.policy > LFU ? (this.index.policyHash?.(key) ?? hashOf(key, this.seed)) : (own ?? 0);
       slot = this.core.insert(hash, stamp, now, deadline, weight);
       this.playRemovals();
       if (slot !== NO_SLOT) {
@@ -179,27 +168,41 @@ export class SlotTable<V> {
     ) {
       return NO_SLOT;
     }
+    const isAdaptive = this.policy === ADAPTIVE;
+    const hash = isAdaptive ? index.policyHash!(key) : index.hash?.(key);
+    const slot = isAdaptive ? this.core.passOn(hash!) : this.#nextCandidate();
+    if (slot !== NO_SLOT) {
+      refreshViews();
+      const at = this.records + 2 * slot;
+      words[board + EVICTED]!++;
+      this.stamp = stamp + 1;
+      this.onRemoval(slot, 'evicted');
+      index.delete(pairs[2 * slot] as string, slot, words[2 * at + 3]);
+      doubles[at] = deadline;
+      if (!isAdaptive) {
+        words[2 * at + 2] = this.policy === SIEVE ? 0 : stamp;
+      }
+      words[2 * at + 3] = hash!; // Nobody reads it where there is none.
+      this.write(key, value, slot, hash);
+    }
+    return slot;
+  }
+
+  /** Takes the next victim from the list of the board; `NO_SLOT` if there is none. */
+  #nextCandidate(): number {
+    const { board } = this;
     const candidates = words[board + CANDIDATES]! >>> 2;
     const cut = words[board + CUT]!;
     let left = words[board + LEFT]!;
     while (left !== 0) {
       const slot = words[candidates + --left]!;
-      const at = this.records + 2 * slot;
-      if (words[2 * at + 2]! <= cut) {
+      const mark = 2 * (this.records + 2 * slot) + 2;
+      if (words[mark]! <= cut) {
         words[board + LEFT] = left;
-        words[board + EVICTED]!++;
-        this.stamp = stamp + 1;
-        this.onRemoval(slot, 'evicted');
-        index.delete(pairs[2 * slot] as string, slot, words[2 * at + 3]);
-        const hash = index.hash?.(key);
-        doubles[at] = deadline;
-        words[2 * at + 2] = this.policy === SIEVE ? 0 : stamp;
-        words[2 * at + 3] = hash!; // Nobody reads it where there is none.
-        this.write(key, value, slot, hash);
         return slot;
       }
       if (this.policy === SIEVE) {
-        words[2 * at + 2] = 0;
+        words[mark] = 0;
         words[candidates + left] = ~slot;
       }
     }

@@ -7,10 +7,6 @@
 /** No slot: the end of a list, or the answer that there is none. */
 export const NO_SLOT = 4294967295;
 
-/** The bits that are set in such marks. */
-export const SETTLED = 48;
-/** The shift of the period in a mark. */
-export const SETTLED_SHIFT = 13;
 /**
  * Stamps are below this, so that every JavaScript engine stores them as small integers. The owner
  * renumbers them before they reach it.
@@ -23,7 +19,7 @@ export const STAMP_LIMIT = 1073741824;
  */
 export const ENTRIES_MAX = 536870912;
 
-/** The maximum number of hits in the log, with a slot and a stamp each. */
+/** The maximum number of hits in the log. */
 export const HIT_LOG = 64;
 /**
  * Up to this entry limit, memory for all entries is reserved at once, as in
@@ -90,7 +86,7 @@ export const CANDIDATES = 5;
 export const LEFT = 6;
 /** A slot with a higher mark is no candidate any more. */
 export const CUT = 7;
-/** The number of candidates that TypeScript has evicted; written by TypeScript. */
+/** The number of entries that TypeScript has evicted; written by TypeScript. */
 export const EVICTED = 8;
 /** No entry expires before this moment (f64, ms). */
 export const NEXT_DEADLINE = 5;
@@ -102,9 +98,5 @@ export const WEIGHT = 7;
 export const EVICTIONS = 8;
 /** The number of expired entries (f64). */
 export const EXPIRATIONS = 9;
-/** The address of the hit log: slot and stamp, a u32 each. */
+/** The address of the hit log: slots, a u32 each. */
 export const LOG = 20;
-/** Hits of entries with this period need not be logged; see `Settled`. */
-export const PERIOD = 21;
-/** The stamp from which the period is no longer valid. */
-export const PERIOD_END = 22;

@@ -1,0 +1,86 @@
+//! The newest entries, in a ring. Their marks have the bit [`NEW`].
+
+use alloc::vec;
+use alloc::vec::Vec;
+
+use crate::index::{Moment, NO_SLOT, Slab};
+
+use super::uses::NEW;
+
+/// A ring of slots; the place of one that was removed has [`NO_SLOT`].
+#[derive(Debug, Clone, Default)]
+pub(super) struct Newcomers {
+    ring: Vec<u32>,
+    /// The oldest place, which is written next.
+    at: usize,
+}
+
+/// The ring has a place for so many entries of the cache.
+const ENTRIES_A_PLACE: u32 = 200;
+/// It is searched when a newcomer is removed, so it is short.
+const PLACES_MAX: u32 = 128;
+
+impl Newcomers {
+    /// Makes the ring fit a cache of `entries`, if it is much too short or too long.
+    #[inline(always)]
+    pub(super) fn fit<T: Moment>(&mut self, slots: &mut Slab<T>, entries: u32) {
+        let (wanted, len) =
+            ((entries / ENTRIES_A_PLACE).clamp(1, PLACES_MAX) as usize, self.ring.len());
+        if wanted > 2 * len || len > 2 * wanted {
+            for _ in 0..len {
+                self.push(slots, NO_SLOT);
+            }
+            *self = Self { ring: vec![NO_SLOT; wanted], at: 0 };
+        }
+    }
+
+    /// Adds a slot. The entry in the oldest place becomes a resident.
+    #[inline(always)]
+    pub(super) fn push<T: Moment>(&mut self, slots: &mut Slab<T>, slot: u32) {
+        let oldest = core::mem::replace(&mut self.ring[self.at], slot);
+        self.at = self.after(self.at);
+        if oldest != NO_SLOT {
+            slots.set_mark(oldest, slots.mark(oldest) & !NEW);
+        }
+    }
+
+    /// Takes the oldest slot other than `except` out, which still has [`NEW`]; [`NO_SLOT`] if there
+    /// is none.
+    #[inline(always)]
+    pub(super) fn pop(&mut self, except: u32) -> u32 {
+        let mut at = self.at;
+        for _ in 0..self.ring.len() {
+            let slot = self.ring[at];
+            if slot != NO_SLOT && slot != except {
+                self.ring[at] = NO_SLOT;
+                return slot;
+            }
+            at = self.after(at);
+        }
+        NO_SLOT
+    }
+
+    pub(super) fn remove(&mut self, slot: u32) {
+        for place in &mut self.ring {
+            *place = if *place == slot { NO_SLOT } else { *place };
+        }
+    }
+
+    pub(super) const fn bytes(&self) -> usize {
+        self.ring.len() * size_of::<u32>()
+    }
+
+    #[inline(always)]
+    const fn after(&self, at: usize) -> usize {
+        if at + 1 == self.ring.len() { 0 } else { at + 1 }
+    }
+
+    /// Checks that exactly the slots with [`NEW`] are in the ring, each once.
+    #[cfg(any(test, debug_assertions))]
+    pub(super) fn validate<T: Moment>(&self, slots: &Slab<T>) {
+        let is_new = |slot: &u32| slots.holds(*slot) && slots.mark(*slot) & NEW != 0;
+        let mut listed: Vec<u32> = self.ring.iter().copied().filter(|&at| at != NO_SLOT).collect();
+        listed.sort_unstable();
+        assert!((0..slots.extent()).filter(is_new).eq(listed), "the newcomers are in the ring");
+    }
+}

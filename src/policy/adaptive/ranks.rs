@@ -1,0 +1,119 @@
+//! What it is worth to keep a key, learned for each class and age.
+//!
+//! For each cell this counts the reuses, and the *exposure*: how many keys were in the cell, summed
+//! over all requests. Their quotient is the chance of a reuse with the next request. From the
+//! chances of a class follow the hits that a key brings, and the time for which it takes room, if
+//! it is kept until a later age. Its worth is the best such quotient: the Gittins index. A *rank* is
+//! the logarithm of the worth.
+
+use alloc::vec;
+use alloc::vec::Vec;
+
+use super::uses::{BIN_STARTS, BINS, CLASSES, count};
+
+/// The counts and ranks of all cells: 7 kB.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Ranks {
+    ranks: Vec<u8>,
+    counts: Vec<Counts>,
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+struct Counts {
+    reuses: f32,
+    exposure: f32,
+}
+
+/// What ranks depend on beside the counts.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Scale {
+    /// The entries of the full cache.
+    pub(super) entries: f32,
+    /// The requests of a tick.
+    pub(super) span: f32,
+    /// What the counts are multiplied by, so that old ones count less.
+    pub(super) fade: f32,
+}
+
+/// What is assumed before anything is counted weighs as much as so many reuses.
+const PRIOR_REUSES: f32 = 2.5;
+/// The reuses that are assumed in as many requests as there are entries: of a key that was never
+/// used again,
+const PRIOR_NEW: f32 = 0.05;
+/// and of one that was, with more for each further use.
+const PRIOR_USED: f32 = 1.0;
+const PRIOR_PER_USE: f32 = 0.17;
+/// The latter are halved at the age of so many times as many requests as there are entries.
+const PRIOR_HALVED_AT: f32 = 4.0;
+
+/// The rank 0 is a worth of 2⁻⁹ hits in as many requests as there are entries, or less.
+const LEAST: i32 = logarithm(1.0 / 512.0);
+
+impl Ranks {
+    /// Allocates the tables; returns false if they are there.
+    pub(super) fn allocate(&mut self) -> bool {
+        let is_new = self.ranks.is_empty();
+        if is_new {
+            self.ranks = vec![0; CLASSES * BINS];
+            self.counts = vec![Counts::default(); CLASSES * BINS];
+        }
+        is_new
+    }
+
+    pub(super) const fn bytes(&self) -> usize {
+        self.ranks.len() * (1 + size_of::<Counts>())
+    }
+
+    #[inline(always)]
+    pub(super) fn of(&self, cell: usize) -> i32 {
+        i32::from(self.ranks[cell])
+    }
+
+    #[inline(always)]
+    pub(super) fn count_reuse(&mut self, cell: usize) {
+        self.counts[cell].reuses += 1.0;
+    }
+
+    #[inline(always)]
+    pub(super) fn expose(&mut self, cell: usize, exposure: f32) {
+        self.counts[cell].exposure += exposure;
+    }
+
+    /// Computes the ranks of one class, and fades its counts. About a microsecond.
+    pub(super) fn learn(&mut self, class: usize, Scale { entries, span, fade }: Scale) {
+        let uses = count(class as u32) as f32;
+        // For each bin, of a key that enters it: the chance that it leaves it unused, and the time
+        // that it stays.
+        let mut bins = [[0.0_f32; 2]; BINS];
+        for bin in (0..BINS).rev() {
+            let end = f32::from(BIN_STARTS[bin + 1]) * span;
+            let width = end - f32::from(BIN_STARTS[bin]) * span;
+            let prior = if uses == 0.0 {
+                PRIOR_NEW / entries
+            } else {
+                (PRIOR_USED + (uses - 1.0) * PRIOR_PER_USE) / (entries + end / PRIOR_HALVED_AT)
+            };
+            let counts = &mut self.counts[class * BINS + bin];
+            let chance = (counts.reuses + PRIOR_REUSES) / (counts.exposure + PRIOR_REUSES / prior);
+            // The small terms keep all numbers away from zero, where processors are slow.
+            counts.reuses = counts.reuses * fade + 1e-9;
+            counts.exposure = counts.exposure * fade + 1e-9;
+            let unused = 1.0 / (1.0 + chance * width);
+            bins[bin] = [unused, unused * width];
+            let (mut left, mut time, mut best) = (1.0, 0.0, 0.0);
+            for &[unused, stay] in &bins[bin..] {
+                (left, time) = (left * unused + 1e-9, time + left * stay);
+                best = if 1.0 - left > best * time { (1.0 - left) / time } else { best };
+            }
+            let rank = logarithm(best * entries) - LEAST;
+            self.ranks[class * BINS + bin] = rank.clamp(0, 255) as u8;
+        }
+    }
+}
+
+/// Returns about 16 times the binary logarithm of a number, plus a constant. The same on every
+/// platform, unlike `log2`.
+#[inline(always)]
+pub(super) const fn logarithm(number: f32) -> i32 {
+    (number.to_bits() >> 19).cast_signed()
+}
