@@ -43,8 +43,38 @@ fn w_tinylfu_chooses_as_the_papers_do() {
 }
 
 #[test]
-fn adaptive_chooses_as_its_essay_says() {
-    run(PolicyKind::Adaptive, 32, |capacity| Box::new(AdaptiveTwin::new(capacity)));
+fn adaptive_chooses_as_its_plain_twin_does() {
+    run(PolicyKind::Adaptive, 96, |capacity| Box::new(AdaptiveTwin::new(capacity)));
+}
+
+/// Long enough for ghosts to outlive their ticks and for steps to become rare, and large enough for
+/// several newcomers. Where entries become heavier, most slots are free.
+#[test]
+fn adaptive_chooses_as_its_plain_twin_does_while_the_load_changes() {
+    for seed in seeds(8) {
+        println!("SEED={seed}");
+        let mut dice = Dice(seed);
+        let entries = [20, 150, 700, 1_600][seed as usize % 4] + dice.below(20);
+        let weight = if seed % 8 < 4 { u64::MAX } else { u64::from(entries) * 2 };
+        let capacity = Capacity { entries, weight };
+        let twin = Box::new(AdaptiveTwin::new(capacity));
+        let mut pair = Pair::new(PolicyKind::Adaptive, capacity, Some(twin));
+        for request in 0..120_000 {
+            let phase = request / 15_000;
+            let key = match phase % 4 {
+                0 => dice.below(entries * 6) * dice.below(100) / 100,
+                1 => request / 4 + dice.below(entries),
+                2 => request % (entries * 3 / 2),
+                _ => dice.below(entries / 2),
+            } as u16;
+            if dice.below(50) == 0 {
+                pair.remove(key);
+            } else {
+                pair.ask(key, u64::from(dice.below(if phase % 3 == 1 { 30 } else { 3 })));
+            }
+        }
+        assert!(pair.evicted() > 10_000, "only {} were evicted", pair.evicted());
+    }
 }
 
 /// A limit of weight and entries that weigh one each are a limit of entries.
@@ -72,17 +102,11 @@ fn as_many_entries_of_weight_one_do_as_so_many_entries() {
 fn no_policy_takes_more_than_sixteen_bytes_an_entry_over_lru() {
     const SIZE: u32 = 1 << 16;
     let bytes = |kind, stated: f64| {
-        let capacity = Capacity { entries: SIZE, weight: u64::MAX };
-        let mut slots: Slots<Instant> = Slots::new(kind, capacity);
-        for stamp in 0..SIZE * 4 {
-            let hash = stamp.wrapping_mul(0x85eb_ca6b);
-            slots.insert_hashed(hash, stamp, Instant::ORIGIN, Instant::NEVER, 0);
-            slots.forget_removals();
-        }
+        let mut slots = after_a_scan(kind, SIZE);
         let bytes = slots.bytes() as f64 / f64::from(SIZE) - 16.0;
         assert!((stated - 0.2..stated + 0.6).contains(&bytes), "{kind:?}: {bytes}");
         assert!(bytes <= 4.0 + 16.0, "{kind:?}: {bytes}");
-        let ghosts = if kind == PolicyKind::Adaptive { SIZE / 2 * 5 } else { SIZE * 9 / 10 };
+        let ghosts = if kind == PolicyKind::Adaptive { SIZE / 2 * 7 } else { SIZE * 9 / 10 };
         assert!(slots.ghosts() <= ghosts, "{kind:?}: ghosts");
         slots.clear();
         assert!(slots.bytes() == 0 && slots.ghosts() == 0, "{kind:?} gives all back");
@@ -93,11 +117,21 @@ fn no_policy_takes_more_than_sixteen_bytes_an_entry_over_lru() {
     bytes(PolicyKind::Lfu, 12.0);
     bytes(PolicyKind::WTinyLfu, 18.7);
     bytes(PolicyKind::S3Fifo, 18.8);
-    bytes(PolicyKind::Adaptive, 19.3);
+    bytes(PolicyKind::Adaptive, 14.1);
 }
 
-/// Whoever tells uses in batches, and not those that are settled (the JavaScript door), gets what
-/// whoever tells all at once gets.
+#[test]
+fn adaptive_takes_at_most_sixteen_bytes_an_entry_over_lru_from_a_thousand_entries_on() {
+    for size in [1_000, 1_399, 1_400, 2_000, 65_536] {
+        let [lru, adaptive] =
+            [PolicyKind::Lru, PolicyKind::Adaptive].map(|kind| after_a_scan(kind, size).bytes());
+        let over = (adaptive as f64 - lru as f64) / f64::from(size);
+        println!("{size}: {over:.1}");
+        assert!(over <= 16.0, "{over:.1} bytes an entry of {size}");
+    }
+}
+
+/// Whoever tells uses in batches, as JavaScript does, gets what whoever tells each at once gets.
 #[test]
 fn uses_may_be_told_in_batches() {
     for kind in [PolicyKind::Lfu, PolicyKind::WTinyLfu, PolicyKind::Adaptive] {
@@ -109,9 +143,18 @@ fn uses_may_be_told_in_batches() {
             let [some, others] = pairs.each_mut().map(|(pair, batch)| pair.log(key, *batch));
             assert_eq!(some, others, "{kind:?}");
         }
-        let untold = pairs[1].0.untold();
-        assert!((kind == PolicyKind::Adaptive) == (untold > 500), "{kind:?}: {untold} not told");
     }
+}
+
+/// Returns a cache of `size` entries that has been given four times as many.
+fn after_a_scan(kind: PolicyKind, size: u32) -> Slots<Instant> {
+    let mut slots = Slots::new(kind, Capacity { entries: size, weight: u64::MAX });
+    for stamp in 0..size * 4 {
+        let hash = stamp.wrapping_mul(0x85eb_ca6b);
+        slots.insert_hashed(hash, stamp, Instant::ORIGIN, Instant::NEVER, 0);
+        slots.forget_removals();
+    }
+    slots
 }
 
 /// Runs scripts of random operations on caches of random limits.

@@ -1,224 +1,301 @@
-//! `adaptive` as its essay has it: six settings on shadows that see some of the keys, and a cache
-//! with the setting that had the most hits. Everything is searched from end to end.
+//! `adaptive` as its head comment has it, without packed bits. Its hand and its samples go by slot,
+//! so the twin has slots too: the one that was freed last is taken first.
 
-mod lists;
-mod memory;
+mod ghosts;
+mod worth;
+
+use std::collections::{HashMap, VecDeque};
 
 use tidecache::store::Capacity;
 
-use crate::pair::{Counts, Twin, hash, limit};
+use crate::pair::{Counts, Held, Twin, hash, limit};
 
-use lists::{Lists, SETTINGS, Uses, faded};
-use memory::{Memory, mix};
+use ghosts::Ghosts;
+use worth::{CLASSES, Uses, Worth, logarithm};
 
-pub(crate) struct AdaptiveTwin {
-    capacity: Capacity,
-    lists: Lists,
+/// The slots that the hand passes in a search.
+const SEARCH: usize = 16;
+
+#[derive(Clone, Copy)]
+struct Entry {
+    key: u16,
     uses: Uses,
-    memory: Memory,
-    shadows: Option<Shadows>,
-    now: u32,
-    left: u32,
-    /// Requests that it was not told of, since the last one that it was.
-    untold: u32,
 }
 
-struct Shadows {
-    entries: u32,
-    rate: u32,
-    lists: Vec<Lists>,
-    uses: Uses,
-    /// Keys that no shadow holds, the first that was given up leading.
-    ghosts: Vec<u16>,
-    scores: [f32; SETTINGS.len()],
-    left: u32,
+#[derive(Default)]
+struct Clock {
+    tick: u64,
+    /// The requests that pass before the one with the next tick, and with the next step.
+    before_tick: usize,
+    before_step: usize,
+    steps: u32,
+    /// The requests between the last step and the next.
+    interval: usize,
+    requests: f32,
+}
+
+#[derive(Default)]
+struct Hand {
+    /// The slots that are left of this round.
+    round: VecDeque<usize>,
+    /// The slots of each round, if few are in use.
+    in_use: Vec<usize>,
+    passed: usize,
+}
+
+pub(crate) struct AdaptiveTwin {
+    held: Held,
+    slots: Vec<Option<Entry>>,
+    slot_of: HashMap<u16, usize>,
+    free: Vec<usize>,
+    /// The oldest first; `None` where one has left.
+    newcomers: VecDeque<Option<usize>>,
+    hand: Hand,
+    clock: Clock,
+    ghosts: Ghosts,
+    worth: Worth,
+    margin: i32,
+    /// The entries at the last eviction.
+    full_at: Option<usize>,
+    /// The entries of the full cache.
+    entries: usize,
+    is_weighed: bool,
+    candidate: Option<usize>,
+    /// The rank of the candidate at the last search.
+    least: i32,
+    floor: i32,
+    evictions: u64,
 }
 
 impl AdaptiveTwin {
     pub(crate) fn new(capacity: Capacity) -> Self {
         Self {
-            capacity,
-            lists: Lists::new((u64::from(capacity.entries), limit(capacity.weight)), 0),
-            uses: Uses::new(),
-            memory: Memory::default(),
-            shadows: None,
-            now: 0,
-            left: 0,
-            untold: 0,
+            held: Held::new(capacity),
+            slots: Vec::new(),
+            slot_of: HashMap::new(),
+            free: Vec::new(),
+            newcomers: VecDeque::new(),
+            hand: Hand::default(),
+            clock: Clock::default(),
+            ghosts: Ghosts::default(),
+            worth: Worth::default(),
+            margin: 0,
+            full_at: None,
+            entries: 0,
+            is_weighed: false,
+            candidate: None,
+            least: i32::MAX,
+            floor: 0,
+            evictions: 0,
         }
     }
 
-    fn is_limited(&self) -> bool {
-        self.capacity.entries < Capacity::UNLIMITED.entries
-    }
-
-    fn pass(&mut self) {
-        for _ in 0..=std::mem::take(&mut self.untold) {
-            if self.left == 0 {
-                self.left = self.lists.entries() / TICKS + 1;
-                self.now += 1;
+    fn count_request(&mut self) {
+        if self.clock.before_tick == 0 || self.clock.before_step == 0 {
+            let Capacity { entries, weight } = self.held.capacity;
+            self.entries = self.full_at.unwrap_or_else(|| self.estimate_entries());
+            self.is_weighed = limit(weight).is_some() && self.entries < entries as usize;
+            let span = ((self.entries + 16) / 32).max(1);
+            if self.clock.before_tick == 0 {
+                (self.clock.tick, self.clock.before_tick) = (self.clock.tick + 1, span);
             }
-            self.left -= 1;
+            if self.clock.before_step == 0 {
+                self.clock.steps += 1;
+                self.sample();
+                self.learn(self.entries as f32, span as f32);
+            }
+            self.clock.before_tick = self.clock.before_tick.min(span);
+        }
+        self.clock.before_tick -= 1;
+        self.clock.before_step -= 1;
+    }
+
+    /// Returns how many entries like those that are held would fit.
+    fn estimate_entries(&self) -> usize {
+        let (Capacity { entries, weight }, len) = (self.held.capacity, self.slot_of.len());
+        let fitting = match self.held.total() {
+            0 => usize::MAX,
+            total => (len as f32 * (weight as f32 / total as f32) + 0.5) as usize,
+        };
+        let fitting = fitting.min(entries as usize);
+        if fitting < 1 << 29 { fitting.max(1) } else { len.max(1) }
+    }
+
+    fn sample(&mut self) {
+        let Clock { tick, steps, interval, .. } = self.clock;
+        let entries = self.slots.iter().map(|entry| entry.map(|entry| entry.uses));
+        let places: Vec<Option<Uses>> = entries.chain(self.ghosts.places(tick)).collect();
+        let stride = (places.len() / 32) | 1;
+        let start = u64::from(steps.wrapping_mul(0x9e37_79b9)) * stride as u64 / (1 << 32);
+        for uses in places.into_iter().skip(start as usize).step_by(stride).flatten() {
+            self.worth.expose(uses, tick, (interval * stride) as f32);
         }
     }
 
-    fn watch(&mut self, entries: u32) {
-        let watched = self.shadows.as_ref().map(|shadows| shadows.entries * shadows.rate);
-        if watched.is_none_or(|watched| entries / 4 > watched || watched / 4 > entries) {
-            self.shadows = Some(Shadows::new(entries));
+    fn learn(&mut self, entries: f32, span: f32) {
+        let clock = &mut self.clock;
+        let fade = 1.0 - ((clock.interval * CLASSES) as f32 / (30.0 * entries)).clamp(0.002, 0.05);
+        for class in 0..CLASSES {
+            if clock.steps == 1 || class == clock.steps as usize % CLASSES {
+                self.worth.learn(class, entries, span, fade);
+            }
+        }
+        clock.requests += clock.interval as f32;
+        let known = clock.requests / (10_000.0 + 0.3 * entries);
+        self.margin = logarithm(1.6 + 10.0 / (1.0 + known));
+        let requests = clock.requests as usize;
+        clock.interval = (requests / 64).clamp(1, 96).max((requests / 1_024).min(1_024));
+        clock.before_step = clock.interval;
+    }
+
+    fn rank(&self, uses: Uses, weight: u64) -> i32 {
+        let handicap = if self.is_weighed { logarithm(weight as f32) / 2 } else { 0 };
+        self.worth.rank(uses, self.clock.tick) - handicap
+    }
+
+    fn rank_at(&self, slot: usize) -> i32 {
+        let Entry { key, uses } = self.slots[slot].expect("it is held");
+        self.rank(uses, self.held.weight_of(key))
+    }
+
+    fn move_hand(&mut self) -> usize {
+        let (hand, slots) = (&mut self.hand, &self.slots);
+        if hand.round.is_empty() {
+            if hand.passed >= slots.len() {
+                let is_sparse = self.slot_of.len() < slots.len() / 4;
+                hand.in_use =
+                    (0..slots.len()).filter(|&at| is_sparse && slots[at].is_some()).collect();
+                hand.passed = 0;
+            }
+            hand.round.extend(&hand.in_use);
+            if hand.round.is_empty() {
+                hand.round.extend(0..slots.len());
+            }
+        }
+        hand.passed += 1;
+        hand.round.pop_front().expect("there are slots")
+    }
+
+    /// Makes the lowest resident among the candidate and the next `count` slots the candidate.
+    fn search(&mut self, except: Option<usize>, count: usize) {
+        let mut seen = Vec::from_iter(self.candidate);
+        seen.extend((0..count).map(|_| self.move_hand()));
+        seen.retain(|&slot| self.slots[slot].is_some() && Some(slot) != except);
+        seen.retain(|&slot| !self.newcomers.contains(&Some(slot)));
+        self.candidate = seen.into_iter().min_by_key(|&slot| self.rank_at(slot));
+        self.least = self.candidate.map_or(i32::MAX, |slot| self.rank_at(slot));
+    }
+
+    /// Evicts the oldest newcomer or the candidate, and returns its key.
+    fn evict(&mut self, except: Option<usize>) -> u16 {
+        self.full_at = Some(self.slot_of.len());
+        self.evictions += 1;
+        if self.evictions.is_multiple_of(4) {
+            self.search(except, 2);
+        }
+        let newcomer = self.newcomers.iter().flatten().copied().find(|&at| Some(at) != except);
+        let rank = newcomer.map_or(i32::MAX, |slot| self.rank_at(slot) - self.margin);
+        let has_chance = rank >= self.floor.min(self.least);
+        let loser = if has_chance { self.contest(except, rank) } else { None };
+        self.leave_newcomers(newcomer);
+        let Entry { key, uses } = self.slots[loser.or(newcomer).expect("one goes")].expect("held");
+        self.ghosts.put(hash(key), uses, self.clock.tick, self.slot_of.len());
+        self.remove(key);
+        key
+    }
+
+    /// Returns the resident that loses to a newcomer of this rank; `i32::MAX` if there is none.
+    fn contest(&mut self, except: Option<usize>, rank: i32) -> Option<usize> {
+        if rank < self.least {
+            self.floor += 1;
+            self.search(except, SEARCH);
+        } else {
+            self.search(except, 0);
+        }
+        while rank == i32::MAX && self.candidate.is_none() {
+            self.search(except, SEARCH);
+        }
+        if rank < self.least {
+            return None;
+        }
+        self.floor = self.floor.min(self.least) + 1;
+        let loser = self.candidate.take();
+        self.search(loser, SEARCH);
+        loser
+    }
+
+    fn leave_newcomers(&mut self, slot: Option<usize>) {
+        for place in self.newcomers.iter_mut().filter(|place| **place == slot) {
+            *place = None;
         }
     }
 
-    fn observe(&mut self, key: u16) {
-        if let Some(shadows) = &mut self.shadows
-            && mix(hash(key) ^ 0x2545_f491).is_multiple_of(shadows.rate)
-        {
-            shadows.request(key, self.now);
-            self.lists.setting = shadows.choose(self.lists.setting);
+    fn claim(&mut self, entry: Entry, weight: u64) {
+        let slot = self.free.pop().unwrap_or(self.slots.len());
+        self.slots.resize(self.slots.len().max(slot + 1), None);
+        self.slots[slot] = Some(entry);
+        self.slot_of.insert(entry.key, slot);
+        self.held.weigh(entry.key, weight);
+        let (wanted, len) = ((self.entries / 200).clamp(1, 128), self.newcomers.len());
+        if wanted > 2 * len || len > 2 * wanted {
+            self.newcomers = vec![None; wanted].into();
         }
-    }
-
-    fn evict(&mut self, except: Option<u16>) -> u16 {
-        if !self.is_limited() {
-            self.watch(self.lists.entries());
-        }
-        let held = self.lists.entries();
-        let victim = self.lists.evict(&self.uses, except, self.now);
-        let uses = self.uses.remove(&victim).expect("it was held");
-        self.memory.put(hash(victim), uses, self.now, held);
-        victim
+        self.newcomers.pop_front();
+        self.newcomers.push_back(Some(slot));
     }
 }
 
 impl Twin for AdaptiveTwin {
     fn insert(&mut self, key: u16, weight: u64, _: &Counts<'_>) -> Option<Vec<u16>> {
-        self.pass();
-        if self.is_limited() {
-            self.watch(self.capacity.entries);
+        self.count_request();
+        let now = self.clock.tick;
+        let uses = match self.ghosts.take(hash(key), now) {
+            Some(uses) => self.worth.reuse(uses, now),
+            None => Uses { count: 0, gap: 0, last: now },
+        };
+        if weight > self.held.capacity.weight / 8 && self.held.is_too_heavy_with(weight) {
+            self.is_weighed = true;
+            self.search(None, SEARCH);
+            if self.candidate.is_some() && self.rank(uses, weight) <= self.least {
+                self.ghosts.put(hash(key), uses, now, self.slot_of.len());
+                return None;
+            }
         }
-        let ghost = self.memory.take(hash(key));
-        let uses = (ghost.map_or(0, |ghost| faded(ghost, self.now)).min(14) + 1, self.now);
-        self.observe(key);
-        let limit = self.capacity.weight;
-        let displaced = (self.lists.weight() + weight).saturating_sub(limit);
-        if displaced > 0
-            && weight > limit / 8
-            && !self.lists.is_worth(&self.uses, uses.0, displaced, None, self.now)
-        {
-            self.memory.put(hash(key), uses, self.now, self.lists.entries());
-            return None;
-        }
-        self.lists.expect(&self.uses, weight, ghost);
         let mut evicted = Vec::new();
-        while self.lists.is_full_for(weight) {
+        while !self.held.has_room_for(weight) {
             evicted.push(self.evict(None));
         }
-        self.uses.insert(key, uses);
-        self.lists.claim(key);
+        self.claim(Entry { key, uses }, weight);
         Some(evicted)
     }
 
     fn replace(&mut self, key: u16, weight: u64, _: &Counts<'_>) -> Vec<u16> {
         self.hit(key);
-        self.lists.weigh(key, weight);
+        self.held.weigh(key, weight);
         let mut evicted = Vec::new();
-        while self.lists.is_too_full() {
-            evicted.push(self.evict(Some(key)));
+        while self.held.is_too_full() {
+            evicted.push(self.evict(Some(self.slot_of[&key])));
         }
         evicted
     }
 
     fn hit(&mut self, key: u16) {
-        self.pass();
-        let before = self.uses[&key];
-        if before.0 >= 12 && before.1 / PERIOD == self.now / PERIOD {
-            return;
+        self.count_request();
+        let entry = self.slots[self.slot_of[&key]].as_mut().expect("it is held");
+        if entry.uses.last != self.clock.tick {
+            entry.uses = self.worth.reuse(entry.uses, self.clock.tick);
         }
-        self.uses.insert(key, (faded(before, self.now).min(14) + 1, self.now));
-        self.lists.hit(&self.uses, key, before);
-        self.observe(key);
-    }
-
-    fn pass_over(&mut self) {
-        self.untold += u32::from(self.now > 0);
     }
 
     fn remove(&mut self, key: u16) {
-        self.lists.remove(key);
-        self.uses.remove(&key);
+        let slot = self.slot_of.remove(&key).expect("it was held");
+        self.slots[slot] = None;
+        self.free.push(slot);
+        self.held.remove(key);
+        self.leave_newcomers(Some(slot));
     }
 
     fn clear(&mut self) {
-        *self = Self::new(self.capacity);
+        *self = Self::new(self.held.capacity);
     }
 }
-
-impl Shadows {
-    fn new(entries: u32) -> Self {
-        let rates = [128, 64, 32, 16, 8, 4, 2, 1];
-        let is_enough = |rate: u32| entries / rate >= if rate > 8 { SHADOW } else { 16 };
-        let rate = rates.into_iter().find(|&rate| is_enough(rate)).unwrap_or(1);
-        let entries = ((entries + rate / 2) / rate).max(1);
-        let list = |setting| Lists::new((u64::from(entries), None), setting);
-        Self {
-            entries,
-            rate,
-            lists: (0..SETTINGS.len()).map(list).collect(),
-            uses: Uses::new(),
-            ghosts: Vec::new(),
-            scores: [0.0; SETTINGS.len()],
-            left: 0,
-        }
-    }
-
-    fn request(&mut self, key: u16, now: u32) {
-        let before = self.uses.get(&key).copied();
-        let count = before.map_or(0, |before| faded(before, now));
-        self.uses.insert(key, (count.min(14) + 1, now));
-        self.ghosts.retain(|&ghost| ghost != key);
-        for which in 0..SETTINGS.len() {
-            let lists = &mut self.lists[which];
-            if lists.holds(key) {
-                lists.hit(&self.uses, key, before.expect("it is known"));
-                self.scores[which] += 1.0;
-                continue;
-            }
-            lists.expect(&self.uses, 0, before);
-            let is_full = lists.is_full_for(0);
-            let victim = is_full.then(|| lists.evict(&self.uses, None, now));
-            lists.claim(key);
-            self.ghosts
-                .extend(victim.filter(|&victim| self.lists.iter().all(|all| !all.holds(victim))));
-        }
-        while self.ghosts.len() > self.entries as usize * 3 {
-            let ghost = self.ghosts.remove(0);
-            self.uses.remove(&ghost);
-        }
-    }
-
-    /// Returns the setting of the cache, which was `current`.
-    fn choose(&mut self, current: usize) -> usize {
-        if self.left > 1 {
-            self.left -= 1;
-            return current;
-        }
-        self.left = (self.entries / 4).max(32);
-        let scores = self.scores;
-        let better = (0..SETTINGS.len()).filter(|&which| scores[which] > scores[current]);
-        // The last of equals is the first one that comes.
-        let best = better.rev().max_by(|&one, &other| scores[one].total_cmp(&scores[other]));
-        let best = best.unwrap_or(current);
-        self.scores.iter_mut().for_each(|score| *score *= 0.99);
-        let window = |which: usize| SETTINGS[which].1 as f32 / 100.0;
-        let grown = (window(best) - window(current)).max(0.0);
-        let is_worth = scores[best] - scores[current] > self.entries as f32 * (0.01 + 0.8 * grown);
-        if is_worth { best } else { current }
-    }
-}
-
-/// So many ticks pass while as many requests come as there are entries.
-const TICKS: u32 = 205;
-/// A use says nothing new after a dozen of them, the last one in the same so many ticks.
-const PERIOD: u32 = 128;
-/// So many entries a shadow has, if that is not too dear.
-const SHADOW: u32 = 128;
