@@ -86,8 +86,8 @@ test('commands in a body are answered in their order', async (t) => {
   assert.equal(node.getStats().connections, 0);
 });
 
-// Frequencies are estimated: two keys of one count may be taken for one another. `adaptive` also
-// tries other rules, and lets a newcomer in by chance.
+// Frequencies are estimated: two keys of one count may be taken for one another. `adaptive` counts
+// no reuse within a few requests, and finds its victims by sampling.
 for (const [evictionPolicy, least, most] of [
   ['lru', 0, 0],
   ['fifo', 0, 0],

@@ -261,7 +261,8 @@ test('a fetch that hears of its end may use the cache, which goes on', async () 
       },
     });
     const ended = assert.rejects(cache.fetch('pending'), { message: 'evicted' });
-    for (let at = 0; at < 20_000; at++) cache.set(`key ${at}`, at);
+    // Keys that are used again displace the pending one under either policy.
+    for (let at = 0; at < 60_000; at++) cache.set(`key ${at % 6_000}`, at);
     await ended;
     assert.equal(cache.size, 5_000);
   }

@@ -73,24 +73,30 @@ test('S3-FIFO tells the queue and the credit', async () => {
   assert.equal(mark(small) & 4, 4, 'what was used in the small queue moves on');
 });
 
-for (const policy of ['w-tinylfu', 'adaptive']) {
-  test(`${policy} tells the region`, async () => {
-    const { cache, mark } = await open(policy, 100);
-    const region = (key) => mark(key) & 3;
-    const keys = Array.from({ length: 100 }, (_, at) => `k${at}`);
-    for (let round = 0; round < 4; round++) {
-      for (const key of keys) if (cache.get(key) === undefined) cache.set(key, 1);
-    }
-    read(cache, 'k3', 70);
-    const counts = [0, 0, 0];
-    for (const key of [...keys, 'telling']) {
-      if (mark(key) !== undefined) counts[region(key)]++;
-    }
-    const [window, , isProtected] = counts;
-    assert.equal(counts[0] + counts[1] + counts[2], 100);
-    assert.ok(window >= 1 && window < 60, `${counts}`);
-    assert.ok(isProtected > 20, `${counts}`);
-    if (policy === 'adaptive')
-      assert.ok(((mark('k3') >> 2) & 15) >= 12, 'beyond twelve a hit says nothing new');
-  });
-}
+test('W-TinyLFU tells the region', async () => {
+  const { cache, mark } = await open('w-tinylfu', 100);
+  const keys = Array.from({ length: 100 }, (_, at) => `k${at}`);
+  for (let round = 0; round < 4; round++) {
+    for (const key of keys) if (cache.get(key) === undefined) cache.set(key, 1);
+  }
+  read(cache, 'k3', 70);
+  const counts = [0, 0, 0];
+  for (const key of [...keys, 'telling']) {
+    if (mark(key) !== undefined) counts[mark(key) & 3]++;
+  }
+  const [window, , isProtected] = counts;
+  assert.equal(counts[0] + counts[1] + counts[2], 100);
+  assert.ok(window >= 1 && window < 60, `${counts}`);
+  assert.ok(isProtected > 20, `${counts}`);
+});
+
+test('`adaptive` tells how often a key was used again, and whether its entry is new', async () => {
+  const { cache, mark } = await open('adaptive', 10);
+  const told = (key) => ({ reuses: (mark(key) >> 2) & 7, isNew: (mark(key) & 64) !== 0 });
+  cache.set('a', 1);
+  assert.deepEqual(told('a'), { reuses: 0, isNew: true });
+  read(cache, 'a', 3);
+  assert.deepEqual(told('a'), { reuses: 3, isNew: false });
+  read(cache, 'a', 100);
+  assert.equal(told('a').reuses, 7);
+});

@@ -57,7 +57,7 @@ for (const [shape, keyOf] of Object.entries(SHAPES)) {
     }));
 }
 
-test('policies that know keys by their hash are told that of all of a key', () => {
+test('policies that know keys by their hash hold keys that differ in two places', () => {
   for (const evictionPolicy of ['w-tinylfu', 's3-fifo', 'adaptive']) {
     const cache = new TTLCache({ maxSize: 500, evictionPolicy }).sync;
     for (let at = 0; at < 5_000; at++) {
