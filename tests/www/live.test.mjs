@@ -138,7 +138,7 @@ test('the places of a policy are shown, counted, and change with it', async () =
     sieve: ['not used since', 'used since the hand passed'],
     's3-fifo': ['small queue', 'main queue, no credit', 'main queue, credit'],
     'w-tinylfu': ['window', 'probation', 'protected'],
-    adaptive: ['window', 'probation', 'protected'],
+    adaptive: ['not used again', 'used again up to 3 times', '4 times and more'],
   };
   await visit('live', async (page) => {
     await slide(page, 'speed', 75);

@@ -75,8 +75,9 @@ export interface ExtensionHost<V = unknown> {
    * - LRU and FIFO: the number of the last use or of the insertion; the lowest is evicted first.
    * - LFU: how often it was used. SIEVE: not 0 if it was used since the hand passed it.
    * - S3-FIFO: bits 0 and 1 its credit for uses, bit 2 whether it is in the main queue.
-   * - W-TinyLFU and `adaptive`: bits 0 and 1 the region: 0 window, 1 probation, 2 protected; of
-   *   `adaptive` bits 2 to 5 how often its key was asked for, exact up to 12.
+   * - W-TinyLFU: bits 0 and 1 the region: 0 window, 1 probation, 2 protected.
+   * - `adaptive`: bits 2 to 4 how often its key was used again, up to 7 (uses in quick succession
+   *   count once, and a long pause halves the count); bit 6 whether it is a newcomer.
    *
    * Up to 64 recent hits may be missing, because the policy receives them in batches.
    */

@@ -135,7 +135,7 @@ export const EvictionPolicy = {
   S3FIFO: 's3-fifo',
   /** Keeps a new entry only if its key is asked for more often than those of its victims. */
   WTinyLFU: 'w-tinylfu',
-  /** Measures which of several policies would have the most hits, and follows that one. */
+  /** Measures how many hits each kind of key brings, and evicts what brings the fewest. */
   Adaptive: 'adaptive',
 } as const;
 

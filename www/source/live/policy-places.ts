@@ -27,6 +27,7 @@ const HOST = Symbol.for('tidecache.host');
 const CREDIT = 3;
 const MAIN = 4;
 const REGION = 3;
+const NEW = 64;
 
 /** Resolves with what tells of a cache's entries. */
 export async function hostOf(cache: TTLCache): Promise<PolicyHost> {
@@ -36,6 +37,9 @@ export async function hostOf(cache: TTLCache): Promise<PolicyHost> {
 
 const thirds: Places['placeOf'] = (mark, [second, third]) =>
   mark < second ? 0 : mark < third ? 1 : 2;
+
+/** Returns how often `adaptive` has seen a key used again, up to 7. */
+const reusesOf = (mark: number): number => (mark >> 2) & 7;
 
 const REGIONS: Places = {
   names: ['window', 'probation', 'protected'],
@@ -82,8 +86,11 @@ export const PLACES: Readonly<Record<EvictionPolicy, Places>> = {
   },
   'w-tinylfu': REGIONS,
   adaptive: {
-    ...REGIONS,
-    note: `The regions of W-TinyLFU. Their sizes and rules follow whichever setting would have had
-      the most hits lately; the end of the window may be evicted first as well.`,
+    names: ['not used again', 'used again up to 3 times', '4 times and more'],
+    note: `It measures how many hits entries bring, by how often and how long ago they were used,
+      and evicts what brings the fewest. A new entry stays only if it is worth clearly more than
+      the one it would replace.`,
+    placeOf: (mark) => (reusesOf(mark) === 0 ? 0 : reusesOf(mark) < 4 ? 1 : 2),
+    describe: (mark) => `${(mark & NEW) === 0 ? 'resident' : 'new'}, reuses ${reusesOf(mark)}`,
   },
 };
