@@ -25,8 +25,8 @@ const NPM_LIST = 'packaging/npm-files.txt';
 /** What the crate holds beside its sources. */
 const CRATE_PAPERS = [
   ...['.cargo_vcs_info.json', 'CHANGELOG.md', 'Cargo.lock', 'Cargo.toml', 'Cargo.toml.orig'],
-  ...['LICENSE-APACHE', 'LICENSE-MIT', 'LICENSE-THIRD-PARTY', 'docs/rust.md'],
-  ...['examples/hit_ratio.rs', 'examples/native.rs'],
+  ...['LICENSE-APACHE', 'LICENSE-MIT', 'LICENSE-THIRD-PARTY'],
+  ...['docs/rust-cluster.md', 'docs/rust.md', 'examples/hit_ratio.rs', 'examples/native.rs'],
 ];
 
 const failures = [];
