@@ -40,7 +40,7 @@ pub(super) enum Step {
 
 impl ValueError {
     #[cold]
-    pub(super) fn reading(reason: &str, remedy: &'static str) -> Self {
+    pub(in crate::client) fn reading(reason: &str, remedy: &'static str) -> Self {
         Self(Box::new(Details { is_write: false, path: Vec::new(), reason: reason.into(), remedy }))
     }
 

@@ -140,7 +140,8 @@ async fn a_value_of_another_program_is_an_error_and_no_miss() {
         for consistency in [Consistency::One, Consistency::Quorum] {
             let error = cache.with_consistency(consistency).get::<String>(key).await.unwrap_err();
             assert_eq!(error.code(), "ERR_CACHE_SERIALIZATION");
-            assert!(error.to_string().contains(why), "{error}");
+            let message = error.to_string();
+            assert!(message.contains(why) && message.ends_with("prefix of its own"), "{error}");
         }
     }
 }

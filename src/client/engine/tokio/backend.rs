@@ -4,7 +4,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::de::{Error as _, Unexpected};
 use tokio::time::Instant;
 
 use super::connection::EngineConnection;
@@ -272,19 +271,18 @@ impl Entries {
 /// Removes the header of a stored value.
 fn decode(key: &str, mut stored: Vec<u8>) -> Result<Encoded, ClientError> {
     let Some(flags) = header::decode(&stored).map(|envelope| envelope.flags.into()) else {
-        let wanted = match header::newer_version(&stored) {
-            Some(version) => format!(
-                "a header of version {FORMAT}, not version {version} (update tidecache, or give \
-                 the cache its own prefix)"
+        let error = match header::newer_version(&stored) {
+            Some(version) => ValueError::reading(
+                &format!("its format is version {version}, and this client reads version {FORMAT}"),
+                "update tidecache, or give the cache a bucket or prefix of its own",
             ),
-            None => FOREIGN.into(),
+            None => ValueError::reading(
+                "another program wrote it",
+                "delete the key, or give the cache a bucket or prefix of its own",
+            ),
         };
-        let error = ValueError::invalid_type(Unexpected::Bytes(&[]), &wanted.as_str());
         return Err(ClientError::Value { key: key.into(), error });
     };
     stored.drain(..HEADER_BYTES);
     Ok(Encoded { bytes: stored, flags })
 }
-
-const FOREIGN: &str =
-    "a header, which a value of another program lacks (give the cache its own prefix)";
