@@ -12,7 +12,7 @@ pub(crate) fn config(roots: &[CertificateDer<'static>]) -> ClientConfig {
     let mut store = RootCertStore::empty();
     store.add_parsable_certificates(with_system(roots));
     // The provider is named, because a program may have compiled rustls with two.
-    ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    ClientConfig::builder_with_provider(Arc::new(provider()))
         .with_safe_default_protocol_versions()
         .expect("ring has the default versions")
         .with_root_certificates(store)
@@ -24,7 +24,7 @@ pub(crate) fn config(roots: &[CertificateDer<'static>]) -> ClientConfig {
 pub(crate) fn prepare(roots: &[CertificateDer<'static>]) -> Option<Vec<u8>> {
     // Without a default, rustls panics in a program that has compiled two providers.
     if CryptoProvider::get_default().is_none() {
-        let _ = ring::default_provider().install_default();
+        let _ = provider().install_default();
     }
     if roots.is_empty() {
         return None;
@@ -41,6 +41,11 @@ pub(crate) fn prepare(roots: &[CertificateDer<'static>]) -> Option<Vec<u8>> {
 /// Whether rustls can use a certificate as a root.
 pub(crate) fn is_valid(root: &CertificateDer<'static>) -> bool {
     RootCertStore::empty().add(root.clone()).is_ok()
+}
+
+#[allow(deprecated, reason = "later versions of rustls advise aws-lc, which needs cmake")]
+fn provider() -> CryptoProvider {
+    ring::default_provider()
 }
 
 fn with_system(roots: &[CertificateDer<'static>]) -> impl Iterator<Item = CertificateDer<'static>> {

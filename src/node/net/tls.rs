@@ -13,6 +13,7 @@ use crate::node::config::pem::Pem;
 pub(crate) fn acceptor(cert: &Pem, key: &Pem) -> Result<TlsAcceptor, String> {
     let certs = cert.certificates().map_err(|what| format!("tls_cert: {what}"))?;
     let private = key.private_key().map_err(|what| format!("tls_key: {what}"))?;
+    #[allow(deprecated, reason = "later versions of rustls advise aws-lc, which needs cmake")]
     let provider = Arc::new(ring::default_provider());
     let signer = provider.key_provider.load_private_key(private);
     // The library's error might show parts of the key.
