@@ -9,7 +9,8 @@ const GROUPS = {
   Guides:
     'guides/server guides/memoize guides/stale guides/* guides/cluster-of-three guides/production',
   Reference:
-    'semantics loading transactions persistence policies bytes http cluster engines node *',
+    'semantics loading transactions persistence policies bytes http cluster engines node ' +
+    'rust rust-cluster *',
   'Coming from': 'from-*',
   'Guarantees and figures': 'compatibility conformance http-disagreements benchmarks',
   'The project': 'changelog design decisions contributing security',
