@@ -293,9 +293,8 @@ impl State {
         }
         let dials = self.coordinator.take_dials();
         self.dial(dials);
-        for (id, outcome) in
-            self.connects.settle(self.now, &self.coordinator, (self.config.quorum, self.timeout))
-        {
+        let needs = (self.config.quorum, self.timeout);
+        for (id, outcome) in self.connects.settle(self.now, &self.coordinator, needs) {
             self.finish(id, outcome);
         }
     }
