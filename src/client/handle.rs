@@ -84,14 +84,13 @@ impl Client {
     pub(super) fn over(backend: Box<dyn Backend>, options: &Options) -> Self {
         let Options { codec, loads_when_unavailable, timeout, consistency, .. } = *options;
         let (flights, counts) = (Flights::default(), Counts::default());
-        let (closer, closed) = oneshot::channel();
-        let (closer, closed) = (Mutex::new(Some(closer)), closed.shared());
+        let (sender, receiver) = oneshot::channel();
         let inner = Arc::new(Inner {
             backend,
             flights,
             counts,
-            closed,
-            closer,
+            closed: receiver.shared(),
+            closer: Mutex::new(Some(sender)),
             codec,
             loads_when_unavailable,
         });

@@ -75,6 +75,10 @@ impl Peer {
         (self.link.pending_bytes() > 0 && !self.is_held) || self.is_over()
     }
 
+    pub(super) fn has_too_much_unsent(&self) -> bool {
+        self.link.pending_bytes() > FULL_BYTES
+    }
+
     pub(super) fn is_over(&self) -> bool {
         matches!(self.session, Session::Rejected | Session::Withdrawn)
     }
@@ -103,6 +107,9 @@ impl Peer {
         }
     }
 }
+
+/// A node with more bytes unsent than this is asked for nothing more.
+const FULL_BYTES: usize = 5 << 19;
 
 const OTHER_PROTOCOL: &str = "it is no node, or speaks another version of the protocol; check the \
     address, or upgrade the older of the two";

@@ -284,8 +284,7 @@ impl State {
             while let Some(output) = self.coordinator.poll() {
                 self.pass(output);
             }
-            let has_changed =
-                |peer: &Peer| peer.is_full != (peer.link.pending_bytes() > FULL_BYTES);
+            let has_changed = |peer: &Peer| peer.is_full != peer.has_too_much_unsent();
             let Some(node) = self.peers.iter().position(has_changed) else { break };
             let is_full = !self.peers[node].is_full;
             self.peers[node].is_full = is_full;
@@ -326,7 +325,9 @@ impl State {
         // If all were dropped, `finish` returns the lease.
         calls.retain(|&call| self.calls.waiting(call).is_some());
         let last = calls.pop().unwrap_or(NO_CALL);
-        calls.into_iter().for_each(|call| self.finish(call, outcome.clone()));
+        for call in calls {
+            self.finish(call, outcome.clone());
+        }
         self.finish(last, outcome);
         late.retain(|&call| self.calls.waiting(call).is_some());
         if !late.is_empty() {
@@ -392,9 +393,6 @@ impl State {
         messages == 0 || self.now.instant >= until
     }
 }
-
-/// A node with more bytes unsent than this is asked for nothing more.
-const FULL_BYTES: usize = 5 << 19;
 
 /// How long a client that is closed waits for its last messages.
 const CLOSING: Duration = Duration::from_millis(250);
