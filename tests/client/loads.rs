@@ -30,7 +30,8 @@ async fn many_calls_of_several_clients_load_once_also_for_longer_than_a_lease() 
     });
     assert_eq!(try_join_all(calls).await.unwrap(), vec![Ok(7); 90]);
     assert_eq!(clients.iter().map(|cache| cache.stats().loads).sum::<u64>(), 1);
-    assert!(clients[0].stats().coalesced > 0);
+    // The calls of the other clients find the stored value.
+    assert!(clients.iter().any(|cache| cache.stats().loads == 1 && cache.stats().coalesced > 0));
     assert_eq!(clients[0].get("k").await, Ok(Some(7)));
 }
 
