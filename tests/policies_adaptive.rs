@@ -53,17 +53,15 @@ fn other_names_for_the_keys_change_nothing_but_noise() {
     assert!(most - least < 3_000, "a point of 300,000 requests: {hits:?}");
 }
 
-/// The enemy knows everything but the seed, and picks keys that under another seed are all seen by
-/// the shadows and share one block of counters, or one set of ghosts.
+/// The enemy knows everything but the seed, and picks keys that under another seed share a few sets
+/// of ghosts.
 #[test]
 fn keys_chosen_against_one_seed_do_no_harm_under_another() {
-    let lowest_bits_and_block = |seed: u64| {
-        move |id: &u32| {
-            let spread = mix(hash(seed, *id) ^ 0x5bd1_e995);
-            mix(hash(seed, *id) ^ 0x2545_f491).is_multiple_of(8) && spread >> 28 == 3
-        }
+    let shares_a_set = |id: &u32| {
+        let hash = hash(1, *id);
+        (hash ^ hash >> 15).wrapping_mul(0x85eb_ca6b) >> 25 == 3
     };
-    let chosen: Vec<u32> = (1 << 20..).filter(lowest_bits_and_block(1)).take(2_000).collect();
+    let chosen: Vec<u32> = (1 << 20..).filter(shares_a_set).take(2_000).collect();
     for kind in [WTinyLfu, Adaptive] {
         let under = |seed| {
             let mut dice = Dice(11);
@@ -103,6 +101,21 @@ fn fame_does_not_last() {
     let mut quiet = Replay::new(Adaptive, 9);
     let undisturbed: u32 = (0..40_000).map(|_| ask(&mut quiet)).sum();
     assert!(disturbed + 3 * SIZE > undisturbed, "{disturbed} {undisturbed}");
+}
+
+/// Its hand has to find 100 entries among 200,000 slots, and what it has counted is of no use.
+#[test]
+fn a_cache_that_shrinks_learns_nearly_as_a_new_one_does() {
+    let [new, shrunk] = [100, 200_000].map(|entries| {
+        let mut replay = Replay::of(Adaptive, 5, Capacity { entries, weight: u64::MAX });
+        for id in 0..entries / 2 * 3 {
+            replay.ask(1_000_000 + id);
+        }
+        replay.resize(100);
+        let mut dice = Dice(19);
+        (0..50_000).filter(|request| replay.ask(request / 5 + dice.below(80))).count()
+    });
+    assert!(shrunk > new / 100 * 85, "{shrunk} and {new} hits of 50,000");
 }
 
 /// Weights of 1 to 40: what is held is the exact sum, and by weight small entries are worth more.
@@ -154,10 +167,7 @@ impl Replay {
         }
         let (hash, now) = (hash(self.seed, id), Instant::ORIGIN);
         let slot = self.slots.insert_hashed(hash, self.stamp, now, Instant::NEVER, weight);
-        for removal in self.slots.removals() {
-            self.held.remove(&self.ids[removal.slot as usize]);
-        }
-        self.slots.forget_removals();
+        self.forget_removed();
         if let Some(slot) = slot {
             self.held.insert(id, slot);
             self.ids.resize(self.ids.len().max(slot as usize + 1), 0);
@@ -166,6 +176,21 @@ impl Replay {
         assert!(self.slots.weight() <= self.weight);
         assert_eq!(self.slots.held() as usize, self.held.len());
         false
+    }
+
+    fn resize(&mut self, entries: u32) {
+        while self.slots.held() > entries {
+            self.slots.give_up(self.stamp, Instant::ORIGIN);
+        }
+        self.forget_removed();
+        self.slots.resize(entries);
+    }
+
+    fn forget_removed(&mut self) {
+        for removal in self.slots.removals() {
+            self.held.remove(&self.ids[removal.slot as usize]);
+        }
+        self.slots.forget_removals();
     }
 }
 
@@ -193,11 +218,4 @@ fn mixed(mut word: u64) -> u64 {
     word = (word ^ (word >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     word = (word ^ (word >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     word ^ (word >> 31)
-}
-
-/// The last step of `MurmurHash3`, as the policies use it.
-fn mix(mut bits: u32) -> u32 {
-    bits = (bits ^ (bits >> 16)).wrapping_mul(0x85eb_ca6b);
-    bits = (bits ^ (bits >> 13)).wrapping_mul(0xc2b2_ae35);
-    bits ^ (bits >> 16)
 }

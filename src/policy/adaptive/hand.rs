@@ -34,6 +34,11 @@ impl Hand {
         self.in_use.get(at as usize).copied().unwrap_or(at)
     }
 
+    /// Ends this round, and has the list made anew for the next.
+    pub(super) const fn start_again(&mut self) {
+        (self.at, self.end, self.passed) = (0, 0, u32::MAX);
+    }
+
     #[cold]
     fn begin_round<T: Moment>(&mut self, slots: &Slab<T>) {
         self.passed += self.end;

@@ -66,6 +66,12 @@ impl Learner {
         }
     }
 
+    /// Forgets all counts, and makes steps as often as at first. The ranks stay until then.
+    pub(super) fn forget(&mut self) {
+        self.ranks.forget();
+        (self.due, self.step_after, self.interval, self.requests) = (1, 0, 0, 0.0);
+    }
+
     /// Counts a reuse of the key with `mark`, and returns its class.
     #[inline(always)]
     pub(super) fn reuse(&mut self, mark: u32) -> u32 {

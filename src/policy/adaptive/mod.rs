@@ -107,8 +107,13 @@ impl Adaptive {
         }
     }
 
-    /// Changes the entry limit.
+    /// Changes the entry limit. In a much smaller cache the old counts would outweigh the new ones
+    /// for long, and the hand would pass free slots only, so both start again.
     pub(super) fn resize(&mut self, entries: u32) {
+        if entries < self.entries / 4 {
+            self.learner.forget();
+            self.hand.start_again();
+        }
         (self.room.entries, self.full_at) = (entries, 0);
     }
 

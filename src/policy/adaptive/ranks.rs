@@ -60,6 +60,10 @@ impl Ranks {
         is_new
     }
 
+    pub(super) fn forget(&mut self) {
+        self.counts.fill(Counts::default());
+    }
+
     pub(super) const fn bytes(&self) -> usize {
         self.ranks.len() * (1 + size_of::<Counts>())
     }
