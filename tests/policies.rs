@@ -134,17 +134,17 @@ fn w_tinylfu_tests_heavy_newcomers_before_they_enter() {
     cache.validate();
 }
 
-/// Three entries, as it begins: one in the window, two in the main region, first a and b.
+/// Three entries, as it begins: the last one is the newcomer, a and b are residents.
 #[test]
 fn adaptive_begins_with_frequency_and_reuse() {
     // Each was asked for once: who is there stays.
     assert_eq!(victims(Adaptive, 3, "+a +b +c +d +e"), "c d");
-    // c was asked for twice, a once.
-    assert_eq!(victims(Adaptive, 3, "+a +b +c c +d +e"), "a d");
-    // c comes back, and was used after a: it takes a's place at once. d, used twice, takes b's.
-    assert_eq!(victims(Adaptive, 3, "+a +b +c +d +c +d +e"), "c a b");
-    // a was used since and is protected: b goes.
-    assert_eq!(victims(Adaptive, 3, "+a +b +c +d a +c"), "c b");
+    // c was used again and takes the place of a resident; d was not.
+    assert_eq!(victims(Adaptive, 3, "+a +b +c c c +d +e"), "a d");
+    // a was used again too: b goes.
+    assert_eq!(victims(Adaptive, 3, "+a +b +c a c c +d +e"), "b d");
+    // c is remembered when its entry is not, and stays when it has come back.
+    assert_eq!(victims(Adaptive, 3, "+a +b +c +d +c c +e"), "c d a");
 }
 
 /// Whoever goes: what is found is what was put last, and no more is held than may be.
