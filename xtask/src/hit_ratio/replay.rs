@@ -10,7 +10,8 @@
 //! A request is a read; a miss is followed by an insert of the key. The first requests count,
 //! too: nothing is warmed up. Policies that know keys by hash are replayed with several seeds, the
 //! others once, and every figure is the mean. Both ways give the same hits for the same keys and
-//! seed, because the native one hashes keys as the package does (`hash.rs`).
+//! seed, because the native one hashes keys as the package does (`hash.rs`). Under `adaptive` that
+//! holds for keys of up to five characters, since the package hashes only part of longer ones.
 
 mod belady;
 mod cell;
