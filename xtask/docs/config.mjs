@@ -14,11 +14,12 @@ function slugify(text) {
 
 /**
  * Says how much a page counts in the search: guides first; the single pages of the API, those for
- * who comes from another cache, figures and the project's own papers last. It runs in the browser,
- * from its text alone.
+ * who comes from another cache, figures and the project's own papers last, and Rust after JavaScript.
+ * It runs in the browser, from its text alone.
  */
 function boostDocument(address) {
   if (/\/(?:guides\/|start\.)/.test(address)) return 4;
+  if (/\/rust[.-]/.test(address)) return 0.5;
   const last = /\/(?:api\/|from-|benchmarks|changelog|contributing|decisions|design|security)/;
   return last.test(address) ? 0.2 : 1;
 }
