@@ -332,7 +332,8 @@ pub(super) const STEPS: &[Step] = &[
         counting: ExitCode, cargo: Cargo::Compiles,
         from: &[RUST],
         commands: &[
-            "RUSTDOCFLAGS=-Dwarnings cargo doc --quiet --no-deps --package tidecache",
+            // With the client; clippy has checked the dependencies of just these features.
+            "RUSTDOCFLAGS=-Dwarnings cargo doc --quiet --no-deps --lib --features redis",
         ],
     },
     Step {
