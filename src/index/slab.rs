@@ -211,6 +211,8 @@ impl<T: Moment> Slab<T> {
     }
 
     /// Writes the mark of `slot`. O(1).
+    #[allow(clippy::inline_always)]
+    #[inline(always)]
     pub fn set_mark(&mut self, slot: u32, mark: u32) {
         debug_assert!(mark != FREE && self.holds(slot));
         self.records[slot as usize].mark = mark;
@@ -253,6 +255,11 @@ impl<T: Moment> Slab<T> {
     /// Returns all records in slot order, the free ones included.
     pub fn records(&self) -> &[SlotRecord<T>] {
         &self.records
+    }
+
+    /// Returns all records, for a policy that writes many marks.
+    pub(crate) fn records_mut(&mut self) -> &mut [SlotRecord<T>] {
+        &mut self.records
     }
 
     /// Checks what must always hold.

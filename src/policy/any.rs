@@ -18,6 +18,12 @@ pub trait Policies: core::fmt::Debug {
     /// size of its small queue.
     fn resize(&mut self, _entries: u32) {}
 
+    /// Returns the policy if it is `adaptive`, whose hot calls are worth a way of their own.
+    #[doc(hidden)]
+    fn adaptive(&mut self) -> Option<&mut Adaptive> {
+        None
+    }
+
     /// Returns the policy for calls that do not change it.
     fn get<T: Moment>(&self) -> &dyn Policy<T>;
 
@@ -96,6 +102,11 @@ impl Policies for AnyPolicy {
         }
     }
 
+    #[inline]
+    fn adaptive(&mut self) -> Option<&mut Adaptive> {
+        if let Self::Adaptive(policy) = self { Some(policy) } else { None }
+    }
+
     #[inline(never)] // For size: inlining would copy each call for each policy.
     fn get<T: Moment>(&self) -> &dyn Policy<T> {
         with_policy!(self, policy => policy)
@@ -120,6 +131,11 @@ impl Policies for SmallPolicy {
 
     fn resize(&mut self, entries: u32) {
         self.0.resize(entries);
+    }
+
+    #[inline]
+    fn adaptive(&mut self) -> Option<&mut Adaptive> {
+        self.0.adaptive()
     }
 
     fn get<T: Moment>(&self) -> &dyn Policy<T> {

@@ -164,7 +164,7 @@ impl LocalCore {
     #[wasm_bindgen(js_name = passOn)]
     pub fn pass_on(&mut self, hash: u32) -> u32 {
         self.drain();
-        self.slots.pass_on(hash)
+        self.slots.pass_on(hash).unwrap_or(NO_SLOT)
     }
 
     /// Changes the deadline and weight of the entry in `slot`. Returns false if the entry became
@@ -214,7 +214,8 @@ impl LocalCore {
     }
 
     /// Tells the policy of the hits in the log. Those that have one read no stamps.
-    #[inline(never)]
+    #[allow(clippy::inline_always)] // Mostly there are none.
+    #[inline(always)]
     fn drain(&mut self) {
         let logged = core::mem::take(&mut self.board.logged) as usize;
         if logged != 0 {

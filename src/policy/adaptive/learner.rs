@@ -72,13 +72,6 @@ impl Learner {
         (self.due, self.step_after, self.interval, self.requests) = (1, 0, 0, 0.0);
     }
 
-    /// Counts a reuse of the key with `mark`, and returns its class.
-    #[inline(always)]
-    pub(super) fn reuse(&mut self, mark: u32) -> u32 {
-        self.ranks.count_reuse(self.now.cell(mark));
-        self.now.class_after(mark)
-    }
-
     /// Makes the tick or the step that is due, in a cache that is full with `entries`.
     pub(super) fn advance<T: Moment>(&mut self, slots: &Slab<T>, entries: u32) {
         let span = ((entries + TICKS_PER_TURN / 2) / TICKS_PER_TURN).max(1);

@@ -117,6 +117,18 @@ impl Adaptive {
         (self.room.entries, self.full_at) = (entries, 0);
     }
 
+    /// Does what [`Policy::on_hit`] would for each of `used`, in one loop for each tick.
+    #[inline(always)]
+    pub(crate) fn on_hits<T: Moment>(&mut self, slots: &mut Slab<T>, mut used: &[u32]) {
+        while !used.is_empty() {
+            self.pass(slots);
+            let (alike, rest) = used.split_at(used.len().min(self.learner.due as usize));
+            self.learner.due -= alike.len() as u32 - 1;
+            self.learner.ranks.count_hits(slots, alike, self.learner.now);
+            used = rest;
+        }
+    }
+
     /// Counts a request.
     #[inline(always)]
     fn pass<T: Moment>(&mut self, slots: &Slab<T>) {
@@ -225,40 +237,37 @@ fn handicap(weight: u64) -> i32 {
 }
 
 impl<T: Moment> Policy<T> for Adaptive {
-    #[inline]
+    #[inline(always)]
     fn admit(&mut self, slots: &Slab<T>, newcomer: NewEntry) -> bool {
         self.pass(slots);
         self.incoming = match self.learner.ghosts.take(newcomer.hash, self.learner.now) {
-            Some(mark) => self.learner.reuse(mark),
+            Some(mark) => self.learner.ranks.count_return(mark, self.learner.now),
             None => 0,
         };
         newcomer.weight <= self.room.weight / TESTED_FIRST || self.is_worth(slots, newcomer)
     }
 
-    #[inline]
+    #[inline(always)]
     fn on_claim(&mut self, slots: &mut Slab<T>, slot: u32, _: u32) {
         self.newcomers.fit(slots, self.entries);
         slots.set_mark(slot, self.learner.now.mark(NEW | self.incoming));
         self.newcomers.push(slots, slot);
     }
 
-    #[inline]
+    #[inline(always)]
     fn on_hit(&mut self, slots: &mut Slab<T>, slot: u32, _: u32) {
         self.pass(slots);
-        let (mark, now) = (slots.mark(slot), self.learner.now);
-        if now.age(mark) != 0 {
-            slots.set_mark(slot, now.mark(mark & NEW | self.learner.reuse(mark)));
-        }
+        self.learner.ranks.count_hits(slots, &[slot], self.learner.now);
     }
 
-    #[inline]
+    #[inline(always)]
     fn on_release(&mut self, slots: &mut Slab<T>, slot: u32) {
         if slots.mark(slot) & NEW != 0 {
             self.newcomers.remove(slot);
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn victim(&mut self, slots: &mut Slab<T>, except: u32, _: u32) -> Option<u32> {
         if slots.len() <= u32::from(except != NO_SLOT) {
             return None;

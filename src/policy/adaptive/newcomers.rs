@@ -24,14 +24,18 @@ impl Newcomers {
     /// Makes the ring fit a cache of `entries`, if it is much too short or too long.
     #[inline(always)]
     pub(super) fn fit<T: Moment>(&mut self, slots: &mut Slab<T>, entries: u32) {
-        let (wanted, len) =
-            ((entries / ENTRIES_A_PLACE).clamp(1, PLACES_MAX) as usize, self.ring.len());
-        if wanted > 2 * len || len > 2 * wanted {
-            for _ in 0..len {
-                self.push(slots, NO_SLOT);
-            }
-            *self = Self { ring: vec![NO_SLOT; wanted], at: 0 };
+        let wanted = (entries / ENTRIES_A_PLACE).clamp(1, PLACES_MAX) as usize;
+        if wanted > 2 * self.ring.len() || self.ring.len() > 2 * wanted {
+            self.reset(slots, wanted);
         }
+    }
+
+    #[cold]
+    fn reset<T: Moment>(&mut self, slots: &mut Slab<T>, places: usize) {
+        for _ in 0..self.ring.len() {
+            self.push(slots, NO_SLOT);
+        }
+        *self = Self { ring: vec![NO_SLOT; places], at: 0 };
     }
 
     /// Adds a slot. The entry in the oldest place becomes a resident.

@@ -9,7 +9,9 @@
 use alloc::vec;
 use alloc::vec::Vec;
 
-use super::uses::{BIN_STARTS, BINS, CLASSES, count};
+use crate::index::{Moment, Slab};
+
+use super::uses::{BIN_STARTS, BINS, CELLS, CLASS_AFTER, NEW, Tick, count};
 
 /// The counts and ranks of all cells: 7 kB.
 #[derive(Debug, Clone, Default)]
@@ -54,8 +56,8 @@ impl Ranks {
     pub(super) fn allocate(&mut self) -> bool {
         let is_new = self.ranks.is_empty();
         if is_new {
-            self.ranks = vec![0; CLASSES * BINS];
-            self.counts = vec![Counts::default(); CLASSES * BINS];
+            self.ranks = vec![0; CELLS];
+            self.counts = vec![Counts::default(); CELLS];
         }
         is_new
     }
@@ -73,9 +75,28 @@ impl Ranks {
         i32::from(self.ranks[cell])
     }
 
+    /// Counts the reuse of a key that was evicted with `mark`, and returns its class.
     #[inline(always)]
-    pub(super) fn count_reuse(&mut self, cell: usize) {
+    pub(super) fn count_return(&mut self, mark: u32, now: Tick) -> u32 {
+        let cell = now.cell(mark);
         self.counts[cell].reuses += 1.0;
+        u32::from(CLASS_AFTER[cell])
+    }
+
+    /// Counts hits of the entries in `used` and writes their marks, except for those that were used
+    /// in this tick before.
+    #[inline(always)]
+    pub(super) fn count_hits<T: Moment>(&mut self, slots: &mut Slab<T>, used: &[u32], now: Tick) {
+        let Some(counts) = self.counts.first_chunk_mut::<CELLS>() else { return };
+        let records = slots.records_mut();
+        for &slot in used {
+            let mark = &mut records[slot as usize].mark;
+            // Without a branch, which no processor could predict.
+            let (cell, is_reuse) = (now.cell(*mark), i32::from(now.age(*mark) != 0));
+            counts[cell].reuses += is_reuse as f32;
+            let reused = now.mark(*mark & NEW | u32::from(CLASS_AFTER[cell]));
+            *mark ^= (*mark ^ reused) & (-is_reuse).cast_unsigned();
+        }
     }
 
     #[inline(always)]

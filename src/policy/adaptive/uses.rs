@@ -15,6 +15,8 @@
 pub(super) const CLASSES: usize = 4 * (COUNT_MAX as usize + 1);
 /// The number of bins.
 pub(super) const BINS: usize = 24;
+/// The number of cells.
+pub(super) const CELLS: usize = CLASSES * BINS;
 
 /// The bits of a mark that hold the class.
 pub(super) const CLASS: u32 = 31;
@@ -63,16 +65,6 @@ impl Tick {
     pub(super) const fn cell(self, mark: u32) -> usize {
         (mark & CLASS) as usize * BINS + bin(self.age(mark)) as usize
     }
-
-    /// Returns the class of a key with `mark` after a use in this tick.
-    #[inline(always)]
-    pub(super) const fn class_after(self, mark: u32) -> u32 {
-        let bin = bin(self.age(mark));
-        let count = count(mark) >> (bin >= BIN_LONG_AGO) as u32;
-        // The gaps end at a quarter of, once and four times as many requests as there are entries.
-        let gap = (bin >= 4) as u32 + (bin >= 10) as u32 + (bin >= 16) as u32;
-        (count + (count < COUNT_MAX) as u32) << 2 | gap
-    }
 }
 
 const LOW: u32 = (1 << TICK_SHIFT) - 1;
@@ -89,6 +81,20 @@ pub(super) const fn bin(age: u32) -> u32 {
     let age = 4 + if age < AGE_MAX { age } else { AGE_MAX };
     25 - (age * age * age).leading_zeros()
 }
+
+/// The class of a key after a use, by its cell.
+pub(super) static CLASS_AFTER: [u8; CELLS] = {
+    let (mut classes, mut cell) = ([0; CELLS], 0);
+    while cell < CELLS {
+        let (class, bin) = ((cell / BINS) as u32, (cell % BINS) as u32);
+        let count = count(class) >> (bin >= BIN_LONG_AGO) as u32;
+        // The gaps end at a quarter of, once and four times as many requests as there are entries.
+        let gap = (bin >= 4) as u32 + (bin >= 10) as u32 + (bin >= 16) as u32;
+        classes[cell] = ((count + (count < COUNT_MAX) as u32) << 2 | gap) as u8;
+        cell += 1;
+    }
+    classes
+};
 
 /// The first age of each bin, and the end of the last.
 pub(super) const BIN_STARTS: [u16; BINS + 1] = {

@@ -11,19 +11,24 @@ impl<T: Moment, P: Policies> Slots<T, P> {
     /// counts the hits. O(1) each.
     pub fn touch_all(&mut self, slots: &[u32], stamp: u32) {
         self.stats.hits += slots.len() as u64;
-        self.policy.welcome(RecordUses { slab: &mut self.slab, slots, stamp });
+        match self.policy.adaptive() {
+            Some(policy) => policy.on_hits(&mut self.slab, slots),
+            None => self.policy.welcome(RecordUses { slab: &mut self.slab, slots, stamp }),
+        }
     }
 
     /// Tells `adaptive` that a new entry with `hash` takes over the slot of its victim, and returns
     /// that slot. The owner writes the record's deadline and hash, and counts the eviction, as with
     /// [`Slots::candidates`]. Amortised O(1).
     #[cfg(feature = "js-core")]
-    pub(crate) fn pass_on(&mut self, hash: u32) -> u32 {
-        let (policy, slab) = (self.policy.get_mut(), &mut self.slab);
+    #[allow(clippy::inline_always)] // It has one caller.
+    #[inline(always)]
+    pub(crate) fn pass_on(&mut self, hash: u32) -> Option<u32> {
+        let (policy, slab) = (self.policy.adaptive()?, &mut self.slab);
         policy.admit(slab, NewEntry { hash, weight: 0, stamp: 0 });
-        let slot = policy.victim(slab, NO_SLOT, 0).unwrap_or(NO_SLOT);
+        let slot = policy.victim(slab, NO_SLOT, 0)?;
         policy.on_claim(slab, slot, 0);
-        slot
+        Some(slot)
     }
 
     /// Whether one entry has to go for a new one of this `weight`, and nothing is weighed. O(1).
