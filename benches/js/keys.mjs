@@ -40,8 +40,22 @@ export function zipf(count, s, random) {
 }
 
 const KEY_LENGTH = 32;
-/** With `TIDECACHE_BENCH_KEYS=random` keys are not numbered one after the other. */
-const isRandom = typeof process !== 'undefined' && process.env.TIDECACHE_BENCH_KEYS === 'random';
+/** `random`: keys are not numbered one after the other. Or one of {@link LONG_KEYS}. */
+const shape = typeof process === 'undefined' ? undefined : process.env.TIDECACHE_BENCH_KEYS;
+const isRandom = shape === 'random';
+
+/** Keys of about 80 characters that differ in one, two and three places. */
+const LONG_KEYS = {
+  path: (number) =>
+    `https://api.example.com/v2/users/${number}/repositories?sort=updated&direction=desc`,
+  url: (number) =>
+    `https://shop.example.com/api/products/${number >> 4}/reviews?page=${number & 15}&sort=newest&currency=EUR`,
+  json: (number) => {
+    const [category, page, shop] = [number % 50, (number / 50) % 20, number / 1000].map(Math.floor);
+    return JSON.stringify({ query: 'products', variables: { category, page, shop, locale: 'en' } });
+  },
+};
+const longKey = LONG_KEYS[shape];
 
 /** Returns 32 bits that differ for each number of 32 bits, as by chance. */
 function scatter(number) {
@@ -57,6 +71,7 @@ const bytes = typeof Buffer === 'undefined' ? undefined : Buffer.alloc(KEY_LENGT
  * one: for the same bytes it gives out the same string again, whose hash is known.
  */
 export function freshKey(number) {
+  if (longKey !== undefined) return Buffer.from(longKey(number)).latin1Slice();
   const digits = String(isRandom ? scatter(number) : number).padStart(11, '0');
   if (bytes === undefined) return ['user:profile:session', digits].join(':');
   bytes.latin1Write(`user:profile:session:${digits}`, 0);

@@ -11,12 +11,14 @@
  *         --browser           the synchronous cells in headless Chromium too
  *         --rounds N          5 by default; fewer give times and no ratios
  *         --cells REGEXP      cells by name, such as '100k|1M' or '^mix'
+ *         --sizes A,B         other numbers of entries in `sync`
  *         --policies A,B      ours in `sync`: lru, sieve and adaptive unless given
  *         --against A,B       peers in `sync`: all unless given
  *         --json FILE         keeps every single measurement; an interrupted run goes on from there
  *         --docs              writes the tables of docs/benchmarks.md and its picture
  *
- * With `TIDECACHE_BENCH_KEYS=random` in the environment keys are not numbered one after the other.
+ * With `TIDECACHE_BENCH_KEYS=random` in the environment keys are not numbered one after the other;
+ * with `path`, `url` or `json` they are long.
  *
  * How it measures, and what it does not show, is in docs/benchmarks.md. The package is copied first,
  * so that a build meanwhile changes nothing.
@@ -87,6 +89,7 @@ function readArguments(args) {
         .filter((who) => !who.startsWith(OURS) && who !== 'lru-cache-no-ttl')
         .join(','),
     },
+    sizes: text,
     json: text,
   };
   const { values } = parseArgs({ args, options });
@@ -112,6 +115,7 @@ function readArguments(args) {
     pattern: new RegExp(values.cells),
     policies: values.policies.split(','),
     against: values.against.split(','),
+    sizes: values.sizes?.split(',').map(Number),
     json: values.json,
   };
 }

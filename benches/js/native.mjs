@@ -12,9 +12,14 @@ a millisecond late, or as its thread is; without that word ours asks the system 
 
 /** Ours, and the peers that each is compared with. */
 const PEERS = ['lru', 'hashlink', 'schnellru', 'quick_cache', 'mini-moka', 'moka'];
-const OURS = ['lru', 'lru ticking', 'sieve ticking', 'w-tinylfu', 'w-tinylfu ticking'].map(
-  (name) => `tidecache:${name}`,
-);
+const OURS = [
+  'lru',
+  'lru ticking',
+  'sieve ticking',
+  'w-tinylfu ticking',
+  'adaptive',
+  'adaptive ticking',
+].map((name) => `tidecache:${name}`);
 const WITH_TTL = ['mini-moka', 'moka'];
 const SIZES = [1_000, 100_000, 1_000_000];
 const QUICK_SIZES = [1_000, 100_000];

@@ -34,11 +34,12 @@ const FOR_ALL = {
 const EVERYWHERE = ['lru-cache', 'lru-cache-no-ttl'];
 
 /** Returns the cells of a run: name, parameters, and the contestants out of those asked for. */
-export function syncCells({ extent, policies, against, ms, pattern }) {
+export function syncCells({ extent, policies, against, ms, pattern, ...asked }) {
   const ours = policies.map((policy) => `tidecache:${policy}`);
-  const { sizes, skews } = GRIDS[extent];
+  const { skews } = GRIDS[extent];
+  const sizes = asked.sizes ?? GRIDS[extent].sizes;
   const all = sizes.flatMap((size) => OPERATIONS.flatMap((op) => cellsOf(op, size, skews)));
-  if (extent === 'default') all.push(...MILLION);
+  if (extent === 'default' && asked.sizes === undefined) all.push(...MILLION);
   return all
     .map((parameters) => {
       const name = nameOf(parameters);
