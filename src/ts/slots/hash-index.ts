@@ -14,10 +14,14 @@ const SAMPLE = 6;
 /** If a search passes more keys with the same hash than this, other characters are hashed. */
 const ALIKE_MAX = 4;
 /**
- * `adaptive` recognises keys by the same hash. There other characters are hashed already when more
- * than one miss in so many meets a key with the same hash, for eight times as many misses.
+ * The same if more than one new key in so many meets one with the same hash, for a while. Under
+ * `adaptive` fewer may, since it recognises keys by this hash.
  */
-const MISSES_A_DOUBT = 64;
+const KEYS_A_DOUBT = 4;
+const KEYS_A_DOUBT_ADAPTIVE = 64;
+const DOUBT_MAX = 512;
+/** Longer than any key. */
+const NO_KEY = 2 ** 30 - 1;
 /** After so many such changes, all characters are hashed. */
 const MOVES_MAX = 4;
 /** The same if a key that is found comes after more keys with the same hash than this. */
@@ -71,13 +75,16 @@ export class HashIndex implements KeyIndex {
   size = 0;
   map: MapIndex | undefined;
   /**
-   * Shortest key of which six characters are hashed; `Infinity` if all keys are hashed completely.
+   * Shortest key of which only six characters are hashed; `Infinity` if all keys are hashed
+   * completely, {@link NO_KEY} if there are several samples.
    */
   least = SAMPLE;
   /** Distance of the last hashed character from the end of a key. */
   back = 1;
+  /** The same for the samples that are hashed too. */
+  readonly backs: number[] = [];
   moves = 0;
-  /** Grows by `doubtStep` when a miss meets a key with the same hash, and falls with each miss. */
+  /** Grows by `doubtStep` when a miss meets a key with the same hash, and falls with each put. */
   doubt = 0;
   readonly doubtStep: number;
   /** The last key that was not found, which is often inserted next, and its hash. */
@@ -98,8 +105,9 @@ export class HashIndex implements KeyIndex {
     this.shift = Math.clz32(this.mask);
     this.pairs = pairs;
     this.seed = seed;
-    this.doubtStep = keeper?.policy === ADAPTIVE ? MISSES_A_DOUBT : 0;
-    this.#keeper = keeper && (this.doubtStep !== 0 || keeper.policy <= LFU) ? keeper : undefined;
+    const isAdaptive = keeper?.policy === ADAPTIVE;
+    this.doubtStep = isAdaptive ? KEYS_A_DOUBT_ADAPTIVE : KEYS_A_DOUBT;
+    this.#keeper = keeper && (isAdaptive || keeper.policy <= LFU) ? keeper : undefined;
     if (this.#placesMin > SAMPLED_PLACES_MAX) {
       this.least = Infinity;
     }
@@ -130,9 +138,7 @@ export class HashIndex implements KeyIndex {
     for (let place = hash >>> this.shift; ; place = (place + 1) & mask) {
       const slot = table[2 * place + 1]! - 1;
       if (slot < 0) {
-        this.doubt = Math.max(0, this.doubt + alike * this.doubtStep - 1);
-        if ((alike > ALIKE_MAX || this.doubt > 8 * MISSES_A_DOUBT) && this.least !== Infinity) {
-          this.#lookElsewhere(key, other);
+        if (alike !== 0 && this.#looksElsewhere(key, other, alike)) {
           return undefined;
         }
         this.missed = key;
@@ -159,30 +165,33 @@ export class HashIndex implements KeyIndex {
 
   /** Returns the hash of the index if that tells keys apart well enough, else one of all of `key`. */
   policyHash(key: string): number {
-    const isEnough = this.doubtStep !== 0 || this.least === Infinity;
+    const isEnough = this.#isTold || this.least === Infinity;
     return isEnough ? this.hash(key) : hashOf(key, this.seed);
   }
 
   #hash(key: string): number {
-    if (key.length < this.least) {
+    return key.length < this.least ? this.#hashMore(key) : sampleOf(key, this.back, this.seed);
+  }
+
+  #hashMore(key: string): number {
+    const { backs } = this;
+    if (this.least !== NO_KEY || key.length < SAMPLE * (backs.length + 1)) {
       return hashOf(key, this.seed);
     }
-    const last = Math.max(key.length - this.back, SAMPLE - 1);
-    const characters =
-      key.charCodeAt(last) ^
-      (key.charCodeAt(last - 1) << 5) ^
-      (key.charCodeAt(last - 2) << 10) ^
-      (key.charCodeAt(last - 3) << 15) ^
-      (key.charCodeAt(last - 4) << 20) ^
-      (key.charCodeAt(last - 5) << 25);
-    const seeded = characters ^ this.seed;
-    return Math.imul(seeded ^ (seeded >>> 13), 0x9e3779b1);
+    let hash = sampleOf(key, this.back, this.seed);
+    for (let at = 0; at < backs.length; at++) {
+      hash = sampleOf(key, backs[at]!, hash);
+    }
+    return hash;
   }
 
   put(key: string, slot: number, hash = this.hash(key)): void {
     if (this.map !== undefined) {
       this.map.put(key, slot);
       return;
+    }
+    if (this.doubt !== 0) {
+      this.doubt--;
     }
     if (8 * (this.size + 1) > 5 * (this.mask + 1)) {
       const places = 2 * (this.mask + 1);
@@ -298,16 +307,30 @@ export class HashIndex implements KeyIndex {
     }
   }
 
-  /** Changes which characters are hashed, so that two keys that had the same hash differ. */
-  #lookElsewhere(key: string, other: string): void {
+  /**
+   * Notes that a key which is not held has the hash of `alike` others. If that happens too often,
+   * changes which characters are hashed, so that it differs from `other`, and returns true: first
+   * the sample moves, then samples are added.
+   */
+  #looksElsewhere(key: string, other: string, alike: number): boolean {
+    if (
+      this.least === Infinity ||
+      ((this.doubt += this.doubtStep) < DOUBT_MAX && alike <= ALIKE_MAX)
+    ) {
+      return false;
+    }
     let back = 1;
     while (key.charCodeAt(key.length - back) === other.charCodeAt(other.length - back)) {
       back++;
     }
-    this.back = back;
+    if (this.moves++ === 0) {
+      this.back = back;
+    } else {
+      this.least = this.backs.push(back) < MOVES_MAX ? NO_KEY : Infinity;
+    }
     this.doubt = 0;
-    this.least = this.moves++ < MOVES_MAX ? SAMPLE : Infinity;
     this.#rehash(this.mask + 1);
+    return true;
   }
 
   #hashWhole(places: number): void {
@@ -325,6 +348,20 @@ export class HashIndex implements KeyIndex {
     this.#empty(2);
     this.map = map;
   }
+}
+
+/** Returns a hash of the six characters of `key` that end `back` before its end. */
+function sampleOf(key: string, back: number, seed: number): number {
+  const last = Math.max(key.length - back, SAMPLE - 1);
+  const seeded =
+    seed ^
+    key.charCodeAt(last) ^
+    (key.charCodeAt(last - 1) << 5) ^
+    (key.charCodeAt(last - 2) << 10) ^
+    (key.charCodeAt(last - 3) << 15) ^
+    (key.charCodeAt(last - 4) << 20) ^
+    (key.charCodeAt(last - 5) << 25);
+  return Math.imul(seeded ^ (seeded >>> 13), 0x9e3779b1);
 }
 
 /** Returns the number of places for `entries`, a power of two. */

@@ -168,46 +168,52 @@ export class SlotTable<V> {
     ) {
       return NO_SLOT;
     }
-    const isAdaptive = this.policy === ADAPTIVE;
-    const hash = isAdaptive ? index.policyHash!(key) : index.hash?.(key);
-    const slot = isAdaptive ? this.core.passOn(hash!) : this.#nextCandidate();
-    if (slot !== NO_SLOT) {
-      refreshViews();
-      const at = this.records + 2 * slot;
-      words[board + EVICTED]!++;
-      this.stamp = stamp + 1;
-      this.onRemoval(slot, 'evicted');
-      index.delete(pairs[2 * slot] as string, slot, words[2 * at + 3]);
-      doubles[at] = deadline;
-      if (!isAdaptive) {
-        words[2 * at + 2] = this.policy === SIEVE ? 0 : stamp;
-      }
-      words[2 * at + 3] = hash!; // Nobody reads it where there is none.
-      this.write(key, value, slot, hash);
+    if (this.policy === ADAPTIVE) {
+      return this.#passOn(key, value, deadline);
     }
-    return slot;
-  }
-
-  /** Takes the next victim from the list of the board; `NO_SLOT` if there is none. */
-  #nextCandidate(): number {
-    const { board } = this;
     const candidates = words[board + CANDIDATES]! >>> 2;
     const cut = words[board + CUT]!;
     let left = words[board + LEFT]!;
     while (left !== 0) {
       const slot = words[candidates + --left]!;
-      const mark = 2 * (this.records + 2 * slot) + 2;
-      if (words[mark]! <= cut) {
+      const at = this.records + 2 * slot;
+      if (words[2 * at + 2]! <= cut) {
         words[board + LEFT] = left;
+        words[board + EVICTED]!++;
+        this.stamp = stamp + 1;
+        this.onRemoval(slot, 'evicted');
+        index.delete(pairs[2 * slot] as string, slot, words[2 * at + 3]);
+        const hash = index.hash?.(key);
+        doubles[at] = deadline;
+        words[2 * at + 2] = this.policy === SIEVE ? 0 : stamp;
+        words[2 * at + 3] = hash!; // Nobody reads it where there is none.
+        this.write(key, value, slot, hash);
         return slot;
       }
       if (this.policy === SIEVE) {
-        words[mark] = 0;
+        words[2 * at + 2] = 0;
         words[candidates + left] = ~slot;
       }
     }
     words[board + LEFT] = 0;
     return NO_SLOT;
+  }
+
+  /** The same under `adaptive`, which names its victim in a short call and writes the mark. */
+  #passOn(key: string, value: V, deadline: number): number {
+    const { index } = this;
+    const hash = index.policyHash!(key);
+    const slot = this.core.passOn(hash);
+    const at = this.records + 2 * slot;
+    refreshViews();
+    words[this.board + EVICTED]!++;
+    this.stamp++;
+    this.onRemoval(slot, 'evicted');
+    index.delete(this.pairs[2 * slot] as string, slot, words[2 * at + 3]);
+    doubles[at] = deadline;
+    words[2 * at + 3] = hash;
+    this.write(key, value, slot, hash);
+    return slot;
   }
 
   /** Replaces the value of an entry. Returns its slot, or `NO_SLOT` if it had to go. */
