@@ -63,7 +63,9 @@ impl Tick {
     /// Returns the cell of a key with `mark`.
     #[inline(always)]
     pub(super) const fn cell(self, mark: u32) -> usize {
-        (mark & CLASS) as usize * BINS + bin(self.age(mark)) as usize
+        let age = self.age(mark);
+        (mark & CLASS) as usize * BINS
+            + BIN_OF[if age < AGE_MAX { age } else { AGE_MAX } as usize] as usize
     }
 }
 
@@ -76,10 +78,8 @@ pub(super) const fn count(mark: u32) -> u32 {
 }
 
 /// Returns the bin of an age: the logarithm of its cube. The offset leaves no bin without an age.
-#[inline(always)]
-pub(super) const fn bin(age: u32) -> u32 {
-    let age = 4 + if age < AGE_MAX { age } else { AGE_MAX };
-    25 - (age * age * age).leading_zeros()
+const fn bin(age: u32) -> u32 {
+    (age + 4).pow(3).ilog2() - 6
 }
 
 /// The class of a key after a use, by its cell.
@@ -96,6 +96,16 @@ pub(super) static CLASS_AFTER: [u8; CELLS] = {
     classes
 };
 
+/// The bin of each age.
+static BIN_OF: [u8; AGE_MAX as usize + 1] = {
+    let (mut bins, mut age) = ([0; AGE_MAX as usize + 1], 0);
+    while age <= AGE_MAX {
+        bins[age as usize] = bin(age) as u8;
+        age += 1;
+    }
+    bins
+};
+
 /// The first age of each bin, and the end of the last.
 pub(super) const BIN_STARTS: [u16; BINS + 1] = {
     let (mut starts, mut age) = ([0; BINS + 1], 0);
@@ -106,4 +116,4 @@ pub(super) const BIN_STARTS: [u16; BINS + 1] = {
     starts
 };
 
-const _: () = assert!(bin(0) == 0 && bin(u32::MAX) as usize == BINS - 1);
+const _: () = assert!(bin(0) == 0 && bin(AGE_MAX) as usize == BINS - 1);
