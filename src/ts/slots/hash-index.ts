@@ -48,7 +48,7 @@ const INITIAL_ENTRIES = 16;
 /** Up to so many entries get a table of twice the size, which makes misses faster. */
 const FEW = 1 << 12;
 
-/** A cache whose records contain hashes of keys: those of the index, or whole ones for a policy. */
+/** A cache whose records contain the hashes of the index, or whole ones for its policy. */
 interface Keeper {
   readonly policy: number;
   /** Position of the records in memory, in units of 8 bytes. */
@@ -61,9 +61,10 @@ interface Keeper {
  *
  * Hashing all of a key takes longer than the rest of a hit, and JavaScript has no access to the
  * hashes of its engine. So all but large tables hash six characters: the last ones, or, if many
- * keys have the same, those that end where two of these keys differ. Keys with equal hashes are
- * compared. Each cache has its own seed. If a search nevertheless passes more than
- * {@link PROBES_MAX} places, the index becomes a `Map`.
+ * keys have the same, those that end where two of these keys differ. If that is not enough, up to
+ * three more such samples are added. Keys with equal hashes are compared. Each cache has its own
+ * seed. If a search nevertheless passes more than {@link PROBES_MAX} places, the index becomes a
+ * `Map`.
  *
  * [1] D. E. Knuth, "The Art of Computer Programming", vol. 3, 6.4, algorithm R.
  */
@@ -163,7 +164,7 @@ export class HashIndex implements KeyIndex {
     return key === this.missed ? this.seen : this.#hash(key);
   }
 
-  /** Returns the hash of the index if that tells keys apart well enough, else one of all of `key`. */
+  /** Returns the hash of the index if the records keep that, else one of all of `key`. */
   policyHash(key: string): number {
     const isEnough = this.#isTold || this.least === Infinity;
     return isEnough ? this.hash(key) : hashOf(key, this.seed);

@@ -83,15 +83,22 @@ function fill(maxSize, keyOf, count = 2_000) {
   return index;
 }
 
-test('samples are taken where keys differ; where that is nowhere, keys are hashed as a whole', () => {
+test('samples are taken where keys differ, in up to four places; else keys are hashed whole', () => {
   const samplesOf = (keyOf) => {
-    const { back, least } = fill(2_000, keyOf);
-    return [back, least];
+    const { back, backs, least } = fill(2_000, keyOf);
+    return least === Infinity ? 'whole' : [back, ...backs];
   };
-  assert.deepEqual(samplesOf(SHAPES['their end']), [1, 6]);
-  assert.deepEqual(samplesOf(SHAPES['their middle']), [':profile'.length + 1, 6]);
-  assert.deepEqual(samplesOf(SHAPES['their beginning']), [':profile:of:user'.length + 1, 6]);
-  assert.equal(samplesOf(SHAPES['two places, many in each'])[1], Infinity);
+  assert.deepEqual(samplesOf(SHAPES['their end']), [1]);
+  assert.deepEqual(samplesOf(SHAPES['their middle']), [':profile'.length + 1]);
+  assert.deepEqual(samplesOf(SHAPES['their beginning']), [':profile:of:user'.length + 1]);
+  const digitsApart = (base) => (at) => [...at.toString(base).padStart(7, '0')].join('&field=');
+  assert.equal(samplesOf(digitsApart(13)).length, 3);
+  assert.equal(samplesOf(digitsApart(3)), 'whole');
+});
+
+test('a sample is added also if each key looks like only three others', () => {
+  const keyOf = (at) => `/products/${1000 + (at >> 2)}/reviews?lang=${'abcd'[at & 3]}`;
+  assert.equal(fill(2_000, keyOf).backs.length, 1);
 });
 
 test('a large table hashes keys as a whole, also one that has grown', () => {
