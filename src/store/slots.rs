@@ -282,8 +282,8 @@ impl<T: Moment, P: Policies> Slots<T, P> {
         self.policy.get_mut::<T>().leave_candidates(left);
     }
 
-    /// Returns how many keys the policy remembers of entries that left. Bounded: at most three and a
-    /// half times as many as were ever held at once, and three more. O(n). Needs `std`.
+    /// Returns how many keys the policy remembers of entries that left. Bounded: at most four
+    /// times as many as were ever held at once. O(n). Needs `std`.
     #[cfg(feature = "std")]
     pub fn ghosts(&self) -> u32 {
         self.policy.get::<T>().ghosts()

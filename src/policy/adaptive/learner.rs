@@ -48,6 +48,9 @@ const FADE_MIN: f32 = 0.002;
 const MARGIN: f32 = 1.6;
 const MARGIN_AT_FIRST: f32 = 10.0;
 const MARGIN_HALVED_AFTER: (f32, f32) = (10_000.0, 0.3);
+/// In a tiny cache, where a wrong eviction costs few requests, it is at most the square of the
+/// entries divided by this.
+const MARGIN_TINY: f32 = 64.0;
 
 impl Learner {
     /// Returns a learner that has seen no request. Allocates nothing.
@@ -124,7 +127,8 @@ impl Learner {
         self.requests += self.interval as f32;
         let (requests, per_entry) = MARGIN_HALVED_AFTER;
         let known = self.requests / (requests + per_entry * entries);
-        self.margin = logarithm(MARGIN + MARGIN_AT_FIRST / (1.0 + known)) - logarithm(1.0);
+        let at_first = less(MARGIN_AT_FIRST, entries * entries / MARGIN_TINY);
+        self.margin = logarithm(MARGIN + at_first / (1.0 + known)) - logarithm(1.0);
         let [early, late] = [less(self.requests * EARLY.0, EARLY.1), self.requests * LATE.0];
         self.interval = more(1.0, more(early, less(late, LATE.1))) as u32;
         self.step_after = self.interval;

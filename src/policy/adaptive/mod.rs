@@ -7,12 +7,12 @@
 //! idea is that of EVA [1] and LHD [2]; the ghosts, the ring and the margin let it learn from few
 //! requests.
 //!
-//! **An eviction** compares two ranks. New entries wait in a short ring (`newcomers.rs`); all others
-//! are *residents*. A hand samples those (`hand.rs`) and keeps the lowest as the *candidate*. The
-//! oldest newcomer is evicted, unless its rank exceeds the candidate's by a margin: then the
-//! candidate is, and the newcomer becomes a resident. If a newcomer would have beaten recent
-//! candidates but loses to this one, the hand searches on, since neighbouring slots are often
-//! alike.
+//! **An eviction** compares two ranks. New entries wait in a short ring (`newcomers.rs`); all
+//! others are *residents*. A hand samples those (`hand.rs`) and keeps the lowest as the
+//! *candidate*. The oldest newcomer is evicted, unless its rank exceeds the candidate's by a
+//! margin: then the candidate is, and the newcomer becomes a resident. If a newcomer would have
+//! beaten recent candidates but loses to this one, the hand searches on, since neighbouring slots
+//! are often alike.
 //!
 //! **A hit** counts a reuse and writes the mark, unless the key was used in the same tick. Time is
 //! counted in calls, so the result is the same whether hits are reported one by one or in batches.
@@ -84,9 +84,9 @@ const SEARCH: u32 = 16;
 const EVICTIONS_A_MOVE: u32 = 4;
 /// A cache with a higher entry limit has none.
 const NO_LIMIT: u32 = super::STAMP_LIMIT / 2;
-/// A rank is lower by this many sixteenths of the logarithm of the weight. With all 16, hits would
-/// be the most, and far fewer of the requested bytes would be hit.
-const WEIGHT_SIXTEENTHS: i32 = 8;
+/// Worth is divided by this root of the weight. By the weight itself there would be the most hits,
+/// but fewer of the requested bytes would be hit.
+const WEIGHT_ROOT: i32 = 4;
 
 impl Adaptive {
     /// Returns the policy of a cache with the capacity `room`. Allocates nothing.
@@ -159,7 +159,7 @@ impl Adaptive {
     }
 
     /// Moves the hand over `count` slots, and keeps the resident with the lowest rank other than
-    /// `except` as the candidate. The one before may have been used meanwhile, so it is ranked anew.
+    /// `except` as the candidate. The one before is ranked anew, since it may have been used.
     #[inline(never)]
     fn search<T: Moment>(&mut self, slots: &Slab<T>, except: u32, count: u32) {
         let (mut slot, mut left) = (self.candidate, count);
@@ -233,7 +233,7 @@ impl Adaptive {
 
 /// Returns by how much a weight lowers a rank.
 fn handicap(weight: u64) -> i32 {
-    (logarithm(weight as f32) - logarithm(1.0)) * WEIGHT_SIXTEENTHS / 16
+    (logarithm(weight as f32) - logarithm(1.0)) / WEIGHT_ROOT
 }
 
 impl<T: Moment> Policy<T> for Adaptive {

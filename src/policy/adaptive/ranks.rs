@@ -3,8 +3,8 @@
 //! For each cell this counts the reuses, and the *exposure*: how many keys were in the cell, summed
 //! over all requests. Their quotient is the chance of a reuse with the next request. From the
 //! chances of a class follow the hits that a key brings, and the time for which it takes room, if
-//! it is kept until a later age. Its worth is the best such quotient: the Gittins index. A *rank* is
-//! the logarithm of the worth.
+//! it is kept until a later age. Its worth is the best such quotient: the Gittins index. A *rank*
+//! is the logarithm of the worth.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -46,7 +46,7 @@ const PRIOR_NEW: f32 = 0.05;
 const PRIOR_USED: f32 = 1.0;
 const PRIOR_PER_USE: f32 = 0.17;
 /// The latter are halved at the age of so many times as many requests as there are entries.
-const PRIOR_HALVED_AT: f32 = 4.0;
+const PRIOR_HALVED_AT: f32 = 2.0;
 
 /// The rank 0 is a worth of 2⁻⁹ hits in as many requests as there are entries, or less.
 const LEAST: i32 = logarithm(1.0 / 512.0);

@@ -142,14 +142,15 @@ impl AdaptiveTwin {
         }
         clock.requests += clock.interval as f32;
         let known = clock.requests / (10_000.0 + 0.3 * entries);
-        self.margin = logarithm(1.6 + 10.0 / (1.0 + known));
+        let at_first = (self.entries as f32 * self.entries as f32 / 64.0).min(10.0);
+        self.margin = logarithm(1.6 + at_first / (1.0 + known));
         let requests = clock.requests as usize;
         clock.interval = (requests / 64).clamp(1, 96).max((requests / 1_024).min(1_024));
         clock.before_step = clock.interval;
     }
 
     fn rank(&self, uses: Uses, weight: u64) -> i32 {
-        let handicap = if self.is_weighed { logarithm(weight as f32) / 2 } else { 0 };
+        let handicap = if self.is_weighed { logarithm(weight as f32) / 4 } else { 0 };
         self.worth.rank(uses, self.clock.tick) - handicap
     }
 

@@ -68,7 +68,7 @@ impl Worth {
             let [start, end] = [bin, bin + 1].map(|bin| f32::from(BIN_STARTS[bin]) * span);
             let assumed = match count {
                 0 => 0.05 / entries,
-                _ => (1.0 + (count - 1) as f32 * 0.17) / (entries + end / 4.0),
+                _ => (1.0 + (count - 1) as f32 * 0.17) / (entries + end / 2.0),
             };
             let chance = (cell.reuses + 2.5) / (cell.exposure + 2.5 / assumed);
             let unused = 1.0 / (1.0 + chance * (end - start));
