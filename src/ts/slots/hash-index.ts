@@ -20,10 +20,14 @@ const ALIKE_MAX = 4;
 const KEYS_A_DOUBT = 4;
 const KEYS_A_DOUBT_ADAPTIVE = 64;
 const DOUBT_MAX = 512;
-/** Longer than any key. */
-const NO_KEY = 2 ** 30 - 1;
 /** After so many such changes, all characters are hashed. */
 const MOVES_MAX = 4;
+/** Unless the keys are longer than this: then a `Map` is faster, which keeps their hashes. */
+const LONG = 48;
+/** V8 gives strings of about this length or more a hash of their length alone. */
+const TOO_LONG = 16_000;
+/** Longer than any key. */
+const NO_KEY = 2 ** 30 - 1;
 /** The same if a key that is found comes after more keys with the same hash than this. */
 const CROWD = 16;
 /** Larger tables hash all characters: six digits distinguish at most a million keys. */
@@ -166,7 +170,7 @@ export class HashIndex implements KeyIndex {
 
   /** Returns the hash of the index if the records keep that, else one of all of `key`. */
   policyHash(key: string): number {
-    const isEnough = this.#isTold || this.least === Infinity;
+    const isEnough = (this.#isTold && this.map === undefined) || this.least === Infinity;
     return isEnough ? this.hash(key) : hashOf(key, this.seed);
   }
 
@@ -189,6 +193,10 @@ export class HashIndex implements KeyIndex {
   put(key: string, slot: number, hash = this.hash(key)): void {
     if (this.map !== undefined) {
       this.map.put(key, slot);
+      if (key.length >= TOO_LONG && this.least === SAMPLE) {
+        this.map = undefined;
+        this.#hashWhole(Math.max(this.#placesMin, placesFor(this.pairs.length / 2)));
+      }
       return;
     }
     if (this.doubt !== 0) {
@@ -324,13 +332,21 @@ export class HashIndex implements KeyIndex {
     while (key.charCodeAt(key.length - back) === other.charCodeAt(other.length - back)) {
       back++;
     }
+    // The next two keys may differ in a later digit of the same number.
+    back -= /^\d?\d?/.exec(key.slice(key.length - back + 1))![0].length;
     if (this.moves++ === 0) {
       this.back = back;
     } else {
       this.least = this.backs.push(back) < MOVES_MAX ? NO_KEY : Infinity;
     }
     this.doubt = 0;
-    this.#rehash(this.mask + 1);
+    if (this.least === Infinity && key.length > LONG && key.length < TOO_LONG) {
+      // A search begins with a sample, which is cheap, and finds the table empty.
+      this.least = SAMPLE;
+      this.#becomeMap();
+    } else {
+      this.#rehash(this.mask + 1);
+    }
     return true;
   }
 

@@ -20,6 +20,7 @@ const SHAPES = {
   'their middle': (at) => `user:${at}:profile`,
   'their beginning': (at) => `${at}:profile:of:user`,
   'two places, many in each': (at) => `user:${Math.floor(at / 20)}${KINDS[at % 20]}`,
+  'many places': (at) => [...at.toString(3).padStart(7, '0')].join('&a long name='),
   'their length alone': (at) => '.'.repeat(at + 1),
 };
 
@@ -85,15 +86,31 @@ function fill(maxSize, keyOf, count = 2_000) {
 
 test('samples are taken where keys differ, in up to four places; else keys are hashed whole', () => {
   const samplesOf = (keyOf) => {
-    const { back, backs, least } = fill(2_000, keyOf);
-    return least === Infinity ? 'whole' : [back, ...backs];
+    const { back, backs, least, map } = fill(2_000, keyOf);
+    return map ? 'a Map' : least === Infinity ? 'whole' : [back, ...backs];
   };
   assert.deepEqual(samplesOf(SHAPES['their end']), [1]);
   assert.deepEqual(samplesOf(SHAPES['their middle']), [':profile'.length + 1]);
   assert.deepEqual(samplesOf(SHAPES['their beginning']), [':profile:of:user'.length + 1]);
-  const digitsApart = (base) => (at) => [...at.toString(base).padStart(7, '0')].join('&field=');
+  const digitsApart =
+    (base, gap = '&item=') =>
+    (at) =>
+      [...at.toString(base).padStart(7, '0')].join(gap);
   assert.equal(samplesOf(digitsApart(13)).length, 3);
   assert.equal(samplesOf(digitsApart(3)), 'whole');
+  assert.equal(samplesOf(digitsApart(3, '&a long name=')), 'a Map');
+});
+
+test('an index that is a Map for its long keys is a table again when one is too long for that', () => {
+  const keyOf = (at) =>
+    at < 2_000 ? [...at.toString(3).padStart(7, '0')].join('&a long name=') : `${at}`.repeat(5_000);
+  const index = fill(Infinity, keyOf, 2_010);
+  assert.deepEqual([index.map, index.least], [undefined, Infinity]);
+  for (let at = 0; at < 2_010; at++) assert.equal(index.find(keyOf(at)), at);
+});
+
+test('a sample ends with the number in which keys differ, also if its last digits are alike', () => {
+  assert.equal(fill(2_000, (at) => `order:${100 * at}:invoice`).back, ':invoice'.length + 1);
 });
 
 test('a sample is added also if each key looks like only three others', () => {
