@@ -130,6 +130,19 @@ fn by_weight_it_has_more_hits_than_lru() {
     assert!(adaptive > lru + 4_000, "{adaptive} {lru}");
 }
 
+#[test]
+fn a_key_that_is_asked_for_twice_does_not_flush_the_cache() {
+    let capacity = Capacity { weight: 100_000, ..Capacity::UNLIMITED };
+    let (mut dice, mut replay) = (Dice(19), Replay::of(Adaptive, 3, capacity));
+    for request in 0..60_000 {
+        replay.weigh(dice.skewed(8_000), 100);
+        if request > 10_000 && matches!(request % 5_000, 0 | 100) {
+            replay.weigh(1_000_000 + request / 5_000, 95_000);
+            assert_eq!(replay.slots.held(), 1_000, "at request {request}");
+        }
+    }
+}
+
 fn hits(kind: PolicyKind, seed: u64, load: impl Iterator<Item = u32>) -> u32 {
     let mut replay = Replay::new(kind, seed);
     load.map(|id| u32::from(replay.ask(id))).sum()

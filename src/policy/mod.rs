@@ -220,6 +220,8 @@ pub struct Candidates<'a> {
     pub cut: u32,
 }
 
+/// No policy of this crate has such hits any more; the type stays for programs that name it.
+///
 /// Hits that an owner need not report: those of an entry whose mark has all [`Settled::BITS`] and
 /// [`Settled::period`] above [`Settled::SHIFT`], as long as stamps are below [`Settled::until`].
 #[derive(Debug, Clone, Copy)]

@@ -3,7 +3,7 @@
 //! A table with four places a set. A place has 15 bits of the key's hash, the class, and 12 bits of
 //! a tick: that of the last use, later by [`TICKS_PER_USE`] for each counted use. In a full set the
 //! ghost with the earliest tick is replaced. About one unknown key in 8,000 matches the ghost of
-//! another key.
+//! another key. A ghost that outlasts the 12 bits looks younger than it is.
 
 use alloc::vec;
 use alloc::vec::Vec;

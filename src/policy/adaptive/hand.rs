@@ -1,7 +1,8 @@
 //! Goes round the slots, to sample the residents.
 //!
 //! In a cache that had many more entries once, most slots are free. Then the hand goes round a list
-//! of those in use, which is made anew whenever it has passed as many slots as there are.
+//! of those in use, which is made anew whenever it has passed as many slots as there are, or the
+//! entries have doubled.
 
 use alloc::vec::Vec;
 
@@ -42,7 +43,8 @@ impl Hand {
     #[cold]
     fn begin_round<T: Moment>(&mut self, slots: &Slab<T>) {
         self.passed += self.end;
-        if self.passed >= slots.extent() {
+        let is_outgrown = !self.in_use.is_empty() && slots.len() as usize / 2 > self.in_use.len();
+        if self.passed >= slots.extent() || is_outgrown {
             (self.passed, self.in_use) = (0, Vec::new());
             if slots.len() < slots.extent() / SPARSE {
                 for slot in (0..slots.extent()).filter(|&slot| slots.mark(slot) != FREE) {

@@ -18,12 +18,13 @@
 //! counted in calls, so the result is the same whether hits are reported one by one or in batches.
 //!
 //! **Weights.** While the weight limit decides, heavier entries have lower ranks. A new entry
-//! heavier than an eighth of the limit enters only if its rank is above the candidate's.
+//! heavier than an eighth of the limit enters only if its rank is well above the candidate's, and
+//! if its key was used again once for each doubling of the entries that it displaces, up to seven.
 //!
-//! **Attacks.** The table of ghosts depends on the seed of the owner's hashes. Keys that are
-//! requested often and then never again lower the ranks of their class at their age, and go.
+//! **Attacks.** Keys that are requested often and then never again lower the ranks of their class
+//! at their age, and go. Who makes a key with the hash of another gets that key's ghost, no more.
 //!
-//! Cost: O(1), amortised where arrays grow; no step takes longer than a few microseconds. 14 bytes
+//! Cost: O(1), amortised where the table of ghosts is made and where most slots are free. 14 bytes
 //! an entry for ghosts from the first eviction on, and 7 kB of tables.
 //!
 //! [1] N. Beckmann, D. Sanchez, "Maximizing Cache Performance Under Uncertainty", HPCA 2017.
@@ -46,7 +47,7 @@ use self::hand::Hand;
 use self::learner::{Learner, less};
 use self::newcomers::Newcomers;
 use self::ranks::logarithm;
-use self::uses::NEW;
+use self::uses::{COUNT_MAX, NEW, count};
 
 use super::region::Share;
 use super::segments::TESTED_FIRST;
@@ -141,6 +142,10 @@ impl Adaptive {
     /// Estimates how many entries the full cache has, and lets the learner do what is due.
     #[inline(never)]
     fn advance<T: Moment>(&mut self, slots: &Slab<T>) {
+        if slots.len() / 2 > self.full_at {
+            // The cache was not full then, or holds lighter entries now.
+            self.full_at = 0;
+        }
         let Share { entries: limit, weight } = self.room;
         let (len, held) = (slots.len() as f32, slots.weight_held() as u64 as f32);
         let fitting = if held > 0.0 { len * (weight as f32 / held) + 0.5 } else { f32::MAX };
@@ -216,13 +221,20 @@ impl Adaptive {
         slots: &Slab<T>,
         NewEntry { hash, weight, .. }: NewEntry,
     ) -> bool {
-        if self.room.excess((slots.weight_held() as u64).saturating_add(weight)) == 0 {
+        let held = slots.weight_held() as u64;
+        let excess = self.room.excess(held.saturating_add(weight));
+        if excess == 0 {
             return true;
         }
+        // The logarithm of how many entries it displaces.
+        let displaced = logarithm(1.0 + excess as f32 / held as f32 * slots.len() as f32);
+        let displaced = displaced - logarithm(2.0);
         let mark = self.learner.now.mark(self.incoming);
         self.is_weighed = true;
         self.search(slots, NO_SLOT, SEARCH);
-        let is_worth = self.candidate == NO_SLOT || self.rank(mark, || weight) > self.least;
+        let rank = self.rank(mark, || weight) - displaced / WEIGHT_ROOT;
+        let is_proven = count(mark) == COUNT_MAX || count(mark).cast_signed() >= displaced / 16;
+        let is_worth = is_proven && (self.candidate == NO_SLOT || rank > self.least);
         if !is_worth {
             // Counts this request, so that the key has a better chance next time.
             self.bury(hash, mark, slots.len());

@@ -27,7 +27,8 @@ pub(super) const TICK_SHIFT: u32 = 8;
 /// Older keys count as so old: 32 times as many requests as there are entries.
 pub(super) const AGE_MAX: u32 = 1019;
 
-const COUNT_MAX: u32 = 7;
+/// The highest count.
+pub(super) const COUNT_MAX: u32 = 7;
 /// A gap in this bin or a later one halves the count: six times as many requests as entries.
 const BIN_LONG_AGO: u32 = 17;
 

@@ -22,14 +22,14 @@ const KEYS_A_DOUBT_ADAPTIVE = 64;
 const DOUBT_MAX = 512;
 /** After so many such changes, all characters are hashed. */
 const MOVES_MAX = 4;
-/** Unless the keys are longer than this: then a `Map` is faster, which keeps their hashes. */
+/** The same if a key that is found comes after more keys with the same hash than this. */
+const CROWD = 16;
+/** Keys longer than this go into a `Map` instead, since the engine keeps their hashes. */
 const LONG = 48;
 /** V8 gives strings of about this length or more a hash of their length alone. */
 const TOO_LONG = 16_000;
 /** Longer than any key. */
 const NO_KEY = 2 ** 30 - 1;
-/** The same if a key that is found comes after more keys with the same hash than this. */
-const CROWD = 16;
 /** Larger tables hash all characters: six digits distinguish at most a million keys. */
 const SAMPLED_PLACES_MAX = 1 << 18;
 /**
@@ -89,7 +89,8 @@ export class HashIndex implements KeyIndex {
   /** The same for the samples that are hashed too. */
   readonly backs: number[] = [];
   moves = 0;
-  /** Grows by `doubtStep` when a miss meets a key with the same hash, and falls with each put. */
+  /** Grows by `doubtStep` with a new key whose hash was `doubted`, and falls with each other. */
+  doubted = 0;
   doubt = 0;
   readonly doubtStep: number;
   /** The last key that was not found, which is often inserted next, and its hash. */
@@ -116,8 +117,7 @@ export class HashIndex implements KeyIndex {
     if (this.#placesMin > SAMPLED_PLACES_MAX) {
       this.least = Infinity;
     }
-    // The hash that the record keeps for a policy is that of all characters, which large tables use
-    // too.
+    // Without a keeper the records have hashes of all characters, which large tables use too.
     this.#isTold = this.#keeper !== undefined || this.least === Infinity;
   }
 
@@ -143,8 +143,12 @@ export class HashIndex implements KeyIndex {
     for (let place = hash >>> this.shift; ; place = (place + 1) & mask) {
       const slot = table[2 * place + 1]! - 1;
       if (slot < 0) {
-        if (alike !== 0 && this.#looksElsewhere(key, other, alike)) {
-          return undefined;
+        if (alike !== 0) {
+          this.doubted = hash;
+          if ((alike > ALIKE_MAX || this.doubt > DOUBT_MAX) && this.least !== Infinity) {
+            this.#lookElsewhere(key, other, alike > ALIKE_MAX);
+            return undefined;
+          }
         }
         this.missed = key;
         this.seen = hash;
@@ -199,7 +203,9 @@ export class HashIndex implements KeyIndex {
       }
       return;
     }
-    if (this.doubt !== 0) {
+    if (hash === this.doubted) {
+      this.doubt += this.doubtStep;
+    } else if (this.doubt !== 0) {
       this.doubt--;
     }
     if (8 * (this.size + 1) > 5 * (this.mask + 1)) {
@@ -316,38 +322,27 @@ export class HashIndex implements KeyIndex {
     }
   }
 
-  /**
-   * Notes that a key which is not held has the hash of `alike` others. If that happens too often,
-   * changes which characters are hashed, so that it differs from `other`, and returns true: first
-   * the sample moves, then samples are added.
-   */
-  #looksElsewhere(key: string, other: string, alike: number): boolean {
-    if (
-      this.least === Infinity ||
-      ((this.doubt += this.doubtStep) < DOUBT_MAX && alike <= ALIKE_MAX)
-    ) {
-      return false;
-    }
+  /** Adds a sample in which two keys with the same hash differ; the first time it may replace. */
+  #lookElsewhere(key: string, other: string, mayReplace: boolean): void {
     let back = 1;
     while (key.charCodeAt(key.length - back) === other.charCodeAt(other.length - back)) {
       back++;
     }
     // The next two keys may differ in a later digit of the same number.
     back -= /^\d?\d?/.exec(key.slice(key.length - back + 1))![0].length;
-    if (this.moves++ === 0) {
+    if (this.moves++ === 0 && mayReplace) {
       this.back = back;
     } else {
       this.least = this.backs.push(back) < MOVES_MAX ? NO_KEY : Infinity;
     }
     this.doubt = 0;
-    if (this.least === Infinity && key.length > LONG && key.length < TOO_LONG) {
+    if (this.least === Infinity && key.length > LONG && !this.pairs.some(isTooLong)) {
       // A search begins with a sample, which is cheap, and finds the table empty.
       this.least = SAMPLE;
       this.#becomeMap();
     } else {
       this.#rehash(this.mask + 1);
     }
-    return true;
   }
 
   #hashWhole(places: number): void {
@@ -365,6 +360,11 @@ export class HashIndex implements KeyIndex {
     this.#empty(2);
     this.map = map;
   }
+}
+
+/** Whether an item of the pairs is a key that a `Map` would be slow with. */
+function isTooLong(item: unknown, at: number): boolean {
+  return at % 2 === 0 && typeof item === 'string' && item.length >= TOO_LONG;
 }
 
 /** Returns a hash of the six characters of `key` that end `back` before its end. */

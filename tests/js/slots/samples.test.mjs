@@ -109,6 +109,19 @@ test('an index that is a Map for its long keys is a table again when one is too 
   for (let at = 0; at < 2_010; at++) assert.equal(index.find(keyOf(at)), at);
 });
 
+test('long keys do not go into a Map while one is held that is too long for that', () => {
+  const keyOf = (at) =>
+    at === 0 ? 'x'.repeat(17_000) : [...at.toString(3).padStart(7, '0')].join('&a long name=');
+  const { map, least } = fill(2_000, keyOf);
+  assert.deepEqual([map, least], [undefined, Infinity]);
+});
+
+test('misses of a key that looks like a held one change no sample', () => {
+  const index = fill(2_000, (at) => `session:${1_000_000 + at}`);
+  for (let at = 0; at < 5_000; at++) assert.equal(index.find('invoice:1000007'), undefined);
+  assert.equal(index.moves, 0);
+});
+
 test('a sample ends with the number in which keys differ, also if its last digits are alike', () => {
   assert.equal(fill(2_000, (at) => `order:${100 * at}:invoice`).back, ':invoice'.length + 1);
 });

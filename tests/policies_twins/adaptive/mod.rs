@@ -93,6 +93,7 @@ impl AdaptiveTwin {
     fn count_request(&mut self) {
         if self.clock.before_tick == 0 || self.clock.before_step == 0 {
             let Capacity { entries, weight } = self.held.capacity;
+            self.full_at = self.full_at.filter(|&full| self.slot_of.len() / 2 <= full);
             self.entries = self.full_at.unwrap_or_else(|| self.estimate_entries());
             self.is_weighed = limit(weight).is_some() && self.entries < entries as usize;
             let span = ((self.entries + 16) / 32).max(1);
@@ -162,7 +163,8 @@ impl AdaptiveTwin {
     fn move_hand(&mut self) -> usize {
         let (hand, slots) = (&mut self.hand, &self.slots);
         if hand.round.is_empty() {
-            if hand.passed >= slots.len() {
+            let is_outgrown = !hand.in_use.is_empty() && self.slot_of.len() / 2 > hand.in_use.len();
+            if hand.passed >= slots.len() || is_outgrown {
                 let is_sparse = self.slot_of.len() < slots.len() / 4;
                 hand.in_use =
                     (0..slots.len()).filter(|&at| is_sparse && slots[at].is_some()).collect();
@@ -257,7 +259,12 @@ impl Twin for AdaptiveTwin {
         if weight > self.held.capacity.weight / 8 && self.held.is_too_heavy_with(weight) {
             self.is_weighed = true;
             self.search(None, SEARCH);
-            if self.candidate.is_some() && self.rank(uses, weight) <= self.least {
+            let (held, len) = (self.held.total(), self.slot_of.len() as f32);
+            let excess = held + weight - self.held.capacity.weight;
+            let doublings = logarithm(1.0 + excess as f32 / held as f32 * len) - logarithm(2.0);
+            let is_unproven = (uses.count as i32) < (doublings / 16).min(7);
+            let rank = self.rank(uses, weight) - doublings / 4;
+            if is_unproven || (self.candidate.is_some() && rank <= self.least) {
                 self.ghosts.put(hash(key), uses, now, self.slot_of.len());
                 return None;
             }
