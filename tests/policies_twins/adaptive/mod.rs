@@ -262,7 +262,7 @@ impl Twin for AdaptiveTwin {
             let (held, len) = (self.held.total(), self.slot_of.len() as f32);
             let excess = held + weight - self.held.capacity.weight;
             let doublings = logarithm(1.0 + excess as f32 / held as f32 * len) - logarithm(2.0);
-            let is_unproven = (uses.count as i32) < (doublings / 16).min(7);
+            let is_unproven = i32::try_from(uses.count).unwrap() < (doublings / 16).min(7);
             let rank = self.rank(uses, weight) - doublings / 4;
             if is_unproven || (self.candidate.is_some() && rank <= self.least) {
                 self.ghosts.put(hash(key), uses, now, self.slot_of.len());
