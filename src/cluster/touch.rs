@@ -14,6 +14,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use crate::index::gather;
 use crate::time::Instant;
 use crate::wire::{Reply, Request};
 
@@ -222,7 +223,7 @@ fn failure(exchange: &Exchange, begun: Instant, replicas: &[TouchReplica]) -> Ou
         };
         Some(Missing { node: replica.node, cause, elapsed: at.saturating_since(begun) })
     };
-    let causes: Vec<_> = replicas.iter().filter_map(missing).collect();
+    let causes = gather(replicas.iter().filter_map(missing));
     let received = (replicas.len() - causes.len()) as u32;
     let required = exchange.config.quorum.write;
     Outcome::Failed(Error::Quorum(QuorumError { is_write: true, required, received, causes }))

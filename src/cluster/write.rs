@@ -27,7 +27,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::index::sort_few;
+use crate::index::{gather, sort_few};
 use crate::time::Instant;
 use crate::wire::{Reply, Version};
 
@@ -261,8 +261,7 @@ impl Write {
             let may_come = tally.open > 0;
             return (!may_come).then(|| self.failure(exchange));
         }
-        let mut observed: Vec<Version> =
-            self.replicas.iter().filter_map(WriteReplica::floor).collect();
+        let mut observed = gather(self.replicas.iter().filter_map(WriteReplica::floor));
         sort_few(&mut observed, |&version| version);
         observed.truncate(floors);
         for version in observed {
@@ -386,7 +385,7 @@ impl Write {
             let elapsed = at.saturating_since(begun);
             Missing { node: replica.node, cause: replica.cause(exchange), elapsed }
         };
-        let causes = failed.map(missing).collect();
+        let causes = gather(failed.map(missing));
         let required = self.needed as u32;
         Outcome::Failed(Error::Quorum(QuorumError { is_write: true, required, received, causes }))
     }

@@ -22,3 +22,13 @@ pub use name_map::{NameMap, sort_few};
 pub use sequence::Sequence;
 pub use slab::{FREE, Moment, NO_SLOT, Slab, SlotRecord};
 pub use table::Table;
+
+/// Returns the items in a list. For filtered iterators it is less code than `collect`, which has
+/// the filter twice.
+pub(crate) fn gather<T>(items: impl Iterator<Item = T>) -> alloc::vec::Vec<T> {
+    let mut list = alloc::vec::Vec::new();
+    for item in items {
+        list.push(item);
+    }
+    list
+}

@@ -28,7 +28,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::index::{HashKey, NameMap};
+use crate::index::{HashKey, NameMap, gather};
 use crate::time::Instant;
 
 #[allow(deprecated)]
@@ -183,8 +183,7 @@ impl<V: Copy + Ord> NearCache<V> {
         let is_in = |key: &[u8]| namespace.is_empty() || (self.namespace_of)(key) == namespace;
         let is_old = |copy: &&VersionedKey<V>| is_in(&copy.key) && copy.version <= version;
         let old = self.copies.iter().filter(is_old);
-        let old: Vec<_> = old.map(|copy| Arc::clone(&copy.key)).collect();
-        for key in old {
+        for key in gather(old.map(|copy| Arc::clone(&copy.key))) {
             self.drop_copy(&key);
         }
     }
@@ -294,8 +293,7 @@ impl<V: Copy + Ord> NearCache<V> {
         let stamp = self.next_stamp();
         self.nodes[node as usize].broken = stamp;
         let its = self.copies.iter().filter(|copy| copy.node == node);
-        let its: Vec<_> = its.map(|copy| Arc::clone(&copy.key)).collect();
-        for key in its {
+        for key in gather(its.map(|copy| Arc::clone(&copy.key))) {
             self.drop_copy(&key);
         }
     }
