@@ -18,6 +18,8 @@ mod epochs;
 mod limits;
 #[path = "cluster/links.rs"]
 mod links;
+#[path = "cluster/loads.rs"]
+mod loads;
 #[path = "cluster/near.rs"]
 mod near;
 #[path = "cluster/refusals.rs"]

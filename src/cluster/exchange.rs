@@ -309,6 +309,17 @@ impl Exchange {
         self.clock.tick(self.now)
     }
 
+    /// Returns a version for a value that is loaded from now on. It is below what any client draws
+    /// later, unless that would not be above `known`, and never above [`Exchange::tick`].
+    pub(super) fn tick_back(&mut self, known: Version) -> Version {
+        // A deadline is at most the longest TTL after the version, so that one is shortened.
+        let room_ms = self.limits.ttl.as_millis() as u64 / 16;
+        let back_ms = self.limits.drift_ms.saturating_mul(2).min(room_ms);
+        let earliest = Version::new(self.wall_ms().saturating_sub(back_ms), 0, 0);
+        let latest = self.tick();
+        earliest.max(known).nudged(latest).min(latest)
+    }
+
     /// Returns when the fraction `part` / `of` of the current operation's timeout has passed.
     pub(super) fn part(&self, (part, of): (u32, u32)) -> Instant {
         self.current.started.instant + self.share(part, of)

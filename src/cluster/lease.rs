@@ -5,6 +5,10 @@
 //! anything written meanwhile is newer and wins. Without it, the client reads again after growing
 //! pauses until there is a value or the lease has ended; then it loads too. Two loads are harmless.
 //!
+//! That version is dated back, since the clock of the next writer may be behind: by as much as the
+//! clocks of two clients can differ, but to just above what the replicas know of the key. A later
+//! write has to pass that too, and so passes the loaded value.
+//!
 //! A lease is short, and its holder renews it while it loads. So others wait for as long as the
 //! load takes, and not much longer than two seconds for a client that has died. After the load the
 //! lease is returned, so that the next client can load at once if the load failed or the key is
@@ -17,7 +21,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use crate::time::Instant;
-use crate::wire::{Reply, Request};
+use crate::wire::{Reply, Request, Version};
 
 use super::event::{Action, Cause, Consistency, LoadLease, Outcome, Purpose};
 use super::exchange::{Correlation, Exchange};
@@ -36,6 +40,8 @@ pub(super) struct Load {
     denied: Option<Instant>,
     /// Whether this load has it.
     is_granted: bool,
+    /// The highest version or floor in the answers to its reads.
+    known: Version,
 }
 
 #[derive(Debug)]
@@ -52,7 +58,8 @@ impl Load {
     pub(super) fn new(exchange: &Exchange, replicas: Vec<u32>, key: Vec<u8>) -> Self {
         let read = Read::new(exchange, replicas.clone(), key.clone(), Consistency::Quorum);
         let phase = LoadPhase::Reading(read);
-        Self { key, replicas, phase, asked: 0, denied: None, is_granted: false }
+        let known = Version::ZERO;
+        Self { key, replicas, phase, asked: 0, denied: None, is_granted: false, known }
     }
 
     pub(super) fn start(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
@@ -71,6 +78,7 @@ impl Load {
         match &mut self.phase {
             LoadPhase::Reading(read) if to.tag < TAG_LEASE => {
                 let outcome = read.answer(exchange, to, result);
+                self.known = self.known.max(read.version(to.index as usize));
                 self.after_read(exchange, outcome)
             }
             LoadPhase::Leasing(replica, _) if to.tag == TAG_LEASE + self.asked % TAGS => {
@@ -172,7 +180,7 @@ impl Load {
     /// Draws the version of the value and returns the lease.
     fn grant(&mut self, exchange: &mut Exchange) -> Outcome {
         self.phase = LoadPhase::Done;
-        Outcome::Load(LoadLease { key: self.key.clone(), version: exchange.tick() })
+        Outcome::Load(LoadLease { key: self.key.clone(), version: exchange.tick_back(self.known) })
     }
 }
 

@@ -22,7 +22,7 @@ mod replica;
 
 use alloc::vec::Vec;
 
-use crate::index::sort_few;
+use crate::index::{gather, sort_few};
 use crate::time::Instant;
 use crate::wire::{ReplicaRecord, Reply, Request, Version};
 
@@ -360,7 +360,8 @@ impl Read {
         living.max_by_key(|&at| (self.version(at), self.has_value(at)))
     }
 
-    fn version(&self, replica: usize) -> Version {
+    /// Returns the version or floor that a replica has answered with; zero if it has not.
+    pub(super) fn version(&self, replica: usize) -> Version {
         self.replicas[replica].answer.as_ref().map_or(Version::ZERO, |known| known.version)
     }
 
@@ -381,7 +382,7 @@ impl Read {
         let now = exchange.now.instant;
         let asked = self.replicas.iter().filter(|replica| replica.asked.is_some()).count();
         let missing = |replica: &ReadReplica| replica.missing(now, exchange.is_past((1, 1)));
-        let causes: Vec<_> = self.replicas.iter().filter_map(missing).collect();
+        let causes = gather(self.replicas.iter().filter_map(missing));
         Outcome::Failed(Error::Quorum(QuorumError {
             is_write: false,
             required: self.needed as u32,

@@ -38,6 +38,15 @@ impl Version {
         self.writer
     }
 
+    /// Returns a version so little above this one that hardly any client can draw one between: the
+    /// step is a 32-bit hash of `by` in the writer's id, which keeps the result unique.
+    pub(crate) const fn nudged(self, by: Self) -> Self {
+        const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
+        let step = (by.writer.wrapping_mul(ODD) ^ by.clock).wrapping_mul(ODD) >> 32;
+        let (writer, carries) = self.writer.overflowing_add(step + 1);
+        Self { clock: self.clock.saturating_add(carries as u64), writer }
+    }
+
     /// Returns the version as 16 bytes in big-endian order, which sort like versions.
     pub const fn to_bytes(self) -> [u8; 16] {
         ((self.clock as u128) << 64 | self.writer as u128).to_be_bytes()

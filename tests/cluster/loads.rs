@@ -1,0 +1,89 @@
+//! A load, and a change of its key by a client whose clock is behind that of the loader.
+
+use tidecache::cluster::{Action, Outcome, Quorum, Rules};
+
+use super::sim::plan::Plan;
+use super::sim::world::World;
+use super::{KEY, get, is_stored, put};
+
+/// Three nodes whose clocks are as far apart as they may be. Each client has its time from the
+/// node that happened to answer it soonest.
+fn with_skewed_clocks(seed: u64) -> World {
+    let quorum = Quorum { replicas: 3, read: 2, write: 2 };
+    let mut world = World::new(Plan::calm(seed, 3, quorum, Rules::ALL));
+    for (node, offset_ms) in world.nodes.iter_mut().zip([-45, 0, 45]) {
+        node.wall.offset_ms = offset_ms;
+    }
+    world.run_for(1_000);
+    world
+}
+
+/// Makes a request and stops the time when it has ended.
+fn until_done(world: &mut World, client: u32, action: Action) -> Outcome {
+    let id = world.request(client, action);
+    loop {
+        world.run_for(1);
+        if let Some(outcome) = world.history.ops[id].outcome.clone() {
+            return outcome;
+        }
+    }
+}
+
+fn delete() -> Action {
+    Action::Delete { key: KEY.to_vec() }
+}
+
+fn clear() -> Action {
+    Action::Clear { namespace: Vec::new() }
+}
+
+/// Returns the world after client 0 has loaded the key. Client 2 does `before` just before the
+/// load, and client 1 does `meanwhile` as soon as it has begun.
+fn after_a_load(seed: u64, before: Option<Action>, meanwhile: Option<Action>) -> World {
+    let mut world = with_skewed_clocks(seed);
+    if let Some(action) = before {
+        put(&mut world, 2);
+        until_done(&mut world, 2, action);
+    }
+    let lease = until_done(&mut world, 0, Action::Load { key: KEY.to_vec() });
+    assert!(matches!(lease, Outcome::Load(_)), "seed {seed}: {lease:?}");
+    if let Some(action) = meanwhile {
+        assert!(is_stored(&until_done(&mut world, 1, action)), "seed {seed}");
+    }
+    world.run_for(200);
+    world
+}
+
+#[test]
+fn a_delete_just_after_a_load_begins_wins() {
+    for seed in 1..=50 {
+        let mut world = after_a_load(seed, None, Some(delete()));
+        assert_eq!(get(&mut world, 2), Outcome::Miss, "seed {seed}");
+    }
+}
+
+#[test]
+fn a_delete_wins_also_if_the_load_follows_another_delete() {
+    for seed in 1..=50 {
+        let mut world = after_a_load(seed, Some(delete()), Some(delete()));
+        assert_eq!(get(&mut world, 2), Outcome::Miss, "seed {seed}");
+    }
+}
+
+#[test]
+fn a_clear_just_after_a_load_begins_wins() {
+    for seed in 1..=50 {
+        let mut world = after_a_load(seed, None, Some(clear()));
+        assert_eq!(get(&mut world, 2), Outcome::Miss, "seed {seed}");
+    }
+}
+
+#[test]
+fn a_value_that_is_loaded_just_after_a_delete_is_stored() {
+    for seed in 1..=50 {
+        let world = after_a_load(seed, Some(delete()), None);
+        let fill = world.history.ops.iter().find(|op| matches!(op.action, Action::Fill { .. }));
+        let outcome = fill.and_then(|op| op.outcome.as_ref());
+        assert!(outcome.is_some_and(is_stored), "seed {seed}: {outcome:?}");
+    }
+}
