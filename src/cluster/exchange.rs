@@ -309,15 +309,18 @@ impl Exchange {
         self.clock.tick(self.now)
     }
 
-    /// Returns a version for a value that is loaded from now on. It is below what any client draws
-    /// later, unless that would not be above `known`, and never above [`Exchange::tick`].
+    /// Returns a version for a value that is loaded from now on: dated back by what the clocks of
+    /// two clients may differ, but above `known` and above the floors that nodes started with, once
+    /// these have passed. It is never above [`Exchange::tick`].
     pub(super) fn tick_back(&mut self, known: Version) -> Version {
         // A deadline is at most the longest TTL after the version, so that one is shortened.
         let room_ms = self.limits.ttl.as_millis() as u64 / 16;
         let back_ms = self.limits.drift_ms.saturating_mul(2).min(room_ms);
-        let earliest = Version::new(self.wall_ms().saturating_sub(back_ms), 0, 0);
         let latest = self.tick();
-        earliest.max(known).nudged(latest).min(latest)
+        let floors = self.nodes.iter().filter_map(|node| Some(node.allowed?.floor_ms));
+        let passed = floors.filter(|&floor_ms| floor_ms < latest.ms()).map(|floor_ms| floor_ms + 1);
+        let earliest_ms = passed.fold(self.wall_ms().saturating_sub(back_ms), u64::max);
+        Version::new(earliest_ms, 0, 0).max(known).nudged(latest).min(latest)
     }
 
     /// Returns when the fraction `part` / `of` of the current operation's timeout has passed.

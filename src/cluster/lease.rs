@@ -78,7 +78,11 @@ impl Load {
         match &mut self.phase {
             LoadPhase::Reading(read) if to.tag < TAG_LEASE => {
                 let outcome = read.answer(exchange, to, result);
-                self.known = self.known.max(read.version(to.index as usize));
+                // A floor that is still ahead refuses the value whatever its version.
+                let version = read.version(to.index as usize);
+                if version > self.known && version < exchange.tick() {
+                    self.known = version;
+                }
                 self.after_read(exchange, outcome)
             }
             LoadPhase::Leasing(replica, _) if to.tag == TAG_LEASE + self.asked % TAGS => {

@@ -4,7 +4,7 @@ use tidecache::cluster::{Action, Outcome, Quorum, Rules};
 
 use super::sim::plan::Plan;
 use super::sim::world::World;
-use super::{KEY, get, is_stored, put};
+use super::{A, B, C, KEY, get, holds, is_stored, put, three};
 
 /// Three nodes whose clocks are as far apart as they may be. Each client has its time from the
 /// node that happened to answer it soonest.
@@ -85,5 +85,35 @@ fn a_value_that_is_loaded_just_after_a_delete_is_stored() {
         let fill = world.history.ops.iter().find(|op| matches!(op.action, Action::Fill { .. }));
         let outcome = fill.and_then(|op| op.outcome.as_ref());
         assert!(outcome.is_some_and(is_stored), "seed {seed}: {outcome:?}");
+    }
+}
+
+#[test]
+fn a_delete_wins_also_while_a_node_that_has_just_started_refuses_writes() {
+    for seed in 1..=50 {
+        let mut world = with_skewed_clocks(seed);
+        world.start(C);
+        world.run_for(20);
+        until_done(&mut world, 0, Action::Load { key: KEY.to_vec() });
+        assert!(is_stored(&until_done(&mut world, 1, delete())), "seed {seed}");
+        world.run_for(200);
+        assert_eq!(get(&mut world, 2), Outcome::Miss, "seed {seed}");
+    }
+}
+
+#[test]
+fn a_node_takes_loaded_values_as_soon_as_it_takes_writes() {
+    for started in [A, B, C] {
+        let mut world = three();
+        for node in &mut world.nodes {
+            node.wall.offset_ms = 0;
+        }
+        world.run_for(40_000);
+        get(&mut world, 0);
+        world.start(started);
+        world.run_for(world.plan.max_drift_ms + 20);
+        until_done(&mut world, 0, Action::Load { key: KEY.to_vec() });
+        world.run_for(110);
+        assert!([A, B, C].into_iter().all(|node| holds(&mut world, node)), "{started}");
     }
 }
