@@ -4,7 +4,7 @@
 //! of a key, keeps the pair, counts hits and hands out what leaves. Each operation walks the same
 //! way: find the slot, let the slots decide, collect what they gave up, and at the very end tell
 //! the listener, when the cache is whole again. Operations that only look are in `look.rs`, those
-//! that read in `reads.rs`, those that go through all entries in `sweep.rs`.
+//! that read in `reads.rs`, those that go through all entries in `sweep.rs`; `put.rs` stores.
 //!
 //! A pair that leaves goes to exactly one place: to the caller of the operation that returns it,
 //! or to the listener, or it is dropped.
@@ -25,7 +25,6 @@ use core::time::Duration;
 
 use hashbrown::DefaultHashBuilder;
 
-use crate::index::NO_SLOT;
 use crate::policy::STAMP_LIMIT;
 use crate::time::{Clock, Instant, SteadyClock};
 
@@ -33,7 +32,7 @@ use super::alarm::Alarm;
 use super::builder::{CacheBuilder, Listener};
 use super::config::ConfigError;
 use super::exclusive::{Exclusive, Weigher};
-use super::pairs::{Created, Pair, Pairs};
+use super::pairs::Pairs;
 use super::refused::TooHeavy;
 use super::removal::{Removal, RemovalReason};
 use super::slots::Slots;
@@ -212,97 +211,11 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         *self.slots.stats_mut() = Stats::default();
     }
 
-    /// Returns the slot of the new entry; without a time to live it has none.
-    pub(super) fn put(&mut self, key: K, value: V, ttl: Duration) -> Result<u32, TooHeavy<K, V>> {
-        self.settle();
-        self.shrink();
-        let hash = self.pairs.hash(&key);
-        if ttl.is_zero() {
-            self.pass_through(hash, key, value);
-            return Ok(NO_SLOT);
-        }
-        let weight = self.weigher.as_mut().map_or(0, |weigh| weigh.weigh(&key, &value));
-        let now = self.clock.start_of(ttl);
-        let (stamp, deadline) = (self.stamps(1), now + ttl);
-        let created = Created::at(now);
-        self.alarm.note(deadline);
-        if let Some(slot) = self.living(hash, &key) {
-            if !self.slots.replace(slot, stamp, now, deadline, weight) {
-                self.give_up(slot, hash, RemovalReason::Replaced);
-                return Err(TooHeavy { key, value, weight });
-            }
-            self.note_ttl(slot, ttl);
-            if let Some(old) = self.pairs.swap(slot, Pair { key, value, created }) {
-                self.left.push((old.key, old.value, RemovalReason::Replaced));
-            }
-            self.collect();
-            return Ok(slot);
-        }
-        let claimed = self.slots.insert_hashed(hash, stamp, now, deadline, weight);
-        let Some(slot) = claimed else {
-            self.collect();
-            return Err(TooHeavy { key, value, weight });
-        };
-        self.note_ttl(slot, ttl);
-        self.place(slot, Pair { key, value, created });
-        Ok(slot)
-    }
-
-    /// Lets a pair that is dead on arrival leave, after the one that it replaces.
-    #[cold]
-    fn pass_through(&mut self, hash: u32, key: K, value: V) {
-        if let Some(slot) = self.living(hash, &key) {
-            self.slots.remove(slot);
-            self.give_up(slot, hash, RemovalReason::Replaced);
-        }
-        self.slots.stats_mut().expirations += 1;
-        self.left.push((key, value, RemovalReason::Expired));
-    }
-
-    /// Weighs the entry in `slot` again, which gives up others for it, or leaves as refused if it
-    /// is heavier than the cache may be.
-    pub(super) fn weigh_again(&mut self, slot: u32) {
-        let (Some(weigh), Some(pair)) = (&mut self.weigher, self.pairs.get(slot)) else { return };
-        let weight = weigh.weigh(&pair.key, &pair.value);
-        if weight == self.slots.weight_of(slot) {
-            return;
-        }
-        self.settle();
-        let (stamp, now) = (self.stamps(1), self.clock.recent());
-        let (deadline, hash) = (self.slots.deadline(slot), self.slots.slab().hash(slot));
-        if !self.slots.replace(slot, stamp, now, deadline, weight) {
-            self.give_up(slot, hash, RemovalReason::Refused);
-        }
-        self.collect();
-    }
-
-    /// Puts a pair into the slot that it was given, and takes out those that had to go for it.
-    fn place(&mut self, slot: u32, pair: Pair<K, V>) {
-        if let &[Removal { slot: left, reason, hash: old }] = self.slots.removals()
-            && left == slot
-        {
-            self.slots.forget_removals();
-            let limit = self.slots.trim(slot);
-            let old = self.pairs.exchange(self.slots.slab(), (slot, old), pair, limit);
-            // With nobody to tell and nothing else to drop it is dropped here: this is the way of
-            // most inserts, and the cache is whole.
-            if let Some(old) = old
-                && (self.listener.is_some() || !self.left.is_empty())
-            {
-                self.left.push((old.key, old.value, reason));
-            }
-            return;
-        }
-        // Before the pair: one of the slots given up may be the one just taken.
-        self.collect();
-        let limit = self.slots.trim(slot);
-        self.pairs.put(self.slots.slab(), slot, pair, limit);
-    }
-
     /// Returns the slot of `key` if its entry lives; a dead one is freed on the way. The caller
     /// tells the listener.
-    #[inline]
-    fn living<Q>(&mut self, hash: u32, key: &Q) -> Option<u32>
+    #[allow(clippy::inline_always)] // A call is a tenth of an insert.
+    #[inline(always)]
+    pub(super) fn living<Q>(&mut self, hash: u32, key: &Q) -> Option<u32>
     where
         K: Borrow<Q>,
         Q: Eq + ?Sized,
@@ -337,7 +250,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         self.stamp = self.slots.renumber();
     }
 
-    fn note_ttl(&mut self, slot: u32, ttl: Duration) {
+    pub(super) fn note_ttl(&mut self, slot: u32, ttl: Duration) {
         let Some(ttls) = &mut self.sliding else { return };
         if slot as usize >= ttls.len() {
             ttls.resize(slot as usize + 1, Duration::MAX);

@@ -17,6 +17,7 @@ mod expiry;
 mod iter;
 mod look;
 mod pairs;
+mod put;
 mod reads;
 mod refused;
 mod removal;

@@ -86,6 +86,8 @@ impl<K: Hash + Eq, V, S: BuildHasher> Pairs<K, V, S> {
 
     /// Puts a pair whose key is not held into `slot`, of at most `limit`, and returns the one that
     /// it held, whose key had the hash `old`; `slots` know that of the new key. Amortised O(1).
+    #[allow(clippy::inline_always)] // It is the way of most inserts.
+    #[inline(always)]
     pub(super) fn exchange(
         &mut self,
         slots: &Slab<Instant>,

@@ -47,6 +47,23 @@ impl<T: Moment, P: Policies> Slots<T, P> {
         Some(slot)
     }
 
+    /// Whether [`Slots::exchange`] may take the place of [`Slots::insert_hashed`]. O(1).
+    #[inline]
+    pub(in crate::store) fn can_exchange(&self, now: T, weight: u64) -> bool {
+        self.is_only_full(weight) && !self.expiry.is_due(now)
+    }
+
+    /// As [`Slots::take_over`] where no entry is dead, but returns the removal and does not report
+    /// it.
+    #[inline]
+    pub(in crate::store) fn exchange(&mut self, new: NewEntry, deadline: T) -> Option<Removal> {
+        let passing = ReplaceVictim { slab: &mut self.slab, newcomer: new, deadline };
+        let Victim { slot, hash, .. } = self.policy.welcome(passing)?;
+        self.stats.evictions += 1;
+        self.expiry.note(deadline);
+        Some(Removal { slot, reason: RemovalReason::Evicted, hash })
+    }
+
     /// Counts and reports an entry that had to go. One that was dead already has expired.
     pub(super) fn report(&mut self, slot: u32, hash: u32, was_dead: bool) {
         let reason = if was_dead {
