@@ -2,8 +2,8 @@
  * The synchronous core of a cache, without Promises and hooks; `cache.sync` returns it. The store
  * reads, writes and counts; its {@link EntryTable} knows what is valid.
  *
- * A plain hit makes no call into WebAssembly, no allocation and no clock reading. Everything else,
- * and every 32nd hit, goes through `readSlowly`.
+ * A plain hit makes no call into WebAssembly, no allocation and no clock reading. Everything else
+ * but a plain miss, and every 32nd hit, goes through `readSlowly`.
  */
 
 import { BYTES, EVICTIONS, EXPIRATIONS, WEIGHT } from '../slots/board.js';
@@ -60,7 +60,12 @@ export class Store<V> implements SyncCache<V> {
   get(key: string): V | undefined {
     const { slots } = this;
     const slot = slots.index.find(key);
-    if (slot !== undefined && this.table.isPlain) {
+    if (this.table.isPlain) {
+      if (slot === undefined) {
+        this.table.missed = key;
+        this.noteMiss(key);
+        return undefined;
+      }
       const isFresh = doubles[slots.records + 2 * slot]! > coarse;
       if (isFresh && (slots.stamp & (READINGS - 1)) !== 0 && Date.now === platformDateNow) {
         slots.mark(slot);
@@ -71,7 +76,7 @@ export class Store<V> implements SyncCache<V> {
     return this.readSlowly(key, slot);
   }
 
-  /** A `get` that is not a simple hit. */
+  /** A `get` that is not a plain hit or miss. */
   readSlowly(key: string, found: number | undefined): V | undefined {
     const { table, slots, place } = this;
     const now = found === undefined ? 0 : place === undefined ? table.askNow() : table.now(1);
