@@ -20,8 +20,8 @@ const ALIKE_MAX = 4;
 const KEYS_A_DOUBT = 4;
 const KEYS_A_DOUBT_ADAPTIVE = 64;
 const DOUBT_MAX = 512;
-/** After so many such changes, all characters are hashed. */
-const MOVES_MAX = 4;
+/** With more short samples than this, all characters are hashed. */
+const SAMPLES_MAX = 7;
 /** The same if a key that is found comes after more keys with the same hash than this. */
 const CROWD = 16;
 /** Keys longer than this go into a `Map` instead, since the engine keeps their hashes. */
@@ -65,10 +65,10 @@ interface Keeper {
  *
  * Hashing all of a key takes longer than the rest of a hit, and JavaScript has no access to the
  * hashes of its engine. So all but large tables hash six characters: the last ones, or, if many
- * keys have the same, those that end where two of these keys differ. If that is not enough, up to
- * three more such samples are added. Keys with equal hashes are compared. Each cache has its own
- * seed. If a search nevertheless passes more than {@link PROBES_MAX} places, the index becomes a
- * `Map`.
+ * keys have the same, those that end where two of these keys differ. If that is not enough, they
+ * hash three characters at each of up to seven such places. Keys with equal hashes are compared.
+ * Each cache has its own seed. If a search nevertheless passes more than {@link PROBES_MAX} places,
+ * the index becomes a `Map`.
  *
  * [1] D. E. Knuth, "The Art of Computer Programming", vol. 3, 6.4, algorithm R.
  */
@@ -86,9 +86,8 @@ export class HashIndex implements KeyIndex {
   least = SAMPLE;
   /** Distance of the last hashed character from the end of a key. */
   back = 1;
-  /** The same for the samples that are hashed too. */
+  /** The same for each sample; empty until the first change. */
   readonly backs: number[] = [];
-  moves = 0;
   /** Grows by `doubtStep` with a new key whose hash was `doubted`, and falls with each other. */
   doubted = 0;
   doubt = 0;
@@ -184,12 +183,18 @@ export class HashIndex implements KeyIndex {
 
   #hashMore(key: string): number {
     const { backs } = this;
-    if (this.least !== NO_KEY || key.length < SAMPLE * (backs.length + 1)) {
+    if (this.least !== NO_KEY || key.length < 3 * backs.length) {
       return hashOf(key, this.seed);
     }
-    let hash = sampleOf(key, this.back, this.seed);
-    for (let at = 0; at < backs.length; at++) {
-      hash = sampleOf(key, backs[at]!, hash);
+    let hash = this.seed;
+    for (const back of backs) {
+      const last = Math.max(key.length - back, 2);
+      const seeded =
+        hash ^
+        key.charCodeAt(last) ^
+        (key.charCodeAt(last - 1) << 10) ^
+        (key.charCodeAt(last - 2) << 20);
+      hash = Math.imul(seeded ^ (seeded >>> 13), 0x9e3779b1);
     }
     return hash;
   }
@@ -330,10 +335,12 @@ export class HashIndex implements KeyIndex {
     }
     // The next two keys may differ in a later digit of the same number.
     back -= /^\d?\d?/.exec(key.slice(key.length - back + 1))![0].length;
-    if (this.moves++ === 0 && mayReplace) {
-      this.back = back;
-    } else {
-      this.least = this.backs.push(back) < MOVES_MAX ? NO_KEY : Infinity;
+    if (this.backs.length === 0 && !mayReplace) {
+      this.backs.push(1);
+    }
+    this.back = back;
+    if (this.backs.push(back) > 1) {
+      this.least = this.backs.length > SAMPLES_MAX ? Infinity : NO_KEY;
     }
     this.doubt = 0;
     if (this.least === Infinity && key.length > LONG && !this.pairs.some(isTooLong)) {

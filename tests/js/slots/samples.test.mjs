@@ -20,7 +20,9 @@ const SHAPES = {
   'their middle': (at) => `user:${at}:profile`,
   'their beginning': (at) => `${at}:profile:of:user`,
   'two places, many in each': (at) => `user:${Math.floor(at / 20)}${KINDS[at % 20]}`,
-  'many places': (at) => [...at.toString(3).padStart(7, '0')].join('&a long name='),
+  'three places': (at) =>
+    JSON.stringify({ kind: at % 12, page: ((at / 12) % 11) | 0, shop: (at / 132) | 0 }),
+  'many places': (at) => [...at.toString(2).padStart(11, '0')].join('&a long name='),
   'their length alone': (at) => '.'.repeat(at + 1),
 };
 
@@ -84,34 +86,30 @@ function fill(maxSize, keyOf, count = 2_000) {
   return index;
 }
 
-test('samples are taken where keys differ, in up to four places; else keys are hashed whole', () => {
+test('samples are taken where keys differ, in up to seven places; else keys are hashed whole', () => {
   const samplesOf = (keyOf) => {
     const { back, backs, least, map } = fill(2_000, keyOf);
-    return map ? 'a Map' : least === Infinity ? 'whole' : [back, ...backs];
+    return map ? 'a Map' : least === Infinity ? 'whole' : backs.length > 1 ? backs.toSorted((a, b) => a - b) : [back];
   };
   assert.deepEqual(samplesOf(SHAPES['their end']), [1]);
   assert.deepEqual(samplesOf(SHAPES['their middle']), [':profile'.length + 1]);
   assert.deepEqual(samplesOf(SHAPES['their beginning']), [':profile:of:user'.length + 1]);
-  const digitsApart =
-    (base, gap = '&item=') =>
-    (at) =>
-      [...at.toString(base).padStart(7, '0')].join(gap);
-  assert.equal(samplesOf(digitsApart(13)).length, 3);
-  assert.equal(samplesOf(digitsApart(3)), 'whole');
-  assert.equal(samplesOf(digitsApart(3, '&a long name=')), 'a Map');
+  const digitsApart = (base) => (at) => [...at.toString(base).padStart(11, '0')].join('&i=');
+  assert.deepEqual(samplesOf(digitsApart(13)), [1, 5, 9]);
+  assert.deepEqual(samplesOf(digitsApart(4)), [1, 5, 9, 13, 17, 21]);
+  assert.equal(samplesOf(digitsApart(2)), 'whole');
+  assert.equal(samplesOf(SHAPES['many places']), 'a Map');
 });
 
 test('an index that is a Map for its long keys is a table again when one is too long for that', () => {
-  const keyOf = (at) =>
-    at < 2_000 ? [...at.toString(3).padStart(7, '0')].join('&a long name=') : `${at}`.repeat(5_000);
+  const keyOf = (at) => (at < 2_000 ? SHAPES['many places'](at) : `${at}`.repeat(5_000));
   const index = fill(Infinity, keyOf, 2_010);
   assert.deepEqual([index.map, index.least], [undefined, Infinity]);
   for (let at = 0; at < 2_010; at++) assert.equal(index.find(keyOf(at)), at);
 });
 
 test('long keys do not go into a Map while one is held that is too long for that', () => {
-  const keyOf = (at) =>
-    at === 0 ? 'x'.repeat(17_000) : [...at.toString(3).padStart(7, '0')].join('&a long name=');
+  const keyOf = (at) => (at === 0 ? 'x'.repeat(17_000) : SHAPES['many places'](at));
   const { map, least } = fill(2_000, keyOf);
   assert.deepEqual([map, least], [undefined, Infinity]);
 });
@@ -119,7 +117,7 @@ test('long keys do not go into a Map while one is held that is too long for that
 test('misses of a key that looks like a held one change no sample', () => {
   const index = fill(2_000, (at) => `session:${1_000_000 + at}`);
   for (let at = 0; at < 5_000; at++) assert.equal(index.find('invoice:1000007'), undefined);
-  assert.equal(index.moves, 0);
+  assert.deepEqual(index.backs, []);
 });
 
 test('a sample ends with the number in which keys differ, also if its last digits are alike', () => {
@@ -128,7 +126,7 @@ test('a sample ends with the number in which keys differ, also if its last digit
 
 test('a sample is added also if each key looks like only three others', () => {
   const keyOf = (at) => `/products/${1000 + (at >> 2)}/reviews?lang=${'abcd'[at & 3]}`;
-  assert.equal(fill(2_000, keyOf).backs.length, 1);
+  assert.equal(fill(2_000, keyOf).backs.length, 2);
 });
 
 test('a large table hashes keys as a whole, also one that has grown', () => {
@@ -154,7 +152,7 @@ test('keys that crowd only since samples were taken elsewhere are hashed as a wh
         ? `/static/page/${String(at).padStart(6, '0')}`
         : `user${at}:profile`;
   const index = fill(30_000, keyOf, 20_000 + pages + users);
-  assert.deepEqual([index.least, index.moves], [6, 1]);
+  assert.deepEqual([index.least, index.backs.length], [6, 1]);
   for (let at = 20_000; at < 20_000 + pages; at++) assert.equal(index.find(keyOf(at)), at);
   assert.equal(index.least, Infinity);
 });
