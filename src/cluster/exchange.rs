@@ -310,14 +310,15 @@ impl Exchange {
     }
 
     /// Returns a version for a value that is loaded from now on: dated back by what the clocks of
-    /// two clients may differ, but above `known` and above the floors that nodes started with, once
-    /// these have passed. It is never above [`Exchange::tick`].
-    pub(super) fn tick_back(&mut self, known: Version) -> Version {
+    /// two clients may differ, but above `known` and above the floors that `replicas` started with,
+    /// once these have passed. It is never above [`Exchange::tick`].
+    pub(super) fn tick_back(&mut self, known: Version, replicas: &[u32]) -> Version {
         // A deadline is at most the longest TTL after the version, so that one is shortened.
         let room_ms = self.limits.ttl.as_millis() as u64 / 16;
         let back_ms = self.limits.drift_ms.saturating_mul(2).min(room_ms);
         let latest = self.tick();
-        let floors = self.nodes.iter().filter_map(|node| Some(node.allowed?.floor_ms));
+        let floors =
+            replicas.iter().filter_map(|&at| Some(self.nodes[at as usize].allowed?.floor_ms));
         let passed = floors.filter(|&floor_ms| floor_ms < latest.ms()).map(|floor_ms| floor_ms + 1);
         let earliest_ms = passed.fold(self.wall_ms().saturating_sub(back_ms), u64::max);
         Version::new(earliest_ms, 0, 0).max(known).nudged(latest).min(latest)

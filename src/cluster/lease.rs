@@ -6,8 +6,8 @@
 //! pauses until there is a value or the lease has ended; then it loads too. Two loads are harmless.
 //!
 //! That version is dated back, since the clock of the next writer may be behind: by as much as the
-//! clocks of two clients can differ, but to just above what the replicas know of the key. A later
-//! write has to pass that too, and so passes the loaded value.
+//! clocks of two clients can differ, but to just above what the replicas know of the key, and the
+//! floors that they started with. A later write has to pass these too, and so the loaded value.
 //!
 //! A lease is short, and its holder renews it while it loads. So others wait for as long as the
 //! load takes, and not much longer than two seconds for a client that has died. After the load the
@@ -40,7 +40,7 @@ pub(super) struct Load {
     denied: Option<Instant>,
     /// Whether this load has it.
     is_granted: bool,
-    /// The highest version or floor in the answers to its reads.
+    /// The highest version or floor in the answers to its reads, of those that were not ahead.
     known: Version,
 }
 
@@ -184,7 +184,8 @@ impl Load {
     /// Draws the version of the value and returns the lease.
     fn grant(&mut self, exchange: &mut Exchange) -> Outcome {
         self.phase = LoadPhase::Done;
-        Outcome::Load(LoadLease { key: self.key.clone(), version: exchange.tick_back(self.known) })
+        let version = exchange.tick_back(self.known, &self.replicas);
+        Outcome::Load(LoadLease { key: self.key.clone(), version })
     }
 }
 

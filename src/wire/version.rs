@@ -39,7 +39,7 @@ impl Version {
     }
 
     /// Returns a version so little above this one that hardly any client can draw one between: the
-    /// step is a 32-bit hash of `by` in the writer's id, so two results are equal once in 2³² times.
+    /// step is a 32-bit hash of `by` in the writer's id. Two results are equal once in 2³².
     pub(crate) const fn nudged(self, by: Self) -> Self {
         const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
         let step = (by.writer.wrapping_mul(ODD) ^ by.clock).wrapping_mul(ODD) >> 32;
