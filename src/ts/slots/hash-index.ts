@@ -21,7 +21,7 @@ const KEYS_A_DOUBT = 4;
 const KEYS_A_DOUBT_ADAPTIVE = 64;
 const DOUBT_MAX = 512;
 /** With more short samples than this, all characters are hashed. */
-const SAMPLES_MAX = 7;
+const SAMPLES_MAX = 9;
 /** The same if a key that is found comes after more keys with the same hash than this. */
 const CROWD = 16;
 /** Keys longer than this go into a `Map` instead, since the engine keeps their hashes. */
@@ -43,7 +43,7 @@ const GROWN_PLACES_MAX = 1 << 16;
  * - 1 - ln a)).
  */
 const PROBES_MAX = 1024;
-/** The same while six characters are hashed; a longer search means that they are too similar. */
+/** The same while samples are hashed; a longer search means that they are too similar. */
 const SAMPLED_PROBES_MAX = 256;
 /** Most entries for which memory is reserved at once. */
 const INITIAL_ENTRIES_MAX = 1 << 20;
@@ -66,7 +66,7 @@ interface Keeper {
  * Hashing all of a key takes longer than the rest of a hit, and JavaScript has no access to the
  * hashes of its engine. So all but large tables hash six characters: the last ones, or, if many
  * keys have the same, those that end where two of these keys differ. If that is not enough, they
- * hash three characters at each of up to seven such places. Keys with equal hashes are compared.
+ * hash three characters at each of up to nine such places. Keys with equal hashes are compared.
  * Each cache has its own seed. If a search nevertheless passes more than {@link PROBES_MAX} places,
  * the index becomes a `Map`.
  *
@@ -84,7 +84,7 @@ export class HashIndex implements KeyIndex {
    * completely, {@link NO_KEY} if there are several samples.
    */
   least = SAMPLE;
-  /** Distance of the last hashed character from the end of a key. */
+  /** Distance of the last hashed character from the end of a key, while there is one sample. */
   back = 1;
   /** The same for each sample; empty until the first change. */
   readonly backs: number[] = [];
@@ -333,8 +333,8 @@ export class HashIndex implements KeyIndex {
     while (key.charCodeAt(key.length - back) === other.charCodeAt(other.length - back)) {
       back++;
     }
-    // The next two keys may differ in a later digit of the same number.
-    back -= /^\d?\d?/.exec(key.slice(key.length - back + 1))![0].length;
+    // The next two keys may differ in a later digit of the same number, if it ends in the sample.
+    back -= /^\d\d?(?!\d)|/.exec(key.slice(key.length - back + 1))![0].length;
     if (this.backs.length === 0 && !mayReplace) {
       this.backs.push(1);
     }

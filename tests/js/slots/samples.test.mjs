@@ -86,10 +86,16 @@ function fill(maxSize, keyOf, count = 2_000) {
   return index;
 }
 
-test('samples are taken where keys differ, in up to seven places; else keys are hashed whole', () => {
+test('samples are taken where keys differ, in up to nine places; else keys are hashed whole', () => {
   const samplesOf = (keyOf) => {
     const { back, backs, least, map } = fill(2_000, keyOf);
-    return map ? 'a Map' : least === Infinity ? 'whole' : backs.length > 1 ? backs.toSorted((a, b) => a - b) : [back];
+    return map
+      ? 'a Map'
+      : least === Infinity
+        ? 'whole'
+        : backs.length > 1
+          ? backs.toSorted((a, b) => a - b)
+          : [back];
   };
   assert.deepEqual(samplesOf(SHAPES['their end']), [1]);
   assert.deepEqual(samplesOf(SHAPES['their middle']), [':profile'.length + 1]);
@@ -99,6 +105,17 @@ test('samples are taken where keys differ, in up to seven places; else keys are 
   assert.deepEqual(samplesOf(digitsApart(4)), [1, 5, 9, 13, 17, 21]);
   assert.equal(samplesOf(digitsApart(2)), 'whole');
   assert.equal(samplesOf(SHAPES['many places']), 'a Map');
+});
+
+test('four kinds of keys with ids of several digits in different places are sampled', () => {
+  const kinds = [
+    ':profile',
+    ':settings:mail',
+    ':permissions:effective',
+    ':avatar:large:square:webp',
+  ];
+  const { least, map } = fill(10_000, (at) => `c:${1e5 + (at >> 2)}${kinds[at & 3]}`, 10_000);
+  assert.ok(map === undefined && least !== Infinity);
 });
 
 test('an index that is a Map for its long keys is a table again when one is too long for that', () => {
