@@ -2,7 +2,7 @@
  * Starts three nodes and the axum server, and serves the pages. `cargo xtask demo --board` compiles
  * the Rust and runs this.
  *
- *     node examples/board/main.mjs [PORT]    0 takes any free port; 8080 is the default
+ *     node examples/board/main.mjs [PORT]    0 takes any free port; the default is 8080 if it is free
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -26,7 +26,11 @@ const TYPES = {
 };
 
 const site = createServer().listen(Number(process.argv[2] ?? 8080), '127.0.0.1');
-await once(site, 'listening');
+await once(site, 'listening').catch((error) => {
+  // The playground may have the default port.
+  if (error.code !== 'EADDRINUSE' || process.argv[2] !== undefined) throw error;
+  return once(site.listen(0, '127.0.0.1'), 'listening');
+});
 const origin = `http://127.0.0.1:${site.address().port}`;
 
 // A node refuses pages of other origins than those it is told.
