@@ -213,7 +213,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
 
     /// Returns the slot of `key` if its entry lives; a dead one is freed on the way. The caller
     /// tells the listener.
-    #[allow(clippy::inline_always)] // A call is a tenth of an insert.
+    #[allow(clippy::inline_always)] // Each insert calls it.
     #[inline(always)]
     pub(super) fn living<Q>(&mut self, hash: u32, key: &Q) -> Option<u32>
     where
