@@ -19,13 +19,11 @@ export function every(intervalMs: number, signal: AbortSignal, work: () => void)
   });
 }
 
-/** Lets the page do what waits, and resolves when it has: long work is cut into slices by it. */
+/**
+ * Lets the page do what waits, and resolves when it has: long work is cut into slices by it. Not by
+ * `scheduler.yield()`, which goes on before timers, so that no figure would be drawn meanwhile.
+ */
 export async function breathe(): Promise<void> {
-  const { scheduler } = globalThis as { scheduler?: { yield?: () => Promise<void> } };
-  if (scheduler?.yield !== undefined) {
-    await scheduler.yield();
-    return;
-  }
   const { port1, port2 } = new MessageChannel();
   await new Promise((resolve) => {
     port1.onmessage = resolve;
