@@ -85,15 +85,24 @@ test('keys of every kind are kept apart, the empty one too', async (t) => {
 
 test('a life is kept to the millisecond, though servers count seconds', async (t) => {
   const store = storeOf(t);
-  await put(store, 'exact', 'v', { ttlMs: 1400 });
   await put(store, 'least', 'v', { ttlMs: 1000 });
   await put(store, 'endless', 'v', { ttlMs: Infinity });
   await put(store, 'long', 'v', { ttlMs: 1e14 });
-  const start = performance.now();
-  assert.ok((await read(store, 'exact')).remainingMs > 1200);
-  while ((await read(store, 'exact')) !== undefined) await pause(20);
-  const lived = performance.now() - start;
-  assert.ok(lived > 1300 && lived < 1700, `${lived} ms`);
+  // The life begins during the write, and each answer is of a moment during its read.
+  const sent = performance.now();
+  await put(store, 'exact', 'v', { ttlMs: 1400 });
+  const written = performance.now();
+  for (;;) {
+    const asked = performance.now();
+    const held = await read(store, 'exact');
+    const remainingMs = held?.remainingMs ?? 0;
+    const most = performance.now() - sent + remainingMs;
+    assert.ok(most > 1200, `a life of at most ${most} ms`);
+    if (held === undefined) break;
+    const least = asked - written + remainingMs;
+    assert.ok(least < 1700, `a life of at least ${least} ms`);
+    await pause(20);
+  }
   assert.equal(await read(store, 'least'), undefined);
   assert.equal((await read(store, 'endless')).remainingMs, Infinity);
   assert.ok((await read(store, 'long')).remainingMs > 9e13);

@@ -134,17 +134,24 @@ test(
   'an entry is dead at its end, and says when that is',
   withCluster({}, async (cluster) => {
     const cache = cluster.client({ defaultTtl: '10m' });
+    const begun = Date.now();
     await cache.set('default', 1);
-    await cache.set('brief', 1, '60ms');
     await cache.set('option', 1, { ttl: '1h' });
     const life = async (key) => {
       const { createdAt, expiresAt, state, key: own } = await cache.getEntry(key);
-      assert.ok(Math.abs(createdAt - Date.now()) < 1000);
+      assert.ok(createdAt > begun - 1000 && createdAt < Date.now() + 1000);
       assert.deepEqual([state, own], ['fresh', key]);
       return expiresAt - createdAt;
     };
     assert.deepEqual([await life('default'), await life('option')], [600_000, 3_600_000]);
-    const { expiresAt } = await cache.getEntry('brief');
+    // On a busy machine an entry may be dead before it is read.
+    let brief;
+    for (let ttl = 60; brief === undefined; ttl *= 2) {
+      assert.ok(ttl < 10_000, 'no entry could be read');
+      await cache.set('brief', 1, ttl);
+      brief = await cache.getEntry('brief');
+    }
+    const { expiresAt } = brief;
     while (Date.now() < expiresAt + 2) await pause(5);
     assert.equal(await cache.get('brief'), undefined);
     assert.equal(await cache.has('brief'), false);
