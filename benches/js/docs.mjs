@@ -25,6 +25,7 @@ const WRITERS = {
   node: ({ tables }) => tables.map(markdown),
   'rust-client': ({ tables }) => tables.map(markdown),
   startup: ({ tables }) => tables.map(markdown),
+  playground: ({ tables }) => tables.map(markdown),
   cluster: ({ text }) => [`\`\`\`text\n${text}\n\`\`\``],
   size: (report) => [sizes(report)],
   growth: ({ tables }) => [...tables.map(markdown), `![cost against entries](${PICTURE})`],

@@ -7,7 +7,7 @@
  *     node benches/js/main.mjs --only sync,size   some parts: sync, promise, memory, native, startup,
  *                                                 growth, size; and those that are left out
  *                                                 otherwise: cluster, node, http,
- *                                                 rust-client, bytes, browser
+ *                                                 rust-client, bytes, browser, playground
  *         --browser           the synchronous cells in headless Chromium too
  *         --rounds N          5 by default; fewer give times and no ratios
  *         --cells REGEXP      cells by name, such as '100k|1M' or '^mix'
@@ -39,6 +39,7 @@ import { describeMachine, printMachine } from './machine.mjs';
 import { runMemory } from './memory.mjs';
 import { runNative } from './native.mjs';
 import { runServer } from './node.mjs';
+import { runPlayground } from './playground.mjs';
 import { runPromise } from './promise.mjs';
 import { runRustClient } from './rust-client.mjs';
 import { runSize } from './size.mjs';
@@ -63,9 +64,10 @@ const PARTS = {
   'rust-client': runRustClient,
   http: runHttp,
   bytes: runBytes,
+  playground: runPlayground,
 };
 /** What only runs when it is asked for. */
-const ASKED_FOR = ['browser', 'cluster', 'node', 'rust-client', 'http', 'bytes'];
+const ASKED_FOR = ['browser', 'cluster', 'node', 'rust-client', 'http', 'bytes', 'playground'];
 const OURS = 'tidecache:';
 /** How long the timed parts of one run of one cell are together. */
 const CELL_MS = 300;

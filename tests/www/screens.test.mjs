@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
 
-import { assertAccessible, slide, visit } from './visit.mjs';
+import { assertAccessible, preferColours, slide, visit } from './visit.mjs';
 
 const FOLDER = new URL('../../docs/screens/', import.meta.url);
 const PICTURE_BYTES_MIN = 10_000;
@@ -70,7 +70,7 @@ for (const [panel, act] of Object.entries(ACTS)) {
         ['light', 'light', 1280, 900],
         ['dark-narrow', 'dark', 390, 844],
       ]) {
-        await page.emulateMedia({ colorScheme });
+        await preferColours(page, colorScheme);
         await page.setViewportSize({ width, height });
         // A drawing or two later everything has the new size and colours.
         await page.waitForTimeout(700);

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
 import { firstLoad, gzipBytes } from '../../xtask/js/www.mjs';
-import { assertAccessible, assertKeyboardReachesAll, visit } from './visit.mjs';
+import { assertAccessible, assertKeyboardReachesAll, preferColours, visit } from './visit.mjs';
 
 const PANELS = ['', 'live', 'policies', 'cluster', 'response', 'benchmarks'];
 const FIRST_LOAD_BYTES_MAX = 47_700;
@@ -21,13 +21,7 @@ for (const panel of PANELS) {
         assert.ok(content <= width, `${content} at ${width}`);
       }
       await assertAccessible(page);
-      await page.emulateMedia({ colorScheme: 'dark' });
-      // Colours take a moment from one to the other.
-      await page.waitForTimeout(100);
-      await page.evaluate(async () => {
-        const changes = document.getAnimations().filter((one) => one instanceof CSSTransition);
-        await Promise.allSettled(changes.map(({ finished }) => finished));
-      });
+      await preferColours(page, 'dark');
       await assertAccessible(page);
       await assertKeyboardReachesAll(page);
     };
@@ -50,6 +44,22 @@ test('the browser asks for no script or style that the first load is not said to
   await visit('', (page) => page.locator('.surface').waitFor({ state: 'attached' }), { prepare });
   const names = new Set(asked.filter(isOfPage).map((name) => new URL(name).pathname.slice(1)));
   assert.deepEqual([...names].sort(), firstLoad().filter(isOfPage).sort());
+});
+
+test('when the page marks itself as interactive, the first screen stands', async () => {
+  const prepare = (page) =>
+    page.addInitScript(() => {
+      const mark = performance.mark.bind(performance);
+      performance.mark = (name) => {
+        if (name === 'interactive') window.stood = document.querySelector('.pause') !== null;
+        return mark(name);
+      };
+    });
+  const work = async (page) => {
+    await page.waitForFunction(() => 'stood' in window);
+    assert.equal(await page.evaluate(() => window.stood), true);
+  };
+  await visit('', work, { prepare });
 });
 
 test('the first screen shows a hit rate that rises from nothing', async () => {

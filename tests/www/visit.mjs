@@ -3,15 +3,14 @@
  * than /usr/bin/chromium.
  */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { createInterface } from 'node:readline';
 import { after, before } from 'node:test';
-import { fileURLToPath } from 'node:url';
 
 import { chromium } from 'playwright-core';
+
+import { startServer } from './server.mjs';
 
 const ARGUMENTS = ['--no-sandbox', '--disable-gpu', '--disable-quic', '--disable-dev-shm-usage'];
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
@@ -24,10 +23,7 @@ let browser;
 let url;
 
 before(async () => {
-  const script = fileURLToPath(new URL('../../xtask/js/serve.mjs', import.meta.url));
-  server = spawn(process.execPath, [script, '0'], { stdio: ['ignore', 'pipe', 'inherit'] });
-  const [line] = await once(createInterface(server.stdout), 'line');
-  [url] = /http:\/\/\S+/.exec(line);
+  ({ server, url } = await startServer());
   const executablePath = process.env.CHROME ?? '/usr/bin/chromium';
   browser = await chromium.launch({ executablePath, args: ARGUMENTS });
 });
@@ -72,12 +68,23 @@ export async function visit(address, work, { quiet = true, prepare, ...options }
   }
 }
 
-/** Asserts that axe finds nothing on the page as it is. */
+/** Makes the system prefer light or dark; resolves when the page has followed. */
+export async function preferColours(page, colorScheme) {
+  await page.emulateMedia({ colorScheme });
+  const hasFollowed = (isDark) => document.documentElement.matches('.dark') === isDark;
+  await page.waitForFunction(hasFollowed, colorScheme === 'dark');
+}
+
+/** Asserts that axe finds nothing on the page, in the colours that its transitions end with. */
 export async function assertAccessible(page) {
   // The page's own policy lets no script in; the debugger's door does.
   const violations = await page.evaluate(async (source) => {
     if (window.axe === undefined) (0, eval)(source);
+    const still = new CSSStyleSheet();
+    still.replaceSync('*, ::before, ::after { transition: none !important }');
+    document.adoptedStyleSheets.push(still);
     const { violations } = await window.axe.run(document);
+    document.adoptedStyleSheets.pop();
     return violations.map(({ id, nodes }) => [id, ...nodes.map(({ html }) => html.slice(0, 160))]);
   }, AXE);
   assert.deepEqual(violations, []);

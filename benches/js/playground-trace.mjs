@@ -1,6 +1,6 @@
 /**
  * What a page's threads computed, by the browser's own tracing. Work is judged by the time that a
- * thread ran and not by the time that passed: the machines that run the tests have other work.
+ * thread ran and not by the time that passed: the machine may have other work.
  */
 import assert from 'node:assert/strict';
 
@@ -38,8 +38,8 @@ class Trace {
     const start = this.#events.find(isStart);
     assert.ok(start, 'the trace has the navigation');
     const tasks = this.#tasks().filter(({ ts }) => ts >= start.ts && ts <= mark.ts);
-    const main = tasks.filter(({ pid, tid }) => pid === mark.pid && tid === mark.tid);
-    return { all: sum(tasks), main: sum(main), passed: (mark.ts - start.ts) / US_PER_MS };
+    assert.ok(tasks.length > 0, 'the trace has tasks');
+    return sum(tasks);
   }
 
   /** Returns what each task of the page's own thread computed between two marks, most first. */
