@@ -49,6 +49,14 @@ async fn what_is_written_by_one_transport_is_read_by_the_other() {
 }
 
 #[wasm_bindgen_test]
+async fn nodes_with_tls_are_reached_by_wss_and_https() {
+    let hosts = start_nodes("tls").await;
+    let [sockets, requests] = ["wss", "https"].map(|scheme| client(scheme, &hosts, TOKEN));
+    sockets.set("k", "by socket").await.expect("it is stored");
+    assert_eq!(requests.get("k").await, Ok(Some("by socket".to_string())));
+}
+
+#[wasm_bindgen_test]
 async fn a_near_cache_is_used_only_where_nodes_can_push_changes() {
     let hosts = start_nodes("").await;
     let near = |scheme| {

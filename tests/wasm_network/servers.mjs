@@ -4,7 +4,7 @@
  *
  *     node tests/wasm_network/servers.mjs cargo test ... --test wasm_network
  */
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
@@ -19,6 +19,15 @@ import { Native, root } from '../node/lib/native.mjs';
 const tokens = path.join(root, 'target/wasm-network-tokens.txt');
 await writeFile(tokens, 'a-token-of-the-tests');
 
+// The browsers of the tests accept a certificate that nobody has signed: see webdriver.json.
+const [cert, key] = ['pem', 'key'].map((end) => path.join(root, `target/wasm-network.${end}`));
+const SELF_SIGNED =
+  'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -subj /CN=node ' +
+  '-addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE';
+execFileSync('openssl', [...SELF_SIGNED.split(' '), '-keyout', key, '-out', cert], {
+  stdio: 'pipe',
+});
+
 const nodes = new Map();
 const counts = { followed: 0, endless: 0, silent: 0 };
 
@@ -30,9 +39,10 @@ function count(name, open) {
 
 /** What is answered, by the first part of the path. */
 const ROUTES = {
-  async start(response, { host, origin }) {
+  async start(response, { host, origin, tls }) {
     const web = host ?? `127.0.0.1:${await reservePorts(1)}`;
     const flags = ['--tokens-file', tokens, '--origins', origin];
+    if (tls !== undefined) flags.push('--tls-cert', cert, '--tls-key', key);
     nodes.set(web, await Native.start({ flags, web, resp: 'off' }));
     response.end(web);
   },
