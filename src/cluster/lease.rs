@@ -78,7 +78,7 @@ impl Load {
         match &mut self.phase {
             LoadPhase::Reading(read) if to.tag < TAG_LEASE => {
                 let outcome = read.answer(exchange, to, result);
-                // A floor that is still ahead refuses the value whatever its version.
+                // No version that this client draws now passes a floor that is ahead.
                 let version = read.version(to.index as usize);
                 if version > self.known && version < exchange.tick() {
                     self.known = version;

@@ -89,6 +89,18 @@ fn a_value_that_is_loaded_just_after_a_delete_is_stored() {
 }
 
 #[test]
+fn a_value_is_stored_if_its_load_follows_a_clear_by_more_than_the_clocks_differ() {
+    for seed in 1..=50 {
+        let mut world = with_skewed_clocks(seed);
+        until_done(&mut world, 2, clear());
+        world.run_for(2 * world.plan.max_drift_ms);
+        until_done(&mut world, 0, Action::Load { key: KEY.to_vec() });
+        world.run_for(200);
+        assert!([A, B, C].into_iter().all(|node| holds(&mut world, node)), "seed {seed}");
+    }
+}
+
+#[test]
 fn a_delete_wins_also_while_a_node_that_has_just_started_refuses_writes() {
     for seed in 1..=50 {
         let mut world = with_skewed_clocks(seed);
