@@ -99,6 +99,7 @@ test('a life is kept to the millisecond, though servers count seconds', async (t
     const most = performance.now() - sent + remainingMs;
     assert.ok(most > 1200, `a life of at most ${most} ms`);
     if (held === undefined) break;
+    assert.ok(remainingMs > 0, `it is read ${-remainingMs} ms after its end`);
     const least = asked - written + remainingMs;
     assert.ok(least < 1700, `a life of at least ${least} ms`);
     await pause(20);
