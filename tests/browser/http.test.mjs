@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
+import { untilInPage } from '../lib/page-waits.mjs';
 import { startChromium } from './lib/browsers.mjs';
 import { startHttpSite } from './lib/http-site.mjs';
 
@@ -80,7 +81,7 @@ test('a new version of the worker brings its files and removes the old ones', ()
       await registration.update();
       await changed;
     });
-    await page.waitForFunction(async () => {
+    await untilInPage(page, async () => {
       const { active } = await navigator.serviceWorker.getRegistration();
       return active.state === 'activated';
     });

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
 import { Random, seeds } from '../js/lib/random.mjs';
+import { untilInPage } from '../lib/page-waits.mjs';
 import { makeProject } from '../package/lib/project.mjs';
 import { startChromium } from './lib/browsers.mjs';
 import { serve } from './lib/server.mjs';
@@ -157,7 +158,7 @@ test('two tabs and a worker hear of one another', async () => {
   await other.waitForFunction(() => !cache.sync.has('k'));
   assert.equal(await one.evaluate(() => cache.get('k')), 'new');
   await other.evaluate(() => cache.delete('w'));
-  await one.waitForFunction(async () => (await ask('get', 'w')) === null);
+  await untilInPage(one, async () => (await ask('get', 'w')) === null);
   await one.evaluate(() => ask('clear'));
   await one.waitForFunction(() => cache.size === 0);
   const warmed = await other.evaluate(async () => {

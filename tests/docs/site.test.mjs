@@ -12,6 +12,7 @@ import { build, site } from '../../xtask/docs/build.mjs';
 import { brokenLinks } from '../../xtask/docs/links.mjs';
 import { inRoot } from '../../xtask/docs/tools.mjs';
 import { startChromium } from '../browser/lib/browsers.mjs';
+import { untilInPage } from '../lib/page-waits.mjs';
 import { serveFolder } from './serve.mjs';
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
@@ -124,7 +125,7 @@ test('the first page has a first example that can be copied', async () => {
   const example = page.locator('.first-example div[class*=language-js]');
   await example.hover();
   await example.getByRole('button', { name: 'Copy' }).click();
-  await page.waitForFunction(async () => (await navigator.clipboard.readText()) !== '');
+  await untilInPage(page, async () => (await navigator.clipboard.readText()) !== '');
   const text = await page.evaluate(() => navigator.clipboard.readText());
   assert.match(text, /^import \{ TTLCache \} from 'tidecache';\n/);
   await close();

@@ -96,22 +96,23 @@ test('a paused node answers late, and goes on', async () => {
   });
 });
 
-test('a node that is started anew is empty, and the next read fills it', async () => {
+test('a node that is started anew is empty, and takes only what is written later', async () => {
   await visit('cluster', async (page) => {
     await openThree(page);
     await writeFirst(page);
     await waitForHeld(page, ['v1', 'v1', 'v1']);
     await act(page, 'Kill a', /killed/);
     await act(page, 'Start a', /back, empty/);
-    await page.waitForFunction(async () => {
-      const read = [...document.querySelectorAll('button')].find(
-        ({ textContent }) => textContent === 'Read',
-      );
-      read.click();
-      await new Promise((resolve) => setTimeout(resolve, 200));
-      const cells = [...document.querySelectorAll('.nodes tbody td:nth-child(4)')];
-      return cells.every(({ textContent }) => textContent === 'v1');
-    });
+    await waitForHeld(page, ['nothing', 'v1', 'v1']);
+    await act(page, 'Read', /^read: v1/);
+    // It takes writes after its first half second, and when the client has reached it again.
+    const [a, b] = [0, 1].map((at) => page.locator('.nodes tbody td:nth-child(4)').nth(at));
+    for (let version = 2; (await a.textContent()) === 'nothing'; version++) {
+      assert.ok(version < 100, 'no write has reached it');
+      await act(page, 'Write', new RegExp(`^write v${version}: `));
+      await b.getByText(`v${version}`, { exact: true }).waitFor();
+    }
+    assert.notEqual(await a.textContent(), 'v1');
   });
 });
 

@@ -8,6 +8,9 @@ import { slide, visit, waitForText } from './visit.mjs';
 const count = async (page, name) =>
   Number((await page.textContent(`[data-count="${name}"]`)).replaceAll(',', ''));
 
+/** Gives new entries a life that outlasts the test, so that no count changes during a pause. */
+const liveLong = (page) => slide(page, 'ttl', 9);
+
 /** Waits until a count is above a number; the page draws four times a second. */
 async function waitForCount(page, name, above) {
   await page.waitForFunction(
@@ -35,6 +38,7 @@ test('the cache fills, hits are counted and both rates are shown', async () => {
 
 test('a larger capacity holds more, another policy keeps the entries', async () => {
   await visit('live', async (page) => {
+    await liveLong(page);
     await waitForCount(page, 'evictions', 50);
     await page.getByRole('button', { name: 'Pause' }).click();
     const held = await count(page, 'items');
@@ -89,16 +93,21 @@ test('the code is that of the sliders, is copied, and runs', async () => {
 
 test('scans lower the hit rate of LRU', async () => {
   await visit('live', async (page) => {
-    await page.getByLabel('Eviction policy').selectOption('lru');
     await slide(page, 'scan', 90);
-    await waitForCount(page, 'misses', 1_000);
-    const rate = (await count(page, 'hits')) / (await count(page, 'misses'));
-    assert.ok(rate < 0.25, `${rate}`);
+    // Another policy begins the counts anew.
+    await page.getByLabel('Eviction policy').selectOption('lru');
+    await page.waitForFunction(() => {
+      const [hits, misses] = ['hits', 'misses'].map((name) =>
+        Number(document.querySelector(`[data-count="${name}"]`).textContent.replaceAll(',', '')),
+      );
+      return misses > 1_000 && hits < misses / 4;
+    });
   });
 });
 
 test('the table filters, sorts and deletes', async () => {
   await visit('live', async (page) => {
+    await liveLong(page);
     const first = page.locator('.window tbody tr:first-child');
     await first.getByText('page/1', { exact: true }).waitFor();
     await page.getByRole('button', { name: 'Pause' }).click();
@@ -124,13 +133,6 @@ test('the table filters, sorts and deletes', async () => {
 });
 
 test('the places of a policy are shown, counted, and change with it', async () => {
-  const legend = (page) =>
-    page.evaluate(() =>
-      [...document.querySelectorAll('.places [data-place]:not([hidden])')].map((item) => ({
-        name: item.querySelector('span').textContent,
-        count: Number(item.querySelector('b').textContent.replaceAll(',', '')),
-      })),
-    );
   const names = {
     lru: ['used longest ago', 'in between', 'used last'],
     fifo: ['came first', 'in between', 'came last'],
@@ -141,6 +143,7 @@ test('the places of a policy are shown, counted, and change with it', async () =
     adaptive: ['not used again', 'used again up to 3 times', '4 times and more'],
   };
   await visit('live', async (page) => {
+    await liveLong(page);
     await slide(page, 'speed', 75);
     await waitForCount(page, 'evictions', 50);
     for (const [policy, expected] of Object.entries(names)) {
@@ -152,14 +155,15 @@ test('the places of a policy are shown, counted, and change with it', async () =
         return places.every((place) => Number(place.textContent.replaceAll(',', '')) > 0);
       });
       await page.getByRole('button', { name: 'Pause' }).click();
-      await page.waitForTimeout(600);
-      const shown = await legend(page);
-      assert.deepEqual(
-        shown.map(({ name }) => name),
-        expected,
-      );
-      const sum = shown.reduce((total, { count: one }) => total + one, 0);
-      assert.equal(sum, await count(page, 'items'), policy);
+      await page.waitForFunction(() => {
+        const number = ({ textContent }) => Number(textContent.replaceAll(',', ''));
+        const places = [...document.querySelectorAll('.places [data-place]:not([hidden]) b')];
+        const sum = places.reduce((total, place) => total + number(place), 0);
+        return sum === number(document.querySelector('[data-count=items]'));
+      });
+      const shown = page.locator('.places [data-place]:not([hidden])');
+      const nameOf = (items) => items.map((item) => item.querySelector('span').textContent);
+      assert.deepEqual(await shown.evaluateAll(nameOf), expected);
       await page.getByRole('button', { name: 'Pause' }).click();
     }
   });
@@ -167,6 +171,7 @@ test('the places of a policy are shown, counted, and change with it', async () =
 
 test('the window of W-TinyLFU is the hundredth that it is said to be', async () => {
   await visit('live', async (page) => {
+    await liveLong(page);
     await slide(page, 'speed', 80);
     await page.getByLabel('Eviction policy').selectOption('w-tinylfu');
     await waitForCount(page, 'evictions', 500);

@@ -1,12 +1,12 @@
 /** The page without a network: its own service worker serves every panel. */
 import { test } from 'node:test';
 
+import { untilInPage } from '../lib/page-waits.mjs';
 import { endServer, visit } from './visit.mjs';
 
 test('once loaded, every panel works without its server', async () => {
   await visit('', async (page) => {
-    await page.evaluate(() => navigator.serviceWorker.ready.then(({ active }) => active.state));
-    await page.waitForFunction(async () => {
+    await untilInPage(page, async () => {
       return (await navigator.serviceWorker.ready).active.state === 'activated';
     });
     await endServer();

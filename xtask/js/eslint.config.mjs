@@ -72,6 +72,13 @@ export default [
     files: SCRIPT_FILES,
     rules: {
       eqeqeq: 'error',
+      'no-restricted-syntax': [
+        'error',
+        {
+          selector: 'CallExpression[callee.property.name=waitForFunction] > :function[async=true]',
+          message: 'Playwright takes the promise for a yes. Use tests/lib/page-waits.mjs.',
+        },
+      ],
       'no-unused-vars': 'error',
       'no-var': 'error',
       'prefer-const': 'error',
