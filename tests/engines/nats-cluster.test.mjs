@@ -3,6 +3,7 @@
  * JetStream promises with three replicas, and no more: no acknowledged write is lost, and conditions
  * hold. How many reads were old, how many calls failed and for how long is told, not asserted.
  */
+import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 
@@ -52,7 +53,11 @@ test('a watcher learns of what changes while its server dies', async (t) => {
   const [{ id }] = watcher.servers();
   const victim = servers.servers.find(({ name }) => name === id);
   await victim.stop('SIGKILL');
-  await put('while');
+  // The victim may have been the leader. A write that it got is an error, and is sent again.
+  await put('while').catch((error) => {
+    assert.match(error.message, /the reply was lost/);
+    return put('while');
+  });
   while (!(told.has('while') || told.has(undefined))) await pause(5);
   for (let at = 0; ; at++) {
     await put(`after ${at}`);
