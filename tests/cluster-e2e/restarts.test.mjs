@@ -7,18 +7,26 @@ import { e2e, until } from './lib/world.mjs';
 
 const ALL = ['a', 'b', 'c'];
 
+/** Writes until the value is read back: the load clears the cache several times a second. */
+const untilHeld = (cache, key, value) =>
+  until(async () => {
+    await cache.set(key, value);
+    const read = await cache.get(key);
+    assert.ok([value, undefined].includes(read), String(read));
+    return read === value;
+  }, `holds ${key}`);
+
 e2e('all three nodes are restarted under load, at once and in a row', {}, async (world, t) => {
   const load = await Load.start(world, 'restarts', { clears: 0.004 });
   await pause(500);
   // A value from before, which nobody writes again.
   const cache = world.client();
-  await cache.set('old', 'value');
-  assert.equal(await cache.get('old'), 'value');
+  await untilHeld(cache, 'old', 'value');
   await Promise.all(ALL.map((id) => world.signal(id, 'SIGKILL')));
   await Promise.all(ALL.map((id) => world.startNode(id)));
   await until(() => cache.set('new', 1).catch(() => false), 'takes writes again');
   assert.equal(await cache.get('old'), undefined);
-  assert.equal(await cache.get('new'), 1);
+  await untilHeld(cache, 'new', 1);
   for (const id of ALL) {
     await world.signal(id, 'SIGKILL');
     await world.startNode(id);

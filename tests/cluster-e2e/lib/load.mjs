@@ -75,7 +75,10 @@ export class Load {
     const options = { timeout: this.#plan.timeout, ...plan.options };
     const whole = { ...all, ...plan, options, clockOffset: String(clockOffset) };
     this.#files.push(file);
-    this.#processes.push((await start('clients', whole, shiftMs)).child);
+    const { child } = await start('clients', whole, shiftMs);
+    this.#processes.push(child);
+    // After a failure nobody stops it, and the test's process would wait for it.
+    this.#world.ends(() => child.kill('SIGKILL'));
   }
 
   /** Resolves when each client has a link to each node that answers. */
