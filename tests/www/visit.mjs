@@ -105,8 +105,11 @@ export async function assertKeyboardReachesAll(page) {
   });
   const presses = await page.evaluate(() => window.presses);
   for (let pressed = 0; pressed < presses; pressed++) await page.keyboard.press('Tab');
+  // What was removed or disabled meanwhile, as Cancel is at the end of a run, is no stop any more.
   const missed = await page.evaluate(() =>
-    [...window.waiting].filter((control) => control.isConnected).map(({ outerHTML }) => outerHTML),
+    [...window.waiting]
+      .filter((control) => control.isConnected && !control.disabled)
+      .map(({ outerHTML }) => outerHTML),
   );
   assert.deepEqual(missed, []);
 }
