@@ -54,6 +54,11 @@ class World {
     return cache;
   }
 
+  /** Has something done when the test ends. */
+  ends(work) {
+    this.#ending.push(work);
+  }
+
   async end() {
     for (const { child } of this.servers) child.kill('SIGCONT');
     await Promise.allSettled(this.#ending.reverse().map((end) => end()));
