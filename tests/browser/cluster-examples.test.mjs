@@ -3,26 +3,21 @@
  * in a project of its own, built by Vite.
  */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { readdir, readFile } from 'node:fs/promises';
-import { createInterface } from 'node:readline';
 import { after, test } from 'node:test';
 
 import * as vite from 'vite';
 
 import { failingLogger } from '../package/lib/bundlers.mjs';
 import { inRoot, makeProject } from '../package/lib/project.mjs';
+import { startServer } from '../lib/playground-server.mjs';
 import { startChromium } from './lib/browsers.mjs';
 import { serve } from './lib/server.mjs';
 
 const EXAMPLE = 'examples/three-workers';
 
-const demo = spawn(process.execPath, [inRoot('xtask/js/serve.mjs'), '0'], {
-  stdio: ['ignore', 'pipe', 'inherit'],
-});
-const [line] = await once(createInterface(demo.stdout), 'line');
-const served = `${/http:\/\/\S+/.exec(line)[0]}${EXAMPLE}/`;
+const { server: demo, url: origin } = await startServer();
+const served = `${origin}${EXAMPLE}/`;
 const browser = await startChromium();
 after(async () => {
   await browser.close();

@@ -1,26 +1,21 @@
 /** examples/almanac in Chromium, as `cargo xtask demo` serves it. */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { createInterface } from 'node:readline';
 import { after, test } from 'node:test';
 
-import { inRoot } from '../package/lib/project.mjs';
+import { startServer } from '../lib/playground-server.mjs';
 import { startChromium } from './lib/browsers.mjs';
 
 const EXAMPLE = 'examples/almanac/';
 
 /** Serves the playground; port 0 is a new one. */
-async function startServer(port = 0) {
-  const server = spawn(process.execPath, [inRoot('xtask/js/serve.mjs'), String(port)], {
-    stdio: ['ignore', 'pipe', 'inherit'],
-  });
-  const [line] = await once(createInterface(server.stdout), 'line');
+async function serveExample(port = 0) {
+  const { server, url } = await startServer(port);
   const stop = () => {
     server.kill();
     return once(server, 'close');
   };
-  return { url: /http:\/\/\S+/.exec(line)[0] + EXAMPLE, stop };
+  return { url: url + EXAMPLE, stop };
 }
 
 const browser = await startChromium();
@@ -57,7 +52,7 @@ const shown = (page) =>
 const sources = (page) => page.locator('#why td:nth-child(2)').allTextContents();
 
 test('the almanac works without a network, once it was opened', { timeout: 60_000 }, async () => {
-  const server = await startServer();
+  const server = await serveExample();
   await visit(server.url, async (page) => {
     const says = (pattern) =>
       page.waitForFunction(
@@ -82,7 +77,7 @@ test('the almanac works without a network, once it was opened', { timeout: 60_00
   });
 });
 
-const server = await startServer();
+const server = await serveExample();
 after(() => server.stop());
 for (const colorScheme of ['light', 'dark']) {
   for (const width of [320, 800, 1280]) {

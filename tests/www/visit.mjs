@@ -10,7 +10,7 @@ import { after, before } from 'node:test';
 
 import { chromium } from 'playwright-core';
 
-import { startServer } from './server.mjs';
+import { startServer } from '../lib/playground-server.mjs';
 
 const ARGUMENTS = ['--no-sandbox', '--disable-gpu', '--disable-quic', '--disable-dev-shm-usage'];
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
