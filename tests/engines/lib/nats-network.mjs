@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 
-import { wsconnect } from '@nats-io/nats-core';
+import { headers, wsconnect } from '@nats-io/nats-core';
 import { WebSocket } from 'ws';
 
 import { reservePorts } from '../../lib/ports.mjs';
@@ -37,6 +37,9 @@ const NO_UPDATES = `
   }
   no_auth_user: u
 `;
+
+/** The error code of JetStream for a write that expects another stream. */
+const WRONG_STREAM = 10060;
 
 /** The servers, and a connection to the cluster that knows nothing of this package. */
 export class NatsNetwork {
@@ -87,8 +90,8 @@ export class NatsNetwork {
   }
 
   /** Creates a bucket as `nats kv add --marker-ttl 1m` does, but for `more`. */
-  addBucket(bucket, more = {}) {
-    return this.api(`STREAM.CREATE.KV_${bucket}`, {
+  async addBucket(bucket, more = {}) {
+    await this.api(`STREAM.CREATE.KV_${bucket}`, {
       name: `KV_${bucket}`,
       subjects: [`$KV.${bucket}.>`],
       max_msgs_per_subject: 1,
@@ -100,6 +103,19 @@ export class NatsNetwork {
       subject_delete_marker_ttl: 60e9,
       ...more,
     });
+    if (!more.no_ack) await until(() => this.#reaches(bucket), `a route to ${bucket}`, 60_000);
+  }
+
+  /**
+   * Whether the hub passes writes to a bucket, asked by one that the bucket refuses. The hub may
+   * learn of a stream's subjects after the reply that it was created, and until then it drops the
+   * writes of leaf nodes without a reply.
+   */
+  #reaches(bucket) {
+    const options = { headers: headers(), timeout: 1000 };
+    options.headers.set('Nats-Expected-Stream', 'another');
+    const isRefused = (reply) => reply.json().error?.err_code === WRONG_STREAM;
+    return this.connection.request(`$KV.${bucket}.k`, '', options).then(isRefused, () => false);
   }
 
   /** Ends all servers. */
