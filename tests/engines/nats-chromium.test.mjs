@@ -94,6 +94,7 @@ test('two pages and Node share a bucket, also after a server of a page has died'
   assert.equal(await read(two, 'ключ'), 'from a page');
   const [held] = await store.read(['ключ'], AbortSignal.timeout(5000));
   assert.equal(Buffer.from(held.bytes).toString(), 'from a page');
+  await two.waitForFunction(() => globalThis.told.length > 0, undefined, { polling: 20 });
   assert.deepEqual(await two.evaluate(() => globalThis.told), ['ключ']);
 
   const [{ id }] = await one.evaluate(() => globalThis.store.servers());
