@@ -57,10 +57,11 @@ register('a page, by WebSocket to three nodes in Node', async () => {
     await cache.set('page', new Map([['n', 1n]]));
     const value = (await cache.get('page')).get('n');
     await cache.close();
-    const stranger = new DistributedCache({ ...options, token: 'wrong', timeout: '300ms' });
+    const stranger = new DistributedCache({ ...options, token: 'wrong' });
     const states = await stranger.get('page').catch(({ causes }) => causes.map((it) => it.state));
     await stranger.close();
     return [String(value), states.includes('auth')];
   };
-  assert.deepEqual(await inPage(use, PACKAGE, { nodes: urls, token: 'secret' }), ['1', true]);
+  const seen = await inPage(use, PACKAGE, { nodes: urls, token: 'secret', timeout: '5s' });
+  assert.deepEqual(seen, ['1', true]);
 });

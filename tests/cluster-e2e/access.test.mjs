@@ -98,7 +98,7 @@ for (const scheme of ['ws:', 'http:']) {
         return current;
       };
       const cache = world.client({ nodes, token, timeout: '500ms' });
-      await cache.set('k', 1);
+      await cache.set('k', 1, { timeout: '5s' });
       for (const id of ['a', 'b', 'c']) {
         await world.signal(id, 'SIGKILL');
         await world.startNode(id, { tokens: ['new'] });

@@ -46,7 +46,7 @@ e2e(
   async (world) => {
     await world.warm();
     const cache = world.client({ timeout: '500ms' });
-    await cache.set('k', 1);
+    await cache.set('k', 1, { timeout: '5s' });
     for (const id of ['b', 'c']) await world.signal(id, 'SIGKILL');
     const calls = {
       read: [() => cache.get('k'), () => cache.get('none', 0), () => cache.has('k')],

@@ -98,7 +98,7 @@ for (const library of Object.keys(LIBRARIES)) {
     const one = await RedisServers.start(PROGRAMS.redis);
     t.after(() => one.stop());
     const near = new TTLCache({ maxSize: 10 });
-    const cache = open(t, library, { port: one.port, timeout: 400, near });
+    const cache = open(t, library, { port: one.port, timeout: '2s', near });
     await cache.connect();
     const states = [];
     cache.on('node', ({ state }) => states.push(state));

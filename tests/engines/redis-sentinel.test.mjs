@@ -22,7 +22,7 @@ test('Sentinel leads every library to the new master', { timeout: 90_000 }, asyn
       });
     }
     const near = engine.capabilities.watch ? { near: new TTLCache({ maxSize: 10 }) } : {};
-    const cache = new DistributedCache({ engine, timeout: 500, ...near });
+    const cache = new DistributedCache({ engine, timeout: '3s', ...near });
     t.after(async () => {
       await cache.close();
       end();

@@ -152,7 +152,7 @@ test('callers join a running loader if the nodes are not asked by requests', asy
   const node = new CacheNode({ id: 'a' });
   const { port1, port2 } = new MessageChannel();
   node.attach(port2);
-  const cache = new DistributedCache({ nodes: [{ address: port1, id: 'a' }], timeout: '200ms' });
+  const cache = new DistributedCache({ nodes: [{ address: port1, id: 'a' }], timeout: '1s' });
   t.after(async () => {
     await cache.close();
     port1.close();
@@ -161,7 +161,7 @@ test('callers join a running loader if the nodes are not asked by requests', asy
   let loads = 0;
   const load = async () => {
     loads++;
-    await pause(600);
+    await pause(2_500);
     return loads;
   };
   const first = cache.getOrSet('k', load);

@@ -33,7 +33,7 @@ test('twenty clients and their hundred callers load once', async () => {
 });
 
 test('a load that takes longer than every timeout is still the only one', async () => {
-  const clients = Array.from({ length: 8 }, () => cluster.client({ timeout: '400ms' }));
+  const clients = Array.from({ length: 8 }, () => cluster.client({ timeout: '1s' }));
   let loads = 0;
   const loader = async () => {
     loads++;

@@ -88,8 +88,11 @@ test('a redirection is not followed: it would carry the token to another server'
     response.writeHead(303, { location: `${other}/v1/frames` }).end();
   });
   const cache = connect(t, { nodes: [url], token: 's3cr3t', timeout: '200ms' });
-  await assert.rejects(cache.get('k'), { code: 'ERR_CACHE_QUORUM' });
-  assert.ok(asked > 0);
+  // A second request shows that the client has dealt with the answer to the first.
+  while (asked < 2) {
+    await assert.rejects(cache.get('k'), { code: 'ERR_CACHE_QUORUM' });
+    await pause(10);
+  }
   assert.deepEqual(tokens, []);
 });
 
