@@ -89,10 +89,11 @@ test('a redirection is not followed: it would carry the token to another server'
   });
   const cache = connect(t, { nodes: [url], token: 's3cr3t', timeout: '200ms' });
   // A second request shows that the client has dealt with the answer to the first.
-  while (asked < 2) {
+  for (let tries = 0; asked < 2 && tries < 100; tries++) {
     await assert.rejects(cache.get('k'), { code: 'ERR_CACHE_QUORUM' });
-    await pause(10);
+    await pause(50);
   }
+  assert.ok(asked >= 2);
   assert.deepEqual(tokens, []);
 });
 
