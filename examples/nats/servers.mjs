@@ -7,7 +7,7 @@ import path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
-import { freePort } from '../free-port.mjs';
+import { reservePorts } from '../three-nodes/ports.mjs';
 
 /** The program: `TIDECACHE_NATS_SERVER`, or what `cargo xtask setup` brought. */
 const PROGRAM =
@@ -36,8 +36,7 @@ export class NatsCluster {
   async start(names) {
     this.#folder = await mkdtemp(path.join(tmpdir(), 'tidecache-nats-'));
     for (const name of names) {
-      const [own, web] = [await freePort(), await freePort()];
-      const [health, route] = [await freePort(), await freePort()];
+      const [own, web, health, route] = await reservePorts(4);
       this.#servers.set(name, { own, web, health, route });
     }
     const routes = [...this.#servers.values()].map(({ route }) => `nats://127.0.0.1:${route}`);

@@ -4,6 +4,8 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 
+import { reservePorts } from './ports.mjs';
+
 const SCRIPT = fileURLToPath(new URL('node.mjs', import.meta.url));
 
 /** Nodes that run as processes of this machine; with others it is the same. */
@@ -27,7 +29,7 @@ export class NodeProcesses {
 
   /** Starts a node, at the port that it had before if there was one. */
   async start(id) {
-    const port = id in this.addresses ? new URL(this.addresses[id]).port : '0';
+    const [port] = id in this.addresses ? [new URL(this.addresses[id]).port] : await reservePorts(1);
     const env = { ...process.env, CACHE_TOKEN: this.token };
     const child = fork(SCRIPT, [id, port, ...this.#origins], { env });
     const failed = once(child, 'exit').then(([code]) => {

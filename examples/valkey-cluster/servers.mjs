@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 
 import { createClient } from 'redis';
 
-import { freePort } from '../free-port.mjs';
+import { reservePorts } from '../three-nodes/ports.mjs';
 
 /** The program: `TIDECACHE_VALKEY_SERVER`, or what `cargo xtask setup` brought. */
 const PROGRAM =
@@ -19,8 +19,6 @@ const PROGRAM =
 /** How long servers may take until they answer. */
 const START_MS = 30_000;
 const SLOTS = 16_384;
-/** How far above its port a server's cluster bus is. */
-const BUS = 10_000;
 
 /** Resolves with what `ask` does, once it does not fail any more and says yes. */
 async function until(what, ask) {
@@ -45,7 +43,7 @@ export class ValkeyCluster {
   /** Starts as many and joins them, each with its part of the slots. */
   async start(count) {
     this.#folder = await mkdtemp(path.join(tmpdir(), 'tidecache-valkey-'));
-    for (let at = 0; at < count; at++) await this.spawn(await freePort(BUS));
+    for (const port of await reservePorts(count)) await this.spawn(port);
     const slot = (at) => Math.floor((SLOTS * at) / count);
     for (const [at, port] of this.ports.entries()) {
       const range = [slot(at), slot(at + 1) - 1].map(String);

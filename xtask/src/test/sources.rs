@@ -51,6 +51,7 @@ pub(super) const SHARED: &[&str] = &[
     ".ci",
     ".npmrc",
     "xtask/npm",
+    "examples/three-nodes/ports.mjs",
     "tests/cluster-e2e/lib",
     "tests/engines/lib",
     "tests/js/lib",
