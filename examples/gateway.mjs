@@ -38,6 +38,8 @@ export class Gateway {
       ],
       { stdio: ['ignore', 'ignore', 'pipe'] },
     );
+    await once(child, 'spawn');
+    process.once('exit', () => child.kill());
     for await (const line of createInterface({ input: child.stderr })) {
       const { event, speaks, at } = JSON.parse(line);
       if (event !== 'listening' || !speaks.includes('ws')) continue;

@@ -9,7 +9,6 @@
  * Needs pkg/, nats-server and cargo: `cargo xtask demo --engine nats` brings the first two and runs
  * this.
  */
-import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 
@@ -21,6 +20,7 @@ import { DistributedCache } from '../../pkg/cluster.js';
 import { natsEngine } from '../../pkg/nats.js';
 import { redisEngine } from '../../pkg/redis.js';
 import { Gateway } from '../gateway.mjs';
+import { startOther } from '../other-process.mjs';
 import { servePage } from '../site.mjs';
 import { begin, say, shown } from '../three-nodes/transcript.mjs';
 import { repeated } from './repeated.mjs';
@@ -30,22 +30,6 @@ const BUCKET = 'example';
 const OTHER = fileURLToPath(new URL('other.mjs', import.meta.url));
 
 const cluster = new NatsCluster();
-
-/** Starts the other process; returns what asks it. */
-function startOther() {
-  const child = fork(OTHER, [cluster.urls.join(), BUCKET]);
-  const ask = async (...call) => {
-    const answer = once(child, 'message');
-    child.send(call);
-    return (await answer)[0];
-  };
-  const end = async () => {
-    const exit = once(child, 'exit');
-    child.send(['close']);
-    await exit;
-  };
-  return { ask, end };
-}
 
 async function play(cache, other) {
   begin(
@@ -95,8 +79,8 @@ async function shareThrough(cache) {
   const outside = new DistributedCache({ engine, timeout: '3s' });
   try {
     say('outside gets ada', shown(await repeated(() => outside.get('ada'))));
-    await outside.set('grace', { from: 'outside' }, '10m');
-    const found = await cache.get('grace');
+    await repeated(() => outside.set('grace', { from: 'outside' }, '10m'));
+    const found = await repeated(() => cache.get('grace'));
     say('inside gets grace', shown(found), 'one cache, whichever way');
     if (found?.from !== 'outside') throw new Error('what was written outside is not there');
   } finally {
@@ -131,7 +115,7 @@ async function main(args) {
   });
   const cache = new DistributedCache({ engine, timeout: '3s' });
   await cache.connect();
-  const other = startOther();
+  const other = await startOther(OTHER, [cluster.urls.join(), BUCKET]);
   await play(cache, other);
   await other.end();
   await shareThrough(cache);
@@ -141,9 +125,10 @@ async function main(args) {
 
 try {
   await main(process.argv.slice(2));
+  await cluster.stop();
 } catch (error) {
   console.error(error);
-  process.exitCode = 1;
-} finally {
   await cluster.stop();
+  // What is still open would wait for the servers to return.
+  process.exit(1);
 }

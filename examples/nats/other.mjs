@@ -17,3 +17,5 @@ process.on('message', async ([method, ...args]) => {
   }
   process.send(await repeated(() => cache[method](...args)));
 });
+process.on('disconnect', () => process.exit());
+process.send('ready');

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { createInterface } from 'node:readline';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
@@ -59,9 +60,12 @@ export class NatsCluster {
   spawn(name) {
     const server = this.#servers.get(name);
     const config = path.join(this.#folder, `${name}.conf`);
-    server.child = spawn(PROGRAM, ['--config', config], { stdio: 'ignore' });
+    server.child = spawn(PROGRAM, ['--config', config], { stdio: ['ignore', 'ignore', 'pipe'] });
     server.child.once('error', (error) => {
       server.failure = error;
+    });
+    createInterface(server.child.stderr).on('line', (line) => {
+      server.lastLine = line;
     });
   }
 
@@ -76,7 +80,7 @@ export class NatsCluster {
       if (answer?.ok) return;
       await pause(50);
     }
-    throw new Error(`${name} does not answer`);
+    throw new Error(`${name} does not answer; its log ends with: ${server.lastLine}`);
   }
 
   /** Ends one as a power failure does. */

@@ -29,7 +29,8 @@ export class NodeProcesses {
 
   /** Starts a node, at the port that it had before if there was one. */
   async start(id) {
-    const [port] = id in this.addresses ? [new URL(this.addresses[id]).port] : await reservePorts(1);
+    const [port] =
+      id in this.addresses ? [new URL(this.addresses[id]).port] : await reservePorts(1);
     const env = { ...process.env, CACHE_TOKEN: this.token };
     const child = fork(SCRIPT, [id, port, ...this.#origins], { env });
     const failed = once(child, 'exit').then(([code]) => {

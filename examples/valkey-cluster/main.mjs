@@ -9,13 +9,13 @@
  * Needs pkg/, valkey-server and cargo: `cargo xtask demo --engine valkey` brings the first two and
  * runs this.
  */
-import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
 import { CacheConnectionError } from '../../pkg/cluster.js';
 import { Gateway } from '../gateway.mjs';
+import { startOther } from '../other-process.mjs';
 import { servePage } from '../site.mjs';
 import { begin, say, shown } from '../three-nodes/transcript.mjs';
 import { openCache } from './open.mjs';
@@ -30,23 +30,6 @@ const cluster = new ValkeyCluster();
 function startGateway(options) {
   const servers = cluster.ports.map((port) => `127.0.0.1:${port}`).join();
   return Gateway.start(['--engine', `redis+cluster://${servers}`, '--prefix', 'example:'], options);
-}
-
-/** Starts another process, which reaches the cluster as `where` says; returns what asks it. */
-async function startOther(where) {
-  const child = fork(OTHER, [where]);
-  await once(child, 'message');
-  const ask = async (...call) => {
-    const answer = once(child, 'message');
-    child.send(call);
-    return (await answer)[0];
-  };
-  const end = async () => {
-    const exit = once(child, 'exit');
-    child.send(['close']);
-    await exit;
-  };
-  return { ask, end };
 }
 
 /** Reads every key; returns how many were found, missed and failed. */
@@ -102,7 +85,7 @@ async function shareThrough(cache, gateway) {
     'Who cannot reach the servers goes through a gateway, and needs no client of Valkey',
     `${gateway.command}\nredisEngine({ url: '${gateway.url}' })`,
   );
-  const outside = await startOther(gateway.url);
+  const outside = await startOther(OTHER, [gateway.url]);
   say('outside gets ada', shown(await outside.ask('get', 'ada')));
   await outside.ask('set', 'alan', { from: 'outside' }, '10m');
   say('inside gets alan', shown(await cache.get('alan')), 'one cache, whichever way');
@@ -149,7 +132,7 @@ async function main(args) {
   const gateway = await startGateway();
   try {
     await cache.connect();
-    const other = await startOther(cluster.ports.join());
+    const other = await startOther(OTHER, [cluster.ports.join()]);
     await share(cache, other);
     await keepNear(cache, other);
     await other.end();
@@ -165,9 +148,10 @@ async function main(args) {
 
 try {
   await main(process.argv.slice(2));
+  await cluster.stop();
 } catch (error) {
   console.error(error);
-  process.exitCode = 1;
-} finally {
   await cluster.stop();
+  // What is still open would wait for the servers to return.
+  process.exit(1);
 }

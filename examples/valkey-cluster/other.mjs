@@ -16,4 +16,5 @@ process.on('message', async ([method, ...args]) => {
   }
   process.send(await cache[method](...args));
 });
+process.on('disconnect', () => process.exit());
 process.send('ready');

@@ -1,31 +1,74 @@
 /** The examples on engines to their end, and their pages in Chromium beside the programs. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
+import dgram from 'node:dgram';
 import { once } from 'node:events';
 import process from 'node:process';
-import { createInterface } from 'node:readline';
 import { test } from 'node:test';
 
 import { startChromium } from '../browser/lib/browsers.mjs';
+import { until } from '../node/lib/native.mjs';
 import { inRoot } from '../package/lib/project.mjs';
 
-test('the page on NATS shares its cache with the program, through a gateway', (t) =>
-  share(t, 'nats'));
-test('the page on Valkey shares its cache with the program, through a gateway', (t) =>
-  share(t, 'valkey-cluster'));
+const PATIENCE_MS = 120_000;
 
-async function share(t, name) {
-  const child = spawn(process.execPath, [inRoot(`examples/${name}/main.mjs`)], {
-    stdio: ['ignore', 'pipe', 'inherit'],
+test('the page on NATS shares its cache with the program, through a gateway', (t) =>
+  share(start(t, 'nats'), t));
+test('the page on Valkey shares its cache with the program, through a gateway', (t) =>
+  share(start(t, 'valkey-cluster'), t));
+
+for (const name of ['nats', 'valkey-cluster']) {
+  test(`examples/${name} ends with an error if its gateway does not start`, async (t) => {
+    const example = start(t, name, { TIDECACHE_NODE: 'false' });
+    assert.equal(await example.ended(), 1);
+    assert.match(example.text, /the gateway did not start/);
   });
-  t.after(() => child.kill('SIGKILL'));
-  const exit = once(child, 'exit');
-  let url;
-  for await (const line of createInterface({ input: child.stdout })) {
-    url = /^open (http:\S+)$/.exec(line)?.[1];
-    if (url !== undefined) break;
+}
+
+/** Starts an example. A wait for it that fails shows what it has printed. */
+function start(t, name, env = {}) {
+  const child = spawn(process.execPath, [inRoot(`examples/${name}/main.mjs`)], {
+    env: { ...process.env, ...env },
+    stdio: ['ignore', 'pipe', 'pipe'],
+    detached: true,
+  });
+  let isClosed = false;
+  // Not before the processes that share its output have ended, too.
+  child.once('close', () => (isClosed = true));
+  t.after(() => isClosed || process.kill(-child.pid, 'SIGKILL'));
+  const waitFor = (isSo, what) =>
+    until(isSo, what, PATIENCE_MS).catch((error) => assert.fail(`${error}\n${example.text}`));
+  const example = {
+    child,
+    text: '',
+    /** Resolves with the first group of `pattern` once that is printed. */
+    async printed(pattern) {
+      await waitFor(() => isClosed || pattern.test(example.text), String(pattern));
+      assert.match(example.text, pattern);
+      return pattern.exec(example.text)[1];
+    },
+    /** Resolves with the exit code. */
+    async ended() {
+      await waitFor(() => isClosed, 'the end of the example');
+      return child.exitCode;
+    },
+  };
+  for (const output of [child.stdout, child.stderr]) {
+    output.setEncoding('utf8').on('data', (text) => (example.text += text));
   }
-  assert.ok(url, 'the program has said where the page is');
+  return example;
+}
+
+/** Asserts that `reservePorts` in another process would pass this port by. */
+async function assertReserved(port) {
+  const socket = dgram.createSocket('udp4').bind(Number(port), '127.0.0.1');
+  socket.unref();
+  await assert.rejects(once(socket, 'listening'), { code: 'EADDRINUSE' });
+}
+
+async function share(example, t) {
+  const url = await example.printed(/^open (http:\S+)\n/m);
+  await assertReserved(await example.printed(/(?:a server listens +ws:\S+:|master )(\d+)/));
   const browser = await startChromium();
   t.after(() => browser.close());
   const page = await browser.newPage();
@@ -41,6 +84,6 @@ async function share(t, name) {
   await second.waitForFunction(
     () => document.getElementById('stored').textContent === 'from the page',
   );
-  child.kill('SIGTERM');
-  assert.deepEqual(await exit, [0, null]);
+  example.child.kill('SIGTERM');
+  assert.equal(await example.ended(), 0, example.text);
 }
