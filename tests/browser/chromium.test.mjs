@@ -5,6 +5,7 @@ import { after, test } from 'node:test';
 
 import * as vite from 'vite';
 
+import { reservePorts } from '../lib/ports.mjs';
 import { BUNDLERS, failingLogger } from '../package/lib/bundlers.mjs';
 import { EXPECTED } from '../package/lib/contract.mjs';
 import { matrix } from '../package/lib/matrix.mjs';
@@ -107,12 +108,13 @@ register('`vite build` of a page', async () => {
 });
 
 register("Vite's development server", async () => {
+  const [port] = await reservePorts(1);
   const dev = await vite.createServer({
     cacheDir: path.join(project, '.vite'),
     configFile: false,
     logLevel: 'silent',
     root: project,
-    server: { host: '127.0.0.1', port: 0, hmr: { port: 0 } },
+    server: { host: '127.0.0.1', port, hmr: { port: 0 } },
   });
   try {
     await dev.listen();

@@ -8,8 +8,8 @@ import { startChromium } from './lib/browsers.mjs';
 
 const EXAMPLE = 'examples/almanac/';
 
-/** Serves the playground; port 0 is a new one. */
-async function serveExample(port = 0) {
+/** Serves the playground, on a new port unless one is given. */
+async function serveExample(port) {
   const { server, url } = await startServer(port);
   const stop = () => {
     server.kill();

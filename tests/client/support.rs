@@ -1,7 +1,9 @@
 //! Starts nodes and JavaScript clients for the tests.
 
 use std::io::{BufRead, BufReader};
+use std::net::{TcpStream, UdpSocket};
 use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use tidecache::cluster::{Client, ClientBuilder};
@@ -14,14 +16,28 @@ pub(crate) struct Node {
     child: Child,
     /// `HOST:PORT`, for sockets and HTTP.
     pub(crate) address: String,
+    _reservation: UdpSocket,
+}
+
+/// Reserves a port as `tests/lib/ports.mjs` does: no other test takes that of a killed node.
+fn reserve_port() -> UdpSocket {
+    static TRIES: AtomicU32 = AtomicU32::new(0);
+    let reserve = |_| {
+        let port = 12_000 + (std::process::id() + TRIES.fetch_add(1, Ordering::Relaxed)) % 10_000;
+        let address = format!("127.0.0.1:{port}");
+        // A listener as the probe could live on in a process that another thread is starting.
+        UdpSocket::bind(&address).ok().filter(|_| TcpStream::connect(&address).is_err())
+    };
+    (0..10_000).find_map(reserve).expect("a port is free")
 }
 
 impl Node {
-    /// Starts a node with these flags, on a port that the system chooses.
+    /// Starts a node with these flags, on a port of its own.
     pub(crate) fn start(flags: &[&str]) -> Self {
-        let any = "127.0.0.1:0";
+        let reservation = reserve_port();
+        let at = reservation.local_addr().unwrap().to_string();
         let mut child = Command::new(env!("CARGO_BIN_EXE_tidecache-node"))
-            .args(["--listen", "off", "--ws", any, "--http", any])
+            .args(["--listen", "off", "--ws", &at, "--http", &at])
             .args(flags)
             .stderr(Stdio::piped())
             .spawn()
@@ -35,7 +51,8 @@ impl Node {
         });
         // A node whose log is not read would stop.
         std::thread::spawn(move || lines.for_each(drop));
-        Self { child, address: address.unwrap_or_else(|| panic!("the node has ended: {log}")) }
+        let address = address.unwrap_or_else(|| panic!("the node has ended: {log}"));
+        Self { child, address, _reservation: reservation }
     }
 
     pub(crate) fn url(&self) -> String {

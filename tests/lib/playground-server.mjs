@@ -4,8 +4,11 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 
-/** Resolves with the server's process and the address of the page; port 0 is a free one. */
-export async function startServer(port = 0) {
+import { reservePorts } from './ports.mjs';
+
+/** Resolves with the server's process and the address of the page. */
+export async function startServer(port) {
+  port ??= (await reservePorts(1))[0];
   const script = fileURLToPath(new URL('../../xtask/js/serve.mjs', import.meta.url));
   const server = spawn(process.execPath, [script, String(port)], {
     stdio: ['ignore', 'pipe', 'inherit'],

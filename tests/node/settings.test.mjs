@@ -7,6 +7,7 @@ import path from 'node:path';
 import process from 'node:process';
 import test from 'node:test';
 
+import { reservePorts } from '../lib/ports.mjs';
 import { program, withNative } from './lib/native.mjs';
 
 const LIMIT = { timeout: 60_000 };
@@ -114,8 +115,8 @@ test('--check refuses listeners that the start refuses', LIMIT, () =>
     const running = check(['--listen', `127.0.0.1:${port}`]);
     assert.equal(running.status, 0, 'the server itself may run meanwhile');
     assert.match(running.stderr, new RegExp(`warning: 127.0.0.1:${port} is in use now`));
-    return native.end().then(() => {
-      const twice = check(['--ws', `127.0.0.1:${port}`, '--http', `localhost:${port}`]);
+    return reservePorts(1).then(([free]) => {
+      const twice = check(['--ws', `127.0.0.1:${free}`, '--http', `localhost:${free}`]);
       assert.equal(twice.status, 1);
       assert.match(twice.stderr, /another listener of this server has this port/);
     });

@@ -7,6 +7,7 @@ import { createInterface } from 'node:readline';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
+import { reservePorts } from '../lib/ports.mjs';
 import { Native } from '../node/lib/native.mjs';
 import { assertAccessible, originOfPage, visit, waitForText } from './visit.mjs';
 
@@ -15,7 +16,8 @@ const STATUS = '.real [role=status]';
 
 /** Starts a node in a process of its own, and ends it after the test. */
 async function startNode(context, ...words) {
-  const child = spawn(process.execPath, [SCRIPT, ...words], {
+  const [port] = await reservePorts(1);
+  const child = spawn(process.execPath, [SCRIPT, port, ...words], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   context.after(() => child.kill('SIGKILL'));

@@ -3,6 +3,8 @@ import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import path from 'node:path';
 
+import { reservePorts } from '../../lib/ports.mjs';
+
 const TYPES = {
   '.cjs': 'text/javascript; charset=utf-8',
   '.css': 'text/css; charset=utf-8',
@@ -31,9 +33,10 @@ export async function serve(folder, answerTo = () => undefined) {
     });
     response.end(body ?? 'not found\n');
   });
-  await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve));
+  const [port] = await reservePorts(1);
+  await new Promise((resolve) => server.listen(port, '127.0.0.1', resolve));
   return {
-    url: `http://127.0.0.1:${server.address().port}`,
+    url: `http://127.0.0.1:${port}`,
     close() {
       server.closeAllConnections();
       return new Promise((resolve) => server.close(resolve));

@@ -1,9 +1,12 @@
 /** A gateway in front of real servers, and a plain connection to it. */
+import { reservePorts } from '../../lib/ports.mjs';
 import { Native } from '../../node/lib/native.mjs';
 
 /** Starts `tidecache-node` in front of an engine. */
-export function startGateway(engine, { prefix = 'tidecache:', flags = [], env = {} } = {}) {
+export async function startGateway(engine, { prefix = 'tidecache:', flags = [], env = {} } = {}) {
+  const [port] = await reservePorts(1);
   return Native.start({
+    web: `127.0.0.1:${port}`,
     flags: [...(prefix === '' ? [] : ['--prefix', prefix]), ...flags],
     env: { TIDECACHE_ENGINE: engine, ...env },
   });

@@ -4,6 +4,7 @@ import test from 'node:test';
 
 import * as ws from 'ws';
 
+import { reservePorts } from '../../lib/ports.mjs';
 import { load } from '../lib/package.mjs';
 
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');
@@ -30,7 +31,10 @@ class Counting extends ws.WebSocket {
 async function withCache(work) {
   const nodes = ['a', 'b', 'c'].map((id) => new CacheNode({ id }));
   const urls = [];
-  for (const node of nodes) urls.push((await node.listen({ ws })).url);
+  for (const node of nodes) {
+    const [port] = await reservePorts(1);
+    urls.push((await node.listen({ port, ws })).url);
+  }
   const cache = new DistributedCache({ nodes: urls, WebSocket: Counting, timeout: '5s' });
   try {
     await cache.connect();

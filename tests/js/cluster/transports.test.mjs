@@ -6,6 +6,7 @@ import { Worker } from 'node:worker_threads';
 
 import * as ws from 'ws';
 
+import { reservePorts } from '../../lib/ports.mjs';
 import { warm } from '../lib/cluster.mjs';
 import { load, project } from '../lib/package.mjs';
 import { loadSource } from '../lib/source.mjs';
@@ -22,7 +23,10 @@ function withServers(options, work) {
     const clients = [];
     try {
       const urls = [];
-      for (const node of nodes) urls.push((await node.listen({ ws })).url);
+      for (const node of nodes) {
+        const [port] = await reservePorts(1);
+        urls.push((await node.listen({ port, ws })).url);
+      }
       const connect = (more) => {
         clients.push(new DistributedCache({ nodes: urls, timeout: '5s', ...more }));
         return clients.at(-1);

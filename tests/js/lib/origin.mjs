@@ -1,6 +1,8 @@
 /** An origin on the loopback that answers as a test says, and remembers what it was asked. */
 import { createServer } from 'node:http';
 
+import { reservePorts } from '../../lib/ports.mjs';
+
 /**
  * Starts it; `answer(request, response, url)` answers. `asked` has every request as
  * `METHOD /path`, `requests` their heads.
@@ -13,13 +15,14 @@ export async function startOrigin(t, answer) {
     requests.push(request);
     void answer(request, response, new URL(request.url, 'http://origin'));
   });
-  await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve));
+  const [port] = await reservePorts(1);
+  await new Promise((resolve) => server.listen(port, '127.0.0.1', resolve));
   const stop = () => {
     server.closeAllConnections();
     return new Promise((resolve) => server.close(resolve));
   };
   t.after(() => stop().catch(() => undefined));
-  return { url: `http://127.0.0.1:${server.address().port}`, asked, requests, stop };
+  return { url: `http://127.0.0.1:${port}`, asked, requests, stop };
 }
 
 /** Answers with a head and a body; without a Date, for the caches have clocks of their own. */
