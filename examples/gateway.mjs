@@ -40,13 +40,15 @@ export class Gateway {
     );
     await once(child, 'spawn');
     process.once('exit', () => child.kill());
+    let log = '';
     for await (const line of createInterface({ input: child.stderr })) {
-      const { event, speaks, at } = JSON.parse(line);
+      log += `\n${line}`;
+      const { event, speaks, at } = line.startsWith('{') ? JSON.parse(line) : {};
       if (event !== 'listening' || !speaks.includes('ws')) continue;
       child.stderr.resume();
       return new Gateway(child, ['tidecache-node', ...words].join(' '), `ws://${at}`);
     }
-    throw new Error('the gateway did not start');
+    throw new Error(`the gateway did not start${log}`);
   }
 
   /** Ends it; what it has begun to answer, it answers. */

@@ -38,16 +38,16 @@ async function play(cache, other) {
       'const cache = new DistributedCache({ engine });',
   );
   for (const url of cluster.urls) say('a server listens', url);
-  say('set ada', shown(await cache.set('ada', { visits: 1 }, '10m')));
+  say('set ada', shown(await repeated(() => cache.set('ada', { visits: 1 }, '10m'))));
   say('the other gets ada', shown(await other.ask('get', 'ada')));
 
   begin('Writes are ordered: conditions hold', 'cache.compareAndSet(key, version, value)');
-  const { version } = await cache.getEntry('ada');
+  const { version } = await repeated(() => cache.getEntry('ada'));
   await other.ask('set', 'ada', { visits: 2 });
   say('the other sets ada', 'true');
-  const late = await cache.compareAndSet('ada', version, { visits: 'late' });
+  const late = await repeated(() => cache.compareAndSet('ada', version, { visits: 'late' }));
   say('compareAndSet ada', shown(late), 'its version is no longer held');
-  say('set ada ifAbsent', shown(await cache.set('ada', 0, { ifAbsent: true })));
+  say('set ada ifAbsent', shown(await repeated(() => cache.set('ada', 0, { ifAbsent: true }))));
   if (late) throw new Error('a condition that does not hold was met');
 
   begin('One server is killed: what was acknowledged is there', `kill -9 ${cache.nodes[0].id}`);
@@ -114,7 +114,7 @@ async function main(args) {
     client,
   });
   const cache = new DistributedCache({ engine, timeout: '3s' });
-  await cache.connect();
+  await repeated(() => cache.connect());
   const other = await startOther(OTHER, [cluster.urls.join(), BUCKET]);
   await play(cache, other);
   await other.end();

@@ -73,13 +73,14 @@ export class NatsCluster {
   async ready(name) {
     const server = this.#servers.get(name);
     const end = Date.now() + START_MS;
-    while (Date.now() < end) {
-      if (server.failure)
-        throw new Error(`cargo xtask setup brings nats-server: ${server.failure}`);
-      const answer = await fetch(`http://127.0.0.1:${server.health}/healthz`).catch(() => {});
+    while (Date.now() < end && server.child.exitCode === null) {
+      const signal = AbortSignal.timeout(START_MS);
+      const url = `http://127.0.0.1:${server.health}/healthz`;
+      const answer = await fetch(url, { signal }).catch(() => {});
       if (answer?.ok) return;
       await pause(50);
     }
+    if (server.failure) throw new Error(`cargo xtask setup brings nats-server: ${server.failure}`);
     throw new Error(`${name} does not answer; its log ends with: ${server.lastLine}`);
   }
 

@@ -19,7 +19,7 @@ import { startOther } from '../other-process.mjs';
 import { servePage } from '../site.mjs';
 import { begin, say, shown } from '../three-nodes/transcript.mjs';
 import { openCache } from './open.mjs';
-import { ValkeyCluster } from './servers.mjs';
+import { until, ValkeyCluster } from './servers.mjs';
 
 const OTHER = fileURLToPath(new URL('other.mjs', import.meta.url));
 const KEYS = Array.from({ length: 300 }, (_, at) => `key ${at}`);
@@ -76,7 +76,10 @@ async function keepNear(cache, other) {
   say('100 reads of ada', `${cache.getStats().nearHits} from memory`);
   await other.ask('set', 'ada', { visits: 3 });
   const start = performance.now();
-  while ((await near()).visits !== 3) await pause(1);
+  while ((await near()).visits !== 3) {
+    if (performance.now() - start > 30_000) throw new Error('a near copy was not dropped');
+    await pause(1);
+  }
   say('the other writes', `seen ${(performance.now() - start).toFixed(1)} ms after`);
 }
 
@@ -107,8 +110,10 @@ async function loseOne(cache) {
   if (lost.hits === 0 || lost.errors === 0) throw new Error('one of three was to fail');
   await cluster.spawn(port);
   let counts;
-  do counts = await readAll(cache);
-  while (counts.errors > 0);
+  await until('the master answers again', async () => {
+    counts = await readAll(cache);
+    return counts.errors === 0;
+  });
   say('it returns, empty', JSON.stringify(counts), 'with a replica, it would have taken over');
 }
 

@@ -21,7 +21,7 @@ const START_MS = 30_000;
 const SLOTS = 16_384;
 
 /** Resolves with what `ask` does, once it does not fail any more and says yes. */
-async function until(what, ask) {
+export async function until(what, ask) {
   const end = Date.now() + START_MS;
   for (;;) {
     if (await ask().catch(() => false)) return;
@@ -71,21 +71,16 @@ export class ValkeyCluster {
       appendonly: 'no',
       'cluster-enabled': 'yes',
       'cluster-config-file': `${port}.nodes`,
-      'cluster-node-timeout': 1000,
       // While one is away the others go on with theirs.
       'cluster-require-full-coverage': 'no',
     };
     const words = Object.entries(args).flatMap(([name, value]) => [`--${name}`, String(value)]);
     const child = spawn(PROGRAM, words, { stdio: 'ignore' });
     this.#children.set(port, child);
-    let failure;
-    child.once('error', (error) => {
-      failure = error;
+    await once(child, 'spawn').catch((error) => {
+      throw new Error(`cargo xtask setup brings valkey-server: ${error}`);
     });
-    await until(`valkey-server ${port}`, async () => {
-      if (failure) throw new Error(`cargo xtask setup brings valkey-server: ${failure}`);
-      return (await this.ask(port, 'PING')) === 'PONG';
-    });
+    await until(`valkey-server ${port}`, async () => (await this.ask(port, 'PING')) === 'PONG');
   }
 
   /** Asks one. */

@@ -19,7 +19,8 @@ pub(crate) struct Node {
     _reservation: UdpSocket,
 }
 
-/// Reserves a port as `tests/lib/ports.mjs` does: no other test takes that of a killed node.
+/// Reserves a port as `reservePorts` in JavaScript does, until the socket is dropped: no other test
+/// takes that of a killed node.
 fn reserve_port() -> UdpSocket {
     static TRIES: AtomicU32 = AtomicU32::new(0);
     let reserve = |_| {

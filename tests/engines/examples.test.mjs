@@ -30,12 +30,15 @@ function start(t, name, env = {}) {
   const child = spawn(process.execPath, [inRoot(`examples/${name}/main.mjs`)], {
     env: { ...process.env, ...env },
     stdio: ['ignore', 'pipe', 'pipe'],
-    detached: true,
   });
   let isClosed = false;
   // Not before the processes that share its output have ended, too.
   child.once('close', () => (isClosed = true));
-  t.after(() => isClosed || process.kill(-child.pid, 'SIGKILL'));
+  t.after(() => {
+    // While it serves its page, this signal makes it end its servers.
+    child.kill('SIGTERM');
+    for (const handle of [child, child.stdout, child.stderr]) handle.unref();
+  });
   const waitFor = (isSo, what) =>
     until(isSo, what, PATIENCE_MS).catch((error) => assert.fail(`${error}\n${example.text}`));
   const example = {
