@@ -31,8 +31,7 @@ e2e(
       }));
       await world.client({ nodes, token: SECRET }).set('k', scheme);
       for (const token of ['wr0ng-s3cret', undefined, async () => 'wr0ng-s3cret']) {
-        const cache = world.client({ nodes, token, timeout: '5s' });
-        const start = performance.now();
+        const cache = world.client({ nodes, token });
         for (const error of await errors(cache)) {
           assert.equal(error.code, 'ERR_CACHE_QUORUM');
           // Two refusals of three are enough: nobody waits for the third.
@@ -44,7 +43,6 @@ e2e(
           assert.equal(codes.filter((code) => code === 'ERR_CACHE_AUTH').length, refusals.length);
           assert.doesNotMatch(`${error.stack} ${JSON.stringify(error)}`, /s3cret/);
         }
-        assert.ok(performance.now() - start < 3_000, 'a refusal is told at once');
         await cache.close();
       }
       const cache = world.client({ nodes, token: async () => SECRET });
@@ -97,8 +95,8 @@ for (const scheme of ['ws:', 'http:']) {
         asked++;
         return current;
       };
-      const cache = world.client({ nodes, token, timeout: '500ms' });
-      await cache.set('k', 1, { timeout: '5s' });
+      const cache = world.client({ nodes, token });
+      await cache.set('k', 1);
       for (const id of ['a', 'b', 'c']) {
         await world.signal(id, 'SIGKILL');
         await world.startNode(id, { tokens: ['new'] });

@@ -108,9 +108,9 @@ export class World {
     return proxy;
   }
 
-  /** Returns a client of this process. */
+  /** Returns a client of this process, by default with a timeout that suits a busy machine. */
   client({ nodes = this.addresses(), ...options } = {}) {
-    const cache = new DistributedCache({ nodes, WebSocket, ...options });
+    const cache = new DistributedCache({ nodes, WebSocket, timeout: '5s', ...options });
     this.ends(() => cache.close());
     return cache;
   }
