@@ -32,6 +32,7 @@ e2e(
       await world.client({ nodes, token: SECRET }).set('k', scheme);
       for (const token of ['wr0ng-s3cret', undefined, async () => 'wr0ng-s3cret']) {
         const cache = world.client({ nodes, token });
+        const start = performance.now();
         for (const error of await errors(cache)) {
           assert.equal(error.code, 'ERR_CACHE_QUORUM');
           // Two refusals of three are enough: nobody waits for the third.
@@ -43,6 +44,7 @@ e2e(
           assert.equal(codes.filter((code) => code === 'ERR_CACHE_AUTH').length, refusals.length);
           assert.doesNotMatch(`${error.stack} ${JSON.stringify(error)}`, /s3cret/);
         }
+        assert.ok(performance.now() - start < 3_000, 'a refusal is told at once');
         await cache.close();
       }
       const cache = world.client({ nodes, token: async () => SECRET });
