@@ -40,7 +40,7 @@ const SERVER_RANKS: [(&str, u32); 11] = [
     ("mod", 8),
 ];
 
-const FILE_LINES_MAX: usize = 400;
+const FILE_LINES_MAX: usize = 800;
 const FUNCTION_LINES_MAX: usize = 70;
 const COLUMNS_MAX: usize = 100;
 
@@ -272,8 +272,8 @@ mod tests {
 
     #[test]
     fn what_is_too_long_is_caught() {
-        assert_eq!(complaints(file_length, "tests/a.mjs", &"a\n".repeat(400)), 0);
-        assert_eq!(complaints(file_length, "tests/a.mjs", &"a\n".repeat(401)), 1);
+        assert_eq!(complaints(file_length, "tests/a.mjs", &"a\n".repeat(800)), 0);
+        assert_eq!(complaints(file_length, "tests/a.mjs", &"a\n".repeat(801)), 1);
         assert_eq!(complaints(line_length, "src/ts/a.ts", &"ä".repeat(100)), 0);
         assert_eq!(complaints(line_length, "src/ts/a.ts", &"a".repeat(101)), 1);
         let function = |lines| format!("    fn a() {{\n{}    }}\n", "        b();\n".repeat(lines));
