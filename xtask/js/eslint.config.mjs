@@ -15,6 +15,43 @@ const PLAYGROUND = ['www/source/**/*.ts'];
 /** Names that the scripts find in every runtime they run in. */
 const SCRIPT_FILES = ['{xtask,tests,benches,examples,www}/**/*.{js,mjs,cjs}'];
 
+const PROMISE_IN_PAGE = {
+  selector: 'CallExpression[callee.property.name=waitForFunction] > :function[async=true]',
+  message: 'Playwright takes the promise for a yes. Use tests/lib/page-waits.mjs.',
+};
+
+/** A time that has gone by: `performance.now() - start`, or a variable such as `tookMs`. */
+const ELAPSED =
+  ':matches([SIDE.operator="-"][SIDE.left.callee.property.name=now], ' +
+  '[SIDE.name=/^(elapsed|took|waited)/])';
+const NO_BOUND = 'A busy machine breaks any upper bound on time. Give the call ENDLESS_TIMEOUT_MS.';
+const NO_PAUSE = 'Wait for the event: `until` of tests/lib/wait.mjs, or use virtual time.';
+const IN_ASSERTION =
+  'CallExpression:matches([callee.name=assert], [callee.object.name=assert]) BinaryExpression';
+
+/** What makes a test fail by chance (CONTRIBUTING.md). */
+const UNSTEADY = [
+  {
+    selector: `${IN_ASSERTION}[operator=/^</]${ELAPSED.replaceAll('SIDE', 'left')}`,
+    message: NO_BOUND,
+  },
+  {
+    selector: `${IN_ASSERTION}[operator=/^>/]${ELAPSED.replaceAll('SIDE', 'right')}`,
+    message: NO_BOUND,
+  },
+  {
+    selector: 'ImportDeclaration[source.value="node:timers/promises"] > [imported.name=setTimeout]',
+    message: NO_PAUSE,
+  },
+  {
+    selector:
+      'NewExpression[callee.name=Promise] > :function > ' +
+      'CallExpression.body[callee.name=setTimeout][arguments.1.value>=20]',
+    message: NO_PAUSE,
+  },
+  { selector: 'CallExpression[callee.property.name=waitForTimeout]', message: NO_PAUSE },
+];
+
 export default [
   { ignores: ['**/target/**', '**/pkg/**', 'www/dist/**', '**/node_modules/**', 'fuzz/**'] },
   ...configs.strictTypeChecked.map((config) => ({
@@ -72,16 +109,15 @@ export default [
     files: SCRIPT_FILES,
     rules: {
       eqeqeq: 'error',
-      'no-restricted-syntax': [
-        'error',
-        {
-          selector: 'CallExpression[callee.property.name=waitForFunction] > :function[async=true]',
-          message: 'Playwright takes the promise for a yes. Use tests/lib/page-waits.mjs.',
-        },
-      ],
+      'no-restricted-syntax': ['error', PROMISE_IN_PAGE],
       'no-unused-vars': 'error',
       'no-var': 'error',
       'prefer-const': 'error',
     },
+  },
+  {
+    files: ['tests/**/*.{js,mjs,cjs}'],
+    ignores: ['tests/lib/wait.mjs'],
+    rules: { 'no-restricted-syntax': ['error', PROMISE_IN_PAGE, ...UNSTEADY] },
   },
 ];
