@@ -13,7 +13,7 @@ use core::sync::atomic::{AtomicU8, Ordering::Relaxed};
 static BUFFER: [AtomicU8; BUFFER_LEN] = [const { AtomicU8::new(0) }; BUFFER_LEN];
 
 /// A power of two: reducing an index to it takes less code than a bounds check.
-const BUFFER_LEN: usize = 1 << 17;
+const BUFFER_LEN: usize = 1 << 18;
 
 /// The number of digits, and how many of them are a whole byte.
 const DIGITS: u32 = 91;

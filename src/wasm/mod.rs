@@ -1,6 +1,6 @@
 //! The exports to JavaScript: the only room that uses `wasm-bindgen`.
 //!
-//! Eight WebAssembly modules are built from it, each with one feature and `bare`, without std:
+//! Seven WebAssembly modules are built from it, each with one feature and `bare`, without std:
 //!
 //! | feature | exports |
 //! |---|---|
@@ -10,7 +10,6 @@
 //! | `js-slots` | `ByteSlots`: its eviction policies, which only servers load |
 //! | `js-client` | `ClientCore`: a cluster's client |
 //! | `js-node` | `NodeCore`: a cluster's node |
-//! | `js-unpack` | unpacks the last two, which their entry contains compressed |
 //! | `js-digits` | decodes the text in which entries contain the other modules |
 //!
 //! No module calls JavaScript. A call changes the state and returns. Further results are in memory
@@ -42,8 +41,6 @@ mod object;
 mod pairs;
 #[cfg(feature = "js-client")]
 mod turn_writer;
-#[cfg(feature = "js-unpack")]
-mod unpack;
 
 #[cfg(feature = "js-slots")]
 pub use bytes::ByteSlots;
@@ -61,5 +58,3 @@ pub use millis::Millis;
 pub use node::NodeCore;
 #[cfg(feature = "js-bytes")]
 pub use pairs::ByteCore;
-#[cfg(feature = "js-unpack")]
-pub use unpack::{room, unpack};

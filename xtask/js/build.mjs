@@ -1,34 +1,27 @@
 /**
- * Makes the npm package in pkg/ from src/ts and the built WebAssembly modules, and packs it.
+ * Makes the npm package in pkg/ from src/ts and the WebAssembly modules in target/wasm.
  *
- *     node xtask/js/build.mjs        (cargo xtask build calls it; the modules must be there)
+ *     node xtask/js/build.mjs development     esbuild alone, for the demo and the quick tests
+ *     node xtask/js/build.mjs release         what is published, and target/package/tidecache.tgz
  *
- * 1. target/wasm/NAME/inline.js: each module as text, for entries that carry it inside.
- * 2. tsc checks src/ts and writes declarations to target/ts.
- * 3. rollup joins the declarations of each entry into one file; esbuild bundles its code, and what
- *    is of the local caches gets short names (names.mjs) and goes through terser. One file a thing,
- *    so that no bundler, resolver or service worker has to find a second one.
- * 4. The modules, the papers and package.json are put beside them; npm packs the folder.
+ * `cargo xtask` calls it once the modules are there. Each entry becomes one file, so that no
+ * bundler, resolver or service worker has to find a second one. A release also has optimised
+ * modules, minified code, declarations and `tidecache/js`.
  */
 import { execFile } from 'node:child_process';
-import { copyFile, mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { copyFile, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
-import { build as bundle } from 'esbuild';
-import { rollup } from 'rollup';
-import { dts } from 'rollup-plugin-dts';
-import { minify } from 'terser';
+import { build as bundle, transform } from 'esbuild';
 
 import { packageManifest, readVersion } from './manifest.mjs';
-import { writeModuleText, writePackedText } from './module-text.mjs';
-import { findOwnNames } from './names.mjs';
+import { writeModuleText } from './module-text.mjs';
 import {
   coreIsScript,
-  fieldsAreSet,
-  markOf,
+  MODULE_MARK,
   moduleComesLater,
   moduleStaysOutside,
   takeVariants,
@@ -90,21 +83,8 @@ function inBothFormats(entry) {
   return { entry, outputs: [`${entry}.js`, `${entry}.cjs`], types: entry };
 }
 
-/**
- * The WebAssembly modules by the name of their folder below target/wasm. Packed ones are unpacked by
- * a module of their own; a server makes the others as small as it can. Nobody imports those that are
- * only inside.
- */
-const MODULES = [
-  { name: 'core' },
-  { name: 'bytes' },
-  { name: 'http' },
-  { name: 'slots', isInside: true },
-  { name: 'client', isPacked: true },
-  { name: 'node', isPacked: true },
-  { name: 'unpack', isSmall: true },
-  { name: 'digits', isSmall: true },
-];
+/** The WebAssembly modules that entries carry as text, and that lie beside them as files. */
+const MODULES = ['core', 'bytes', 'http', 'client', 'node'];
 
 /** Files that are copied as they are. */
 const COPIES = [
@@ -122,58 +102,59 @@ const PEERS = ['@nats-io/nats-core', 'vite'];
 /** Entries that Jest's jsdom never loads: what `jsdom-globals.ts` looks for is there. */
 const AT_HOME = /browser|workerd|lite|fastify|register|vite/;
 
-/** As small as can be; classes that people see keep their names by themselves (`named`). */
-const BUNDLING = {
-  bundle: true,
-  charset: 'utf8',
-  legalComments: 'none',
-  logLevel: 'warning',
+/** Classes that people see keep their names by themselves (`named`). */
+const MINIFYING = {
   minifyIdentifiers: true,
   minifySyntax: true,
   // An uncaught error makes Node print the line it was thrown in.
   lineLimit: 500,
-  platform: 'neutral',
-  sourcemap: false,
-  target: 'es2022',
 };
 
+const isRelease = process.argv[2] === 'release';
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..');
 const inRoot = (...parts) => path.join(root, ...parts);
 const inPackage = (...parts) => inRoot('pkg', ...parts);
 const run = promisify(execFile);
+const version = await readVersion();
+
+/** Returns a module as the compiler has left it, or for a release as wasm-opt has. */
+const readModule = (name) =>
+  readFile(inRoot('target/wasm', name, `${name}${isRelease ? '.optimised' : ''}.wasm`));
 
 /**
  * Returns a module with a custom section `tidecache` that says its version: who brings the module
  * by hand may bring the one of an older package.
  */
 async function readStamped(name) {
-  const bytes = await readFile(inRoot('target/wasm', name, `${name}.wasm`));
   // The first module is known by its version alone.
-  const version = Buffer.from((await readVersion()) + (name === 'core' ? '' : ` ${name}`));
+  const stamp = Buffer.from(name === 'core' ? version : `${version} ${name}`);
   const title = Buffer.from('tidecache');
-  const length = 1 + title.length + version.length;
+  const length = 1 + title.length + stamp.length;
   if (length > 127) throw new Error('the version is longer than a length of one byte tells');
-  return Buffer.concat([bytes, Buffer.from([0, length, title.length]), title, version]);
+  return Buffer.concat([await readModule(name), Buffer.of(0, length, title.length), title, stamp]);
 }
 
-/** Returns a module as its entry carries it: text in double quotes. */
-async function readModule({ name, isPacked, isInside, isSmall }) {
-  const file = (ending) => readFile(inRoot('target/wasm', name, name + ending));
-  if (isSmall) return `"${(await file('.wasm')).toString('base64')}"`;
-  const text = isPacked
-    ? writePackedText(await file('.lzma'))
-    : writeModuleText(isInside ? await file('.wasm') : await readStamped(name));
-  // In a page's own script these would end it.
-  if (/<\/script|<!--/i.test(text)) throw new Error(`${name}.wasm as text holds an HTML tag`);
-  return `"${text}"`;
-}
-
-/** Writes a module as a string, with its declaration. */
-async function writeInline(module) {
-  const script = `export const text =\n  ${await readModule(module)};\n`;
-  await writeFile(inRoot('target/wasm', module.name, 'inline.js'), script);
-  const declaration = 'export declare const text: string;\n';
-  await writeFile(inRoot('target/wasm', module.name, 'inline.d.ts'), declaration);
+/** Writes the modules to pkg/, and as strings to target/wasm/NAME/inline.js; returns the strings. */
+async function writeModules() {
+  const texts = {
+    // It decodes the others.
+    digits: (await readModule('digits')).toString('base64'),
+    // Only `tidecache/http` on a server loads it, and always from its text.
+    slots: writeModuleText(await readModule('slots')),
+  };
+  for (const name of MODULES) {
+    const bytes = await readStamped(name);
+    await writeFile(inPackage(`${name}.wasm`), bytes);
+    texts[name] = writeModuleText(bytes);
+  }
+  for (const [name, text] of Object.entries(texts)) {
+    // In a page's own script these would end it.
+    if (/<\/script|<!--/i.test(text)) throw new Error(`${name}.wasm as text holds an HTML tag`);
+    const inline = inRoot('target/wasm', name, 'inline');
+    await writeFile(`${inline}.js`, `export const text =\n  "${text}";\n`);
+    await writeFile(`${inline}.d.ts`, 'export declare const text: string;\n');
+  }
+  return texts;
 }
 
 /** Checks src/ts by the project's own options and writes its declarations to target/ts. */
@@ -205,21 +186,15 @@ async function checkTypes() {
   });
 }
 
-/** The entries that are a whole cache, by the part whose names they may shorten; see names.mjs. */
-const WHOLE = {
-  local: ['default', 'slim', 'workerd', 'lru', 'lru-workerd', 'bytes', 'bytes-workerd'],
-  cluster: ['cluster'],
-  http: ['http', 'http-lite'],
-};
-
 /** By this Node finds the names of a CommonJS file; it looks like dead code. */
-const CJS_NAMES = /0&&\(module\.exports=\{[^}]*\}\);?/;
+const CJS_NAMES = /0 ?&& ?\(module\.exports ?= ?\{[^}]*\}\);?/;
 
 /** Annotations that no bundler needs. */
 const KNOWN_AS_PURE = /\/\* @__PURE__ \*\/ ?(?=new (?:Weak)?(?:Map|Set)\b)/g;
 
 /** Makes a bundle smaller by what esbuild leaves. */
-async function minifyMore(code, format) {
+async function minifyMore(code) {
+  const { minify } = await import('terser');
   // A function put where it is called from grows that one beyond what V8 inlines: a get of 57 ns
   // instead of 67.
   const compress = {
@@ -233,76 +208,97 @@ async function minifyMore(code, format) {
     // One statement a line: Node shows the line in which an uncaught error was thrown.
     sequences: false,
   };
-  const isModule = format === 'esm';
   const { code: small } = await minify(code.replace(KNOWN_AS_PURE, ''), {
     compress,
     ecma: 2022,
     format: {
       comments: false,
-      max_line_len: BUNDLING.lineLimit,
+      max_line_len: MINIFYING.lineLimit,
       // What bundlers of users may leave out.
       preserve_annotations: true,
       semicolons: false,
       quote_style: 1,
     },
-    module: isModule,
-    toplevel: true,
+    module: true,
   });
-  const names = isModule ? undefined : CJS_NAMES.exec(code)?.[0];
-  return names === undefined ? small : `${small}\n${names}\n`;
+  return small;
 }
 
-/** Writes a script that is the one of another entry; Node finds the names in its last line. */
-async function writeSame(output, other) {
-  const names = CJS_NAMES.exec(await readFile(inPackage(`${other}.cjs`), 'utf8'))[0];
-  await writeFile(inPackage(output), `module.exports=require('./${other}.cjs')\n${names}\n`);
-}
-
-/** Bundles an entry's code to one file; `mangleProps` are the names that it may shorten, if any. */
-async function bundleCode({ entry, variants = [], hasNoWasm }, output, mangleProps) {
-  const format = output.endsWith('.cjs') ? 'cjs' : 'esm';
-  await bundle({
-    ...BUNDLING,
+/** Returns the code of an entry as an ES module, with a mark for each module that it carries. */
+async function bundleCode({ entry, outputs, variants = [], hasNoWasm }) {
+  const { outputFiles } = await bundle({
+    ...(isRelease && MINIFYING),
     absWorkingDir: root,
+    bundle: true,
+    charset: 'utf8',
+    define: { PACKAGE_VERSION: JSON.stringify(version) },
     entryPoints: [inRoot('src/ts/entry', `${entry}.ts`)],
     external: PEERS,
-    format,
-    // Without white space esbuild leaves out `@__PURE__`, by which bundlers drop unused modules.
-    minifyWhitespace: !WHOLE.http.includes(entry) || format === 'cjs',
-    inject: AT_HOME.test(output) ? [] : [inRoot('src/ts/base/jsdom-globals.ts')],
-    outfile: inPackage(output),
-    // For Node before 20.19 and 22.12, whose `import` finds the names in this note at the end.
-    ...(format === 'cjs' && { platform: 'node' }),
-    ...(mangleProps && { mangleProps }),
-    // Babel's preset for React Native does not know them.
-    ...(hasNoWasm && { supported: { 'class-static-blocks': false } }),
-    define: { PACKAGE_VERSION: JSON.stringify(await readVersion()) },
+    format: 'esm',
+    inject: AT_HOME.test(outputs[0]) ? [] : [inRoot('src/ts/base/jsdom-globals.ts')],
+    legalComments: 'none',
+    logLevel: 'warning',
+    platform: 'neutral',
     plugins: [
       takeVariants(variants),
       ...(hasNoWasm ? [coreIsScript] : []),
       moduleStaysOutside,
-      fieldsAreSet,
       moduleComesLater,
     ],
+    // Babel's preset for React Native does not know them.
+    supported: { 'class-static-blocks': !hasNoWasm },
+    target: 'es2022',
+    write: false,
   });
-  let code = await readFile(inPackage(output), 'utf8');
-  code = await minifyMore(code, format);
-  for (const module of MODULES) {
-    const text = await readModule(module);
-    const mark = `'${markOf(module.name)}'`;
-    if (!code.includes(mark)) continue;
-    // At the end: gzip then has one table for the code and one for the texts.
-    code = `${code.replace(mark, `$${module.name}`)}\nvar $${module.name}=\n${text};\n`;
-  }
-  await writeFile(inPackage(output), code);
+  const code = outputFiles[0].text;
   // Service workers refuse both of these, and only when the package already is at its users'.
   if (/\bimport\.meta\b|\bimport\s*\(/.test(code)) {
-    throw new Error(`pkg/${output} holds import.meta or import()`);
+    throw new Error(`pkg/${outputs[0]} holds import.meta or import()`);
   }
+  return isRelease ? minifyMore(code) : code;
+}
+
+/** Returns an ES module as CommonJS. */
+async function toCommonJs(code) {
+  const script = await transform(code, {
+    ...(isRelease && { ...MINIFYING, minifySyntax: false, minifyWhitespace: true }),
+    banner: '"use strict";',
+    charset: 'utf8',
+    format: 'cjs',
+    // For Node before 20.19 and 22.12, whose `import` finds the names in a note at the end.
+    platform: 'node',
+  });
+  return script.code;
+}
+
+/** Returns `code` with the text of each module in place of its mark. */
+function withModules(code, texts) {
+  let declarations = '';
+  const named = code.replace(MODULE_MARK, (_, name) => {
+    // At the end: gzip then has one table for the code and one for the texts.
+    declarations += `var $${name}=\n"${texts[name]}";\n`;
+    return `$${name}`;
+  });
+  return `${named}\n${declarations}`;
+}
+
+/** Writes the files of an entry. */
+async function writeEntry(entry, texts) {
+  const [moduleFile, scriptFile] = entry.outputs;
+  const code = await bundleCode(entry);
+  await writeFile(inPackage(moduleFile), withModules(code, texts));
+  if (scriptFile === undefined) return;
+  const script = await toCommonJs(code);
+  const text =
+    entry.same === undefined
+      ? withModules(script, texts)
+      : `module.exports=require('./${entry.same}.cjs')\n${CJS_NAMES.exec(script)[0]}\n`;
+  await writeFile(inPackage(scriptFile), text);
 }
 
 /** Joins one entry's declarations. */
 async function bundleTypes({ entry, types }) {
+  const [{ rollup }, { dts }] = [await import('rollup'), await import('rollup-plugin-dts')];
   const declarations = await rollup({
     input: inRoot('target/ts/entry', `${entry}.d.ts`),
     plugins: [dts({ tsconfig: inRoot('target/xtask/tsconfig.build.json') })],
@@ -325,6 +321,7 @@ async function bundleTypes({ entry, types }) {
  * import as well as scripts; the other files pass them on.
  */
 async function writeTypes() {
+  await checkTypes();
   const faces = ENTRIES.filter(({ outputs, types }) => outputs.includes(`${types}.cjs`));
   for (const face of faces) await bundleTypes(face);
   for (const { outputs, types } of ENTRIES.filter((entry) => entry.types !== undefined)) {
@@ -344,10 +341,12 @@ async function pack() {
     cwd: inPackage(),
   });
   const [packed] = Object.values(JSON.parse(stdout));
-  const tarball = path.join(folder, 'tidecache.tgz');
-  await rename(path.join(folder, packed.filename), tarball);
-  const { size } = await stat(tarball);
-  return `${packed.files.length} files, ${size} bytes packed, version ${packed.version}`;
+  // Tests and examples read pkg/, and have to see what users get.
+  const packedNames = new Set(packed.files.map((file) => file.path));
+  const missing = (await readdir(inPackage())).filter((name) => !packedNames.has(name));
+  if (missing.length > 0) throw new Error(`npm does not pack ${missing.join(', ')}`);
+  await rename(path.join(folder, packed.filename), path.join(folder, 'tidecache.tgz'));
+  return `${packed.files.length} files, ${packed.size} bytes packed, version ${packed.version}`;
 }
 
 /** Does everything in order and prints the summary as its last line. */
@@ -356,31 +355,12 @@ async function main() {
   await mkdir(inPackage(), { recursive: true });
   // Below target/ `tidecache` is what a test has installed there, not this folder.
   await writeFile(inRoot('target/package.json'), '{ "private": true, "type": "module" }\n');
-  for (const module of MODULES) await writeInline(module);
-  await checkTypes();
-  await writeTypes();
-  const ownNames = {};
-  for (const part of Object.keys(WHOLE)) {
-    // What other entries give a local cache they know by its seams.
-    const told = ENTRIES.filter(({ entry }) => part !== 'local' || WHOLE.local.includes(entry));
-    const faces = new Set(told.map(({ types }) => types).filter(Boolean));
-    const declarations = [...faces].map((types) => inPackage(`${types}.d.cts`));
-    ownNames[part] = await findOwnNames(root, declarations, part);
-  }
-  for (const entry of ENTRIES) {
-    const part = Object.keys(WHOLE).find((name) => WHOLE[name].includes(entry.entry));
-    for (const output of entry.outputs) {
-      const isSame = entry.same !== undefined && output.endsWith('.cjs');
-      await (isSame ? writeSame(output, entry.same) : bundleCode(entry, output, ownNames[part]));
-    }
-  }
-  for (const { name, isInside, isSmall } of MODULES) {
-    if (isInside || isSmall) continue;
-    await writeFile(inPackage(`${name}.wasm`), await readStamped(name));
-  }
+  const texts = await writeModules();
+  const entries = ENTRIES.filter((entry) => isRelease || !entry.hasNoWasm);
+  await Promise.all([isRelease && writeTypes(), ...entries.map((one) => writeEntry(one, texts))]);
   for (const [from, to] of COPIES) await copyFile(inRoot(from), inPackage(to));
   await writeFile(inPackage('package.json'), await packageManifest());
-  console.log(await pack());
+  console.log(isRelease ? await pack() : `development bundle, version ${version}`);
 }
 
 await main();

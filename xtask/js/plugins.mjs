@@ -1,5 +1,4 @@
 /** What esbuild does to the files of a bundle besides bundling them. */
-import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -39,29 +38,14 @@ export const coreIsScript = {
   },
 };
 
-/**
- * Leaves out declarations of fields that the constructor sets, as the compiler has checked: those
- * without a value that cannot be undefined. In interfaces nobody misses them.
- */
-const SET_FIELDS = /^ {2}(?:private |protected |readonly )*\w+: (?![^\n]*undefined)[^=\n]*;\n/gm;
-export const fieldsAreSet = {
-  name: 'fields-are-set',
-  setup({ onLoad }) {
-    onLoad({ filter: /src.ts.*\.ts$/ }, async ({ path: file }) => {
-      const text = await readFile(file, 'utf8');
-      return { contents: text.replace(SET_FIELDS, ''), loader: 'ts' };
-    });
-  },
-};
-
 /** What stands for a module as text until the lines are broken, which would break it too. */
-export const markOf = (name) => `@module ${name}@`;
+export const MODULE_MARK = /['"]@module_(\w+)@['"]/g;
 export const moduleComesLater = {
   name: 'module-comes-later',
   setup({ onLoad }) {
     onLoad({ filter: /target.wasm.\w+.inline\.js$/ }, ({ path: file }) => {
       const name = path.basename(path.dirname(file));
-      return { contents: `export const text = '${markOf(name)}';` };
+      return { contents: `export const text = '@module_${name}@';` };
     });
   },
 };

@@ -11,11 +11,6 @@ interface Digits {
   read(length: number): number;
 }
 
-/** Returns the exports of a new instance of a small module in Base64. */
-export function startSmall(base64: string): unknown {
-  return new WebAssembly.Instance(new WebAssembly.Module(bytesOf(atob(base64)))).exports;
-}
-
 /** Returns the codes of characters below 256 as bytes. */
 function bytesOf(text: string): Uint8Array<ArrayBuffer> {
   return Uint8Array.from(text, (character) => character.charCodeAt(0));
@@ -29,7 +24,8 @@ function bytesOf(text: string): Uint8Array<ArrayBuffer> {
  * because JavaScript that runs only once takes five times as long.
  */
 export function readModuleText(text: string): Uint8Array<ArrayBuffer> {
-  const { memory, read } = startSmall(digits) as Digits;
+  const decoder = new WebAssembly.Instance(new WebAssembly.Module(bytesOf(atob(digits))));
+  const { memory, read } = decoder.exports as unknown as Digits;
   const from = read(0);
   const target = new Uint8Array(memory.buffer, from);
   const { TextEncoder: Encoder } = globalThis as Partial<typeof globalThis>;

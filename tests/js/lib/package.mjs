@@ -1,25 +1,24 @@
 /**
- * The packed package, for the tests: what users install, not what lies in src/ts.
+ * The built package, for the tests: the development bundle, or with `--all` what users install.
  *
- * target/package/tidecache.tgz is unpacked once for each of its states, below target/js-package, so
- * that a build beside running tests does not change what they load.
+ * pkg/ is copied once for each of its states, below target/js-package, so that a build beside
+ * running tests does not change what they load.
  */
-import { execFileSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
 import {
+  cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
-  readFileSync,
   renameSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../../..');
-const tarball = path.join(root, 'target/package/tidecache.tgz');
+const built = path.join(root, 'pkg');
 
 /**
  * The project that the package is installed in; `node_modules/tidecache` is in it. Programs that a
@@ -45,18 +44,19 @@ export function loadFresh(file = 'index.js') {
 }
 
 function install() {
-  const packed = readTarball();
-  const state = createHash('sha256').update(packed).digest('hex').slice(0, 16);
+  // The build writes the manifest last.
+  const manifest = statSync(path.join(built, 'package.json'), { throwIfNoEntry: false });
+  if (manifest === undefined) {
+    throw new Error('pkg/ is not built; `cargo xtask test FILE` builds it and runs the file');
+  }
+  const state = String(manifest.mtimeMs);
   const folder = path.join(root, 'target/js-package', state);
   if (existsSync(folder)) {
     return folder;
   }
   mkdirSync(path.dirname(folder), { recursive: true });
   const draft = mkdtempSync(`${folder}-`);
-  const modules = path.join(draft, 'node_modules');
-  mkdirSync(modules);
-  execFileSync('tar', ['-xz', '-C', modules], { input: packed });
-  renameSync(path.join(modules, 'package'), path.join(modules, 'tidecache'));
+  cpSync(built, path.join(draft, 'node_modules/tidecache'), { recursive: true });
   const entries = ['', '/slim', '/cluster', '/http', '/http/slim', '/bytes', '/lru', '/metrics'];
   for (const entry of [...entries, '/persist', '/channel', '/nats', '/redis-node', '/http/lite']) {
     const name = `tidecache${entry}`;
@@ -70,16 +70,4 @@ function install() {
     rmSync(draft, { recursive: true, force: true });
   }
   return folder;
-}
-
-/** Returns the tarball, which a build that is under way takes away for a few seconds. */
-function readTarball() {
-  const pause = new Int32Array(new SharedArrayBuffer(4));
-  for (let attempt = 0; attempt < 25; attempt++) {
-    if (existsSync(tarball)) {
-      return readFileSync(tarball);
-    }
-    Atomics.wait(pause, 0, 0, 200);
-  }
-  throw new Error(`${tarball} is not there; run \`cargo xtask build\` first`);
 }

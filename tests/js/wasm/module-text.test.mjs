@@ -4,10 +4,10 @@ import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';
 
 import { writeModuleText } from '../../../xtask/js/module-text.mjs';
+import { packageFile } from '../lib/package.mjs';
 import { loadSource } from '../lib/source.mjs';
 
 const { readModuleText } = await loadSource('wasm/module-text.ts');
-const { unpack } = await loadSource('cluster/links/unpack.ts');
 
 test('each byte before and after each other byte comes back', () => {
   const bytes = Uint8Array.from({ length: 2 * 65_536 }, (_, at) =>
@@ -21,16 +21,13 @@ test('each byte before and after each other byte comes back', () => {
 });
 
 test('what is larger than there is room for is not written', () => {
-  const most = writeModuleText(new Uint8Array(2 ** 17).fill(88));
-  assert.deepEqual(readModuleText(most), new Uint8Array(2 ** 17).fill(88));
-  assert.throws(() => writeModuleText(new Uint8Array(2 ** 17 + 1)), /larger/);
+  const most = writeModuleText(new Uint8Array(2 ** 18).fill(88));
+  assert.deepEqual(readModuleText(most), new Uint8Array(2 ** 18).fill(88));
+  assert.throws(() => writeModuleText(new Uint8Array(2 ** 18 + 1)), /larger/);
 });
 
-test('what comes back keeps no memory alive but its own', async () => {
+test('what comes back keeps no memory alive but its own', () => {
   assert.equal(readModuleText('$%&').buffer.byteLength, 3);
-  const { text } = await import('../../../target/wasm/client/inline.js');
-  const module = unpack(text);
-  assert.equal(module.buffer.byteLength, module.length);
 });
 
 test('nothing is nothing', () => {
@@ -38,21 +35,16 @@ test('nothing is nothing', () => {
   assert.equal(readModuleText('').length, 0);
 });
 
-test('the package carries the module that lies beside it', async () => {
-  const inPackage = (name) => new URL(`../../../pkg/${name}`, import.meta.url);
-  const [, text] = /"([^"\\\n]{2000,})"/.exec(await readFile(inPackage('index.js'), 'utf8'));
-  assert.deepEqual(Buffer.from(readModuleText(text)), await readFile(inPackage('core.wasm')));
-});
-
-test('the modules that the cluster carries are unpacked as they were packed', async () => {
-  for (const name of ['client', 'node']) {
-    const { text } = await import(
-      new URL(`../../../target/wasm/${name}/inline.js`, import.meta.url)
+for (const [entry, modules] of [
+  ['index.js', ['core.wasm']],
+  ['cluster.js', ['client.wasm', 'node.wasm']],
+]) {
+  test(`${entry} carries the modules that lie beside it`, async () => {
+    const code = await readFile(packageFile(entry), 'utf8');
+    const carried = [...code.matchAll(/"([^"\\\n]{2000,})"/g)].map(([, text]) =>
+      Buffer.from(readModuleText(text)),
     );
-    const module = await readFile(
-      new URL(`../../../target/wasm/${name}/${name}.wasm`, import.meta.url),
-    );
-    assert.match(text, /^[#-[\]-c]+$/);
-    assert.deepEqual(Buffer.from(unpack(text)), module);
-  }
-});
+    const files = await Promise.all(modules.map((name) => readFile(packageFile(name))));
+    assert.deepEqual(carried.sort(Buffer.compare), files.sort(Buffer.compare));
+  });
+}
