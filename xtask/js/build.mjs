@@ -271,16 +271,9 @@ async function toCommonJs(code) {
   return script.code;
 }
 
-/** Returns `code` with the text of each module in place of its mark. */
-function withModules(code, texts) {
-  let declarations = '';
-  const named = code.replace(MODULE_MARK, (_, name) => {
-    // At the end: gzip then has one table for the code and one for the texts.
-    declarations += `var $${name}=\n"${texts[name]}";\n`;
-    return `$${name}`;
-  });
-  return `${named}\n${declarations}`;
-}
+/** Returns `code` with the text of each module in place of its mark, on a line of its own. */
+const withModules = (code, texts) =>
+  code.replace(MODULE_MARK, (_, name) => `(\n"${texts[name]}"\n)`);
 
 /** Writes the files of an entry. */
 async function writeEntry(entry, texts) {
