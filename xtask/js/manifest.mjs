@@ -51,8 +51,12 @@ export async function rootManifest() {
     publishConfig: undefined,
     private: true,
     files: ['pkg'],
-    // Yarn from 2 on runs the second one.
-    scripts: { prepare: 'node xtask/js/prepare.mjs', prepack: 'node xtask/js/prepare.mjs' },
+    scripts: {
+      prepare: 'node xtask/js/prepare.mjs',
+      // Yarn from 2 on runs this one instead.
+      prepack: 'node xtask/js/prepare.mjs',
+      test: 'cargo xtask test --only js,js-twins,js-http,js-cluster,demo',
+    },
     devDependencies: Object.fromEntries(BUILD.map((name) => [name, versions[name]])),
   });
 }

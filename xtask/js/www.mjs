@@ -1,16 +1,11 @@
 /**
- * Builds the playground, www/dist, on the package as it is packed:
- *
- * 1. target/package/tidecache.tgz is unpacked where the bundler and tsc look for it.
- * 2. tsc checks the sources.
- * 3. Vite bundles the page, then the service worker, which is told what to keep.
+ * Builds the playground, www/dist, on the package in pkg/. Vite bundles the page, then the service
+ * worker, which is told what to keep.
  *
  * Prints a line of sizes at the end: the first load is what index.html asks for by itself.
  */
-import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { createRequire } from 'node:module';
+import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
@@ -21,26 +16,14 @@ const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..')
 const inRoot = (name) => path.join(root, name);
 const dist = inRoot('www/dist');
 
-/** Unpacks the tarball as a package manager would. */
-function unpack() {
+/** Puts the package where the bundler and tsc look for it, as a package manager would. */
+function install() {
   const folder = inRoot('target/www/node_modules/tidecache');
   rmSync(folder, { recursive: true, force: true });
-  mkdirSync(folder, { recursive: true });
-  const tarball = inRoot('target/package/tidecache.tgz');
-  execFileSync('tar', ['-xzf', tarball, '-C', folder, '--strip-components=1']);
+  cpSync(inRoot('pkg'), folder, { recursive: true });
 }
 
-/** Checks the types; what is wrong is the error. */
-function check() {
-  const compiler = createRequire(import.meta.url).resolve('typescript/bin/tsc');
-  try {
-    execFileSync(process.execPath, [compiler, '--project', inRoot('www/tsconfig.json')]);
-  } catch (error) {
-    throw new Error(`tsc:\n${error.stdout}${error.stderr}`, { cause: error });
-  }
-}
-
-/** Finds the package where it was unpacked, by its exports map, as for any program. */
+/** Finds the package where it was installed, by its exports map, as for any program. */
 const packed = {
   name: 'packed-package',
   enforce: 'pre',
@@ -121,8 +104,7 @@ export function gzipBytes(names, folder = dist) {
 }
 
 async function main() {
-  unpack();
-  check();
+  install();
   await buildPage();
   await buildWorker();
   const first = firstLoad();

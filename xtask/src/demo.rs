@@ -1,25 +1,27 @@
-//! The commands that show something: the demonstration and the benchmarks, on the package as built.
+//! `cargo xtask demo`: the demonstrations, on the development bundle.
 
-use crate::build;
+use crate::build::{self, Flavour};
+use crate::progress::part;
 use crate::project::Project;
-use crate::setup::{self, Depth, WasmCompiler};
+use crate::setup::{self, Need, Packages};
 use crate::shell::{Failure, Tool};
 
 /// Runs the demonstration in Node, caches first and then a cluster, and serves the pages until
 /// interrupted, unless `--once`. With `--engine` it is that of an existing engine, with `--page` it
 /// is the page in Rust, with `--board` that of Rust and JavaScript in one cluster.
-pub(crate) fn demo(project: &Project, arguments: &[String]) -> Result<(), Failure> {
+pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure> {
     let options = parse(arguments)?;
     if options.page {
         return page(project, options.once);
     }
-    let compiler = setup::run(project, Depth::Build)?;
-    build::run(project, compiler)?;
+    // The examples of engines use clients of Redis.
+    let packages = if options.engine.is_some() { Packages::All } else { Packages::Basic };
+    build::with_playground(project, Flavour::Development, packages)?;
     if options.board {
-        return board(project, compiler, options.once);
+        return board(project, options.once);
     }
     if let Some(script) = options.engine {
-        setup::engines(project)?;
+        Need::Engines.bring(project)?;
         let once = options.once.then_some("--once");
         return Tool::new(project, "node").arg(script).args(once).inherited();
     }
@@ -34,35 +36,35 @@ pub(crate) fn demo(project: &Project, arguments: &[String]) -> Result<(), Failur
 
 /// Compiles the page in Rust, and serves it unless `once`. It needs nothing of the npm package.
 fn page(project: &Project, once: bool) -> Result<(), Failure> {
-    let compiler = setup::run(project, Depth::Package)?;
-    compiler.cargo(project).args(PAGE.split(' ')).inherited()?;
-    Tool::new(project, "wasm-bindgen").args(PAGE_BINDGEN.split(' ')).inherited()?;
+    compile_page(project, "page", "examples/page/pkg")?;
     let server = Tool::new(project, "node").args([SERVER, "8080", "examples/page/"]);
     if once { Ok(()) } else { server.inherited() }
 }
 
 /// Compiles the server and the page of examples/board, and serves them unless `once`.
-fn board(project: &Project, compiler: WasmCompiler, once: bool) -> Result<(), Failure> {
-    Tool::new(project, "cargo").args(BOARD.split(' ')).inherited()?;
-    let page = compiler.cargo(project).args(BOARD.split(' '));
-    page.args(["--target", "wasm32-unknown-unknown"]).inherited()?;
-    Tool::new(project, "wasm-bindgen").args(BOARD_BINDGEN.split(' ')).inherited()?;
+fn board(project: &Project, once: bool) -> Result<(), Failure> {
+    part(project, "build: server", || {
+        let cargo = Tool::new(project, "cargo").args(["build", "--package=tidecache-board"]);
+        cargo.logged(project, "board-server").map(|_| "compiled".into())
+    })?;
+    compile_page(project, "board", "examples/board/public/rust/pkg")?;
     let server = Tool::new(project, "node").arg("examples/board/main.mjs");
     if once { Ok(()) } else { server.inherited() }
 }
 
-/// Runs the benchmarks in Node with `arguments` as they are.
-pub(crate) fn bench(project: &Project, arguments: &[String]) -> Result<(), Failure> {
-    let compiler = setup::run(project, Depth::Build)?;
-    build::run(project, compiler)?;
-    Tool::new(project, "node").arg("benches/js/main.mjs").args(arguments).inherited()
-}
-
-/// Makes the site of the documentation.
-pub(crate) fn docs(project: &Project) -> Result<(), Failure> {
-    let compiler = setup::run(project, Depth::Build)?;
-    build::run(project, compiler)?;
-    Tool::new(project, "node").arg("xtask/docs/build.mjs").inherited()
+/// Compiles the package `tidecache-NAME` for browsers, to `NAME.js` and its module in `folder`.
+fn compile_page(project: &Project, name: &str, folder: &str) -> Result<(), Failure> {
+    Need::Runner.bring(project)?;
+    let cargo = setup::wasm_compiler(project, true)?.cargo(project);
+    part(project, "build: page", || {
+        let package = format!("--package=tidecache-{name}");
+        cargo.args(["build", &package, "--target=wasm32-unknown-unknown"]).logged(project, name)?;
+        Tool::new(project, "wasm-bindgen")
+            .args(["--target=web", "--no-typescript", "--out-dir", folder, "--out-name", name])
+            .arg(format!("target/wasm32-unknown-unknown/debug/tidecache-{name}.wasm"))
+            .logged(project, &format!("{name}-bindgen"))?;
+        Ok("compiled".into())
+    })
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -110,17 +112,6 @@ const ENGINES: [(&str, &str); 2] =
 
 const CLUSTER: &str = "examples/three-nodes/main.mjs";
 const SERVER: &str = "xtask/js/serve.mjs";
-
-/// What has cargo compile the page in Rust.
-const PAGE: &str = "build --manifest-path examples/page/Cargo.toml --target-dir target \
-                    --target wasm32-unknown-unknown";
-const PAGE_BINDGEN: &str = "--target web --no-typescript --out-dir examples/page/pkg \
-     --out-name page target/wasm32-unknown-unknown/debug/tidecache-page.wasm";
-
-/// What has cargo compile the server of the board, and with a target its page.
-const BOARD: &str = "build --manifest-path examples/board/Cargo.toml --target-dir target";
-const BOARD_BINDGEN: &str = "--target web --no-typescript --out-dir examples/board/public/rust/pkg \
-     --out-name board target/wasm32-unknown-unknown/debug/tidecache-board.wasm";
 
 #[cfg(test)]
 mod tests {

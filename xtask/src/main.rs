@@ -1,48 +1,30 @@
 //! `cargo xtask`: every chore of this repository, as one program that needs nothing but cargo.
 //!
-//! ```text
-//! setup   what the others need: the wasm32 target, wasm-bindgen, Node packages, browsers
-//! build   set-up, then the complete npm package in pkg/
-//! package  the same for npm's `prepare`: with the Node packages that are there, and no playground
-//! test    set-up, build, then every step of the table in test/steps.rs
-//! demo    set-up, build, then the demonstration in Node and the playground in a browser
-//! bench   set-up, build, then the benchmarks in Node
-//! sim     seeds of the cluster's simulator
-//! soak    kills while something is written, and loads, many times
-//! numbers  the constants of TypeScript that Rust has
-//! docs    set-up, build, then the site of the documentation in target/docs
-//! node-packages  release builds of the native server, as npm packages
-//! release  set-up, build, then what has to hold before a version is published
-//! hit-ratio  how often each policy finds what is asked for, on traces
-//! ```
-//!
-//! CI runs `cargo xtask test` and nothing that a person cannot run by hand. Every file here has one
-//! concern; all programs are started by `shell.rs`. A part that has nothing to do takes
-//! milliseconds: `stamp.rs` remembers what was made from what, under `target/xtask/`.
+//! [`USAGE`] lists the commands. All programs are started by `shell.rs`. A part that has nothing to
+//! do takes milliseconds: `stamp.rs` remembers what was made from what, under `target/xtask/`.
 
 mod build;
 mod demo;
 mod hit_ratio;
-mod levels;
-mod lock;
 mod modules;
 mod numbers;
-mod press;
+mod progress;
 mod project;
-mod release;
 mod setup;
 mod shell;
 mod sim;
 mod soak;
+mod stall;
 mod stamp;
 mod test;
 
 use std::env;
 use std::process::ExitCode;
 
+use crate::build::Flavour;
 use crate::project::Project;
-use crate::setup::Depth;
-use crate::shell::Failure;
+use crate::setup::Packages;
+use crate::shell::{Failure, Tool};
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = env::args().skip(1).collect();
@@ -71,34 +53,27 @@ fn fail(command: &str, failure: &Failure) -> ExitCode {
 fn run(command: &str, arguments: &[String]) -> Result<bool, Failure> {
     let project = Project::locate();
     match command {
-        "setup" => {
-            reject_all(arguments)?;
-            setup::run(&project, Depth::Everything)?;
+        "setup" | "build" | "package" | "docs" | "numbers" if !arguments.is_empty() => {
+            return Err(Failure::new(format!("no argument `{}`\n{USAGE}", arguments[0])));
         }
-        "build" => {
-            reject_all(arguments)?;
-            let compiler = setup::run(&project, Depth::Build)?;
-            build::run(&project, compiler)?;
-        }
-        "package" => {
-            reject_all(arguments)?;
-            let compiler = setup::run(&project, Depth::Package)?;
-            build::package(&project, compiler)?;
-        }
+        "setup" => setup::everything(&project)?,
+        "build" => build::with_playground(&project, Flavour::Release, Packages::Basic)?,
+        // For npm's `prepare`, which has installed the packages of the root's manifest.
+        "package" => build::package(&project, Flavour::Release, Packages::Installed)?,
         "test" => return test::run(&project, arguments),
-        "demo" => demo::demo(&project, arguments)?,
-        "bench" => demo::bench(&project, arguments)?,
+        "demo" => demo::run(&project, arguments)?,
+        "bench" => on_release(&project, "benches/js/main.mjs", arguments)?,
+        "docs" => on_release(&project, "xtask/docs/build.mjs", arguments)?,
+        "release" if arguments.is_empty() || arguments == ["--dry-run"] => {
+            on_release(&project, "xtask/js/release.mjs", arguments)?;
+        }
+        "release" => return Err(Failure::new("release takes --dry-run, or nothing")),
+        "node-packages" => {
+            let script = Tool::new(&project, "node").arg("xtask/js/node-packages.mjs");
+            script.args(arguments).inherited()?;
+        }
+        "numbers" => numbers::run(&project)?,
         "sim" => sim::run(&project, arguments)?,
-        "docs" => {
-            reject_all(arguments)?;
-            demo::docs(&project)?;
-        }
-        "numbers" => {
-            reject_all(arguments)?;
-            numbers::run(&project)?;
-        }
-        "node-packages" => release::node_packages(&project, arguments)?,
-        "release" => release::run(&project, arguments)?,
         "soak" => soak::run(&project, arguments)?,
         "help" | "--help" | "-h" => println!("{USAGE}"),
         unknown => return Err(Failure::new(format!("no command `{unknown}`\n{USAGE}"))),
@@ -106,26 +81,29 @@ fn run(command: &str, arguments: &[String]) -> Result<bool, Failure> {
     Ok(true)
 }
 
-/// Returns an error that names the first argument, for commands that take none.
-fn reject_all(arguments: &[String]) -> Result<(), Failure> {
-    match arguments.first() {
-        Some(argument) => Err(Failure::new(format!("no argument `{argument}`\n{USAGE}"))),
-        None => Ok(()),
-    }
+/// Builds the release, and runs a script of Node that uses it.
+fn on_release(project: &Project, script: &str, arguments: &[String]) -> Result<(), Failure> {
+    build::with_playground(project, Flavour::Release, Packages::All)?;
+    Tool::new(project, "node").arg(script).args(arguments).inherited()
 }
 
 const USAGE: &str = "\
-usage: cargo xtask setup
-       cargo xtask build
-       cargo xtask package
-       cargo xtask test [--only NAME[,NAME] | --changed [COMMIT] | --list]
-       cargo xtask demo [--once] [--trace FILE | --engine NAME | --page]
-       cargo xtask bench [ARGUMENTS OF benches/js/main.mjs]
-       cargo xtask sim [--seeds N] [--seed S] [--without RULE] [--swarm] | --states
-       cargo xtask soak http|persist [--kills N] [--seed S] | loads [--loads N]
-       cargo xtask soak node [--minutes N] [--seed S]
-       cargo xtask numbers
-       cargo xtask docs
-       cargo xtask node-packages [PLATFORM ...]
-       cargo xtask release [--dry-run]
-       cargo xtask hit-ratio --traces DIR | --generate all | --help";
+usage: cargo xtask COMMAND
+
+demo [--once] [--trace FILE | --engine NAME | --page | --board]
+               builds, prints a transcript and serves the playground
+test [--all] [--only NAME[,NAME] | --changed [COMMIT] | FILE ...] | --list
+               runs `cargo test` and `npm test`; with --all every check, on the packed package
+setup          installs all that the tests need, system packages among it
+build          builds the npm package as it is published, in pkg/, and the playground
+package        the same for npm's `prepare`, without the playground
+bench [ARGUMENTS OF benches/js/main.mjs]
+sim [--seeds N] [--seed S] [--without RULE] [--swarm] | --states
+soak http|persist [--kills N] [--seed S] | loads [--loads N] | node [--minutes N] [--seed S]
+hit-ratio --traces DIR | --generate all | --help
+numbers        writes the constants of Rust that TypeScript needs
+docs           builds the site of the documentation in target/docs
+node-packages [PLATFORM ...]
+               packs release builds of the native server for npm
+release [--dry-run]
+               checks whether a version could be published, and prints the commands that do";

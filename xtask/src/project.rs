@@ -1,7 +1,7 @@
 //! Where things are: the repository's root and the folders that xtask writes to.
 
 use std::env;
-use std::fs;
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
 use crate::shell::Failure;
@@ -38,16 +38,29 @@ impl Project {
         self.root.join("target/xtask").join(relative)
     }
 
+    /// Returns the log called `name`.
+    pub(crate) fn log(&self, name: &str) -> PathBuf {
+        self.own("logs").join(format!("{name}.log"))
+    }
+
+    /// Waits for the lock called `name`. It is held until the file is dropped or the process ends.
+    pub(crate) fn lock(&self, name: &str) -> Result<File, Failure> {
+        let path = self.own("locks").join(name.replace([':', ' '], "-"));
+        let file = fs::create_dir_all(self.own("locks")).and_then(|()| File::create(&path));
+        let locked = file.and_then(|file| file.lock().map(|()| file));
+        locked.map_err(|error| Failure::writing(&path, &error))
+    }
+
     /// Returns the text of a file of the repository.
     pub(crate) fn read(&self, relative: &str) -> Result<String, Failure> {
         fs::read_to_string(self.path(relative))
             .map_err(|error| Failure::new(format!("cannot read {relative}: {error}")))
     }
 
-    /// Returns the version of `package` that Cargo.lock settled on.
-    pub(crate) fn locked_version(&self, package: &str) -> Result<String, Failure> {
-        locked_version(&self.read("Cargo.lock")?, package)
-            .ok_or_else(|| Failure::new(format!("Cargo.lock has no package `{package}`")))
+    /// Returns the version of `package` that the lock file `file` settled on.
+    pub(crate) fn locked_version(&self, file: &str, package: &str) -> Result<String, Failure> {
+        locked_version(&self.read(file)?, package)
+            .ok_or_else(|| Failure::new(format!("{file} has no package `{package}`")))
     }
 }
 

@@ -2,9 +2,10 @@
 //! kill workers, pages and processes while they write; `loads` loads, and `node` keeps
 //! `tidecache-node` busy, and both look at the memory.
 
-use crate::build;
+use crate::build::{self, Flavour};
+use crate::progress::at_once;
 use crate::project::Project;
-use crate::setup::{self, Depth};
+use crate::setup::{self, Need, Packages};
 use crate::shell::{Failure, Tool};
 
 /// One soak: tests that are told by an environment variable how often.
@@ -60,9 +61,9 @@ const SOAKS: &[Soak] = &[
 /// Runs what `arguments` ask for.
 pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure> {
     let options = parse(arguments)?;
-    let compiler = setup::run(project, Depth::Everything)?;
+    at_once(&[Need::Npm, Need::Browsers, Need::Engines], |need| need.bring(project))?;
     if options.soak.has_package {
-        build::run(project, compiler)?;
+        build::package(project, Flavour::Release, Packages::All)?;
     }
     for file in options.soak.files {
         setup::browser_environment(project)

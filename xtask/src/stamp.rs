@@ -33,12 +33,30 @@ impl Stamp {
         self.read().as_deref() == Some(content)
     }
 
+    /// Runs `work` unless the stamp is `wanted` and all of `outputs` exist. Returns what `work`
+    /// says, or "unchanged".
+    pub(crate) fn make(
+        &self,
+        wanted: &str,
+        outputs: &[PathBuf],
+        work: impl FnOnce() -> Result<String, Failure>,
+    ) -> Result<String, Failure> {
+        if self.is(wanted) && outputs.iter().all(|output| output.exists()) {
+            return Ok("unchanged".into());
+        }
+        // Outputs that are half written must not pass for those of the old inputs.
+        self.write("")?;
+        let said = work()?;
+        self.write(wanted)?;
+        Ok(said)
+    }
+
     /// Records `content`; call it after the part has succeeded, so that a crash repeats the part.
     pub(crate) fn write(&self, content: &str) -> Result<(), Failure> {
         let folder = self.file.parent().expect("a stamp lies in stamps/");
         fs::create_dir_all(folder)
             .and_then(|()| fs::write(&self.file, format!("{content}\n")))
-            .map_err(|error| Failure::new(format!("cannot write {}: {error}", self.file.display())))
+            .map_err(|error| Failure::writing(&self.file, &error))
     }
 }
 

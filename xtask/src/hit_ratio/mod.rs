@@ -6,9 +6,9 @@
 
 use std::process::ExitCode;
 
-use crate::build;
+use crate::build::{self, Flavour};
 use crate::project::Project;
-use crate::setup::{self, Depth};
+use crate::setup::Packages;
 use crate::shell::{Failure, Tool};
 
 /// Runs the replay with `arguments` as they are and returns its exit code: 0, 1 if a policy that
@@ -16,8 +16,7 @@ use crate::shell::{Failure, Tool};
 pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<ExitCode, Failure> {
     let through_npm = arguments.windows(2).any(|pair| pair == ["--through", "npm"]);
     if through_npm {
-        let compiler = setup::run(project, Depth::Build)?;
-        build::run(project, compiler)?;
+        build::package(project, Flavour::Release, Packages::Basic)?;
     }
     let built = ["build", "--quiet", "--release", "--package=xtask", "--features=replay"];
     Tool::new(project, "cargo").args(built).arg("--bin=hit-ratio").inherited()?;

@@ -7,39 +7,26 @@
 use std::env;
 use std::path::PathBuf;
 
-use super::apt_install;
+use super::system_programs;
 use crate::project::Project;
 use crate::shell::find;
 
-/// Brings Chromium and its driver.
-pub(super) fn chromium(project: &Project) -> String {
-    bring(project, &[CHROME, CHROMEDRIVER], &["chromium", "chromium-driver"])
-}
-
-/// Brings Firefox; its driver, which Debian does not have, is one of the tools (tools.rs).
-pub(super) fn firefox(project: &Project) -> String {
-    bring(project, &[FIREFOX], &["firefox-esr"])
+/// Brings both, and Chromium's driver. That of Firefox, which Debian lacks, is one of the tools.
+pub(super) fn ensure(project: &Project) -> String {
+    let bring = |programs: &[Program], packages| {
+        let is_there = || programs.iter().all(|program| program.locate(project).is_some());
+        system_programs(project, is_there, packages)
+    };
+    let chromium = bring(&[CHROME, CHROMEDRIVER], &["chromium", "chromium-driver"][..]);
+    format!("Chromium {chromium}; Firefox {}", bring(&[FIREFOX], &["firefox-esr"]))
 }
 
 /// Returns the variables of the four programs, as far as they are here.
-pub(super) fn environment(project: &Project) -> Vec<(&'static str, PathBuf)> {
+pub(crate) fn environment(project: &Project) -> Vec<(&'static str, PathBuf)> {
     [CHROME, CHROMEDRIVER, FIREFOX, GECKODRIVER]
         .into_iter()
         .filter_map(|program| Some((program.variable, program.locate(project)?)))
         .collect()
-}
-
-/// Installs `packages` if any of `programs` is missing, and says what came of it.
-fn bring(project: &Project, programs: &[Program], packages: &[&str]) -> String {
-    let complete = || programs.iter().all(|program| program.locate(project).is_some());
-    if complete() {
-        return "is there".into();
-    }
-    match apt_install(project, packages) {
-        Ok(()) if complete() => "installed".into(),
-        Ok(()) => "installed, but not found in PATH".into(),
-        Err(failure) => failure.to_string(),
-    }
 }
 
 /// One program: the variable that overrides it and the names it goes by.

@@ -3,7 +3,6 @@
 use std::fs;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
-use std::time::Duration;
 
 use crate::project::Project;
 use crate::shell::{Tool, find};
@@ -27,7 +26,7 @@ pub(super) fn install(project: &Project, folder: &Path, packages: &[&str], log: 
         .arg("--prefix")
         .arg(folder)
         .args(packages)
-        .logged(project, log, Duration::from_mins(5));
+        .logged(project, log);
     if created.is_err() {
         let _ = fs::remove_dir_all(folder);
     }

@@ -13,7 +13,6 @@ use std::fs;
 use std::io;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use super::apt_install;
 use super::wasm_target::{has_std, target_folder};
@@ -89,7 +88,7 @@ fn build_std(project: &Project) -> Result<PathBuf, Failure> {
         .env("RUSTFLAGS", "-Cembed-bitcode=yes")
         .env("CARGO_TARGET_DIR", folder.join("target"))
         .folder(&folder)
-        .logged(project, "debian-std", Duration::from_mins(10))?;
+        .logged(project, "debian-std")?;
     Ok(folder.join("target/wasm32-unknown-unknown/release/deps"))
 }
 

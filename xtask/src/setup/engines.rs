@@ -1,4 +1,4 @@
-//! The engines that the tests and the demonstration start: redis-server by Debian, valkey-server by
+//! The engines that the tests and the demonstration start: Redis and its tools by Debian, valkey-server by
 //! conda-forge, and nats-server from PyPI, because Debian's is too old for lives of entries and
 //! conda-forge has none. All but the first are put below `target/xtask/engines`.
 //!
@@ -7,32 +7,24 @@
 
 use std::fs;
 use std::os::unix::fs::symlink;
-use std::time::Duration;
 
-use super::{apt_install, conda};
+use super::{apt_install, conda, system_programs};
 use crate::project::Project;
 use crate::shell::{Failure, Tool, find};
 use crate::stamp::Stamp;
 
 /// Brings all of them, each in a folder of its own.
 pub(super) fn ensure(project: &Project) -> String {
-    let redis = redis_server(project);
+    let is_there =
+        || ["server", "cli", "benchmark"].map(|name| find(project, &format!("redis-{name}")));
+    let packages = ["redis-server", "redis-tools"];
+    let redis = system_programs(project, || is_there().iter().all(Option::is_some), &packages);
     let valkey = valkey_server(project).unwrap_or_else(|failure| failure.to_string());
     let wheels = WHEELS.map(|wheel| {
         let how = install(project, &wheel).unwrap_or_else(|failure| failure.to_string());
         format!("{} {how}", wheel.folder)
     });
-    format!("redis-server {redis}; valkey-server {valkey}; {}", wheels.join("; "))
-}
-
-fn redis_server(project: &Project) -> String {
-    if find(project, "redis-server").is_some() {
-        return "is there".into();
-    }
-    match apt_install(project, &["redis-server"]) {
-        Ok(()) => "installed".into(),
-        Err(failure) => failure.to_string(),
-    }
+    format!("Redis {redis}; valkey-server {valkey}; {}", wheels.join("; "))
 }
 
 /// The package and its version, as conda takes it.
@@ -95,7 +87,7 @@ fn install(project: &Project, wheel: &Wheel) -> Result<String, Failure> {
         .args(["--only-binary", ":all:", "--no-compile", "--target"])
         .arg(&folder)
         .arg(wheel.requirement)
-        .logged(project, &format!("engine-{}", wheel.folder), Duration::from_mins(5))?;
+        .logged(project, &format!("engine-{}", wheel.folder))?;
     stamp.write(wheel.requirement)?;
     Ok("installed".into())
 }

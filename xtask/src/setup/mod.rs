@@ -1,129 +1,127 @@
 //! Brings what the other commands need, and nothing twice: every part first looks, cheaply, whether
 //! its work is done.
 //!
-//! As root on a machine with apt it installs what is missing. Anywhere else it installs only below
-//! `target/` and `node_modules/`, and prints the one command that brings the rest.
+//! Browsers and engines are system packages. As root on a machine with apt they are announced and
+//! installed; anywhere else the command that brings them is printed. All else goes below `target/`
+//! and `node_modules/`.
 
 mod browsers;
 mod conda;
-mod crates;
 mod debian;
 mod engines;
 mod node;
-mod redis;
 mod tools;
 mod wasm_target;
 
-use std::panic::resume_unwind;
+use std::env;
 use std::path::PathBuf;
-use std::sync::{Mutex, OnceLock, PoisonError};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::sync::{Mutex, PoisonError};
 
-use crate::lock::Lock;
+use crate::progress::{at_once, part, say};
 use crate::project::Project;
 use crate::shell::{Failure, Tool, find, is_root};
 
+pub(crate) use browsers::environment as browser_environment;
+pub(crate) use node::Packages;
 pub(crate) use wasm_target::WasmCompiler;
 
-/// How much is brought: whoever only builds should not wait for browsers.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Depth {
-    /// The wasm32 target and wasm-bindgen; npm has brought the Node packages.
-    Package,
-    /// Those, and the Node packages.
-    Build,
-    /// Those, the tools of the tests, the browsers with their drivers, and the engines.
-    Everything,
+/// What only the wider tests need.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Need {
+    /// All packages of npm.
+    Npm,
+    /// wasm-bindgen's command line and its test runner.
+    Runner,
+    /// wasm-pack, cargo-deny and Firefox's driver.
+    Tools,
+    /// Chromium with its driver, and Firefox.
+    Browsers,
+    /// Redis with its tools, Valkey and NATS.
+    Engines,
 }
 
-/// Runs every part, one line each, and returns the compiler that has the wasm32 target. The parts
-/// run at once: most of them wait for a server, and one compiles.
-pub(crate) fn run(project: &Project, depth: Depth) -> Result<WasmCompiler, Failure> {
-    let _alone = Lock::acquire(project)?;
-    let compiler = OnceLock::new();
-    let target = || {
-        part("setup: wasm32 target", || {
-            let (found, how) = wasm_target::ensure(project, depth != Depth::Package)?;
-            compiler.get_or_init(|| found);
+impl Need {
+    /// Brings it, and prints one line.
+    pub(crate) fn bring(self, project: &Project) -> Result<(), Failure> {
+        match self {
+            Self::Npm => node_packages(project, Packages::All),
+            Self::Runner => part(project, "setup: test runner", || tools::bindgen(project, true)),
+            Self::Tools => part(project, "setup: tools", || tools::ensure(project)),
+            Self::Browsers => part(project, "setup: browsers", || Ok(browsers::ensure(project))),
+            Self::Engines => part(project, "setup: engines", || Ok(engines::ensure(project))),
+        }
+    }
+}
+
+/// `cargo xtask setup`.
+pub(crate) fn everything(project: &Project) -> Result<(), Failure> {
+    wasm_compiler(project, true)?;
+    let needs = [Need::Npm, Need::Runner, Need::Tools, Need::Browsers, Need::Engines];
+    at_once(&needs, |need| need.bring(project))?;
+    bind(project)?;
+    part(project, "setup: PATH", || tools::put_in_path(project))
+}
+
+/// Brings packages of npm.
+pub(crate) fn node_packages(project: &Project, packages: Packages) -> Result<(), Failure> {
+    part(project, "setup: Node packages", || node::ensure(project, packages))
+}
+
+/// Brings `bind`, the part of wasm-bindgen that the build needs.
+pub(crate) fn bind(project: &Project) -> Result<(), Failure> {
+    part(project, "setup: wasm-bindgen", || tools::bindgen(project, false))
+}
+
+/// Returns the compiler that has the wasm32 target; the first call brings the target. Debian's
+/// compiler is installed only if `may_install`.
+pub(crate) fn wasm_compiler(project: &Project, may_install: bool) -> Result<WasmCompiler, Failure> {
+    static FOUND: Mutex<Option<WasmCompiler>> = Mutex::new(None);
+    let mut found = FOUND.lock().unwrap_or_else(PoisonError::into_inner);
+    if found.is_none() {
+        part(project, "setup: wasm32 target", || {
+            let (compiler, how) = wasm_target::ensure(project, may_install)?;
+            *found = Some(compiler);
             Ok(how)
-        })
-    };
-    let bindgen = || part("setup: wasm-bindgen", || crates::wasm_bindgen(project));
-    let node = || part("setup: Node packages", || node::ensure(project));
-    let tools = || part("setup: tools", || tools::ensure(project));
-    let chromium = || part("setup: Chromium", || Ok(browsers::chromium(project)));
-    let firefox = || part("setup: Firefox", || Ok(browsers::firefox(project)));
-    let redis = || part("setup: redis-tools", || Ok(redis::tools(project)));
-    let engines = || engines(project);
-    let all: [&Part<'_>; 8] =
-        [&target, &bindgen, &node, &tools, &chromium, &firefox, &redis, &engines];
-    at_once(match depth {
-        Depth::Package => &all[..2],
-        Depth::Build => &all[..3],
-        Depth::Everything => &all,
-    })?;
-    Ok(compiler.into_inner().expect("the first part has succeeded"))
+        })?;
+    }
+    Ok(found.expect("the part has succeeded"))
 }
 
-/// One part of a set-up or a build.
-pub(crate) type Part<'a> = dyn Fn() -> Result<(), Failure> + Sync + 'a;
-
-/// Runs all of `parts` at once and returns the first failure once they have ended.
-pub(crate) fn at_once(parts: &[&Part<'_>]) -> Result<(), Failure> {
-    thread::scope(|scope| {
-        let running: Vec<_> = parts.iter().map(|part| scope.spawn(part)).collect();
-        let ended = running
-            .into_iter()
-            .map(|part| part.join().unwrap_or_else(|panic| resume_unwind(panic)));
-        ended.collect::<Vec<_>>().into_iter().collect()
-    })
+/// Returns the folder in which cargo keeps sources and programs.
+pub(crate) fn cargo_home() -> PathBuf {
+    let default = || env::home_dir().unwrap_or_default().join(".cargo");
+    env::var_os("CARGO_HOME").map_or_else(default, PathBuf::from)
 }
 
-/// Brings the engines, which the demonstration wants too.
-pub(crate) fn engines(project: &Project) -> Result<(), Failure> {
-    part("setup: engines", || Ok(engines::ensure(project)))
-}
-
-/// Runs `work` and prints one line: its name, what came of it, and the seconds it took.
-pub(crate) fn part<F>(name: &str, work: F) -> Result<(), Failure>
-where
-    F: FnOnce() -> Result<String, Failure>,
-{
-    let started = Instant::now();
-    // Said at once: other parts may go on for minutes.
-    let outcome = work().inspect_err(|failure| println!("{name}: failed: {failure}"))?;
-    println!("{name}: {outcome} ({:.1} s)", started.elapsed().as_secs_f64());
-    Ok(())
-}
-
-/// Returns the programs the browser tests use, as environment variables for every test step: what
-/// the caller has set already, otherwise what is on this machine.
-pub(crate) fn browser_environment(project: &Project) -> Vec<(&'static str, PathBuf)> {
-    browsers::environment(project)
+/// Installs Debian's `packages` unless `is_there`, and says what came of it.
+fn system_programs(project: &Project, is_there: impl Fn() -> bool, packages: &[&str]) -> String {
+    if is_there() {
+        return "is there".into();
+    }
+    match apt_install(project, packages) {
+        Ok(()) if is_there() => "installed".into(),
+        Ok(()) => "installed, but not found in PATH".into(),
+        Err(failure) => failure.to_string(),
+    }
 }
 
 /// Installs Debian packages, or says how a person can.
 fn apt_install(project: &Project, packages: &[&str]) -> Result<(), Failure> {
+    /// Set by the first `apt-get update` of this process: one is enough.
+    static LISTS_ARE_FRESH: Mutex<bool> = Mutex::new(false);
+
     let command = format!("apt-get install --no-install-recommends {}", packages.join(" "));
     if find(project, "apt-get").is_none() || !is_root(project) {
-        let advice = format!("missing here; as root on Debian: {command}");
-        return Err(Failure::new(advice));
+        return Err(Failure::new(format!("missing here; as root on Debian: {command}")));
     }
+    say(&format!("setup: system packages will be installed: {command}"));
     let apt = || Tool::new(project, "apt-get").env("DEBIAN_FRONTEND", "noninteractive");
     // Held until the end: apt-get waits for nobody.
     let mut lists_are_fresh = LISTS_ARE_FRESH.lock().unwrap_or_else(PoisonError::into_inner);
     if !*lists_are_fresh {
-        apt().arg("update").logged(project, "apt-update", Duration::from_mins(5))?;
+        apt().arg("update").logged(project, "apt-update")?;
         *lists_are_fresh = true;
     }
-    println!("    {command}");
-    apt().args(["install", "--yes", "--no-install-recommends"]).args(packages).logged(
-        project,
-        "apt-install",
-        Duration::from_mins(20),
-    )
+    let install = apt().args(["install", "--yes", "--no-install-recommends"]).args(packages);
+    install.logged(project, "apt-install").map(drop)
 }
-
-/// Set by the first `apt-get update` of this process: one is enough.
-static LISTS_ARE_FRESH: Mutex<bool> = Mutex::new(false);

@@ -1,36 +1,45 @@
-//! Node, and the packages that xtask/npm/package-lock.json names: those of the build, and those
-//! that only tests, benchmarks and linters use. The manifest in the root is for npm, which builds
-//! the package by it when somebody installs it from git.
+//! Node, and the packages that xtask/npm/package-lock.json names, in two lists. The manifest in the
+//! root is for npm, which builds the package by it when somebody installs it from git.
 
 use std::fs;
-use std::time::Duration;
 
 use crate::project::Project;
 use crate::shell::{Failure, Tool};
 use crate::stamp::{Stamp, fingerprint};
 
-/// Brings them to `node_modules` when the lock file has changed since, or npm has replaced them by
-/// those of the root's manifest.
-pub(super) fn ensure(project: &Project) -> Result<String, Failure> {
-    unshadow(project);
+/// Which packages of npm a command needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Packages {
+    /// Those that npm has installed from the root's manifest before it calls xtask.
+    Installed,
+    /// What the build, the demo and `npm test` need: xtask/npm/package.json.
+    Basic,
+    /// Also other runtimes, drivers of browsers, linters and peers: xtask/npm/all/package.json.
+    All,
+}
+
+/// Brings them to `node_modules`, unless that has them as locked.
+pub(super) fn ensure(project: &Project, packages: Packages) -> Result<String, Failure> {
     let version = node_version(project)?;
-    let wanted = fingerprint(project, &["xtask/npm/package-lock.json"], &[&version]);
+    let lock = fingerprint(project, &["xtask/npm/package-lock.json"], &[&version]);
     let stamp = Stamp::of(project, "node-packages");
     let (folder, installed) = (project.path("xtask/npm"), project.path("node_modules"));
+    // `npm install` in the root replaces them by those of the root's manifest.
     let are_ours = fs::read_to_string(installed.join(".package-lock.json"))
         .is_ok_and(|lock| lock.contains("\"name\": \"tidecache-dev\""));
-    if are_ours && stamp.is(&wanted) {
-        return Ok(format!("as locked, Node {version}"));
+    let has = |list: Packages| are_ours && stamp.is(&format!("{lock} {list:?}"));
+    if packages == Packages::Installed || has(packages) || has(Packages::All) {
+        return Ok(format!("are there, Node {version}"));
     }
-    println!("    npm ci");
+    let ci = Tool::new(project, "npm").arg("ci").folder(&folder);
+    ci.args((packages == Packages::Basic).then_some("--workspaces=false"))
+        .logged(project, "npm-ci")?;
     // Mostly there is something to remove, and renaming says so if it stays.
     let _ = fs::remove_dir_all(&installed);
-    let ci = Tool::new(project, "npm").arg("ci").folder(&folder);
-    ci.logged(project, "npm-ci", Duration::from_mins(15))?;
     fs::rename(folder.join("node_modules"), &installed)
-        .map_err(|error| Failure::new(format!("cannot write to node_modules: {error}")))?;
-    stamp.write(&wanted)?;
+        .map_err(|error| Failure::writing(&installed, &error))?;
     unshadow(project);
+    stamp.write(&format!("{lock} {packages:?}"))?;
     Ok(format!("installed, Node {version}"))
 }
 

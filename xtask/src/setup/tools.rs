@@ -1,51 +1,100 @@
-//! The programs that only the tests use: wasm-pack, cargo-deny and Firefox's WebDriver.
-//!
-//! conda-forge has them built; where it cannot be had each is compiled, a minute a piece.
+//! Programs below `target/xtask/tools/bin`, in the versions that the project needs, whatever the
+//! machine has elsewhere: wasm-bindgen's, and for the tests wasm-pack, cargo-deny and Firefox's
+//! WebDriver. What is compiled is a debug build, which takes a fraction of the time.
 
-use std::env;
-use std::fs;
 use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+use std::{env, fs};
 
-use super::{conda, crates};
+use super::conda;
 use crate::project::Project;
-use crate::shell::Failure;
-use crate::stamp::Stamp;
+use crate::shell::{Failure, Tool};
+use crate::stamp::{Stamp, fingerprint};
 
-/// The programs and their versions.
+/// Compiles `bind`, which makes the glue of a module, and `with_runner` the programs of wasm-bindgen.
+pub(super) fn bindgen(project: &Project, with_runner: bool) -> Result<String, Failure> {
+    let version = project.locked_version("Cargo.lock", "wasm-bindgen")?;
+    if project.locked_version("xtask/bindgen/Cargo.lock", "wasm-bindgen-cli")? != version {
+        return Err(Failure::new(format!(
+            "Cargo.lock has wasm-bindgen {version}, and its programs work with no other version; \
+             in xtask/bindgen run: cargo update wasm-bindgen-cli --precise {version}"
+        )));
+    }
+    let programs: &[&str] = if with_runner { &RUNNER } else { &["bind"] };
+    let installed: Vec<PathBuf> = programs.iter().map(|name| bin(project, name)).collect();
+    let wanted = fingerprint(project, &["xtask/bindgen/Cargo.lock", "xtask/bindgen/src"], &[]);
+    Stamp::of(project, programs[0]).make(&wanted, &installed, || {
+        let compiled = project.own("bindgen");
+        Tool::new(project, "cargo")
+            .args(["build", "--locked", "--manifest-path=xtask/bindgen/Cargo.toml"])
+            .args(with_runner.then_some("--features=runner"))
+            .args(programs.iter().flat_map(|name| ["--bin", name]))
+            .env("CARGO_TARGET_DIR", &compiled)
+            .logged(project, programs[0])?;
+        for name in programs {
+            link(&compiled.join("debug").join(name), &bin(project, name))?;
+        }
+        Ok(format!("{version} compiled"))
+    })
+}
+
+const RUNNER: [&str; 2] = ["wasm-bindgen", "wasm-bindgen-test-runner"];
+
+/// The other programs and their versions.
 const PROGRAMS: [(&str, &str); 3] =
     [("wasm-pack", "0.14.0"), ("cargo-deny", "0.19.0"), ("geckodriver", "0.37.1")];
 
-/// Brings all of them in `target/xtask/tools/bin`.
+/// Brings them as conda-forge has built them; without conda each is compiled, a minute a piece.
 pub(super) fn ensure(project: &Project) -> Result<String, Failure> {
+    let is_given = |name| name == "geckodriver" && env::var_os("GECKODRIVER").is_some();
+    let needed: Vec<_> = PROGRAMS.into_iter().filter(|(name, _)| !is_given(*name)).collect();
     let packages = PROGRAMS.map(|(name, version)| format!("{name}={version}"));
-    let wanted = packages.join(" ");
-    let (stamp, bin) = (Stamp::of(project, "tools"), project.own("tools/bin"));
-    let is_there = |(name, _)| bin.join(name).is_file() || is_given(name);
-    if PROGRAMS.into_iter().all(is_there) && stamp.is(&wanted) {
-        return Ok("are there".into());
-    }
-    let folder = project.own("tools-built");
-    if conda::install(project, &folder, &packages.each_ref().map(String::as_str), "tools") {
-        let link = |(name, _)| {
-            let place = bin.join(name);
-            fs::create_dir_all(&bin)?;
-            let _ = fs::remove_file(&place);
-            symlink(folder.join("bin").join(name), place)
-        };
-        PROGRAMS
-            .into_iter()
-            .try_for_each(link)
-            .map_err(|error| Failure::new(format!("cannot write to {}: {error}", bin.display())))?;
-    } else {
-        for (name, version) in PROGRAMS.into_iter().filter(|(name, _)| !is_given(name)) {
-            crates::install(project, name, version, name, &["--locked"])?;
+    let installed: Vec<PathBuf> = needed.iter().map(|(name, _)| bin(project, name)).collect();
+    Stamp::of(project, "tools").make(&packages.join(" "), &installed, || {
+        let folder = project.own("tools-built");
+        if !conda::install(project, &folder, &packages.each_ref().map(String::as_str), "tools") {
+            for (name, version) in &needed {
+                Tool::new(project, "cargo")
+                    .args(["install", name, "--version", version, "--locked", "--debug", "--root"])
+                    .arg(&folder)
+                    .logged(project, name)?;
+            }
         }
-    }
-    stamp.write(&wanted)?;
-    Ok("installed".into())
+        for (name, _) in &needed {
+            link(&folder.join("bin").join(name), &bin(project, name))?;
+        }
+        Ok("installed".into())
+    })
 }
 
-/// Returns whether the caller has named a program of its own.
-fn is_given(name: &str) -> bool {
-    name == "geckodriver" && env::var_os("GECKODRIVER").is_some()
+/// Links what `wasm-pack test` starts into cargo's folder of programs, so that it works as typed.
+/// A program that the machine has already is left alone.
+pub(super) fn put_in_path(project: &Project) -> Result<String, Failure> {
+    let path = env::var_os("PATH").unwrap_or_default();
+    let is_in_path = |name: &str| env::split_paths(&path).any(|one| one.join(name).is_file());
+    let folder = super::cargo_home().join("bin");
+    let wanted = ["wasm-pack", "geckodriver", RUNNER[0], RUNNER[1]].into_iter();
+    let missing: Vec<&str> = wanted
+        .filter(|name| !is_in_path(name) && !folder.join(name).exists())
+        .filter(|name| bin(project, name).exists())
+        .collect();
+    if missing.is_empty() {
+        return Ok("has wasm-pack and what it starts".into());
+    }
+    for name in &missing {
+        link(&bin(project, name), &folder.join(name))?;
+    }
+    Ok(format!("{} linked into {}", missing.join(", "), folder.display()))
+}
+
+fn bin(project: &Project, name: &str) -> PathBuf {
+    project.own("tools/bin").join(name)
+}
+
+/// Makes `place` a link to `program`, whatever it was.
+fn link(program: &Path, place: &Path) -> Result<(), Failure> {
+    let _ = fs::remove_file(place);
+    fs::create_dir_all(place.parent().expect("a program lies in bin/"))
+        .and_then(|()| symlink(program, place))
+        .map_err(|error| Failure::writing(place, &error))
 }

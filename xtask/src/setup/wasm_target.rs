@@ -9,9 +9,9 @@
 
 use std::env;
 use std::path::Path;
-use std::time::Duration;
 
 use super::debian;
+use crate::progress::say;
 use crate::project::Project;
 use crate::shell::{Failure, Tool};
 
@@ -46,7 +46,7 @@ impl WasmCompiler {
 
 /// Returns the compiler to use and, in words, how it came to have the target. Debian's is installed
 /// only if `may_install`: not for somebody who installs the package from git.
-pub(crate) fn ensure(
+pub(super) fn ensure(
     project: &Project,
     may_install: bool,
 ) -> Result<(WasmCompiler, String), Failure> {
@@ -78,7 +78,7 @@ pub(crate) fn ensure(
     if !may_install && !forced {
         return Err(Failure::new(format!("{refusal}\n{ADVICE}")));
     }
-    println!("    {}", refusal.lines().next().unwrap_or_default());
+    say(refusal.lines().next().unwrap_or_default());
     debian::install(project).map_err(|failure| Failure::new(format!("{failure}\n{ADVICE}")))?;
     Ok((WasmCompiler::Debian, format!("built for Debian's compiler, cargo +{}", debian::TOOLCHAIN)))
 }
@@ -102,13 +102,10 @@ pub(super) fn target_folder(sysroot: &Path) -> std::path::PathBuf {
     sysroot.join("lib/rustlib/wasm32-unknown-unknown")
 }
 
-/// Asks rustup for the target; the server may be out of reach, hence the short time-out.
+/// Asks rustup for the target. It gives up by itself on a server that is out of reach.
 fn rustup_add(project: &Project) -> Result<(), Failure> {
-    Tool::new(project, "rustup").args(["target", "add", "wasm32-unknown-unknown"]).logged(
-        project,
-        "rustup-target-add",
-        Duration::from_mins(1),
-    )
+    let rustup = Tool::new(project, "rustup").args(["target", "add", "wasm32-unknown-unknown"]);
+    rustup.logged(project, "rustup-target-add").map(drop)
 }
 
 /// What a person can do when neither way works from here.

@@ -5,6 +5,7 @@ use super::step::Step;
 use super::steps::STEPS;
 use crate::project::Project;
 use crate::shell::{Failure, Tool};
+use crate::stamp::fingerprint;
 
 /// Returns the steps that can break by what has changed since `base`: a commit, or what git takes
 /// for one. Files that git does not know yet count.
@@ -22,6 +23,14 @@ pub(super) fn steps(project: &Project, base: &str) -> Result<Vec<&'static Step>,
     Ok(chosen)
 }
 
+/// Returns a fingerprint of the files that `step` depends on, or nothing if git cannot list them.
+pub(super) fn state(project: &Project, step: &Step) -> Option<String> {
+    let git = Tool::new(project, "git").args(["ls-files", "--cached", "--others"]);
+    let listed = git.arg("--exclude-standard").output().ok()?;
+    let files: Vec<&str> = listed.lines().filter(|file| can_break(file, step)).collect();
+    Some(fingerprint(project, &files, &[]))
+}
+
 /// Returns whether `step` depends on `file`: whether in one of its groups, or in [`SHARED`], the
 /// last path that fits the file has no `!` before it.
 fn can_break(file: &str, step: &Step) -> bool {
@@ -31,10 +40,12 @@ fn can_break(file: &str, step: &Step) -> bool {
             file.strip_prefix(path).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
         }
     };
-    step.from.iter().chain([&SHARED]).any(|group| {
-        let last = group.iter().rfind(|path| fits(path.trim_start_matches('!')));
-        last.is_some_and(|path| !path.starts_with('!'))
-    })
+    // `npm test` has no files of its own: it stands for other steps.
+    !step.from.is_empty()
+        && step.from.iter().chain([&SHARED]).any(|group| {
+            let last = group.iter().rfind(|path| fits(path.trim_start_matches('!')));
+            last.is_some_and(|path| !path.starts_with('!'))
+        })
 }
 
 #[cfg(test)]
@@ -60,7 +71,7 @@ mod tests {
         assert_eq!(broken_by("deny.toml"), ["deny"]);
         assert!(broken_by("src/ts/cache/cache.ts").contains(&"js"));
         assert!(
-            !broken_by("src/ts/cache/cache.ts").contains(&"rust"),
+            !broken_by("src/ts/cache/cache.ts").contains(&"schedules"),
             "the crate has no TypeScript"
         );
         assert!(broken_by("src/node/flags.rs").contains(&"node"));

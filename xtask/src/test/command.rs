@@ -3,29 +3,20 @@
 //! A command is words between blanks, without quotes. Leading words `NAME=VALUE` are environment
 //! variables. Words in braces are replaced:
 //!
-//! - `{CHROMEDRIVER}`, `{GECKODRIVER}`, `{CHROME}`, `{FIREFOX}`: that program's path;
+//! - `{CHROMEDRIVER}`, `{GECKODRIVER}`: that program's path;
 //! - `{tests:PATH}`: the files `*.test.mjs`, `*.test.cjs`, `*.test.js` and `*.test.ts` whose paths
 //!   begin so (Node 20 and Node 22 disagree on what a folder after `--test` means); after a `!`
-//!   come beginnings of names, with commas between them, that are left to other steps;
-//! - `{node-test}`: Node's test runner;
+//!   come beginnings of names, with commas between them, that are left to other steps. Files
+//!   `*-packed.test.*` need a release, and are left out without `--all`;
 //! - `{built:NAME}`: that program or example, as cargo has left it;
-//! - `{programs}`: what selects the native tests and programs, in one set of features;
-//! - `{cargo-test-wasm}`: cargo running tests/wasm*.rs by wasm-bindgen's runner;
-//! - `{wasm-runner}`: that runner alone;
-//! - `{wasm-tests}`: what selects those files and their features;
-//! - `{wasm-features}`: those features alone, so that other tests share the compiled crate;
-//! - `{chromium-page}`: what has wasm-pack run them in Chromium;
-//! - `{page-tests}`, `{page}`: wasm-pack running the tests of examples/page, before and after the
-//!   browser's name;
-//! - `{network}`: cargo running `tests/wasm_network.rs` beside its servers;
-//! - `{board}`: cargo compiling examples/board;
-//! - `{linted}`: has clippy compile, so that a complaint fails the tests.
+//! - the names of [`SHORTHANDS`].
 //!
 //! A command that compiles for wasm32 runs under the compiler that has the target.
 
 use std::env;
 use std::path::{Path, PathBuf};
 
+use super::steps::SHORTHANDS;
 use crate::project::Project;
 use crate::setup::{WasmCompiler, browser_environment};
 use crate::shell::{Failure, Tool};
@@ -40,20 +31,24 @@ pub(super) struct Invocation {
 }
 
 impl Invocation {
-    /// Returns the command that `line` of the table means on this machine.
+    /// Returns the command that `line` of the table means on this machine. `compiler` is asked only
+    /// if the command compiles for wasm32.
     ///
     /// # Errors
     /// When it needs a browser's driver or test files that are not here.
     pub(super) fn parse(
         project: &Project,
-        compiler: WasmCompiler,
+        compiler: impl FnOnce() -> Result<WasmCompiler, Failure>,
         line: &str,
+        is_all: bool,
     ) -> Result<Self, Failure> {
         let line = SHORTHANDS
             .iter()
             .fold(line.to_string(), |line, (name, words)| line.replace(name, words));
         let mut variables: Vec<(String, String)> = Vec::new();
-        if let (true, Some(name)) = (compiles_for_wasm(&line), compiler.rustup_toolchain()) {
+        if compiles_for_wasm(&line)
+            && let Some(name) = compiler()?.rustup_toolchain()
+        {
             variables.push(("RUSTUP_TOOLCHAIN".into(), name.into()));
         }
         let mut words = Vec::new();
@@ -62,7 +57,7 @@ impl Invocation {
                 Some((name, value)) if words.is_empty() => {
                     variables.push((name.into(), program(project, value)?));
                 }
-                _ => words.extend(expand(project, word)?),
+                _ => words.extend(expand(project, word, is_all)?),
             }
         }
         let shown: Vec<String> = variables
@@ -104,11 +99,29 @@ fn compiles_for_wasm(line: &str) -> bool {
 }
 
 /// Returns the word or words that `word` stands for.
-fn expand(project: &Project, word: &str) -> Result<Vec<String>, Failure> {
-    match word.strip_prefix("{tests:").and_then(|rest| rest.strip_suffix('}')) {
-        Some(which) => test_files(project, which),
-        None => Ok(vec![program(project, word)?]),
-    }
+fn expand(project: &Project, word: &str, is_all: bool) -> Result<Vec<String>, Failure> {
+    let Some(which) = tests_of(word) else { return Ok(vec![program(project, word)?]) };
+    let files = test_files(project, which)?;
+    Ok(files.into_iter().filter(|file| is_all || !is_packed(file)).collect())
+}
+
+/// Returns the PATH of a word `{tests:PATH}`.
+fn tests_of(word: &str) -> Option<&str> {
+    word.strip_prefix("{tests:")?.strip_suffix('}')
+}
+
+/// Returns whether a test file needs the package as it is released.
+pub(super) fn is_packed(file: &str) -> bool {
+    file.contains("-packed.test.")
+}
+
+/// Returns the command `line` for the test file `file` alone, if that is one of its files.
+pub(super) fn for_file(project: &Project, line: &str, file: &str) -> Option<String> {
+    let (lists, others): (Vec<&str>, _) =
+        line.split(' ').partition(|word| tests_of(word).is_some());
+    let mut files =
+        lists.iter().filter_map(|word| test_files(project, tests_of(word)?).ok()).flatten();
+    files.any(|one| one == file).then(|| format!("{} {file}", others.join(" ")))
 }
 
 /// Returns the path of a program for its name in braces, and any other word as it is.
@@ -132,7 +145,7 @@ fn built(project: &Project, name: &str) -> PathBuf {
 }
 
 /// Returns the test files that `which` selects, relative to the root.
-pub(super) fn test_files(project: &Project, which: &str) -> Result<Vec<String>, Failure> {
+fn test_files(project: &Project, which: &str) -> Result<Vec<String>, Failure> {
     let (start, others) = which.split_once('!').unwrap_or((which, ""));
     let others: Vec<&str> = others.split(',').filter(|name| !name.is_empty()).collect();
     let is_for_others = |file: &Path| {
@@ -153,7 +166,7 @@ pub(super) fn test_files(project: &Project, which: &str) -> Result<Vec<String>, 
     Ok(files)
 }
 
-pub(super) fn is_test_file(path: &Path) -> bool {
+fn is_test_file(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let inside_packages = path.components().any(|part| part.as_os_str() == "node_modules");
     !inside_packages && TEST_ENDINGS.iter().any(|ending| name.ends_with(ending))
@@ -172,49 +185,16 @@ const PROGRAMS: [(&str, &str); 2] =
 
 const TEST_ENDINGS: &[&str] = &[".test.mjs", ".test.cjs", ".test.js", ".test.ts"];
 
-/// What several steps share; later ones may stand in earlier ones.
-const SHORTHANDS: &[(&str, &str)] = &[
-    // A file that hangs is ended before the whole step is.
-    ("{node-test}", "node --test --test-reporter=spec --test-timeout=600000"),
-    ("{programs}", "--workspace --features xtask/replay,node,client,redis,nats"),
-    ("{cargo-test-wasm}", "{wasm-runner} cargo test --target wasm32-unknown-unknown {wasm-tests}"),
-    (
-        "{network}",
-        "WASM_BINDGEN_TEST_TIMEOUT=120 {wasm-runner} node tests/wasm_network/servers.mjs \
-         cargo test --target wasm32-unknown-unknown {wasm-features} --test wasm_network",
-    ),
-    (
-        "{board}",
-        "cargo build --quiet --manifest-path examples/board/Cargo.toml --target-dir target",
-    ),
-    ("{wasm-runner}", "CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUNNER=wasm-bindgen-test-runner"),
-    (
-        "{chromium-page}",
-        "--headless --chrome --chromedriver {CHROMEDRIVER} --mode no-install . {wasm-tests}",
-    ),
-    (
-        "{page-tests}",
-        "WASM_BINDGEN_TEST_WEBDRIVER_JSON=../../webdriver.json wasm-pack test --headless",
-    ),
-    ("{page}", "--mode no-install examples/page --target-dir ../../target"),
-    // `cargo clippy` would compile all dependencies once more, for a minute.
-    ("{linted}", "RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=-Dwarnings"),
-    ("{wasm-tests}", "{wasm-features} --test wasm --test wasm_client --test wasm_cluster"),
-    ("{wasm-features}", "--no-default-features --features js-core,js-cluster,client"),
-];
-
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
     use super::super::steps::STEPS;
-    use super::{Invocation, is_test_file, test_files};
+    use super::{Invocation, for_file, is_test_file, test_files};
     use crate::project::Project;
     use crate::setup::WasmCompiler;
     use crate::stamp::files_below;
 
     fn shown(compiler: WasmCompiler, line: &str) -> String {
-        let parsed = Invocation::parse(&Project::locate(), compiler, line);
+        let parsed = Invocation::parse(&Project::locate(), || Ok(compiler), line, true);
         parsed.expect("nothing to look up").shown().to_string()
     }
 
@@ -251,10 +231,10 @@ mod tests {
     #[test]
     fn every_test_file_of_node_is_run_by_a_step() {
         let project = Project::locate();
-        let words = STEPS.iter().flat_map(|step| step.commands).flat_map(|line| line.split(' '));
-        let chosen = words.filter_map(|word| word.strip_prefix("{tests:")?.strip_suffix('}'));
-        let run: BTreeSet<String> =
-            chosen.flat_map(|which| test_files(&project, which).expect("it has files")).collect();
+        let lines = STEPS.iter().flat_map(|step| step.commands);
+        let lists = lines.flat_map(|line| line.split(' ')).filter_map(super::tests_of);
+        let run: Vec<String> =
+            lists.flat_map(|which| test_files(&project, which).expect("it has files")).collect();
         let idle = files_below(&project.path("tests"))
             .into_iter()
             .filter(|file| is_test_file(file))
@@ -264,8 +244,17 @@ mod tests {
     }
 
     #[test]
+    fn command_for_one_file_keeps_its_options() {
+        let (project, file) = (Project::locate(), "tests/js/store/keys.test.mjs");
+        let line = "node --test {tests:tests/js/base} {tests:tests/js/store}";
+        assert_eq!(for_file(&project, line, file), Some(format!("node --test {file}")));
+        assert_eq!(for_file(&project, "node --test {tests:tests/js/base}", file), None);
+    }
+
+    #[test]
     fn folder_without_test_files_is_an_error() {
         let line = "node --test {tests:xtask/js}";
-        assert!(Invocation::parse(&Project::locate(), WasmCompiler::Pinned, line).is_err());
+        let compiler = || Ok(WasmCompiler::Pinned);
+        assert!(Invocation::parse(&Project::locate(), compiler, line, true).is_err());
     }
 }

@@ -11,6 +11,8 @@ pub(super) enum Counting {
     Libtest,
     /// `ℹ pass 3` (spec) or `# pass 3` (TAP), by `node --test`.
     NodeTest,
+    /// `3 passed, 0 failed`, by xtask itself.
+    Xtask,
 }
 
 /// Tests that passed and failed.
@@ -38,12 +40,14 @@ impl Tally {
 /// A command that fails without a failed test (it did not compile, it crashed), or that ran no test
 /// at all, is one failure.
 pub(super) fn tally(counting: Counting, text: &str, success: bool) -> Tally {
-    let mut sum = Tally::default();
-    match counting {
+    let summary = match counting {
         Counting::ExitCode => return Tally::of_one(success),
-        Counting::Libtest => text.lines().filter_map(libtest).for_each(|tally| sum.add(tally)),
-        Counting::NodeTest => text.lines().filter_map(node_test).for_each(|tally| sum.add(tally)),
-    }
+        Counting::Libtest => libtest,
+        Counting::NodeTest => node_test,
+        Counting::Xtask => xtask,
+    };
+    let mut sum = Tally::default();
+    text.lines().filter_map(summary).for_each(|tally| sum.add(tally));
     if sum.failed == 0 && (!success || sum.passed == 0) {
         sum.failed = 1;
     }
@@ -79,6 +83,12 @@ fn node_test(line: &str) -> Option<Tally> {
         "fail" | "cancelled" | "skipped" | "todo" => Some(Tally { passed: 0, failed: number }),
         _ => None,
     }
+}
+
+/// Returns the tests of a line of xtask, if it is the sum.
+fn xtask(line: &str) -> Option<Tally> {
+    let (passed, failed) = line.strip_suffix(" failed")?.split_once(" passed, ")?;
+    Some(Tally { passed: passed.parse().ok()?, failed: failed.parse().ok()? })
 }
 
 /// Returns `line` without the escape sequences that colour it.
@@ -135,6 +145,12 @@ mod tests {
         assert_eq!(count(Counting::NodeTest, spec, false), (3, 3));
         let tap = "# tests 2\n# pass 2\n# fail 0\n# cancelled 0\n# skipped 0\n# todo 0\n";
         assert_eq!(count(Counting::NodeTest, tap, true), (2, 0));
+    }
+
+    #[test]
+    fn of_xtask_only_the_sum_counts() {
+        let text = "js: 3 passed, 1 failed (2.0 s)\n3 passed, 1 failed\n";
+        assert_eq!(count(Counting::Xtask, text, false), (3, 1));
     }
 
     #[test]

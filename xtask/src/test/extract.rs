@@ -1,7 +1,6 @@
-//! What a failed command said of its failures, to be said again at the end of the run.
-//!
-//! A whole run prints some ten thousand lines, and where only its end is kept (a CI's log), the
-//! names of the tests that failed must stand there.
+//! What a failed command has said of its failures. The rest of its output stays in its log.
+
+use std::collections::BTreeSet;
 
 use super::count::{Counting, without_colour};
 
@@ -13,6 +12,10 @@ pub(super) fn failures(counting: Counting, text: &str) -> Vec<String> {
             lines.iter().skip_while(|line| !line.contains("failing tests:")).collect()
         }
         Counting::Libtest => libtest(&lines),
+        Counting::Xtask => {
+            let failures = lines.iter().skip_while(|line| !line.starts_with("FAILED"));
+            failures.take_while(|line| !line.starts_with("all of it took")).collect()
+        }
         Counting::ExitCode => Vec::new(),
     };
     if kept.is_empty() {
@@ -31,7 +34,8 @@ fn libtest(lines: &[String]) -> Vec<&String> {
     for line in lines {
         inside |= line == "failures:";
         let is_summary = line.starts_with("test result: ");
-        if inside || (is_summary && !line.contains(" 0 ignored")) {
+        let is_hint = line.starts_with("error: test failed, to rerun");
+        if inside || is_hint || (is_summary && !line.contains(" 0 ignored")) {
             kept.push(line);
         }
         inside &= !is_summary;
@@ -39,12 +43,18 @@ fn libtest(lines: &[String]) -> Vec<&String> {
     kept
 }
 
+/// Returns the files of Node's tests that `failures` name, in lines like `test at FILE:LINE:COLUMN`.
+pub(super) fn files(failures: &[String]) -> BTreeSet<&str> {
+    let places = failures.iter().filter_map(|line| line.strip_prefix("test at "));
+    places.filter_map(|place| place.split(':').next()).collect()
+}
+
 const MOST_LINES: usize = 120;
-const LAST_LINES: usize = 30;
+const LAST_LINES: usize = 40;
 
 #[cfg(test)]
 mod tests {
-    use super::{Counting, failures};
+    use super::{Counting, failures, files};
 
     #[test]
     fn node_names_its_failing_tests_at_its_end() {
@@ -52,6 +62,7 @@ mod tests {
             test at a:1\n✖ one\n";
         let shown = failures(Counting::NodeTest, text);
         assert_eq!(shown, ["✖ failing tests:", "", "test at a:1", "✖ one"]);
+        assert_eq!(Vec::from_iter(files(&shown)), ["a"]);
     }
 
     #[test]
@@ -70,8 +81,8 @@ mod tests {
 
     #[test]
     fn command_without_named_failures_shows_its_last_words() {
-        let text = (0..40).map(|number| format!("line {number}")).collect::<Vec<_>>().join("\n");
+        let text = (0..50).map(|number| format!("line {number}")).collect::<Vec<_>>().join("\n");
         let shown = failures(Counting::Libtest, &text);
-        assert_eq!((shown.len(), shown[0].as_str()), (30, "line 10"));
+        assert_eq!((shown.len(), shown[0].as_str()), (40, "line 10"));
     }
 }

@@ -1,249 +1,195 @@
 //! `cargo xtask test`: the steps of the table, several at once, on after a failure.
 //!
-//! A step is worth the tests it counts, so the last line can be one sum: `N passed, N failed`. Two
-//! things that other runners let through are failures here: a skipped test, and a step that should
-//! count tests and ran none. What a step says stands in `target/xtask/logs/test-NAME.log` while it
-//! runs, and is printed whole when it ends; a step that is alone prints as it goes.
+//! A step is worth the tests it counts, so the end can be one sum: `N passed, N failed`. Two things
+//! that other runners let through are failures here: a skipped test, and a step that should count
+//! tests and ran none. A step prints one line; all that it says is in
+//! `target/xtask/logs/test-NAME.log`, and what it says of failures is printed at the end.
 
 mod changed;
 mod command;
 mod count;
 mod extract;
-mod output;
-mod report;
+mod request;
 mod schedule;
 mod sources;
 mod step;
 mod steps;
 
 use std::num::NonZero;
-use std::panic::resume_unwind;
-use std::thread::{self, available_parallelism};
-use std::time::{Duration, Instant};
+use std::sync::{Mutex, PoisonError};
+use std::thread::available_parallelism;
+use std::time::Instant;
 
 use self::command::Invocation;
 use self::count::{Counting, Tally};
-use self::output::Output;
-use self::report::{Failed, Report};
-use self::schedule::Event;
-use self::step::{Cargo, Step};
-use self::steps::STEPS;
-use crate::build;
+use self::request::{Request, command_for, relative};
+use self::step::{Step, Tier, Wait};
+use self::steps::{PROGRAMS, STEPS};
+use crate::build::{self, Flavour};
+use crate::progress::{running, say};
 use crate::project::Project;
-use crate::setup::{self, Depth, WasmCompiler};
+use crate::setup::{self, Packages};
 use crate::shell::Failure;
+use crate::stamp::Stamp;
 
-/// Sets up, builds, runs the steps that `arguments` choose and returns whether all passed.
+/// Runs the steps that `arguments` choose, with what they need, and returns whether all passed.
 pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<bool, Failure> {
-    let chosen = match parse(arguments)? {
-        Request::List => {
-            for step in STEPS {
-                println!("{:<28}{}", step.name, step.about);
-            }
-            return Ok(true);
+    if arguments == ["--list"] {
+        for Step { name, tier, about, .. } in STEPS {
+            let command = ["test", "npm test", "test --all"][*tier as usize];
+            println!("{name:<28}{command:<12}{about}");
         }
-        Request::Run(chosen) => chosen,
-        Request::Changed(base) => changed::steps(project, base)?,
-    };
-    let started = Instant::now();
-    let prepared = thread::scope(|scope| {
-        // Set-up waits for servers, and the last part of the build takes one core.
-        let programs = wants_programs(&chosen).then(|| scope.spawn(|| compile_programs(project)));
-        let compiler = setup::run(project, Depth::Everything)?;
-        let set_up = timed("set-up", started, Tally::default(), vec![]);
-        let (chosen, build) = build_for(project, compiler, chosen.clone());
-        let programs = programs.map(|thread| thread.join().unwrap_or_else(|it| resume_unwind(it)));
-        Ok((compiler, chosen, vec![set_up, build], programs))
-    });
-    let (compiler, mut chosen, mut reports, programs) = prepared?;
-    if let Some((mut programs, output)) = programs {
-        output.print();
-        if programs.tally.failed > 0 {
-            // What was built before is no longer what the sources say; `rust` tells what is wrong.
-            let count = chosen.len();
-            chosen.retain(|step| step.cargo != Cargo::Programs || step.name == "rust");
-            programs.tally.failed += (count - chosen.len()) as u64;
-        }
-        reports.push(programs);
+        return Ok(true);
     }
-    let cores = available_parallelism().map_or(1, NonZero::get);
-    let is_alone = chosen.len() == 1;
-    let work = |step: &'static Step| {
-        let mut output = if is_alone { Output::Terminal } else { Output::log(project, step.name) };
-        (run_step(project, compiler, step, &mut output), output)
-    };
-    schedule::run(&chosen, cores, work, |event| match event {
-        Event::Started(step) => println!("-> {}: {}", step.name, step.about),
-        Event::Running(steps) => {
-            let names: Vec<&str> = steps.iter().map(|step| step.name).collect();
-            println!("   {:.0} s: {}", started.elapsed().as_secs_f64(), names.join(", "));
-        }
-        Event::Ended((report, output)) => {
-            output.print();
-            reports.push(report);
-        }
-    });
-    Ok(report::print(reports, started.elapsed()))
-}
-
-fn wants_programs(steps: &[&Step]) -> bool {
-    steps.iter().any(|step| step.cargo == Cargo::Programs)
-}
-
-/// Compiles what all steps of [`Cargo::Programs`] share. What that prints is kept: set-up and build
-/// print meanwhile.
-fn compile_programs(project: &Project) -> (Report, Output) {
-    let mut output = Output::log(project, "programs");
-    // The command is a native one.
-    let compiler = WasmCompiler::Pinned;
-    (run_step(project, compiler, &PROGRAMS, &mut output), output)
-}
-
-/// Builds the package and returns the steps that can run, with a report of the build.
-///
-/// A build that fails is one failed test: the Rust steps still say why, and those that use the
-/// package count as failed without each having its patience.
-fn build_for(
-    project: &Project,
-    compiler: WasmCompiler,
-    chosen: Vec<&'static Step>,
-) -> (Vec<&'static Step>, Report) {
     let started = Instant::now();
-    let Err(failure) = build::run(project, compiler) else {
-        let failures: Vec<Failed> = build::warned(project).into_iter().map(warned).collect();
-        let tally = Tally { passed: 0, failed: failures.len() as u64 };
-        return (chosen, timed("build", started, tally, failures));
-    };
-    println!("build: {failure}");
-    let (lost, left): (Vec<_>, Vec<_>) = chosen.into_iter().partition(|step| step.uses_package());
-    let failed = 1 + lost.len() as u64;
-    let names: Vec<&str> = lost.iter().map(|step| step.name).collect();
-    let lines = vec![format!("without a package these did not run: {}", names.join(", "))];
-    let failure = Failed { repeat: "build: cargo xtask build".to_string(), lines };
-    (left, timed("build", started, Tally { passed: 0, failed }, vec![failure]))
+    let request = Request::parse(project, arguments)?;
+    let run = Run { project, request, outcome: Mutex::default() };
+    // One more than there are cores: many steps wait for servers and browsers.
+    let most = available_parallelism().map_or(1, NonZero::get) + 1;
+    let left =
+        schedule::run(&run.request.steps, most, |wait| run.bring(wait), |step| run.step(step));
+    if !left.is_empty() {
+        let lines =
+            vec![format!("for that reason these did not run: {}", names(left.iter().copied()))];
+        run.record(Tally { passed: 0, failed: left.len() as u64 }, lines);
+    }
+    let (total, failures) = run.outcome.into_inner().unwrap_or_else(PoisonError::into_inner);
+    for line in &failures {
+        say(line);
+    }
+    say(&format!("all of it took {:.1} minutes", started.elapsed().as_secs_f64() / 60.0));
+    say(&format!("{} passed, {} failed", total.passed, total.failed));
+    if run.request.is_whole && !run.request.is_all {
+        let wide = names(STEPS.iter().filter(|step| step.tier == Tier::Wide));
+        say("not run here, but by `cargo xtask test --all`: the packed package, all seeds, and");
+        say(&wide);
+    }
+    Ok(total.failed == 0)
 }
 
-/// Returns the failure of a module that compiles with warnings.
-fn warned(module: &'static str) -> Failed {
-    let lines = vec![format!("rustc warns: target/xtask/logs/{module}-cargo.log")];
-    Failed { repeat: "build: cargo xtask build".to_string(), lines }
+fn names<'a>(steps: impl Iterator<Item = &'a Step>) -> String {
+    steps.map(|step| step.name).collect::<Vec<_>>().join(", ")
 }
 
-fn timed(name: &str, started: Instant, tally: Tally, failures: Vec<Failed>) -> Report {
-    Report { name: name.to_string(), tally, took: started.elapsed(), failures }
+struct Run<'a> {
+    project: &'a Project,
+    request: Request,
+    /// The tests so far, and the lines that tell of their failures.
+    outcome: Mutex<(Tally, Vec<String>)>,
 }
 
-/// Runs every command of `step`, also after one has failed.
-fn run_step(
-    project: &Project,
-    compiler: WasmCompiler,
-    step: &'static Step,
-    output: &mut Output,
-) -> Report {
-    let started = Instant::now();
-    output.line(&format!("\n== {}: {}", step.name, step.about));
-    let mut tally = Tally::default();
-    let mut failures = Vec::new();
-    for line in step.commands {
-        let (counted, repeat, lines) = match Invocation::parse(project, compiler, line) {
-            Ok(invocation) => {
-                output.line(&format!("-- {}", invocation.shown()));
-                let streamed = invocation.tool(project).streamed(LIMIT, |line| output.line(line));
-                let counted = count::tally(step.counting, &streamed.text, streamed.success);
-                let lines = match counted.failed {
-                    0 => Vec::new(),
-                    _ => extract::failures(step.counting, &streamed.text),
-                };
-                (counted, invocation.shown().to_string(), lines)
-            }
-            Err(failure) => {
-                output.line(&format!("-- {line}: {failure}"));
-                (Tally { passed: 0, failed: 1 }, line.to_string(), vec![failure.to_string()])
-            }
+impl Run<'_> {
+    /// Brings what steps wait for, and returns whether they can run.
+    fn bring(&self, wait: Wait) -> bool {
+        let brought = match wait {
+            Wait::Cargo => Ok(()),
+            Wait::Programs => return self.commands(&PROGRAMS, PROGRAMS.commands).failed == 0,
+            Wait::Setup(need) => need.bring(self.project),
+            Wait::Package => self.build(),
         };
-        if counted.failed > 0 {
-            failures.push(Failed { repeat: format!("{}: {repeat}", step.name), lines });
+        brought.inspect_err(|failure| self.fail(&failure.to_string())).is_ok()
+    }
+
+    fn build(&self) -> Result<(), Failure> {
+        let mut needs = self.request.steps.iter().flat_map(|step| step.needs);
+        if self.request.needs_release() {
+            build::with_playground(self.project, Flavour::Release, Packages::All)?;
+        } else if needs.any(|need| *need == Wait::Setup(setup::Need::Npm)) {
+            // Installing them later would take node_modules from under the tests.
+            build::package(self.project, Flavour::Development, Packages::All)?;
+        } else {
+            build::package(self.project, Flavour::Development, Packages::Basic)?;
         }
-        tally.add(counted);
-    }
-    if step.counting == Counting::ExitCode {
-        // Several commands of one step that counts no tests are one test.
-        tally = Tally::of_one(tally.failed == 0);
-    }
-    let (Tally { passed, failed }, seconds) = (tally, started.elapsed().as_secs_f64());
-    output.line(&format!("== {}: {passed} passed, {failed} failed, {seconds:.1} s", step.name));
-    timed(step.name, started, tally, failures)
-}
-
-enum Request<'a> {
-    List,
-    Run(Vec<&'static Step>),
-    /// What has changed since this commit can break.
-    Changed(&'a str),
-}
-
-/// Returns what the arguments ask for; names keep the order of the table.
-fn parse(arguments: &[String]) -> Result<Request<'_>, Failure> {
-    let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    let names: Vec<&str> = match words[..] {
-        [] => return Ok(Request::Run(STEPS.iter().collect())),
-        ["--list"] => return Ok(Request::List),
-        ["--changed"] => return Ok(Request::Changed("HEAD")),
-        ["--changed", base] => return Ok(Request::Changed(base)),
-        ["--only", names] => names.split(',').collect(),
-        _ => {
-            return Err(Failure::new("test takes --list, --only NAME[,NAME], or --changed [BASE]"));
+        for log in build::warnings(self.project) {
+            self.fail(&format!("rustc warns: {}", log.display()));
         }
-    };
-    for name in &names {
-        if !STEPS.iter().any(|step| step.name == *name) {
-            let message = format!("no test step `{name}`; cargo xtask test --list shows them");
-            return Err(Failure::new(message));
+        Ok(())
+    }
+
+    /// Runs a step, unless this is `--all` and the quick tier has just passed it on the same files.
+    fn step(&self, step: &Step) {
+        let stamp = Stamp::of(self.project, &format!("passed-{}", step.name));
+        let is_remembered = step.tier == Tier::Quick && !step.from.is_empty();
+        let state = is_remembered.then(|| changed::state(self.project, step)).flatten();
+        if self.request.is_all && state.as_ref().is_some_and(|state| stamp.is(state)) {
+            return say(&format!("{}: has passed on the same files", step.name));
         }
-    }
-    Ok(Request::Run(STEPS.iter().filter(|step| names.contains(&step.name)).collect()))
-}
-
-/// Comes before all steps that want the native programs, which do not run if it fails.
-static PROGRAMS: Step = Step {
-    name: "native programs",
-    about: "the server, the tests and the examples, compiled",
-    counting: Counting::ExitCode,
-    cargo: Cargo::Compiles,
-    from: &[],
-    commands: &["cargo test --quiet --no-run {programs}"],
-};
-
-/// No command of a step takes longer than this, on any machine, unless it hangs.
-const LIMIT: Duration = Duration::from_mins(15);
-
-#[cfg(test)]
-mod tests {
-    use super::{Request, STEPS, parse};
-
-    #[test]
-    fn only_chooses_steps_by_name_and_refuses_unknown_ones() {
-        let arguments = ["--only".to_string(), "rust,fmt".to_string()];
-        let Ok(Request::Run(steps)) = parse(&arguments) else { panic!("two known steps") };
-        let mut names: Vec<_> = steps.iter().map(|step| step.name).collect();
-        names.sort_unstable();
-        assert_eq!(names, ["fmt", "rust"]);
-        assert!(parse(&["--only".to_string(), "no-such-step".to_string()]).is_err());
-        assert!(parse(&["--only".to_string()]).is_err());
+        let tally = self.commands(step, &self.request.commands(self.project, step));
+        // Without the stamp the step only runs again.
+        let _ = stamp.write(&state.filter(|_| tally.failed == 0).unwrap_or_default());
     }
 
-    #[test]
-    fn changed_takes_a_commit_or_the_last_one() {
-        let words = ["--changed".to_string(), "main~3".to_string()];
-        assert!(matches!(parse(&words[..1]), Ok(Request::Changed("HEAD"))));
-        assert!(matches!(parse(&words), Ok(Request::Changed("main~3"))));
-    }
-
-    #[test]
-    fn steps_have_names_of_their_own_and_a_command() {
-        for (position, step) in STEPS.iter().enumerate() {
-            assert!(STEPS[..position].iter().all(|other| other.name != step.name));
-            assert!(!step.commands.is_empty());
+    /// Runs every one of `lines`, also after one has failed, and prints the step's line.
+    fn commands(&self, step: &Step, lines: &[impl AsRef<str>]) -> Tally {
+        let started = Instant::now();
+        let (mut tally, mut failures) = (Tally::default(), Vec::new());
+        for (at, line) in lines.iter().enumerate() {
+            let log = format!(
+                "test-{}{}",
+                step.name,
+                if at == 0 { String::new() } else { format!("-{}", at + 1) }
+            );
+            let ended = running(step.name, || self.command(step, line.as_ref(), &log));
+            let (counted, said) = ended.unwrap_or_else(|failure| {
+                (Tally::of_one(false), vec![format!("FAILED {}: {failure}", step.name)])
+            });
+            tally.add(counted);
+            failures.extend(said);
         }
+        if step.counting == Counting::ExitCode {
+            // Several commands of one step that counts no tests are one test.
+            tally = Tally::of_one(tally.failed == 0);
+        }
+        let (Tally { passed, failed }, seconds) = (tally, started.elapsed().as_secs_f64());
+        say(&format!("{}: {passed} passed, {failed} failed ({seconds:.1} s)", step.name));
+        self.record(tally, failures);
+        tally
+    }
+
+    /// Runs one command; returns its tests, and the lines that tell of its failures.
+    fn command(&self, step: &Step, line: &str, log: &str) -> Result<(Tally, Vec<String>), Failure> {
+        let (project, is_all) = (self.project, self.request.is_all);
+        let has_all_seeds = step.tier == Tier::Wide || (step.tier == Tier::Npm && is_all);
+        let compiler = || setup::wasm_compiler(project, true);
+        let invocation = Invocation::parse(project, compiler, line, has_all_seeds)?;
+        let mut tool = invocation.tool(project);
+        if has_all_seeds {
+            tool = tool.env("ALL_SEEDS", "1");
+        }
+        let printed = tool.printing_to(&project.log(log))?;
+        let tally = count::tally(step.counting, &printed.text, printed.success);
+        if tally.failed == 0 {
+            return Ok((tally, Vec::new()));
+        }
+        let said = extract::failures(step.counting, &printed.text);
+        if said.first().is_some_and(|line| line.starts_with("FAILED")) {
+            // Another xtask has said it all.
+            return Ok((tally, said));
+        }
+        let files = extract::files(&said).into_iter().map(|file| relative(project, file));
+        let files: Vec<String> =
+            files.filter(|file| command_for(project, step, file).is_some()).collect();
+        let which = match (step.name == PROGRAMS.name, files.is_empty()) {
+            (true, _) => "--only clippy".to_string(),
+            (false, true) => format!("--only {}", step.name),
+            (false, false) => files.join(" "),
+        };
+        let all = if step.tier == Tier::Npm && is_all { " --all" } else { "" };
+        let shown: String = invocation.shown().chars().take(200).collect();
+        let mut lines = vec![format!("FAILED {}: {shown}", step.name)];
+        lines.extend(said.iter().map(|line| format!("    {line}")));
+        lines.push(format!("  its whole output: target/xtask/logs/{log}.log"));
+        lines.push(format!("  to repeat: cargo xtask test{all} {which}"));
+        Ok((tally, lines))
+    }
+
+    fn fail(&self, why: &str) {
+        self.record(Tally::of_one(false), vec![format!("FAILED {why}")]);
+    }
+
+    fn record(&self, tally: Tally, failures: Vec<String>) {
+        let mut outcome = self.outcome.lock().unwrap_or_else(PoisonError::into_inner);
+        outcome.0.add(tally);
+        outcome.1.extend(failures);
     }
 }

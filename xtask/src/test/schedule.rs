@@ -1,114 +1,138 @@
-//! Which step runs when: what waits runs beside what computes.
+//! Which step runs when.
 //!
-//! Steps start in the order given, as many at once as there are cores: with more of them none ends
-//! sooner, and tests that wait for real time suffer. At most one of them has cargo compile: a
-//! second would only wait for the first one's lock.
+//! All that the steps wait for is started at once. Steps start in the order given as soon as they
+//! have it, up to a number at a time.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::mpsc::channel;
 use std::thread;
-use std::time::Duration;
 
-use super::step::{Cargo, Step};
+use super::step::{Step, Wait};
 
-/// What happens in a run.
-pub(super) enum Event<'a, R> {
-    /// A step begins.
-    Started(&'static Step),
-    /// A step has ended, and came to this.
-    Ended(R),
-    /// Nothing has happened for a minute; these run.
-    Running(&'a [&'static Step]),
-}
-
-/// Runs `work` for each of `steps` on a machine of `cores` cores, and tells `listener` what
-/// happens, in the calling thread.
-pub(super) fn run<R: Send>(
-    steps: &[&'static Step],
-    cores: usize,
-    work: impl Fn(&'static Step) -> R + Sync,
-    mut listener: impl FnMut(Event<'_, R>),
-) {
-    let mut waiting = steps.to_vec();
-    let mut running: Vec<&'static Step> = Vec::new();
-    let (sender, ended) = channel();
+/// Runs `bring` once for all that `steps` wait for, and `work` for each step, at most `most` of
+/// these at a time. Returns the steps that did not run because `bring` returned false.
+pub(super) fn run<'a>(
+    steps: &[&'a Step],
+    most: usize,
+    bring: impl Fn(Wait) -> bool + Sync,
+    work: impl Fn(&'a Step) + Sync,
+) -> Vec<&'a Step> {
+    let mut queue = Queue::new(steps);
+    let (sender, events) = channel();
     thread::scope(|scope| {
-        while !(waiting.is_empty() && running.is_empty()) {
-            while let Some(at) = next(&waiting, &running, cores) {
-                let step = waiting.remove(at);
-                running.push(step);
-                listener(Event::Started(step));
-                let (sender, work) = (sender.clone(), &work);
-                scope.spawn(move || {
-                    let outcome = catch_unwind(AssertUnwindSafe(|| work(step)));
-                    // Nobody listens any more if another step has panicked.
-                    let _ = sender.send((step.name, outcome));
-                });
+        let (bring, work) = (&bring, &work);
+        let spawn = |job: Job<'a>| {
+            let sender = sender.clone();
+            scope.spawn(move || {
+                let succeeded = catch_unwind(AssertUnwindSafe(|| match job {
+                    Job::Bring(wait) => bring(wait),
+                    Job::Run(step) => {
+                        work(step);
+                        true
+                    }
+                }));
+                // Nobody listens if another job has panicked.
+                let _ = sender.send((job, succeeded));
+            });
+        };
+        queue.coming.iter().for_each(|wait| spawn(Job::Bring(*wait)));
+        loop {
+            while let Some(step) = queue.start_next(most) {
+                spawn(Job::Run(step));
             }
-            match ended.recv_timeout(SIGN_OF_LIFE) {
-                Ok((name, outcome)) => {
-                    let at = running.iter().position(|step| step.name == name);
-                    running.remove(at.expect("a step ends once, after its start"));
-                    listener(Event::Ended(outcome.unwrap_or_else(|panic| resume_unwind(panic))));
-                }
-                Err(_) => listener(Event::Running(&running)),
+            if queue.running.is_empty() && queue.coming.is_empty() {
+                return queue.waiting;
+            }
+            let (job, succeeded) = events.recv().expect("this thread has a sender");
+            let succeeded = succeeded.unwrap_or_else(|panic| resume_unwind(panic));
+            match job {
+                Job::Bring(wait) => queue.brought(wait, succeeded),
+                Job::Run(step) => queue.running.retain(|other| other.name != step.name),
             }
         }
-    });
+    })
 }
 
-/// Returns the place of the step to start now, if there is room for one.
-fn next(waiting: &[&'static Step], running: &[&'static Step], cores: usize) -> Option<usize> {
-    if running.len() >= cores {
-        return None;
+#[derive(Clone, Copy)]
+enum Job<'a> {
+    Bring(Wait),
+    Run(&'a Step),
+}
+
+struct Queue<'a> {
+    waiting: Vec<&'a Step>,
+    running: Vec<&'a Step>,
+    coming: Vec<Wait>,
+    there: Vec<Wait>,
+}
+
+impl<'a> Queue<'a> {
+    fn new(steps: &[&'a Step]) -> Self {
+        let mut coming = Vec::new();
+        for wait in steps.iter().flat_map(|step| step.needs) {
+            if *wait != Wait::Cargo && !coming.contains(wait) {
+                coming.push(*wait);
+            }
+        }
+        Self { waiting: steps.to_vec(), running: Vec::new(), coming, there: Vec::new() }
     }
-    let compiles = |step: &&'static Step| step.cargo == Cargo::Compiles;
-    let is_compiled = running.iter().any(compiles);
-    waiting.iter().position(|step| !(is_compiled && compiles(step)))
-}
 
-const SIGN_OF_LIFE: Duration = Duration::from_mins(1);
+    fn brought(&mut self, wait: Wait, succeeded: bool) {
+        self.coming.retain(|other| *other != wait);
+        self.there.extend(succeeded.then_some(wait));
+    }
+
+    /// Returns the step to start now, if there is one and room for it.
+    fn start_next(&mut self, most: usize) -> Option<&'a Step> {
+        let is_compiling = self.coming.contains(&Wait::Programs)
+            || self.running.iter().any(|step| step.needs.contains(&Wait::Cargo));
+        let has =
+            |wait: &Wait| self.there.contains(wait) || (*wait == Wait::Cargo && !is_compiling);
+        let at = self.waiting.iter().position(|step| step.needs.iter().all(has))?;
+        (self.running.len() < most).then(|| {
+            self.running.push(self.waiting[at]);
+            self.waiting.remove(at)
+        })
+    }
+}
 
 #[cfg(test)]
 mod tests {
     use std::sync::Mutex;
 
-    use super::super::count::Counting;
-    use super::{Cargo, Event, Step, next, run};
+    use super::super::count::Counting::ExitCode;
+    use super::super::step::Tier::Wide;
+    use super::{Queue, Step, Wait, run};
 
-    const fn step(name: &'static str, cargo: Cargo) -> Step {
-        Step { name, about: "", counting: Counting::ExitCode, cargo, from: &[], commands: &[] }
+    const fn step(name: &'static str, needs: &'static [Wait]) -> Step {
+        Step { name, about: "", tier: Wide, counting: ExitCode, needs, from: &[], commands: &[] }
     }
 
-    static ONE: Step = step("one", Cargo::Compiles);
-    static OTHER: Step = step("other", Cargo::Compiles);
-    static LAST: Step = step("last", Cargo::Unused);
+    static STEPS: [Step; 4] = [
+        step("one", &[Wait::Cargo]),
+        step("other", &[Wait::Cargo]),
+        step("packed", &[Wait::Package]),
+        step("free", &[]),
+    ];
 
     #[test]
-    fn as_many_steps_run_as_there_are_cores_and_one_compiles() {
-        assert_eq!(next(&[&ONE, &LAST], &[], 1), Some(0));
-        assert_eq!(next(&[&LAST], &[&ONE], 1), None);
-        assert_eq!(next(&[&OTHER, &LAST], &[&ONE], 2), Some(1));
-        assert_eq!(next(&[&OTHER], &[&ONE], 2), None);
+    fn a_step_starts_when_it_has_what_it_needs_and_there_is_room_and_one_compiles() {
+        let mut queue = Queue::new(&STEPS.each_ref());
+        let next = |queue: &mut Queue<'_>, most| queue.start_next(most).map(|step| step.name);
+        assert_eq!([next(&mut queue, 1), next(&mut queue, 1)], [Some("one"), None]);
+        assert_eq!([next(&mut queue, 4), next(&mut queue, 4)], [Some("free"), None]);
+        queue.brought(Wait::Package, true);
+        assert_eq!([next(&mut queue, 4), next(&mut queue, 4)], [Some("packed"), None]);
     }
 
     #[test]
-    fn each_step_runs_once_and_is_told_of() {
+    fn each_step_runs_once_unless_what_it_needs_fails() {
         let ran = Mutex::new(Vec::new());
-        let mut told = Vec::new();
-        let work = |step: &'static Step| {
-            ran.lock().expect("no panic").push(step.name);
-            step.name
-        };
-        run(&[&ONE, &OTHER, &LAST], 2, work, |event| {
-            if let Event::Ended(name) = event {
-                told.push(name);
-            }
-        });
+        let work = |step: &Step| ran.lock().expect("no panic").push(step.name);
+        let left = run(&STEPS.each_ref(), 2, |_| false, work);
         let mut ran = ran.into_inner().expect("no panic");
-        for names in [&mut ran, &mut told] {
-            names.sort_unstable();
-            assert_eq!(*names, ["last", "one", "other"]);
-        }
+        ran.sort_unstable();
+        assert_eq!(ran, ["free", "one", "other"]);
+        assert_eq!(left.iter().map(|step| step.name).collect::<Vec<_>>(), ["packed"]);
     }
 }

@@ -24,24 +24,12 @@ pub(super) const PACKAGE: &[&str] = &[
     "xtask/js/build.mjs",
     "xtask/js/manifest.mjs",
     "xtask/js/module-text.mjs",
-    "xtask/js/names.mjs",
     "xtask/js/plugins.mjs",
-    "xtask/js/shorten.mjs",
+    "xtask/js/glue.mjs",
+    "xtask/js/without-wasm.mjs",
+    "xtask/bindgen",
     "xtask/src/build.rs",
-    "xtask/src/levels.rs",
     "xtask/src/modules.rs",
-    "xtask/src/press.rs",
-];
-
-/// The tests that run in WebAssembly.
-pub(super) const WASM_TESTS: &[&str] = &[
-    "tests/wasm.rs",
-    "tests/wasm",
-    "tests/wasm_client.rs",
-    "tests/wasm_client",
-    "tests/wasm_cluster.rs",
-    "tests/wasm_cluster",
-    "tests/wasm_future.rs",
 ];
 
 /// What every step depends on: how steps are run, and the helpers of the tests, which lend one

@@ -1,18 +1,7 @@
 //! What a line of the table of test steps holds.
 
 use super::count::Counting;
-use super::sources::PACKAGE;
-
-/// What a step wants of cargo.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Cargo {
-    /// Nothing.
-    Unused,
-    /// It compiles much of the time.
-    Compiles,
-    /// The native programs and tests, which are built once for all who want them.
-    Programs,
-}
+use crate::setup::Need;
 
 /// One line of the table.
 pub(super) struct Step {
@@ -20,20 +9,40 @@ pub(super) struct Step {
     pub(super) name: &'static str,
     /// One line for `--list`.
     pub(super) about: &'static str,
+    /// Which command runs it.
+    pub(super) tier: Tier,
     /// How its tests are counted.
     pub(super) counting: Counting,
-    /// What it wants of cargo.
-    pub(super) cargo: Cargo,
-    /// Which files can break it, for `--changed`: groups of paths, of which the last that fits
-    /// decides; `!` says no, `*` stands for any beginning.
+    /// What it waits for.
+    pub(super) needs: &'static [Wait],
+    /// Which files can break it: groups of paths, of which the last that fits decides; `!` says no,
+    /// `*` stands for any beginning.
     pub(super) from: &'static [&'static [&'static str]],
     /// Its commands, all of which run.
     pub(super) commands: &'static [&'static str],
 }
 
-impl Step {
-    /// Returns whether it uses what the build made.
-    pub(super) fn uses_package(&self) -> bool {
-        self.from.contains(&PACKAGE)
-    }
+/// Which command runs a step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Tier {
+    /// `cargo xtask test`. It needs Rust and Node only.
+    Quick,
+    /// `npm test`, with a few seeds on the development bundle; `--all` runs it again, with all
+    /// seeds on the release.
+    Npm,
+    /// `cargo xtask test --all` alone.
+    Wide,
+}
+
+/// What a step waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Wait {
+    /// The package in `pkg/`; with a release also the playground.
+    Package,
+    /// The native server, tests and examples with all features, which are compiled once for all.
+    Programs,
+    /// Its turn with cargo: a second step that compiles would only wait for the first one's lock.
+    Cargo,
+    /// A part of the set-up.
+    Setup(Need),
 }

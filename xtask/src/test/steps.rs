@@ -1,9 +1,18 @@
 //! The table of test steps. To add one, add its line; `test/command.rs` says what a command may
 //! hold besides words, `test/count.rs` how tests are counted.
 
-use super::count::Counting::{ExitCode, Libtest, NodeTest};
-use super::sources::{PACKAGE, RUST, WASM_TESTS};
-use super::step::{Cargo, Step};
+use super::count::Counting::{ExitCode, Libtest, NodeTest, Xtask};
+use super::sources::{PACKAGE, RUST};
+use super::step::Step;
+use super::step::Tier::{Npm, Quick, Wide};
+use super::step::Wait::{self, Cargo, Package, Programs};
+use crate::setup::Need;
+
+const BROWSERS: Wait = Wait::Setup(Need::Browsers);
+const ENGINES: Wait = Wait::Setup(Need::Engines);
+const NPM: Wait = Wait::Setup(Need::Npm);
+const RUNNER: Wait = Wait::Setup(Need::Runner);
+const TOOLS: Wait = Wait::Setup(Need::Tools);
 
 /// Every step, in the order in which they start where there is room: the longest first, so that
 /// none of them is alone at the end.
@@ -11,7 +20,7 @@ use super::step::{Cargo, Step};
 pub(super) const STEPS: &[Step] = &[
     Step {
         name: "js", about: "the JavaScript API in Node",
-        counting: NodeTest, cargo: Cargo::Unused,
+        tier: Npm, counting: NodeTest, needs: &[Package],
         from: &[PACKAGE, &["tests/js"]],
         commands: &[
             "{node-test} --test-concurrency=3 \
@@ -21,7 +30,7 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "js-twins", about: "random operations on the JavaScript API and its models",
-        counting: NodeTest, cargo: Cargo::Unused,
+        tier: Npm, counting: NodeTest, needs: &[Package],
         from: &[PACKAGE, &["tests/js"]],
         commands: &[
             "{node-test} --test-concurrency=3 \
@@ -30,23 +39,31 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "js-http", about: "the response cache in Node",
-        counting: NodeTest, cargo: Cargo::Unused,
+        tier: Npm, counting: NodeTest, needs: &[Package],
         from: &[PACKAGE, &["tests/js"]],
-        commands: &[
-            "{node-test} --test-concurrency=3 {tests:tests/js/http}",
-        ],
+        commands: &["{node-test} --test-concurrency=3 {tests:tests/js/http}"],
     },
     Step {
         name: "js-cluster", about: "the distributed cache in Node",
-        counting: NodeTest, cargo: Cargo::Unused,
+        tier: Npm, counting: NodeTest, needs: &[Package],
         from: &[PACKAGE, &["tests/js"]],
-        commands: &[
-            "{node-test} --test-concurrency=3 {tests:tests/js/cluster}",
-        ],
+        commands: &["{node-test} --test-concurrency=3 {tests:tests/js/cluster}"],
+    },
+    Step {
+        name: "demo", about: "the transcript of the demo: caches, then three nodes in processes",
+        tier: Npm, counting: ExitCode, needs: &[Package],
+        from: &[PACKAGE, &["examples"]],
+        commands: &["node examples/demo.mjs", "node examples/three-nodes/main.mjs"],
+    },
+    Step {
+        name: "npm", about: "`npm test`: the steps that are marked so",
+        tier: Quick, counting: Xtask, needs: &[Package],
+        from: &[],
+        commands: &["npm test"],
     },
     Step {
         name: "engines", about: "engines behind the cache: real servers, ended by kill -9",
-        counting: NodeTest, cargo: Cargo::Programs,
+        tier: Wide, counting: NodeTest, needs: &[Package, Programs, ENGINES, BROWSERS],
         from: &[PACKAGE, RUST, &["tests/engines", "examples"]],
         commands: &[
             "{node-test} --test-concurrency=3 \
@@ -55,7 +72,7 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "gateways", about: "clients of tidecache-node before real engines",
-        counting: NodeTest, cargo: Cargo::Programs,
+        tier: Wide, counting: NodeTest, needs: &[Package, Programs, ENGINES, BROWSERS],
         from: &[PACKAGE, RUST, &["tests/engines", "examples"]],
         commands: &[
             "{node-test} --test-concurrency=3 \
@@ -64,23 +81,19 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "browser", about: "the packed package in Chromium and Firefox",
-        counting: NodeTest, cargo: Cargo::Programs,
+        tier: Wide, counting: NodeTest, needs: &[Package, Programs, BROWSERS, ENGINES],
         from: &[PACKAGE, &["tests/browser", "examples"]],
-        commands: &[
-            "{node-test} --test-concurrency=2 {tests:tests/browser!http-,rust-}",
-        ],
+        commands: &["{node-test} --test-concurrency=2 {tests:tests/browser!http-,rust-}"],
     },
     Step {
         name: "browser-http", about: "the response cache in Chromium and Firefox",
-        counting: NodeTest, cargo: Cargo::Programs,
+        tier: Wide, counting: NodeTest, needs: &[Package, BROWSERS],
         from: &[PACKAGE, &["tests/browser", "examples"]],
-        commands: &[
-            "{node-test} --test-concurrency=2 {tests:tests/browser/http-}",
-        ],
+        commands: &["{node-test} --test-concurrency=2 {tests:tests/browser/http-}"],
     },
     Step {
         name: "clippy", about: "clippy is silent about all native code",
-        counting: ExitCode, cargo: Cargo::Compiles,
+        tier: Wide, counting: ExitCode, needs: &[Programs, Cargo],
         from: &[RUST, &["*.rs"]],
         commands: &[
             "cargo clippy --quiet --all-targets --test client {programs} -- -D warnings",
@@ -91,44 +104,39 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "clippy-wasm", about: "clippy is silent without std, and about WebAssembly",
-        counting: ExitCode, cargo: Cargo::Compiles,
+        tier: Wide, counting: ExitCode, needs: &[Cargo],
         from: &[RUST, &["*.rs"]],
         commands: &[
             "cargo clippy --quiet --lib --no-default-features -- -D warnings",
             "cargo clippy --quiet --target wasm32-unknown-unknown --lib {wasm-tests} \
              --test wasm_network -- -D warnings",
             "cargo clippy --quiet --target wasm32-unknown-unknown --lib --no-default-features \
-             --features js-core,js-bytes,js-http,js-slots,js-cluster,js-unpack,js-digits,bare \
+             --features js-core,js-bytes,js-http,js-slots,js-cluster,js-digits,bare \
              -- -D warnings",
         ],
     },
     Step {
         name: "cluster", about: "three nodes and 32 clients in processes of their own, and faults",
-        counting: NodeTest, cargo: Cargo::Programs,
+        tier: Wide, counting: NodeTest, needs: &[Package, Programs],
         from: &[PACKAGE, RUST, &["tests/cluster-e2e", "tests/history", "tests/history.rs"]],
-        commands: &[
-            "{node-test} --test-concurrency=1 {tests:tests/cluster-e2e}",
-        ],
+        commands: &["{node-test} --test-concurrency=1 {tests:tests/cluster-e2e}"],
     },
     Step {
         name: "www", about: "the playground in Chromium: figures, keyboard, light and dark",
-        counting: NodeTest, cargo: Cargo::Programs,
+        tier: Wide, counting: NodeTest, needs: &[Package, Programs, BROWSERS],
         from: &[PACKAGE, RUST, &["tests/www", "www", "xtask/js", "docs/benchmarks.md"]],
-        commands: &[
-            "{node-test} --test-concurrency=2 {tests:tests/www}",
-        ],
+        commands: &["{node-test} --test-concurrency=2 {tests:tests/www}"],
     },
     Step {
         name: "rust", about: "the native tests and the doc examples",
-        counting: Libtest, cargo: Cargo::Programs,
-        from: &[RUST, &["*.rs", "tests/golden", "tests/released/0.1.0", "docs/rust*"]],
-        commands: &[
-            "cargo test --quiet --no-fail-fast {programs}",
-        ],
+        tier: Quick, counting: Libtest, needs: &[Cargo],
+        // tests/tidy reads the sources of every language.
+        from: &[&["*"]],
+        commands: &["cargo test"],
     },
     Step {
         name: "node", about: "tidecache-node of one thread and three: real clients, strangers",
-        counting: NodeTest, cargo: Cargo::Programs,
+        tier: Wide, counting: NodeTest, needs: &[Package, Programs, ENGINES, BROWSERS],
         from: &[PACKAGE, RUST, &["tests/node"]],
         commands: &[
             "{node-test} --test-force-exit --test-concurrency=1 \
@@ -140,56 +148,44 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "rust-client", about: "cluster::Client with real nodes, engines and the package",
-        counting: Libtest, cargo: Cargo::Programs,
+        tier: Wide, counting: Libtest, needs: &[Package, Programs, ENGINES],
         from: &[PACKAGE, RUST, &["tests/client", "tests/client.rs", "docs/rust-cluster.md"]],
-        commands: &[
-            "cargo test --quiet {programs} --test client",
-        ],
+        commands: &["cargo test --quiet {programs} --test client"],
     },
     Step {
         name: "released", about: "what 0.1.0 offered, stored and said, is as it was",
-        counting: NodeTest, cargo: Cargo::Programs,
+        tier: Wide, counting: NodeTest, needs: &[Package, Programs, ENGINES, BROWSERS],
         from: &[PACKAGE, RUST, &["tests/released", "tests/golden"]],
-        commands: &[
-            "{node-test} {tests:tests/released}",
-        ],
+        commands: &["{node-test} {tests:tests/released}"],
     },
     Step {
         name: "package", about: "the packed package in each runtime and bundler",
-        counting: NodeTest, cargo: Cargo::Programs,
+        tier: Wide, counting: NodeTest, needs: &[Package, Programs, BROWSERS],
         from: &[PACKAGE, &["tests/package", "examples", "xtask/src/hit_ratio"]],
-        commands: &[
-            "{node-test} {tests:tests/package}",
-        ],
+        commands: &["{node-test} {tests:tests/package}"],
     },
     Step {
         name: "http-conformance", about: "the outside suite of HTTP caches: fetch, proxy, worker",
-        counting: NodeTest, cargo: Cargo::Unused,
+        tier: Wide, counting: NodeTest, needs: &[Package, BROWSERS],
         from: &[PACKAGE, &["tests/http-conformance", "examples/proxy"]],
-        commands: &[
-            "{node-test} --test-concurrency=1 {tests:tests/http-conformance}",
-        ],
+        commands: &["{node-test} --test-concurrency=1 {tests:tests/http-conformance}"],
     },
     Step {
         name: "docs", about: "the site of the documentation builds, links and reads well",
-        counting: NodeTest, cargo: Cargo::Programs,
+        tier: Wide, counting: NodeTest, needs: &[Package, Programs, BROWSERS],
         from: &[PACKAGE, &["*.md", "xtask/docs", "tests/docs"]],
-        commands: &[
-            "{node-test} {tests:tests/docs}",
-        ],
+        commands: &["{node-test} {tests:tests/docs}"],
     },
     Step {
         name: "adapters", about: "Keyv, unstorage, Apollo, Hono, Fastify, Next.js over our caches",
-        counting: NodeTest, cargo: Cargo::Unused,
+        tier: Wide, counting: NodeTest, needs: &[Package],
         from: &[PACKAGE, &["tests/adapters"]],
-        commands: &[
-            "{node-test} --test-concurrency=1 {tests:tests/adapters}",
-        ],
+        commands: &["{node-test} --test-concurrency=1 {tests:tests/adapters}"],
     },
     Step {
         name: "wasm-node", about: "tests/wasm*.rs in Node, by wasm-pack",
-        counting: Libtest, cargo: Cargo::Compiles,
-        from: &[RUST, WASM_TESTS],
+        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS],
+        from: &[RUST, &["*.rs"]],
         commands: &[
             "wasm-pack test --node --mode no-install . {wasm-tests}",
             "{wasm-runner} cargo test --target wasm32-unknown-unknown --test wasm_future",
@@ -197,39 +193,35 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "wasm-chrome-page", about: "tests/wasm*.rs in a Chromium page, by wasm-pack",
-        counting: Libtest, cargo: Cargo::Compiles,
-        from: &[RUST, WASM_TESTS],
-        commands: &[
-            "WASM_BINDGEN_USE_BROWSER=1 wasm-pack test {chromium-page}",
-        ],
+        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
+        from: &[RUST, &["*.rs"]],
+        commands: &["WASM_BINDGEN_USE_BROWSER=1 wasm-pack test {chromium-page}"],
     },
     Step {
         name: "wasm-chrome-worker", about: "tests/wasm*.rs in a Chromium worker",
-        counting: Libtest, cargo: Cargo::Compiles,
-        from: &[RUST, WASM_TESTS],
+        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, BROWSERS],
+        from: &[RUST, &["*.rs"]],
         commands: &[
             "WASM_BINDGEN_USE_DEDICATED_WORKER=1 CHROMEDRIVER={CHROMEDRIVER} {cargo-test-wasm}",
         ],
     },
     Step {
         name: "wasm-chrome-service-worker", about: "tests/wasm*.rs in a Chromium service worker",
-        counting: Libtest, cargo: Cargo::Compiles,
-        from: &[RUST, WASM_TESTS],
+        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, BROWSERS],
+        from: &[RUST, &["*.rs"]],
         commands: &[
             "WASM_BINDGEN_USE_SERVICE_WORKER=1 CHROMEDRIVER={CHROMEDRIVER} {cargo-test-wasm}",
         ],
     },
     Step {
         name: "wasm-firefox-page", about: "tests/wasm*.rs in a Firefox page",
-        counting: Libtest, cargo: Cargo::Compiles,
-        from: &[RUST, WASM_TESTS],
-        commands: &[
-            "WASM_BINDGEN_USE_BROWSER=1 GECKODRIVER={GECKODRIVER} {cargo-test-wasm}",
-        ],
+        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
+        from: &[RUST, &["*.rs"]],
+        commands: &["WASM_BINDGEN_USE_BROWSER=1 GECKODRIVER={GECKODRIVER} {cargo-test-wasm}"],
     },
     Step {
         name: "wasm-network", about: "the Rust client in Chromium and Firefox, with real nodes",
-        counting: Libtest, cargo: Cargo::Programs,
+        tier: Wide, counting: Libtest, needs: &[Package, Programs, Cargo, RUNNER, TOOLS, BROWSERS],
         from: &[PACKAGE, RUST, &["tests/wasm_network.rs", "tests/wasm_network"]],
         commands: &[
             "WASM_BINDGEN_USE_BROWSER=1 CHROMEDRIVER={CHROMEDRIVER} {network}",
@@ -241,7 +233,7 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "rust-examples", about: "the axum server; the page in Chromium and Firefox; clippy",
-        counting: Libtest, cargo: Cargo::Compiles,
+        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
         from: &[RUST, &["examples"]],
         commands: &[
             "{linted} cargo test --quiet --manifest-path examples/axum/Cargo.toml \
@@ -252,7 +244,7 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "board", about: "a Rust page, a JavaScript page and axum share a cluster; clippy",
-        counting: ExitCode, cargo: Cargo::Compiles,
+        tier: Wide, counting: ExitCode, needs: &[Package, Cargo, RUNNER, BROWSERS],
         from: &[PACKAGE, RUST, &["examples", "tests/browser"]],
         commands: &[
             "{linted} {board}",
@@ -264,7 +256,7 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "client-size", about: "a page with the Rust client is within its limit",
-        counting: ExitCode, cargo: Cargo::Compiles,
+        tier: Wide, counting: ExitCode, needs: &[Cargo, RUNNER, NPM],
         from: &[RUST, &["xtask/client-size"]],
         commands: &[
             "cargo build --quiet --release --manifest-path xtask/client-size/Cargo.toml \
@@ -274,7 +266,7 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "sim-wasm", about: "the simulator's traces in WebAssembly are the native ones",
-        counting: Libtest, cargo: Cargo::Compiles,
+        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER],
         from: &[RUST, &["tests/sim_traces.rs", "tests/sim", "tests/golden"]],
         commands: &[
             // wasm-pack would compile all other tests, too.
@@ -284,19 +276,15 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "schedules", about: "threads share a Rust cache under many schedules",
-        counting: Libtest, cargo: Cargo::Compiles,
+        tier: Wide, counting: Libtest, needs: &[Cargo],
         from: &[RUST, &["tests/sync_schedules.rs"]],
-        commands: &[
-            "cargo test --quiet --features shuttle --test sync_schedules",
-        ],
+        commands: &["cargo test --quiet --features shuttle --test sync_schedules"],
     },
     Step {
-        name: "examples", about: "the demo, the cluster and the Rust example run to their end",
-        counting: ExitCode, cargo: Cargo::Programs,
+        name: "examples", about: "the examples of engines and the one in Rust run to their end",
+        tier: Wide, counting: ExitCode, needs: &[Package, Programs, ENGINES],
         from: &[PACKAGE, RUST, &["examples"]],
         commands: &[
-            "node examples/demo.mjs",
-            "node examples/three-nodes/main.mjs",
             "node examples/nats/main.mjs --once",
             "node examples/valkey-cluster/main.mjs --once",
             "{built:examples/native}",
@@ -304,15 +292,13 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "lint-ts", about: "eslint with the strict, type-aware rules",
-        counting: ExitCode, cargo: Cargo::Unused,
+        tier: Wide, counting: ExitCode, needs: &[Package],
         from: &[PACKAGE, &["*.mjs", "*.ts", "*.js"]],
-        commands: &[
-            "eslint --config xtask/js/eslint.config.mjs --max-warnings 0 .",
-        ],
+        commands: &["eslint --config xtask/js/eslint.config.mjs --max-warnings 0 ."],
     },
     Step {
         name: "release", about: "a release could be made; the crate packs",
-        counting: ExitCode, cargo: Cargo::Compiles,
+        tier: Wide, counting: ExitCode, needs: &[Package, Cargo],
         from: &[PACKAGE, RUST, &["packaging", "CHANGELOG.md", "xtask/js/release.mjs"]],
         commands: &[
             "node xtask/js/release.mjs --dry-run",
@@ -321,15 +307,13 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "types", about: "the published types, under each module resolution",
-        counting: ExitCode, cargo: Cargo::Unused,
+        tier: Wide, counting: ExitCode, needs: &[Package],
         from: &[PACKAGE, &["tests/package"]],
-        commands: &[
-            "node tests/package/types.mjs",
-        ],
+        commands: &["node tests/package/types.mjs"],
     },
     Step {
         name: "rustdoc", about: "the crate's documentation has no broken link",
-        counting: ExitCode, cargo: Cargo::Compiles,
+        tier: Wide, counting: ExitCode, needs: &[Cargo],
         from: &[RUST],
         commands: &[
             // With the client; clippy has checked the dependencies of just these features.
@@ -338,15 +322,13 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "readme", about: "the README's examples run",
-        counting: ExitCode, cargo: Cargo::Unused,
+        tier: Wide, counting: ExitCode, needs: &[Package],
         from: &[PACKAGE, &["*README.md", "docs", "tests/package/readme.mjs"]],
-        commands: &[
-            "node tests/package/readme.mjs",
-        ],
+        commands: &["node tests/package/readme.mjs"],
     },
     Step {
         name: "publint", about: "publint and attw find nothing in the tarball",
-        counting: ExitCode, cargo: Cargo::Unused,
+        tier: Wide, counting: ExitCode, needs: &[Package],
         from: &[PACKAGE],
         commands: &[
             "publint --strict target/package/tidecache.tgz",
@@ -356,7 +338,7 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "fmt", about: "rustfmt and prettier leave every file as it is",
-        counting: ExitCode, cargo: Cargo::Unused,
+        tier: Wide, counting: ExitCode, needs: &[NPM],
         from: &[&["*.rs", "*.mjs", "*.ts", "*.js", "*.cjs", "*.json", "rustfmt.toml"]],
         commands: &[
             "cargo fmt --all --check",
@@ -368,7 +350,7 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "no-std", about: "the crate links without std (xtask/no-std)",
-        counting: ExitCode, cargo: Cargo::Compiles,
+        tier: Wide, counting: ExitCode, needs: &[Cargo],
         from: &[RUST, &["xtask/no-std"]],
         commands: &[
             "cargo build --quiet --manifest-path xtask/no-std/Cargo.toml --target-dir target \
@@ -377,7 +359,7 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "deny", about: "what the crate stands on has licences that go with ours",
-        counting: ExitCode, cargo: Cargo::Unused,
+        tier: Wide, counting: ExitCode, needs: &[TOOLS],
         from: &[&["*Cargo.lock", "deny.toml"]],
         commands: &[
             "cargo deny --locked check licenses bans sources",
@@ -388,10 +370,49 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "size", about: "gzip sizes are within their limits",
-        counting: ExitCode, cargo: Cargo::Unused,
+        tier: Wide, counting: ExitCode, needs: &[Package],
         from: &[PACKAGE, &["xtask/js/size.mjs"]],
-        commands: &[
-            "node xtask/js/size.mjs",
-        ],
+        commands: &["node xtask/js/size.mjs"],
     },
+];
+
+/// What [`Programs`] stands for.
+pub(super) static PROGRAMS: Step = Step {
+    name: "native programs",
+    about: "the server, the tests and the examples, compiled",
+    tier: Wide,
+    counting: ExitCode,
+    needs: &[],
+    from: &[],
+    commands: &["cargo test --quiet --no-run {programs}"],
+};
+
+/// What several steps share; later ones may stand in earlier ones.
+pub(super) const SHORTHANDS: &[(&str, &str)] = &[
+    ("{node-test}", "node --test --test-reporter=spec"),
+    ("{programs}", "--workspace --features xtask/replay,node,client,redis,nats"),
+    ("{cargo-test-wasm}", "{wasm-runner} cargo test --target wasm32-unknown-unknown {wasm-tests}"),
+    (
+        "{network}",
+        "WASM_BINDGEN_TEST_TIMEOUT=120 {wasm-runner} node tests/wasm_network/servers.mjs \
+         cargo test --target wasm32-unknown-unknown {wasm-features} --test wasm_network",
+    ),
+    (
+        "{board}",
+        "cargo build --quiet --manifest-path examples/board/Cargo.toml --target-dir target",
+    ),
+    ("{wasm-runner}", "CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUNNER=wasm-bindgen-test-runner"),
+    (
+        "{chromium-page}",
+        "--headless --chrome --chromedriver {CHROMEDRIVER} --mode no-install . {wasm-tests}",
+    ),
+    (
+        "{page-tests}",
+        "WASM_BINDGEN_TEST_WEBDRIVER_JSON=../../webdriver.json wasm-pack test --headless",
+    ),
+    ("{page}", "--mode no-install examples/page --target-dir ../../target"),
+    // `cargo clippy` would compile all dependencies once more, for a minute.
+    ("{linted}", "RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=-Dwarnings"),
+    ("{wasm-tests}", "{wasm-features} --test wasm --test wasm_client --test wasm_cluster"),
+    ("{wasm-features}", "--no-default-features --features js-core,js-cluster,client"),
 ];

@@ -1,0 +1,156 @@
+//! Waits for a program, and ends it if it hangs.
+//!
+//! No clock limits work that computes: on a busy machine it only takes longer. A program hangs when
+//! for minutes it has printed nothing and none of xtask's programs has computed. All of them count,
+//! because one may wait for cargo's lock while another compiles.
+
+use std::fs;
+use std::path::Path;
+use std::process::{self, Child, Command, ExitStatus};
+use std::thread;
+use std::time::{Duration, Instant};
+
+/// How long a program may neither print nor compute.
+pub(crate) const PATIENCE: Duration = Duration::from_mins(4);
+
+/// Returns how `child` has ended. If it hangs for `patience`, kills it with all that it has started,
+/// and returns their command lines as the error.
+pub(crate) fn wait(
+    child: &mut Child,
+    log: &Path,
+    patience: Duration,
+) -> Result<ExitStatus, Vec<String>> {
+    let mut next_look = Instant::now() + patience / 4;
+    let mut last: Option<(Activity, Instant)> = None;
+    loop {
+        if let Ok(Some(status)) = child.try_wait() {
+            return Ok(status);
+        }
+        thread::sleep(Duration::from_millis(10));
+        if Instant::now() < next_look {
+            continue;
+        }
+        next_look = Instant::now() + patience / 4;
+        // Where there is no `ps` nothing is known, and nothing is ended.
+        let Some(all) = processes() else { continue };
+        let now = Activity::of(log, &descendants(&all, process::id()));
+        match &last {
+            Some((before, since)) if now.is_idle_since(before) => {
+                if since.elapsed() >= patience {
+                    return Err(kill(child, &all));
+                }
+            }
+            _ => last = Some((now, Instant::now())),
+        }
+    }
+}
+
+/// What changes while programs work.
+struct Activity {
+    printed_bytes: u64,
+    pids: Vec<u32>,
+    cpu_seconds: f64,
+}
+
+impl Activity {
+    fn of(log: &Path, processes: &[&Process]) -> Self {
+        Self {
+            printed_bytes: fs::metadata(log).map_or(0, |file| file.len()),
+            pids: processes.iter().map(|process| process.pid).collect(),
+            cpu_seconds: processes.iter().map(|process| process.cpu_seconds).sum(),
+        }
+    }
+
+    fn is_idle_since(&self, before: &Self) -> bool {
+        // Idle servers and browsers compute a little, too.
+        let has_computed = self.cpu_seconds - before.cpu_seconds > 5.0;
+        self.printed_bytes == before.printed_bytes && self.pids == before.pids && !has_computed
+    }
+}
+
+struct Process {
+    pid: u32,
+    parent: u32,
+    cpu_seconds: f64,
+    command: String,
+}
+
+impl Process {
+    /// Reads a line of `ps`, whose times are `01:02:03` on Linux and `2:03.45` on macOS.
+    fn parse(line: &str) -> Option<Self> {
+        let mut words = line.split_whitespace();
+        let (pid, parent) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
+        let add = |sum: f64, part: &str| Some(sum * 60.0 + part.parse::<f64>().ok()?);
+        let cpu_seconds = words.next()?.split(':').try_fold(0.0, add)?;
+        Some(Self { pid, parent, cpu_seconds, command: words.collect::<Vec<_>>().join(" ") })
+    }
+}
+
+/// Returns the processes of the machine, without those that list them.
+fn processes() -> Option<Vec<Process>> {
+    let columns = ["pid=", "ppid=", "time=", "args="].map(|column| ["-o", column]);
+    let listed = Command::new("ps").arg("-A").args(columns.as_flattened()).output().ok()?;
+    let text = String::from_utf8_lossy(&listed.stdout);
+    let all = text.lines().filter_map(Process::parse);
+    listed.status.success().then(|| all.filter(|one| !one.command.starts_with("ps -A")).collect())
+}
+
+fn descendants(all: &[Process], pid: u32) -> Vec<&Process> {
+    let children = all.iter().filter(|process| process.parent == pid);
+    children.flat_map(|child| [vec![child], descendants(all, child.pid)].concat()).collect()
+}
+
+/// Kills `child` and its descendants; returns the command lines of those.
+fn kill(child: &mut Child, all: &[Process]) -> Vec<String> {
+    let started = descendants(all, child.id());
+    let _ = child.kill();
+    let _ = child.wait();
+    let pids = started.iter().map(|process| process.pid.to_string());
+    // Some have ended with their parent.
+    let _ = Command::new("kill").arg("-9").args(pids).output();
+    started.iter().map(|process| process.command.chars().take(160).collect()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{BufRead as _, BufReader, Read as _};
+    use std::path::Path;
+    use std::process::{Command, Stdio};
+    use std::time::Duration;
+
+    use super::{Activity, Process, wait};
+
+    #[test]
+    fn program_that_neither_prints_nor_computes_is_killed_with_what_it_has_started() {
+        let mut command = Command::new("sh");
+        command.args(["-c", "sleep 3600 & echo started; wait"]).stdout(Stdio::piped());
+        let mut child = command.spawn().expect("there is a shell");
+        let mut output = BufReader::new(child.stdout.take().expect("it is piped"));
+        output.read_line(&mut String::new()).expect("it starts");
+        let killed = wait(&mut child, Path::new("no log"), Duration::from_millis(100));
+        assert_eq!(killed.map_err(|commands| commands.len()), Err(1));
+        // The pipe stays open for as long as `sleep` lives.
+        assert_eq!(output.read_to_end(&mut Vec::new()).ok(), Some(0));
+    }
+
+    #[test]
+    fn printing_computing_and_starting_programs_are_work() {
+        let at = |printed_bytes, pid, cpu_seconds| Activity {
+            printed_bytes,
+            pids: vec![pid],
+            cpu_seconds,
+        };
+        let before = at(10, 7, 100.0);
+        assert!(at(10, 7, 101.0).is_idle_since(&before));
+        assert!(!at(11, 7, 100.0).is_idle_since(&before));
+        assert!(!at(10, 8, 100.0).is_idle_since(&before));
+        assert!(!at(10, 7, 110.0).is_idle_since(&before));
+    }
+
+    #[test]
+    fn times_of_linux_and_of_macos_are_read() {
+        let seconds = |line| Process::parse(line).map(|process| process.cpu_seconds);
+        assert_eq!(seconds("  7   1 01:02:03 rustc --edition 2024"), Some(3723.0));
+        assert_eq!(seconds("7 1 2:03.50 rustc"), Some(123.5));
+    }
+}

@@ -1,0 +1,161 @@
+//! Which steps the arguments of `cargo xtask test` choose, and how they run.
+
+use super::changed;
+use super::command::{for_file, is_packed};
+use super::step::{Step, Tier, Wait};
+use super::steps::STEPS;
+use crate::project::Project;
+use crate::shell::Failure;
+
+/// What a run does.
+pub(super) struct Request {
+    /// In the order of the table.
+    pub(super) steps: Vec<&'static Step>,
+    /// `--all`: on the release, with all seeds.
+    pub(super) is_all: bool,
+    /// Whether the steps are a whole tier, not a choice.
+    pub(super) is_whole: bool,
+    /// The test files of Node that run instead of all that their steps have.
+    files: Vec<String>,
+}
+
+impl Request {
+    /// Returns what `arguments` ask for. Files overrule `--only`, which `npm test` always gives.
+    pub(super) fn parse(project: &Project, arguments: &[String]) -> Result<Self, Failure> {
+        let is_all = arguments.iter().any(|word| word == "--all");
+        let words = arguments.iter().map(String::as_str).filter(|word| *word != "--all");
+        let (files, words): (Vec<&str>, Vec<&str>) =
+            words.partition(|word| word.contains(".test."));
+        let files: Vec<String> = files.iter().map(|file| relative(project, file)).collect();
+        let is_whole = words.is_empty() && files.is_empty();
+        let all = STEPS.iter();
+        let steps = match words[..] {
+            [] | ["--only", _] if !files.is_empty() => of_files(project, &files)?,
+            [] if is_all => all.filter(|step| step.name != "npm").collect(),
+            [] => all.filter(|step| step.tier == Tier::Quick).collect(),
+            ["--changed"] => changed::steps(project, "HEAD")?,
+            ["--changed", base] => changed::steps(project, base)?,
+            ["--only", names] => named(&names.split(',').collect::<Vec<_>>())?,
+            _ => {
+                return Err(Failure::new(
+                    "test takes --all, and one of --only NAME[,NAME], --changed [COMMIT] and \
+                     files like tests/js/store/keys.test.mjs; or --list",
+                ));
+            }
+        };
+        Ok(Self { steps, is_all, is_whole, files })
+    }
+
+    /// Returns whether the tests need the package as it is released.
+    pub(super) fn needs_release(&self) -> bool {
+        self.is_all
+            || self
+                .steps
+                .iter()
+                .any(|step| step.tier == Tier::Wide && step.needs.contains(&Wait::Package))
+            || self.files.iter().any(|file| is_packed(file))
+    }
+
+    /// Returns the commands to run of `step`.
+    pub(super) fn commands(&self, project: &Project, step: &Step) -> Vec<String> {
+        if self.files.is_empty() {
+            return step.commands.iter().map(ToString::to_string).collect();
+        }
+        self.files.iter().filter_map(|file| command_for(project, step, file)).collect()
+    }
+}
+
+fn named(names: &[&str]) -> Result<Vec<&'static Step>, Failure> {
+    match names.iter().find(|name| !STEPS.iter().any(|step| step.name == **name)) {
+        Some(name) => {
+            Err(Failure::new(format!("no test step `{name}`; cargo xtask test --list shows them")))
+        }
+        None => Ok(STEPS.iter().filter(|step| names.contains(&step.name)).collect()),
+    }
+}
+
+fn of_files(project: &Project, files: &[String]) -> Result<Vec<&'static Step>, Failure> {
+    let name_of = |file: &String| {
+        let step = STEPS.iter().find(|step| command_for(project, step, file).is_some());
+        let unknown = || format!("no test file `{file}`; give its path from the repository's root");
+        step.map(|step| step.name).ok_or_else(|| Failure::new(unknown()))
+    };
+    named(&files.iter().map(name_of).collect::<Result<Vec<_>, _>>()?)
+}
+
+/// Returns the command by which `step` runs `file`, if it does.
+pub(super) fn command_for(project: &Project, step: &Step, file: &str) -> Option<String> {
+    step.commands.iter().find_map(|line| for_file(project, line, file))
+}
+
+/// Returns the path of `file` from the root, however it was given.
+pub(super) fn relative(project: &Project, file: &str) -> String {
+    let whole = std::path::absolute(file.trim_start_matches("file://")).unwrap_or_default();
+    match whole.strip_prefix(project.root()) {
+        Ok(inside) if whole.exists() => inside.display().to_string(),
+        _ => file.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Project, Request, STEPS, Tier, Wait};
+
+    fn parse(line: &str) -> Option<Request> {
+        let words: Vec<String> = line.split_whitespace().map(String::from).collect();
+        Request::parse(&Project::locate(), &words).ok()
+    }
+
+    fn names(line: &str) -> Option<Vec<&'static str>> {
+        let mut names: Vec<_> = parse(line)?.steps.iter().map(|step| step.name).collect();
+        names.sort_unstable();
+        Some(names)
+    }
+
+    #[test]
+    fn only_chooses_steps_of_any_tier_and_refuses_unknown_ones() {
+        assert_eq!(names("--only rust,fmt"), Some(vec!["fmt", "rust"]));
+        assert_eq!([names("--only no-such-step"), names("--only")], [None, None]);
+    }
+
+    #[test]
+    fn changed_takes_a_commit_or_the_last_one() {
+        assert_eq!(names("--changed").expect("a checkout"), names("--changed HEAD").expect("too"));
+        assert_eq!(names("--changed no-such-commit"), None);
+    }
+
+    #[test]
+    fn a_file_chooses_its_step_and_its_package() {
+        assert_eq!(names("--only demo tests/js/store/keys.test.mjs"), Some(vec!["js"]));
+        assert_eq!(names("tests/js/store/none.test.mjs"), None);
+        let is_release = |line| parse(line).expect("there is such a file").needs_release();
+        assert!(!is_release("tests/js/store/keys.test.mjs"));
+        assert!(is_release("tests/js/store/keys.test.mjs --all"));
+        assert!(is_release("tests/package/node.test.mjs"));
+    }
+
+    #[test]
+    fn the_plain_command_needs_rust_and_node_only_and_all_leaves_nothing_out() {
+        assert_eq!(names(""), Some(vec!["npm", "rust"]));
+        let quick = STEPS.iter().filter(|step| step.tier != Tier::Wide);
+        let mut needs = quick.flat_map(|step| step.needs);
+        assert!(needs.all(|need| matches!(need, Wait::Package | Wait::Cargo)));
+        assert_eq!(names("--all").map(|names| names.len()), Some(STEPS.len() - 1));
+    }
+
+    #[test]
+    fn npm_test_runs_the_steps_of_its_tier() {
+        let own = STEPS.iter().filter(|step| step.tier == Tier::Npm).map(|step| step.name);
+        let script = format!("\"cargo xtask test --only {}\"", own.collect::<Vec<_>>().join(","));
+        let manifest = Project::locate().read("package.json").expect("it is there");
+        assert!(manifest.contains(&script), "xtask/js/manifest.mjs has to say {script}");
+    }
+
+    #[test]
+    fn steps_have_names_of_their_own_and_a_command() {
+        for (position, step) in STEPS.iter().enumerate() {
+            assert!(STEPS[..position].iter().all(|other| other.name != step.name));
+            assert!(!step.commands.is_empty());
+        }
+    }
+}
