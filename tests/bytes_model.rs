@@ -2,10 +2,14 @@
 
 #![cfg(not(target_arch = "wasm32"))]
 
+#[path = "lib/search.rs"]
+mod search;
+
 use std::collections::HashMap;
-use std::env;
 
 use tidecache::bytes::{BytePairs, CLASSES, PAGE, PIECE_HEADER, PIECE_MAX};
+
+use search::{amount, seeds};
 
 /// `SplitMix64`.
 struct Random(u64);
@@ -26,13 +30,6 @@ impl Random {
     fn bytes(&mut self, length: usize) -> Vec<u8> {
         let start = self.next() as usize;
         (0..length).map(|at| (start.wrapping_add(at * 7)) as u8).collect()
-    }
-}
-
-fn seeds(count: u64) -> Vec<u64> {
-    match env::var("SEED") {
-        Ok(seed) => vec![seed.parse().expect("SEED is a number")],
-        Err(_) => (1..=count).collect(),
     }
 }
 
@@ -120,11 +117,11 @@ fn draw_key(random: &mut Random, keys: u64) -> Vec<u8> {
 
 #[test]
 fn pairs_are_what_a_map_holds() {
-    for seed in seeds(24) {
+    for seed in seeds(1..=amount(1, 24)) {
         let mut random = Random(seed);
         let mut twins = Twins::new(seed);
         let keys = 1 + random.below(150) as u64;
-        for step in 0..1_500 {
+        for step in 0..amount(500, 1_500) {
             let key = draw_key(&mut random, keys);
             match random.below(20) {
                 0..=8 => {
@@ -152,11 +149,11 @@ fn pairs_are_what_a_map_holds() {
 
 #[test]
 fn pages_serve_another_size_as_soon_as_they_are_empty() {
-    for seed in seeds(4) {
+    for seed in seeds(1..=amount(1, 4)) {
         let mut random = Random(seed);
         let mut pairs = BytePairs::new([seed, 0]);
         let (mut slots, mut peak) = (Vec::new(), 0);
-        for round in 0..30_u64 {
+        for round in 0..amount(2_u64, 30) {
             // Each round has a size of its own, and replaces nine in ten of what was there.
             let length = [24, 1_000, 90, 3_000, 400, 20_000, 60][round as usize % 7];
             let keep = slots.len() / 10;
@@ -205,7 +202,7 @@ fn what_is_too_long_is_refused_and_nothing_has_changed() {
 fn a_reserve_makes_room_for_all_of_it() {
     let mut random = Random(5);
     let mut pairs = BytePairs::new([1, 2]);
-    for round in 0..40_u32 {
+    for round in 0..amount(8_u32, 40) {
         let lengths: Vec<usize> = (0..random.below(60)).map(|_| draw_length(&mut random)).collect();
         let payloads: Vec<usize> = lengths.iter().map(|length| length + 4).collect();
         pairs.reserve(&payloads).expect("memory");

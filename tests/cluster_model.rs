@@ -9,6 +9,8 @@
 mod history;
 #[path = "cluster_model/parts.rs"]
 mod parts;
+#[path = "lib/search.rs"]
+mod search;
 #[path = "cluster_model/world.rs"]
 mod world;
 
@@ -18,6 +20,7 @@ use std::time::Instant;
 use stateright::{Checker, HasDiscoveries, Model, Property};
 use tidecache::cluster::{Rule, Rules};
 
+use search::amount;
 use world::{Do, Step, Story, World};
 
 impl Model for Story {
@@ -50,7 +53,7 @@ impl Model for Story {
 /// how many there were.
 fn check(name: &str, story: Story, most: usize) -> usize {
     let started = Instant::now();
-    let most = if env::var_os("ALL_STATES").is_some() { usize::MAX } else { most };
+    let most = if is_exhaustive() { usize::MAX } else { amount(FEW_STATES, most) };
     let checker = story.checker().threads(2).target_state_count(most).spawn_bfs().join();
     let states = checker.unique_state_count();
     let seconds = started.elapsed().as_secs_f64();
@@ -65,9 +68,15 @@ fn check(name: &str, story: Story, most: usize) -> usize {
     states
 }
 
+fn is_exhaustive() -> bool {
+    env::var_os("ALL_STATES").is_some()
+}
+
 /// How far a story is followed: beyond what the rules that are left out below need to show.
 const STATES: usize = 60_000;
 const STATES_OF_WRITERS: usize = 700_000;
+/// How far it is followed without `ALL_SEEDS=1`.
+const FEW_STATES: usize = 3_000;
 
 /// Returns what goes wrong first when `rule` is left out, within as many states as a test looks at.
 fn caught(rule: Rule, story: Story, most: usize) -> Option<String> {
@@ -114,8 +123,12 @@ fn no_order_around_a_lost_memory_breaks_a_promise() {
 
 #[test]
 fn the_model_misses_a_rule_that_is_left_out() {
-    let writers = (Rule::SupersededNoAck, TWO_WRITERS, STATES_OF_WRITERS);
-    for (rule, story, most) in [writers, (Rule::Memory, FORGOTTEN, STATES)] {
+    let cases = [
+        (Rule::Memory, FORGOTTEN, STATES),
+        (Rule::SupersededNoAck, TWO_WRITERS, STATES_OF_WRITERS),
+    ];
+    let count = if is_exhaustive() { cases.len() } else { amount(1, cases.len()) };
+    for (rule, story, most) in cases.into_iter().take(count) {
         let wrong = caught(rule, story, most).unwrap_or_else(|| panic!("nobody misses {rule:?}"));
         println!("without {rule:?}: {wrong}");
     }

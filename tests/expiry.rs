@@ -1,6 +1,9 @@
 //! When entries die, when they are freed, and when somebody has to look: virtual time only.
 #![cfg(not(target_arch = "wasm32"))]
 
+#[path = "lib/search.rs"]
+mod search;
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -300,10 +303,10 @@ fn a_pass_ends_though_entries_die_meanwhile() {
 }
 
 #[test]
-fn a_million_entries_are_freed_without_being_read_again() {
-    const ENTRIES: u32 = 1_000_000;
+fn very_many_entries_are_freed_without_being_read_again() {
+    let entries: u32 = search::amount(50_000, 1_000_000);
     let mut bench = Bench::new(CacheBuilder::new());
-    for key in 0..ENTRIES {
+    for key in 0..entries {
         let ttl = SECOND + Duration::from_nanos(scramble(key) % (DAY * 30).as_nanos() as u64);
         bench.cache.insert_with_ttl(key, key, ttl);
     }
@@ -313,9 +316,9 @@ fn a_million_entries_are_freed_without_being_read_again() {
         bench.clock.set(next + DAY / 4);
         while bench.cache.advance() {}
         wakes += 1;
-        assert_eq!(bench.freed() + bench.cache.len() as u64, u64::from(ENTRIES));
+        assert_eq!(bench.freed() + bench.cache.len() as u64, u64::from(entries));
     }
-    assert_eq!(bench.freed(), u64::from(ENTRIES));
+    assert_eq!(bench.freed(), u64::from(entries));
     assert!(wakes <= 120 && bench.clock.now() <= Instant::ORIGIN + DAY * 31, "{wakes} wakes");
 }
 

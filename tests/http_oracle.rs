@@ -11,22 +11,23 @@ mod http_oracle {
     pub(crate) mod exceptions;
     pub(crate) mod verdicts;
 }
+#[path = "lib/search.rs"]
+mod search;
 
 use std::collections::BTreeMap;
 
 use http_oracle::case::{Case, Dice};
 use http_oracle::exceptions::EXCEPTIONS;
 use http_oracle::verdicts::{ours, theirs};
-
-const CASES: u32 = 120_000;
+use search::{amount, chosen_seed};
 
 #[test]
 fn every_disagreement_with_the_oracle_is_decided_by_an_rfc() {
-    let seed = std::env::var("SEED").ok().and_then(|text| text.parse().ok()).unwrap_or(9111);
+    let (seed, cases): (u64, u32) = (chosen_seed().unwrap_or(9111), amount(8_000, 120_000));
     let mut dice = Dice::new(seed);
     let mut explained = BTreeMap::<&str, u32>::new();
     let (mut disagreements, mut storable, mut fresh) = (0, 0, 0);
-    for number in 0..CASES {
+    for number in 0..cases {
         let case = Case::random(&mut dice);
         let (ours, theirs) = (ours(&case), theirs(&case));
         storable += u32::from(ours.storable);
@@ -45,11 +46,12 @@ fn every_disagreement_with_the_oracle_is_decided_by_an_rfc() {
             "seed {seed}, case {number}: {case:#?}\nours {ours:?}\ntheirs {theirs:?}"
         );
     }
-    println!("{CASES} cases, {disagreements} disagreements; explained by one name: {explained:#?}");
+    println!("{cases} cases, {disagreements} disagreements; explained by one name: {explained:#?}");
     // The generator must not miss what it is for.
-    assert!(storable > CASES / 10 && fresh > CASES / 50, "{storable} storable, {fresh} fresh");
-    assert!(disagreements < CASES * 3 / 4, "{disagreements}: the exceptions swallow the test");
-    for exception in EXCEPTIONS {
+    assert!(storable > cases / 10 && fresh > cases / 50, "{storable} storable, {fresh} fresh");
+    assert!(disagreements < cases * 3 / 4, "{disagreements}: the exceptions swallow the test");
+    // Some are rare.
+    for exception in EXCEPTIONS.iter().take(amount(0, usize::MAX)) {
         assert!(explained.contains_key(exception.name), "{} explains nothing", exception.name);
     }
 }
@@ -59,7 +61,7 @@ fn every_disagreement_with_the_oracle_is_decided_by_an_rfc() {
 fn plain_headers_leave_no_room_for_disagreement() {
     let mut dice = Dice::new(5861);
     let mut compared = 0;
-    while compared < 20_000 {
+    while compared < amount(500, 20_000) {
         let case = Case::random(&mut dice);
         if EXCEPTIONS.iter().any(|exception| (exception.applies)(&case)) {
             continue;

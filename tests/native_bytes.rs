@@ -1,9 +1,14 @@
 //! What an entry costs beside its key and value: the figures of docs/benchmarks.md.
 #![cfg(not(target_arch = "wasm32"))]
 
+#[path = "lib/search.rs"]
+mod search;
+
 use std::time::Duration;
 
 use tidecache::{Cache, ManualClock, PolicyKind};
+
+use search::amount;
 
 /// Returns the bytes beside key and value of each entry of a full cache that has evicted.
 fn beside(kind: PolicyKind, entries: usize) -> f64 {
@@ -19,12 +24,14 @@ fn beside(kind: PolicyKind, entries: usize) -> f64 {
 }
 
 /// Fewer and more than a power of two, and some between.
-const SIZES: [usize; 5] = [1_000, 28_673, 100_000, 131_073, 1_000_000];
+fn sizes() -> impl Iterator<Item = usize> {
+    [1_000, 28_673, 100_000, 131_073, 1_000_000].into_iter().take(amount(2, usize::MAX))
+}
 
 #[test]
 fn an_entry_takes_at_most_fifty_six_bytes_beside_key_and_value() {
     for kind in [PolicyKind::Lru, PolicyKind::Fifo, PolicyKind::Sieve] {
-        for entries in SIZES {
+        for entries in sizes() {
             let bytes = beside(kind, entries);
             println!("{kind:?} {entries}: {bytes:.1}");
             assert!(bytes <= 56.0, "{kind:?} takes {bytes:.1} bytes an entry of {entries}");
@@ -34,7 +41,7 @@ fn an_entry_takes_at_most_fifty_six_bytes_beside_key_and_value() {
 
 #[test]
 fn an_entry_takes_at_most_sixty_four_bytes_with_a_sketch() {
-    for entries in SIZES {
+    for entries in sizes() {
         let bytes = beside(PolicyKind::WTinyLfu, entries);
         println!("WTinyLfu {entries}: {bytes:.1}");
         assert!(bytes <= 64.0, "{bytes:.1} bytes an entry of {entries}");

@@ -10,12 +10,13 @@ mod adaptive;
 mod pair;
 #[path = "policies_twins/s3fifo.rs"]
 mod s3fifo;
+#[path = "lib/search.rs"]
+mod search;
 #[path = "policies_twins/sieve.rs"]
 mod sieve;
 #[path = "policies_twins/tinylfu.rs"]
 mod tinylfu;
 
-use std::env;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use tidecache::store::{Capacity, Slots};
@@ -24,34 +25,35 @@ use tidecache::{Instant, PolicyKind};
 use adaptive::AdaptiveTwin;
 use pair::{Dice, Pair, Twin};
 use s3fifo::S3FifoTwin;
+use search::{amount, chosen_seed, seeds};
 use sieve::SieveTwin;
 use tinylfu::WTinyLfuTwin;
 
 #[test]
 fn sieve_chooses_as_the_paper_does() {
-    run(PolicyKind::Sieve, 96, |capacity| Box::new(SieveTwin::new(capacity)));
+    run(PolicyKind::Sieve, |capacity| Box::new(SieveTwin::new(capacity)));
 }
 
 #[test]
 fn s3_fifo_chooses_as_the_paper_does() {
-    run(PolicyKind::S3Fifo, 96, |capacity| Box::new(S3FifoTwin::new(capacity)));
+    run(PolicyKind::S3Fifo, |capacity| Box::new(S3FifoTwin::new(capacity)));
 }
 
 #[test]
 fn w_tinylfu_chooses_as_the_papers_do() {
-    run(PolicyKind::WTinyLfu, 96, |capacity| Box::new(WTinyLfuTwin::new(capacity)));
+    run(PolicyKind::WTinyLfu, |capacity| Box::new(WTinyLfuTwin::new(capacity)));
 }
 
 #[test]
 fn adaptive_chooses_as_its_plain_twin_does() {
-    run(PolicyKind::Adaptive, 96, |capacity| Box::new(AdaptiveTwin::new(capacity)));
+    run(PolicyKind::Adaptive, |capacity| Box::new(AdaptiveTwin::new(capacity)));
 }
 
 /// Long enough for ghosts to outlive their ticks and for steps to become rare, and large enough for
 /// several newcomers. Where entries become heavier, most slots are free.
 #[test]
 fn adaptive_chooses_as_its_plain_twin_does_while_the_load_changes() {
-    for seed in seeds(8) {
+    for seed in seeds(0..amount(1, 8)) {
         println!("SEED={seed}");
         let mut dice = Dice(seed);
         let entries = [20, 150, 700, 1_600][seed as usize % 4] + dice.below(20);
@@ -59,7 +61,7 @@ fn adaptive_chooses_as_its_plain_twin_does_while_the_load_changes() {
         let capacity = Capacity { entries, weight };
         let twin = Box::new(AdaptiveTwin::new(capacity));
         let mut pair = Pair::new(PolicyKind::Adaptive, capacity, Some(twin));
-        for request in 0..120_000 {
+        for request in 0..amount(60_000, 120_000) {
             let phase = request / 15_000;
             let key = match phase % 4 {
                 0 => dice.below(entries * 6) * dice.below(100) / 100,
@@ -82,13 +84,13 @@ fn adaptive_chooses_as_its_plain_twin_does_while_the_load_changes() {
 fn as_many_entries_of_weight_one_do_as_so_many_entries() {
     for kind in [PolicyKind::Sieve, PolicyKind::S3Fifo, PolicyKind::WTinyLfu, PolicyKind::Adaptive]
     {
-        for seed in seeds(8) {
+        for seed in seeds(0..amount(1, 8)) {
             let mut dice = Dice(seed);
             let size = dice.below(400) + 8;
             let by_entries = Capacity { entries: size, weight: u64::MAX };
             let by_both = Capacity { entries: size, weight: u64::from(size) };
             let mut pairs = [by_entries, by_both].map(|capacity| Pair::new(kind, capacity, None));
-            for _ in 0..20_000 {
+            for _ in 0..amount(2_000, 20_000) {
                 let key = (dice.below(size * 2) * dice.below(100) / 100) as u16;
                 let [some, others] = pairs.each_mut().map(|pair| pair.ask(key, 1));
                 assert_eq!(some, others, "SEED={seed} {kind:?} {size}");
@@ -138,7 +140,7 @@ fn uses_may_be_told_in_batches() {
         let capacity = Capacity { entries: 100, weight: u64::MAX };
         let mut pairs = [1, 64].map(|batch| (Pair::new(kind, capacity, None), batch));
         let mut dice = Dice(5);
-        for _ in 0..20_000 {
+        for _ in 0..amount(2_000, 20_000) {
             let key = (dice.below(300) * dice.below(100) / 100) as u16;
             let [some, others] = pairs.each_mut().map(|(pair, batch)| pair.log(key, *batch));
             assert_eq!(some, others, "{kind:?}");
@@ -158,9 +160,9 @@ fn after_a_scan(kind: PolicyKind, size: u32) -> Slots<Instant> {
 }
 
 /// Runs scripts of random operations on caches of random limits.
-fn run(kind: PolicyKind, scripts: u64, twin: impl Fn(Capacity) -> Box<dyn Twin>) {
+fn run(kind: PolicyKind, twin: impl Fn(Capacity) -> Box<dyn Twin>) {
     let mut evicted = 0;
-    for seed in seeds(scripts) {
+    for seed in seeds(0..amount(3, 96)) {
         let mut dice = Dice(seed);
         let entries = [dice.below(12) + 1, dice.below(300) + 1][dice.below(2) as usize];
         let capacity = match dice.below(3) {
@@ -181,13 +183,8 @@ fn run(kind: PolicyKind, scripts: u64, twin: impl Fn(Capacity) -> Box<dyn Twin>)
         }
         evicted += pair.evicted();
     }
-    assert!(evicted > 10_000 || env::var("SEED").is_ok(), "only {evicted} were evicted");
-}
-
-/// Returns the seed that `SEED=` names, or the first `count`.
-fn seeds(count: u64) -> Vec<u64> {
-    match env::var("SEED") {
-        Ok(seed) => vec![seed.parse().expect("SEED is a number")],
-        Err(_) => (0..count).collect(),
-    }
+    assert!(
+        evicted > amount(300, 10_000) || chosen_seed().is_some(),
+        "only {evicted} were evicted"
+    );
 }

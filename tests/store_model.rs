@@ -5,66 +5,77 @@
 #![cfg(not(target_arch = "wasm32"))]
 
 mod model;
+#[path = "lib/search.rs"]
+mod search;
 
-use std::env;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use proptest::collection::vec;
 use proptest::prelude::{ProptestConfig, any, proptest};
 use tidecache::PolicyKind;
 
-use model::{INSERT, Limits, Op, Pair, Rng, Setup, seeds};
+use model::{INSERT, Limits, Op, Pair, Rng, Setup};
+use search::{amount, chosen_seed, seeds};
 
-const STEPS: u32 = 10_000;
-const SEEDS: u64 = 32;
+/// Returns how many scripts a policy runs, and how many steps each has.
+fn scripts() -> (u64, u32) {
+    amount((2, 1_000), (32, 10_000))
+}
+
+/// Returns how many entries must leave in those scripts.
+fn least_losses() -> u64 {
+    let (count, steps) = scripts();
+    count * u64::from(steps) / 100
+}
+
 #[test]
 fn a_cache_limited_by_entries_does_as_its_twin() {
     for kind in PolicyKind::ALL {
-        let [evictions, expirations] = run_seeds(kind, SEEDS, STEPS, |rng| {
+        let [evictions, expirations] = run_seeds(kind, scripts(), |rng| {
             let entries = rng.below(64) as usize + 1;
             Setup::draw(Limits { entries: Some(entries), weight: None }, rng)
         });
-        saw_enough(evictions.min(expirations), SEEDS * 100);
+        saw_enough(evictions.min(expirations), least_losses());
     }
 }
 
 #[test]
 fn a_cache_limited_by_weight_does_as_its_twin() {
     for kind in PolicyKind::ALL {
-        let [evictions, expirations] = run_seeds(kind, SEEDS, STEPS, |rng| {
+        let [evictions, expirations] = run_seeds(kind, scripts(), |rng| {
             let weight = u64::from(rng.below(200)) + 1;
             Setup::draw(Limits { entries: None, weight: Some(weight) }, rng)
         });
-        saw_enough(evictions.min(expirations), SEEDS * 100);
+        saw_enough(evictions.min(expirations), least_losses());
     }
 }
 
 #[test]
 fn a_cache_without_limits_does_as_its_twin() {
     for kind in PolicyKind::ALL {
-        let [evictions, expirations] = run_seeds(kind, SEEDS, STEPS, |rng| {
+        let [evictions, expirations] = run_seeds(kind, scripts(), |rng| {
             Setup::draw(Limits { entries: None, weight: None }, rng)
         });
         assert_eq!(evictions, 0);
-        saw_enough(expirations, SEEDS * 100);
+        saw_enough(expirations, least_losses());
     }
 }
 
 /// One step of the sweep does not see all of it.
 #[test]
 fn a_cache_larger_than_one_step_of_the_sweep_does_as_its_twin() {
-    for kind in PolicyKind::ALL {
-        let [evictions, expirations] = run_seeds(kind, 2, 4_000, |rng| {
+    for kind in PolicyKind::ALL.into_iter().take(amount(1, usize::MAX)) {
+        let [evictions, expirations] = run_seeds(kind, amount((1, 100), (2, 4_000)), |rng| {
             let limits = Limits { entries: Some(4_500), weight: None };
             Setup { keys: 9_000, filled: 5_000, weights: 1, ..Setup::draw(limits, rng) }
         });
-        saw_enough(evictions.min(expirations), 1_000);
+        saw_enough(evictions.min(expirations), amount(100, 1_000));
     }
 }
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: 256,
+        cases: amount(16, 256),
         failure_persistence: None,
         ..Default::default()
     })]
@@ -91,12 +102,11 @@ proptest! {
 /// many entries were evicted and have expired.
 fn run_seeds(
     kind: PolicyKind,
-    count: u64,
-    steps: u32,
+    (count, steps): (u64, u32),
     setup: impl Fn(&mut Rng) -> Setup,
 ) -> [u64; 2] {
     let mut losses = [0, 0];
-    for seed in seeds(count) {
+    for seed in seeds(0..count) {
         let mut rng = Rng(seed);
         let setup = setup(&mut rng);
         let mut pair = Pair::new(kind, &setup);
@@ -121,5 +131,5 @@ fn run_seeds(
 
 /// A script in which nothing leaves proves nothing; a single seed that is run again may be short.
 fn saw_enough(losses: u64, least: u64) {
-    assert!(losses > least || env::var("SEED").is_ok(), "only {losses} entries left");
+    assert!(losses > least || chosen_seed().is_some(), "only {losses} entries left");
 }

@@ -17,6 +17,7 @@ mod source;
 
 use std::fs;
 use std::path::Path;
+use std::sync::LazyLock;
 
 use source::Source;
 
@@ -93,10 +94,11 @@ fn manual_prints_the_smallest_page_with_a_client() {
 
 /// Runs `rules` over every file of the house and lists all that they complain of.
 fn enforce(rules: &[Rule]) {
-    let sources: Vec<Source> = ROOTS.iter().flat_map(|root| read(Path::new(root))).collect();
-    assert!(sources.len() > 20, "the house was not found");
+    static SOURCES: LazyLock<Vec<Source>> =
+        LazyLock::new(|| ROOTS.iter().flat_map(|root| read(Path::new(root))).collect());
+    assert!(SOURCES.len() > 20, "the house was not found");
     let mut complaints = Vec::new();
-    for source in &sources {
+    for source in SOURCES.iter() {
         let found = rules.iter().flat_map(|rule| rule(source));
         complaints.extend(found.map(|complaint| format!("{}:{complaint}", source.path)));
     }

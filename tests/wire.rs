@@ -14,6 +14,8 @@ mod hostile;
 mod random;
 #[path = "wire/released.rs"]
 mod released;
+#[path = "lib/search.rs"]
+mod search;
 
 use proptest::collection::vec;
 use tidecache::wire::limits::{FRAME_BYTES_MAX, KEY_BYTES_MAX, LINE_BYTES_MAX, VALUE_BYTES_MAX};

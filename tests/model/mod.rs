@@ -15,7 +15,7 @@ use tidecache::{
     Cache, CacheBuilder, Clock, Instant, ManualClock, PolicyKind, RemovalReason, TooHeavy,
 };
 
-pub(crate) use script::{INSERT, Limits, Op, Rng, Setup, seeds};
+pub(crate) use script::{INSERT, Limits, Op, Rng, Setup};
 use twin::Twin;
 
 /// What the listener gets: the key, the value, and why.

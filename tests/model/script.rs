@@ -1,6 +1,5 @@
 //! What is done to a cache and its twin: operations, setups, and where the chance comes from.
 
-use std::env;
 use std::time::Duration;
 
 /// One step of a script.
@@ -123,17 +122,5 @@ impl Rng {
     pub(crate) fn words(&mut self) -> [u16; 3] {
         let word = self.next();
         [word as u16, (word >> 16) as u16, (word >> 32) as u16]
-    }
-}
-
-/// Returns the seeds to run: the one that `SEED=` names, or the first `count`.
-///
-/// # Panics
-///
-/// Panics if `SEED` is not a number.
-pub(crate) fn seeds(count: u64) -> Vec<u64> {
-    match env::var("SEED") {
-        Ok(seed) => vec![seed.parse().expect("SEED is a number")],
-        Err(_) => (0..count).collect(),
     }
 }

@@ -39,14 +39,12 @@ fn refusal<T: DeserializeOwned + Debug>(text: &str) -> String {
     read::<T>(text).unwrap_err().to_string()
 }
 
-/// `SplitMix64`, seeded by `SEED` or by the time.
+/// `SplitMix64`, whose seed is `SEED` or 1.
 struct Random(u64);
 
 impl Random {
     fn new() -> Self {
-        let now = || UNIX_EPOCH.elapsed().expect("it is valid").as_nanos() as u64;
-        let seed =
-            std::env::var("SEED").map_or_else(|_| now(), |seed| seed.parse().expect("it is valid"));
+        let seed = std::env::var("SEED").map_or(1, |seed| seed.parse().expect("it is valid"));
         println!("SEED={seed}");
         Self(seed)
     }

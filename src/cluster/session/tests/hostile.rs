@@ -112,7 +112,8 @@ fn a_short_command_cannot_ask_for_a_long_answer() {
     let set = [&b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1048576\r\n"[..], &value, b"\r\n"].concat();
     assert_eq!(feed(&mut host, &mut session, &set).0, b"+OK\r\n");
     assert_eq!(feed(&mut host, &mut session, b"MGET a b\r\n").0.len(), (1 << 20) + 19);
-    let many = format!("MGET{}\r\n", " a".repeat(VALUES_BYTES_MAX >> 20));
+    // The fewest values that are too long together with their headers.
+    let many = format!("MGET{}\r\n", " a".repeat(VALUES_BYTES_MAX.div_ceil(value.len())));
     assert!(say(&mut host, &mut session, &many).starts_with("-ERR the values are longer"));
     let (mut input, mut out) = (&b"GET a\n".repeat(1000)[..], Vec::new());
     assert_eq!(session.receive(&mut host, NOW, &mut input, &mut out), SessionStatus::More);

@@ -1,0 +1,21 @@
+//! How far a search goes: a little way in `cargo test`, and all of it with `ALL_SEEDS=1`.
+//!
+//! All of it takes minutes unless the crate is optimised, as `cargo xtask test --all` has it.
+#![allow(dead_code, reason = "each program uses a part")]
+
+use std::env;
+
+/// Returns `all` with `ALL_SEEDS=1`, and otherwise `few`.
+pub(crate) fn amount<T>(few: T, all: T) -> T {
+    if env::var("ALL_SEEDS").is_ok_and(|value| value == "1") { all } else { few }
+}
+
+/// Returns the seed that `SEED=` names.
+pub(crate) fn chosen_seed() -> Option<u64> {
+    env::var("SEED").ok().map(|seed| seed.parse().expect("SEED is a number"))
+}
+
+/// Returns the seed that `SEED=` names, and without one the `usual` seeds.
+pub(crate) fn seeds(usual: impl Iterator<Item = u64>) -> Vec<u64> {
+    chosen_seed().map_or_else(|| usual.collect(), |seed| vec![seed])
+}

@@ -1,0 +1,57 @@
+//! The same seed is the same run, on every platform: natively and in WebAssembly the simulator's
+//! trace of a seed is the committed one.
+//!
+//! A trace is the hash of every event of a run and its time. A change of the core or the simulator
+//! changes it: then the test says what `tests/golden/traces.txt` has to be, and the diff says that
+//! it was meant.
+
+use std::fmt::Write;
+
+use tidecache::cluster::Rules;
+
+use crate::search::amount;
+use crate::sim::life::run;
+use crate::sim::plan::Plan;
+
+/// One line a seed: how it is drawn, its number, its trace.
+const GOLDEN: &str = include_str!("../golden/traces.txt");
+
+const SEEDS: u64 = 12;
+
+#[cfg_attr(not(target_arch = "wasm32"), test)]
+#[cfg_attr(target_arch = "wasm32", wasm_bindgen_test::wasm_bindgen_test)]
+fn traces_are_the_committed_ones_on_every_platform() {
+    // WebAssembly has no environment, and is there to compare them all.
+    let seeds = if cfg!(target_arch = "wasm32") { SEEDS } else { amount(2, SEEDS) };
+    let committed: String = GOLDEN.split_inclusive('\n').take(2 * seeds as usize).collect();
+    assert!(traces(seeds) == committed, "tests/golden/traces.txt would be\n{}", traces(SEEDS));
+}
+
+#[cfg_attr(not(target_arch = "wasm32"), test)]
+#[cfg_attr(target_arch = "wasm32", wasm_bindgen_test::wasm_bindgen_test)]
+fn the_same_seed_gives_the_same_trace_twice() {
+    let seeds = amount(1, SEEDS);
+    assert_eq!(traces(seeds), traces(seeds));
+}
+
+#[cfg_attr(not(target_arch = "wasm32"), test)]
+#[cfg_attr(target_arch = "wasm32", wasm_bindgen_test::wasm_bindgen_test)]
+fn another_seed_gives_another_trace() {
+    let [first, second] = [1, 2].map(|seed| run(Plan::of_seed(seed, Rules::ALL)).trace);
+    assert_ne!(first, second);
+}
+
+fn traces(seeds: u64) -> String {
+    let mut text = String::new();
+    for seed in 1..=seeds {
+        let plans = [
+            ("mixture", Plan::of_seed(seed, Rules::ALL)),
+            ("swarm", Plan::of_swarm(seed, Rules::ALL)),
+        ];
+        for (name, plan) in plans {
+            let trace = run(plan).trace;
+            writeln!(text, "{name} {seed} {trace:016x}").expect("a string takes everything");
+        }
+    }
+    text
+}
