@@ -8,7 +8,7 @@ import test from 'node:test';
 import { byteSetup } from '../lib/byte-values.mjs';
 import { watchInstances } from '../lib/growing.mjs';
 import { loadFresh } from '../lib/package.mjs';
-import { Random, forSeeds } from '../lib/random.mjs';
+import { amount, forSeeds, Random } from '../lib/random.mjs';
 import { ManualTime, Pair, runScript } from '../model/pair.mjs';
 import { drawSetup, REASONS } from '../model/script.mjs';
 
@@ -44,14 +44,14 @@ test('a cache of bytes does as its twin when each call moves the memory', async 
   const watched = await loadWatched();
   let calls = 0;
   watched.state.grow = (memory) => memory.grow(calls++ % 4096 === 0 ? 1 : 0);
-  await runScripts(watched, 20, 600);
-  assert.ok(calls > 10_000 || process.env.SEED !== undefined, `only ${calls} calls`);
+  await runScripts(watched, amount(4, 20), 600);
+  assert.ok(calls > amount(2_000, 10_000) || process.env.SEED !== undefined, `only ${calls} calls`);
 });
 
 test('a cache of bytes does as its twin above 2 GiB', async () => {
   const watched = await loadWatched();
   watched.state.memory.grow(33_000);
-  await runScripts(watched, 8, 600);
+  await runScripts(watched, amount(2, 8), 600);
 });
 
 /** Returns a cache in memory that is full but for a little, filled by `set` until it throws. */

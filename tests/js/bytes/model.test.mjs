@@ -5,9 +5,10 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
+import '../lib/untracked.mjs';
 import { byteSetup, makeText } from '../lib/byte-values.mjs';
 import { load } from '../lib/package.mjs';
-import { forSeeds } from '../lib/random.mjs';
+import { amount, forSeeds } from '../lib/random.mjs';
 import { ManualTime, Pair, runScript } from '../model/pair.mjs';
 import { drawSetup, POLICIES, REASONS } from '../model/script.mjs';
 
@@ -28,18 +29,22 @@ async function runScripts(seedCount, steps, drawLimits) {
 }
 
 test('a cache of bytes limited by entries does as its twin', () =>
-  runScripts(60, 2_000, (random) => ({ maxSize: random.below(24) + 1 })));
+  runScripts(amount(6, 60), 2_000, (random) => ({ maxSize: random.below(24) + 1 })));
 
 test('a cache limited by bytes does as its twin', () =>
-  runScripts(60, 2_000, (random) => ({ maxWeight: random.below(600) + 40 })));
+  runScripts(amount(6, 60), 2_000, (random) => ({ maxWeight: random.below(600) + 40 })));
 
 test('a cache of bytes limited by both does as its twin', () =>
-  runScripts(20, 2_000, (random) => ({ maxSize: random.below(12) + 1, maxWeight: 300 })));
+  runScripts(amount(2, 20), 2_000, (random) => ({
+    maxSize: random.below(12) + 1,
+    maxWeight: 300,
+  })));
 
-test('a cache of bytes without limits does as its twin', () => runScripts(12, 2_000, () => ({})));
+test('a cache of bytes without limits does as its twin', () =>
+  runScripts(amount(2, 12), 2_000, () => ({})));
 
 test('a full cache of 16,400 byte entries does as its twin', () =>
-  forSeeds(POLICIES.length, async (random, seed) => {
+  forSeeds(amount(1, POLICIES.length), async (random, seed) => {
     const setup = {
       ...drawSetup(random, byteSetup(bytes, { maxSize: 16_400, keys: 50_000 })),
       policy: POLICIES[seed % POLICIES.length],

@@ -7,6 +7,7 @@ import { promisify } from 'node:util';
 import test from 'node:test';
 
 import { load, project } from '../lib/package.mjs';
+import { amount } from '../lib/random.mjs';
 
 const { TTLCache } = await load();
 const folder = path.join(path.dirname(fileURLToPath(import.meta.url)), '../children');
@@ -42,12 +43,13 @@ test('stored responses that nobody reads leave no files for Node to close', asyn
   assert.deepEqual(await run('unread-files.mjs'), { hits: 20, warnings: [] });
 });
 
-test('a million entries that nobody reads again are freed by the timer', async () => {
-  const left = await run('swept-cache.mjs');
-  assert.deepEqual([left.expirations, left.items, left.size], [1_000_000, 0, 0]);
-  assert.ok(left.peak >= 16_000_000, `${left.peak} bytes of wasm memory were in use`);
+test('many entries that nobody reads again are freed by the timer', async () => {
+  const entries = amount(100_000, 1_000_000);
+  const left = await run('swept-cache.mjs', String(entries));
+  assert.deepEqual([left.expirations, left.items, left.size], [entries, 0, 0]);
+  assert.ok(left.peak >= 16 * entries, `${left.peak} bytes of wasm memory were in use`);
   assert.ok(left.wasmBytes < 100_000, `${left.wasmBytes} bytes of wasm memory are left`);
-  assert.ok(left.heapBytes < 8 * MEGABYTE, `${left.heapBytes} bytes of heap are left`);
+  assert.ok(left.heapBytes < amount(1, 8) * MEGABYTE, `${left.heapBytes} bytes of heap are left`);
 });
 
 test('caches that are dropped without a close give their wasm memory back', async () => {

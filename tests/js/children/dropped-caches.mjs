@@ -1,9 +1,8 @@
 /** Makes many caches, drops or closes them, and says how large the wasm memory has become. */
-import { setTimeout as wait } from 'node:timers/promises';
-
 import { load } from '../lib/package.mjs';
+import { amount } from '../lib/random.mjs';
+import { turn } from '../lib/tools.mjs';
 
-const ROUNDS = 20;
 const CACHES = 10;
 const ENTRIES = 5_000;
 
@@ -17,7 +16,9 @@ WebAssembly.Instance = class extends WebAssembly.Instance {
 const { TTLCache, withCache } = await load();
 
 const [how] = process.argv.slice(2);
-for (let round = 0; round < ROUNDS; round++) {
+// Dropped caches wait for a collection: it takes many rounds to tell that from a leak.
+const rounds = how === 'drop' ? 20 : amount(4, 20);
+for (let round = 0; round < rounds; round++) {
   for (let at = 0; at < CACHES; at++) {
     const cache = new TTLCache({
       evictionPolicy: ['lru', 'lfu', 'fifo'][at % 3],
@@ -39,7 +40,9 @@ for (let round = 0; round < ROUNDS; round++) {
   }
   if (how === 'drop') {
     globalThis.gc();
-    await wait(1);
+    // Finalizers run in a later task.
+    await turn();
+    await turn();
   }
 }
 console.log(JSON.stringify({ bytes: memory.buffer.byteLength, least: CACHES * ENTRIES * 16 }));

@@ -1,9 +1,8 @@
-/** Fills a cache with a million entries that die soon, reads none again, and says what is left. */
-import { setTimeout as wait } from 'node:timers/promises';
-
+/** Fills a cache with many entries that die soon, reads none again, and says what is left. */
+import { until } from '../../lib/wait.mjs';
 import { load } from '../lib/package.mjs';
 
-const ENTRIES = 1_000_000;
+const ENTRIES = Number(process.argv[2]);
 const { TTLCache } = await load();
 
 globalThis.gc();
@@ -17,9 +16,7 @@ for (let at = 0; at < ENTRIES; at++) {
 }
 const { wasmBytes: peak } = cache.getStats();
 filledAt = performance.now();
-while (cache.getStats().expirations < ENTRIES && clock.now() < 20_000) {
-  await wait(25);
-}
+await until('all have expired', () => cache.getStats().expirations >= ENTRIES);
 globalThis.gc();
 const { expirations, items, wasmBytes } = cache.getStats();
 const heapBytes = process.memoryUsage().heapUsed - before;

@@ -5,7 +5,7 @@ import { inspect } from 'node:util';
 
 import fc from 'fast-check';
 
-import { seeds } from '../lib/random.mjs';
+import { amount, seeds } from '../lib/random.mjs';
 import { loadSource } from '../lib/source.mjs';
 
 const { decode, encode } = await loadSource('base/codec.ts');
@@ -241,7 +241,7 @@ const anything = fc.anything({
   key: fc.string().filter((key) => key !== '__proto__'),
 });
 
-const options = { numRuns: 2000, seed: seeds(1)[0] };
+const options = { numRuns: amount(200, 2000), seed: seeds(1)[0] };
 
 test('what goes in comes out, whatever it is', () => {
   fc.assert(

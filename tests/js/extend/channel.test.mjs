@@ -6,7 +6,7 @@ import test from 'node:test';
 import { Worker } from 'node:worker_threads';
 
 import { load, project } from '../lib/package.mjs';
-import { forSeeds, Random } from '../lib/random.mjs';
+import { amount, forSeeds, Random } from '../lib/random.mjs';
 import { ScheduledChannel } from '../lib/scheduled-channel.mjs';
 import { manualClock, turn } from '../lib/tools.mjs';
 import { until } from '../lib/waiting.mjs';
@@ -153,7 +153,7 @@ class Model {
 }
 
 test('any order, loss and repetition give what the model gives', () =>
-  forSeeds(60, async (chance) => {
+  forSeeds(amount(10, 60), async (chance) => {
     const channel = new ScheduledChannel();
     const clock = manualClock();
     const caches = await tabs(channel, 3, { clock, defaultTtl: Infinity });

@@ -2,9 +2,10 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
+import '../lib/untracked.mjs';
 import { Browser } from '../lib/browser.mjs';
 import { load } from '../lib/package.mjs';
-import { Random, seeds } from '../lib/random.mjs';
+import { amount, Random, seeds } from '../lib/random.mjs';
 import { turn } from '../lib/tools.mjs';
 import { until } from '../lib/waiting.mjs';
 
@@ -29,7 +30,7 @@ for (const evictionPolicy of ['lru', 'adaptive']) {
       createCache({ name: 'app', maxBytes: MAX_BYTES, evictionPolicy }),
     );
     const fetches = caches.map((cache) => cache.fetch(network, new CacheFirst()));
-    for (let at = 0; at < 300; at++) {
+    for (let at = 0; at < amount(100, 300); at++) {
       const who = at % 2;
       // Each writes what is new, and reads what the other one does not.
       for (const url of [`new/${at}`, `old/${who}/${chance.below(8)}`]) {

@@ -10,9 +10,9 @@ import test from 'node:test';
 import { fileURLToPath } from 'node:url';
 
 import { load, project } from '../lib/package.mjs';
-import { Random, seeds } from '../lib/random.mjs';
+import { amount, Random, seeds } from '../lib/random.mjs';
 
-const KILLS = Number(process.env.KILLS ?? 10);
+const KILLS = Number(process.env.KILLS ?? amount(2, 10));
 const MAX_BYTES = 500_000;
 // A kill takes a tenth of a second, and much longer on a busy machine.
 const timeout = 300_000 + KILLS * 5_000;

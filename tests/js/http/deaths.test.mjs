@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 
+import '../lib/untracked.mjs';
 import { Disk } from '../lib/disk.mjs';
 import { load } from '../lib/package.mjs';
 

@@ -4,7 +4,9 @@ import test from 'node:test';
 
 import fc from 'fast-check';
 
+import '../lib/untracked.mjs';
 import { load } from '../lib/package.mjs';
+import { amount } from '../lib/random.mjs';
 import { manualClock } from '../lib/tools.mjs';
 
 const [whole, lite] = [await load('tidecache/http'), await load('tidecache/http/lite')];
@@ -74,7 +76,10 @@ test('variants, ranges, conditions, ages and writes are as with the module', asy
   const isAlike = async (...story) =>
     assert.deepEqual(await transcript(lite, ...story), await transcript(whole, ...story));
   const requests = fc.array(REQUEST, { minLength: 4, maxLength: 10 });
-  await fc.assert(fc.asyncProperty(RESPONSE, requests, isAlike), { seed, numRuns: 200 });
+  await fc.assert(fc.asyncProperty(RESPONSE, requests, isAlike), {
+    seed,
+    numRuns: amount(30, 200),
+  });
 });
 
 test('without a strategy nothing is stored, and a shared cache is refused', async () => {

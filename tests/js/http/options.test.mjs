@@ -5,8 +5,16 @@ import test from 'node:test';
 import { reply, startOrigin } from '../lib/origin.mjs';
 import { load, loadFresh } from '../lib/package.mjs';
 
-const { CacheError, CacheFirst, createCache, HttpCache, HttpSemantics, route } =
-  await load('tidecache/http');
+const {
+  CacheError,
+  CacheFirst,
+  CacheOnly,
+  createCache,
+  HttpCache,
+  HttpSemantics,
+  NetworkOnly,
+  route,
+} = await load('tidecache/http');
 
 const invalid = (name) => ({ name, code: 'ERR_CACHE_INVALID_ARGUMENT' });
 
@@ -144,4 +152,29 @@ test('without its module a cache passes everything through', async (t) => {
   WebAssembly.Module = Module;
   await (await cache.handler()(new Request(origin.url))).text();
   assert.equal(errors.length, 1, 'the next request tries again');
+});
+
+test('a strategy warns of options that it has no use for, and takes them', () => {
+  const warnings = [];
+  const { warn } = console;
+  console.warn = (message) => warnings.push(message);
+  const idle = { tags: ['a'], opaque: { maxEntries: 1, bytes: 1 } };
+  try {
+    new CacheOnly({ ...idle, networkTimeoutSeconds: 1, fetchOptions: {}, maxAgeSeconds: 1 });
+    new NetworkOnly({ ...idle, maxAgeSeconds: 1, matchOptions: {}, networkTimeoutSeconds: 1 });
+    new CacheFirst({ ...idle, networkTimeoutSeconds: 1, fetchOptions: {}, maxAgeSeconds: 1 });
+  } finally {
+    console.warn = warn;
+  }
+  const said = warnings.map((warning) => /^tidecache: (\w+) .*'(\w+)'/.exec(warning).slice(1));
+  assert.deepEqual(said.map((words) => words.join(' ')).sort(), [
+    'CacheOnly fetchOptions',
+    'CacheOnly networkTimeoutSeconds',
+    'CacheOnly opaque',
+    'CacheOnly tags',
+    'NetworkOnly matchOptions',
+    'NetworkOnly maxAgeSeconds',
+    'NetworkOnly opaque',
+    'NetworkOnly tags',
+  ]);
 });

@@ -11,7 +11,7 @@ import TheirPolicy from 'http-cache-semantics';
 import { load } from '../lib/package.mjs';
 import { EXCEPTIONS } from '../lib/policy-exceptions.mjs';
 import { drawCase, START } from '../lib/policy-cases.mjs';
-import { Random } from '../lib/random.mjs';
+import { amount, Random } from '../lib/random.mjs';
 
 const { CachePolicy } = await load('tidecache/http');
 
@@ -27,8 +27,9 @@ class Theirs extends TheirPolicy {
   }
 }
 
-/** So many find each exception at work; `CASES=60000` takes two minutes. */
-const CASES = Number(process.env.CASES ?? 12_000);
+/** So many cases find each exception at work; `CASES=60000` takes two minutes. */
+const ENOUGH = 12_000;
+const CASES = Number(process.env.CASES ?? amount(1_000, ENOUGH));
 
 /** Returns what a policy answers to everything that can be asked. */
 function answers(Policy, { request, response, options, later, update, afterMs }) {
@@ -93,12 +94,12 @@ test('every difference from http-cache-semantics has a name and a section', () =
   console.log(`${CASES} cases, ${equal} equal in every answer`);
   // An exception that explains no answer by itself would be a hole.
   const idle = [...alone].filter(([, count]) => count === 0).map(([name]) => name);
-  assert.deepEqual(idle, []);
+  if (CASES >= ENOUGH) assert.deepEqual(idle, []);
 });
 
 test('a policy survives JSON, and reads what http-cache-semantics has written', () => {
   const random = new Random(2);
-  for (let number = 0; number < 2_000; number++) {
+  for (let number = 0; number < amount(200, 2_000); number++) {
     const drawn = drawCase(random);
     clock = START;
     const ours = new Ours(drawn.request, drawn.response, drawn.options);

@@ -5,9 +5,10 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 
+import '../lib/untracked.mjs';
 import { reply, startOrigin } from '../lib/origin.mjs';
 import { load } from '../lib/package.mjs';
-import { Random, seeds } from '../lib/random.mjs';
+import { amount, Random, seeds } from '../lib/random.mjs';
 
 const { CacheFirst, createCache, HttpSemantics } = await load('tidecache/http');
 
@@ -22,10 +23,10 @@ async function folder(t) {
 const bodiesOf = async (directory) =>
   readdir(path.join(directory, encodeURIComponent('tidecache/default'), 'bodies'));
 
-test('ten thousand responses never weigh more than maxBytes', async () => {
+test('thousands of responses never weigh more than maxBytes', async () => {
   const maxBytes = 400_000;
   const chance = new Random(seeds(1)[0]);
-  // No server: ten thousand requests are about the index, not about sockets.
+  // No server: so many requests are about the index, not about sockets.
   const network = async (request) => {
     const size = Math.floor(chance.next() ** 4 * 20_000);
     const headers = { 'cache-control': 'max-age=600', date: new Date().toUTCString() };
@@ -34,7 +35,7 @@ test('ten thousand responses never weigh more than maxBytes', async () => {
   const cache = createCache({ storage: 'memory', maxBytes });
   const get = cache.fetch(network);
   let most = 0;
-  for (let at = 0; at < 10_000; at += 10) {
+  for (let at = 0; at < amount(1_500, 10_000); at += 10) {
     const ask = async () => {
       const url = `http://origin.test/${Math.floor(chance.next() ** 2 * 4_000)}`;
       const text = await (await get(url)).text();
@@ -46,7 +47,8 @@ test('ten thousand responses never weigh more than maxBytes', async () => {
   }
   const { hits, evictions } = cache.stats();
   const seen = JSON.stringify({ hits, evictions, most });
-  assert.ok(hits > 500 && evictions > 500 && most > maxBytes * 0.9, seen);
+  const least = amount(75, 500);
+  assert.ok(hits > least && evictions > least && most > maxBytes * 0.9, seen);
 });
 
 test('the oldest entries make room where maxEntries is reached', async () => {

@@ -1,9 +1,20 @@
 /** Real nodes in this process, each behind a real MessageChannel, and clients of them. */
 import { setTimeout as pause } from 'node:timers/promises';
 
+import { ENDLESS_TIMEOUT_MS, LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 import { load } from './package.mjs';
 
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');
+
+/** Returns a node that allows any timeout. */
+export function patientNode(options) {
+  return new CacheNode({ maxTimeout: ENDLESS_TIMEOUT_MS, ...options });
+}
+
+/** Returns a client for real time: no load on the machine makes its timeout pass. */
+export function patientClient(options) {
+  return new DistributedCache({ timeout: LONG_TIMEOUT_MS, ...options });
+}
 
 /** Nodes that live until `close`; `a`, `b`, `c` unless other names are given. */
 export class Cluster {

@@ -1,5 +1,10 @@
 /** Chance that can be had again: every draw follows from a seed. */
 
+/** Returns how much a search does: `few`, or `all` with `ALL_SEEDS=1`. */
+export function amount(few, all) {
+  return process.env.ALL_SEEDS === '1' ? all : few;
+}
+
 /** Returns the seeds to run: the one that `SEED=` names, or the first `count`. */
 export function seeds(count) {
   const { SEED } = process.env;

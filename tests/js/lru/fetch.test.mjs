@@ -8,6 +8,7 @@ import { LRUCache as Original } from 'lru-cache';
 import sinon from 'sinon';
 
 import { load } from '../lib/package.mjs';
+import { amount } from '../lib/random.mjs';
 import { deferred, turn } from '../lib/tools.mjs';
 
 const { LRUCache } = await load('tidecache/lru');
@@ -160,7 +161,7 @@ test('random fetches do as those of lru-cache', async () => {
     fc.asyncProperty(settings, scripts, async (chosen, script) => {
       await both((Class) => run(Class, chosen, script));
     }),
-    { numRuns: 400, includeErrorInReport: true, ...SEEDED },
+    { numRuns: amount(60, 400), includeErrorInReport: true, ...SEEDED },
   );
 });
 

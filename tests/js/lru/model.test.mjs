@@ -9,6 +9,7 @@ import test from 'node:test';
 
 import fc from 'fast-check';
 
+import { amount } from '../lib/random.mjs';
 import { KEYS, Twins } from './twins.mjs';
 
 const { SEED = 1 } = process.env;
@@ -117,11 +118,11 @@ function check(runs, options, setOptions) {
   assert.ok(left > runs, `only ${left} have left`);
 }
 
-test('a cache limited by entries does as lru-cache', () => check(500, byCount, put));
+test('a cache limited by entries does as lru-cache', () => check(amount(50, 500), byCount, put));
 
 test('a cache limited by sizes does as lru-cache', () =>
   check(
-    500,
+    amount(50, 500),
     bySize,
     some({ ttl, size: fc.constantFrom(1, 3, 0, -1, 1.5, 30), noUpdateTTL: flag }),
   ));

@@ -1,7 +1,7 @@
 /**
- * The cache against a naive twin: some 800,000 random operations in virtual time, with every
- * answer, item, counter and notification compared after each. On the platform's own clock
- * model-platform.test.mjs makes 180,000 more.
+ * The cache against a naive twin: with all seeds some 800,000 random operations in virtual time,
+ * with every answer, item, counter and notification compared after each. On the platform's own
+ * clock platform.test.mjs makes 180,000 more.
  *
  * A failure prints its seed; `SEED=7 node --test tests/js/model/cache.test.mjs` runs that one alone.
  */
@@ -10,8 +10,9 @@ import test from 'node:test';
 
 import fc from 'fast-check';
 
+import '../lib/untracked.mjs';
 import { load } from '../lib/package.mjs';
-import { Random, forSeeds } from '../lib/random.mjs';
+import { amount, forSeeds, Random } from '../lib/random.mjs';
 import { ManualTime, Pair, runScript } from './pair.mjs';
 import { drawOperation, drawSetup, makeValue, POLICIES, REASONS } from './script.mjs';
 
@@ -30,21 +31,24 @@ async function runScripts(seedCount, steps, drawLimits) {
 }
 
 test('a cache limited by entries does as its twin', () =>
-  runScripts(125, 3_000, (random) => ({ maxSize: random.below(24) + 1 })));
+  runScripts(amount(10, 125), 3_000, (random) => ({ maxSize: random.below(24) + 1 })));
 
 test('a cache limited by weight does as its twin', () =>
-  runScripts(70, 3_000, (random) => ({ maxWeight: random.below(100) + 1 })));
+  runScripts(amount(7, 70), 3_000, (random) => ({ maxWeight: random.below(100) + 1 })));
 
 test('a cache limited by both does as its twin', () =>
-  runScripts(30, 3_000, (random) => ({ maxSize: random.below(12) + 1, maxWeight: 60 })));
+  runScripts(amount(3, 30), 3_000, (random) => ({ maxSize: random.below(12) + 1, maxWeight: 60 })));
 
-test('a cache without limits does as its twin', () => runScripts(20, 3_000, () => ({})));
+test('a cache without limits does as its twin', () => runScripts(amount(2, 20), 3_000, () => ({})));
 
 test('a cache with a table of its own for keys does as its twin', () =>
-  runScripts(24, 3_000, (random) => ({ maxSize: 16_384, maxWeight: random.below(100) + 1 })));
+  runScripts(amount(2, 24), 3_000, (random) => ({
+    maxSize: 16_384,
+    maxWeight: random.below(100) + 1,
+  })));
 
 test('a full cache of 16,400 entries does as its twin', () =>
-  forSeeds(POLICIES.length, async (random, seed) => {
+  forSeeds(amount(1, POLICIES.length), async (random, seed) => {
     const setup = {
       ...drawSetup(random, { maxSize: 16_400, keys: 50_000 }),
       policy: POLICIES[seed % POLICIES.length],
@@ -106,7 +110,7 @@ test('short scripts, which shrink to the shortest that fails, do as their twins'
     },
   );
   await fc.assert(property, {
-    numRuns: 300,
+    numRuns: amount(50, 300),
     seed: Number(SEED ?? 1),
   });
 });

@@ -8,13 +8,15 @@ import test from 'node:test';
 import fc from 'fast-check';
 import sinon from 'sinon';
 
+import '../lib/untracked.mjs';
 import { load } from '../lib/package.mjs';
+import { amount } from '../lib/random.mjs';
 import { deferred, turn } from '../lib/tools.mjs';
 import { LoadModel } from './load-model.mjs';
 
 const { TTLCache } = await load();
 const TTL = 20;
-const RUNS = Number(process.env.LOAD_RUNS ?? 400);
+const RUNS = Number(process.env.LOAD_RUNS ?? amount(100, 400));
 
 const key = fc.constantFrom('a', 'a', 'b', 'c');
 const tag = fc.constantFrom('x', 'y');

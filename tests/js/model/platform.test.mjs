@@ -5,8 +5,9 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
+import '../lib/untracked.mjs';
 import { load } from '../lib/package.mjs';
-import { forSeeds } from '../lib/random.mjs';
+import { amount, forSeeds } from '../lib/random.mjs';
 import { VirtualPlatform } from '../lib/virtual-platform.mjs';
 import { Pair, runScript } from './pair.mjs';
 import { drawSetup, REASONS } from './script.mjs';
@@ -35,7 +36,7 @@ function runScripts(seedCount, steps, drawLimits) {
 }
 
 test('hits without a clock of their own do as their twins', () =>
-  runScripts(30, 3_000, (random) => ({
+  runScripts(amount(3, 30), 3_000, (random) => ({
     policy: 'lru',
     sliding: false,
     maxSize: random.below(24) + 1,
@@ -43,10 +44,13 @@ test('hits without a clock of their own do as their twins', () =>
   })));
 
 test('caches of every kind on the coarse clock do as their twins', () =>
-  runScripts(15, 3_000, (random) => ({ maxWeight: 60, cleanupInterval: random.pick([7, false]) })));
+  runScripts(amount(3, 15), 3_000, (random) => ({
+    maxWeight: 60,
+    cleanupInterval: random.pick([7, false]),
+  })));
 
 test('the sweeper frees each dead entry within its interval', () =>
-  runScripts(15, 3_000, (random) => ({
+  runScripts(amount(3, 15), 3_000, (random) => ({
     maxSize: random.pick([Infinity, 20]),
     defaultTtl: random.pick([20, 100, 5_000]),
     cleanupInterval: random.pick([1, 25, 90]),

@@ -1,7 +1,7 @@
 /** Stories of the options that a cache is made with. */
 import { load } from '../lib/package.mjs';
 import { manualClock, recorder, turn } from '../lib/tools.mjs';
-import { pause } from './lives.mjs';
+import { elapse } from '../lib/virtual-time.mjs';
 
 const { bytes } = await load('tidecache/bytes');
 const { persistIn } = await load('tidecache/persist');
@@ -42,7 +42,7 @@ export const caches = (Cache, base = LIMIT) => {
       const { told, onEvicted } = recorder();
       const cache = new Cache({ ...base, defaultTtl: 1, onEvicted, ...option(5) });
       await cache.set('a', '1');
-      await pause(50);
+      await elapse(50);
       return told;
     },
     onEvicted: async (option) => {

@@ -1,7 +1,7 @@
 /** Stories of the options of strategies, told with a network that is a function. */
 import { load } from '../lib/package.mjs';
 import { manualClock } from '../lib/tools.mjs';
-import { pause } from './lives.mjs';
+import { elapse } from '../lib/virtual-time.mjs';
 
 export const http = await load('tidecache/http');
 const { CacheOnly, HttpSemantics } = http;
@@ -99,7 +99,7 @@ export const looks = (make) => ({
 /** What a strategy takes that asks the network. */
 export const asks = (make) => ({
   networkTimeoutSeconds: async (option) => {
-    const { asked, get } = world({}, () => pause(50).then(() => undefined));
+    const { asked, get } = world({}, () => elapse(50).then(() => undefined));
     const strategy = make(option(0.001));
     // The second waits for the first, but no longer than that.
     await Promise.allSettled([get(strategy), get(strategy)]);

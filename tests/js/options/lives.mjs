@@ -5,6 +5,7 @@ import path from 'node:path';
 
 import { load } from '../lib/package.mjs';
 import { deferred, manualClock, turn } from '../lib/tools.mjs';
+import { elapse } from '../lib/virtual-time.mjs';
 
 const { TTLCache } = await load();
 const { bytes } = await load('tidecache/bytes');
@@ -43,13 +44,6 @@ export async function inFolder(work) {
   } finally {
     await rm(folder, { recursive: true, force: true });
   }
-}
-
-/** Resolves after some milliseconds, which no right answer takes. */
-export function pause(ms) {
-  return new Promise((resolve) => {
-    setTimeout(resolve, ms, 'it waits');
-  });
 }
 
 /**
@@ -117,13 +111,13 @@ export const loads = (ask) => ({
   },
   timeout: (option, make) => {
     const { cache } = make();
-    return Promise.race([ask(cache, () => deferred().promise, option(1)), pause(20)]);
+    return Promise.race([ask(cache, () => deferred().promise, option(1)), elapse(20)]);
   },
   softTimeout: async (option, make) => {
     const { cache, clock } = make({ staleIfError: '2h' });
     await cache.set('a', '0');
     clock.advance(HOUR);
-    return Promise.race([ask(cache, () => deferred().promise, option(1)), pause(20)]);
+    return Promise.race([ask(cache, () => deferred().promise, option(1)), elapse(20)]);
   },
   cacheErrors: async (option, make) => {
     const { cache } = make();

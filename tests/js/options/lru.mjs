@@ -4,7 +4,7 @@
  */
 import { load } from '../lib/package.mjs';
 import { deferred } from '../lib/tools.mjs';
-import { pause } from './lives.mjs';
+import { elapse } from '../lib/virtual-time.mjs';
 
 const { LRUCache } = await load('tidecache/lru');
 
@@ -129,6 +129,6 @@ export const fetches = (fetch, split = toCall) => ({
   staleFetchTimeout: (option) => {
     const { own, call } = split(option(1));
     const { cache } = stale({ fetchMethod: never, ...own });
-    return Promise.race([fetch(cache, call), pause(20)]);
+    return Promise.race([fetch(cache, call), elapse(20)]);
   },
 });

@@ -1,38 +1,29 @@
 /**
- * Tests that no option is without effect.
+ * Tests that no option is without effect, in virtual time.
  *
  * A table has a story for each option of each function: a few steps that end in something to
- * compare. It is told with the option and without, and the ends must differ. The names come from the
- * package's declarations, so an option without a story fails.
+ * compare. It is told with the option and without, and the ends must differ. An option without a
+ * story fails in names-packed.test.mjs.
  */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { declaredOptions } from './declared.mjs';
-import { packageFile } from '../lib/package.mjs';
-
-/** Options of errors, which programs do not make. */
-const isError = (name) => /^Cache\w*Error$/.test(name);
+import { inVirtualTime } from '../lib/virtual-time.mjs';
 
 /** Resolves with the end of a story, or with the error that it ends in. */
-async function endOf(story, option, world) {
-  try {
-    return await story(option, world);
-  } catch (error) {
-    return { error: error.code ?? String(error) };
-  }
+function endOf(story, option, world) {
+  const tell = async () => {
+    try {
+      return await story(option, world);
+    } catch (error) {
+      return { error: error.code ?? String(error) };
+    }
+  };
+  return story.hasSockets ? tell() : inVirtualTime(tell);
 }
 
-/** Declares the test that every option of an entry has a story. */
-export function testNames(entry, table) {
-  test(`each option of tidecache/${entry} has a story, and each story its option`, () => {
-    const declared = [...declaredOptions(packageFile(`${entry}.d.cts`))];
-    const named = (pairs) =>
-      pairs.flatMap(([name, options]) => options.map((option) => `${name}: ${option}`)).sort();
-    const told = Object.entries(table).map(([name, stories]) => [name, Object.keys(stories)]);
-    assert.deepEqual(named(told), named(declared.filter(([name]) => !isError(name))));
-  });
-}
+/** Marks a story that is told in real time, since it uses sockets. */
+export const withSockets = (story) => Object.assign(story, { hasSockets: true });
 
 /**
  * Declares a test for each story of a table: `{ 'TTLCache.set': { ttl: async (option) => … } }`.

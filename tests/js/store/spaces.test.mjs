@@ -4,6 +4,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import test from 'node:test';
 
+import '../lib/untracked.mjs';
 import { load } from '../lib/package.mjs';
 import { manualClock, turn } from '../lib/tools.mjs';
 

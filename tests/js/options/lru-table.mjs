@@ -1,7 +1,6 @@
 /** Each option of `LRUCache` makes a difference, at each method that takes it. */
-import { fetches, open, places, reads, stale, toCache, writes } from '../options/lru.mjs';
-import { pause } from '../options/lives.mjs';
-import { testNames, testStories } from '../options/table.mjs';
+import { elapse } from '../lib/virtual-time.mjs';
+import { fetches, open, places, reads, stale, toCache, writes } from './lru.mjs';
 
 /** Returns the keys of a cache into which more was put than it may hold. */
 function crowd(options) {
@@ -37,7 +36,7 @@ const CACHE = {
   },
   ttlAutopurge: async (option) => {
     const { cache } = stale(option(true));
-    await pause(40);
+    await elapse(40);
     return cache.size;
   },
   dispose: called,
@@ -52,7 +51,7 @@ const CACHE = {
     return open(options).cache.memo('a');
   },
   backgroundFetchSize: (option) => {
-    const method = { fetchMethod: () => pause(1) };
+    const method = { fetchMethod: () => elapse(1) };
     const { cache } = open({ maxSize: 10, sizeCalculation: () => 1, ...method, ...option(5) });
     void cache.fetch('a');
     return cache.calculatedSize;
@@ -145,5 +144,5 @@ const METHODS = {
   },
 };
 
-testNames('lru', { LRUCache: CACHE, ...METHODS });
-testStories({ LRUCache: CACHE, ...METHODS });
+/** The stories of `tidecache/lru`. */
+export const LRU = { lru: { LRUCache: CACHE, ...METHODS } };

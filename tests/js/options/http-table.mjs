@@ -1,12 +1,10 @@
 /** Each option of the response cache makes a difference. */
-import assert from 'node:assert/strict';
 import { readdir } from 'node:fs/promises';
-import test from 'node:test';
 
 import { manualClock } from '../lib/tools.mjs';
-import { asks, http, limits, looks, PAGE, stores, world } from '../options/http.mjs';
-import { inFolder, pause } from '../options/lives.mjs';
-import { testNames, testStories } from '../options/table.mjs';
+import { elapse } from '../lib/virtual-time.mjs';
+import { asks, http, limits, looks, PAGE, stores, world } from './http.mjs';
+import { inFolder } from './lives.mjs';
 
 const { CacheFirst, CacheOnly, CachePolicy, HttpSemantics } = http;
 const { NetworkFirst, NetworkOnly, StaleWhileRevalidate, UndiciStore } = http;
@@ -42,7 +40,7 @@ const STRATEGIES = {
   NetworkFirst: {
     ...all(made(NetworkFirst)),
     networkTimeoutSeconds: async (option) => {
-      const { get } = world({}, (_, count) => count > 1 && pause(50).then(() => undefined));
+      const { get } = world({}, (_, count) => count > 1 && elapse(50).then(() => undefined));
       await get(new HttpSemantics());
       return get(new NetworkFirst(option(0.001)));
     },
@@ -52,7 +50,7 @@ const STRATEGIES = {
     ...limits(made(NetworkOnly)),
     ...asks(made(NetworkOnly)),
     networkTimeoutSeconds: (option) => {
-      const { get } = world({}, () => pause(50).then(() => undefined));
+      const { get } = world({}, () => elapse(50).then(() => undefined));
       return get(new NetworkOnly(option(0.001)));
     },
     plugins: async (option) => {
@@ -195,7 +193,7 @@ const HANDLER = {
   routes: (option) => handled(option([http.route(PAGE, new NetworkFirst())])),
   fallback: (option) => handled(option(new NetworkFirst())),
   networkTimeoutSeconds: async (option) => {
-    const slow = () => pause(50).then(() => new Response('late'));
+    const slow = () => elapse(50).then(() => new Response('late'));
     const { cache, get } = world({ fetch: slow });
     await get(new HttpSemantics());
     const handler = cache.handler({ fallback: new NetworkFirst(), ...option(0.001) });
@@ -270,30 +268,6 @@ const TABLE = {
     cacheControlDirectives: 'it is a response',
   },
 };
-testNames('http', TABLE);
-testStories(TABLE);
 
-test('a strategy warns of options that it has no use for, and takes them', () => {
-  const warnings = [];
-  const { warn } = console;
-  console.warn = (message) => warnings.push(message);
-  const idle = { tags: ['a'], opaque: { maxEntries: 1, bytes: 1 } };
-  try {
-    new CacheOnly({ ...idle, networkTimeoutSeconds: 1, fetchOptions: {}, maxAgeSeconds: 1 });
-    new NetworkOnly({ ...idle, maxAgeSeconds: 1, matchOptions: {}, networkTimeoutSeconds: 1 });
-    new CacheFirst({ ...idle, networkTimeoutSeconds: 1, fetchOptions: {}, maxAgeSeconds: 1 });
-  } finally {
-    console.warn = warn;
-  }
-  const said = warnings.map((warning) => /^tidecache: (\w+) .*'(\w+)'/.exec(warning).slice(1));
-  assert.deepEqual(said.map((words) => words.join(' ')).sort(), [
-    'CacheOnly fetchOptions',
-    'CacheOnly networkTimeoutSeconds',
-    'CacheOnly opaque',
-    'CacheOnly tags',
-    'NetworkOnly matchOptions',
-    'NetworkOnly maxAgeSeconds',
-    'NetworkOnly opaque',
-    'NetworkOnly tags',
-  ]);
-});
+/** The stories of `tidecache/http`. */
+export const HTTP = { http: TABLE };

@@ -1,8 +1,9 @@
 /** Each option of the local caches makes a difference, at each method that takes it. */
 import { load } from '../lib/package.mjs';
-import { caches, ofBytes, policies } from '../options/caches.mjs';
-import { KINDS, lives, loads, pause, wraps } from '../options/lives.mjs';
-import { testNames, testStories } from '../options/table.mjs';
+import { elapse } from '../lib/virtual-time.mjs';
+import { caches, ofBytes, policies } from './caches.mjs';
+import { KINDS, lives, loads, wraps } from './lives.mjs';
+import { testStories } from './table.mjs';
 
 const { TTLCache, TTLFIFOCache, TTLLFUCache, TTLLRUCache, cached, withCache } = await load();
 
@@ -67,7 +68,7 @@ const METHODS = {
         return runs;
       }, option(1));
     },
-    timeout: (option, make) => make().cache.transaction(() => pause(20), option(1)),
+    timeout: (option, make) => make().cache.transaction(() => elapse(20), option(1)),
   },
   withCache: wraps(withCache),
   cached: wraps((cache, run, options) => {
@@ -106,11 +107,16 @@ const SYNC = {
   'SyncCache.set': lives(async (cache, options) => cache.sync.set('a', '1', options)),
 };
 
-testNames('index', { ...CLASSES, ...METHODS, ...NUMBERS, ...SYNC });
-testStories(CLASSES);
-testStories({ TTLCache: ofBytes(TTLCache) }, ' in a cache of bytes');
-for (const [kind, make] of Object.entries(KINDS)) {
-  const numbers = kind === 'a cache of bytes' ? {} : NUMBERS;
-  const sync = kind === 'a class with hooks' ? {} : SYNC;
-  testStories({ ...METHODS, ...numbers, ...sync }, ` in ${kind}`, make);
+/** The stories of the main entry. */
+export const LOCAL = { index: { ...CLASSES, ...METHODS, ...NUMBERS, ...SYNC } };
+
+/** Declares their tests, in each kind of cache that has the method. */
+export function testLocalStories() {
+  testStories(CLASSES);
+  testStories({ TTLCache: ofBytes(TTLCache) }, ' in a cache of bytes');
+  for (const [kind, make] of Object.entries(KINDS)) {
+    const numbers = kind === 'a cache of bytes' ? {} : NUMBERS;
+    const sync = kind === 'a class with hooks' ? {} : SYNC;
+    testStories({ ...METHODS, ...numbers, ...sync }, ` in ${kind}`, make);
+  }
 }

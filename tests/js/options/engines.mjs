@@ -1,7 +1,6 @@
 /** Each option of the engines makes a difference in what their servers are sent. */
+import { until } from '../../lib/wait.mjs';
 import { load, loadFresh } from '../lib/package.mjs';
-import { pause } from '../options/lives.mjs';
-import { testNames, testStories } from '../options/table.mjs';
 
 const { DistributedCache } = await load('tidecache/cluster');
 const { natsEngine } = await load('tidecache/nats');
@@ -10,12 +9,11 @@ const { redisEngine } = await loadFresh('redis.js');
 
 /** Resolves with the first frame of this form that is sent by a cache that is used. */
 async function frameOf(form, sent, options) {
-  const cache = new DistributedCache({ timeout: '5s', ...options });
+  const cache = new DistributedCache(options);
   void cache.set('k', 'v').catch(() => undefined);
-  const find = () => sent.find((frame) => form.test(frame));
-  while (find() === undefined) await pause(5);
+  const frame = await until(`${form} is sent`, () => sent.find((one) => form.test(one)));
   void cache.close();
-  return find();
+  return frame;
 }
 
 /** Returns a client of node-redis whose server says its version alone; `sent` is what it is asked. */
@@ -181,11 +179,5 @@ const NATS = {
   'NatsConnection.request': { headers: 'it is what the program gives' },
 };
 
-for (const [entry, table] of Object.entries({
-  redis: REDIS,
-  'redis-node': REDIS_NODE,
-  nats: NATS,
-})) {
-  testNames(entry, table);
-  testStories(table);
-}
+/** The stories, by entry. */
+export const ENGINES = { redis: REDIS, 'redis-node': REDIS_NODE, nats: NATS };

@@ -2,13 +2,13 @@
 import * as ws from 'ws';
 
 import { reservePorts } from '../../lib/ports.mjs';
-import { Cluster } from '../lib/cluster.mjs';
+import { Cluster, patientClient, patientNode } from '../lib/cluster.mjs';
 import { load } from '../lib/package.mjs';
-import { pause } from '../options/lives.mjs';
-import { testNames, testStories } from '../options/table.mjs';
+import { elapse } from '../lib/virtual-time.mjs';
+import { withSockets } from './table.mjs';
 
 const { TTLCache } = await load();
-const { CacheNode, DistributedCache } = await load('tidecache/cluster');
+const { CacheNode } = await load('tidecache/cluster');
 
 const IDS = ['a', 'b', 'c'];
 const enough = () => AbortSignal.abort(new Error('enough'));
@@ -81,7 +81,7 @@ const CLIENT = {
   }),
   timeout: among((cluster, option) => {
     const nodes = [cluster.silent('a').node];
-    return Promise.race([cluster.client({ nodes, ...option(10) }).get('k'), pause(300)]);
+    return Promise.race([cluster.client({ nodes, ...option(10) }).get('k'), elapse(300)]);
   }),
   maxTtl: client('1m', (cache) => cache.set('k', 'v', '2m'), { base: { defaultTtl: '1s' } }),
   near: client(new TTLCache({ maxSize: 10 }), async (cache, cluster) => {
@@ -90,7 +90,7 @@ const CLIENT = {
     // Copies are used once the nodes have confirmed that they tell of changes.
     for (let at = 0; at < 40 && cache.getStats().nearHits === 0; at++) {
       await cache.get('k', undefined, { consistency: 'one' });
-      await pause(at);
+      await elapse(at);
     }
     return cache.getStats().nearHits !== 0;
   }),
@@ -102,9 +102,9 @@ const CLIENT = {
 
 /** Resolves with what happens to a client that comes by the network to a node of `options`. */
 async function overNetwork(options, clientOptions) {
-  const node = new CacheNode(options);
+  const node = patientNode(options);
   const { url } = await node.listen();
-  const cache = new DistributedCache({ nodes: [url], timeout: '2s', ...clientOptions });
+  const cache = patientClient({ nodes: [url], ...clientOptions });
   try {
     return [await cache.set('k', 'v')];
   } finally {
@@ -114,8 +114,8 @@ async function overNetwork(options, clientOptions) {
 }
 
 const NETWORK = {
-  token: (option) => overNetwork({ tokens: ['secret'] }, option('secret')),
-  WebSocket: async (option) => {
+  token: withSockets((option) => overNetwork({ tokens: ['secret'] }, option('secret'))),
+  WebSocket: withSockets(async (option) => {
     let opened = 0;
     class Counted extends ws.WebSocket {
       constructor(...words) {
@@ -125,7 +125,7 @@ const NETWORK = {
     }
     await overNetwork({}, option(Counted));
     return opened;
-  },
+  }),
 };
 
 /** What one call takes: `use(cache, options)` makes it. */
@@ -133,7 +133,7 @@ const calls = (use) => ({
   timeout: among((cluster, option) => {
     const nodes = [cluster.silent('a').node];
     const cache = cluster.client({ nodes, timeout: '2s' });
-    return Promise.race([use(cache, option(10)), pause(300)]);
+    return Promise.race([use(cache, option(10)), elapse(300)]);
   }),
   signal: among((cluster, option) => use(cluster.client(), option(enough()))),
 });
@@ -176,7 +176,7 @@ const METHODS = {
     ttl: writes(ask).ttl,
     signal: calls(ask).signal,
     timeout: among((cluster, option) => {
-      const slow = () => pause(200);
+      const slow = () => elapse(200);
       return cluster.client().getOrSet('k', slow, option(10));
     }),
     shouldCache: among(async (cluster, option) => {
@@ -250,9 +250,9 @@ const NODE = {
   },
   maxTtl: node('1m', (cache) => cache.set('k', 'v', '2m')),
   maxTimeout: node(10, (cache) => cache.set('k', 'v')),
-  maxDrift: node('10s', async (cache) => Promise.race([cache.connect(), pause(1_500)])),
-  maxConnections: (option) => overNetworkTwice(option(1)),
-  tokens: (option) => overNetwork(option(['secret'])),
+  maxDrift: node('10s', async (cache) => Promise.race([cache.connect(), elapse(1_500)])),
+  maxConnections: withSockets((option) => overNetworkTwice(option(1))),
+  tokens: withSockets((option) => overNetwork(option(['secret']))),
   origins: async (option) => {
     const one = new CacheNode(option(['https://page.example']));
     const headers = { origin: 'https://page.example', 'content-type': 'text/plain' };
@@ -266,9 +266,9 @@ const NODE = {
 
 /** Resolves with whether a second client gets in. */
 async function overNetworkTwice(options) {
-  const one = new CacheNode(options);
+  const one = patientNode(options);
   const { url } = await one.listen();
-  const both = [1, 2].map(() => new DistributedCache({ nodes: [url], timeout: '2s' }));
+  const both = [1, 2].map(() => patientClient({ nodes: [url] }));
   try {
     const ends = [];
     for (const cache of both)
@@ -290,13 +290,16 @@ const TABLE = {
   ...METHODS,
   CacheNode: NODE,
   'CacheNode.listen': {
-    host: (option) => listened(option('127.0.0.2'), ({ url }) => new URL(url).hostname),
-    port: async (option) => {
+    host: withSockets((option) =>
+      listened(option('127.0.0.2'), ({ url }) => new URL(url).hostname),
+    ),
+    port: withSockets(async (option) => {
       const [port] = await reservePorts(1);
       return listened(option(port), ({ url }) => new URL(url).port === String(port));
-    },
-    ws: (option) => listened(option({}), ({ webSocket }) => webSocket),
+    }),
+    ws: withSockets((option) => listened(option({}), ({ webSocket }) => webSocket)),
   },
 };
-testNames('cluster', TABLE);
-testStories(TABLE);
+
+/** The stories of `tidecache/cluster`. */
+export const CLUSTER = { cluster: TABLE };

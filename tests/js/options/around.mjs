@@ -5,8 +5,8 @@ import path from 'node:path';
 import { load, loadFresh } from '../lib/package.mjs';
 import { ScheduledChannel } from '../lib/scheduled-channel.mjs';
 import { manualClock } from '../lib/tools.mjs';
-import { inFolder, pause } from '../options/lives.mjs';
-import { testNames, testStories } from '../options/table.mjs';
+import { elapse } from '../lib/virtual-time.mjs';
+import { inFolder } from './lives.mjs';
 
 const { TTLCache } = await load();
 const { file, persistIn } = await load('tidecache/persist');
@@ -22,7 +22,7 @@ const never = () => new Promise(() => undefined);
 async function answers(options) {
   const cache = new TTLCache(options);
   cache.on('error', () => undefined);
-  const answer = await Promise.race([cache.get('a'), pause(100)]);
+  const answer = await Promise.race([cache.get('a'), elapse(100)]);
   void cache.close();
   return answer;
 }
@@ -34,7 +34,7 @@ const PERSIST = {
       const store = { read: async () => undefined, write: async (bytes) => written.push(bytes) };
       const cache = new TTLCache({ persist: persistIn(store, option(1)) });
       await cache.set('a', 1);
-      await pause(50);
+      await elapse(50);
       return written.length;
     },
     loadTimeout: (option) =>
@@ -51,7 +51,7 @@ const PERSIST = {
           return mkdir(...words);
         };
         await cache.set('a', 1);
-        await pause(50);
+        await elapse(50);
         fs.mkdir = mkdir;
         await cache.close();
         return writes;
@@ -185,7 +185,8 @@ const NEXT = {
   'NextCacheHandler.revalidateTag': { expire: 'tags are revalidated at once: docs/adapters.md' },
 };
 
-const ENTRIES = {
+/** The stories, by entry. */
+export const AROUND = {
   persist: PERSIST,
   channel: CHANNEL,
   bytes: {},
@@ -197,7 +198,3 @@ const ENTRIES = {
   hono: {},
   fastify: { 'FastifyLike.inject': { remoteAddress: 'it is for Fastify' } },
 };
-for (const [entry, table] of Object.entries(ENTRIES)) {
-  testNames(entry, table);
-  testStories(table);
-}
