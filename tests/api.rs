@@ -1,8 +1,8 @@
 //! What Rust programs can reach of the library, line by line: nobody takes any of it away, or adds
 //! to it, without seeing it in the diff.
 //!
-//! - `tests/released/VERSION/crate-api.txt` is what `tidecache::` names at its top in a version
-//!   that people have. All of it stays, and nothing writes these lists anew.
+//! - `tests/released/VERSION/crate-api.txt` is what a release has of the stable names
+//!   (docs/rust.md). All of it stays, and nothing writes these lists anew.
 //! - `tests/golden/api.txt` is all of today's, the rooms included. `BLESS=1 cargo test --test api`
 //!   adds what is new; a line is only ever taken out by hand.
 //!
@@ -24,7 +24,7 @@ use surface::Surface;
 const GOLDEN: &str = "tests/golden/api.txt";
 
 #[test]
-fn what_a_released_version_offers_at_its_top_stays() {
+fn what_a_released_version_offers_as_stable_stays() {
     let today = Surface::read().lines();
     let mut versions = 0;
     for entry in fs::read_dir("tests/released").expect("the released versions are there") {
@@ -40,7 +40,7 @@ fn what_a_released_version_offers_at_its_top_stays() {
             gone.join("\n")
         );
     }
-    assert!(versions > 0, "no list of a released version was found");
+    assert!(versions >= 2, "the list of a released version is missing");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Programs written against released versions of the crate compile, and do what they did.
 //!
 //! `released/0.1.0/program.rs` brings its own clock and is run here with the feature `std`, and in
-//! `tests/wasm.rs` without; what only `std` has is here.
+//! `tests/wasm.rs` without; what only `std` has is here. `0_1_0` is commit 2e4292d.
 #![cfg(all(feature = "std", not(target_arch = "wasm32")))]
 
 #[path = "released/0.1.0/program.rs"]
@@ -9,12 +9,13 @@ mod program;
 
 use std::collections::hash_map::RandomState;
 use std::error::Error;
+use std::fmt::Debug;
 use std::fs;
 use std::sync::Mutex;
 use std::thread;
 use std::time::Duration;
 
-use tidecache::{Cache, CacheBuilder, Clock, PolicyKind, SystemClock, TickingClock};
+use tidecache::{Cache, CacheBuilder, Clock, PolicyKind, SystemClock, TickingClock, future, sync};
 
 #[test]
 fn a_program_of_0_1_0_stores_reads_and_removes() {
@@ -62,11 +63,24 @@ fn a_program_of_0_1_0_has_the_clocks_of_std() -> Result<(), Box<dyn Error>> {
 }
 
 #[test]
+fn a_program_of_cbc1a9f_shares_caches_between_threads_and_tasks() {
+    const fn is_handle<T: Clone + Debug + Send + Sync + 'static>() {}
+    is_handle::<sync::Cache<String, u32>>();
+    is_handle::<future::Cache<String, u32>>();
+
+    let cache: sync::Cache<String, u32> = sync::Cache::new(10);
+    let handle = cache.clone();
+    let loaded = thread::spawn(move || handle.get_or_load("a", || 1)).join();
+    assert_eq!((loaded.ok(), cache.get("a")), (Some(1), Some(1)));
+}
+
+#[test]
 fn a_manifest_of_0_1_0_finds_its_features_and_its_compiler() {
     let manifest = fs::read_to_string("Cargo.toml").expect("the manifest is there");
     let (_, features) = manifest.split_once("[features]").expect("there are features");
     let features = features.split("\n[").next().unwrap_or_default();
-    for name in ["default", "std", "node"] {
+    // The first three are of commit 2e4292d, the others of commit cbc1a9f.
+    for name in ["default", "std", "node", "web", "tokio", "client", "redis", "nats"] {
         assert!(
             features.lines().any(|line| line.starts_with(&format!("{name} = "))),
             "programs that depend on tidecache with the feature `{name}` no longer build"
@@ -75,6 +89,6 @@ fn a_manifest_of_0_1_0_finds_its_features_and_its_compiler() {
     let minor = env!("CARGO_PKG_RUST_VERSION").split('.').nth(1).and_then(|it| it.parse().ok());
     assert!(
         minor.is_some_and(|minor: u32| minor <= 89),
-        "programs that are built with Rust 1.89, as 0.1.0 allows, no longer build"
+        "programs that are built with Rust 1.89, as both releases allow, no longer build"
     );
 }

@@ -6,9 +6,9 @@ import test from 'node:test';
 
 import { compare } from './lib/declarations.mjs';
 import { asAddition, asBreak } from './lib/findings.mjs';
-import { packageOf, releasedProject } from './lib/packages.mjs';
+import { FIRST, packageOf, releasedProject } from './lib/packages.mjs';
 
-const released = packageOf(releasedProject('0.1.0'));
+const released = packageOf(releasedProject(FIRST));
 const declarationsOf = (entry) => readFileSync(path.join(released, `${entry}.d.ts`), 'utf8');
 
 /** An entry, what stands in its declarations, what takes its place, and what that breaks. */

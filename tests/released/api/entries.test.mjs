@@ -1,14 +1,13 @@
 /** What goes from package.json and from the scripts, which no declaration says, is found, too. */
 import assert from 'node:assert/strict';
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 
 import { additionsBetween, breaksBetween } from './lib/api.mjs';
-import { packageOf, releasedProject } from './lib/packages.mjs';
+import { FIRST, packageOf, releasedProject, root } from './lib/packages.mjs';
 
-const released = packageOf(releasedProject('0.1.0'));
+const released = packageOf(releasedProject(FIRST));
 
 /** A file of the package, what stands in it, and what takes its place. */
 const CHANGES = [
@@ -22,7 +21,7 @@ const CHANGES = [
 ];
 
 test('an entry, a condition, an export, a code or a version of Node that goes is found', (t) => {
-  const folder = mkdtempSync(path.join(tmpdir(), 'tidecache-'));
+  const folder = mkdtempSync(path.join(root, 'target/released/changed-'));
   t.after(() => rmSync(folder, { recursive: true }));
   cpSync(released, folder, { recursive: true });
   for (const [name, before, after] of CHANGES) {

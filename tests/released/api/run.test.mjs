@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import test from 'node:test';
 
 import { CORRECTIONS } from './corrections.mjs';
-import { releasedProject, todaysProject } from './lib/packages.mjs';
+import { FIRST, releasedProject, todaysProject } from './lib/packages.mjs';
 import { programs } from './lib/programs.mjs';
 
 const runner = fileURLToPath(new URL('lib/runner.mjs', import.meta.url));
@@ -24,13 +24,13 @@ async function failuresWith(project) {
   return new Map([...results].filter(([, error]) => error !== undefined));
 }
 
-const [released, today] = [releasedProject('0.1.0'), todaysProject()];
+const [released, today] = [releasedProject(FIRST), todaysProject()];
 const first = failuresWith(released);
 const second = today === released ? first : failuresWith(today);
 // Whoever awaits them says what is wrong.
 void Promise.allSettled([first, second]);
 
-test('the programs are right: with 0.1.0 they fail for its corrected faults alone', async () => {
+test('the programs are right: with 2e4292d they fail for its corrected faults alone', async () => {
   const failures = await first;
   const corrected = CORRECTIONS.map(({ program }) => program);
   const failed = [...failures].map(([name]) => name.replace(/-slim$/, ''));
@@ -39,7 +39,7 @@ test('the programs are right: with 0.1.0 they fail for its corrected faults alon
   assert.deepEqual([...new Set(failed)].sort(), corrected.sort());
 });
 
-test("programs written for 0.1.0 have the right results with today's package", async () => {
+test("programs written for 2e4292d have the right results with today's package", async () => {
   const failures = await second;
   assert.ok(failures.size === 0, `\n${[...failures].flat().join('\n')}\n`);
 });

@@ -3,17 +3,17 @@ import assert from 'node:assert/strict';
 import path from 'node:path';
 import test from 'node:test';
 
-import { compareAll, errorsOf, fill } from './lib/caches.mjs';
-import { loadReleased, loadToday, RELEASES, scratch } from './lib/releases.mjs';
+import { compareAll, compareMore, errorsOf, fill, fillMore } from './lib/caches.mjs';
+import { loadReleased, loadToday, RELEASES, scratch, SINCE_SECOND } from './lib/releases.mjs';
 import { ASKED, BASE, origin } from './lib/responses.mjs';
 
-const { TTLCache } = await loadToday('index');
+const { TTLCache, withCache } = await loadToday('index');
 const { createCache } = await loadToday('http');
 const { LRUCache } = await loadToday('lru');
 const { dump } = await loadToday('persist');
 
 for (const release of RELEASES) {
-  test(`${release} opens what is persisted today, a Buffer as bytes`, async () => {
+  test(`${release} opens what is persisted today`, async () => {
     const cache = new TTLCache({ defaultTtl: Infinity });
     await fill(cache);
     const body = Buffer.from('moin');
@@ -26,7 +26,8 @@ for (const release of RELEASES) {
     const old = new released.TTLCache({ defaultTtl: Infinity, persist });
     const errors = errorsOf(old);
     await compareAll(old);
-    const moin = new TextEncoder().encode('moin');
+    // The first release reads a Buffer as plain bytes.
+    const moin = SINCE_SECOND.includes(release) ? body : new Uint8Array(body);
     assert.deepEqual([await old.get('page'), await old.get('response')], [moin, { body: moin }]);
     await old.close();
     assert.deepEqual(errors, []);
@@ -34,13 +35,13 @@ for (const release of RELEASES) {
 
   test(`${release} loads what LRUCache dumps today`, async () => {
     const cache = new LRUCache({ max: 3 });
-    for (const key of ['a', 'b', 'c']) cache.set(key, { key }, { ttl: 60_000 });
+    for (const key of ['a', 'b', 'c']) cache.set(key, { key }, { ttl: 3_600_000 });
     const released = await loadReleased(release, 'lru');
     const old = new released.LRUCache({ max: 3 });
     old.load(JSON.parse(JSON.stringify(cache.dump())));
     assert.deepEqual([...old.entries()], [...cache.entries()]);
     const left = old.getRemainingTTL('a');
-    assert.ok(left > 0 && left <= 60_000, `${left} ms are left`);
+    assert.ok(left > 0 && left <= 3_600_000, `${left} ms are left`);
   });
 
   test(`${release} serves the responses that are stored in files today`, async () => {
@@ -61,5 +62,17 @@ for (const release of RELEASES) {
       assert.deepEqual(await (await found).arrayBuffer(), await (await wanted).arrayBuffer());
     }
     await old.close();
+  });
+}
+
+for (const release of SINCE_SECOND) {
+  test(`${release} finds the Buffers and results of functions that are dumped today`, async () => {
+    const cache = new TTLCache({ defaultTtl: Infinity });
+    await fillMore(cache, withCache);
+    const released = await loadReleased(release, 'index');
+    const { load } = await loadReleased(release, 'persist');
+    const old = new released.TTLCache();
+    await load(old, await dump(cache));
+    await compareMore(old, released.withCache);
   });
 }

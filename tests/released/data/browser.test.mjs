@@ -4,8 +4,9 @@ import { readFileSync } from 'node:fs';
 import test, { after } from 'node:test';
 
 import { findInPage, FOUND, storeInPage, useInPage } from './lib/in-page.mjs';
+import { findPrecachedInPage, PRECACHED, precacheInPage } from './lib/in-page.mjs';
 import { startPages } from './lib/page.mjs';
-import { RELEASES, stored } from './lib/releases.mjs';
+import { RELEASES, SINCE_SECOND, stored } from './lib/releases.mjs';
 
 const pages = await startPages();
 after(() => pages.close());
@@ -21,6 +22,20 @@ for (const release of RELEASES) {
     const page = await pages.open();
     await page.evaluate(storeInPage, 'today');
     assert.deepEqual(await page.evaluate(findInPage, [release]), FOUND);
+  });
+}
+
+for (const release of SINCE_SECOND) {
+  test(`what ${release} has precached is kept, with the copies of its pages`, async () => {
+    const data = JSON.parse(readFileSync(stored(release, 'browser-precache.json'), 'utf8'));
+    const page = await pages.open();
+    assert.deepEqual(await page.evaluate(findPrecachedInPage, ['today', data]), PRECACHED);
+  });
+
+  test(`what is precached today is kept by ${release}`, async () => {
+    const page = await pages.open();
+    await page.evaluate(precacheInPage, 'today');
+    assert.deepEqual(await page.evaluate(findPrecachedInPage, [release]), PRECACHED);
   });
 }
 

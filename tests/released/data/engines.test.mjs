@@ -7,10 +7,12 @@ import { WebSocket } from 'ws';
 
 import { NatsServers } from '../../engines/lib/nats-servers.mjs';
 import { PROGRAMS, RedisServers } from '../../engines/lib/redis-servers.mjs';
-import { compareEngine } from './lib/caches.mjs';
-import { loadToday, RELEASES, stored } from './lib/releases.mjs';
+import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
+import { compare, compareEngine } from './lib/caches.mjs';
+import { loadToday, RELEASES, SINCE_SECOND, stored } from './lib/releases.mjs';
+import { jsonValues } from './lib/values.mjs';
 
-const { DistributedCache } = await loadToday('cluster');
+const { DistributedCache, jsonCodec } = await loadToday('cluster');
 const { natsEngine } = await loadToday('nats');
 const { redisEngine } = await loadToday('redis');
 
@@ -22,11 +24,19 @@ for (const release of RELEASES) {
     const client = createClient({ url: `redis://127.0.0.1:${servers.port}` });
     t.after(() => client.destroy());
     const engine = redisEngine({ client, prefix: 'compat:' });
-    const cache = new DistributedCache({ engine, timeout: '10s' });
+    const cache = new DistributedCache({ engine, timeout: LONG_TIMEOUT_MS });
     t.after(() => cache.close());
     await compareEngine(cache);
     const text = new TextEncoder().encode('by the gateway');
     assert.deepEqual(await cache.get('by-gateway'), text);
+    if (!SINCE_SECOND.includes(release)) return;
+    const json = new DistributedCache({
+      engine: redisEngine({ client, prefix: 'compat:' }),
+      codec: jsonCodec,
+      timeout: LONG_TIMEOUT_MS,
+    });
+    t.after(() => json.close());
+    await compare(json, [...jsonValues(), ['counter', 41]]);
   });
 
   test(`entries that ${release} has stored in NATS are read whole`, async (t) => {
@@ -34,7 +44,7 @@ for (const release of RELEASES) {
     const servers = await NatsServers.start({ hasJetStream: false, more });
     t.after(() => servers.stop());
     const engine = natsEngine({ servers: servers.urls, bucket: 'compat', WebSocket });
-    const cache = new DistributedCache({ engine, timeout: '10s' });
+    const cache = new DistributedCache({ engine, timeout: LONG_TIMEOUT_MS });
     t.after(() => cache.close());
     await compareEngine(cache);
   });
@@ -45,7 +55,8 @@ test('an entry of a newer version is refused, and neither a load nor a condition
   t.after(() => servers.stop());
   const client = createClient({ url: `redis://127.0.0.1:${servers.port}` });
   t.after(() => client.destroy());
-  const cache = new DistributedCache({ engine: redisEngine({ client, prefix: 'p:' }) });
+  const engine = redisEngine({ client, prefix: 'p:' });
+  const cache = new DistributedCache({ engine, timeout: LONG_TIMEOUT_MS });
   t.after(() => cache.close());
   await cache.set('k', 'mine');
   const { version } = await cache.getEntry('k');

@@ -2,10 +2,11 @@
 import assert from 'node:assert/strict';
 import test, { after } from 'node:test';
 
-import { loadToday, RELEASES, stored } from './lib/releases.mjs';
-import { ASKED, BASE, origin } from './lib/responses.mjs';
+import { loadToday, RELEASES, SINCE_SECOND, stored } from './lib/releases.mjs';
+import { ASKED, BASE, moreCaches, moreOrigin, origin, PAGES } from './lib/responses.mjs';
 
-const { CacheOnly, createCache } = await loadToday('http');
+const library = await loadToday('http');
+const { CacheOnly, createCache } = library;
 const never = () => assert.fail('the network is asked');
 
 for (const release of RELEASES) {
@@ -26,6 +27,11 @@ for (const release of RELEASES) {
         const wanted = await origin(BASE + path, { headers });
         assert.equal(found.status, wanted.status, where);
         assert.equal(found.statusText, wanted.statusText, where);
+        if (SINCE_SECOND.includes(release)) {
+          // These store a cookie only for a user whom `partition` names.
+          assert.equal(found.headers.get('set-cookie'), null, where);
+          wanted.headers.delete('set-cookie');
+        }
         for (const [field, value] of wanted.headers) {
           if (field !== 'date') assert.equal(found.headers.get(field), value, `${where} ${field}`);
         }
@@ -51,5 +57,50 @@ for (const release of RELEASES) {
     assert.deepEqual(await cache.precache(files), { updated: 0, kept: 1 });
     assert.equal(await cache.purge({ tag: 'files' }), 1);
     assert.equal(await cache.purge({ tag: 'asset' }), 1);
+  });
+}
+
+/** What else holds of each of the further caches; `status` asks the cache alone. */
+const ALSO = {
+  async own(cache) {
+    assert.deepEqual(await cache.precache(PAGES), { updated: 0, kept: 1 });
+    assert.equal(await (await cache.matchPrecache(PAGES[0].url)).text(), '/about.html for all ');
+  },
+  async shared(cache, status) {
+    assert.equal(await status('/public', { cookie: 'user=eve' }), 200);
+  },
+  async users(cache, status) {
+    await cache.clearPartition('ada');
+    assert.equal(await status('/me', { 'x-user': 'ada' }), 504);
+    assert.equal(await status('/me', { 'x-user': 'alan' }), 200);
+  },
+};
+
+const summaryOf = async (response, url) => [
+  response.url || url,
+  response.redirected,
+  await response.text(),
+];
+
+for (const release of SINCE_SECOND) {
+  test(`redirects, POSTs, shared caches and partitions of ${release} are served`, async () => {
+    const storage = { directory: stored(release, 'http-more') };
+    const errors = [];
+    const on = (event) => event.type === 'error' && errors.push(event.reason);
+    for (const [name, [options, requests]] of Object.entries(moreCaches(library))) {
+      const cache = createCache({ name, storage, fetch: never, on, ...options });
+      for (const [path, init, strategy] of requests) {
+        const url = BASE + path;
+        const found = await summaryOf(await cache.fetch(never, strategy)(url, init), url);
+        assert.deepEqual(found, await summaryOf(await moreOrigin(url, init), url));
+      }
+      const only = cache.fetch(never, new CacheOnly());
+      await ALSO[name](
+        cache,
+        async (path, headers) => (await only(BASE + path, { headers })).status,
+      );
+      await cache.close();
+    }
+    assert.deepEqual(errors, []);
   });
 }

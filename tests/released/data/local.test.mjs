@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import test from 'node:test';
 
-import { compare, compareAll, errorsOf } from './lib/caches.mjs';
-import { loadToday, RELEASES, stored } from './lib/releases.mjs';
+import { compare, compareAll, compareMore, errorsOf } from './lib/caches.mjs';
+import { loadToday, RELEASES, SINCE_SECOND, stored } from './lib/releases.mjs';
 import { FAR, texts } from './lib/values.mjs';
 
-const { TTLCache } = await loadToday('index');
+const { TTLCache, withCache } = await loadToday('index');
 const { bytes } = await loadToday('bytes');
 const { LRUCache } = await loadToday('lru');
 const { file, load } = await loadToday('persist');
@@ -52,5 +52,18 @@ for (const release of RELEASES) {
     const entries = [...cache.entries()];
     assert.deepEqual(entries, Object.entries({ a: { x: 1 }, c: 3, b: 'two' }));
     assert.ok(Date.now() + cache.getRemainingTTL('b') > FAR);
+  });
+}
+
+for (const release of SINCE_SECOND) {
+  test(`Buffers and results of functions that ${release} has stored are found`, async () => {
+    const kept = new TTLCache({ persist: file(stored(release, 'persist-more.bin')) });
+    const errors = errorsOf(kept);
+    await compareMore(kept, withCache);
+    await kept.close();
+    assert.deepEqual(errors, []);
+    const loaded = new TTLCache();
+    await load(loaded, readFileSync(stored(release, 'dump-more.bin')));
+    await compareMore(loaded, withCache);
   });
 }

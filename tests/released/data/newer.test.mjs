@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { cpSync, promises, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import test from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 
+import { letTimePass } from '../../lib/wait.mjs';
 import { errorsOf } from './lib/caches.mjs';
 import { loadToday, RELEASES, scratch, stored } from './lib/releases.mjs';
 import { ASKED, BASE, origin } from './lib/responses.mjs';
@@ -33,7 +33,8 @@ async function use(options) {
   assert.equal(await cache.get('theirs'), undefined);
   for (const value of [1, 2]) {
     await cache.set('mine', value);
-    await pause(10);
+    // Beyond the delay of 1 ms after which a write begins.
+    await letTimePass(2);
   }
   assert.equal(await cache.get('mine'), 2);
   await cache.close();

@@ -1,5 +1,6 @@
 /**
- * Stores with the package of the last build what the tests here read, for the next release:
+ * Stores with the package of the last build, and its `tidecache-node`, what the tests here read,
+ * for the next release:
  *
  *     node tests/released/data/write.mjs tests/released/VERSION/data
  */
@@ -13,12 +14,15 @@ import { WebSocket } from 'ws';
 import { startGateway } from '../../engines/lib/gateway.mjs';
 import { NatsServers } from '../../engines/lib/nats-servers.mjs';
 import { PROGRAMS, RedisServers } from '../../engines/lib/redis-servers.mjs';
-import { fill, fillEngine, fillTexts } from './lib/caches.mjs';
-import { storeInPage } from './lib/in-page.mjs';
+import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
+import { said } from '../node/lib/says.mjs';
+import { fill, fillEngine, fillMore, fillTexts } from './lib/caches.mjs';
+import { precacheInPage, storeInPage } from './lib/in-page.mjs';
 import { startPages } from './lib/page.mjs';
-import { loadToday } from './lib/releases.mjs';
-import { ASKED, BASE, origin } from './lib/responses.mjs';
-import { LONG } from './lib/values.mjs';
+import { loadToday, scratch } from './lib/releases.mjs';
+import { ASKED, BASE, moreCaches, moreOrigin, origin, PAGES } from './lib/responses.mjs';
+import { startWithState, withClient } from './lib/state.mjs';
+import { jsonValues, LONG, values } from './lib/values.mjs';
 
 /** A file, dumps, and what `LRUCache` says of itself. */
 async function writeLocal(folder) {
@@ -44,6 +48,17 @@ async function writeLocal(folder) {
   writeFileSync(path.join(folder, 'lru.json'), JSON.stringify(lru.dump()));
 }
 
+/** `Buffer`s and results of functions, in a file and in a dump. */
+async function writeMoreLocal(folder) {
+  const { TTLCache, withCache } = await loadToday('index');
+  const { dump, file } = await loadToday('persist');
+  const persist = file(path.join(folder, 'persist-more.bin'));
+  const cache = new TTLCache({ defaultTtl: Infinity, persist });
+  await fillMore(cache, withCache);
+  writeFileSync(path.join(folder, 'dump-more.bin'), await dump(cache));
+  await cache.close();
+}
+
 /** Responses in files. */
 async function writeHttp(folder) {
   const { CacheFirst, createCache } = await loadToday('http');
@@ -59,23 +74,65 @@ async function writeHttp(folder) {
   await cache.close();
 }
 
+/** Redirected responses, POSTs, a precached page, a shared cache and partitions, in files. */
+async function writeMoreHttp(folder) {
+  const library = await loadToday('http');
+  const storage = { directory: path.join(folder, 'http-more') };
+  // With a listener, records have a digest of their body.
+  const common = { storage, fetch: moreOrigin, on: () => undefined };
+  for (const [name, [options, requests]] of Object.entries(moreCaches(library))) {
+    const cache = library.createCache({ name, ...common, ...options });
+    for (const [where, init, strategy] of requests) {
+      await (await cache.fetch(moreOrigin, strategy)(BASE + where, init)).arrayBuffer();
+    }
+    if (name === 'own') await cache.precache(PAGES);
+    await cache.close();
+  }
+}
+
+/** The state file of a node, with what each kind of client has stored. */
+async function writeState(folder) {
+  const { jsonCodec } = await loadToday('cluster');
+  const file = path.join(scratch(), 'state');
+  const node = await startWithState(file);
+  await withClient(node, {}, async (cache) => {
+    await cache.setMany([...values(), ['deleted', 1]]);
+    await cache.delete('deleted');
+    await cache.set('expired', 1, 1);
+  });
+  await withClient(node, { codec: jsonCodec }, (cache) => cache.setMany(jsonValues()));
+  await said(node, [['SET', 'by-redis', 'by a Redis client']]);
+  await said(node, [['INCRBY', 'counter', '41']]);
+  await node.fetch('/v1/kv/by-http', { method: 'PUT', body: 'by HTTP' });
+  await node.end('SIGTERM');
+  cpSync(file, path.join(folder, 'state'));
+}
+
 /** What Redis saves of entries by a client and by a gateway. */
 async function writeRedis(folder) {
-  const { DistributedCache } = await loadToday('cluster');
+  const { DistributedCache, jsonCodec } = await loadToday('cluster');
   const { redisEngine } = await loadToday('redis');
   const servers = await RedisServers.start(PROGRAMS.redis, ['dbfilename dump.rdb']);
   const url = `redis://127.0.0.1:${servers.port}`;
   const client = createClient({ url });
   const engine = redisEngine({ client, prefix: 'compat:' });
-  const cache = new DistributedCache({ engine, timeout: '10s' });
+  const cache = new DistributedCache({ engine, timeout: LONG_TIMEOUT_MS });
   await fillEngine(cache);
+  const json = new DistributedCache({
+    engine: redisEngine({ client, prefix: 'compat:' }),
+    codec: jsonCodec,
+    timeout: LONG_TIMEOUT_MS,
+  });
+  await json.setMany(jsonValues(), Infinity);
   const gateway = await startGateway(url, { prefix: 'compat:' });
   const body = 'by the gateway';
   const { ok } = await gateway.fetch('/v1/kv/by-gateway', { method: 'PUT', body });
   if (!ok) throw new Error('the gateway has stored nothing');
+  await said(gateway, [['INCRBY', 'counter', '41']]);
   await client.sendCommand(['SAVE']);
   cpSync(path.join(servers.folder, 'dump.rdb'), path.join(folder, 'redis/dump.rdb'));
   await cache.close();
+  await json.close();
   client.destroy();
   await gateway.end();
   await servers.stop();
@@ -87,7 +144,7 @@ async function writeNats(folder) {
   const { natsEngine } = await loadToday('nats');
   const servers = await NatsServers.start();
   const engine = natsEngine({ servers: servers.urls, bucket: 'compat', WebSocket });
-  const cache = new DistributedCache({ engine, timeout: '10s' });
+  const cache = new DistributedCache({ engine, timeout: LONG_TIMEOUT_MS });
   await fillEngine(cache);
   await cache.close();
   const [server] = servers.servers;
@@ -102,6 +159,8 @@ async function writeBrowser(folder) {
   const pages = await startPages();
   const stored = await (await pages.open()).evaluate(storeInPage, 'today');
   writeFileSync(path.join(folder, 'browser.json'), JSON.stringify(stored));
+  const precached = await (await pages.open()).evaluate(precacheInPage, 'today');
+  writeFileSync(path.join(folder, 'browser-precache.json'), JSON.stringify(precached));
   await pages.close();
 }
 
@@ -109,6 +168,7 @@ const folder = process.argv[2];
 if (folder === undefined) throw new Error('say where: tests/released/VERSION/data');
 // What is there already is a release's.
 mkdirSync(folder);
-for (const write of [writeLocal, writeHttp, writeRedis, writeNats, writeBrowser]) {
+const inFiles = [writeLocal, writeMoreLocal, writeHttp, writeMoreHttp];
+for (const write of [...inFiles, writeState, writeRedis, writeNats, writeBrowser]) {
   await write(folder);
 }

@@ -12,10 +12,8 @@ import test from 'node:test';
 
 import { PROGRAMS, RedisServers } from '../../engines/lib/redis-servers.mjs';
 import { Native, program } from '../../node/lib/native.mjs';
-import { GOLDEN, none } from './lib/lists.mjs';
+import { GOLDEN, VERSIONS, none } from './lib/lists.mjs';
 import { TOKEN, said } from './lib/says.mjs';
-
-const LIMIT = { timeout: 60_000 };
 
 /** Returns all matches of a pattern in a text, each behind a word. */
 const found = (word, text, pattern) =>
@@ -42,7 +40,7 @@ async function names(t) {
   ];
 }
 
-test('no name of a flag, a command or a metric is lost', LIMIT, async (t) => {
+test('no name of a flag, a command or a metric is lost', async (t) => {
   const today = [...new Set(await names(t))].sort();
   const text = readFileSync(GOLDEN, 'utf8');
   const [head, list] = text.split('[names]\n');
@@ -53,6 +51,8 @@ test('no name of a flag, a command or a metric is lost', LIMIT, async (t) => {
   } else {
     writeFileSync(GOLDEN, `${head}[names]\n${[...held, ...fresh].sort().join('\n')}\n`);
   }
-  const lost = held.filter((name) => !today.includes(name));
-  none(lost, 'units, clients or dashboards that use this of tidecache-node no longer work');
+  for (const [version, lists] of VERSIONS) {
+    const lost = lists('names').filter((name) => !today.includes(name));
+    none(lost, `units, clients or dashboards that use this of tidecache-node ${version} fail`);
+  }
 });

@@ -4,11 +4,11 @@ import { after, before, test } from 'node:test';
 
 import { Client } from '../../js/lib/node-clients.mjs';
 import { PROGRAMS, RedisServers } from '../../engines/lib/redis-servers.mjs';
-import { Native, until } from '../../node/lib/native.mjs';
+import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
+import { Native } from '../../node/lib/native.mjs';
 import { VERSIONS, none } from './lib/lists.mjs';
 import { TOKEN, commands, requests } from './lib/says.mjs';
 
-const LIMIT = { timeout: 60_000 };
 const headers = { authorization: `Bearer ${TOKEN}` };
 
 let node;
@@ -22,17 +22,18 @@ before(async () => {
     TIDECACHE_ENGINE: `redis://127.0.0.1:${redis.port}`,
     TIDECACHE_ENGINE_USER: 'gateway',
     TIDECACHE_ENGINE_PASSWORD: 's3cret',
+    TIDECACHE_MAX_TIMEOUT: `${LONG_TIMEOUT_MS}`,
     TIDECACHE_PREFIX: 'pages:',
   };
   gateway = await Native.start({ env: { ...env, ...engine } });
-  await until(async () => (await gateway.fetch('/healthz')).ok, 'reached its engine');
+  await until('the gateway has its engine', async () => (await gateway.fetch('/healthz')).ok);
 });
 after(async () => {
   await Promise.all([node?.end(), gateway?.end()]);
   await redis?.stop();
 });
 
-test('a node answers the commands of released versions', LIMIT, async () => {
+test('a node answers the commands of released versions', async () => {
   for (const [version, lists] of VERSIONS) {
     for (const protocol of [2, 3]) {
       const changed = await commands(node, lists('commands'), protocol);
@@ -41,7 +42,7 @@ test('a node answers the commands of released versions', LIMIT, async () => {
   }
 });
 
-test('a gateway answers the commands of released versions', LIMIT, async () => {
+test('a gateway answers the commands of released versions', async () => {
   for (const [version, lists] of VERSIONS) {
     for (const protocol of [2, 3]) {
       const changed = await commands(gateway, lists('commands of a gateway'), protocol);
@@ -50,32 +51,28 @@ test('a gateway answers the commands of released versions', LIMIT, async () => {
   }
 });
 
-test('a node answers the requests of released versions', LIMIT, async () => {
+test('a node answers the requests of released versions', async () => {
   for (const [version, lists] of VERSIONS) {
     const changed = await requests(node, lists('http'), headers);
     none(changed, `programs that ask tidecache-node ${version} by HTTP get other answers`);
   }
 });
 
-test(
-  'the metrics of released versions have their names and types, and no labels',
-  LIMIT,
-  async () => {
-    const of = async (server) => (await server.fetch('/metrics', { headers })).text();
-    const texts = { metrics: await of(node), 'metrics of a gateway': await of(gateway) };
-    for (const [version, lists] of VERSIONS) {
-      const gone = Object.entries(texts).flatMap(([section, text]) =>
-        lists(section).filter((line) => {
-          const [name] = line.split(' ');
-          return !new RegExp(`^# TYPE ${line}\n${name} \\d+$`, 'm').test(text);
-        }),
-      );
-      none(gone, `dashboards and alerts made for tidecache-node ${version} have no figures for`);
-    }
-  },
-);
+test('the metrics of released versions have their names and types, and no labels', async () => {
+  const of = async (server) => (await server.fetch('/metrics', { headers })).text();
+  const texts = { metrics: await of(node), 'metrics of a gateway': await of(gateway) };
+  for (const [version, lists] of VERSIONS) {
+    const gone = Object.entries(texts).flatMap(([section, text]) =>
+      lists(section).filter((line) => {
+        const [name] = line.split(' ');
+        return !new RegExp(`^# TYPE ${line}\n${name} \\d+$`, 'm').test(text);
+      }),
+    );
+    none(gone, `dashboards and alerts made for tidecache-node ${version} have no figures for`);
+  }
+});
 
-test('a WebSocket of a released version opens by a token or a ticket', LIMIT, async () => {
+test('a WebSocket of a released version opens by a token or a ticket', async () => {
   const issued = await node.fetch('/v1/tickets', { method: 'POST', headers });
   const { ticket } = await issued.json();
   for (const [where, options] of [
@@ -90,14 +87,14 @@ test('a WebSocket of a released version opens by a token or a ticket', LIMIT, as
   }
 });
 
-test('a gateway tells who watches of a change, and keeps it under its prefix', LIMIT, async () => {
+test('a gateway tells who watches of a change, and keeps it under its prefix', async () => {
   const client = await Client.open(gateway.ws, { token: TOKEN });
   client.send('TC.WATCH', 'ON');
-  await until(() => client.heard.includes('OK'), 'watches');
+  await until('it watches', () => client.heard.includes('OK'));
   const other = gateway.connect().say(`AUTH ${TOKEN}\r\nSET seen v\r\n`);
   await other.heard('+OK\r\n+OK\r\n');
   other.end();
-  await until(() => client.heard.some((told) => told?.values?.[1] === 'seen'), 'heard of it');
+  await until('it hears of it', () => client.heard.some((told) => told?.values?.[1] === 'seen'));
   client.socket.terminate();
   assert.match(await redis.servers[0].ask('GET', 'pages:seen'), /v$/);
 });

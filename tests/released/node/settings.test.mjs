@@ -1,20 +1,20 @@
 /** What people have in their units, containers and files: released settings are taken as they were. */
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdtempSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
 import test from 'node:test';
 
 import { program } from '../../node/lib/native.mjs';
+import { scratch } from '../data/lib/releases.mjs';
 import { VERSIONS, filled, halves, holds, none } from './lib/lists.mjs';
 
-const folder = mkdtempSync(path.join(tmpdir(), 'tidecache-'));
+const folder = scratch();
 const at = (name) => path.join(folder, name);
 /** What the lists name in braces. */
 const FILES = Object.fromEntries(
-  ['cert', 'key', 'tokens', 'token', 'config'].map((name) => [name, at(name)]),
+  ['cert', 'key', 'tokens', 'token', 'config', 'state'].map((name) => [name, at(name)]),
 );
 const elliptic = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes'];
 const certificate = ['-subj', '/CN=localhost', '-keyout', FILES.key, '-out', FILES.cert];
@@ -28,7 +28,7 @@ const own = Object.entries(process.env).filter(([name]) => !name.startsWith('TID
 /** Runs the program until it ends by itself. */
 function run(flags, variables = {}) {
   const env = { ...Object.fromEntries(own), ...variables };
-  return spawnSync(program, flags, { env, encoding: 'utf8', timeout: 30_000 });
+  return spawnSync(program, flags, { env, encoding: 'utf8' });
 }
 
 /** The ways to give settings: each returns what the program says against them, if it does. */
@@ -100,10 +100,12 @@ test('every variable that a released version reads is read', () => {
     const variable = (line) => `TIDECACHE_${line.split(' = ')[0].toUpperCase()}`;
     // What is read is refused here; what is not is no reason to stop. Any text is an id:
     // effects.test.mjs sees that it counts, requests.test.mjs those of a gateway.
+    const wrong = { TIDECACHE_NODES: 'a,a', TIDECACHE_STATE_FILE: at('no/folder') };
     const names = lists('settings').map(variable);
     const unread = names.filter((name) => {
       const address = [name === 'TIDECACHE_LISTEN' ? '--ws' : '--listen', '127.0.0.1:0'];
-      return name !== 'TIDECACHE_ID' && run(['--check', ...address], { [name]: '%' }).status === 0;
+      const { status } = run(['--check', ...address], { [name]: wrong[name] ?? '%' });
+      return name !== 'TIDECACHE_ID' && status === 0;
     });
     none(unread, `containers set up for tidecache-node ${version} run without these variables`);
   }

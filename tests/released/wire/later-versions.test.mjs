@@ -5,16 +5,19 @@ import { describe, test } from 'node:test';
 import { WebSocket } from 'ws';
 
 import { command } from '../../js/lib/resp.mjs';
+import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
+import { VERSIONS } from '../api/lib/packages.mjs';
 import { startNative, startScript, WAYS } from './lib/nodes.mjs';
 import { released, today } from './lib/packages.mjs';
 import { RecordedNode } from './lib/recorded-node.mjs';
 import { readTape } from './lib/tape.mjs';
 
-const CLIENTS = { '0.1.0': await released('cluster'), today: await today('cluster') };
+const CLIENTS = { today: await today('cluster') };
+for (const version of VERSIONS) CLIENTS[version] = await released('cluster', version);
 
 const bytesOf = (...words) => command(words).toString('latin1');
 
-/** Starts what answers the greeting of a client in this way, and all else as nodes of 0.1.0 do. */
+/** Starts what answers a client's greeting in this way, and all else as nodes of 2e4292d do. */
 function nodeThatSays(answer) {
   const tape = readTape(new URL('../0.1.0/wire/client.txt', import.meta.url));
   const [greeted] = tape.calls;
@@ -25,16 +28,26 @@ function nodeThatSays(answer) {
 }
 
 /** Runs `work` with a client of such a node. */
-async function withClient({ DistributedCache }, answer, work) {
+async function withClient({ DistributedCache }, answer, work, timeout = LONG_TIMEOUT_MS) {
   const node = await nodeThatSays(answer);
   const nodes = [{ id: 'a', address: node.url }];
-  const cache = new DistributedCache({ nodes, WebSocket, timeout: '2s' });
+  const cache = new DistributedCache({ nodes, WebSocket, timeout });
   try {
     return await work(cache);
   } finally {
     await cache.close();
     node.end();
   }
+}
+
+/** Runs `work` with a client that has heard a node refuse it. Its calls end by their timeout. */
+function withRefused(answer, work) {
+  const afterRefusal = async (cache) => {
+    const reasonOf = (error) => error.causes[0].reason;
+    await until('the refusal has arrived', () => cache.get('a').then(assert.fail, reasonOf));
+    await work(cache);
+  };
+  return withClient(CLIENTS.today, answer, afterRefusal, '500ms');
 }
 
 describe('versions that are to come', { concurrency: true }, () => {
@@ -71,7 +84,7 @@ describe('versions that are to come', { concurrency: true }, () => {
   test('a client says in the words of a newer node why that refuses it', () => {
     const words = 'NOPROTO this node speaks versions 3 to 5, the client 1; upgrade the client';
     const said = () => `-${words}\r\n`;
-    return withClient(CLIENTS.today, said, async (cache) => {
+    return withRefused(said, async (cache) => {
       for (const call of [() => cache.get('a'), () => cache.connect()]) {
         const error = await call().then(assert.fail, (failure) => failure);
         assert.equal(error.code, 'ERR_CACHE_QUORUM');
@@ -83,7 +96,7 @@ describe('versions that are to come', { concurrency: true }, () => {
 
   test('a client names both versions where a node answers in another one', () => {
     const newer = (text) => text.replace(':1\r\n', ':2\r\n');
-    return withClient(CLIENTS.today, newer, (cache) =>
+    return withRefused(newer, (cache) =>
       assert.rejects(cache.get('a'), /speaks version 2, the client 1; upgrade the older/),
     );
   });

@@ -32,21 +32,20 @@ async function withNode(start, setup, work) {
   }
 }
 
-describe('programs of 0.1.0 are answered as by their own nodes', { concurrency: 16 }, () => {
+describe('programs of 2e4292d are answered as by their own nodes', { concurrency: 16 }, () => {
   for (const [kind, [start, ways]] of Object.entries(NODES)) {
     for (const [name, except] of Object.entries(TAPES)) {
       for (const way of ways.filter((one) => !except.includes(one))) {
         const tape = tapeOf(name);
-        test(`${name}: ${kind} by ${way}`, { timeout: 20_000 }, () =>
+        test(`${name}: ${kind} by ${way}`, () =>
           withNode(start, tape.setup, async (node) => {
             const talkers = [await WAYS[way](node, tape.setup), await WAYS[way](node, tape.setup)];
             await new Play(tape).through(...talkers);
             talkers.forEach((talker) => talker.close());
-          }),
-        );
+          }));
       }
     }
-    test(`fetch: ${kind}`, { timeout: 20_000 }, () => {
+    test(`fetch: ${kind}`, () => {
       const tape = tapeOf('fetch');
       const { path, headers } = tape.setup;
       return withNode(start, tape.setup, ({ http }) =>

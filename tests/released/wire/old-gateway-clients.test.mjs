@@ -1,17 +1,24 @@
-/** What clients of gateways of 0.1.0 say is answered by today's gateway as it was then. */
+/** What clients of gateways of 2e4292d say is answered by today's gateway as it was then. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
+import { WebSocket } from 'ws';
+
 import { PROGRAMS, RedisServers } from '../../engines/lib/redis-servers.mjs';
+import { command } from '../../js/lib/resp.mjs';
+import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
+import { ENGINE_CALLS } from '../0.1.0/wire/calls.mjs';
+import { SINCE_SECOND } from '../data/lib/releases.mjs';
 import { startNative, WAYS } from './lib/nodes.mjs';
+import { released } from './lib/packages.mjs';
 import { Play } from './lib/play.mjs';
 import { readTape } from './lib/tape.mjs';
 
-test('a gateway answers clients of 0.1.0 as theirs did', { timeout: 30_000 }, async (t) => {
+test('a gateway answers clients of 2e4292d as theirs did', async (t) => {
   const tape = readTape(new URL('../0.1.0/wire/gateway.txt', import.meta.url));
   const redis = await RedisServers.start(PROGRAMS.redis);
   t.after(() => redis.stop());
-  const engine = ['--engine', `redis://127.0.0.1:${redis.port}`];
+  const engine = ['--engine', `redis://127.0.0.1:${redis.port}`, '--max-timeout', '1m'];
   const gateway = await startNative(tape.setup, engine);
   t.after(() => gateway.end());
   const open = () => WAYS['a WebSocket'](gateway, tape.setup);
@@ -21,6 +28,23 @@ test('a gateway answers clients of 0.1.0 as theirs did', { timeout: 30_000 }, as
     const refusal = await other.ask('*2\r\n$9\r\nTC.ENGINE\r\n$1\r\n2\r\n');
     assert.match(refusal, /^-UNSUPPORTED .* version 1 .* the client 2; upgrade the older\r\n$/);
   });
+  for (const release of SINCE_SECOND) {
+    await t.test(`and the package of ${release} works with it`, async () => {
+      const { DistributedCache } = await released('cluster', release);
+      const { TTLCache } = await released('index', release);
+      const { redisEngine } = await released('redis', release);
+      const near = new TTLCache({ maxSize: 9 });
+      const options = { near, token: tape.setup.token, defaultTtl: '1h', timeout: LONG_TIMEOUT_MS };
+      const byGateway = redisEngine({ url: gateway.url, WebSocket });
+      const cache = new DistributedCache({ engine: byGateway, ...options });
+      t.after(() => cache.close());
+      const say = async (...words) => void (await other.ask(command(words).toString('latin1')));
+      await say('FLUSHDB');
+      for (const [call, run, expected] of ENGINE_CALLS) {
+        assert.deepEqual(await run({ cache, near, other: say }), expected, call);
+      }
+    });
+  }
   client.close();
   other.close();
 });

@@ -4,6 +4,7 @@ import { describe, test } from 'node:test';
 
 import { WebSocket } from 'ws';
 
+import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 import { ENGINE_CALLS, FETCH_CALLS, NEAR_CALLS, NODE_CALLS } from '../0.1.0/wire/calls.mjs';
 import { today } from './lib/packages.mjs';
 import { RecordedNode } from './lib/recorded-node.mjs';
@@ -13,7 +14,7 @@ const { DistributedCache } = await today('cluster');
 const { TTLCache } = await today('index');
 const { redisEngine } = await today('redis');
 
-const SHARED = { token: 'secret', defaultTtl: '1m' };
+const SHARED = { token: 'secret', defaultTtl: '1m', timeout: LONG_TIMEOUT_MS };
 const ofNodes = (address, more) =>
   new DistributedCache({ nodes: [{ id: 'a', address }], WebSocket, ...SHARED, ...more });
 
@@ -38,9 +39,9 @@ const CLIENTS = {
   ],
 };
 
-describe('what nodes and gateways of 0.1.0 know is enough', { concurrency: true }, () => {
+describe('what nodes and gateways of 2e4292d know is enough', { concurrency: true }, () => {
   for (const [name, [calls, make]] of Object.entries(CLIENTS)) {
-    test(name, { timeout: 20_000 }, async (t) => {
+    test(name, async (t) => {
       const tape = readTape(new URL(`../0.1.0/wire/${name}.txt`, import.meta.url));
       const node = await RecordedNode.start(tape);
       const near = new TTLCache({ maxSize: 9 });
@@ -53,9 +54,9 @@ describe('what nodes and gateways of 0.1.0 know is enough', { concurrency: true 
         node.begin(call);
         const result = await attempt(() => run({ cache, near, other: () => node.other() }));
         assert.deepEqual(
-          { result, 'what nodes of 0.1.0 do not know': node.unknown },
-          { result: expected, 'what nodes of 0.1.0 do not know': [] },
-          `with nodes of tidecache 0.1.0 a program of today breaks at: ${call}\n` +
+          { result, 'what nodes of 2e4292d do not know': node.unknown },
+          { result: expected, 'what nodes of 2e4292d do not know': [] },
+          `with nodes of tidecache 2e4292d a program of today breaks at: ${call}\n` +
             `it gets ${String(result)}\n` +
             `and they do not know what it says: ${node.unknown.join('\n') || 'they do'}`,
         );

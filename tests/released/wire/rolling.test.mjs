@@ -1,46 +1,49 @@
 /**
- * A rolling upgrade: three nodes of 0.1.0 are replaced one after the other by today's, while
- * clients of both versions write and read the same keys.
+ * A rolling upgrade: three nodes of a release are replaced one after the other by today's, while
+ * clients of all versions write and read the same keys.
  */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 
 import * as ws from 'ws';
 
 import { reservePorts } from '../../lib/ports.mjs';
+import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
 import { Native } from '../../node/lib/native.mjs';
 import { VALUES } from '../0.1.0/wire/values.mjs';
+import { VERSIONS } from '../api/lib/packages.mjs';
 import { Load } from './lib/load.mjs';
 import { released, today } from './lib/packages.mjs';
 
-const PACKAGES = { '0.1.0': await released('cluster'), today: await today('cluster') };
+const PACKAGES = { today: await today('cluster') };
+for (const version of VERSIONS) PACKAGES[version] = await released('cluster', version);
 
 /** Starts a node at a port; resolves with its URL and what ends it. */
 const startScript = (version) => async (id, port) => {
-  const node = new PACKAGES[version].CacheNode({ id });
+  const node = new PACKAGES[version].CacheNode({ id, maxTimeout: LONG_TIMEOUT_MS });
   const { url } = await node.listen({ port, ws });
   return { url, end: () => node[Symbol.asyncDispose]() };
 };
 
 const startNative = async (id, port) => {
-  const native = await Native.start({ resp: 'off', web: `127.0.0.1:${port}`, flags: ['--id', id] });
+  const flags = ['--id', id, '--max-timeout', `${LONG_TIMEOUT_MS}`];
+  const native = await Native.start({ resp: 'off', web: `127.0.0.1:${port}`, flags });
   return { url: native.ws, end: () => native.end('SIGTERM') };
 };
 
-/** Clients of both versions, and the nodes that they share. */
+/** Clients of all versions, and the nodes that they share. */
 class World {
   nodes = new Map();
   clients = {};
 
-  async start() {
+  async start(release) {
     const ports = await reservePorts(3);
     for (const [at, id] of ['a', 'b', 'c'].entries()) {
-      this.nodes.set(id, await startScript('0.1.0')(id, ports[at]));
+      this.nodes.set(id, await startScript(release)(id, ports[at]));
     }
     const nodes = [...this.nodes].map(([id, { url }]) => ({ id, address: url }));
     for (const [version, { DistributedCache }] of Object.entries(PACKAGES)) {
-      const options = { nodes, WebSocket: ws.WebSocket, timeout: '5s' };
+      const options = { nodes, WebSocket: ws.WebSocket, timeout: LONG_TIMEOUT_MS };
       this.clients[version] = new DistributedCache(options);
     }
     await this.ready();
@@ -49,13 +52,12 @@ class World {
   /** Resolves when all nodes hold what any client writes: each is reached, and none is new. */
   async ready() {
     for (const client of Object.values(this.clients)) {
-      let [number, held] = [0, 0];
-      do {
-        await pause(5);
+      let number = 0;
+      await until('all nodes hold what is written', async () => {
         await client.connect();
         await client.set('ready', ++number);
-        held = await client.get('ready', 0, { consistency: 'all' }).catch(() => 0);
-      } while (held !== number);
+        return number === (await client.get('ready', 0, { consistency: 'all' }).catch(() => 0));
+      });
     }
   }
 
@@ -92,9 +94,16 @@ async function readOwnCodec({ nodes }) {
   };
   const clients = Object.values(PACKAGES).map(
     ({ DistributedCache }) =>
-      new DistributedCache({ nodes: addresses, WebSocket: ws.WebSocket, codec, timeout: '5s' }),
+      new DistributedCache({
+        nodes: addresses,
+        WebSocket: ws.WebSocket,
+        codec,
+        timeout: LONG_TIMEOUT_MS,
+      }),
   );
-  for (const [writer, reader] of [clients, clients.toReversed()]) {
+  const [ofToday, ...others] = clients;
+  const pairs = others.map((other) => [ofToday, other]);
+  for (const [writer, reader] of [...pairs, ...pairs.map((pair) => pair.toReversed())]) {
     await writer.set('own', { of: 'a codec' });
     assert.deepEqual(await reader.get('own'), { of: 'a codec' });
     await writer.delete('own');
@@ -118,15 +127,17 @@ async function readAll({ clients }, round, when) {
   }
 }
 
-describe('a rolling upgrade from 0.1.0 fails no call and loses nothing', { concurrency: 2 }, () => {
-  for (const [kind, start] of [
-    ['CacheNode', startScript('today')],
-    ['tidecache-node', startNative],
-  ]) {
-    test(`to ${kind}`, { timeout: 30_000 }, async (t) => {
+const UPGRADES = VERSIONS.flatMap((release) => [
+  [release, 'CacheNode', startScript('today')],
+  [release, 'tidecache-node', startNative],
+]);
+
+describe('a rolling upgrade fails no call and loses nothing', { concurrency: true }, () => {
+  for (const [release, kind, start] of UPGRADES) {
+    test(`from ${release} to ${kind}`, async (t) => {
       const world = new World();
       t.after(() => world.end());
-      await world.start();
+      await world.start(release);
       for (const id of world.nodes.keys()) {
         await writeAll(world, id);
         const load = new Load(world.clients);

@@ -26,7 +26,7 @@ const SUM_BYTES = 4;
  *
  * An entry has these flags (one byte), key, times, optional fields, flags of the value (one byte,
  * see `src/ts/base/codec.ts`), and value. Numbers are little-endian. If the value is a `Buffer`,
- * the key is written as UTF-16 even if it needs none; version 0.1.0 can read that.
+ * the key is written as UTF-16 even if it needs none; commit 2e4292d can read that.
  */
 const SLIDES = 1;
 const HAS_WINDOWS = 2;
@@ -34,8 +34,8 @@ const HAS_TAGS = 4;
 const KNOWN = SLIDES | HAS_WINDOWS | HAS_TAGS;
 
 /**
- * Marks a `Buffer` inside a value by a length of its memory that no other array has. Version 0.1.0
- * can read that.
+ * Marks a `Buffer` inside a value by a length of its memory that no other array has. Commit
+ * 2e4292d can read that.
  */
 const MARKING: StringifyOptions = {
   operations: {

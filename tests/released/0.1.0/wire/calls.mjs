@@ -2,6 +2,7 @@
  * What programs of 0.1.0 do with a `DistributedCache`: each call's name, the call, and what comes
  * of it. `record.mjs` writes down what is said meanwhile.
  */
+import { until } from '../../../lib/wait.mjs';
 import { VALUES } from './values.mjs';
 
 /** `cache` is the client, `near` its near cache, `other` says commands of another program. */
@@ -56,13 +57,11 @@ export const FETCH_CALLS = ENTRIES;
 
 const ONE = { consistency: 'one' };
 const copied = async ({ cache, near }) => {
-  for (let left = 50; near.size === 0 && left > 0; left--) await cache.get('k', undefined, ONE);
+  await until('a copy is kept', () => cache.get('k', undefined, ONE).then(() => near.size > 0));
   return near.size;
 };
 const dropped = async ({ near }) => {
-  for (let left = 500; near.size > 0 && left > 0; left--) {
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  }
+  await until('the copy is dropped', () => near.size === 0);
   return near.size;
 };
 

@@ -7,10 +7,10 @@
  */
 import assert from 'node:assert/strict';
 import { fileURLToPath } from 'node:url';
-import { setTimeout as pause } from 'node:timers/promises';
 
 import { PROGRAMS, RedisServers } from '../../../engines/lib/redis-servers.mjs';
 import { command } from '../../../js/lib/resp.mjs';
+import { letTimePass } from '../../../lib/wait.mjs';
 import { Native } from '../../../node/lib/native.mjs';
 import { released } from '../../wire/lib/packages.mjs';
 import { Recorder } from '../../wire/lib/recorder.mjs';
@@ -51,7 +51,8 @@ async function recordCalls(name, calls, url, make) {
 async function recordCommands(name, { setup, flags = [], list }) {
   const env = setup.token === undefined ? {} : { TIDECACHE_TOKENS: setup.token };
   const native = await Native.start({ flags, env });
-  await pause(600);
+  // Beyond the time in which a new node takes no write.
+  await letTimePass(600);
   const recorder = new Recorder(setup);
   const talker = await Talker.socket(native.ws);
   for (const [call, ...words] of list(Date.now())) {

@@ -114,6 +114,7 @@ function covers(range, other) {
   return other.split('||').every((one) => {
     const wanted = one.trim();
     return alternatives.some((offered) => {
+      if (offered === '*' || offered === wanted) return true;
       const isLower = lowest(offered).localeCompare(lowest(wanted), 'en', { numeric: true }) <= 0;
       const isOpen = offered.startsWith('>=');
       const isSameMajor = lowest(offered).split('.')[0] === lowest(wanted).split('.')[0];

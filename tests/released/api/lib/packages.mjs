@@ -14,10 +14,13 @@ import { fileURLToPath } from 'node:url';
 export const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../../../..');
 const released = path.join(root, 'tests/released');
 
-/** The versions whose packages are kept, the oldest first. */
+/** The folders of the releases, the oldest first. */
 export const VERSIONS = readdirSync(released)
   .filter((name) => existsSync(path.join(released, name, 'tidecache.tgz')))
   .sort((a, b) => a.localeCompare(b, 'en', { numeric: true }));
+
+/** The first release, commit 2e4292d, and the second. */
+export const [FIRST, SECOND] = ['0.1.0', '0.1.0-cbc1a9f'];
 
 /** Returns the folder of a project in which a released version is installed. */
 export function releasedProject(version) {
@@ -35,7 +38,7 @@ export function packageOf(project) {
 }
 
 function install(tarball) {
-  const packed = readTarball(tarball);
+  const packed = readFileSync(tarball);
   const state = createHash('sha256').update(packed).digest('hex').slice(0, 16);
   const folder = path.join(root, 'target/released', state);
   if (existsSync(folder)) {
@@ -54,16 +57,4 @@ function install(tarball) {
     rmSync(draft, { recursive: true, force: true });
   }
   return folder;
-}
-
-/** Returns a tarball; a build that is under way takes today's away for a few seconds. */
-function readTarball(tarball) {
-  const pause = new Int32Array(new SharedArrayBuffer(4));
-  for (let attempt = 0; attempt < 25; attempt++) {
-    if (existsSync(tarball)) {
-      return readFileSync(tarball);
-    }
-    Atomics.wait(pause, 0, 0, 200);
-  }
-  throw new Error(`${tarball} is not there; run \`cargo xtask build\` first`);
 }

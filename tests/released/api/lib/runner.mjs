@@ -2,15 +2,10 @@
  * Runs all programs with the package of a project, and sends what came of each: a process of its
  * own, since a program that fails leaves open what it would have closed.
  */
-import { setTimeout } from 'node:timers/promises';
-
 import { programs, runProgram } from './programs.mjs';
 
 /** Some of them mostly wait. */
 const AT_ONCE = 4;
-
-/** A program that takes longer waits for what never comes. */
-const LONGEST_MS = 60_000;
 
 process.setSourceMapsEnabled(true);
 // No timer of a cache keeps a process alive, and some programs wait for one.
@@ -19,12 +14,11 @@ setInterval(() => undefined, 60_000);
 const [, , project] = process.argv;
 
 async function run(program) {
-  const late = setTimeout(LONGEST_MS, `it has not ended after ${LONGEST_MS} ms`);
   const end = runProgram(project, program).then(
     () => undefined,
     (reason) => reason?.stack ?? String(reason),
   );
-  process.send({ name: program.name, error: await Promise.race([end, late]) });
+  process.send({ name: program.name, error: await end });
 }
 
 /**

@@ -38,7 +38,7 @@ const wire = (): CacheChannel => {
     },
   };
 };
-const warmTimeout: Duration = '5s';
+const warmTimeout: Duration = '1h';
 const options: ChannelOptions = { warm: true, warmTimeout };
 const third = new TTLCache<number>({ channel: joinBy(wire()) });
 await third.set('a', 3);

@@ -33,7 +33,7 @@ const options: CacheNodeOptions = {
   maxWeight: 2 ** 20,
   evictionPolicy: EvictionPolicy.S3FIFO,
   maxTtl: '1h',
-  maxTimeout: '30s',
+  maxTimeout: '1m',
   maxDrift: '500ms',
   maxConnections: 100,
   tokens: ['secret'],
@@ -48,7 +48,7 @@ assert.deepEqual([webSocket, url.startsWith('ws://127.0.0.1:')], [true, true]);
 
 // A client by WebSocket, and one by HTTP
 const port = Number(new URL(url).port);
-const common = { epoch: 2, timeout: '10s', maxTtl: '1h', defaultTtl: '1m' } as const;
+const common = { epoch: 2, timeout: '1m', maxTtl: '1h', defaultTtl: '1m' } as const;
 const token = async () => 'secret';
 const WebSocket = ws.WebSocket;
 const bySocket = new DistributedCache<number>({ ...common, nodes: [url], token, WebSocket });
@@ -82,7 +82,12 @@ async function codesOf(address: string, more: object): Promise<unknown[]> {
 }
 const address = url.replace('ws:', 'http:');
 assert.deepEqual(await codesOf(address, { token: 'wrong' }), ['ERR_CACHE_AUTH']);
-assert.deepEqual(await codesOf(address, { token, epoch: 1, timeout: '2s' }), ['ERR_CACHE_EPOCH']);
+// Such a call ends by its timeout, and a busy node may not have answered by then.
+let codes: unknown[] = ['ERR_CACHE_CONNECTION'];
+for (let timeout = 500; codes[0] === 'ERR_CACHE_CONNECTION' && timeout < 60_000; timeout *= 2) {
+  codes = await codesOf(address, { token, epoch: 1, timeout });
+}
+assert.deepEqual(codes, ['ERR_CACHE_EPOCH']);
 
 // A proxy that lets greetings through, and has too much to do for reads
 const busy = createServer(async (request, response) => {

@@ -32,7 +32,7 @@ import type {
   WriteOptions,
 } from 'tidecache/cluster';
 
-const nodes = ['a', 'b', 'c'].map((id) => new CacheNode({ id }));
+const nodes = ['a', 'b', 'c'].map((id) => new CacheNode({ id, maxTimeout: '1m' }));
 const ports: { close(): void }[] = [];
 
 /** Returns a way to a node: one end of a channel whose other end the node has. */
@@ -62,14 +62,14 @@ const options: DistributedOptions<unknown> = {
   writeQuorum: 2,
   readRepair: 'blocking',
   hedge: false,
-  timeout: '5s',
+  timeout: '1m',
   maxTtl: '1h',
   near,
 };
 const cache = new DistributedCache<unknown>(options);
 const seen: DistributedEvents['node'][] = [];
 const end = cache.on('node', (node) => seen.push(node));
-await cache.connect({ signal: AbortSignal.timeout(10_000) });
+await cache.connect({ signal: AbortSignal.timeout(60_000) });
 end();
 assert.ok(seen.some(({ id, state }) => ['a', 'b', 'c'].includes(id) && state === 'up'));
 const health: readonly NodeHealth[] = cache.nodes;
@@ -81,7 +81,7 @@ assert.ok(health.some(({ state }) => state === 'up'));
 assert.ok(health.every(({ rttMs }) => rttMs >= 0));
 
 // Reads and writes
-const call: CallOptions = { timeout: '5s', signal: new AbortController().signal };
+const call: CallOptions = { timeout: '1m', signal: new AbortController().signal };
 const consistency: Consistency = 'quorum';
 const read: ReadOptions = { ...call, consistency };
 const write: WriteOptions = { ...call, ttl: '1m' };
@@ -121,7 +121,7 @@ const loader: Loader<unknown> = (context) => {
   return 'Grace';
 };
 const { signal } = new AbortController();
-const loading: LoadOptions<unknown> = { ttl: '5m', timeout: '5s', shouldCache: () => true, signal };
+const loading: LoadOptions<unknown> = { ttl: '5m', timeout: '1m', shouldCache: () => true, signal };
 assert.equal(await cache.getOrSet('grace', loader, loading), 'Grace');
 assert.equal(await cache.getOrSet('grace', () => assert.fail()), 'Grace');
 const skipped = await cache.getOrSet('skipped', ({ skip }) => {

@@ -67,7 +67,7 @@ const options: StrategyOptions = {
   maxEntries: 10,
   maxBytes: '1MB',
   maxAgeSeconds: 3_600,
-  networkTimeoutSeconds: 3,
+  networkTimeoutSeconds: 60,
   fetchOptions: { credentials: 'omit' },
   matchOptions: { ignoreSearch: true, ignoreVary: true },
   opaque,

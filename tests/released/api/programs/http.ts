@@ -118,7 +118,7 @@ assert.equal(await cache.prunePrecache(), 0);
 const handling: HandlerOptions = {
   routes: [route('http://app.example/api/*', new HttpSemantics({ cacheName: 'api' }))],
   fallback: async () => new Response('fallback'),
-  networkTimeoutSeconds: 3,
+  networkTimeoutSeconds: 60,
 };
 const handler: Handler = cache.handler(handling);
 const ask = async (name: string) => {

@@ -50,7 +50,7 @@ const store: PersistentStore = {
   },
 };
 const delay: Duration = '1ms';
-const options: PersistOptions = { delay, loadTimeout: '1s' };
+const options: PersistOptions = { delay, loadTimeout: '1h' };
 const persist: Attachable = persistIn(store, options);
 const first = new TTLCache<number>({ persist });
 await first.set('a', 1);

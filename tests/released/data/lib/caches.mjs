@@ -1,8 +1,8 @@
 /** What the caches that are stored hold: how they are filled, and how they are compared. */
 import assert from 'node:assert/strict';
-import { setTimeout as pause } from 'node:timers/promises';
 
-import { FAR, LONE, LONG, texts, values } from './values.mjs';
+import { until } from '../../../lib/wait.mjs';
+import { buffers, FAR, LONE, LONG, texts, values } from './values.mjs';
 
 /** `URL`s are compared by their texts. */
 const plain = (value) => (value instanceof URL ? `URL ${value.href}` : value);
@@ -34,7 +34,7 @@ export async function fill(cache) {
   await space.set('a', 'in a namespace', { tags: ['users'] });
   await space.namespace('inner:x').set('b', 'in one of that');
   await cache.namespace('').set('c', 'in one without a name');
-  await pause(20);
+  await until('an entry is stale', async () => !(await cache.has('stale')));
 }
 
 /** Compares a cache with what {@link fill} has stored. */
@@ -55,6 +55,39 @@ export async function compareAll(cache) {
   assert.deepEqual((await cache.getEntry('tagged')).tags, ['users', 'team:3', '']);
   assert.equal(await cache.invalidateTags('team:3'), 1);
   assert.equal(await cache.invalidateTags('users'), 2);
+}
+
+/** Returns calls of cached functions, with each kind of key that outlasts a process. */
+function cachedCalls(withCache, cache, compute) {
+  const byPrefix = withCache(cache, compute, { keyPrefix: 'prefix:' });
+  const byKey = withCache(cache, compute, { key: (id) => `key:${id}` });
+  const byBoth = withCache(cache, compute, { key: (id) => `${id}`, keyPrefix: 'both:' });
+  const mixed = [
+    { b: 1n, a: [null, undefined, new Date(0)] },
+    new Map([['k', new Set([true])]]),
+    new URL('https://a.example/'),
+  ];
+  const byArguments = [[7], ['7'], mixed].map((given) => () => byPrefix(...given));
+  return [...byArguments, () => byKey(7), () => byBoth(7)];
+}
+
+/** Fills a cache with `Buffer`s, an entry that ends at a `Date`, and results of functions. */
+export async function fillMore(cache, withCache) {
+  for (const [key, value] of buffers()) await cache.set(key, value);
+  await cache.namespace('files').set('a', Buffer.from('in a namespace'));
+  await cache.set('until', 'a date', new Date(FAR));
+  let runs = 0;
+  for (const call of cachedCalls(withCache, cache, async () => `result ${runs++}`)) await call();
+}
+
+/** Compares a cache with what {@link fillMore} has stored. */
+export async function compareMore(cache, withCache) {
+  await compare(cache, buffers());
+  assert.deepEqual(await cache.namespace('files').get('a'), Buffer.from('in a namespace'));
+  const { expiresAt } = await cache.getEntry('until');
+  assert.equal(Math.round((expiresAt - FAR) / 3_600_000 + 1), 1, 'the hour in which it ends');
+  const calls = cachedCalls(withCache, cache, async () => 'computed again');
+  for (const [at, call] of calls.entries()) assert.equal(await call(), `result ${at}`);
 }
 
 /** Fills a cache in bytes mode. */

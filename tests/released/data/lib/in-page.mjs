@@ -6,7 +6,10 @@ export async function storeInPage(folder) {
   const { TTLCache } = await import(`/${folder}/index.js`);
   const { indexedDb } = await import(`/${folder}/persist.js`);
   const { createCache } = await import(`/${folder}/http-browser.js`);
-  const cache = new TTLCache({ defaultTtl: Infinity, persist: indexedDb('compat') });
+  const cache = new TTLCache({
+    defaultTtl: Infinity,
+    persist: indexedDb('compat', { loadTimeout: '1h' }),
+  });
   const tags = ['t'];
   await cache.set('text', 'Grüße 🌊', { tags });
   await cache.set('object', { a: [1, new Map([['k', 1n]])] }, { tags });
@@ -42,7 +45,10 @@ export async function findInPage([folder, data]) {
   const { indexedDb } = await import(`/${folder}/persist.js`);
   const { CacheOnly, createCache } = await import(`/${folder}/http-browser.js`);
   const errors = [];
-  const cache = new TTLCache({ defaultTtl: Infinity, persist: indexedDb('compat') });
+  const cache = new TTLCache({
+    defaultTtl: Infinity,
+    persist: indexedDb('compat', { loadTimeout: '1h' }),
+  });
   cache.on('error', ({ error }) => errors.push(String(error)));
   const [one, map] = (await cache.get('object')).a;
   const entries = {
@@ -73,6 +79,51 @@ export async function findInPage([folder, data]) {
   return { entries, responses: { bodies, isPurged, tagged }, errors };
 }
 
+/** Precaches a page and a script with both entries; resolves with all that is stored then. */
+export async function precacheInPage(folder) {
+  const { readAll } = await import('/tools.js');
+  const fetch = async (input) => {
+    const { pathname } = new URL(input.url ?? input);
+    const headers = { 'content-type': pathname.endsWith('.html') ? 'text/html' : 'text/plain' };
+    return new Response(`body of ${pathname}`, { headers });
+  };
+  for (const name of ['http-browser', 'http-lite']) {
+    const { createCache } = await import(`/${folder}/${name}.js`);
+    const cache = createCache({ name, fetch });
+    await cache.precache(['/offline.html', '/app.js'].map((url) => ({ url, revision: '1' })));
+    await cache.close();
+  }
+  return readAll();
+}
+
+/** Resolves with what each entry finds of what both have precached. */
+export async function findPrecachedInPage([folder, data]) {
+  const { writeAll } = await import('/tools.js');
+  if (data !== undefined) await writeAll(data);
+  const fetch = () => Promise.reject(new Error('the network is asked'));
+  const errors = [];
+  const on = (event) => event.type === 'error' && errors.push(event.reason);
+  const files = ['/offline.html', '/app.js'].map((url) => ({ url, revision: '1' }));
+  const found = [];
+  for (const reader of ['http-browser', 'http-lite']) {
+    const { createCache } = await import(`/${folder}/${reader}.js`);
+    for (const name of ['http-browser', 'http-lite']) {
+      const cache = createCache({ name, fetch, on });
+      const counts = await cache.precache(files);
+      found.push([counts, await (await cache.matchPrecache('/app.js')).text()]);
+      await cache.close();
+    }
+  }
+  return { found, copy: await (await caches.match('/offline.html'))?.text(), errors };
+}
+
+/** What {@link findPrecachedInPage} resolves with. */
+export const PRECACHED = {
+  found: Array(4).fill([{ updated: 0, kept: 2 }, 'body of /app.js']),
+  copy: 'body of /offline.html',
+  errors: [],
+};
+
 /** Uses both kinds of caches over what newer versions have stored; resolves with what is left. */
 export async function useInPage(data) {
   const { readAll, writeAll } = await import('/tools.js');
@@ -81,7 +132,7 @@ export async function useInPage(data) {
   const { indexedDb } = await import('/today/persist.js');
   const { createCache } = await import('/today/http-browser.js');
   const said = [];
-  const cache = new TTLCache({ persist: indexedDb('compat', { delay: 1 }) });
+  const cache = new TTLCache({ persist: indexedDb('compat', { delay: 1, loadTimeout: '1h' }) });
   cache.on('error', ({ error }) => said.push(`persist: ${error.message}`));
   const found = [await cache.get('text')];
   await cache.set('mine', 1);

@@ -57,3 +57,33 @@ export async function origin(input, init) {
   };
   return new Response(body, { status, statusText: status === 200 ? 'Fine' : '', headers });
 }
+
+/** Answers the requests of {@link moreCaches}. */
+export async function moreOrigin(input, init) {
+  const request = new Request(input, init);
+  const { pathname } = new URL(request.url);
+  const user = request.headers.get('x-user') ?? 'all';
+  const headers = { 'cache-control': 'public, max-age=3153600000', 'content-type': 'text/html' };
+  const response = new Response(`${pathname} for ${user} ${await request.text()}`, { headers });
+  // As `fetch` returns it after it has followed a redirect.
+  const moved = { url: { value: `${BASE}/new` }, redirected: { value: true } };
+  return pathname === '/moved' ? Object.defineProperties(response, moved) : response;
+}
+
+/** The page that the cache `own` precaches. */
+export const PAGES = [{ url: `${BASE}/about.html`, revision: '1' }];
+
+/** Returns more caches by name: their options, and requests as [path, init, strategy]. */
+export function moreCaches({ CacheFirst }) {
+  const cacheKeyWillBeUsed = async ({ request }) =>
+    `${request.url}?body=${encodeURIComponent(await request.clone().text())}`;
+  const posts = new CacheFirst({ cacheName: 'posts', plugins: [{ cacheKeyWillBeUsed }] });
+  const post = (body) => ['/graphql', { method: 'POST', body }, posts];
+  const moved = ['/moved', {}, new CacheFirst({ cacheName: 'moved' })];
+  const of = (user) => ['/me', { headers: { 'x-user': user } }];
+  return {
+    own: [{}, [moved, post('{ ebb }'), post('{ flood }')]],
+    shared: [{ shared: true }, [['/public', { headers: { cookie: 'user=ada' } }]]],
+    users: [{ partition: (request) => request.headers.get('x-user') }, [of('ada'), of('alan')]],
+  };
+}

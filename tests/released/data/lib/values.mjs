@@ -69,3 +69,38 @@ export function texts() {
   const isKept = (value) => typeof value === 'string' || value instanceof Uint8Array;
   return [...values(), LONE].filter(([, value]) => isKept(value));
 }
+
+/** Returns `Buffer`s, which come back as such, and views of a part of their memory. */
+export function buffers() {
+  const memory = Uint8Array.from({ length: 64 }, (_, at) => at).buffer;
+  const twice = Buffer.from('twice');
+  return new Map([
+    ['buffer', Buffer.from('Grüße')],
+    ['empty buffer', Buffer.alloc(0)],
+    ['part of a buffer', Buffer.from('0123456789').subarray(3, 7)],
+    ['inside', { body: Buffer.of(0, 255), list: [Buffer.from('a')], plain: Uint8Array.of(1) }],
+    ['in a map', new Map([['k', Buffer.from('v')]])],
+    ['twice', [twice, twice]],
+    ['part as bytes', new Uint8Array(memory, 5, 4)],
+    ['part as i16', new Int16Array(memory, 2, 3)],
+    ['part as f64', new Float64Array(memory, 8, 2)],
+    ['part as a view', new DataView(memory, 1, 3)],
+    // A Buffer is marked by a key in UTF-16, which these keys have or need anyway.
+    ['', Buffer.from('the empty key')],
+    ['ключ 🌊', Buffer.from('a key that is no ASCII')],
+    [LONE[0], Uint8Array.of(2)],
+  ]);
+}
+
+/** Returns entries for `jsonCodec`. */
+export function jsonValues() {
+  return new Map([
+    ['json:object', { name: 'Ada', tags: ['a', 'ü'], nested: { none: null, yes: true } }],
+    ['json:text', 'say "Grüße"\n🌊'],
+    ['json:digits', '42'],
+    ['json:number', -1.5e-7],
+    ['json:null', null],
+    ['json:false', false],
+    ['json:list', []],
+  ]);
+}

@@ -7,15 +7,30 @@ const latin1 = (bytes) => Buffer.from(bytes).toString('latin1');
 /** The token that opens the servers of these tests. */
 export const TOKEN = 's3cret';
 
-/** Logs in and says commands, all at once; resolves with what is answered otherwise. */
+/** Logs in and says commands; resolves with what is answered otherwise. */
 export async function commands(native, lines, protocol) {
+  // A version has to be newer than the last FLUSHDB, so it is drawn when that has been answered.
+  const at = lines.findIndex((line) => line.startsWith('TC.HELLO'));
+  if (at === -1) return atOnce(native, lines, protocol);
+  const before = await atOnce(native, lines.slice(0, at), protocol);
+  return [...before, ...(await atOnce(native, lines.slice(at), protocol))];
+}
+
+/** Whether the seconds that are left of a life were as expected at some time since `startMs`. */
+function heldSince(startMs, expected, textAt) {
+  const length = Math.ceil((performance.now() - startMs) / 1_000) + 1;
+  return Array.from({ length }, (_, seconds) => textAt(seconds)).some((it) => holds(expected, it));
+}
+
+async function atOnce(native, lines, protocol) {
+  const startMs = performance.now();
   const header = Uint8Array.of(0xff, 1, 0, 0, ...Buffer.alloc(16, 7));
   // A node that has just started takes versions that are newer than its start by its drift, 500 ms,
   // and none that is further ahead than that.
   const ahead = Date.now() + 499;
   const values = {
     protocol,
-    later: ahead + 60_000,
+    later: ahead + 3_600_000,
     version: latin1(version(ahead)),
     newer: latin1(version(ahead, 1)),
     stamp: latin1(header.subarray(4)),
@@ -33,7 +48,9 @@ export async function commands(native, lines, protocol) {
     const [command, expected] = halves(line);
     const answer = answers[at];
     const told = answer instanceof Refused ? `-${answer.text}` : JSON.stringify(answer);
-    if (holds(expected, told ?? 'nothing')) return undefined;
+    const perSecond = answer > 0 && { TTL: 1, PTTL: 1_000 }[command.split(' ')[0]];
+    const textAt = (seconds) => (perSecond ? `${answer + seconds * perSecond}` : told);
+    if (told !== undefined && heldSince(startMs, expected, textAt)) return undefined;
     return `${command} (RESP${protocol}) was answered ${expected}, and now ${told}`;
   });
 }
@@ -55,6 +72,9 @@ export async function said(native, list) {
 export async function requests(native, lines, usual) {
   const complaints = [];
   const values = { line: '\r\n' };
+  const startMs = performance.now();
+  const earlier = (text) => (seconds) =>
+    text.replace(/(?<=max-age=)\d+/, (left) => Number(left) + seconds);
   for (const line of lines) {
     const [request, expected] = halves(line).map((half) => half.split(' | '));
     const [method, where] = request[0].split(' ');
@@ -71,7 +91,7 @@ export async function requests(native, lines, usual) {
       [expected[0], String(response.status)],
       ...wanted.headers.map(([name, value]) => [value, response.headers.get(name) ?? 'none']),
       ...(wanted.body === undefined ? [] : [[wanted.body, body]]),
-    ].filter(([was, is]) => !holds(was, is));
+    ].filter(([was, is]) => !heldSince(startMs, was, earlier(is)));
     const told = changes.map(([was, is]) => `was answered ${was}, and now ${is.slice(0, 200)}`);
     if (told.length > 0) complaints.push(`${request.join(' | ')} ${told.join('; ')}`);
     values.etag = response.headers.get('etag') ?? values.etag;

@@ -1,5 +1,5 @@
 /** Clients that use one key each and read the others', until they are stopped. */
-import { setTimeout as pause } from 'node:timers/promises';
+import { letTimePass } from '../../../lib/wait.mjs';
 
 export class Load {
   #faults = [];
@@ -24,7 +24,7 @@ export class Load {
       try {
         await client.set(`load:${name}`, number);
         this.#acknowledged[name] = number;
-        await client.touch(`load:${name}`, '1m');
+        await client.touch(`load:${name}`, '1h');
         for (const other of Object.keys(clients)) {
           const least = this.#acknowledged[other] ?? 0;
           const found = await client.get(`load:${other}`);
@@ -36,7 +36,8 @@ export class Load {
       } catch (error) {
         this.#faults.push(`a client of ${name}: ${error.message}`);
       }
-      await pause(1);
+      // Paces the load.
+      await letTimePass(5);
     }
   }
 }

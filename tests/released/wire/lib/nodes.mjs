@@ -1,8 +1,7 @@
 /** Today's nodes as a recorded conversation wants them, all by one interface. */
-import { setTimeout as pause } from 'node:timers/promises';
-
 import * as ws from 'ws';
 
+import { letTimePass } from '../../../lib/wait.mjs';
 import { Native } from '../../../node/lib/native.mjs';
 import { today } from './packages.mjs';
 import { Talker } from './talker.mjs';
@@ -17,7 +16,7 @@ export async function startScript({ token, maxEntries }) {
   const tokens = token === undefined ? {} : { tokens: [token] };
   const node = new CacheNode({ ...tokens, ...(maxEntries && { maxEntries }) });
   const { url } = await node.listen({ ws });
-  await pause(COLD_MS);
+  await letTimePass(COLD_MS);
   return { node, url, http: url.replace('ws:', 'http:'), end: () => node[Symbol.asyncDispose]() };
 }
 
@@ -26,7 +25,7 @@ export async function startNative({ token, maxEntries }, more = []) {
   const flags = maxEntries === undefined ? more : ['--max-entries', `${maxEntries}`, ...more];
   const env = token === undefined ? {} : { TIDECACHE_TOKENS: token };
   const native = await Native.start({ flags, env });
-  await pause(COLD_MS);
+  await letTimePass(COLD_MS);
   const { ws: url, http, respPort } = native;
   return { url, http, respPort, end: () => native.end() };
 }

@@ -2,13 +2,14 @@
 import assert from 'node:assert/strict';
 
 import { version } from '../../../js/lib/resp.mjs';
+import { until } from '../../../lib/wait.mjs';
 import { named, nameIn, split, toLine } from './tape.mjs';
 
 /** Answers to which later versions may append something: programs pass it over. */
 const GROWING = /^([*%])(\d+)\r\n(?=\+hello\r\n|\$6\r\n(?:server|engine)\r\n)/;
 
 /**
- * An answer that was wrong: whom 0.1.0 had refused another database went on in this one, and its
+ * An answer that was wrong: whom 2e4292d had refused another database went on in this one, and its
  * `FLUSHDB` emptied it. Such a program is refused until it has come back by these words.
  */
 const REFUSED = '-ERR DB index is out of range';
@@ -19,7 +20,7 @@ export class Play {
   #names = new Map();
   #now = Date.now();
 
-  constructor({ calls }, release = '0.1.0') {
+  constructor({ calls }, release = '2e4292d') {
     this.calls = calls;
     this.release = release;
   }
@@ -67,9 +68,8 @@ export class Play {
   async #checkPush(call, recorded, talker) {
     const heard = () => talker.pushes.map((push) => this.#name(push));
     const isThere = () => heard().some((push) => withoutNumber(push) === withoutNumber(recorded));
-    for (let left = 400; left > 0 && !isThere(); left--) {
-      await new Promise((resolve) => setTimeout(resolve, 10));
-    }
+    // The assertion says more than the wait would.
+    await until('the push arrives', isThere).catch(() => undefined);
     assert.ok(
       isThere(),
       `near caches of tidecache ${this.release} keep what is outdated after: ${call}\n` +

@@ -8,12 +8,16 @@ import http from 'node:http';
 import { WebSocketServer } from 'ws';
 
 import { version } from '../../../js/lib/resp.mjs';
+import { LONG_TIMEOUT_MS } from '../../../lib/wait.mjs';
 import { named, split, toLine } from './tape.mjs';
 
 const FRAMES_TYPE = 'application/vnd.tidecache.resp3';
 
-/** What nodes of 0.1.0 answer to a command that they do not know. */
+/** What nodes of 2e4292d answer to a command that they do not know. */
 const UNKNOWN = { answer: '-ERR unknown command\r\n', pushes: [] };
+
+/** The longest timeout in the answer to a greeting: a setting of the node that was recorded. */
+const MAX_TIMEOUT = /(?<=^\*\d+\r\n\+hello\r\n(?::[^\r]+\r\n){4}:)\d+/;
 
 /** One that listens. */
 export class RecordedNode {
@@ -113,7 +117,7 @@ export class RecordedNode {
 function exchanges({ call, messages }) {
   const all = [];
   for (const { kind, text } of messages) {
-    if (kind === '<') all.at(-1).answer = text;
+    if (kind === '<') all.at(-1).answer = text.replace(MAX_TIMEOUT, LONG_TIMEOUT_MS);
     else if (kind === '^') all.at(-1).pushes.push(text);
     else {
       const names = [...text.matchAll(/‹([^›]+)›/g)].map(([, name]) => name);
@@ -133,7 +137,7 @@ function shapeOf(text) {
   const put = /^(\*6\r\n\$6\r\nTC\.PUT\r\n(?:\$\d+\r\n[^\r]*\r\n){4})\$/.exec(shape);
   const store =
     /^(\*\d\r\n\$8\r\nTC\.STORE\r\n\$\d+\r\n[^\r]*\r\n)\$\d+\r\n(\xff\x01[^]\0‹version›)/;
-  const lease = /^(\*4\r\n\$8\r\nTC\.LEASE\r\n\$\d+\r\n[^\r]*\r\n‹holder›)\$\d\r\n[1-9]\d*\r\n$/;
+  const lease = /^(\*4\r\n\$8\r\nTC\.(?:LEASE|CLAIM)\r\n[^]*?)\$\d\r\n[1-9]\d*\r\n$/;
   return put?.[1] ?? shape.replace(store, '$1$2').replace(lease, '$1‹ms›');
 }
 

@@ -1,9 +1,9 @@
 /** Writes down what is said between programs and nodes, as `tape.mjs` reads it. */
 import { writeFileSync } from 'node:fs';
-import { setTimeout as pause } from 'node:timers/promises';
 
 import { WebSocket } from 'ws';
 
+import { until } from '../../../lib/wait.mjs';
 import { msOf, named, nameIn, split, toLine } from './tape.mjs';
 
 /** One conversation that is being written down. */
@@ -76,7 +76,7 @@ export class Recorder {
 
   /** Resolves when every command has its answer. */
   async settled() {
-    while (this.#unanswered.length > 0) await pause(1);
+    await until('every command has its answer', () => this.#unanswered.length === 0);
   }
 
   /** Writes the file. Versions are numbered as they are ordered, whoever came first. */
