@@ -262,7 +262,6 @@ async function bundleCode({ entry, outputs, variants = [], hasNoWasm }) {
 async function toCommonJs(code) {
   const script = await transform(code, {
     ...(isRelease && { ...MINIFYING, minifySyntax: false, minifyWhitespace: true }),
-    banner: '"use strict";',
     charset: 'utf8',
     format: 'cjs',
     // For Node before 20.19 and 22.12, whose `import` finds the names in a note at the end.
@@ -271,9 +270,15 @@ async function toCommonJs(code) {
   return script.code;
 }
 
-/** Returns `code` with the text of each module in place of its mark, on a line of its own. */
-const withModules = (code, texts) =>
-  code.replace(MODULE_MARK, (_, name) => `(\n"${texts[name]}"\n)`);
+/**
+ * Returns `code` with the text of each module that it has a mark of. The texts come first: in the
+ * middle of the code they would cost a kilobyte, since gzip looks back only 32 kB.
+ */
+function withModules(code, texts) {
+  const names = new Set(Array.from(code.matchAll(MODULE_MARK), ([, name]) => name));
+  const declarations = [...names].map((name) => `var $${name}=\n"${texts[name]}";\n`);
+  return declarations.join('') + code.replace(MODULE_MARK, (_, name) => `($${name})`);
+}
 
 /** Writes the files of an entry. */
 async function writeEntry(entry, texts) {
@@ -284,7 +289,7 @@ async function writeEntry(entry, texts) {
   const script = await toCommonJs(code);
   const text =
     entry.same === undefined
-      ? withModules(script, texts)
+      ? `"use strict";\n${withModules(script, texts)}`
       : `module.exports=require('./${entry.same}.cjs')\n${CJS_NAMES.exec(script)[0]}\n`;
   await writeFile(inPackage(scriptFile), text);
 }

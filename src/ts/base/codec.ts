@@ -222,10 +222,7 @@ function checkDecimals<T>(flat: T): T {
   return flat;
 }
 
-/**
- * The name of the hexadecimal form in written data. A constant, because the build shortens names of
- * properties, but not texts.
- */
+/** The name of the hexadecimal form in written data. */
 const HEX = 'Hex';
 
 /** Values that are written differently from devalue's default. */

@@ -1,8 +1,7 @@
 /**
  * The seam below a `DistributedCache`: a quorum of nodes (`quorum.ts`) or an existing engine.
  *
- * `operations.ts` does what both have in common. An engine comes from another entry of the package,
- * so no name in this file may be shortened: `xtask/js/names.mjs` lists it.
+ * `operations.ts` does what both have in common. An engine comes from another entry of the package.
  */
 
 import type { Codec, Encoded } from '../../base/codec.js';
