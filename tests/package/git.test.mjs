@@ -15,11 +15,10 @@ const repository = path.join(folder, 'tidecache-under-test.git');
 const url = `file://${repository}`;
 const compiled = path.join(folder, 'cargo');
 const env = { CARGO_TARGET_DIR: compiled };
-const timeoutMs = 600_000;
 
 /** The modules that are built already, and what they were made from: nobody compiles them again. */
 const BUILT = ['target/wasm', 'target/xtask/stamps'];
-const BINDGEN = 'target/xtask/tools/bin/wasm-bindgen';
+const BINDGEN = 'target/xtask/tools/bin/bind';
 
 // A repository of the files as they are now, committed or not.
 before(async () => {
@@ -61,18 +60,17 @@ test('the manifest in the root is made from pkg.json', async () => {
   assert.equal(text, await rootManifest(), 'node xtask/js/manifest.mjs writes it anew');
 });
 
-test('npm builds the package from git and brings it alone', async () => {
+test("README's command builds the package from git and brings it alone", async () => {
   const app = path.join(folder, 'app');
   await write(app, {
     'package.json': '{ "name": "app", "private": true }',
     'app.mjs': moduleScript(),
     'app.cjs': commonScript(),
   });
-  await run('npm', ['install', '--no-audit', '--no-fund', `git+${url}`], {
-    cwd: app,
-    env,
-    timeoutMs,
-  });
+  const readme = await readFile(inRoot('README.md'), 'utf8');
+  const [, command] = /^npm (install .*)file:\/\/\/PATH\/OF\/THE\/CLONE$/m.exec(readme);
+  const words = `${command}${url}`.split(' ');
+  await run('npm', [...words, '--no-audit', '--no-fund'], { cwd: app, env });
   const installed = await readdir(path.join(app, 'node_modules'));
   assert.deepEqual(
     installed.filter((name) => !name.startsWith('.')),
@@ -81,8 +79,24 @@ test('npm builds the package from git and brings it alone', async () => {
   const listed = await readFile(inRoot('packaging/npm-files.txt'), 'utf8');
   const built = await readdir(path.join(app, 'node_modules/tidecache/pkg'));
   assert.deepEqual(built.sort(), listed.trimEnd().split('\n').sort());
+  for (const name of built) {
+    const [theirs, ours] = [path.join(app, 'node_modules/tidecache'), root].map((base) =>
+      readFile(path.join(base, 'pkg', name)),
+    );
+    assert.ok((await theirs).equals(await ours), `${name} is not that of the release`);
+  }
   for (const file of ['app.mjs', 'app.cjs'])
     assert.deepEqual(lastJson(await run(process.execPath, [file], { cwd: app })), EXPECTED);
+});
+
+test("npm's page begins as the README does, without the links to the manual", async () => {
+  const [ours, npms] = await Promise.all(
+    ['README.md', 'packaging/README.md'].map(async (name) => {
+      const text = await readFile(inRoot(name), 'utf8');
+      return text.slice(0, text.indexOf('\n## '));
+    }),
+  );
+  assert.equal(npms, ours.replaceAll(/\[([^\]]+)\]\(docs\/[^)]*\)/g, '$1'));
 });
 
 test('who has no Rust is told so', async () => {
@@ -102,7 +116,7 @@ test('cargo add takes the crate from git', async () => {
 `,
   });
   await run('cargo', ['add', '--quiet', '--git', url, 'tidecache'], { cwd: app, env });
-  const printed = await run('cargo', ['run', '--quiet'], { cwd: app, env, timeoutMs });
+  const printed = await run('cargo', ['run', '--quiet'], { cwd: app, env });
   assert.equal(printed, '1\n');
 });
 
@@ -147,13 +161,13 @@ for (const [name, { add, ...files }] of Object.entries(PROGRAMS))
     await write(app, { 'Cargo.toml': manifest, ...files });
     for (const words of add) await run('cargo', ['add', '--quiet', ...words], { cwd: app, env });
     const does = files['src/main.rs'] ? 'run' : 'check';
-    await run('cargo', [does, '--quiet'], { cwd: app, env, timeoutMs });
+    await run('cargo', [does, '--quiet'], { cwd: app, env });
   });
 
 test('cargo install makes the server from git', async () => {
   const words = ['install', '--quiet', '--git', url, 'tidecache', '--features', 'node'];
   const quick = ['--debug', '--locked', '--root', folder];
-  await run('cargo', [...words, ...quick], { env, timeoutMs });
+  await run('cargo', [...words, ...quick], { env });
   const said = await run(path.join(folder, 'bin/tidecache-node'), ['--version']);
   assert.match(said, /^tidecache-node \d/);
 });

@@ -71,10 +71,9 @@ async function visit(url, work) {
 const shown = (page, text) =>
   page.waitForFunction((wanted) => document.body.textContent.includes(wanted), text);
 
-test("README's command installs the package and nothing else, without a registry", async () => {
-  const [, command] = /^```sh\n(npm install tidecache)\n```$/m.exec(readme);
-  const [program, verb] = command.split(' ');
-  await run(program, [verb, '--offline', tarball], { cwd: folder });
+// git.test.mjs runs README's own command, which builds the package anew.
+test('the tarball installs the package and nothing else, without a registry', async () => {
+  await run('npm', ['install', '--offline', tarball], { cwd: folder });
   const installed = await readdir(path.join(folder, 'node_modules'));
   assert.deepEqual(
     installed.filter((name) => !name.startsWith('.')),

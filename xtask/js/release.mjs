@@ -101,6 +101,8 @@ async function checkManifests(packed) {
   // npm refuses a provenance whose repository is not the one that the build ran in.
   expect(packed.repository !== undefined, 'pkg.json: repository, which provenance needs');
   expect(/^repository = /m.test(cargo), 'Cargo.toml: repository');
+  const readme = await read('packaging/README.md');
+  expect(!readme.includes('not on npm yet'), 'both READMEs and docs/start.md: install from npm');
 }
 
 /** What is packed is what is listed, for npm and for crates.io. */
