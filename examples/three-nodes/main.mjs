@@ -109,8 +109,9 @@ async function main() {
     throw new Error('one node of three has answered for all');
   } catch (error) {
     if (!(error instanceof CacheQuorumError)) throw error;
-    const causes = error.causes.map(({ node, state }) => `${node} ${state}`).join(', ');
-    say('get ada', error.code, `${error.received} of ${error.required} answered: ${causes}`);
+    const [what, ...why] = error.message.split('. ');
+    say('get ada', error.code, what);
+    for (const sentence of why) say('', '', sentence);
   }
   await cache.close();
 }

@@ -28,7 +28,8 @@ const STORY = [
   /get alan by all +{"visits":1} +held by a b c$/,
   /getStats +repairs: [1-9]/,
   /== Two are killed/,
-  /get ada +ERR_CACHE_QUORUM +\d of 2 answered: .*c (?:open|timeout)/,
+  /get ada +ERR_CACHE_QUORUM +a read needs 2 nodes, and (?:none|only 1) answered$/,
+  /Node c (?:cannot be reached|did not answer in time)/,
 ];
 
 /** Runs the example in a project outside of this one, where only what is put there is found. */

@@ -154,10 +154,11 @@ function nodesMessage(reason: string): string {
 }
 
 function quorumMessage({ operation, required, received, causes }: QuorumFailure): string {
-  const reasons = causes.map((cause) => `${cause.node} ${meaningOf(cause)}`);
+  const reasons = causes.map((cause) => `Node ${cause.node} ${meaningOf(cause)}`);
   const tail = operation === 'write' ? '. The write may have acted all the same' : '';
-  const told = reasons.length === 0 ? '' : `: ${reasons.join('. ')}`;
-  return `${received} of ${required} nodes that a ${operation} needs have answered${told}${tail}`;
+  const told = reasons.length === 0 ? '' : `. ${reasons.join('. ')}`;
+  const needed = `a ${operation} needs ${required} node${required === 1 ? '' : 's'}`;
+  return `${needed}, and ${received === 0 ? 'none' : `only ${received}`} answered${told}${tail}`;
 }
 
 /** Why a node did not count. `nodes`: it has clients that know other nodes. */
