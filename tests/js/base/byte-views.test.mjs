@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 
+import { ENDLESS_TIMEOUT_MS } from '../../lib/wait.mjs';
 import { withCluster } from '../lib/cluster.mjs';
 import { load as loadPackage } from '../lib/package.mjs';
 import { ScheduledChannel } from '../lib/scheduled-channel.mjs';
@@ -91,7 +92,7 @@ for (const [name, as] of Object.entries(FORMS)) {
     };
     const old = new TTLCache({ channel: joinBy(join()) });
     await old.setMany({ ...VALUES, last: SECRET });
-    const warm = { warm: true, warmTimeout: '20s' };
+    const warm = { warm: true, warmTimeout: ENDLESS_TIMEOUT_MS };
     const cache = new TTLCache({ channel: joinBy(join(), warm) });
     const started = cache.start();
     await turn();

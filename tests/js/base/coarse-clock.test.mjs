@@ -5,7 +5,23 @@ import test from 'node:test';
 import { load, loadFresh } from '../lib/package.mjs';
 import { turn } from '../lib/tools.mjs';
 
+let now = 1_700_000_000_000;
+// The package takes it for the platform's own clock: bound functions look native.
+Date.now = (() => Math.floor(now)).bind(undefined);
 const { TTLCache } = await load();
+
+/** Lets time pass within this turn. */
+const wait = (ms) => void (now += ms);
+
+/** Asks until `isThere` says no, 64 times a millisecond; an entry has 15 ms to live. */
+function assertDiesInTime(isThere) {
+  const end = Date.now() + 15;
+  while (isThere()) {
+    assert.ok(now <= end + 1, 'it lives too long');
+    wait(1 / 64);
+  }
+  assert.ok(now >= end, `it died ${end - now} ms too early`);
+}
 
 /** Ways to ask, in a loop that never ends its turn. */
 const QUESTIONS = {
@@ -26,25 +42,9 @@ for (const evictionPolicy of ['lru', 'lfu', 'fifo']) {
       // In a new turn nothing is kept: the entry's life begins now.
       await turn();
       const cache = new TTLCache({ evictionPolicy, cleanupInterval: false });
-      const start = performance.now();
       cache.sync.set('a', 1, 15);
-      let rounds = 0;
-      while (isThere(cache)) {
-        rounds++;
-        assert.ok(performance.now() - start < 10_000, 'it would have lived for ever');
-      }
-      const livedMs = performance.now() - start;
-      assert.ok(livedMs >= 13, `it died too early, after ${livedMs} ms`);
-      assert.ok(rounds > 0 || livedMs > 15, 'it was never there');
+      assertDiesInTime(() => isThere(cache));
     });
-  }
-}
-
-/** Lets real time pass within this turn. */
-function wait(ms) {
-  const end = performance.now() + ms;
-  while (performance.now() < end) {
-    Math.sqrt(end);
   }
 }
 
@@ -134,12 +134,8 @@ test('inserts into a cache with room do not keep the clock from being asked', as
 test('many caches that share the clock see it move as well', async () => {
   await turn();
   const caches = Array.from({ length: 50 }, () => new TTLCache({ cleanupInterval: false }));
-  const start = performance.now();
   caches.forEach((cache) => cache.sync.set('a', 1, 15));
-  while (caches.some((cache) => cache.sync.get('a') !== undefined)) {
-    assert.ok(performance.now() - start < 10_000, 'they would have lived for ever');
-  }
-  assert.ok(performance.now() - start >= 13);
+  assertDiesInTime(() => caches.some((cache) => cache.sync.get('a') !== undefined));
 });
 
 test('a value that was made for long after a miss lives as long as others', async () => {

@@ -5,6 +5,7 @@ import test from 'node:test';
 import sinon from 'sinon';
 
 import { load } from '../lib/package.mjs';
+import { elapse, virtualTest } from '../lib/virtual-time.mjs';
 
 const { TTLCache } = await load();
 const { LRUCache } = await load('tidecache/lru');
@@ -35,7 +36,7 @@ test('an LRUCache made before fake timers goes by them', async () => {
   });
 });
 
-test('an LRUCache read under fake timers expires after them', async () => {
+virtualTest('an LRUCache read under fake timers expires after them', async () => {
   const cache = new LRUCache({ max: 10, ttl: 1_000 });
   await faked(TIME, (clock) => {
     cache.set('a', 1);
@@ -44,7 +45,7 @@ test('an LRUCache read under fake timers expires after them', async () => {
     assert.deepEqual([cache.get('a'), cache.get('b')], [undefined, 1]);
   });
   assert.equal(cache.get('b'), 1);
-  await new Promise((resolve) => setTimeout(resolve, 1_050));
+  await elapse(1_050);
   assert.equal(cache.get('b'), undefined);
 });
 

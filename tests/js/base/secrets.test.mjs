@@ -7,6 +7,7 @@ import { inspect } from 'node:util';
 import * as ws from 'ws';
 
 import { load, loadFresh } from '../lib/package.mjs';
+import { virtualTest } from '../lib/virtual-time.mjs';
 
 const { TTLCache } = await load();
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');
@@ -103,13 +104,13 @@ test("an error of ioredis is passed on without its command's words", async () =>
   await cache.close();
 });
 
-test('a token is good with the line end of its file', async (t) => {
+virtualTest('a token is good with the line end of its file', async (t) => {
   const node = new CacheNode({ tokens: ['t0ken\n'] });
   t.after(() => node[Symbol.asyncDispose]());
   const { url } = await node.listen();
   for (const address of [url, url.replace('ws:', 'http:')]) {
     for (const token of ['t0ken', 't0ken\r\n', async () => '\ufefft0ken\n']) {
-      const cache = new DistributedCache({ nodes: [address], token, timeout: '5s' });
+      const cache = new DistributedCache({ nodes: [address], token });
       await cache.set('a', 1);
       assert.equal(await cache.get('a'), 1);
       await cache.close();

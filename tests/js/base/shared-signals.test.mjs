@@ -1,9 +1,9 @@
 /** One signal for many calls, as a request has it. */
 import assert from 'node:assert/strict';
 import { getEventListeners } from 'node:events';
-import test from 'node:test';
 
 import { load } from '../lib/package.mjs';
+import { virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { TTLCache } = await load();
 const { LRUCache } = await load('tidecache/lru');

@@ -6,6 +6,7 @@ import sinon from 'sinon';
 
 import { load, loadFresh } from '../lib/package.mjs';
 import { recorder } from '../lib/tools.mjs';
+import { elapse, virtualTest } from '../lib/virtual-time.mjs';
 
 const { TTLCache } = await load();
 
@@ -319,24 +320,27 @@ test('a clock that fails under the sweep is told as an error, and sweeping goes 
     assert.deepEqual(told.map(([key]) => key).sort(), ['a', 'b']);
   }));
 
-test('a real timer that fake ones could not clear does not touch a closed cache', async () => {
-  const crashes = [];
-  const note = (error) => crashes.push(error);
-  process.on('uncaughtException', note);
-  try {
-    const [closed, stopped] = [0, 1].map(() => new TTLCache({ defaultTtl: 5, cleanupInterval: 5 }));
-    await closed.set('a', 1);
-    await stopped.set('a', 1);
-    await withSinon(async () => {
-      await closed.close();
-      await stopped.stop();
-    });
-    await new Promise((resolve) => {
-      setTimeout(resolve, 40);
-    });
-    assert.deepEqual(crashes, []);
-    assert.equal(stopped.getStats().expirations, 0);
-  } finally {
-    process.off('uncaughtException', note);
-  }
-});
+virtualTest(
+  'an earlier timer that fake ones could not clear does not touch a closed cache',
+  async () => {
+    const crashes = [];
+    const note = (error) => crashes.push(error);
+    process.on('uncaughtException', note);
+    try {
+      const [closed, stopped] = [0, 1].map(
+        () => new TTLCache({ defaultTtl: 5, cleanupInterval: 5 }),
+      );
+      await closed.set('a', 1);
+      await stopped.set('a', 1);
+      await withSinon(async () => {
+        await closed.close();
+        await stopped.stop();
+      });
+      await elapse(40);
+      assert.deepEqual(crashes, []);
+      assert.equal(stopped.getStats().expirations, 0);
+    } finally {
+      process.off('uncaughtException', note);
+    }
+  },
+);

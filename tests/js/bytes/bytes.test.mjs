@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import test from 'node:test';
-import { setTimeout } from 'node:timers/promises';
 import vm from 'node:vm';
 
 import { bytesOf } from '../lib/byte-values.mjs';
 import { load, loadFresh, packageFile } from '../lib/package.mjs';
+import { elapse, inVirtualTime, virtualTest } from '../lib/virtual-time.mjs';
 
 const { CacheError, TTLCache, TTLLFUCache } = await load();
 const { CacheSerializationError, bytes } = await load('tidecache/bytes');
@@ -37,24 +37,25 @@ const TEXTS = [
   '😀'.repeat(70_000) + '\udc00',
 ];
 
-test('a cache that was emptied by deletes gives its memory back at the next sweep', async () => {
-  for (const ways of ['delete', 'deleteMany', 'take', 'invalidateTags']) {
-    const cache = new TTLCache({ storage: bytes(), cleanupInterval: 5 });
-    const keys = Array.from({ length: 3_000 }, (_, at) => `k${at}`);
-    await cache.setMany(
-      keys.map((key) => [key, 'v'.repeat(200)]),
-      { tags: ['all'] },
-    );
-    const before = cache.getStats().wasmBytes;
-    if (ways === 'deleteMany') await cache.deleteMany(keys);
-    else if (ways === 'invalidateTags') await cache.invalidateTags('all');
-    else for (const key of keys) await cache[ways](key);
-    for (let wait = 0; wait < 400 && cache.getStats().wasmBytes > before / 20; wait++) {
-      await setTimeout(5);
+virtualTest(
+  'a cache that was emptied by deletes gives its memory back at the next sweep',
+  async () => {
+    for (const ways of ['delete', 'deleteMany', 'take', 'invalidateTags']) {
+      const cache = new TTLCache({ storage: bytes(), cleanupInterval: 5 });
+      const keys = Array.from({ length: 3_000 }, (_, at) => `k${at}`);
+      await cache.setMany(
+        keys.map((key) => [key, 'v'.repeat(200)]),
+        { tags: ['all'] },
+      );
+      const before = cache.getStats().wasmBytes;
+      if (ways === 'deleteMany') await cache.deleteMany(keys);
+      else if (ways === 'invalidateTags') await cache.invalidateTags('all');
+      else for (const key of keys) await cache[ways](key);
+      await elapse(2_000);
+      assert.ok(cache.getStats().wasmBytes <= before / 20, `${ways}: of ${before}`);
     }
-    assert.ok(cache.getStats().wasmBytes <= before / 20, `${ways}: of ${before}`);
-  }
-});
+  },
+);
 
 test('every string comes back as it was, as a key and as a value', () => {
   const store = new TTLCache({ storage: bytes() }).sync;
@@ -287,7 +288,7 @@ test('each entry of the package takes a storage of bytes, and so does require', 
 });
 
 test('where only an asynchronous compile is allowed, the first calls await it in their order', async () => {
-  const { Module, compile } = WebAssembly;
+  const { Module } = WebAssembly;
   const main = await loadFresh();
   const own = await loadFresh('bytes.js');
   WebAssembly.Module = new Proxy(Module, {
@@ -296,18 +297,21 @@ test('where only an asynchronous compile is allowed, the first calls await it in
       return new target(bytes);
     },
   });
-  // Whatever is compiled later would be there earlier.
-  let patience = 100;
-  WebAssembly.compile = async (source) => {
-    await setTimeout((patience -= 30));
-    return compile.call(WebAssembly, source);
-  };
   try {
-    const cache = new main.TTLCache({ storage: own.bytes() });
-    assert.throws(() => cache.sync, { code: 'ERR_CACHE_WASM' });
-    assert.deepEqual(await Promise.all([cache.set('a', 'b'), cache.get('a')]), [true, 'b']);
-    assert.equal(cache.sync.get('a'), 'b');
+    await inVirtualTime(async () => {
+      // Whatever is compiled later would be there earlier.
+      let patience = 100;
+      const compileNow = WebAssembly.compile;
+      WebAssembly.compile = async (source) => {
+        await elapse((patience -= 30));
+        return compileNow.call(WebAssembly, source);
+      };
+      const cache = new main.TTLCache({ storage: own.bytes() });
+      assert.throws(() => cache.sync, { code: 'ERR_CACHE_WASM' });
+      assert.deepEqual(await Promise.all([cache.set('a', 'b'), cache.get('a')]), [true, 'b']);
+      assert.equal(cache.sync.get('a'), 'b');
+    });
   } finally {
-    Object.assign(WebAssembly, { Module, compile });
+    WebAssembly.Module = Module;
   }
 });

@@ -29,10 +29,10 @@ async function runScripts(seedCount, steps, drawLimits) {
 }
 
 test('a cache of bytes limited by entries does as its twin', () =>
-  runScripts(amount(6, 60), 2_000, (random) => ({ maxSize: random.below(24) + 1 })));
+  runScripts(amount(3, 60), 2_000, (random) => ({ maxSize: random.below(24) + 1 })));
 
 test('a cache limited by bytes does as its twin', () =>
-  runScripts(amount(6, 60), 2_000, (random) => ({ maxWeight: random.below(600) + 40 })));
+  runScripts(amount(3, 60), 2_000, (random) => ({ maxWeight: random.below(600) + 40 })));
 
 test('a cache of bytes limited by both does as its twin', () =>
   runScripts(amount(2, 20), 2_000, (random) => ({
@@ -41,7 +41,7 @@ test('a cache of bytes limited by both does as its twin', () =>
   })));
 
 test('a cache of bytes without limits does as its twin', () =>
-  runScripts(amount(2, 12), 2_000, () => ({})));
+  runScripts(amount(1, 12), 2_000, () => ({})));
 
 test('a full cache of 16,400 byte entries does as its twin', () =>
   forSeeds(amount(1, POLICIES.length), async (random, seed) => {

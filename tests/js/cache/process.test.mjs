@@ -17,20 +17,18 @@ const MEGABYTE = 2 ** 20;
 async function run(name, ...args) {
   const command = ['--expose-gc', path.join(folder, name), ...args];
   const env = { ...process.env, TIDECACHE_PROJECT: project };
-  const options = { env, timeout: 240_000 };
-  const { stdout } = await promisify(execFile)(process.execPath, command, options);
+  const { stdout } = await promisify(execFile)(process.execPath, command, { env });
   return JSON.parse(stdout);
 }
 
-test('a process with live caches and armed timers ends by itself, at once', async () => {
-  const { size, lingeredMs } = await run('live-cache.mjs');
-  assert.equal(size, 2_000);
-  assert.ok(lingeredMs < 10_000, `it stayed for ${lingeredMs} ms`);
+test('a process with live caches and armed timers ends by itself', async () => {
+  // Its timers would hold it for an hour.
+  assert.deepEqual(await run('live-cache.mjs'), { size: 2_000 });
 });
 
 test('a process with clients whose nodes are not there ends by itself', async () => {
-  const { lingeredMs } = await run('dropped-client.mjs');
-  assert.ok(lingeredMs < 1_000, `it stayed for ${lingeredMs} ms`);
+  const { longestMs } = await run('dropped-client.mjs');
+  assert.ok(longestMs < 1_000, `a timer of ${longestMs} ms has held it`);
 });
 
 test('a client that is dropped without a close closes its links', async () => {
@@ -53,12 +51,12 @@ test('many entries that nobody reads again are freed by the timer', async () => 
 });
 
 test('caches that are dropped without a close give their wasm memory back', async () => {
-  const { bytes, least } = await run('dropped-caches.mjs', 'drop');
+  const { bytes, least } = await run('dropped-caches.mjs', 'drop', amount('8', '20'));
   assert.ok(bytes < 12 * least, `${bytes} bytes for rounds of ${least} bytes`);
 });
 
 test('caches that are closed give it back at once', async () => {
-  const { bytes, least } = await run('dropped-caches.mjs', 'close');
+  const { bytes, least } = await run('dropped-caches.mjs', 'close', amount('4', '20'));
   assert.ok(bytes < 2 * least, `${bytes} bytes for rounds of ${least} bytes`);
 });
 

@@ -195,12 +195,14 @@ test('the timeout is for all runs together', () =>
     assert.ok(runs <= 4, `${runs} runs`);
   }));
 
-test('a timeout ends also runs that leave no time for timers', async () => {
+test('a timeout ends also runs that leave no time for timers', async (t) => {
   const cache = new TTLCache();
-  const end = Date.now() + 3_000;
+  let now = Date.now();
+  const end = now + 3_000;
+  t.mock.method(Date, 'now', () => now);
   const run = cache.transaction(
     async (tx) => {
-      if (Date.now() > end) {
+      if (++now > end) {
         throw new Error('it would never have ended');
       }
       await tx.get('a');

@@ -5,4 +5,4 @@ import { load } from '../lib/package.mjs';
 
 const { CacheNode } = await load('tidecache/cluster');
 
-new CacheNode({ id: workerData.id }).attach(parentPort);
+new CacheNode({ id: workerData.id, maxTimeout: '1h' }).attach(parentPort);

@@ -1,12 +1,12 @@
 /** Drops clients of a node without closing them, and says whether the node lost them all. */
-import { setTimeout as pause } from 'node:timers/promises';
-
+import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
+import { patientClient } from '../lib/cluster.mjs';
 import { load } from '../lib/package.mjs';
 
-const { CacheNode, DistributedCache } = await load('tidecache/cluster');
+const { CacheNode } = await load('tidecache/cluster');
 const { TTLCache } = await load();
 
-const node = new CacheNode({ id: 'a' });
+const node = new CacheNode({ id: 'a', maxTimeout: LONG_TIMEOUT_MS });
 const { url } = await node.listen();
 
 async function use() {
@@ -15,7 +15,7 @@ async function use() {
     encode: (value) => new TextEncoder().encode(JSON.stringify(value)),
     decode: (bytes) => JSON.parse(new TextDecoder().decode(bytes)),
   };
-  const cache = new DistributedCache({ nodes: [url], near, codec });
+  const cache = patientClient({ nodes: [url], near, codec });
   // As that of a class that has both.
   codec.cache = cache;
   cache.on('node', () => undefined);
@@ -25,9 +25,6 @@ async function use() {
 
 for (let at = 0; at < 20; at++) await use();
 const before = node.getStats().connections;
-for (let at = 0; at < 100 && node.getStats().connections > 0; at++) {
-  globalThis.gc();
-  await pause(20);
-}
+await until('the node has lost them', () => (globalThis.gc(), node.getStats().connections === 0));
 console.log(JSON.stringify({ before, after: node.getStats().connections }));
 process.exit();

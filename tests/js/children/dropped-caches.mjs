@@ -1,6 +1,5 @@
 /** Makes many caches, drops or closes them, and says how large the wasm memory has become. */
 import { load } from '../lib/package.mjs';
-import { amount } from '../lib/random.mjs';
 import { turn } from '../lib/tools.mjs';
 
 const CACHES = 10;
@@ -15,10 +14,8 @@ WebAssembly.Instance = class extends WebAssembly.Instance {
 };
 const { TTLCache, withCache } = await load();
 
-const [how] = process.argv.slice(2);
-// Dropped caches wait for a collection: it takes many rounds to tell that from a leak.
-const rounds = how === 'drop' ? 20 : amount(4, 20);
-for (let round = 0; round < rounds; round++) {
+const [how, rounds] = process.argv.slice(2);
+for (let round = 0; round < Number(rounds); round++) {
   for (let at = 0; at < CACHES; at++) {
     const cache = new TTLCache({
       evictionPolicy: ['lru', 'lfu', 'fifo'][at % 3],

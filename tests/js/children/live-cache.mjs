@@ -1,4 +1,4 @@
-/** Has caches with all that could hold a process, comes to its end, and says how long that took. */
+/** Has caches with all that could hold a process, and comes to its end. */
 import { load } from '../lib/package.mjs';
 
 const { TTLCache, withCache } = await load();
@@ -16,7 +16,6 @@ await cache.transaction({ timeout: '1h' }).get('k1');
 void cache.transaction(() => new Promise(() => undefined), { timeout: '1h' });
 void withCache(cache, () => new Promise(() => undefined))();
 
-const end = performance.now();
 process.on('exit', () => {
-  console.log(JSON.stringify({ size: cache.size, lingeredMs: performance.now() - end }));
+  console.log(JSON.stringify({ size: cache.size }));
 });

@@ -4,6 +4,7 @@
  *     node --expose-gc tests/js/children/many-loads.mjs LOADS
  */
 import { load } from '../lib/package.mjs';
+import { turn as nextTurn } from '../lib/tools.mjs';
 
 const { TTLCache } = await load();
 
@@ -58,9 +59,7 @@ for (let sample = 0; sample < SAMPLES; sample++) {
     if (made % 7 === 0) await cache.invalidateTags('t', 'space');
   }
   // What nobody waits for ends first.
-  await new Promise((resolve) => {
-    setTimeout(resolve, 20);
-  });
+  await nextTurn();
   samples.push(measure());
 }
 const { loads, loadErrors, coalesced, staleHits } = cache.getStats();

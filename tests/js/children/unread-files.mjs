@@ -2,9 +2,9 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 
 import { load } from '../lib/package.mjs';
+import { turn } from '../lib/tools.mjs';
 
 const { createCache } = await load('tidecache/http');
 
@@ -26,7 +26,9 @@ await ask(20);
 const { hits } = cache.stats();
 for (let at = 0; at < 20; at++) {
   globalThis.gc();
-  await pause(20);
+  // Node closes a file that was collected, and warns, in the next turns.
+  await turn();
+  await turn();
 }
 await rm(directory, { recursive: true });
 console.log(JSON.stringify({ hits, warnings }));

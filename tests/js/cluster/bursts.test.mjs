@@ -1,11 +1,11 @@
 /** Many calls at once: real nodes, and sockets that count what is under way. */
 import assert from 'node:assert/strict';
-import test from 'node:test';
 
 import * as ws from 'ws';
 
 import { reservePorts } from '../../lib/ports.mjs';
 import { load } from '../lib/package.mjs';
+import { virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');
 const KIB = 1024;
@@ -35,7 +35,7 @@ async function withCache(work) {
     const [port] = await reservePorts(1);
     urls.push((await node.listen({ port, ws })).url);
   }
-  const cache = new DistributedCache({ nodes: urls, WebSocket: Counting, timeout: '5s' });
+  const cache = new DistributedCache({ nodes: urls, WebSocket: Counting });
   try {
     await cache.connect();
     Counting.most = 0;

@@ -1,13 +1,12 @@
 /** The driver of a client against three nodes in the same thread, by ports and by transports. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import test from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 import { MessageChannel } from 'node:worker_threads';
 
 import { initSync, NodeCore } from '../../../target/wasm/node/node.js';
+import { until } from '../../lib/wait.mjs';
 import { TestClient } from '../lib/coordinator.mjs';
-import { until } from '../lib/waiting.mjs';
+import { elapse, virtualTest as test } from '../lib/virtual-time.mjs';
 
 initSync({
   module: new WebAssembly.Module(
@@ -218,12 +217,12 @@ byEachWay('a silent node is a cause, and two of them a failure', async (cluster)
     assert.deepEqual(causes(failure), ['a timeout', 'b timeout']);
     return true;
   });
-  assert.ok(Date.now() - begun < TIMEOUT * 2, 'it ends by its deadline');
+  assert.equal(Date.now() - begun, TIMEOUT, 'it ends by its deadline');
   await assert.rejects(get('k'), { kind: 'quorum', isWrite: false });
   nodes[0].change('answers');
   nodes[1].change('answers');
   // What a transport has not answered is given up when nobody waits for it any more.
-  await pause(TIMEOUT + 100);
+  await elapse(TIMEOUT + 100);
   await put('k', 'again');
   assert.equal(await get('k'), 'again');
 });
@@ -277,7 +276,7 @@ test('a transport that fails is tried again, and no Promise is lost', () =>
       nodes[round % 3].change('throws');
       await Promise.all(Array.from({ length: 20 }, (_, n) => put(`key ${n}`, 'value')));
       nodes[round % 3].change('answers');
-      await until(() => states().every((state) => state === 'up'));
+      await until('all are up', () => states().every((state) => state === 'up'));
     }
   }));
 
@@ -285,10 +284,10 @@ test('a port that is hung up stays down', () =>
   withCluster('port', async ({ client, nodes, put, get, states }) => {
     await client.connect();
     nodes[1].hangUp();
-    await until(() => states()[1] === 'down');
+    await until('b is down', () => states()[1] === 'down');
     await put('k', 'value');
     nodes[2].hangUp();
-    await until(() => states()[2] === 'down');
+    await until('c is down', () => states()[2] === 'down');
     await assert.rejects(get('k'), (failure) => {
       assert.deepEqual(causes(failure).slice(-2), ['b open', 'c open']);
       return true;
@@ -305,7 +304,7 @@ byEachWay('closing rejects what is under way and hangs up', async (cluster) => {
   client.close();
   await rejection;
   await assert.rejects(put('k', 'value'), closed);
-  if (way === 'port') await until(() => nodes.every(({ isClosed }) => isClosed));
+  if (way === 'port') await until('all are hung up', () => nodes.every(({ isClosed }) => isClosed));
 });
 
 for (const offset of [HOUR, -HOUR]) {

@@ -4,13 +4,15 @@
  */
 import assert from 'node:assert/strict';
 import { register } from 'node:module';
-import test from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 import v8 from 'node:v8';
 import vm from 'node:vm';
 
+import '../lib/untracked.mjs';
+import { until } from '../../lib/wait.mjs';
 import { packageFile } from '../lib/package.mjs';
+import { amount } from '../lib/random.mjs';
 import { deferred, turn } from '../lib/tools.mjs';
+import { elapse, timeOf, virtualTest as test } from '../lib/virtual-time.mjs';
 
 /** Compiles what is imported as `.wasm`, as workerd and bundlers do. */
 const HOOK = `
@@ -31,7 +33,7 @@ function startNode(t, id) {
   const self = { id, isDown: false, delayMs: 0 };
   const request = async (body) => {
     if (self.isDown) throw new Error('down');
-    if (self.delayMs > 0) await pause(self.delayMs);
+    if (self.delayMs > 0) await elapse(self.delayMs);
     const call = new Request('http://node/v1/frames', { method: 'POST', headers, body });
     return new Uint8Array(await (await node.fetch(call)).arrayBuffer());
   };
@@ -39,9 +41,9 @@ function startNode(t, id) {
 }
 
 /** Returns a cache on these nodes that is connected. */
-async function connect(t, nodes) {
+async function connect(t, nodes, options) {
   const addresses = nodes.map(({ address, id }) => ({ address, id }));
-  const cache = new DistributedCache({ nodes: addresses, timeout: '5s' });
+  const cache = new DistributedCache({ nodes: addresses, ...options });
   t.after(() => cache.close());
   await cache.connect();
   return cache;
@@ -69,7 +71,7 @@ test('a call that asks no node says nothing about them', async (t) => {
   const cache = await connect(t, [node]);
   const loading = deferred();
   const load = cache.getOrSet('k', () => loading.promise);
-  await pause(20);
+  await elapse(20);
   assert.deepEqual(await cache.replicas('k'), ['a']);
   await turn();
   assert.equal(stateOf(cache), 'up');
@@ -81,25 +83,23 @@ test('a node that is back is asked again, however short the requests are', async
   const nodes = ['a', 'b', 'c'].map((id) => startNode(t, id));
   const cache = await connect(t, nodes);
   nodes[1].isDown = true;
-  while (stateOf(cache, 1) === 'up') await cache.set('k', 1);
+  await until('b is down', async () => (await cache.set('k', 1), stateOf(cache, 1) !== 'up'));
   nodes[1].isDown = false;
-  const end = performance.now() + 5_000;
-  while (stateOf(cache, 1) !== 'up') {
-    await cache.set('k', 2);
-    assert.ok(performance.now() < end, 'the node is still reported as down');
-  }
+  const isUp = async () => (await cache.set('k', 2), stateOf(cache, 1) === 'up');
+  assert.ok((await timeOf(() => until('b is up', isUp))) < 5_000);
 });
 
 test('loads whose requests were cancelled keep no buffers', async (t) => {
   const cache = await connect(t, [startNode(t, 'a')]);
+  const loads = amount(100, 400);
   const before = process.memoryUsage().arrayBuffers;
-  for (let at = 0; at < 400; at++) {
+  for (let at = 0; at < loads; at++) {
     // What a cancelled request awaits never settles.
     cache.getOrSet(`k${at}`, () => new Promise(() => {})).catch(() => undefined);
     await turn();
   }
   const kept = process.memoryUsage().arrayBuffers - before;
-  assert.ok(kept < 5_000_000, `${kept} bytes`);
+  assert.ok(kept < 12_500 * loads, `${kept} bytes`);
 });
 
 test('a load whose request was cancelled is forgotten', async (t) => {
@@ -112,13 +112,9 @@ test('a load whose request was cancelled is forgotten', async (t) => {
     return new Promise(() => {});
   };
   cache.getOrSet('k', load).catch(() => undefined);
-  await pause(50);
-  const end = performance.now() + 5_000;
-  while (signal.deref() !== undefined) {
-    assert.ok(performance.now() < end, 'the load is still in memory');
-    await pause(20);
-    gc();
-  }
+  await elapse(50);
+  const isGone = () => (gc(), signal.deref() === undefined);
+  assert.ok((await timeOf(() => until('the load is collected', isGone))) < 5_000);
 });
 
 test('closing the cache ends loads', async (t) => {
@@ -126,16 +122,16 @@ test('closing the cache ends loads', async (t) => {
   let signal;
   const load = cache.getOrSet('k', (context) => {
     ({ signal } = context);
-    return new Promise((resolve) => setTimeout(resolve, 1_000));
+    return elapse(1_000);
   });
-  await pause(50);
+  await elapse(50);
   await Promise.all([assert.rejects(load, { code: 'ERR_CACHE_CLOSED' }), cache.close()]);
   assert.ok(signal.aborted);
 });
 
 test('a crowd of requests leaves what it has counted', async (t) => {
   const nodes = ['a', 'b', 'c'].map((id) => startNode(t, id));
-  const cache = await connect(t, nodes);
+  const cache = await connect(t, nodes, { timeout: '5s' });
   nodes[1].isDown = true;
   nodes[0].delayMs = 500;
   const calls = [];
@@ -161,10 +157,10 @@ test('callers join a running loader if the nodes are not asked by requests', asy
   let loads = 0;
   const load = async () => {
     loads++;
-    await pause(2_500);
+    await elapse(2_500);
     return loads;
   };
   const first = cache.getOrSet('k', load);
-  await pause(50);
+  await elapse(50);
   assert.deepEqual(await Promise.all([first, cache.getOrSet('k', load)]), [1, 1]);
 });

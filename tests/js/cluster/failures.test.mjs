@@ -1,10 +1,10 @@
 /** What a client says when nodes do not do what it asks: typed errors that say why. */
 import assert from 'node:assert/strict';
-import test from 'node:test';
 
 import { withCluster } from '../lib/cluster.mjs';
 import { load } from '../lib/package.mjs';
 import { deferred } from '../lib/tools.mjs';
+import { timeOf, virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { CacheConnectionError, CacheError, CacheQuorumError } = await load('tidecache/cluster');
 
@@ -73,7 +73,7 @@ test(
         assert.deepEqual(error.causes.map(({ node }) => node).sort(), ['silent0', 'silent1']);
         for (const { state, ms } of error.causes) {
           assert.ok(['timeout', 'open'].includes(state), state);
-          assert.ok(ms >= 0 && ms < 5_000, String(ms));
+          assert.ok(ms >= 0 && ms <= 400, String(ms));
         }
         assert.ok(error.cause instanceof AggregateError);
         for (const one of error.cause.errors) {
@@ -81,7 +81,11 @@ test(
           assert.equal(one.code, 'ERR_CACHE_CONNECTION');
           assert.ok(one.node.startsWith('silent'));
         }
-        assert.match(error.message, /silent0/);
+        assert.match(
+          error.message,
+          RegExp(`^a ${operation} needs 2 nodes, and only 1 answered\\. `),
+        );
+        assert.match(error.message, /Node silent0 did not answer in time/);
       }
     }
   }),
@@ -113,10 +117,9 @@ test(
   'a call ends by its own timeout, not by that of the cache',
   withCluster({}, async (cluster) => {
     const cache = partly(cluster, ['a'], 2, { timeout: '5s' });
-    const start = performance.now();
-    await assert.rejects(cache.get('k', 0, BRIEF), { code: 'ERR_CACHE_QUORUM' });
-    await assert.rejects(cache.set('k', 0, BRIEF), { code: 'ERR_CACHE_QUORUM' });
-    assert.ok(performance.now() - start < 2_000);
+    for (const call of [() => cache.get('k', 0, BRIEF), () => cache.set('k', 0, BRIEF)]) {
+      assert.equal(await timeOf(() => assert.rejects(call, { code: 'ERR_CACHE_QUORUM' })), 400);
+    }
   }),
 );
 
@@ -137,14 +140,13 @@ test(
       (signal) => cache.getOrSet('k', () => 0, { signal }),
       (signal) => cache.connect({ signal }),
     ];
-    const start = performance.now();
     for (const call of calls) {
       const controller = new AbortController();
       const pending = call(controller.signal);
       controller.abort(new Error('enough'));
-      await assert.rejects(pending, { message: 'enough' }, String(call));
+      const refusal = () => assert.rejects(pending, { message: 'enough' }, String(call));
+      assert.equal(await timeOf(refusal), 0, String(call));
     }
-    assert.ok(performance.now() - start < 2_000);
   }),
 );
 

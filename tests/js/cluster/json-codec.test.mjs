@@ -1,10 +1,10 @@
 /** `jsonCodec`: JSON goes in and comes out, and what JSON would change is refused. */
 import assert from 'node:assert/strict';
-import test from 'node:test';
 import vm from 'node:vm';
 
 import { withCluster } from '../lib/cluster.mjs';
 import { load } from '../lib/package.mjs';
+import { virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { jsonCodec } = await load('tidecache/cluster');
 
@@ -61,8 +61,8 @@ test('bytes that are not JSON in UTF-8 are refused without being quoted', () => 
 test(
   'a cache with it reads JSON that was stored as bytes, and names the key of what fails',
   withCluster({ ids: ['a'] }, async (cluster) => {
-    const cache = cluster.client({ codec: jsonCodec, timeout: '5s' });
-    const other = cluster.client({ timeout: '5s' });
+    const cache = cluster.client({ codec: jsonCodec });
+    const other = cluster.client();
     await cache.set('own', { a: [null] });
     assert.deepEqual(await cache.get('own'), { a: [null] });
     await other.set('json', Buffer.from('{"a":1}'));

@@ -3,14 +3,13 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
-import test from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 
 import { WebSocket, WebSocketServer } from 'ws';
 
 import { initSync as initNode, NodeCore } from '../../../target/wasm/node/node.js';
+import { until } from '../../lib/wait.mjs';
 import { TestClient } from '../lib/coordinator.mjs';
-import { until } from '../lib/waiting.mjs';
+import { elapse, timeOf, virtualTest as test } from '../lib/virtual-time.mjs';
 
 initNode({
   module: new WebAssembly.Module(
@@ -102,7 +101,7 @@ test(
     await put(client, 'k');
     assert.equal(offered[0], `${PROTOCOL},bearer.${Buffer.from('töken 1').toString('base64url')}`);
     sockets[0].terminate();
-    await until(() => sockets.length === 2);
+    await until('it connects again', () => sockets.length === 2);
     await client.connect();
     assert.equal(offered[1], `${PROTOCOL},bearer.${Buffer.from('töken 2').toString('base64url')}`);
     assert.deepEqual((await get(client, 'k')).value, bytes('value'));
@@ -153,7 +152,7 @@ for (const [what, spoil] of [
         await client.connect();
         assert.equal(sockets.length, 2);
         await put(client, 'k');
-        await until(() => sockets[0].readyState === WebSocket.CLOSED);
+        await until('the first socket is closed', () => sockets[0].readyState === WebSocket.CLOSED);
       },
     ),
   );
@@ -165,16 +164,15 @@ test(
     const client = connect();
     await put(client, 'k');
     for (let round = 1; round <= 5; round += 1) {
-      const begun = performance.now();
       const under = Array.from({ length: 20 }, () => get(client, 'k'));
       sockets.at(-1).terminate();
+      assert.ok((await timeOf(() => Promise.allSettled(under))) < TIMEOUT);
       const settled = await Promise.allSettled(under);
-      assert.ok(performance.now() - begun < TIMEOUT);
       for (const { reason } of settled.filter(({ status }) => status === 'rejected')) {
         assert.equal(reason.kind, 'quorum');
         assert.equal(reason.causes[0].state, 'open');
       }
-      await until(() => sockets.length === round + 1);
+      await until('it connects again', () => sockets.length === round + 1);
       await client.connect();
       assert.deepEqual((await get(client, 'k')).value, bytes('value'));
     }
@@ -204,7 +202,7 @@ test('an address at which nobody listens fails in time, and closing ends all att
     assert.equal(failure.causes[0].state, 'open');
     return failure.kind === 'quorum';
   });
-  assert.ok(performance.now() - begun < 2 * TIMEOUT);
+  assert.equal(performance.now() - begun, TIMEOUT);
   const connecting = assert.rejects(client.connect(), { kind: 'closed' });
   await client.close();
   await connecting;
@@ -272,8 +270,8 @@ test(
     const client = connect('secret');
     await Promise.all(Array.from({ length: 50 }, (_, n) => put(client, `k${n}`)));
     assert.deepEqual((await get(client, 'k7')).value, bytes('value'));
-    // A greeting, all writes, a read; a slow machine asks again.
-    assert.ok(seen.length >= 3 && seen.length < 10, `${seen.length} requests`);
+    // A greeting, all writes, a read.
+    assert.equal(seen.length, 3);
     for (const { url, headers, method } of seen) {
       assert.equal(`${method} ${url}`, 'POST /v1/frames');
       assert.equal(headers['content-type'], 'application/vnd.tidecache.resp3');
@@ -300,7 +298,7 @@ for (const [status, state] of [
           return true;
         });
         // Each attempt asks for the token; a refusal is told at once, and asked for again.
-        while (asked < 2) await pause(10);
+        await until('the token is asked for again', () => asked >= 2);
       },
     ),
   );
@@ -326,7 +324,7 @@ test(
   'few requests are under way at a time, and what comes meanwhile shares the next',
   withHttpServer(
     async (core, body) => {
-      await pause(20);
+      await elapse(20);
       return right(core, body);
     },
     async ({ connect, seen }) => {
@@ -357,12 +355,12 @@ test(
       puts.push(
         put(client, `k${n}`, new Uint8Array(1 << 20)).catch(({ causes }) => causes[0].state),
       );
-      await pause(1);
+      await elapse(1);
     }
     assert.equal(await puts.at(-1), 'busy');
     sockets[0].resume();
     await Promise.all(puts);
-    await pause(50);
+    await elapse(50);
     await put(client, 'k');
   }),
 );

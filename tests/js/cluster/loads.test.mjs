@@ -1,23 +1,26 @@
 /** `getOrSet`: one load in the whole cluster, and what becomes of it. */
 import assert from 'node:assert/strict';
-import test, { after, before } from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 
-import { Cluster } from '../lib/cluster.mjs';
+import { until } from '../../lib/wait.mjs';
+import { withCluster } from '../lib/cluster.mjs';
 import { deferred, turn } from '../lib/tools.mjs';
+import { elapse, timeOf, virtualTest } from '../lib/virtual-time.mjs';
 
-/** One for all tests, because it takes a while until it is warm; each test has keys of its own. */
-const cluster = new Cluster();
+/** Declares a test with warm nodes of its own. */
+function test(name, work) {
+  const warmed = async (cluster) => {
+    await cluster.warm();
+    await work(cluster);
+  };
+  virtualTest(name, withCluster({}, warmed));
+}
 
-before(() => cluster.warm());
-after(() => cluster.close());
-
-test('twenty clients and their hundred callers load once', async () => {
-  const clients = Array.from({ length: 20 }, () => cluster.client({ timeout: '5s' }));
+test('twenty clients and their hundred callers load once', async (cluster) => {
+  const clients = Array.from({ length: 20 }, () => cluster.client());
   let loads = 0;
   const loader = async () => {
     loads++;
-    await pause(50);
+    await elapse(50);
     return { made: loads };
   };
   const callers = clients.flatMap((client) =>
@@ -32,19 +35,19 @@ test('twenty clients and their hundred callers load once', async () => {
   assert.equal(sum('coalesced'), 80);
 });
 
-test('a load that takes longer than every timeout is still the only one', async () => {
+test('a load that takes longer than every timeout is still the only one', async (cluster) => {
   const clients = Array.from({ length: 8 }, () => cluster.client({ timeout: '1s' }));
   let loads = 0;
   const loader = async () => {
     loads++;
-    await pause(2_500);
+    await elapse(2_500);
     return 'report';
   };
   const values = await Promise.all(clients.map((client) => client.getOrSet('long', loader)));
   assert.deepEqual([loads, new Set(values)], [1, new Set(['report'])]);
 });
 
-test('a loaded value that is too long for the nodes is returned', async () => {
+test('a loaded value that is too long for the nodes is returned', async (cluster) => {
   const cache = cluster.client();
   const text = 'x'.repeat(1_100_000);
   assert.equal(await cache.getOrSet('too long', () => text), text);
@@ -52,7 +55,7 @@ test('a loaded value that is too long for the nodes is returned', async () => {
   await assert.rejects(cache.set('too long', text), { code: 'ERR_CACHE_TOO_LARGE' });
 });
 
-test("with whenUnavailable: 'load' one loader runs for a key while the nodes are away", async () => {
+test("with whenUnavailable: 'load' one loader runs for a key while the nodes are away", async (cluster) => {
   const cache = cluster.client({ nodes: [cluster.silent('a').node], timeout: '300ms' });
   const slow = deferred();
   let loads = 0;
@@ -62,7 +65,7 @@ test("with whenUnavailable: 'load' one loader runs for a key while the nodes are
   };
   const load = () => cache.getOrSet('page', loader, { whenUnavailable: 'load' });
   const first = [load(), load()];
-  while (loads === 0) await pause(5);
+  await until('the loader runs', () => loads > 0);
   const all = [...first, load()];
   slow.resolve('from the database');
   assert.deepEqual(await Promise.all(all), Array(3).fill('from the database'));
@@ -71,13 +74,13 @@ test("with whenUnavailable: 'load' one loader runs for a key while the nodes are
   assert.equal(loads, 1);
 });
 
-test('what is held is not loaded', async () => {
+test('what is held is not loaded', async (cluster) => {
   const cache = cluster.client();
   await cache.set('held', null);
   assert.equal(await cache.getOrSet('held', () => assert.fail('loads')), null);
 });
 
-test('callers that come while a loader runs join it, and none that come after a write', async () => {
+test('callers that come while a loader runs join it, and none that come after a write', async (cluster) => {
   const cache = cluster.client();
   const writes = {
     deleted: (key) => cache.delete(key),
@@ -101,7 +104,7 @@ test('callers that come while a loader runs join it, and none that come after a 
   }
 });
 
-test('what another client writes, deletes or clears during a load wins over it', async () => {
+test('what another client writes, deletes or clears during a load wins over it', async (cluster) => {
   const [cache, other] = [cluster.client(), cluster.client()];
   for (const [write, left] of [
     [() => other.set('others', 'newer'), 'newer'],
@@ -110,7 +113,7 @@ test('what another client writes, deletes or clears during a load wins over it',
   ]) {
     const value = await cache.getOrSet('others', async () => {
       // Longer than the clocks of two clients differ, whose versions decide.
-      await pause(20);
+      await elapse(20);
       await write();
       return 'loaded';
     });
@@ -121,7 +124,7 @@ test('what another client writes, deletes or clears during a load wins over it',
   assert.equal(cache.getStats().unstored, 3);
 });
 
-test('the loader knows the key and says how to store', async () => {
+test('the loader knows the key and says how to store', async (cluster) => {
   const cache = cluster.client({ defaultTtl: '10m' });
   const life = async (key) => {
     const { createdAt, expiresAt } = await cache.getEntry(key);
@@ -151,7 +154,7 @@ test('the loader knows the key and says how to store', async () => {
   await assert.rejects(cache.getOrSet('d', tags), { code: 'ERR_CACHE_UNSUPPORTED' });
 });
 
-test('what is not to be stored is returned all the same', async () => {
+test('what is not to be stored is returned all the same', async (cluster) => {
   const cache = cluster.client();
   const skipped = await cache.getOrSet('store:a', ({ skip }) => (skip(), 1));
   const refused = await cache.getOrSet('store:b', () => 2, { shouldCache: (value) => value > 2 });
@@ -162,7 +165,7 @@ test('what is not to be stored is returned all the same', async () => {
   assert.deepEqual([...held.values()], [undefined, undefined, 3, undefined]);
 });
 
-test("a loader's error reaches everybody as it is, nothing is stored, and the next call loads", async () => {
+test("a loader's error reaches everybody as it is, nothing is stored, and the next call loads", async (cluster) => {
   const cache = cluster.client();
   const error = new Error('database');
   const failing = [1, 2, 3].map(() => cache.getOrSet('error', () => Promise.reject(error)));
@@ -177,7 +180,7 @@ test("a loader's error reaches everybody as it is, nothing is stored, and the ne
   assert.deepEqual({ loads, loadErrors }, { loads: 3, loadErrors: 2 });
 });
 
-test('a value that cannot be carried is an error, not a value that is never kept', async () => {
+test('a value that cannot be carried is an error, not a value that is never kept', async (cluster) => {
   const cache = cluster.client();
   await assert.rejects(
     cache.getOrSet('carry', () => () => 1),
@@ -185,7 +188,7 @@ test('a value that cannot be carried is an error, not a value that is never kept
   );
 });
 
-test('a loader that takes longer than its timeout is told so and left alone', async () => {
+test('a loader that takes longer than its timeout is told so and left alone', async (cluster) => {
   const cache = cluster.client();
   let told;
   const loader = ({ signal }) => {
@@ -203,7 +206,7 @@ test('a loader that takes longer than its timeout is told so and left alone', as
   assert.equal(await cache.getOrSet('late', () => 1, { timeout: Infinity }), 1);
 });
 
-test('one of several callers may give up; the loader is told when all have', async () => {
+test('one of several callers may give up; the loader is told when all have', async (cluster) => {
   const cache = cluster.client();
   const slow = deferred();
   let told;
@@ -227,7 +230,7 @@ test('one of several callers may give up; the loader is told when all have', asy
   slow.resolve('late');
 });
 
-test('a caller without a signal keeps the loader going', async () => {
+test('a caller without a signal keeps the loader going', async (cluster) => {
   const cache = cluster.client();
   const slow = deferred();
   const controller = new AbortController();
@@ -247,8 +250,8 @@ test('a caller without a signal keeps the loader going', async () => {
   assert.equal(told.aborted, false);
 });
 
-test('a key can be loaded at once when the load before has failed or was deleted', async () => {
-  const [cache, other] = [cluster.client({ timeout: '4s' }), cluster.client({ timeout: '4s' })];
+test('a key can be loaded at once when the load before has failed or was deleted', async (cluster) => {
+  const [cache, other] = [cluster.client(), cluster.client()];
   const endings = {
     stored: () => 1,
     failed: () => Promise.reject(new Error('made nothing')),
@@ -258,14 +261,13 @@ test('a key can be loaded at once when the load before has failed or was deleted
   for (const [name, loader] of Object.entries(endings)) {
     await cache.getOrSet(`lease:${name}`, loader).catch(() => undefined);
     await cache.delete(`lease:${name}`);
-    const begun = performance.now();
-    assert.equal(await other.getOrSet(`lease:${name}`, () => 2), 2);
+    const next = async () => assert.equal(await other.getOrSet(`lease:${name}`, () => 2), 2);
     // A lease that nobody gives back lasts two seconds.
-    assert.ok(performance.now() - begun < 1_000, name);
+    assert.ok((await timeOf(next)) < 1_000, name);
   }
 });
 
-test('closing rejects who waits for a loader, and tells the loader', async () => {
+test('closing rejects who waits for a loader, and tells the loader', async (cluster) => {
   const cache = cluster.client();
   const signals = [];
   const never = ({ signal }) => (signals.push(signal), new Promise(() => undefined));

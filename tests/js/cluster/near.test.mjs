@@ -1,14 +1,17 @@
 /** Near copies: used by reads of consistency `one` alone, and dropped when they are outdated. */
 import assert from 'node:assert/strict';
-import test from 'node:test';
 
+import { until } from '../../lib/wait.mjs';
 import { withCluster } from '../lib/cluster.mjs';
 import { load } from '../lib/package.mjs';
-import { turn } from '../lib/tools.mjs';
+import { virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { TTLCache } = await load();
 
 const ONE = { consistency: 'one' };
+
+const readUntilCopied = (cache, near) =>
+  until('a copy is kept', async () => (await cache.get('k', undefined, ONE), near.size === 1));
 
 /** Returns a client with a near cache that holds a copy of `k`. */
 async function withCopy(cluster, value = 'v') {
@@ -16,13 +19,8 @@ async function withCopy(cluster, value = 'v') {
   const cache = cluster.client({ near });
   await cache.connect();
   await cache.set('k', value);
-  await until(async () => (await cache.get('k', undefined, ONE), near.size === 1));
+  await readUntilCopied(cache, near);
   return { cache, near };
-}
-
-/** Resolves when `holds` does; the test's own time limit ends it otherwise. */
-async function until(holds) {
-  while (!(await holds())) await turn();
 }
 
 test(
@@ -46,7 +44,7 @@ test(
     const { cache, near } = await withCopy(cluster);
     await near.delete('k');
     // Without a copy that counts, both ask the nodes.
-    await until(async () => {
+    await until('a copy is kept', async () => {
       await near.delete('k');
       const aborted = cache.get('k', undefined, { ...ONE, signal: AbortSignal.abort() });
       const read = cache.get('k', undefined, ONE);
@@ -81,8 +79,8 @@ test(
     ]) {
       const { cache, near } = await withCopy(cluster);
       await write();
-      await until(() => near.size === 0);
-      assert.equal(await cache.get('k', undefined, { ...ONE, timeout: '2s' }), after);
+      await until('the copy is dropped', () => near.size === 0);
+      assert.equal(await cache.get('k', undefined, ONE), after);
     }
   }),
 );
@@ -98,7 +96,10 @@ test(
       const { cache } = await withCopy(cluster);
       await write(cache);
       assert.equal(await cache.get('k'), after);
-      await until(async () => (await cache.get('k', undefined, ONE)) === after);
+      await until(
+        'the write is read',
+        async () => (await cache.get('k', undefined, ONE)) === after,
+      );
     }
   }),
 );
@@ -117,7 +118,7 @@ test(
       const nodes = [...cluster.nodes.keys()].map((id) => ({ id, address: mute(cluster, id) }));
       const cache = cluster.client({ near, nodes });
       await cache.set('k', 'v');
-      await until(async () => (await cache.get('k', undefined, ONE), near.size === 1));
+      await readUntilCopied(cache, near);
       await other.set('k', 'w');
       await look(cache);
       assert.equal(await near.get('k'), undefined);
@@ -138,9 +139,9 @@ test(
     await cache.connect();
     gate.isShut = true;
     const read = cache.get('k', undefined, ONE);
-    await until(() => gate.held.length === 1);
+    await until('the answer is held', () => gate.held.length === 1);
     await other.set('k', 'w');
-    await until(() => gate.held.length === 2);
+    await until('the push is held', () => gate.held.length === 2);
     gate.open();
     assert.equal(await read, 'v');
     assert.equal(near.size, 0);
@@ -211,7 +212,7 @@ test(
     await near.close();
     assert.equal(await cache.get('k', undefined, ONE), 'v');
     await cache.set('k', 'w');
-    await until(async () => (await cache.get('k', undefined, ONE)) === 'w');
+    await until('the write is read', async () => (await cache.get('k', undefined, ONE)) === 'w');
   }),
 );
 

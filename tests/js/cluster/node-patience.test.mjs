@@ -1,14 +1,15 @@
-/** How long a node waits for its clients: with real sockets where that takes seconds. */
+/** How long a node waits for its clients: in virtual time. */
 import assert from 'node:assert/strict';
-import test, { describe } from 'node:test';
+import test from 'node:test';
 
 import sinon from 'sinon';
 
+import { until } from '../../lib/wait.mjs';
 import { Client } from '../lib/node-clients.mjs';
 import { load } from '../lib/package.mjs';
 import { commands } from '../lib/resp.mjs';
 import { loadSource } from '../lib/source.mjs';
-import { until } from '../lib/waiting.mjs';
+import { timeOf, virtualTest } from '../lib/virtual-time.mjs';
 
 const { CacheNode } = await load('tidecache/cluster');
 
@@ -19,31 +20,25 @@ async function listening(t, options) {
   return { node, url: (await node.listen()).url };
 }
 
-describe('with real sockets', { concurrency: true }, () => {
-  test('a stranger who does not log in is given up after five seconds', async (t) => {
-    const { url } = await listening(t, { tokens: ['secret'] });
-    const [stranger, known] = [await Client.open(url), await Client.open(url, { token: 'secret' })];
-    const begin = performance.now();
-    const timer = setInterval(() => stranger.send('PING'), 500);
-    assert.equal(await stranger.closed, 1008);
-    clearInterval(timer);
-    const seconds = (performance.now() - begin) / 1000;
-    assert.ok(seconds > 4.5 && seconds < 8, `it took ${seconds} s`);
-    assert.deepEqual(await known.ask(['PING']), ['PONG']);
-  });
+virtualTest('a stranger who does not log in is given up after five seconds', async (t) => {
+  const { url } = await listening(t, { tokens: ['secret'] });
+  const [stranger, known] = [await Client.open(url), await Client.open(url, { token: 'secret' })];
+  const timer = setInterval(() => stranger.send('PING'), 500);
+  const ms = await timeOf(async () => assert.equal(await stranger.closed, 1008));
+  clearInterval(timer);
+  assert.ok(ms >= 5_000 && ms <= 6_000, `it took ${ms} ms`);
+  assert.deepEqual(await known.ask(['PING']), ['PONG']);
+});
 
-  test('who reads nothing for ten seconds is given up', async (t) => {
-    const { node, url } = await listening(t);
-    const [slow, other] = [await Client.open(url), await Client.open(url)];
-    assert.deepEqual(await other.ask(['SET', 'a', 'x'.repeat(1 << 20)]), ['OK']);
-    slow.socket.pause();
-    slow.socket.send(commands(...Array.from({ length: 60 }, () => ['GET', 'a'])));
-    const begin = performance.now();
-    await until(() => node.getStats().connections === 1);
-    const seconds = (performance.now() - begin) / 1000;
-    assert.ok(seconds > 9 && seconds < 15, `it took ${seconds} s`);
-    slow.socket.terminate();
-  });
+virtualTest('who reads nothing for ten seconds is given up', async (t) => {
+  const { node, url } = await listening(t);
+  const [slow, other] = [await Client.open(url), await Client.open(url)];
+  assert.deepEqual(await other.ask(['SET', 'a', 'x'.repeat(1 << 20)]), ['OK']);
+  slow.socket.pause();
+  slow.socket.send(commands(...Array.from({ length: 60 }, () => ['GET', 'a'])));
+  const ms = await timeOf(() => until('it is given up', () => node.getStats().connections === 1));
+  assert.ok(ms >= 10_000 && ms < 15_000, `it took ${ms} ms`);
+  slow.socket.terminate();
 });
 
 /** Returns a connection without a node, and what its socket was told, in virtual time. */

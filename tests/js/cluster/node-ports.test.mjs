@@ -1,12 +1,13 @@
 /** A node behind ports and workers. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import test from 'node:test';
+import realTest from 'node:test';
 import { MessageChannel as NodeChannel, Worker } from 'node:worker_threads';
 
+import { until } from '../../lib/wait.mjs';
 import { load, project } from '../lib/package.mjs';
 import { commands, Push, Refused, replies, version } from '../lib/resp.mjs';
-import { settled, until } from '../lib/waiting.mjs';
+import { virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { CacheNode } = await load('tidecache/cluster');
 
@@ -46,7 +47,7 @@ class Talker {
 
   /** Resolves with the next values. */
   async take(count) {
-    await until(() => this.heard.length >= count);
+    await until('the answers are there', () => this.heard.length >= count);
     return this.heard.splice(0, count);
   }
 }
@@ -83,7 +84,7 @@ test('messages of others are passed over, and no commands end the link', async (
   port2.postMessage({ tidecache: new TextEncoder().encode('*1\r\n:1\r\n') });
   const [refused] = await talker.take(1);
   assert.match(refused.text, /Protocol error/);
-  await until(() => talker.isClosed);
+  await until('the link is closed', () => talker.isClosed);
   assert.equal(node.getStats().connections, 0);
 });
 
@@ -94,11 +95,11 @@ test('either end closes the link, after which the port may be attached again', a
   const talker = new Talker(t, port2);
   assert.equal((await talker.ask(GREETING))[0][0], 'hello');
   port2.postMessage({ tidecache: null });
-  await until(() => node.getStats().connections === 0);
+  await until('no connection is left', () => node.getStats().connections === 0);
   node.attach(port1);
   assert.deepEqual(await talker.ask(['TC.GET', 'a']), [new Refused('EPOCH 1')], 'a new session');
   await node[Symbol.asyncDispose]();
-  await until(() => talker.isClosed);
+  await until('the link is closed', () => talker.isClosed);
 });
 
 test('a port whose other end is gone is forgotten', async (t) => {
@@ -107,7 +108,7 @@ test('a port whose other end is gone is forgotten', async (t) => {
   node.attach(port1);
   await new Talker(t, port2).ask(['PING']);
   port2.close();
-  await until(() => node.getStats().connections === 0);
+  await until('no connection is left', () => node.getStats().connections === 0);
 });
 
 test('writes are pushed through ports', async (t) => {
@@ -120,16 +121,17 @@ test('writes are pushed through ports', async (t) => {
   await reader.ask([...GREETING, 'PUSH']);
   await writer.ask(GREETING);
   const now = Date.now();
-  const put = ['TC.PUT', 'a', version(now + 499, 3), String(now + 9_000), '0', 'value'];
+  const put = ['TC.PUT', 'a', version(now + 500, 3), String(now + 9_000), '0', 'value'];
   assert.deepEqual(await writer.ask(put), ['OK']);
   const [push] = await reader.take(1);
   assert.ok(push instanceof Push);
   assert.deepEqual([push.values[0], push.values[1], push.values[3]], ['invalidate', 'a', 1]);
-  await settled(() => writer.heard.length);
+  // A push to the writer would have come before this answer.
+  assert.deepEqual(await writer.ask(['PING']), ['PONG']);
   assert.equal(writer.heard.length, 0);
 });
 
-test('a node in a worker thread answers its parent', async (t) => {
+realTest('a node in a worker thread answers its parent', async (t) => {
   const worker = new Worker(new URL('../children/cluster-worker.mjs', import.meta.url), {
     env: { ...process.env, TIDECACHE_PROJECT: project },
   });
@@ -138,7 +140,7 @@ test('a node in a worker thread answers its parent', async (t) => {
   assert.deepEqual(await talker.ask(['SET', 'a', value], ['GET', 'a']), ['OK', value]);
 });
 
-test('a node in the parent answers a worker, until that ends', async (t) => {
+realTest('a node in the parent answers a worker, until that ends', async (t) => {
   const node = opened(t);
   const worker = new Worker(new URL('../children/cluster-talker.mjs', import.meta.url), {
     workerData: [
@@ -155,7 +157,7 @@ test('a node in the parent answers a worker, until that ends', async (t) => {
   const gone = once(worker, 'exit');
   await worker.terminate();
   await gone;
-  await until(() => node.getStats().connections === 0);
+  await until('no connection is left', () => node.getStats().connections === 0);
 });
 
 test('what is no port is refused', (t) => {

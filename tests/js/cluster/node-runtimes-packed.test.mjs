@@ -6,10 +6,10 @@ import path from 'node:path';
 import test from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
+import { until } from '../../lib/wait.mjs';
 import { Client, FRAME_BYTES_MAX, FRAMES_TYPE, PROTOCOL } from '../lib/node-clients.mjs';
 import { packageFile } from '../lib/package.mjs';
 import { commands, Push, Refused } from '../lib/resp.mjs';
-import { settled } from '../lib/waiting.mjs';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../../..');
 const bin = (name) => path.join(root, 'node_modules/.bin', name);
@@ -77,8 +77,11 @@ for (const [name, program, args] of RUNTIMES) {
     const before = await answered(client);
     slow.socket.pause();
     slow.socket.send(commands(...Array.from({ length: 60 }, () => ['GET', 'a'])));
-    await settled(() => slow.socket.bufferedAmount);
-    assert.ok((await answered(client)) - before < 30, 'it answers on, though nobody reads');
+    // Each question is a command, too.
+    let questions = 0;
+    const gets = async () => (await answered(client)) - before - ++questions;
+    await until('it has begun to answer', async () => (await gets()) > 0);
+    assert.ok((await gets()) < 30, 'it answers on, though nobody reads');
     slow.socket.resume();
     assert.ok((await slow.take(60)).every((answer) => answer === value));
   });

@@ -4,15 +4,16 @@ import { execFile } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import test from 'node:test';
+import realTest from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 
+import { until } from '../../lib/wait.mjs';
 import { ask, bearer, Client, FRAME_BYTES_MAX, PROTOCOL } from '../lib/node-clients.mjs';
 import { load, project } from '../lib/package.mjs';
-import { forSeeds } from '../lib/random.mjs';
+import { amount, forSeeds } from '../lib/random.mjs';
 import { command, commands, Push, Refused, version } from '../lib/resp.mjs';
-import { settled, until } from '../lib/waiting.mjs';
+import { elapse, virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { CacheNode } = await load('tidecache/cluster');
 
@@ -32,7 +33,7 @@ async function listening(t, options) {
 /** Returns the words of a write of `key`, of the present and a counter. */
 function put(key, counter = 0, value = 'value') {
   const now = Date.now();
-  return ['TC.PUT', key, version(now + 499, counter), String(now + 60_000), '7', value];
+  return ['TC.PUT', key, version(now + 500, counter), String(now + 60_000), '7', value];
 }
 
 test('a frame of commands is answered in its order, and many frames in theirs', async (t) => {
@@ -118,13 +119,13 @@ test('what is no frame of commands ends its connection and no other', async (t) 
     assert.equal(await client.closed, code, `for ${String(message).slice(0, 20)}`);
     assert.deepEqual(await other.ask(['PING']), ['PONG']);
   }
-  await until(() => node.getStats().connections === 1);
+  await until('one connection is left', () => node.getStats().connections === 1);
 });
 
 test('noise from many connections harms nobody', async (t) => {
   const { node, url } = await listening(t);
   const whole = commands(['SET', 'a', '1'], GREETING, put('a'), ['MGET', 'a', 'b'], ['INFO']);
-  await forSeeds(40, async (random) => {
+  await forSeeds(amount(10, 40), async (random) => {
     const client = await Client.open(url);
     for (let round = 0; round < 25; round++) {
       const noise = Uint8Array.from(whole, (byte) =>
@@ -136,7 +137,7 @@ test('noise from many connections harms nobody', async (t) => {
     await client.closed;
   });
   assert.deepEqual(await ask(node, ['PING']), ['PONG']);
-  await until(() => node.getStats().connections === 0);
+  await until('no connection is left', () => node.getStats().connections === 0);
 });
 
 test('a client that does not read is not answered further, and loses nothing', async (t) => {
@@ -148,7 +149,7 @@ test('a client that does not read is not answered further, and loses nothing', a
   slow.socket.pause();
   const count = 60;
   slow.socket.send(commands(...Array.from({ length: count }, () => ['GET', 'a'])));
-  await settled(() => node.getStats().commands);
+  await elapse(200);
   const answered = node.getStats().commands - before;
   assert.ok(answered < count / 2, `${answered} answers of a megabyte wait for nobody`);
   assert.deepEqual(await other.ask(['PING']), ['PONG'], 'the others are served meanwhile');
@@ -169,12 +170,12 @@ test('a client that sends on and does not read is held back by its own socket', 
   for (let at = 0; at < 40; at++) {
     slow.socket.send(filler);
   }
-  await settled(() => slow.socket.bufferedAmount);
+  await elapse(200);
   assert.ok(slow.socket.bufferedAmount > 10 << 20, 'it is not read from either');
   assert.deepEqual(await other.ask(['PING']), ['PONG']);
   assert.equal(node.getStats().connections, 2);
   slow.socket.terminate();
-  await until(() => node.getStats().connections === 1);
+  await until('one connection is left', () => node.getStats().connections === 1);
 });
 
 test('every write is pushed to who asked for it, but not to the writer', async (t) => {
@@ -194,7 +195,7 @@ test('every write is pushed to who asked for it, but not to the writer', async (
   assert.deepEqual(await silent.ask(['DEL', 'a']), [1]);
   const [{ values }] = await reader.take(1);
   assert.deepEqual([values[1], values[3]], ['a', 3]);
-  await settled(() => writer.heard.length + silent.heard.length);
+  await elapse(200);
   assert.deepEqual([writer.heard.length, silent.heard.length], [1, 0], 'the deletion, and nothing');
 });
 
@@ -208,9 +209,9 @@ test('pushes that a slow subscriber has no room for are left out, and it can tel
     await writer.ask(...Array.from({ length: 100 }, () => ['SET', key, '1']));
   }
   slow.socket.resume();
-  await settled(() => slow.heard.length);
+  await elapse(200);
   await writer.ask(['SET', 'last', '1']);
-  await until(() => slow.heard.at(-1).values[1] === 'last');
+  await until('the last push is there', () => slow.heard.at(-1).values[1] === 'last');
   const numbers = slow.heard.map(({ values }) => values[3]);
   const { pushes, pushesSkipped } = node.getStats();
   // One more says nothing but its number, so that the gap is known before the next write.
@@ -255,7 +256,7 @@ test('a node that is closed while it begins to listen does not go on listening',
   }
 });
 
-test('without the package ws a node answers HTTP and says so', async (t) => {
+realTest('without the package ws a node answers HTTP and says so', async (t) => {
   const folder = await mkdtemp(path.join(tmpdir(), 'tidecache-'));
   t.after(() => rm(folder, { recursive: true }));
   const entry = pathToFileURL(path.join(project, 'tidecache-cluster.mjs')).href;

@@ -1,12 +1,12 @@
 /** A node's options and what it answers to HTTP. */
 import assert from 'node:assert/strict';
 import net from 'node:net';
-import test from 'node:test';
 
+import { until } from '../../lib/wait.mjs';
 import { ask, FRAME_BYTES_MAX, frames, FRAMES_TYPE, PROTOCOL } from '../lib/node-clients.mjs';
 import { load } from '../lib/package.mjs';
 import { commands, Refused, replies, version } from '../lib/resp.mjs';
-import { settled, until } from '../lib/waiting.mjs';
+import { elapse, virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { CacheNode } = await load('tidecache/cluster');
 
@@ -267,11 +267,11 @@ test('a client of HTTP that does not read is not answered further', async (t) =>
       `content-length: ${body.length}\r\n\r\n`,
   );
   socket.write(body);
-  await settled(() => node.getStats().commands);
+  await elapse(200);
   assert.ok(node.getStats().commands - before < 100, 'what a socket holds, and a little more');
   assert.equal((await fetch(`${url.replace('ws:', 'http:')}/healthz`)).status, 200);
   socket.destroy();
-  await until(() => node.getStats().connections === 0);
+  await until('no connection is left', () => node.getStats().connections === 0);
 });
 
 test('a long reply to a slow client warns of nothing', async (t) => {
@@ -292,7 +292,7 @@ test('a long reply to a slow client warns of nothing', async (t) => {
   let length = 0;
   for await (const chunk of reply.body) {
     length += chunk.length;
-    await new Promise((resolve) => setTimeout(resolve, 1));
+    await elapse(1);
   }
   assert.ok(length > 20 << 20);
   assert.deepEqual(warnings, []);

@@ -1,9 +1,9 @@
 /** Every operation of a distributed cache, against real nodes over real channels. */
 import assert from 'node:assert/strict';
-import test from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 
+import { until } from '../../lib/wait.mjs';
 import { withCluster } from '../lib/cluster.mjs';
+import { elapse, virtualTest as test } from '../lib/virtual-time.mjs';
 
 test(
   'a value that was set is held, by every client, until it is deleted',
@@ -123,7 +123,7 @@ test(
 test(
   'the longest value is carried',
   withCluster({}, async (cluster) => {
-    const cache = cluster.client({ timeout: '5s' });
+    const cache = cluster.client();
     const value = new Uint8Array(2 ** 20).map((_, at) => at * 31);
     await cache.set('k', value);
     assert.deepEqual(await cache.get('k'), value);
@@ -144,15 +144,9 @@ test(
       return expiresAt - createdAt;
     };
     assert.deepEqual([await life('default'), await life('option')], [600_000, 3_600_000]);
-    // On a busy machine an entry may be dead before it is read.
-    let brief;
-    for (let ttl = 60; brief === undefined; ttl *= 2) {
-      assert.ok(ttl < 10_000, 'no entry could be read');
-      await cache.set('brief', 1, ttl);
-      brief = await cache.getEntry('brief');
-    }
-    const { expiresAt } = brief;
-    while (Date.now() < expiresAt + 2) await pause(5);
+    await cache.set('brief', 1, 60);
+    const { expiresAt } = await cache.getEntry('brief');
+    await elapse(expiresAt - Date.now());
     assert.equal(await cache.get('brief'), undefined);
     assert.equal(await cache.has('brief'), false);
     assert.equal(await cache.touch('brief'), false);
@@ -209,7 +203,7 @@ test(
     // A node that began a millisecond after the others lacks what is written until it is warm, and
     // a read of all is a miss there.
     await cluster.warm();
-    const cache = cluster.client({ timeout: '5s' });
+    const cache = cluster.client();
     const keys = Array.from({ length: 1000 }, (_, at) => `key:${at}`);
     await cache.setMany(new Map(keys.map((key, at) => [key, at])), '1h');
     const found = await cache.getMany(new Set([...keys, 'absent']));
@@ -345,7 +339,7 @@ test(
       assert.equal(new Set(replicas).size, 3);
       await ada.set(key, at);
       // A third replica may have it a moment later than the other two.
-      for (const id of replicas) while (!(await alone.get(id).has(key))) await pause(1);
+      for (const id of replicas) await until(`${id} has ${key}`, () => alone.get(id).has(key));
       for (const [id, client] of alone) {
         assert.equal(await client.has(key), replicas.includes(id), `${key} on ${id}`);
       }
@@ -371,7 +365,7 @@ test(
 test(
   'a thousand operations at once wait for their turn',
   withCluster({}, async (cluster) => {
-    const cache = cluster.client({ timeout: '5s' });
+    const cache = cluster.client();
     const keys = Array.from({ length: 1000 }, (_, at) => `k${at}`);
     await cache.connect();
     await Promise.all(keys.map((key) => cache.set(key, key)));

@@ -1,12 +1,12 @@
 /** Nodes that are away and come back: real nodes, whose ports stay theirs. */
 import assert from 'node:assert/strict';
-import test from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 
 import * as ws from 'ws';
 
 import { reservePorts } from '../../lib/ports.mjs';
 import { load } from '../lib/package.mjs';
+import { amount } from '../lib/random.mjs';
+import { elapse, timeOf, virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');
 const { WebSocket } = ws;
@@ -24,7 +24,7 @@ async function withNodes(work) {
   const clients = [];
   const connect = async ({ protocol = 'ws', ...options } = {}) => {
     const urls = nodes.map(({ url }) => url.replace(/^ws/, protocol));
-    clients.push(new DistributedCache({ nodes: urls, timeout: '4s', WebSocket, ...options }));
+    clients.push(new DistributedCache({ nodes: urls, WebSocket, ...options }));
     await clients.at(-1).connect();
     return clients.at(-1);
   };
@@ -58,16 +58,16 @@ for (const protocol of ['ws', 'http']) {
         for (let at = 0; isRunning; at++) {
           await cache.set('k', at).catch((error) => failures.push(error));
           await cache.get('k').catch((error) => failures.push(error));
-          await pause(5);
+          await elapse(amount(100, 5));
         }
       })();
       for (const at of [0, 1, 2]) {
         await end(at);
         // Long enough that the client tries ever more seldom.
-        await pause(1500);
+        await elapse(1500);
         await again(at);
       }
-      await pause(100);
+      await elapse(100);
       isRunning = false;
       await load;
       assert.deepEqual(failures, []);
@@ -77,7 +77,7 @@ for (const protocol of ['ws', 'http']) {
     withNodes(async ({ connect, end, again }) => {
       const cache = await connect({ protocol });
       for (const at of [0, 1, 2]) await end(at);
-      await pause(1500);
+      await elapse(1500);
       for (const at of [0, 1, 2]) await again(at);
       await cache.set('k', 'value');
       assert.equal(await cache.get('k'), 'value');
@@ -89,13 +89,12 @@ test('calls fail soon while all nodes are down, and a thousand are no thousand a
     const Counting = counting();
     const cache = await connect({ WebSocket: Counting });
     for (const at of [0, 1, 2]) await end(at);
-    await pause(200);
+    await elapse(200);
     const before = Counting.made;
-    const begun = performance.now();
     const calls = Array.from({ length: 1000 }, (_, at) => cache.get(`k${at}`));
-    const settled = await Promise.allSettled(calls);
-    assert.ok(performance.now() - begun < 3000, 'not at the end of the timeout');
-    for (const { reason } of settled) {
+    const ms = await timeOf(() => Promise.allSettled(calls));
+    assert.ok(ms < 500, 'not at the end of the timeout');
+    for (const { reason } of await Promise.allSettled(calls)) {
       assert.equal(reason.code, 'ERR_CACHE_QUORUM');
       assert.ok(reason.causes.every(({ state }) => state === 'open' || state === 'pending'));
     }

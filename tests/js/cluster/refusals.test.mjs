@@ -1,9 +1,9 @@
 /** What is said of a node that has refused a client. */
 import assert from 'node:assert/strict';
-import test from 'node:test';
 
+import { until } from '../../lib/wait.mjs';
 import { load as loadPackage } from '../lib/package.mjs';
-import { until } from '../lib/waiting.mjs';
+import { virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { DistributedCache } = await loadPackage('tidecache/cluster');
 
@@ -32,7 +32,7 @@ test('a node that has refused a client, and is down now, is said to be down', as
   assert.ok((await fail()).includes(`a has refused this client: ${WORDS}`));
   isUp = false;
   const before = attempts;
-  await until(() => attempts > before + 1);
+  await until('it has tried twice more', () => attempts > before + 1);
   assert.match(await fail(), /a (cannot be reached|did not answer in time)/);
   await cache.close();
 });

@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import test from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 
+import { until } from '../../lib/wait.mjs';
 import { withCluster } from '../lib/cluster.mjs';
 import { load } from '../lib/package.mjs';
 import { turn } from '../lib/tools.mjs';
+import { timeOf, virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');
 const { TTLCache } = await load();
@@ -70,7 +70,7 @@ test('an endless answer is read no further than an answer goes', async (t) => {
     response.writeHead(200);
     more();
   });
-  const cache = connect(t, { nodes: [url], timeout: '4s' });
+  const cache = connect(t, { nodes: [url], timeout: '200ms' });
   await assert.rejects(cache.get('k'), { code: 'ERR_CACHE_QUORUM' });
   assert.ok(most > MEGABYTE && most < 100 * MEGABYTE, `${most} bytes of one answer were taken`);
 });
@@ -88,12 +88,9 @@ test('a redirection is not followed: it would carry the token to another server'
     response.writeHead(303, { location: `${other}/v1/frames` }).end();
   });
   const cache = connect(t, { nodes: [url], token: 's3cr3t', timeout: '200ms' });
+  await assert.rejects(cache.get('k'), { code: 'ERR_CACHE_QUORUM' });
   // A second request shows that the client has dealt with the answer to the first.
-  for (let tries = 0; asked < 2 && tries < 100; tries++) {
-    await assert.rejects(cache.get('k'), { code: 'ERR_CACHE_QUORUM' });
-    await pause(50);
-  }
-  assert.ok(asked >= 2);
+  await until('it asks again', () => asked >= 2);
   assert.deepEqual(tokens, []);
 });
 
@@ -145,19 +142,22 @@ test('pushes of a transport that was left are not counted for another node', asy
   old.listeners[0](new TextEncoder().encode(far));
   await cache.connect();
   await cache.set('k', 1);
-  while (near.size === 0) await cache.get('k', undefined, { consistency: 'one' });
+  await until('a copy is kept', async () => {
+    await cache.get('k', undefined, { consistency: 'one' });
+    return near.size > 0;
+  });
   old.listeners[0](new TextEncoder().encode(far.replace(':99', ':7')));
   await turn();
   assert.equal(near.size, 1);
   next.listeners[0](new TextEncoder().encode(far));
-  while (near.size === 1) await turn();
+  await until('the copy is dropped', () => near.size === 0);
 });
 
 test(
   'callers who all give up give the right to load back at once',
   withCluster({}, async (cluster) => {
     await cluster.warm();
-    const [one, other] = [cluster.client({ timeout: '5s' }), cluster.client({ timeout: '5s' })];
+    const [one, other] = [cluster.client(), cluster.client()];
     await Promise.all([one.connect(), other.connect()]);
     const endless = () => new Promise(() => undefined);
     for (const [key, isEarly] of Object.entries({ early: true, late: false })) {
@@ -172,44 +172,62 @@ test(
       while (!isEarly && !isLoading) await turn();
       controller.abort(new Error('enough'));
       for (const caller of callers) await assert.rejects(caller, { message: 'enough' });
-      const start = performance.now();
-      assert.equal(await other.getOrSet(key, () => 'loaded'), 'loaded');
-      const tookMs = performance.now() - start;
-      assert.ok(tookMs < 1_500, `${key}: ${tookMs} ms`);
+      const next = async () => assert.equal(await other.getOrSet(key, () => 'loaded'), 'loaded');
+      // A lease that nobody gives back lasts two seconds.
+      assert.ok((await timeOf(next)) < 1_000, key);
       assert.equal(isLoading, !isEarly);
     }
   }),
 );
 
+/** Resolves when the nodes `a` and `b` are warm; `c` starts with its first client. */
+async function warmTwo(cluster) {
+  const first = cluster.client({ nodes: ['a', 'b'].map((id) => cluster.address(id)) });
+  await first.connect();
+  await first.close();
+}
+
 test(
   'connect waits until no node that is up refuses writes for having just started',
   withCluster({}, async (cluster) => {
-    const nodes = ['a', 'b'].map((id) => cluster.address(id));
-    // These begin; whether they answer in time is not the question.
-    const first = cluster.client({ nodes, timeout: '60ms' });
-    await first.connect().catch(() => undefined);
-    await first.close();
-    await pause(60);
-    // The third starts now. Its floor is the highest, and a write passes the two that answer first.
-    const clients = Array.from({ length: 20 }, () => cluster.client({ timeout: '5s' }));
+    await warmTwo(cluster);
+    const clients = Array.from({ length: 20 }, () => cluster.client());
+    await Promise.all(clients.map((client) => client.get('k', 'miss', ALL)));
+    // The floor of the third is the highest, and a write passes the two that answer first.
+    assert.ok(clients.every(({ nodes }) => nodes.every(({ state }) => state === 'up')));
     await Promise.all(clients.map((client) => client.connect()));
     await Promise.all(clients.map((client, at) => client.set(`k${at}`, at)));
     const [cache] = clients;
     for (const at of clients.keys()) {
       assert.equal(await cache.get(`k${at}`, 'miss', ALL), at, 'every node holds it');
     }
-    const start = performance.now();
-    await cache.connect();
-    assert.ok(performance.now() - start < 500, 'only once');
+    assert.equal(await timeOf(() => cache.connect()), 0, 'only once');
   }),
 );
 
 test(
-  'connect waits for that no longer than the timeout, which is no failure',
+  'connect does not wait for a node that has not answered yet, which may then lack a write',
+  withCluster({}, async (cluster) => {
+    await warmTwo(cluster);
+    const late = cluster.silent('c');
+    const cache = cluster.client({
+      nodes: [cluster.address('a'), cluster.address('b'), late.node],
+    });
+    assert.equal(await timeOf(() => cache.connect()), 0);
+    cluster.nodes.get('c').attach(late.far);
+    assert.equal(await cache.set('k', 1), true);
+    assert.equal(await cache.get('k', 'miss', ALL), 'miss', 'c may have forgotten a newer write');
+    assert.equal(await cache.get('k'), 1);
+    await cache.connect();
+    await cache.set('k', 2);
+    assert.equal(await cache.get('k', 'miss', ALL), 2);
+  }),
+);
+
+test(
+  'connect waits for a node that has just started no longer than the timeout, and does not fail',
   withCluster({ maxDrift: '5s' }, async (cluster) => {
-    const start = performance.now();
-    await cluster.client({ timeout: '200ms' }).connect();
-    assert.ok(performance.now() - start < 4_000, 'nodes refuse writes for five seconds');
+    assert.equal(await timeOf(() => cluster.client({ timeout: '200ms' }).connect()), 200);
   }),
 );
 
@@ -263,6 +281,6 @@ test(
 test('a page is told what may have kept it out', async (t) => {
   globalThis.location = { origin: 'https://page.example' };
   t.after(() => delete globalThis.location);
-  const cache = connect(t, { nodes: ['http://127.0.0.1:9'], timeout: '2s' });
+  const cache = connect(t, { nodes: ['http://127.0.0.1:9'] });
   await assert.rejects(cache.connect(), { message: /origins lists https:\/\/page\.example/ });
 });

@@ -1,15 +1,16 @@
 /** The ways to a node: WebSocket, HTTP, threads and what callers bring, with real sockets. */
 import assert from 'node:assert/strict';
-import test from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
+import realTest from 'node:test';
 import { Worker } from 'node:worker_threads';
 
 import * as ws from 'ws';
 
 import { reservePorts } from '../../lib/ports.mjs';
-import { warm } from '../lib/cluster.mjs';
+import { until } from '../../lib/wait.mjs';
+import { patientClient, warm } from '../lib/cluster.mjs';
 import { load, project } from '../lib/package.mjs';
 import { loadSource } from '../lib/source.mjs';
+import { elapse, virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');
 const { TTLCache } = await load();
@@ -28,7 +29,7 @@ function withServers(options, work) {
         urls.push((await node.listen({ port, ws })).url);
       }
       const connect = (more) => {
-        clients.push(new DistributedCache({ nodes: urls, timeout: '5s', ...more }));
+        clients.push(new DistributedCache({ nodes: urls, ...more }));
         return clients.at(-1);
       };
       await work({ nodes, urls, connect });
@@ -140,11 +141,11 @@ test(
     for (const nodes of [urls, http]) {
       for (const token of [undefined, 'wr0ng']) {
         const options = token === undefined ? {} : { token };
-        const cache = connect({ nodes, WebSocket: ws.WebSocket, timeout: '5s', ...options });
-        const start = performance.now();
+        const cache = connect({ nodes, WebSocket: ws.WebSocket, ...options });
+        const start = Date.now();
         const error = await cache.get('k').then(assert.fail, (one) => one);
         await assert.rejects(cache.connect(), { code: 'ERR_CACHE_QUORUM' });
-        assert.ok(performance.now() - start < 3_000, 'a refusal is told at once');
+        assert.equal(Date.now(), start, 'a refusal is told at once');
         assert.equal(error.code, 'ERR_CACHE_QUORUM', String(error));
         const states = error.causes.map(({ state }) => state);
         assert.ok(states.includes('auth'), `${nodes[0]} ${token}: ${states}`);
@@ -188,14 +189,12 @@ test(
     const again = new CacheNode({ id: 'a' });
     try {
       await again.listen({ port: Number(new URL(urls[0]).port), ws });
-      while (cache.nodes[0].state !== 'up') {
-        await cache.get('k');
-        await pause(10);
-      }
+      await until('a is up', async () => (await cache.get('k'), cache.nodes[0].state === 'up'));
       // Until the largest drift of clocks has passed it may have forgotten something newer.
-      do {
+      await until('all nodes hold a write', async () => {
         await cache.set('l', 2);
-      } while ((await cache.get('l', 0, { consistency: 'all' })) !== 2);
+        return (await cache.get('l', 0, { consistency: 'all' })) === 2;
+      });
     } finally {
       await again[Symbol.asyncDispose]();
     }
@@ -212,26 +211,29 @@ test(
     ];
     await cache.connect();
     await other.set('k', 1);
-    while (near.size === 0) await cache.get('k', 0, { consistency: 'one' });
+    await until('a copy is kept', async () => {
+      await cache.get('k', 0, { consistency: 'one' });
+      return near.size > 0;
+    });
     const { nearHits } = cache.getStats();
     assert.equal(await cache.get('k', 0, { consistency: 'one' }), 1);
     assert.equal(cache.getStats().nearHits, nearHits + 1);
     await other.set('k', 2);
-    while (near.size > 0) await pause(1);
+    await until('the copy is dropped', () => near.size === 0);
   }),
 );
 
-test('nodes in threads are reached through the workers themselves', async () => {
+realTest('nodes in threads are reached through the workers themselves', async () => {
   const file = new URL('../children/cluster-node.mjs', import.meta.url);
   const workers = ['a', 'b', 'c'].map((id) => new Worker(file, { workerData: { id } }));
   const nodes = workers.map((address, at) => ({ address, id: 'abc'[at] }));
-  const cache = new DistributedCache({ nodes, timeout: '5s' });
+  const cache = patientClient({ nodes });
   try {
     await warm(cache);
     await use(cache);
     await workers[1].terminate();
     assert.equal(await cache.get('key:7'), 'key:7');
-    await cache.set('k', 1, { timeout: '3s' });
+    await cache.set('k', 1);
   } finally {
     await cache.close();
     for (const worker of workers) await worker.terminate();
@@ -297,10 +299,10 @@ test(
     await Promise.all(
       wrongs.map(async (options, at) => {
         const cache = connect({ timeout: '200ms', ...options });
-        const start = performance.now();
+        const deadline = Date.now() + 200;
         const error = await cache.get('k').then(assert.fail, (one) => one);
         assert.equal(error.code, 'ERR_CACHE_QUORUM', `${at}: ${error}`);
-        assert.ok(performance.now() - start < 2_000, String(at));
+        assert.ok(Date.now() <= deadline, String(at));
         await assert.rejects(cache.set('k', 1), { code: 'ERR_CACHE_QUORUM' }, String(at));
         await cache.close();
       }),
@@ -311,7 +313,7 @@ test(
 test(
   'a client goes over to the nodes of another epoch, and the old ones refuse it',
   withServers({}, async ({ nodes, urls, connect }) => {
-    const cache = connect({ WebSocket: ws.WebSocket, timeout: '3s' });
+    const cache = connect({ WebSocket: ws.WebSocket });
     await cache.set('k', 1);
     for (const node of nodes) await node.reconfigure(2);
     const refused = await cache.get('k').then(assert.fail, (one) => one);
@@ -348,6 +350,7 @@ test('the same epoch again gives a node another address, and disturbs nothing', 
       for (let at = 0; !isOver; at++) {
         const work = async () => (await cache.set(key, at), await cache.get(key));
         await work().catch((error) => failures.push(error));
+        await elapse(5);
       }
     };
     const under = ['x', 'y', 'z'].map(load);

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
+import { ENDLESS_TIMEOUT_MS } from '../../lib/wait.mjs';
 import { load } from '../lib/package.mjs';
 import { ScheduledChannel } from '../lib/scheduled-channel.mjs';
 import { deferred, manualClock, turn } from '../lib/tools.mjs';
@@ -147,7 +148,7 @@ for (const storage of ['values', 'bytes']) {
     await a.namespace('n').set('k', 'own', { tags: ['t'] });
     await turn();
     channel.deliverAll();
-    const warm = joinBy(channel.join(), { warm: true, warmTimeout: '20s' });
+    const warm = joinBy(channel.join(), { warm: true, warmTimeout: ENDLESS_TIMEOUT_MS });
     const b = await make(channel, { clock, channel: warm });
     const got = b.namespace('n').get('k');
     await turn();

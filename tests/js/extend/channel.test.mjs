@@ -5,11 +5,11 @@ import { once } from 'node:events';
 import test from 'node:test';
 import { Worker } from 'node:worker_threads';
 
+import { ENDLESS_TIMEOUT_MS, until } from '../../lib/wait.mjs';
 import { load, project } from '../lib/package.mjs';
 import { amount, forSeeds, Random } from '../lib/random.mjs';
 import { ScheduledChannel } from '../lib/scheduled-channel.mjs';
 import { manualClock, turn } from '../lib/tools.mjs';
-import { until } from '../lib/waiting.mjs';
 
 const { TTLCache } = await load();
 const { broadcast, joinBy } = await load('tidecache/channel');
@@ -82,7 +82,9 @@ test('a newcomer that wants it gets the entries of a living one', async () => {
   const [, a] = await tabs(channel, 2);
   for (let at = 0; at < 100; at++) await a.set(`k${at}`, { at });
   await a.set('bad', () => 'no data');
-  const b = new TTLCache({ channel: joinBy(channel.join(), { warm: true, warmTimeout: '20s' }) });
+  const b = new TTLCache({
+    channel: joinBy(channel.join(), { warm: true, warmTimeout: ENDLESS_TIMEOUT_MS }),
+  });
   const got = b.get('k7');
   await turn();
   channel.deliverAll();
@@ -95,7 +97,9 @@ test('what changes while the state is on its way is not taken from it', async ()
   const [a, c] = await tabs(channel, 2);
   for (const key of ['stays', 'set', 'deleted']) await a.set(key, 'old');
   channel.deliverAll();
-  const b = new TTLCache({ channel: joinBy(channel.join(), { warm: true, warmTimeout: '20s' }) });
+  const b = new TTLCache({
+    channel: joinBy(channel.join(), { warm: true, warmTimeout: ENDLESS_TIMEOUT_MS }),
+  });
   const started = b.start();
   await turn();
   // A's state is asked for and given, and waits.
@@ -229,12 +233,12 @@ test('threads hear of one another', async (t) => {
   await ask('set', 'k', 'first');
   await cache.set('k', 'mine');
   // Until it has heard of that: two sets in one millisecond may remove the key in both.
-  while ((await ask('get', 'k')) !== null);
+  await until('it has heard', async () => (await ask('get', 'k')) === null);
   await ask('set', 'k', 'theirs');
-  await until(() => !cache.sync.has('k'));
+  await until('the key is dropped', () => !cache.sync.has('k'));
   assert.equal(await ask('get', 'k'), 'theirs');
   await cache.clear();
-  while ((await ask('get', 'k')) !== null);
+  await until('it has heard', async () => (await ask('get', 'k')) === null);
   await cache.close();
 });
 

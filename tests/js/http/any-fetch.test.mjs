@@ -4,13 +4,13 @@ import { Agent } from 'node:http';
 import { createServer } from 'node:net';
 import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
-import test from 'node:test';
 
 import nodeFetch from 'node-fetch';
 import * as undici from 'undici';
 
 import { reply, startOrigin } from '../lib/origin.mjs';
 import { load } from '../lib/package.mjs';
+import { virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { CacheFirst, createCache, NetworkFirst } = await load('tidecache/http');
 

@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import test from 'node:test';
 
 import { load } from '../lib/package.mjs';
 import { deferred } from '../lib/tools.mjs';
+import { virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { createCache } = await load('tidecache/http');
 
@@ -86,7 +86,7 @@ test('a response that begins after the end is whole, and not stored', async (t) 
   assert.deepEqual(await state(), before);
 });
 
-test('a caller who does not read keeps nobody from closing', { timeout: 60_000 }, async (t) => {
+test('a caller who does not read keeps nobody from closing', async (t) => {
   const { cache } = await start(t);
   const long = new Uint8Array(5 << 20);
   const get = cache.fetch(async () => new Response(long, FRESH));

@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
+import { until } from '../../lib/wait.mjs';
 import '../lib/untracked.mjs';
 import { Browser } from '../lib/browser.mjs';
 import { load } from '../lib/package.mjs';
 import { amount, Random, seeds } from '../lib/random.mjs';
 import { turn } from '../lib/tools.mjs';
-import { until } from '../lib/waiting.mjs';
 
 const { CacheFirst, createCache } = await load('tidecache/http');
 
@@ -115,7 +115,7 @@ for (const [what, remove] of Object.entries(REMOVALS)) {
       const slow = () => new Promise((resolve) => (answer = resolve));
       const asked = storing.fetch(slow)('http://origin.test/me');
       const respond = () => answer(new Response(body, { headers }));
-      await until(() => answer !== undefined);
+      await until('the network is asked', () => answer !== undefined);
       if (isBegun) respond();
       await (isBegun && asked);
       await remove(other);

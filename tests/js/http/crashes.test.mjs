@@ -9,13 +9,12 @@ import path from 'node:path';
 import test from 'node:test';
 import { fileURLToPath } from 'node:url';
 
+import { letTimePass } from '../../lib/wait.mjs';
 import { load, project } from '../lib/package.mjs';
 import { amount, Random, seeds } from '../lib/random.mjs';
 
 const KILLS = Number(process.env.KILLS ?? amount(2, 10));
 const MAX_BYTES = 500_000;
-// A kill takes a tenth of a second, and much longer on a busy machine.
-const timeout = 300_000 + KILLS * 5_000;
 
 const { CacheOnly, createCache } = await load('tidecache/http');
 const child = fileURLToPath(new URL('../children/http-files.mjs', import.meta.url));
@@ -27,12 +26,12 @@ async function fillAndKill(directory, seed, ms) {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   await once(filling.stdout, 'data');
-  await new Promise((resolve) => setTimeout(resolve, ms));
+  await letTimePass(ms);
   filling.kill('SIGKILL');
   await once(filling, 'close');
 }
 
-test(`after ${KILLS} kills every body that is served is whole`, { timeout }, async (t) => {
+test(`after ${KILLS} kills every body that is served is whole`, async (t) => {
   const directory = await mkdtemp(path.join(tmpdir(), 'tidecache-crash-'));
   t.after(() => rm(directory, { recursive: true, force: true }));
   const [seed] = seeds(1);

@@ -1,9 +1,9 @@
 /** What `fetch` was sent on to: its head is another URL's, and says nothing of the way there. */
 import assert from 'node:assert/strict';
-import test from 'node:test';
 
 import { reply, startOrigin } from '../lib/origin.mjs';
 import { load } from '../lib/package.mjs';
+import { virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { CacheFirst, createCache, HttpSemantics } = await load('tidecache/http');
 

@@ -1,10 +1,10 @@
 /** What the caches of one name do when the browser has little room, or a route allows few. */
 import assert from 'node:assert/strict';
-import test from 'node:test';
 
+import { until } from '../../lib/wait.mjs';
 import { Browser } from '../lib/browser.mjs';
 import { load } from '../lib/package.mjs';
-import { until } from '../lib/waiting.mjs';
+import { elapse, virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { CacheFirst, createCache, route } = await load('tidecache/http');
 
@@ -33,7 +33,7 @@ test('all caches together keep to half of what the browser allows', async () => 
   for (const name of ['a', 'b', 'c']) {
     await fill(name, 60);
     // The room is divided a moment after a cache was opened.
-    await until(() => browser.bytes() <= 500_000);
+    await until('the room is divided', () => browser.bytes() <= 500_000);
     assert.ok(browser.count(`tidecache/app/${name}`) > 5, `${name} has room`);
   }
   await fill('a', 60);
@@ -98,8 +98,8 @@ test('a worker that asks the cache nothing opens no storage, at its start or lat
   };
   const cache = createCache({ name: 'app' });
   cache.handler({ routes: [route('/a/*', new CacheFirst({ cacheName: 'a' }))], fallback: network });
-  // The room is divided a tenth of a second after whatever asks for it: timers keep their order.
-  await new Promise((resolve) => setTimeout(resolve, 300));
+  // The room is divided a tenth of a second after whatever asks for it.
+  await elapse(300);
   assert.equal(opened, 0);
   await cache.purge({ tag: 'x' });
   assert.ok(opened > 0);

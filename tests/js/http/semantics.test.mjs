@@ -1,10 +1,10 @@
 /** `tidecache/http` in Node: the standard's rules as a caller meets them, against a real origin. */
 import assert from 'node:assert/strict';
-import test from 'node:test';
 
 import { reply, startOrigin } from '../lib/origin.mjs';
 import { load } from '../lib/package.mjs';
 import { deferred, turn } from '../lib/tools.mjs';
+import { elapse, virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { CacheFirst, createCache, HttpSemantics } = await load('tidecache/http');
 
@@ -86,12 +86,11 @@ test('one flight lands though its caller does not read', async (t) => {
 test('a hundred who ask for what cannot be stored do not queue', async (t) => {
   let open = 0;
   let most = 0;
-  const origin = await startOrigin(t, (_, response) => {
+  const origin = await startOrigin(t, async (_, response) => {
     most = Math.max(most, ++open);
-    setTimeout(() => {
-      open -= 1;
-      reply(response, { 'cache-control': 'no-store' });
-    }, 20);
+    await elapse(20);
+    open -= 1;
+    reply(response, { 'cache-control': 'no-store' });
   });
   const { text } = cached();
   await Promise.all(Array.from({ length: 100 }, () => text(origin.url)));

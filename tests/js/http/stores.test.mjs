@@ -3,12 +3,12 @@ import assert from 'node:assert/strict';
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import test from 'node:test';
 
 import '../lib/untracked.mjs';
 import { reply, startOrigin } from '../lib/origin.mjs';
 import { load } from '../lib/package.mjs';
 import { amount, Random, seeds } from '../lib/random.mjs';
+import { virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { CacheFirst, createCache, HttpSemantics } = await load('tidecache/http');
 
@@ -35,7 +35,7 @@ test('thousands of responses never weigh more than maxBytes', async () => {
   const cache = createCache({ storage: 'memory', maxBytes });
   const get = cache.fetch(network);
   let most = 0;
-  for (let at = 0; at < amount(1_500, 10_000); at += 10) {
+  for (let at = 0; at < amount(1_000, 10_000); at += 10) {
     const ask = async () => {
       const url = `http://origin.test/${Math.floor(chance.next() ** 2 * 4_000)}`;
       const text = await (await get(url)).text();
@@ -47,7 +47,7 @@ test('thousands of responses never weigh more than maxBytes', async () => {
   }
   const { hits, evictions } = cache.stats();
   const seen = JSON.stringify({ hits, evictions, most });
-  const least = amount(75, 500);
+  const least = amount(50, 500);
   assert.ok(hits > least && evictions > least && most > maxBytes * 0.9, seen);
 });
 

@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import test from 'node:test';
 
 import { Browser } from '../lib/browser.mjs';
 import { reply, startOrigin } from '../lib/origin.mjs';
 import { load } from '../lib/package.mjs';
+import { virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { CacheFirst, createCache, HttpSemantics } = await load('tidecache/http');
 

@@ -1,17 +1,10 @@
 /** Real nodes in this process, each behind a real MessageChannel, and clients of them. */
-import { setTimeout as pause } from 'node:timers/promises';
-
-import { ENDLESS_TIMEOUT_MS, LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
+import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
 import { load } from './package.mjs';
 
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');
 
-/** Returns a node that allows any timeout. */
-export function patientNode(options) {
-  return new CacheNode({ maxTimeout: ENDLESS_TIMEOUT_MS, ...options });
-}
-
-/** Returns a client for real time: no load on the machine makes its timeout pass. */
+/** Returns a client for real time, whose timeout cannot pass. Its nodes need `maxTimeout`. */
 export function patientClient(options) {
   return new DistributedCache({ timeout: LONG_TIMEOUT_MS, ...options });
 }
@@ -56,8 +49,11 @@ export class Cluster {
   }
 
   /** Resolves when the nodes are {@link warm}. */
-  warm() {
-    return warm(this.client());
+  async warm() {
+    const client = this.client();
+    // That spares most rounds.
+    await client.connect();
+    await warm(client);
   }
 
   /** Ends everything, so that the process can end. */
@@ -86,12 +82,13 @@ export function withCluster(options, work) {
  * that started one after the other become old one after the other, too.
  */
 export async function warm(client) {
-  for (let at = 0; ; at++) {
+  let rounds = 0;
+  await until('the nodes are warm', async () => {
+    const at = rounds++;
     const keys = Array.from({ length: 8 }, (_, key) => `warm:${at}:${key}`);
     await Promise.all(keys.map((key) => client.getOrSet(key, () => at)));
     const all = { consistency: 'all' };
     const found = await Promise.all(keys.map((key) => client.get(key, undefined, all)));
-    if (found.every((value) => value === at)) return;
-    await pause(20);
-  }
+    return found.every((value) => value === at);
+  });
 }

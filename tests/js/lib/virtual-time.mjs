@@ -3,12 +3,14 @@
  * no timer of the package fires before its turn, and no test waits for one.
  */
 import { syncBuiltinESMExports } from 'node:module';
+import test from 'node:test';
 import timers from 'node:timers/promises';
 
 import { ENDLESS_TIMEOUT_MS } from '../../lib/wait.mjs';
+import { Sockets } from './sockets.mjs';
 import { turn } from './tools.mjs';
 
-const real = { setTimeout, clearTimeout };
+const real = { setTimeout, clearTimeout, wall: Date.now, now: performance.now.bind(performance) };
 
 /** What works in other threads and returns a Promise. */
 const JOBS = [
@@ -21,9 +23,9 @@ const JOBS = [
 const LIMIT_MS = ENDLESS_TIMEOUT_MS / 2;
 
 /**
- * Resolves with what `work(time)` does while time passes by itself: when the process has nothing
- * to do, it jumps to the next timer. Messages of ports, files and compiling take no time. Sockets,
- * threads and other processes are not seen; with those use {@link standingTime}.
+ * Resolves with what `work` does while time passes by itself: when the process has nothing to do,
+ * it jumps to the next timer. Messages of ports and sockets, files and compiling take no time.
+ * Threads and other processes are not seen, so tests with those run in real time.
  */
 export async function inVirtualTime(work) {
   const time = new VirtualTime();
@@ -34,36 +36,45 @@ export async function inVirtualTime(work) {
   }
 }
 
-/** Returns the body of a test that runs `work(t, time)` {@link inVirtualTime}. */
-export const virtually = (work) => (t) => inVirtualTime((time) => work(t, time));
-
-/** Returns a time that stands still, but for its `advance`, until the test `t` ends. */
-export function standingTime(t) {
-  const time = new VirtualTime();
-  t.after(() => time.restore());
-  return time;
+/** Declares a test that runs {@link inVirtualTime}. */
+export function virtualTest(name, work) {
+  test(name, (t) => inVirtualTime(() => work(t)));
 }
 
-/** Resolves with `'it waits'` after `ms` of virtual time. Throws where time is real. */
+/** Resolves with the milliseconds of virtual time that `work` takes. */
+export async function timeOf(work) {
+  checkVirtual();
+  const start = performance.now();
+  await work();
+  return performance.now() - start;
+}
+
+/** Resolves with `'it waits'` after `ms` of virtual time. */
 export function elapse(ms) {
-  if (setTimeout === real.setTimeout) throw new Error('elapse needs virtual time');
+  checkVirtual();
   return new Promise((resolve) => {
     setTimeout(resolve, ms, 'it waits');
   });
 }
 
+function checkVirtual() {
+  if (setTimeout === real.setTimeout) throw new Error('time is real here; use virtualTest');
+}
+
 class VirtualTime {
   /** The milliseconds that have passed. */
-  now = 0;
+  #now = 0;
+  #sockets = new Sockets();
   #timers = new Set();
   #replaced = [];
   #messages = 0;
   #jobs = 0;
 
   constructor() {
-    const [wall, monotonic] = [Date.now(), Math.ceil(performance.now())];
-    Date.now = () => wall + this.now;
-    performance.now = () => monotonic + this.now;
+    // A node refuses writes in the millisecond in which another one was closed.
+    const [wall, monotonic] = [Date.now() + 2, Math.ceil(performance.now()) + 2];
+    Date.now = () => wall + this.#now;
+    performance.now = () => monotonic + this.#now;
     const clear = (timer) => void (this.#timers.delete(timer) || real.clearTimeout(timer));
     this.#replace(globalThis, 'setTimeout', this.#set.bind(this, false));
     this.#replace(globalThis, 'setInterval', this.#set.bind(this, true));
@@ -86,37 +97,30 @@ class VirtualTime {
     }
   }
 
-  /** Lets `ms` pass; what each timer begins within the process ends before the next one fires. */
-  async advance(ms) {
-    const end = this.now + ms;
-    do await this.#idle();
-    while (this.#fireNext(end));
-    this.now = end;
-  }
-
   /** Resolves with what `work` does, and fires timers until then. */
   async run(work) {
     // So `until` of wait.mjs polls in virtual time, too.
     this.#replace(timers, 'setTimeout', elapse);
     syncBuiltinESMExports();
     let isOver = false;
-    const result = (async () => work(this))();
+    const result = (async () => work())();
     const end = () => (isOver = true);
     result.then(end, end);
     for (await this.#idle(); !isOver; await this.#idle()) {
-      if (!this.#fireNext(LIMIT_MS)) throw new Error('the test waits for what does not come');
+      if (!this.#fireNext()) throw new Error('the test waits for what does not come');
     }
     return result;
   }
 
-  /** Gives the real timers back. The clocks run on from where they are: they never go back. */
+  /** Gives the real timers back. The clocks stay as far ahead as they are: they never go back. */
   restore() {
     for (const [owner, name, value] of this.#replaced) owner[name] = value;
     syncBuiltinESMExports();
-    const [wall, monotonic, since] = [Date.now(), performance.now(), process.uptime()];
-    const passed = () => 1_000 * (process.uptime() - since);
-    Date.now = () => wall + Math.floor(passed());
-    performance.now = () => monotonic + passed();
+    this.#sockets.close();
+    const wallAhead = Math.max(0, Date.now() - real.wall());
+    const ahead = Math.max(0, performance.now() - real.now());
+    Date.now = () => real.wall() + wallAhead;
+    performance.now = () => real.now() + ahead;
   }
 
   #replace(owner, name, value) {
@@ -142,7 +146,7 @@ class VirtualTime {
         callback(...words);
       },
       refresh: () => {
-        timer.at = this.now + delay;
+        timer.at = this.#now + delay;
         this.#timers.add(timer);
         return timer;
       },
@@ -152,27 +156,33 @@ class VirtualTime {
     return timer.refresh();
   }
 
-  /** Fires the first timer that is due by `end`; returns whether there was one. */
-  #fireNext(end) {
+  /** Fires the first timer within the limit; returns whether there was one. */
+  #fireNext() {
     let first;
-    for (const timer of this.#timers) if (timer.at < (first?.at ?? end + 1)) first = timer;
+    for (const timer of this.#timers) if (timer.at < (first?.at ?? LIMIT_MS)) first = timer;
     if (first === undefined) return false;
     this.#timers.delete(first);
-    this.now = first.at;
+    this.#now = first.at;
     first.fire();
     return true;
   }
 
   /** Resolves after some turns of the event loop in which nothing was sent or under way. */
   async #idle() {
-    for (let quiet = 0; quiet < 4; quiet++) {
-      const messages = this.#messages;
+    for (let quiet = 0; quiet < 3; quiet++) {
+      const progress = this.#progress;
       await turn();
-      const isWorking = this.#jobs > 0 || process.getActiveResourcesInfo().some(isOfFiles);
+      const resources = process.getActiveResourcesInfo();
+      const isWorking = this.#jobs > 0 || resources.some(isRequest);
+      const goesOn = isWorking || resources.includes('Immediate') || this.#sockets.isBusy;
       if (isWorking) await new Promise((resolve) => real.setTimeout(resolve, 1));
-      if (isWorking || messages !== this.#messages) quiet = -1;
+      if (goesOn || progress !== this.#progress) quiet = -1;
     }
+  }
+
+  get #progress() {
+    return this.#messages + this.#sockets.progress;
   }
 }
 
-const isOfFiles = (resource) => /^(FSReq|CloseReq)/.test(resource);
+const isRequest = (resource) => /^(FSReq|CloseReq|GetAddrInfo)/.test(resource);

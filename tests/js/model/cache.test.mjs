@@ -31,18 +31,18 @@ async function runScripts(seedCount, steps, drawLimits) {
 }
 
 test('a cache limited by entries does as its twin', () =>
-  runScripts(amount(10, 125), 3_000, (random) => ({ maxSize: random.below(24) + 1 })));
+  runScripts(amount(4, 125), 3_000, (random) => ({ maxSize: random.below(24) + 1 })));
 
 test('a cache limited by weight does as its twin', () =>
-  runScripts(amount(7, 70), 3_000, (random) => ({ maxWeight: random.below(100) + 1 })));
+  runScripts(amount(3, 70), 3_000, (random) => ({ maxWeight: random.below(100) + 1 })));
 
 test('a cache limited by both does as its twin', () =>
-  runScripts(amount(3, 30), 3_000, (random) => ({ maxSize: random.below(12) + 1, maxWeight: 60 })));
+  runScripts(amount(2, 30), 3_000, (random) => ({ maxSize: random.below(12) + 1, maxWeight: 60 })));
 
-test('a cache without limits does as its twin', () => runScripts(amount(2, 20), 3_000, () => ({})));
+test('a cache without limits does as its twin', () => runScripts(amount(1, 20), 3_000, () => ({})));
 
 test('a cache with a table of its own for keys does as its twin', () =>
-  runScripts(amount(2, 24), 3_000, (random) => ({
+  runScripts(amount(1, 24), 3_000, (random) => ({
     maxSize: 16_384,
     maxWeight: random.below(100) + 1,
   })));

@@ -214,8 +214,17 @@ export class Model {
     return this.held.filter((entry) => !this.isDead(entry));
   }
 
+  get size() {
+    const { now } = this.#time;
+    let size = 0;
+    for (const { deadline } of this.held) if (deadline > now) size++;
+    return size;
+  }
+
   get weight() {
-    return this.held.reduce((sum, { weight }) => sum + weight, 0);
+    let sum = 0;
+    for (const { weight } of this.held) sum += weight;
+    return sum;
   }
 
   resetStats() {
@@ -282,7 +291,7 @@ export class Model {
     if (this.#isTold(reason)) {
       const told = this.told.shift();
       const right = told?.[0] === key && told[1] === value && told[2] === reason;
-      assert.ok(right, `told ${JSON.stringify(told)} instead of ${key} ${reason}`);
+      if (!right) assert.fail(`told ${JSON.stringify(told)} instead of ${key} ${reason}`);
     }
   }
 

@@ -107,16 +107,18 @@ export class Pair {
 
   compareCounts() {
     const { size } = this.#cache;
-    const { hits, misses, evictions, expirations, weight, told, alive } = this.#model;
-    const items = alive.length;
+    const { hits, misses, evictions, expirations, weight, told, size: items } = this.#model;
     const stats = this.#cache.getStats();
-    assert.equal(told.length, 0, `${JSON.stringify(told)} was told for no reason`);
+    if (told.length > 0) assert.fail(`${JSON.stringify(told)} was told for no reason`);
     assert.equal(size, items, 'size');
     const hitRate = hits + misses === 0 ? 0 : hits / (hits + misses);
-    const expected = { hits, misses, evictions, expirations, items, weight, hitRate };
-    for (const [name, count] of Object.entries(expected)) {
-      assert.equal(stats[name], count, name);
-    }
+    assert.equal(stats.hits, hits, 'hits');
+    assert.equal(stats.misses, misses, 'misses');
+    assert.equal(stats.evictions, evictions, 'evictions');
+    assert.equal(stats.expirations, expirations, 'expirations');
+    assert.equal(stats.items, items, 'items');
+    assert.equal(stats.weight, weight, 'weight');
+    assert.equal(stats.hitRate, hitRate, 'hitRate');
     assert.equal(this.#draws.length, 0, 'jitter is drawn once for each set or touch');
   }
 
@@ -126,7 +128,7 @@ export class Pair {
     assert.equal(items.length, alive.length, 'as many items');
     const valueOf = new Map(items);
     for (const { key, value } of alive) {
-      assert.equal(valueOf.get(key), value, `the item ${key}`);
+      if (valueOf.get(key) !== value) assert.equal(valueOf.get(key), value, `the item ${key}`);
     }
   }
 

@@ -2,13 +2,12 @@
 import * as ws from 'ws';
 
 import { reservePorts } from '../../lib/ports.mjs';
-import { Cluster, patientClient, patientNode } from '../lib/cluster.mjs';
+import { Cluster } from '../lib/cluster.mjs';
 import { load } from '../lib/package.mjs';
 import { elapse } from '../lib/virtual-time.mjs';
-import { withSockets } from './table.mjs';
 
 const { TTLCache } = await load();
-const { CacheNode } = await load('tidecache/cluster');
+const { CacheNode, DistributedCache } = await load('tidecache/cluster');
 
 const IDS = ['a', 'b', 'c'];
 const enough = () => AbortSignal.abort(new Error('enough'));
@@ -102,9 +101,9 @@ const CLIENT = {
 
 /** Resolves with what happens to a client that comes by the network to a node of `options`. */
 async function overNetwork(options, clientOptions) {
-  const node = patientNode(options);
+  const node = new CacheNode(options);
   const { url } = await node.listen();
-  const cache = patientClient({ nodes: [url], ...clientOptions });
+  const cache = new DistributedCache({ nodes: [url], ...clientOptions });
   try {
     return [await cache.set('k', 'v')];
   } finally {
@@ -114,8 +113,8 @@ async function overNetwork(options, clientOptions) {
 }
 
 const NETWORK = {
-  token: withSockets((option) => overNetwork({ tokens: ['secret'] }, option('secret'))),
-  WebSocket: withSockets(async (option) => {
+  token: (option) => overNetwork({ tokens: ['secret'] }, option('secret')),
+  WebSocket: async (option) => {
     let opened = 0;
     class Counted extends ws.WebSocket {
       constructor(...words) {
@@ -125,7 +124,7 @@ const NETWORK = {
     }
     await overNetwork({}, option(Counted));
     return opened;
-  }),
+  },
 };
 
 /** What one call takes: `use(cache, options)` makes it. */
@@ -251,8 +250,8 @@ const NODE = {
   maxTtl: node('1m', (cache) => cache.set('k', 'v', '2m')),
   maxTimeout: node(10, (cache) => cache.set('k', 'v')),
   maxDrift: node('10s', async (cache) => Promise.race([cache.connect(), elapse(1_500)])),
-  maxConnections: withSockets((option) => overNetworkTwice(option(1))),
-  tokens: withSockets((option) => overNetwork(option(['secret']))),
+  maxConnections: (option) => overNetworkTwice(option(1)),
+  tokens: (option) => overNetwork(option(['secret'])),
   origins: async (option) => {
     const one = new CacheNode(option(['https://page.example']));
     const headers = { origin: 'https://page.example', 'content-type': 'text/plain' };
@@ -266,9 +265,9 @@ const NODE = {
 
 /** Resolves with whether a second client gets in. */
 async function overNetworkTwice(options) {
-  const one = patientNode(options);
+  const one = new CacheNode(options);
   const { url } = await one.listen();
-  const both = [1, 2].map(() => patientClient({ nodes: [url] }));
+  const both = [1, 2].map(() => new DistributedCache({ nodes: [url] }));
   try {
     const ends = [];
     for (const cache of both)
@@ -290,14 +289,12 @@ const TABLE = {
   ...METHODS,
   CacheNode: NODE,
   'CacheNode.listen': {
-    host: withSockets((option) =>
-      listened(option('127.0.0.2'), ({ url }) => new URL(url).hostname),
-    ),
-    port: withSockets(async (option) => {
+    host: (option) => listened(option('127.0.0.2'), ({ url }) => new URL(url).hostname),
+    port: async (option) => {
       const [port] = await reservePorts(1);
       return listened(option(port), ({ url }) => new URL(url).port === String(port));
-    }),
-    ws: withSockets((option) => listened(option({}), ({ webSocket }) => webSocket)),
+    },
+    ws: (option) => listened(option({}), ({ webSocket }) => webSocket),
   },
 };
 

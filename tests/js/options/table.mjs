@@ -19,11 +19,8 @@ function endOf(story, option, world) {
       return { error: error.code ?? String(error) };
     }
   };
-  return story.hasSockets ? tell() : inVirtualTime(tell);
+  return inVirtualTime(tell);
 }
-
-/** Marks a story that is told in real time, since it uses sockets. */
-export const withSockets = (story) => Object.assign(story, { hasSockets: true });
 
 /**
  * Declares a test for each story of a table: `{ 'TTLCache.set': { ttl: async (option) => … } }`.

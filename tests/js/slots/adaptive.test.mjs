@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 
 import { load, loadFresh } from '../lib/package.mjs';
-import { forSeeds } from '../lib/random.mjs';
+import { amount, forSeeds } from '../lib/random.mjs';
 
 const { TTLCache } = await load();
 const { LRUCache } = await load('tidecache/lru');
@@ -53,7 +53,7 @@ const LONG_KEYS = {
 
 for (const [name, keyOf] of Object.entries(LONG_KEYS)) {
   test(`keys that ${name} get the hits of short keys`, () =>
-    forSeeds(2, (random) => {
+    forSeeds(amount(1, 2), (random) => {
       const open = (options) => new TTLCache({ ...options, maxSize: 500 }).sync;
       assertAsGoodAsShortKeys(random, open, keyOf);
     }));
@@ -67,13 +67,13 @@ const OTHER_KEYS = {
 
 for (const [name, keyOf] of Object.entries(OTHER_KEYS)) {
   test(`in an LRUCache, ${name} get the hits of short keys`, () =>
-    forSeeds(2, (random) => {
+    forSeeds(amount(1, 2), (random) => {
       assertAsGoodAsShortKeys(random, () => new LRUCache({ max: 500, evictionPolicy }), keyOf);
     }));
 }
 
 test('in an LRUCache, objects get more hits than under LRU', () =>
-  forSeeds(2, (random) => {
+  forSeeds(amount(1, 2), (random) => {
     const objects = Array.from({ length: 50_000 }, () => ({}));
     const ids = skewed(random, objects.length, 60_000);
     const [lru, adaptive] = ['lru', evictionPolicy].map((policy) =>
@@ -83,7 +83,7 @@ test('in an LRUCache, objects get more hits than under LRU', () =>
   }));
 
 test('each eviction is counted and reported once', () =>
-  forSeeds(2, (random) => {
+  forSeeds(amount(1, 2), (random) => {
     const held = new Set();
     let evictions = 0;
     const notifyOn = ['evicted', 'deleted'];
@@ -138,7 +138,7 @@ test('a cache that shrinks from 200,000 entries to 100 stays quick and learns', 
 });
 
 test('a cache with only `maxWeight` keeps to it, and has more hits than under LRU', () =>
-  forSeeds(2, (random) => {
+  forSeeds(amount(1, 2), (random) => {
     const ids = skewed(random, 50_000, 60_000);
     const weigh = (id) => 1 + (id % 20);
     const [lru, adaptive] = ['lru', evictionPolicy].map((policy) => {

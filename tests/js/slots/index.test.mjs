@@ -4,7 +4,7 @@ import test from 'node:test';
 
 import { LRUCache } from 'lru-cache';
 
-import { forSeeds } from '../lib/random.mjs';
+import { amount, forSeeds } from '../lib/random.mjs';
 import { loadSource } from '../lib/source.mjs';
 
 const { TTLCache } = await loadSource('entry/default.ts');
@@ -90,14 +90,14 @@ function cacheWithSeed(maxSize = TABLE_SIZE) {
 }
 
 test('the table does as a Map does, however small it began', () =>
-  forSeeds(8, (random, seed) => {
+  forSeeds(amount(3, 8), (random, seed) => {
     const pairs = [];
     const index = new HashIndex(Infinity, pairs, seed);
     compareWithMap(random, index, pairs, { steps: 6_000, keys: 300, keyOf: (at) => `k${at}` });
   }));
 
 test('the table does as a Map does while keys wrap around its end', () =>
-  forSeeds(8, (random) => {
+  forSeeds(amount(3, 8), (random) => {
     const pairs = [];
     const index = new HashIndex(16, pairs, SEED);
     const last = [];
@@ -122,7 +122,7 @@ test('keys with equal hashes are told apart', () => {
 });
 
 test('a full cache finds what it holds by hashes that it kept', () =>
-  forSeeds(3, (random) => {
+  forSeeds(amount(1, 3), (random) => {
     const maxSize = TABLE_SIZE / 4;
     const cache = new TTLCache({ maxSize }).sync;
     const model = new LRUCache({ max: maxSize });
@@ -171,7 +171,7 @@ test('a table that keys crowd hashes all of them, then turns into a Map, and los
 });
 
 test('keys that crowd, but not too much, stay in the table and are found', () =>
-  forSeeds(4, (random) => {
+  forSeeds(amount(2, 4), (random) => {
     const pairs = [];
     const index = new HashIndex(TABLE_SIZE / 4, pairs, SEED);
     const keys = crowdedKeys(110, index);
@@ -180,14 +180,14 @@ test('keys that crowd, but not too much, stay in the table and are found', () =>
   }));
 
 test('a Map that is full is followed by another, and what it holds is found', () =>
-  forSeeds(8, (random) => {
+  forSeeds(amount(3, 8), (random) => {
     const pairs = [];
     const index = new MapIndex(16);
     compareWithMap(random, index, pairs, { steps: 6_000, keys: 120, keyOf: (at) => `k${at}` });
   }));
 
 test('no map ever holds more than it may', () =>
-  forSeeds(4, (random) => {
+  forSeeds(amount(2, 4), (random) => {
     const index = new MapIndex(10);
     const held = new Set();
     for (let step = 0; step < 3_000; step++) {

@@ -6,7 +6,7 @@ import test from 'node:test';
 import { LRUCache as Peer } from 'lru-cache';
 
 import { load } from '../lib/package.mjs';
-import { forSeeds } from '../lib/random.mjs';
+import { amount, forSeeds } from '../lib/random.mjs';
 import { loadSource, loadSources } from '../lib/source.mjs';
 
 const { TTLCache } = await load();
@@ -35,7 +35,7 @@ const PAIRS = {
 
 for (const [shape, keyOf] of Object.entries(SHAPES)) {
   test(`keys that differ in ${shape} are all found`, () =>
-    forSeeds(2, (random) => {
+    forSeeds(amount(1, 2), (random) => {
       for (const [name, make] of Object.entries(PAIRS)) {
         const max = random.pick([1, 40, 700]);
         const [cache, peer] = make(max);

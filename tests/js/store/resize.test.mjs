@@ -4,7 +4,7 @@ import test from 'node:test';
 import { inspect } from 'node:util';
 
 import { load } from '../lib/package.mjs';
-import { forSeeds } from '../lib/random.mjs';
+import { amount, forSeeds } from '../lib/random.mjs';
 
 const { EvictionPolicy, TTLCache } = await load();
 const { bytes } = await load('tidecache/bytes');
@@ -43,7 +43,7 @@ test('a size before the first use counts, and a wrong one changes nothing', asyn
 });
 
 test('under every policy a cache holds what it may, and its newest entry', () =>
-  forSeeds(20, async (chance) => {
+  forSeeds(amount(5, 20), async (chance) => {
     for (const evictionPolicy of Object.values(EvictionPolicy)) {
       for (const options of [{}, { storage: bytes() }]) {
         const cache = new TTLCache({ maxSize: 8, evictionPolicy, ...options });

@@ -1,0 +1,60 @@
+/** Whether something is on its way between the TCP sockets of this process. */
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+
+/** The connections that are made from now on. Both of their ends must be in this process. */
+export class Sockets {
+  #connecting = new Set();
+  /** `{ client, server }` by the two ports. */
+  #pairs = new Map();
+
+  #listeners = {
+    'net.client.socket': ({ socket }) => {
+      this.#connecting.add(socket);
+      socket.once('close', () => this.#connecting.delete(socket));
+      socket.once('connect', () => {
+        this.#connecting.delete(socket);
+        this.#pair(socket.localPort, socket.remotePort).client = socket;
+      });
+    },
+    'net.server.socket': ({ socket }) => {
+      this.#pair(socket.remotePort, socket.localPort).server = socket;
+    },
+  };
+
+  constructor() {
+    for (const [name, listener] of Object.entries(this.#listeners)) subscribe(name, listener);
+  }
+
+  /** Whether a connection is being made, or a socket is about to read something. */
+  get isBusy() {
+    const isBusy = ({ client, server }) =>
+      server === undefined
+        ? !client.destroyed
+        : client !== undefined && (isAwaited(client, server) || isAwaited(server, client));
+    return this.#connecting.size > 0 || [...this.#pairs.values()].some(isBusy);
+  }
+
+  /** A number that changes when something has arrived. */
+  get progress() {
+    const ends = [...this.#pairs.values()].flatMap(Object.values);
+    return ends.reduce((sum, { bytesRead, destroyed }) => sum + bytesRead + 1 + destroyed, 0);
+  }
+
+  close() {
+    for (const [name, listener] of Object.entries(this.#listeners)) unsubscribe(name, listener);
+  }
+
+  #pair(...ports) {
+    const key = String(ports);
+    const known = this.#pairs.get(key);
+    // The system may give the port of a connection that is over to another one.
+    if (known === undefined || (known.client && known.server)) this.#pairs.set(key, {});
+    return this.#pairs.get(key);
+  }
+}
+
+/** Whether `to` reads, and has not got all that `from` has written, or its end. */
+function isAwaited(from, to) {
+  const isReading = !to.destroyed && !to._readableState.ended && to._handle.reading;
+  return isReading && (to.bytesRead < from.bytesWritten || from.destroyed || from.writableEnded);
+}
