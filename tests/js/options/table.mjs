@@ -3,7 +3,7 @@
  *
  * A table has a story for each option of each function: a few steps that end in something to
  * compare. It is told with the option and without, and the ends must differ. An option without a
- * story fails in names-packed.test.mjs.
+ * story fails in cache/option-names-packed.test.mjs.
  */
 import assert from 'node:assert/strict';
 import test from 'node:test';

@@ -1,6 +1,6 @@
 /** Each option of nodes, of their clients and of engines makes a difference. */
-import { CLUSTER } from './cluster.mjs';
-import { ENGINES } from './engines.mjs';
-import { testStories } from './table.mjs';
+import { CLUSTER } from '../options/cluster.mjs';
+import { ENGINES } from '../options/engines.mjs';
+import { testStories } from '../options/table.mjs';
 
 for (const table of Object.values({ ...CLUSTER, ...ENGINES })) testStories(table);

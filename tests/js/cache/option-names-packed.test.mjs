@@ -3,13 +3,13 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 
 import { packageFile } from '../lib/package.mjs';
-import { AROUND } from './around.mjs';
-import { CLUSTER } from './cluster.mjs';
-import { declaredOptions } from './declared.mjs';
-import { ENGINES } from './engines.mjs';
-import { HTTP } from './http-table.mjs';
-import { LOCAL } from './local.mjs';
-import { LRU } from './lru-table.mjs';
+import { AROUND } from '../options/around.mjs';
+import { CLUSTER } from '../options/cluster.mjs';
+import { declaredOptions } from '../options/declared.mjs';
+import { ENGINES } from '../options/engines.mjs';
+import { HTTP } from '../options/http-table.mjs';
+import { LOCAL } from '../options/local.mjs';
+import { LRU } from '../options/lru-table.mjs';
 
 const TABLES = { ...LOCAL, ...LRU, ...HTTP, ...AROUND, ...CLUSTER, ...ENGINES };
 
