@@ -53,6 +53,8 @@
 //! | `redis`, `nats` | no | that client on Redis or Valkey, and on NATS; not in browsers |
 //! | `node` | no | the server `tidecache-node` |
 //! | `js-*`, `bare` | no | the modules of the npm package; no interface for programs |
+// Unit tests and examples run natively; WebAssembly has tests/wasm.rs.
+#![cfg(not(all(target_arch = "wasm32", any(test, doctest))))]
 #![cfg_attr(not(feature = "std"), no_std)]
 #![cfg_attr(docsrs, feature(doc_cfg))]
 

@@ -1,4 +1,5 @@
 //! The rules of `src/http` against the text of the RFCs, section by section.
+#![cfg(not(target_arch = "wasm32"))]
 
 mod http_rfc9111 {
     pub(crate) mod bytes;

@@ -1,4 +1,5 @@
-//! The tests of the simulator's traces alone, for WebAssembly; natively `tests/sim.rs` has them.
+//! The tests of the simulator's traces in WebAssembly, in Node; natively `tests/sim.rs` has them.
+#![cfg(target_arch = "wasm32")]
 
 #[path = "lib/search.rs"]
 mod search;

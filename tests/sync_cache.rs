@@ -1,5 +1,5 @@
 //! The cache that threads share, call by call and under load.
-#![cfg(feature = "std")]
+#![cfg(all(feature = "std", not(target_arch = "wasm32")))]
 
 use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};

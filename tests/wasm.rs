@@ -1,13 +1,22 @@
 //! The door of the local caches, called from inside WebAssembly as `src/ts/slots/slot-table.ts`
 //! calls it from outside: by its methods and by views of memory.
 //!
-//! There is no `wasm_bindgen_test_configure!`, so the same file runs in Node, in pages and in every
-//! kind of worker. A failed random run names its seed; `SEED=7` in the environment of the build
-//! runs that one alone.
-#![cfg(all(target_arch = "wasm32", feature = "js-core"))]
+//! Its modules test the other doors, the client and the cache for async code.
+//!
+//! There is no `wasm_bindgen_test_configure!`, so this runs in Node, or in the kind of worker that
+//! a variable such as `WASM_BINDGEN_USE_SERVICE_WORKER` names; `tests/wasm_page.rs` runs it in a
+//! page. A failed random run names its seed; `SEED=7` in the environment of the build runs that one
+//! alone.
+#![cfg(target_arch = "wasm32")]
 
+#[path = "wasm/client/mod.rs"]
+mod client;
+#[path = "wasm/cluster/mod.rs"]
+mod cluster;
 #[path = "wasm/door.rs"]
 mod door;
+#[path = "wasm/future.rs"]
+mod future;
 #[path = "released/0.1.0/program.rs"]
 mod program;
 

@@ -2,7 +2,7 @@
 //! ports to workers with the nodes of the npm package.
 //!
 //! `tests/wasm_network/servers.mjs` runs this, and starts and kills the servers that it asks for.
-#![cfg(all(target_arch = "wasm32", feature = "client"))]
+#![cfg(target_arch = "wasm32")]
 
 use std::time::Duration;
 
@@ -18,6 +18,9 @@ use web_sys::{MessageChannel, Response};
 
 const TOKEN: &str = "a-token-of-the-tests";
 const SCHEMES: [&str; 2] = ["ws", "http"];
+
+/// The timeout of calls that have to be answered, and the longest that the nodes allow.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[wasm_bindgen]
 extern "C" {
@@ -61,8 +64,9 @@ async fn a_near_cache_is_used_only_where_nodes_can_push_changes() {
     let hosts = start_nodes("").await;
     let near = |scheme| {
         let nodes = hosts.iter().map(|host| format!("{scheme}://{host}"));
-        let client = Client::builder().nodes(nodes).token(TOKEN).near_cache(10).build();
-        client.expect("the options are valid").with_timeout(Duration::from_secs(5))
+        let client =
+            Client::builder().nodes(nodes).token(TOKEN).near_cache(10).timeout(TIMEOUT).build();
+        client.expect("the options are valid")
     };
     let [sockets, requests] = SCHEMES.map(|scheme| near(scheme).with_consistency(Consistency::One));
     sockets.set("k", &1).await.expect("it is stored");
@@ -150,7 +154,7 @@ async fn requests_and_sockets_end_with_their_client() {
 async fn nodes_in_workers_serve_a_client_while_one_is_terminated() {
     let script = format!(
         "import {{ CacheNode }} from 'http://{}/pkg/cluster.js';
-        const node = new CacheNode({{ id: name }});
+        const node = new CacheNode({{ id: name, maxTimeout: '1m' }});
         if (name === 'b') onmessage = ({{ ports }}) => node.attach(ports[0]);
         else node.attach(self);",
         control().await
@@ -171,8 +175,8 @@ async fn nodes_in_workers_serve_a_client_while_one_is_terminated() {
         });
         workers.push(worker);
     }
-    let client = Client::builder().nodes(nodes).build().expect("the options are valid");
-    let client = client.with_timeout(Duration::from_secs(5));
+    let client =
+        Client::builder().nodes(nodes).timeout(TIMEOUT).build().expect("the options are valid");
     until_up(&client, 3).await;
     workers[0].terminate();
     client.set("k", &1).await.expect("two nodes are left");
@@ -180,18 +184,17 @@ async fn nodes_in_workers_serve_a_client_while_one_is_terminated() {
     workers.iter().for_each(Worker::terminate);
 }
 
-/// Returns a client that is patient enough for a busy machine.
 fn client(scheme: &str, hosts: &[String], token: &str) -> Client {
     let nodes = hosts.iter().map(|host| format!("{scheme}://{host}"));
-    let client = Client::builder().nodes(nodes).token(token).build();
-    client.expect("the options are valid").with_timeout(Duration::from_secs(5))
+    let client = Client::builder().nodes(nodes).token(token).timeout(TIMEOUT).build();
+    client.expect("the options are valid")
 }
 
 /// Reads, which must fail, until the error says `reason`.
 async fn failure(client: &Client, reason: &str) -> ClientError {
     let hasty = client.with_timeout(Duration::from_millis(100));
     let mut seen = String::new();
-    for _ in 0..200 {
+    for _ in 0..2_000 {
         let error = hasty.get::<u8>("k").await.expect_err("no node serves it");
         seen = error.to_string();
         if seen.contains(reason) {

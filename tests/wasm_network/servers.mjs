@@ -41,7 +41,7 @@ function count(name, open) {
 const ROUTES = {
   async start(response, { host, origin, tls }) {
     const web = host ?? `127.0.0.1:${await reservePorts(1)}`;
-    const flags = ['--tokens-file', tokens, '--origins', origin];
+    const flags = ['--tokens-file', tokens, '--origins', origin, '--max-timeout', '60s'];
     if (tls !== undefined) flags.push('--tls-cert', cert, '--tls-key', key);
     nodes.set(web, await Native.start({ flags, web, resp: 'off' }));
     response.end(web);

@@ -15,7 +15,7 @@ const run = (line) => execFileSync(line.split(' ')[0], line.split(' ').slice(1))
 
 run(
   'wasm-bindgen --target web --no-typescript --out-dir client-size --out-name page ' +
-    'wasm32-unknown-unknown/release/tidecache_client_size.wasm',
+    'wasm32-unknown-unknown/page/tidecache_client_size.wasm',
 );
 run('wasm-opt -Oz client-size/page_bg.wasm -o client-size/page.wasm');
 

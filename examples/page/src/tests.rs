@@ -53,8 +53,6 @@ async fn second_visit_shows_at_once_what_the_first_has_loaded_and_then_new_tides
     visit.sees("Here").await;
     drop(visit);
     let visit = Visit::begin(URL);
-    // A load takes longer.
-    sleep(Duration::from_millis(300)).await;
     visit.sees("08:20").await;
     visit.sees("loading new ones").await;
     visit.sees("Tides of 0 s ago").await;

@@ -21,9 +21,8 @@ const clockOffset = (BigInt(Date.now()) - EPOCH_MS) * 1_000_000n - process.hrtim
 
 /** Builds the checker if need be, which no test has to wait for, and returns its path. */
 async function buildChecker() {
-  // The features are those of the whole test run, which has built it.
-  const all = ['--workspace', '--features', 'xtask/replay,node,client,redis,nats'];
-  const words = ['test', ...all, '--test', 'history', '--no-run', '--message-format=json'];
+  // `cargo test` has built it.
+  const words = ['test', '--test', 'history', '--no-run', '--message-format=json'];
   const { stdout } = await run('cargo', words, { cwd: root, maxBuffer: 1 << 26 });
   const built = stdout.split('\n').filter((line) => line.includes('"executable":"'));
   return built.map((line) => JSON.parse(line)).find(({ target }) => target.name === 'history')

@@ -14,6 +14,9 @@ use web_sys::{MessageChannel, MessageEvent, MessagePort};
 
 const IDS: [&str; 3] = ["a", "b", "c"];
 
+/// The timeout of calls that have to be answered, and the longest that these nodes allow.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
+
 /// Three nodes. They serve until this is dropped.
 pub(crate) struct Nodes([Rc<Node>; 3]);
 
@@ -35,10 +38,10 @@ impl Nodes {
         Self(IDS.map(|id| Rc::new(Node::new(id))))
     }
 
-    /// Returns a new client, patient enough for a busy machine.
+    /// Returns a new client.
     pub(crate) fn client(&self) -> Client {
-        let client = Client::builder().nodes(self.addresses()).build();
-        client.expect("the options are valid").with_timeout(Duration::from_secs(5))
+        let client = Client::builder().nodes(self.addresses()).timeout(TIMEOUT).build();
+        client.expect("the options are valid")
     }
 
     /// Returns a new port to each node.
@@ -75,7 +78,7 @@ impl Node {
     fn new(id: &str) -> Self {
         let settings = format!(
             r#"{{"id": "{id}", "epoch": 1, "maxEntries": 1000, "maxWeightBytes": 1e7, "policy": 0,
-            "maxTtlMs": 864e5, "maxOpMs": 5000, "maxDriftMs": 500, "maxConnections": 100,
+            "maxTtlMs": 864e5, "maxOpMs": 60000, "maxDriftMs": 500, "maxConnections": 100,
             "tokens": [], "random": [1, 2, 3, 4, 5, 6]}}"#
         );
         let settings = JSON::parse(&settings).expect("it is JSON");

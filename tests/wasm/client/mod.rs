@@ -1,11 +1,8 @@
 //! `cluster::Client` over `MessagePort`s, to nodes in the same module. In Node, pages and workers.
 //!
 //! `tests/wasm_network.rs` has the transports that need servers.
-#![cfg(all(target_arch = "wasm32", feature = "client", feature = "js-cluster"))]
 
-#[path = "wasm_client/nodes.rs"]
 mod nodes;
-#[path = "wasm_client/values.rs"]
 mod values;
 
 use std::cell::Cell;
@@ -42,6 +39,7 @@ async fn two_clients_load_a_key_once_with_loaders_that_are_not_send() {
     let (one, other) = (nodes.client(), nodes.client());
     let load = || async {
         loads.set(loads.get() + 1);
+        // The other client asks meanwhile; if it comes later, it finds the value.
         TimeoutFuture::new(20).await;
         7_u32
     };
@@ -96,7 +94,7 @@ async fn a_client_that_is_closed_or_dropped_tells_its_nodes_and_stops_listening(
     until(|| nodes.connections() == 0).await;
     // A listener that was left would call a freed closure, which throws and ends Node.
     nodes.post(&"late".into());
-    TimeoutFuture::new(10).await;
+    nodes.client().connect().await.expect("later messages arrive");
 }
 
 fn json(text: &str) -> JsValue {

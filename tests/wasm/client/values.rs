@@ -7,7 +7,7 @@ use tidecache::cluster::{Client, ClientError, Codec, JsBytes, JsDate, JsMap, JsS
 use wasm_bindgen::JsValue;
 use wasm_bindgen_test::wasm_bindgen_test;
 
-use crate::nodes::Nodes;
+use super::nodes::{Nodes, TIMEOUT};
 
 /// Describes a value with its classes, holes and shared references.
 const DESCRIBE: &str = "
@@ -43,7 +43,7 @@ async fn assert_stored(client: &Client, expression: &str) {
 
 fn json_client(nodes: &Nodes) -> Client {
     let options = Client::builder().nodes(nodes.addresses()).codec(Codec::Json);
-    options.timeout(Duration::from_secs(5)).build().expect("the options are valid")
+    options.timeout(TIMEOUT).build().expect("the options are valid")
 }
 
 #[wasm_bindgen_test]

@@ -1,5 +1,4 @@
 //! The cache for async code in Node, pages and workers, whose futures are not `Send`.
-#![cfg(all(target_arch = "wasm32", feature = "std"))]
 
 use std::cell::Cell;
 use std::rc::Rc;

@@ -3,12 +3,10 @@
 //!
 //! The driver around the client's door is TypeScript, and tested with real channels, sockets and
 //! servers in tests/js/cluster/driver.test.mjs and tests/js/cluster/links.test.mjs.
-#![cfg(all(target_arch = "wasm32", feature = "js-cluster"))]
 
-#[path = "wasm_cluster/cluster.rs"]
-mod cluster;
+mod doors;
 
-use cluster::{Cluster, DELETE, FALSE, GET, HIT, LEASE, LOAD, MISS, PUT, QUORUM, STORED, TIMEOUT};
+use doors::{Cluster, DELETE, FALSE, GET, HIT, LEASE, LOAD, MISS, PUT, QUORUM, STORED, TIMEOUT};
 use gloo_timers::future::TimeoutFuture;
 use wasm_bindgen_test::wasm_bindgen_test;
 
