@@ -6,6 +6,7 @@ import vm from 'node:vm';
 
 import { bytesOf } from '../lib/byte-values.mjs';
 import { load, loadFresh, packageFile } from '../lib/package.mjs';
+import { amount } from '../lib/random.mjs';
 import { elapse, inVirtualTime, virtualTest } from '../lib/virtual-time.mjs';
 
 const { CacheError, TTLCache, TTLLFUCache } = await load();
@@ -187,7 +188,8 @@ function boundOf(count, weight) {
 
 test('memory stays within its bound while sizes shift', async () => {
   const cache = new TTLCache({ storage: bytes(), maxWeight: 4_000_000 });
-  for (const length of [20, 2_000, 100, 30_000, 10, 700, 250_000, 64]) {
+  const lengths = [20, 2_000, 100, 30_000, 10, 700, 250_000, 64];
+  for (const length of amount(lengths.slice(0, 4), lengths)) {
     const count = Math.ceil(6_000_000 / (length + 20));
     for (let at = 0; at < count; at++) {
       cache.sync.set(`${length} ${at}`, new Uint8Array(length));

@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
+import '../lib/untracked.mjs';
 import { load } from '../lib/package.mjs';
-import { Random } from '../lib/random.mjs';
+import { amount, Random } from '../lib/random.mjs';
 import { manualClock, turn } from '../lib/tools.mjs';
 
 const { TTLCache } = await load();
@@ -117,7 +118,7 @@ for (const evictionPolicy of EVICTION_POLICIES) {
     const options = { clock, evictionPolicy, maxSize: 20, defaultTtl: 50 };
     const caches = [new TTLCache(options), new TTLCache({ ...options, storage: bytes() })];
     const down = () => Promise.reject(new Error('down'));
-    for (let step = 0; step < 2_000; step++) {
+    for (let step = 0; step < amount(400, 2_000); step++) {
       const key = `k${chance.below(60)}`;
       const tags = [[], [`t${chance.below(5)}`], ['t1', 't2']][chance.below(3)];
       const windows = chance.happens(0.5) ? { staleIfError: 30, staleWhileRevalidate: 10 } : {};

@@ -61,11 +61,12 @@ test('a full cache of 16,400 byte entries does as its twin', () =>
       pair.cache.sync.set(key, set.value, ttl);
       pair.model.append(set);
     }
-    await runScript(pair, { ...setup, keys: 400 }, random, 300, 300);
-    for (let at = 0; at < 500; at++) {
+    const [near, fresh] = amount([100, 250], [300, 500]);
+    await runScript(pair, { ...setup, keys: 400 }, random, near, near);
+    for (let at = 0; at < fresh; at++) {
       const set = { kind: 'set', sync: true, key: `new${at}`, value: makeText(at % 40, 'new') };
-      await pair.apply(set, at === 499);
+      await pair.apply(set, at === fresh - 1);
     }
-    assert.ok(pair.left.evicted > 300, `only ${pair.left.evicted} were evicted`);
+    assert.ok(pair.left.evicted > amount(100, 300), `only ${pair.left.evicted} were evicted`);
     await pair.cache.close();
   }));

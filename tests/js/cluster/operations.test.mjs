@@ -1,6 +1,7 @@
 /** Every operation of a distributed cache, against real nodes over real channels. */
 import assert from 'node:assert/strict';
 
+import '../lib/untracked.mjs';
 import { until } from '../../lib/wait.mjs';
 import { withCluster } from '../lib/cluster.mjs';
 import { elapse, virtualTest as test } from '../lib/virtual-time.mjs';

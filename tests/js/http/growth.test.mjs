@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 
+import '../lib/untracked.mjs';
 import { growth } from '../lib/work.mjs';
 import { load } from '../lib/package.mjs';
 

@@ -68,13 +68,14 @@ test('a full cache of 16,400 entries does as its twin', () =>
       pair.model.append(set);
     }
     // Those that are about to leave are used and set again, others go; then new ones come.
-    await runScript(pair, { ...setup, keys: 400 }, random, 700, 700);
-    await runScript(pair, setup, random, 400, 400);
-    for (let at = 0; at < 800; at++) {
+    const [near, far, fresh] = amount([150, 50, 300], [700, 400, 800]);
+    await runScript(pair, { ...setup, keys: 400 }, random, near, near);
+    await runScript(pair, setup, random, far, far);
+    for (let at = 0; at < fresh; at++) {
       const set = { kind: 'set', sync: true, key: `new${at}`, value: makeValue(at % 7) };
-      await pair.apply(set, at === 799);
+      await pair.apply(set, at === fresh - 1);
     }
-    assert.ok(pair.left.evicted > 300, `only ${pair.left.evicted} were evicted`);
+    assert.ok(pair.left.evicted > amount(100, 300), `only ${pair.left.evicted} were evicted`);
   }));
 
 /** One operation, as fast-check wants to have it. */

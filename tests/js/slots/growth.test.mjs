@@ -2,8 +2,10 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
+import '../lib/untracked.mjs';
 import { growth } from '../lib/work.mjs';
 import { load } from '../lib/package.mjs';
+import { amount } from '../lib/random.mjs';
 import { loadSource } from '../lib/source.mjs';
 import { REASONS } from '../lib/tools.mjs';
 
@@ -28,7 +30,7 @@ const filled =
 /** Tests that `call` does not do much more than tenfold for tenfold what `make` makes. */
 function grows(name, make, call) {
   test(`the work grows as what is asked for: ${name}`, async () => {
-    const factor = await growth(300, make, call);
+    const factor = await growth(amount(100, 300), make, call);
     assert.ok(factor < 20, `${factor} times the work for ten times as much`);
   });
 }
