@@ -14,6 +14,7 @@ import { load as loadPackage } from '../lib/package.mjs';
 import { ScheduledChannel } from '../lib/scheduled-channel.mjs';
 import { loadSource } from '../lib/source.mjs';
 import { turn } from '../lib/tools.mjs';
+import { virtualTest } from '../lib/virtual-time.mjs';
 
 const { TTLCache } = await loadPackage();
 const { bytes: storage } = await loadPackage('tidecache/bytes');
@@ -171,7 +172,7 @@ test('clone copies typed arrays of every class, as plain ones', async () => {
   assert.equal(String(await cache.get('k')), 'moin');
 });
 
-test(
+virtualTest(
   "what is written to a node is the value at the call, also a codec's",
   withCluster({}, async (cluster) => {
     const shared = Buffer.alloc(1);

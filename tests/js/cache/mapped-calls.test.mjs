@@ -4,6 +4,7 @@ import test from 'node:test';
 
 import { Cluster } from '../lib/cluster.mjs';
 import { load, loadFresh } from '../lib/package.mjs';
+import { virtualTest } from '../lib/virtual-time.mjs';
 
 const { cached, TTLCache, withCache } = await load();
 const { bytes } = await load('tidecache/bytes');
@@ -40,7 +41,7 @@ for (const [name, cache] of Object.entries(CACHES)) {
   });
 }
 
-test('keys.map of the methods of a distributed cache', async () => {
+virtualTest('keys.map of the methods of a distributed cache', async () => {
   const cluster = new Cluster();
   try {
     await cluster.warm();

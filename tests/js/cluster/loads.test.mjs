@@ -94,7 +94,7 @@ test('callers that come while a loader runs join it, and none that come after a 
       isLoading = true;
       return slow.promise;
     });
-    while (!isLoading) await turn();
+    await until('the loader runs', () => isLoading);
     const joined = cache.getOrSet(key, () => assert.fail('joins'));
     await write(key);
     assert.equal(await cache.getOrSet(key, () => 'new'), 'new');
@@ -218,7 +218,7 @@ test('one of several callers may give up; the loader is told when all have', asy
   const [first, second] = controllers.map(({ signal }) =>
     cache.getOrSet('abort', loader, { signal }),
   );
-  while (told === undefined) await turn();
+  await until('the loader runs', () => told);
   controllers[0].abort(new Error('first'));
   await assert.rejects(first, { message: 'first' });
   assert.equal(told.aborted, false);
@@ -242,7 +242,7 @@ test('a caller without a signal keeps the loader going', async (cluster) => {
   };
   const impatient = cache.getOrSet('patient', loader, { signal });
   const patient = cache.getOrSet('patient', loader);
-  while (told === undefined) await turn();
+  await until('the loader runs', () => told);
   controller.abort();
   await assert.rejects(impatient, { name: 'AbortError' });
   slow.resolve('v');
@@ -272,7 +272,7 @@ test('closing rejects who waits for a loader, and tells the loader', async (clus
   const signals = [];
   const never = ({ signal }) => (signals.push(signal), new Promise(() => undefined));
   const waits = [cache.getOrSet('closing', never)];
-  while (signals.length === 0) await turn();
+  await until('the loader runs', () => signals.length > 0);
   waits.push(cache.getOrSet('closing', never));
   const ends = Promise.all(waits.map((wait) => assert.rejects(wait, { code: 'ERR_CACHE_CLOSED' })));
   await turn();

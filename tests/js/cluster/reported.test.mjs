@@ -169,7 +169,7 @@ test(
         one.getOrSet(key, loader, { signal }),
         one.getOrSet(key, loader, { signal }),
       ];
-      while (!isEarly && !isLoading) await turn();
+      if (!isEarly) await until('the loader runs', () => isLoading);
       controller.abort(new Error('enough'));
       for (const caller of callers) await assert.rejects(caller, { message: 'enough' });
       const next = async () => assert.equal(await other.getOrSet(key, () => 'loaded'), 'loaded');
@@ -249,16 +249,16 @@ test(
       });
       const end = cache.on('node', (event) => told.push(event));
       await cache.connect();
-      while (told.length < 3) await turn();
+      await until('three are up', () => told.length >= 3);
       assert.deepEqual(told.map(({ id }) => id).sort(), ids);
       assert.ok(told.every((event) => event.state === 'up' && Object.isFrozen(event)));
       far.far.postMessage({ tidecache: null });
-      while (told.length < 4) await turn();
+      await until('d is down', () => told.length >= 4);
       assert.deepEqual(told[3], { id: 'd', state: 'down' });
       assert.equal(failed.length, 4);
       end();
       await cluster.nodes.get('c')[Symbol.asyncDispose]();
-      while (failed.length < 5) await turn();
+      await until('c is down', () => failed.length >= 5);
       assert.equal(told.length, 4);
     } finally {
       console.error = error;

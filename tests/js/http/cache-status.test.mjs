@@ -1,8 +1,8 @@
 /** Cache-Status as TypeScript writes it, by the rules that `src/http/status.rs` has too. */
 import assert from 'node:assert/strict';
-import test from 'node:test';
 
 import { load } from '../lib/package.mjs';
+import { virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { createCache, CacheOnly } = await load('tidecache/http');
 
@@ -33,7 +33,7 @@ test('a name is a token, or else a string', async () => {
   ]) {
     const [first, second] = await said(name);
     assert.equal(first, written + miss);
-    assert.match(second.slice(written.length), /^;hit;ttl=[89]$/);
+    assert.match(second.slice(written.length), /^;hit;ttl=9$/);
     assert.ok(second.startsWith(written));
   }
 });

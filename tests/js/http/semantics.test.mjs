@@ -1,9 +1,10 @@
 /** `tidecache/http` in Node: the standard's rules as a caller meets them, against a real origin. */
 import assert from 'node:assert/strict';
 
+import { until } from '../../lib/wait.mjs';
 import { reply, startOrigin } from '../lib/origin.mjs';
 import { load } from '../lib/package.mjs';
-import { deferred, turn } from '../lib/tools.mjs';
+import { deferred } from '../lib/tools.mjs';
 import { elapse, virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { CacheFirst, createCache, HttpSemantics } = await load('tidecache/http');
@@ -59,10 +60,10 @@ test('when who asks gives up, one of those who wait asks in his place', async ()
   const first = new AbortController();
   const given = ask({ signal: first.signal });
   const others = Array.from({ length: 20 }, () => ask());
-  while (signals.length === 0) await turn();
+  await until('the first asks', () => signals.length > 0);
   first.abort();
   await assert.rejects(given, { name: 'AbortError' });
-  while (signals.length === 1) await turn();
+  await until('another asks', () => signals.length > 1);
   answers[1].resolve(new Response('body', { headers: { 'cache-control': 'max-age=60' } }));
   assert.deepEqual([...new Set(await Promise.all(others))], ['body']);
   assert.equal(signals.length, 2);
