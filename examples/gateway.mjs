@@ -33,7 +33,7 @@ export class Gateway {
       program(),
       [
         ...words,
-        ...['--listen', '127.0.0.1:0', '--ws', '127.0.0.1:0'],
+        ...['--listen', '127.0.0.1:0', '--ws', '127.0.0.1:0', '--max-timeout', '1m'],
         ...(origins === undefined ? [] : ['--origins', origins]),
       ],
       { stdio: ['ignore', 'ignore', 'pipe'] },

@@ -31,37 +31,24 @@ const OTHER = fileURLToPath(new URL('other.mjs', import.meta.url));
 
 const cluster = new NatsCluster();
 
-async function play(cache, other) {
+async function share(cache, other) {
   begin(
     'Two processes share a bucket of three replicas',
     "const engine = natsEngine({ servers, bucket: 'example', replicas: 3 });\n" +
       'const cache = new DistributedCache({ engine });',
   );
   for (const url of cluster.urls) say('a server listens', url);
-  say('set ada', shown(await repeated(() => cache.set('ada', { visits: 1 }, '10m'))));
+  say('set ada', shown(await cache.set('ada', { visits: 1 }, '10m')));
   say('the other gets ada', shown(await other.ask('get', 'ada')));
 
   begin('Writes are ordered: conditions hold', 'cache.compareAndSet(key, version, value)');
-  const { version } = await repeated(() => cache.getEntry('ada'));
+  const { version } = await cache.getEntry('ada');
   await other.ask('set', 'ada', { visits: 2 });
   say('the other sets ada', 'true');
-  const late = await repeated(() => cache.compareAndSet('ada', version, { visits: 'late' }));
+  const late = await cache.compareAndSet('ada', version, { visits: 'late' });
   say('compareAndSet ada', shown(late), 'its version is no longer held');
-  say('set ada ifAbsent', shown(await repeated(() => cache.set('ada', 0, { ifAbsent: true }))));
+  say('set ada ifAbsent', shown(await cache.set('ada', 0, { ifAbsent: true })));
   if (late) throw new Error('a condition that does not hold was met');
-
-  begin('One server is killed: what was acknowledged is there', `kill -9 ${cache.nodes[0].id}`);
-  const [{ id }] = cache.nodes;
-  const start = performance.now();
-  await cluster.kill(id);
-  say('set alan', shown(await repeated(() => cache.set('alan', { visits: 1 }))));
-  say('the other gets alan', shown(await other.ask('get', 'alan')));
-  const found = await repeated(() => cache.get('ada'));
-  say('get ada', shown(found), `${Math.round(performance.now() - start)} ms since the kill`);
-  if (found?.visits !== 2) throw new Error('an acknowledged write was lost');
-  cluster.spawn(id);
-  await cluster.ready(id);
-  say('servers', cache.nodes.map((node) => `${node.id} ${node.state}`).join(', '));
 }
 
 /** Starts a gateway to the bucket. */
@@ -76,17 +63,33 @@ async function shareThrough(cache) {
     `${gateway.command}\nredisEngine({ url: '${gateway.url}' })`,
   );
   const engine = redisEngine({ url: gateway.url, WebSocket });
-  const outside = new DistributedCache({ engine, timeout: '3s' });
+  const outside = new DistributedCache({ engine, timeout: '1m' });
   try {
-    say('outside gets ada', shown(await repeated(() => outside.get('ada'))));
-    await repeated(() => outside.set('grace', { from: 'outside' }, '10m'));
-    const found = await repeated(() => cache.get('grace'));
+    say('outside gets ada', shown(await outside.get('ada')));
+    await outside.set('grace', { from: 'outside' }, '10m');
+    const found = await cache.get('grace');
     say('inside gets grace', shown(found), 'one cache, whichever way');
     if (found?.from !== 'outside') throw new Error('what was written outside is not there');
   } finally {
     await outside.close();
     await gateway.end();
   }
+}
+
+/** Calls that are under way through a dying server may fail, so these are repeated. */
+async function loseOne(cache, other) {
+  begin('One server is killed: what was acknowledged is there', `kill -9 ${cache.nodes[0].id}`);
+  const [{ id }] = cache.nodes;
+  const start = performance.now();
+  await cluster.kill(id);
+  say('set alan', shown(await repeated(() => cache.set('alan', { visits: 1 }))));
+  say('the other gets alan', shown(await other.ask('repeated', 'get', 'alan')));
+  const found = await repeated(() => cache.get('ada'));
+  say('get ada', shown(found), `${Math.round(performance.now() - start)} ms since the kill`);
+  if (found?.visits !== 2) throw new Error('an acknowledged write was lost');
+  cluster.spawn(id);
+  await cluster.ready(id);
+  say('servers', cache.nodes.map((node) => `${node.id} ${node.state}`).join(', '));
 }
 
 /** Serves the page and a gateway that lets it in, until interrupted. */
@@ -113,12 +116,14 @@ async function main(args) {
     WebSocket,
     client,
   });
-  const cache = new DistributedCache({ engine, timeout: '3s' });
-  await repeated(() => cache.connect());
+  // Calls wait for a new leader, also on a busy machine.
+  const cache = new DistributedCache({ engine, timeout: '1m' });
+  await cache.connect();
   const other = await startOther(OTHER, [cluster.urls.join(), BUCKET]);
-  await play(cache, other);
-  await other.end();
+  await share(cache, other);
   await shareThrough(cache);
+  await loseOne(cache, other);
+  await other.end();
   if (!args.includes('--once')) await showPage(cache);
   await cache.close();
 }

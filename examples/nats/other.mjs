@@ -7,7 +7,7 @@ import { repeated } from './repeated.mjs';
 
 const [servers, bucket] = process.argv.slice(2);
 const engine = natsEngine({ servers: servers.split(','), bucket, WebSocket });
-const cache = new DistributedCache({ engine, timeout: '3s' });
+const cache = new DistributedCache({ engine, timeout: '1m' });
 
 process.on('message', async ([method, ...args]) => {
   if (method === 'close') {
@@ -15,7 +15,10 @@ process.on('message', async ([method, ...args]) => {
     process.disconnect();
     return;
   }
-  process.send(await repeated(() => cache[method](...args)));
+  const call = (name, ...rest) => cache[name](...rest);
+  process.send(
+    await (method === 'repeated' ? repeated(() => call(...args)) : call(method, ...args)),
+  );
 });
 process.on('disconnect', () => process.exit());
 process.send('ready');

@@ -1,8 +1,8 @@
-/** Repeats what a dying server has swallowed the answer of, or what has no leader to do it yet. */
+/** Repeats what a dying server has swallowed the answer of. */
 import { CacheConnectionError } from '../../pkg/cluster.js';
 
 /** How long it is worth to try. */
-const PATIENCE_MS = 60_000;
+const PATIENCE_MS = 120_000;
 
 /** Settles as `work` does, once the engine has answered. */
 export async function repeated(work) {

@@ -16,7 +16,7 @@ const PROGRAM =
   fileURLToPath(new URL('../../target/xtask/engines/nats/bin/nats-server', import.meta.url));
 
 /** How long servers may take until they answer. */
-const START_MS = 30_000;
+const START_MS = 120_000;
 
 /** The servers, each a process with a folder of its own. */
 export class NatsCluster {

@@ -10,11 +10,12 @@ import { setTimeout as pause } from 'node:timers/promises';
 
 // In a program of yours: from 'tidecache/cluster', and `npm install ws` on Node before 22.
 import { CacheQuorumError, DistributedCache } from '../../pkg/cluster.js';
+import { reservePorts } from './ports.mjs';
 import { NodeProcesses } from './processes.mjs';
 import { begin, say, shown } from './transcript.mjs';
 
-/** A node that starts cannot know what it forgot: for half a second it lets no old write in. */
-const NEW_MS = 600;
+/** No call waits for this: it is there for a machine that is very busy. The default is 1 s. */
+const TIMEOUT = '1m';
 
 const nodes = new NodeProcesses();
 
@@ -26,6 +27,7 @@ function connect(wrong = {}) {
     nodes: Object.entries(addresses).map(([id, address]) => ({ id, address })),
     token: nodes.token,
     defaultTtl: '10m',
+    timeout: TIMEOUT,
     // The defaults for three nodes: each entry on all of them; two answer a read, two a write.
     replicationFactor: 3,
     readQuorum: 2,
@@ -37,30 +39,42 @@ function connect(wrong = {}) {
 async function holders(key) {
   const ask = async (id) => {
     const address = nodes.addresses[id];
-    const alone = new DistributedCache({ nodes: [{ id, address }], token: nodes.token });
-    const isHeld = await alone.has(key, { timeout: '5s' });
+    const alone = new DistributedCache({
+      nodes: [{ id, address }],
+      token: nodes.token,
+      timeout: TIMEOUT,
+    });
+    const isHeld = await alone.has(key);
     await alone.close();
     return isHeld ? id : [];
   };
   const held = await Promise.all(nodes.running.map(ask));
-  return `held by ${held.flat().join(' ') || 'nobody'}`;
+  return held.flat();
 }
+
+const heldBy = (ids) => `held by ${ids.join(' ') || 'nobody'}`;
 
 /** Resolves when the client has a link to every node, which it tries again and again by itself. */
 async function allUp(cache) {
   while (!cache.nodes.every(({ state }) => state === 'up')) await pause(50);
+  // A node that starts cannot know what it forgot: for half a second it lets no old write in.
+  await cache.connect();
 }
 
 /** Reads and prints what came back and who holds it. */
 async function read(cache, key, { consistency = 'quorum' } = {}) {
   const value = await cache.get(key, undefined, { consistency });
-  say(`get ${key} by ${consistency}`, shown(value), await holders(key));
+  say(`get ${key} by ${consistency}`, shown(value), heldBy(await holders(key)));
 }
 
 /** Writes and prints what came back and who holds it. */
 async function write(cache, key, value) {
   const done = await cache.set(key, value);
-  say(`set ${key} to ${shown(value)}`, shown(done), await holders(key));
+  // Two nodes have it now; the third may get it a moment later.
+  const reached = cache.nodes.filter(({ state }) => state === 'up').length;
+  let ids = await holders(key);
+  while (ids.length < reached) ids = await holders(key);
+  say(`set ${key} to ${shown(value)}`, shown(done), heldBy(ids));
 }
 
 async function main() {
@@ -68,7 +82,6 @@ async function main() {
   const cache = connect();
   await cache.connect();
   await allUp(cache);
-  await pause(NEW_MS);
 
   begin(
     'A cluster: three nodes, each a process of its own',
@@ -88,7 +101,6 @@ async function main() {
   begin('It returns, empty, and says so: reads ask the others, writes reach it', 'node node.mjs c');
   await nodes.start('c');
   await allUp(cache);
-  await pause(NEW_MS);
   await read(cache, 'ada');
   await write(cache, 'ada', { visits: 3 });
 
@@ -96,7 +108,8 @@ async function main() {
     'A client that cannot reach it writes; the next read repairs it',
     'const writer = new DistributedCache({ nodes: [a, b, unreachable] });',
   );
-  const writer = connect({ c: 'ws://127.0.0.1:1' });
+  const [nobody] = await reservePorts(1);
+  const writer = connect({ c: `ws://127.0.0.1:${nobody}` });
   await write(writer, 'alan', { visits: 1 });
   await writer.close();
   await read(cache, 'alan', { consistency: 'all' });

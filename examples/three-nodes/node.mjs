@@ -9,7 +9,7 @@ import process from 'node:process';
 import { CacheNode } from '../../pkg/cluster.js';
 
 const [id, port = '0', ...origins] = process.argv.slice(2);
-const node = new CacheNode({ id, tokens: [process.env.CACHE_TOKEN], origins });
+const node = new CacheNode({ id, tokens: [process.env.CACHE_TOKEN], origins, maxTimeout: '1m' });
 const { url } = await node.listen({ port: Number(port) });
 
 if (process.send === undefined) {

@@ -10,7 +10,6 @@
  * runs this.
  */
 import { once } from 'node:events';
-import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
 import { CacheConnectionError } from '../../pkg/cluster.js';
@@ -32,12 +31,14 @@ function startGateway(options) {
   return Gateway.start(['--engine', `redis+cluster://${servers}`, '--prefix', 'example:'], options);
 }
 
-/** Reads every key; returns how many were found, missed and failed. */
+/** Reads every key, with a second for each; returns how many were found, missed and failed. */
 async function readAll(cache) {
   const counts = { hits: 0, misses: 0, errors: 0 };
   const read = async (key) => {
     try {
-      counts[(await cache.get(key)) === undefined ? 'misses' : 'hits']++;
+      counts[
+        (await cache.get(key, undefined, { timeout: '1s' })) === undefined ? 'misses' : 'hits'
+      ]++;
     } catch (error) {
       if (!(error instanceof CacheConnectionError)) throw error;
       counts.errors++;
@@ -76,10 +77,7 @@ async function keepNear(cache, other) {
   say('100 reads of ada', `${cache.getStats().nearHits} from memory`);
   await other.ask('set', 'ada', { visits: 3 });
   const start = performance.now();
-  while ((await near()).visits !== 3) {
-    if (performance.now() - start > 30_000) throw new Error('a near copy was not dropped');
-    await pause(1);
-  }
+  await until('the near copy is dropped', async () => (await near()).visits === 3);
   say('the other writes', `seen ${(performance.now() - start).toFixed(1)} ms after`);
 }
 
@@ -105,11 +103,14 @@ async function loseOne(cache) {
     `kill -9 ${port}`,
   );
   await cluster.kill(port);
-  const lost = await readAll(cache);
-  say('300 reads', JSON.stringify(lost));
-  if (lost.hits === 0 || lost.errors === 0) throw new Error('one of three was to fail');
-  await cluster.spawn(port);
   let counts;
+  await until('the other masters answer', async () => {
+    counts = await readAll(cache);
+    return counts.hits > 0;
+  });
+  say('300 reads', JSON.stringify(counts));
+  if (counts.errors === 0) throw new Error('one of three was to fail');
+  await cluster.spawn(port);
   await until('the master answers again', async () => {
     counts = await readAll(cache);
     return counts.errors === 0;

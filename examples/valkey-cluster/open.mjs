@@ -17,13 +17,13 @@ export async function openCache(ports) {
   await client.connect();
   const engine = redisEngine({ client, prefix: 'example:' });
   const near = new TTLCache({ maxSize: 1000 });
-  return { cache: new DistributedCache({ engine, near, timeout: '5s' }), client };
+  return { cache: new DistributedCache({ engine, near, timeout: '1m' }), client };
 }
 
 /** Resolves with the cache as a process sees it that cannot reach the servers: no client at all. */
 export async function openThrough(url) {
   const engine = redisEngine({ url, prefix: '' });
-  const cache = new DistributedCache({ engine, timeout: '5s' });
+  const cache = new DistributedCache({ engine, timeout: '1m' });
   await cache.connect();
   return { cache };
 }

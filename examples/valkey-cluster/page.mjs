@@ -5,7 +5,7 @@ import { redisEngine } from '../../pkg/redis.js';
 
 const { url } = await (await fetch('settings.json')).json();
 const near = new TTLCache({ maxSize: 100 });
-const cache = new DistributedCache({ engine: redisEngine({ url }), near, timeout: '5s' });
+const cache = new DistributedCache({ engine: redisEngine({ url }), near, timeout: '1m' });
 const show = (id, text) => {
   document.getElementById(id).textContent = text;
 };

@@ -17,16 +17,16 @@ const PROGRAM =
   fileURLToPath(new URL('../../target/xtask/engines/valkey/bin/valkey-server', import.meta.url));
 
 /** How long servers may take until they answer. */
-const START_MS = 30_000;
+const START_MS = 120_000;
 const SLOTS = 16_384;
 
-/** Resolves with what `ask` does, once it does not fail any more and says yes. */
+/** Resolves once `ask` does not fail any more and says yes. */
 export async function until(what, ask) {
   const end = Date.now() + START_MS;
-  for (;;) {
+  for (let pauseMs = 1; ; pauseMs = Math.min(2 * pauseMs, 100)) {
     if (await ask().catch(() => false)) return;
     if (Date.now() > end) throw new Error(`${what}: not within ${START_MS} ms`);
-    await pause(50);
+    await pause(pauseMs);
   }
 }
 
