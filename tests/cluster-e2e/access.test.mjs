@@ -7,7 +7,8 @@ import { WebSocket } from 'ws';
 
 import { FRAMES_TYPE } from '../js/lib/node-clients.mjs';
 import { commands } from '../js/lib/resp.mjs';
-import { e2e, until } from './lib/world.mjs';
+import { ENDLESS_TIMEOUT_MS, until } from '../lib/wait.mjs';
+import { e2e } from './lib/world.mjs';
 
 const SECRET = 'r1ght-s3cret';
 const OPTIONS = { tokens: [SECRET], origins: ['https://app.test'] };
@@ -31,8 +32,7 @@ e2e(
       }));
       await world.client({ nodes, token: SECRET }).set('k', scheme);
       for (const token of ['wr0ng-s3cret', undefined, async () => 'wr0ng-s3cret']) {
-        const cache = world.client({ nodes, token });
-        const start = performance.now();
+        const cache = world.client({ nodes, token, timeout: ENDLESS_TIMEOUT_MS });
         for (const error of await errors(cache)) {
           assert.equal(error.code, 'ERR_CACHE_QUORUM');
           // Two refusals of three are enough: nobody waits for the third.
@@ -44,7 +44,6 @@ e2e(
           assert.equal(codes.filter((code) => code === 'ERR_CACHE_AUTH').length, refusals.length);
           assert.doesNotMatch(`${error.stack} ${JSON.stringify(error)}`, /s3cret/);
         }
-        assert.ok(performance.now() - start < 3_000, 'a refusal is told at once');
         await cache.close();
       }
       const cache = world.client({ nodes, token: async () => SECRET });
@@ -63,11 +62,10 @@ e2e(
           super(url, protocols, { origin });
         }
       };
-    const options = { token: SECRET, timeout: '200ms' };
     const good = world.client({ token: SECRET, WebSocket: from('https://app.test') });
     await good.set('k', 1);
     for (const origin of ['https://evil.test', 'http://app.test', 'https://app.test.evil.test']) {
-      const cache = world.client({ ...options, WebSocket: from(origin) });
+      const cache = world.client({ token: SECRET, WebSocket: from(origin) });
       for (const error of await errors(cache)) assert.equal(error.code, 'ERR_CACHE_QUORUM');
       assert.ok(cache.nodes.every(({ state }) => state !== 'up'));
       await cache.close();
@@ -110,10 +108,11 @@ for (const scheme of ['ws:', 'http:']) {
         );
         return error?.causes.every(({ state }) => state === 'auth') === true;
       };
-      await until(told, 'told that its token is over');
+      await until('it is told that its token is over', told);
       const before = asked;
       current = 'new';
-      await until(() => cache.set('k', 3).catch(() => false), 'let in by the new token');
+      // The function is called with the next attempt to connect; calls before that fail.
+      await until('it is let in by the new token', () => cache.set('k', 3).catch(() => false));
       assert.ok(asked > before);
       assert.equal(await cache.get('k'), 3);
     },

@@ -1,6 +1,5 @@
 /** Clients whose clocks are an hour off, among others. */
 import assert from 'node:assert/strict';
-import { setTimeout as pause } from 'node:timers/promises';
 
 import { Load } from './lib/load.mjs';
 import { e2e } from './lib/world.mjs';
@@ -15,7 +14,7 @@ e2e('clients an hour early and an hour late write and read as others do', {}, as
     load.add(10, { clients, pauseMs, shiftMs: HOUR_MS }),
     load.add(20, { clients, pauseMs, shiftMs: -HOUR_MS }),
   ]);
-  await pause(2_500);
+  await load.calls(30);
   const told = await load.stop();
   t.diagnostic(await told.check());
   assert.deepEqual(

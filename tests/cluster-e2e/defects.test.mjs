@@ -1,10 +1,11 @@
 /** What was wrong with the first cluster of this kind, written in Python: each of it is a test. */
 import assert from 'node:assert/strict';
-import { setTimeout as pause } from 'node:timers/promises';
 
 import { version } from '../js/lib/resp.mjs';
-import { e2e, until } from './lib/world.mjs';
+import { letTimePass, until } from '../lib/wait.mjs';
+import { e2e } from './lib/world.mjs';
 
+const HOUR_MS = 3_600_000;
 const HELLO = ['TC.HELLO', '1', '1'];
 
 /** Nodes behind proxies, of which `cut` closes the way to some for a time. */
@@ -27,17 +28,16 @@ async function divided(world) {
   };
 }
 
-/** Resolves when every node answers a client. */
-async function linked(cache) {
-  const all = () => cache.get('nobody', undefined, { consistency: 'all' });
-  await until(
-    () =>
-      all().then(
-        () => true,
-        () => false,
-      ),
-    'linked',
-  );
+/** Resolves when every node answers a client. A read of all fails with a link that is lost. */
+function linked(cache) {
+  const all = () => cache.getMany(['nobody'], { consistency: 'all' });
+  return until('every node answers', () => all().catch(() => false));
+}
+
+/** Resolves when the life of a key is over on every node. One machine has one clock. */
+async function outlive(world, key) {
+  const held = Object.values(await world.known(key)).filter(({ kind }) => kind === 'held');
+  await until(`${key} has ended`, () => held.every(({ end }) => Date.now() > Number(end)));
 }
 
 e2e(
@@ -45,8 +45,8 @@ e2e(
   {}, //
   async (world) => {
     await world.warm();
-    const cache = world.client({ timeout: '500ms' });
-    await cache.set('k', 1, { timeout: '5s' });
+    const cache = world.client();
+    await cache.set('k', 1);
     for (const id of ['b', 'c']) await world.signal(id, 'SIGKILL');
     const calls = {
       read: [() => cache.get('k'), () => cache.get('none', 0), () => cache.has('k')],
@@ -62,8 +62,7 @@ e2e(
       }
     }
     await world.startNode('b');
-    const again = async () => (await cache.set('k', 3).catch(() => false)) === true;
-    await until(again, 'written with two of three');
+    assert.equal(await cache.set('k', 3), true);
     assert.equal(await cache.get('k'), 3);
   },
 );
@@ -71,13 +70,15 @@ e2e(
 e2e('the newest value wins, not that of the majority', {}, async (world) => {
   await world.warm();
   const { nodes, without } = await divided(world);
-  const cache = world.client({ nodes, timeout: '600ms' });
+  const cache = world.client({ nodes });
   for (const id of ['a', 'b', 'c']) {
     const others = ['a', 'b', 'c'].filter((other) => other !== id);
     await cache.set(id, 'old');
+    await linked(cache);
     // One replica takes it, two do not: that is no success.
-    const failing = without(others, () => cache.set(id, 'new'));
+    const failing = without(others, () => cache.set(id, 'new', { timeout: 200 }));
     await assert.rejects(failing, { code: 'ERR_CACHE_QUORUM', indeterminate: true });
+    await until('one holds it', async () => (await world.known(id))[id].value === 'new');
     const reader = world.client();
     assert.equal(await reader.get(id, 0, { consistency: 'all' }), 'new');
     for (let at = 0; at < 10; at++) assert.equal(await reader.get(id), 'new');
@@ -97,14 +98,11 @@ e2e('what has expired is not served, by no replica and after no repair', {}, asy
       const key = `k${ttl}`;
       for (let round = 0; round < 4; round++) {
         await cache.set(key, round, ttl);
-        const { expiresAt } = (await reader.getEntry(key)) ?? { expiresAt: 0 };
-        let hit;
-        do {
-          const asked = Date.now();
-          hit = await reader.get(key, undefined, { consistency: round % 2 ? 'all' : 'quorum' });
-          // One machine has one clock; what a client knows of it is half a round trip off.
-          if (hit !== undefined) assert.ok(asked < expiresAt + 25, `${asked - expiresAt} ms late`);
-        } while (hit !== undefined);
+        const consistency = round % 2 ? 'all' : 'quorum';
+        const read = () => reader.get(key, undefined, { consistency });
+        assert.ok([round, undefined].includes(await read()));
+        await outlive(world, key);
+        assert.equal(await read(), undefined);
       }
     }),
   );
@@ -118,13 +116,13 @@ e2e('what has expired is not served, by no replica and after no repair', {}, asy
 e2e('a delete is not undone by a node that has missed it', {}, async (world) => {
   await world.warm();
   const { nodes, without } = await divided(world);
-  const cache = world.client({ nodes, timeout: '600ms' });
+  const cache = world.client({ nodes });
   for (const id of ['a', 'b', 'c']) {
     for (const keepsHints of [false, true]) {
       const key = `${id}:${keepsHints}`;
-      const writer = world.client({ nodes, timeout: '600ms' });
+      const writer = world.client({ nodes });
       await writer.set(key, 'value');
-      await until(async () => (await world.known(key))[id].kind === 'held', 'held by all');
+      await until('it is held by all', async () => (await world.known(key))[id].kind === 'held');
       assert.equal(await without([id], () => writer.delete(key)), true);
       // Without its writer's memory nobody tells the node.
       if (!keepsHints) await writer.close();
@@ -136,7 +134,7 @@ e2e('a delete is not undone by a node that has missed it', {}, async (world) => 
         assert.equal(await cache.get(key, undefined, all), undefined);
       }
       const isTold = async () => (await world.known(key))[id].kind === 'dead';
-      if (keepsHints) await until(isTold, `told of the delete of ${key}`);
+      if (keepsHints) await until(`it is told of the delete of ${key}`, isTold);
     }
     // Killed, it returns without the value, and takes an old one from nobody.
     await cache.set(id, 'value');
@@ -148,40 +146,42 @@ e2e('a delete is not undone by a node that has missed it', {}, async (world) => 
       'TC.PUT',
       id,
       version(Date.now() - 60_000),
-      String(Date.now() + 9_000),
+      String(Date.now() + HOUR_MS),
       '1',
       'old',
     ];
     assert.equal((await world.raw(id, HELLO, old))[1][0], 'forgot');
     assert.equal(await cache.get(id), undefined);
-    await until(async () => {
+    await until('it is back', async () => {
       await cache.set('back', id);
       return (await world.known('back'))[id].kind === 'held';
-    }, 'back');
+    });
   }
 });
 
 e2e('a repair and a hint keep the end of a life', {}, async (world) => {
   await world.warm();
   const { nodes, without } = await divided(world);
-  const cache = world.client({ nodes, timeout: '600ms' });
-  for (const [key, ttl] of [
-    ['repaired', 1_500],
-    ['hinted', 1_600],
-  ]) {
-    const writer = world.client({ nodes, timeout: '600ms' });
-    await without(['c'], () => writer.set(key, 'value', ttl));
+  const cache = world.client({ nodes });
+  for (const key of ['repaired', 'hinted']) {
+    const [writer, short] = [world.client({ nodes }), `short ${key}`];
+    await writer.connect();
+    await without(['c'], async () => {
+      await writer.set(key, 'value', HOUR_MS);
+      await writer.set(short, 'value', 500);
+    });
     if (key === 'repaired') await writer.close();
     await linked(cache);
-    await pause(300);
-    await cache.get(key, undefined, { consistency: 'all' });
-    await until(async () => (await world.known(key)).c.kind === 'held', `${key} on c`);
+    // A life that began again would end later.
+    await letTimePass(5);
+    await cache.getMany([key, short], { consistency: 'all' });
+    await until(`${key} is on c`, async () => (await world.known(key)).c.kind === 'held');
     const { a, b, c } = await world.known(key);
     assert.deepEqual([b, c], [a, a]);
     const { createdAt, expiresAt } = await cache.getEntry(key);
-    assert.ok(Math.abs(expiresAt - createdAt - ttl) < 50, `${expiresAt - createdAt}`);
-    await pause(expiresAt - Date.now() + 25);
-    assert.equal(await cache.get(key, undefined, { consistency: 'all' }), undefined);
+    assert.ok(Math.abs(expiresAt - createdAt - HOUR_MS) < 50, `${expiresAt - createdAt}`);
+    await outlive(world, short);
+    assert.equal(await cache.get(short, undefined, { consistency: 'all' }), undefined);
   }
 });
 
@@ -203,7 +203,7 @@ e2e(
           if (error.code !== 'ERR_CACHE_NODES') throw error;
           return false;
         });
-      await until(isPlaced, 'placed');
+      await until('it is placed', isPlaced);
       const holders = new Map();
       for (const id of ids) {
         const answers = await world.raw(id, ...keys.map((key) => ['GET', key]));
@@ -259,11 +259,8 @@ e2e('lengths are limited, and too long is an error of its own', {}, async (world
   assert.equal(await cache.get('k'), undefined);
   // Many long ones at once share no frame that is too long.
   const many = Array.from({ length: 20 }, (_, at) => [`many ${at}`, whole.slice(0, 900_000 + at)]);
-  await cache.setMany(many, { timeout: '5s' });
-  const read = await cache.getMany(
-    many.map(([key]) => key),
-    { timeout: '5s' },
-  );
+  await cache.setMany(many);
+  const read = await cache.getMany(many.map(([key]) => key));
   assert.ok(many.every(([key, value]) => read.get(key) === value));
 });
 
@@ -293,7 +290,7 @@ e2e('values of strangers run nothing and pollute nothing', {}, async (world, t) 
   const kinds = [];
   for (const [at, [what, [flags, bytes]]] of Object.entries(HOSTILE).entries()) {
     const now = Date.now();
-    const words = [version(now, at), String(now + 60_000), String(flags), bytes];
+    const words = [version(now, at), String(now + HOUR_MS), String(flags), bytes];
     for (const id of ['a', 'b', 'c']) {
       assert.deepEqual((await world.raw(id, HELLO, ['TC.PUT', what, ...words])).slice(1), ['OK']);
     }

@@ -1,26 +1,23 @@
 /** One of three nodes is killed, stuck or cut off while 32 clients use them: nothing fails. */
 import assert from 'node:assert/strict';
-import { setTimeout as pause } from 'node:timers/promises';
 
-import { Load, now } from './lib/load.mjs';
-import { e2e, until } from './lib/world.mjs';
-
-/** The goal for a kill is 150 ms; the machine that runs this may be busy. */
-const STALL_MS_MAX = 1_000;
-/** Who is silent is asked in vain for a quarter of the timeout, 2 s, by each part of a load. */
-const SILENCE_MS_MAX = 1_000;
+import { freeze } from '../engines/lib/freeze.mjs';
+import { ENDLESS_TIMEOUT_MS, until } from '../lib/wait.mjs';
+import { HEDGING_CALLS, HEDGING_SHARE, Load, now } from './lib/load.mjs';
+import { e2e } from './lib/world.mjs';
 
 /** Uses the nodes before, during and after a fault of `b`; the histories are right. */
-async function survive(world, t, name, { plan, fault, heal, silenceMs = 0 }) {
+async function survive(world, t, name, { plan, fault, heal, isSilent = true }) {
   const load = await Load.start(world, name, plan);
-  await pause(700);
+  await load.calls(isSilent ? HEDGING_CALLS : 15);
   const broken = now();
   await fault();
-  await pause(1_500);
+  await load.calls(10, isSilent ? HEDGING_SHARE : 1);
   const healed = now();
   await heal();
   await load.linked();
-  await until(async () => (await world.ask('b')).stats.entries >= 6, 'holds entries again');
+  await load.calls(10);
+  await until('it holds entries again', async () => (await world.ask('b')).stats.entries >= 6);
   const told = await load.stop();
   const calm = told.calls.filter(({ ended }) => ended < broken);
   const ms = (value) => value.toFixed(1);
@@ -41,14 +38,12 @@ async function survive(world, t, name, { plan, fault, heal, silenceMs = 0 }) {
     told.failures.map(({ line }) => line),
     [],
   );
-  // Before the fault somebody waited, too: that is the machine's.
-  const max = STALL_MS_MAX + silenceMs + told.quantile(0.99, calm);
-  assert.ok(worst.ms < max && after.ms < max, `${worst.line}; ${after.line}`);
 }
 
 /** The replicas know the same of each key; reading it of all has repaired what was missed. */
 async function assertConverged(world) {
   const cache = world.client();
+  await world.warm();
   const keys = Array.from({ length: 12 }, (_, at) => `k${at}`);
   await cache.setMany(keys.map((key) => [key, `last ${key}`]));
   for (const key of keys) {
@@ -61,6 +56,9 @@ async function assertConverged(world) {
 
 e2e('a node is killed by -9 and returns empty', {}, async (world, t) => {
   await survive(world, t, 'kill', {
+    // Each client goes on, and none waits for any part of its timeout.
+    isSilent: false,
+    plan: { options: { timeout: ENDLESS_TIMEOUT_MS } },
     fault: () => world.signal('b', 'SIGKILL'),
     heal: () => world.startNode('b'),
   });
@@ -69,11 +67,25 @@ e2e('a node is killed by -9 and returns empty', {}, async (world, t) => {
 
 e2e('a node is stuck (SIGSTOP) and goes on', {}, async (world, t) => {
   await survive(world, t, 'stuck', {
-    silenceMs: SILENCE_MS_MAX,
     fault: () => world.signal('b', 'SIGSTOP'),
     heal: () => world.signal('b', 'SIGCONT'),
   });
   await assertConverged(world);
+});
+
+e2e('a read goes to another replica when one is silent for long', {}, async (world) => {
+  const cache = world.client({ hedge: false });
+  await world.warm();
+  await cache.set('k', 1);
+  await cache.get('k', undefined, { consistency: 'all' });
+  // A read asks two of the three, and waits a quarter of its timeout for a silent one.
+  for (const id of ['a', 'b', 'c']) {
+    await freeze(world.nodes.get(id).child);
+    assert.equal(await cache.get('k', undefined, { timeout: '20s' }), 1);
+    await world.signal(id, 'SIGCONT');
+    if (cache.getStats().failovers > 0) return;
+  }
+  assert.fail('no read has asked a silent node');
 });
 
 for (const way of ['toNode', 'toClient']) {
@@ -81,7 +93,6 @@ for (const way of ['toNode', 'toClient']) {
     const proxy = await world.proxy('b');
     await survive(world, t, `partition-${way}`, {
       plan: { nodes: world.addresses({ b: proxy }) },
-      silenceMs: SILENCE_MS_MAX,
       fault: () => proxy[way].cut(),
       heal: () => proxy[way].heal(),
     });

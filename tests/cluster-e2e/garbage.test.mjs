@@ -9,7 +9,8 @@ import { WebSocketServer } from 'ws';
 import { Client, FRAME_BYTES_MAX, FRAMES_TYPE, PROTOCOL } from '../js/lib/node-clients.mjs';
 import { Random } from '../js/lib/random.mjs';
 import { commands } from '../js/lib/resp.mjs';
-import { e2e, until } from './lib/world.mjs';
+import { until } from '../lib/wait.mjs';
+import { e2e } from './lib/world.mjs';
 
 const noise = (random, length) => Uint8Array.from({ length }, () => random.below(256));
 
@@ -60,9 +61,9 @@ e2e('a client survives a node that answers garbage', { ids: ['a', 'b'] }, async 
   const address = { id: 'c', address: `ws://127.0.0.1:${port}` };
   for (const [what, one] of Object.entries(ANSWERS)) {
     [answer, said] = [one, 0];
-    const cache = world.client({ nodes: [...world.addresses(), address], timeout: '2s' });
+    const cache = world.client({ nodes: [...world.addresses(), address] });
     await use(cache, what);
-    assert.ok(said > 0, `it was not asked for ${what}`);
+    await until(`it is asked for ${what}`, () => said > 0);
     const state = cache.nodes.find(({ id }) => id === 'c').state;
     assert.notEqual(state, 'up', what);
     await cache.close();
@@ -82,7 +83,7 @@ e2e('a client survives a port at which no node is', { ids: ['a', 'b'] }, async (
   world.ends(() => server.close());
   for (const scheme of ['ws', 'http']) {
     const address = { id: 'c', address: `${scheme}://127.0.0.1:${server.address().port}` };
-    const cache = world.client({ nodes: [...world.addresses(), address], timeout: '2s' });
+    const cache = world.client({ nodes: [...world.addresses(), address] });
     await use(cache, scheme);
     assert.notEqual(cache.nodes.find(({ id }) => id === 'c').state, 'up');
     await cache.close();
@@ -100,7 +101,7 @@ function frame(payload, isMasked) {
 e2e('garbage on the line costs the connection, which is replaced', {}, async (world, t) => {
   const random = new Random(world.seed);
   const proxy = await world.proxy('c');
-  const cache = world.client({ nodes: world.addresses({ c: proxy }), timeout: '2s' });
+  const cache = world.client({ nodes: world.addresses({ c: proxy }) });
   await use(cache, 'before');
   for (const to of ['client', 'node']) {
     for (const kind of ['bytes', 'frame', 'huge']) {
@@ -113,9 +114,9 @@ e2e('garbage on the line costs the connection, which is replaced', {}, async (wo
       };
       proxy.inject(to, bytes[kind]());
       await use(cache, `${to}:${kind}`, 5);
-      await until(() => proxy.count > before, `replaced after ${kind} to the ${to}`);
+      await until(`it is replaced after ${kind} to the ${to}`, () => proxy.count > before);
       const isUp = () => cache.nodes.every(({ state }) => state === 'up');
-      await until(isUp, `up after ${kind} to the ${to}`);
+      await until(`it is up after ${kind} to the ${to}`, isUp);
     }
   }
   t.diagnostic(`${proxy.count} connections`);
@@ -136,7 +137,7 @@ async function post(url, headers, body) {
 e2e('a node survives clients that say garbage or too much', { ids: ['a'] }, async (world, t) => {
   const random = new Random(world.seed);
   const { url, port } = world.nodes.get('a');
-  const cache = world.client({ timeout: '2s' });
+  const cache = world.client();
   await use(cache, 'before');
   const { rssBytes: before } = await world.ask('a');
   const type = { 'content-type': FRAMES_TYPE };
@@ -171,6 +172,9 @@ e2e('a node survives clients that say garbage or too much', { ids: ['a'] }, asyn
   const grown = Math.round((rssBytes - before) / 2 ** 20);
   t.diagnostic(`memory has grown by ${grown} MiB`);
   assert.ok(grown < 150, `${grown} MiB more`);
-  await until(async () => (await world.ask('a')).stats.connections <= 2, 'let go of the others');
+  await until(
+    'it has let go of the others',
+    async () => (await world.ask('a')).stats.connections <= 2,
+  );
   assert.equal(stats.entries, 40);
 });

@@ -2,17 +2,18 @@
 import assert from 'node:assert/strict';
 
 import { Random } from '../js/lib/random.mjs';
-import { e2e, until } from './lib/world.mjs';
+import { until } from '../lib/wait.mjs';
+import { e2e } from './lib/world.mjs';
 
 const IDS = ['a', 'b', 'c'];
 
 async function behindProxies(world, options = {}) {
   const proxies = {};
   for (const id of IDS) proxies[id] = await world.proxy(id);
-  const cache = world.client({ nodes: world.addresses(proxies), timeout: '2s', ...options });
+  const cache = world.client({ nodes: world.addresses(proxies), ...options });
   await cache.connect();
   const isUp = () => cache.nodes.every(({ state }) => state === 'up');
-  await until(isUp, 'up');
+  await until('it is up', isUp);
   return { proxies, cache, isUp };
 }
 
@@ -33,16 +34,18 @@ e2e('connections that are lost are replaced, one by one and all', {}, async (wor
       await Promise.all(reads),
       keys.map((key) => `value of ${key}`),
     );
-    await until(isUp, 'up again');
-    assert.ok(proxy.count > before);
+    await until('the link is replaced', () => proxy.count > before && proxy.open > 0 && isUp());
   }
   const held = await cache.getEntry('5:1');
+  const counts = IDS.map((id) => proxies[id].count);
   for (const proxy of Object.values(proxies)) proxy.sever();
-  await until(() => cache.get('5:1').catch(() => undefined), 'read again');
-  await until(isUp, 'all up again');
+  const isReplaced = (id, at) => proxies[id].count > counts[at];
+  await until('all links are replaced', () => IDS.every(isReplaced) && isUp());
   assert.deepEqual(await cache.getEntry('5:1'), held, 'the nodes have forgotten nothing');
   // Old connections are let go: one for each node is left.
-  await until(() => Object.values(proxies).every(({ open }) => open === 1), 'one connection each');
+  await until('one connection to each is left', () =>
+    Object.values(proxies).every(({ open }) => open === 1),
+  );
   t.diagnostic(`${Object.values(proxies).map(({ count }) => count)} connections`);
 });
 
@@ -86,6 +89,6 @@ e2e('each answer belongs to its key, whatever its size and delay', {}, async (wo
     assert.equal(await missing, undefined);
     await write;
     assert.equal(await cache.get(name), name);
-    await until(isUp, 'up');
+    await until('it is up', isUp);
   }
 });

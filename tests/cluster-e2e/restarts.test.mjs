@@ -1,40 +1,40 @@
 /** All nodes lose their memory under load: what follows are misses and failures, no old values. */
 import assert from 'node:assert/strict';
-import { setTimeout as pause } from 'node:timers/promises';
 
+import { until } from '../lib/wait.mjs';
 import { Load } from './lib/load.mjs';
-import { e2e, until } from './lib/world.mjs';
+import { e2e } from './lib/world.mjs';
 
 const ALL = ['a', 'b', 'c'];
 
 /** Writes until the value is read back: the load clears the cache several times a second. */
 const untilHeld = (cache, key, value) =>
-  until(async () => {
+  until(`it holds ${key}`, async () => {
     await cache.set(key, value);
     const read = await cache.get(key);
     assert.ok([value, undefined].includes(read), String(read));
     return read === value;
-  }, `holds ${key}`);
+  });
 
 e2e('all three nodes are restarted under load, at once and in a row', {}, async (world, t) => {
   const load = await Load.start(world, 'restarts', { clears: 0.004 });
-  await pause(500);
+  await load.calls(15);
   // A value from before, which nobody writes again.
   const cache = world.client();
   await untilHeld(cache, 'old', 'value');
   await Promise.all(ALL.map((id) => world.signal(id, 'SIGKILL')));
   await Promise.all(ALL.map((id) => world.startNode(id)));
-  await until(() => cache.set('new', 1).catch(() => false), 'takes writes again');
+  await cache.set('new', 1);
   assert.equal(await cache.get('old'), undefined);
   await untilHeld(cache, 'new', 1);
   for (const id of ALL) {
     await world.signal(id, 'SIGKILL');
     await world.startNode(id);
   }
-  await until(() => cache.set('newer', 1).catch(() => false), 'takes writes once more');
+  await cache.set('newer', 1);
   assert.ok([1, undefined].includes(await cache.get('new')));
   await load.linked();
-  await pause(500);
+  await load.calls(15);
   const told = await load.stop();
   t.diagnostic(`${told.failures.length} failed while two nodes were down; ${await told.check()}`);
   const hits = told.calls.filter(({ line }) => line.includes(' hit '));

@@ -1,11 +1,16 @@
 /** A node that becomes slow: reads by a quorum of three wait for the other two. */
 import assert from 'node:assert/strict';
-import { setTimeout as pause } from 'node:timers/promises';
 
-import { Load, now } from './lib/load.mjs';
+import { HEDGING_CALLS, Load, now } from './lib/load.mjs';
 import { e2e } from './lib/world.mjs';
 
 const DELAY_MS = 500;
+
+/** Resolves with how many reads each node has answered. */
+async function readsByNode(world) {
+  const all = await Promise.all(['a', 'b', 'c'].map((id) => world.ask(id)));
+  return all.map(({ stats }) => stats.hits + stats.misses);
+}
 
 e2e(
   'a node that is half a second late costs neither failures nor many reads',
@@ -16,16 +21,16 @@ e2e(
       const proxy = await world.proxy('b');
       const plan = { nodes: world.addresses({ b: proxy }), options: { hedge } };
       const load = await Load.start(world, `slow-${hedge ? 'hedged' : 'plain'}`, plan);
-      // A client hedges only after 20 answers of a node.
-      await pause(hedge ? 3_000 : 1_500);
-      const since = now();
+      await load.calls(hedge ? HEDGING_CALLS : 10);
+      const [since, before] = [now(), await readsByNode(world)];
       proxy.toClient.delayMs = DELAY_MS;
-      await pause(1_500);
-      const until = now();
+      await load.calls(20);
+      const end = now();
+      const [a, b, c] = (await readsByNode(world)).map((count, at) => count - before[at]);
       proxy.toClient.delayMs = 0;
       const all = await load.stop();
       const reads = all.calls.filter(
-        ({ begun, line }) => begun > since && begun < until && / get \S+ quorum /.test(line),
+        ({ begun, line }) => begun > since && begun < end && / get \S+ quorum /.test(line),
       );
       const sum = (field) => all.stats.reduce((total, one) => total + one[field], 0);
       const [p50, p99] = [0.5, 0.99].map((share) => all.quantile(share, reads));
@@ -45,7 +50,8 @@ e2e(
         hedge ? extra <= 0.05 + 320 / all.calls.length : extra === 0,
         `${extra} extra sends`,
       );
-      assert.ok(p50 < DELAY_MS, `half of the reads take ${p50} ms`);
+      // A read asks two nodes, so fewer than half of the reads have waited for the late one.
+      assert.ok(b < (a + b + c) / 4, `the nodes were asked ${a}, ${b} and ${c} times`);
     }
     // On a busy machine all nodes are late, and nobody asks another because of one: tests/cluster.rs
     // counts them in a time of its own.

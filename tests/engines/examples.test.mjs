@@ -7,10 +7,8 @@ import process from 'node:process';
 import { test } from 'node:test';
 
 import { startChromium } from '../browser/lib/browsers.mjs';
-import { until } from '../node/lib/native.mjs';
+import { until } from '../lib/wait.mjs';
 import { inRoot } from '../package/lib/project.mjs';
-
-const PATIENCE_MS = 120_000;
 
 test('the page on NATS shares its cache with the program, through a gateway', (t) =>
   share(start(t, 'nats'), t));
@@ -40,19 +38,19 @@ function start(t, name, env = {}) {
     for (const handle of [child, child.stdout, child.stderr]) handle.unref();
   });
   const waitFor = (isSo, what) =>
-    until(isSo, what, PATIENCE_MS).catch((error) => assert.fail(`${error}\n${example.text}`));
+    until(what, isSo).catch((error) => assert.fail(`${error}\n${example.text}`));
   const example = {
     child,
     text: '',
     /** Resolves with the first group of `pattern` once that is printed. */
     async printed(pattern) {
-      await waitFor(() => isClosed || pattern.test(example.text), String(pattern));
+      await waitFor(() => isClosed || pattern.test(example.text), `${pattern} is printed`);
       assert.match(example.text, pattern);
       return pattern.exec(example.text)[1];
     },
     /** Resolves with the exit code. */
     async ended() {
-      await waitFor(() => isClosed, 'the end of the example');
+      await waitFor(() => isClosed, 'the example has ended');
       return child.exitCode;
     },
   };

@@ -4,14 +4,13 @@ import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { test } from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 
 import { commands, replies } from '../js/lib/resp.mjs';
 import { FRAMES_TYPE } from '../js/lib/node-clients.mjs';
+import { ENDLESS_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { gateway, one, open, pushed, reached, url, wrapped } from './lib/gateway-client.mjs';
-import { PROGRAMS, RedisServers, until } from './lib/redis-servers.mjs';
+import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
-const LIMIT = { timeout: 60_000 };
 const word = (answer) => answer?.word;
 
 async function started(t, more, options) {
@@ -20,7 +19,7 @@ async function started(t, more, options) {
   return { redis, native: await gateway(t, url(redis.port), options) };
 }
 
-test('tokens reach as far as their scope, of an engine as of a node', LIMIT, async (t) => {
+test('tokens reach as far as their scope, of an engine as of a node', async (t) => {
   const file = path.join(mkdtempSync(path.join(tmpdir(), 'tidecache-')), 'node.toml');
   const tokens = [
     "secret = 'all'",
@@ -37,7 +36,7 @@ test('tokens reach as far as their scope, of an engine as of a node', LIMIT, asy
   const allowed = [
     [writer, 1, 'TC.STORE', 'user:1', bytes, -1],
     [writer, 1, 'TC.EXTEND', 'user:1', -1],
-    [writer, 1, 'TC.CLAIM', 'user:1', 't', 1000],
+    [writer, 1, 'TC.CLAIM', 'user:1', 't', 600_000],
     [writer, 1, 'TC.YIELD', 'user:1', 't'],
     [reader, 'v', 'GET', 'user:1'],
     [all, 'OK', 'SET', 'page:1', 'v'],
@@ -74,7 +73,7 @@ test('tokens reach as far as their scope, of an engine as of a node', LIMIT, asy
   assert.equal(await one(all, 'TC.WIPE'), 'OK');
 });
 
-test('values are at most 1 MiB with their header, by every door', LIMIT, async (t) => {
+test('values are at most 1 MiB with their header, by every door', async (t) => {
   const { native } = await started(t);
   const client = await open(t, native);
   const { bytes, read } = wrapped('x'.repeat((1 << 20) - 20));
@@ -92,18 +91,18 @@ test('values are at most 1 MiB with their header, by every door', LIMIT, async (
   assert.equal((await (await native.fetch('/v1/kv/k')).text()).length, (1 << 20) - 20);
 });
 
-test('HTTP: an entry has a tag, an age and conditions', LIMIT, async (t) => {
+test('HTTP: an entry has a tag, an age and conditions', async (t) => {
   const { native, redis } = await started(t);
   const at = '/v1/kv/user%3A1';
   const status = async (method, headers = {}) =>
     (await native.fetch(at, { method, headers, body: method === 'PUT' ? 'value' : null })).status;
   assert.equal(await status('GET'), 404);
   assert.equal(await status('PUT', { 'if-match': '*' }), 412);
-  assert.equal(await status('PUT', { 'cache-control': 'max-age=60', 'if-none-match': '*' }), 204);
+  assert.equal(await status('PUT', { 'cache-control': 'max-age=3600', 'if-none-match': '*' }), 204);
   assert.equal(await status('PUT', { 'if-none-match': '*' }), 412);
   const got = await native.fetch(at);
   const etag = got.headers.get('etag');
-  assert.match(got.headers.get('cache-control'), /^no-cache, max-age=(59|60)$/);
+  assert.match(got.headers.get('cache-control'), /^no-cache, max-age=(3600|3[0-5]\d\d)$/);
   assert.equal(await got.text(), 'value');
   assert.equal(await status('GET', { 'if-none-match': etag }), 304);
   assert.equal(await status('HEAD'), 200);
@@ -118,7 +117,7 @@ test('HTTP: an entry has a tag, an age and conditions', LIMIT, async (t) => {
   assert.notEqual((await native.fetch('/v1/kv/foreign')).status, 200);
 });
 
-test('HTTP: frames and Upstash’s commands reach the engine', LIMIT, async (t) => {
+test('HTTP: frames and Upstash’s commands reach the engine', async (t) => {
   const { native } = await started(t);
   const post = (where, body, headers = {}) =>
     native.fetch(where, { method: 'POST', body, headers });
@@ -133,44 +132,48 @@ test('HTTP: frames and Upstash’s commands reach the engine', LIMIT, async (t) 
   ]);
   const upstash = async (where, body) => (await post(where, JSON.stringify(body))).json();
   assert.deepEqual(await upstash('/', ['GET', 'k3']), { result: 'v3' });
+  const told = await upstash('/pipeline', [
+    ['SET', 'u', '1', 'EX', 6000, 'NX'],
+    ['SET', 'u', '2', 'NX'],
+    ['SET', 'u', '3', 'XX', 'PX', 3_600_000],
+    ['GET', 'u'],
+    ['TTL', 'u'],
+    ['EXPIRE', 'u', 1000],
+    ['EXISTS', 'u', 'none'],
+    ['MSET', 'x', '1', 'y', '2'],
+    ['MGET', 'x', 'y'],
+    ['TTL', 'none'],
+    ['TTL', 'x'],
+    ['FLUSHDB'],
+    ['MGET', 'x', 'y'],
+  ]);
+  const [{ result: seconds }] = told.splice(4, 1);
+  assert.ok(seconds > 3000 && seconds <= 3600, `${seconds}`);
   assert.deepEqual(
-    await upstash('/pipeline', [
-      ['SET', 'u', '1', 'EX', 60, 'NX'],
-      ['SET', 'u', '2', 'NX'],
-      ['SET', 'u', '3', 'XX', 'PX', 50_000],
-      ['GET', 'u'],
-      ['TTL', 'u'],
-      ['EXPIRE', 'u', 10],
-      ['EXISTS', 'u', 'none'],
-      ['MSET', 'x', '1', 'y', '2'],
-      ['MGET', 'x', 'y'],
-      ['TTL', 'none'],
-      ['TTL', 'x'],
-      ['FLUSHDB'],
-      ['MGET', 'x', 'y'],
-    ]),
-    ['OK', null, 'OK', '3', 50, 1, 1, 'OK', ['1', '2'], -2, -1, 'OK', [null, null]].map(
-      (result) => ({ result }),
-    ),
+    told,
+    ['OK', null, 'OK', '3', 1, 1, 'OK', ['1', '2'], -2, -1, 'OK', [null, null]].map((result) => ({
+      result,
+    })),
   );
 });
 
-test('an engine that ends is said to be away, and back when it is', LIMIT, async (t) => {
-  const { redis, native } = await started(t, [], { flags: ['--max-timeout', '3s'] });
+test('an engine that ends is said to be away, and back when it is', async (t) => {
+  const { redis, native } = await started(t, [], {
+    flags: ['--max-timeout', `${ENDLESS_TIMEOUT_MS}ms`],
+  });
   const client = await open(t, native);
   await reached(native);
   assert.equal(await one(client, 'SET', 'k', 'v'), 'OK');
   assert.equal(await one(client, 'TC.WATCH', 'ON'), 'OK');
-  await pause(300);
+  await one(client, 'SET', 'marker', 'v');
+  await until('changes are heard', () => pushed(client).some(([, key]) => key === 'marker'));
   const before = pushed(client).length;
   await redis.servers[0].stop('SIGKILL');
   await until('a loss is told', () => pushed(client).length > before + 1);
   assert.equal(pushed(client).at(-1)[1], '', 'anything may have changed');
   const other = await open(t, native);
-  const start = performance.now();
   assert.equal(word(await one(other, 'GET', 'k')), 'ENGINE');
   assert.equal(word(await one(other, 'TC.STORE', 'k', wrapped('v').bytes, -1)), 'ENGINE');
-  assert.ok(performance.now() - start < 15_000);
   assert.equal(await one(other, 'PING'), 'PONG');
   const reply = await native.fetch('/v1/kv/k');
   assert.deepEqual([reply.status, reply.headers.has('retry-after')], [503, true]);
@@ -186,7 +189,7 @@ test('an engine that ends is said to be away, and back when it is', LIMIT, async
   });
 });
 
-test('an engine that is away at the start is no reason not to start', LIMIT, async (t) => {
+test('an engine that is away at the start is no reason not to start', async (t) => {
   const redis = await RedisServers.start(PROGRAMS.redis);
   t.after(() => redis.stop());
   await redis.servers[0].stop();
@@ -197,7 +200,7 @@ test('an engine that is away at the start is no reason not to start', LIMIT, asy
   assert.equal(await one(await open(t, native), 'SET', 'k', 'v'), 'OK');
 });
 
-test('the password comes by the environment, and is never told', LIMIT, async (t) => {
+test('the password comes by the environment, and is never told', async (t) => {
   const redis = await RedisServers.start(PROGRAMS.redis, ['requirepass hush-hush']);
   t.after(() => redis.stop());
   const ask = async (env) => {

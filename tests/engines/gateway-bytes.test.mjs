@@ -5,18 +5,16 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { after, before, test } from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 
-import { DistributedCache } from '../../pkg/cluster.js';
 import { redisEngine } from '../../pkg/redis.js';
 import { FRAMES_TYPE } from '../js/lib/node-clients.mjs';
 import { commands, replies } from '../js/lib/resp.mjs';
+import { letTimePass, until } from '../lib/wait.mjs';
 import { program, withNative } from '../node/lib/native.mjs';
+import { newCache } from './lib/caches.mjs';
 import { all, gateway, mapOf, one, open, pushed, url, wrapped } from './lib/gateway-client.mjs';
 import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers, until } from './lib/redis-servers.mjs';
-
-const LIMIT = { timeout: 60_000 };
+import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 let redis;
 before(async () => {
@@ -36,11 +34,12 @@ async function start(t, prefix, options = {}) {
 const ask = (...words) => redis.servers[0].ask(...words);
 const word = (answer) => answer?.word;
 
-test('it says what the engine is, and that it is no node', LIMIT, async (t) => {
+test('it says what the engine is, and that it is no node', async (t) => {
   const { client } = await start(t, 'hello:');
+  const sentMs = Date.now();
   const told = mapOf(await one(client, 'TC.ENGINE', 1));
   assert.match(told.version, /^\d+\.\d+/);
-  assert.ok(Math.abs(told.wall - Date.now()) < 5000);
+  assert.ok(told.wall > sentMs - 1000 && told.wall < Date.now() + 1000);
   const { engine, protocol, prefix, min_ttl, max_ttl, max_value, watch, servers } = told;
   assert.deepEqual(
     { engine, protocol, prefix, min_ttl, max_ttl, max_value, watch },
@@ -55,7 +54,7 @@ test('it says what the engine is, and that it is no node', LIMIT, async (t) => {
   assert.match(refused.text, /^UNSUPPORTED .*gateway.*redisEngine\(\{ url \}\)/);
 });
 
-test('a node without an engine says so', LIMIT, (t) =>
+test('a node without an engine says so', (t) =>
   withNative({}, async (native) => {
     const client = await open(t, native);
     const commands = [['TC.ENGINE', 1], ['TC.FETCH', 'k'], ['TC.WATCH', 'ON'], ['TC.WIPE']];
@@ -63,13 +62,12 @@ test('a node without an engine says so', LIMIT, (t) =>
       assert.match((await one(client, ...words)).text, /^UNSUPPORTED this node has no engine/);
     }
     assert.equal(await one(client, 'SET', 'k', 'v'), 'OK');
-  }),
-);
+  }));
 
-test('a server with a client of its own shares all values with it', LIMIT, async (t) => {
+test('a server with a client of its own shares all values with it', async (t) => {
   const { native, client } = await start(t, 'shared:');
   const { client: library, end } = LIBRARIES.ioredis.single(redis.port);
-  const cache = new DistributedCache({
+  const cache = newCache({
     engine: redisEngine({ client: library, prefix: 'shared:' }),
   });
   t.after(async () => {
@@ -78,7 +76,7 @@ test('a server with a client of its own shares all values with it', LIMIT, async
   });
   await cache.set('text', 'a text', { ttl: '1h' });
   const [[stored, left]] = await one(client, 'TC.FETCH', 'text');
-  assert.ok(left > 3_500_000 && left <= 3_600_000, `${left}`);
+  assert.ok(left > 3_000_000 && left <= 3_600_000, `${left}`);
   const { version } = await cache.getEntry('text');
   assert.equal(Buffer.from(stored, 'latin1').toString('hex', 4, 20), version);
   assert.equal((await native.fetch('/v1/kv/text')).headers.get('etag'), `"${version}"`);
@@ -96,7 +94,7 @@ test('a server with a client of its own shares all values with it', LIMIT, async
   assert.equal(await one(client, 'GET', 'bytes'), 'def');
 });
 
-test('an entry is stored by its conditions, and lives as long as is said', LIMIT, async (t) => {
+test('an entry is stored by its conditions, and lives as long as is said', async (t) => {
   const { client } = await start(t, 'store:');
   const [first, second, third] = ['a', 'b', 'c'].map((text) => wrapped(text, 1));
   const fetch = (...keys) => one(client, 'TC.FETCH', ...keys);
@@ -105,18 +103,18 @@ test('an entry is stored by its conditions, and lives as long as is said', LIMIT
   assert.equal(await one(client, 'TC.STORE', 'k', first.bytes, -1, 'NX'), 1);
   assert.equal(await one(client, 'TC.STORE', 'k', second.bytes, -1, 'NX'), 0);
   assert.deepEqual(await fetch('k', 'l', 'k'), [[first.read, -1], null, [first.read, -1]]);
-  assert.equal(await one(client, 'TC.STORE', 'k', second.bytes, 60_000, 'IF', third.version), 0);
-  assert.equal(await one(client, 'TC.STORE', 'k', second.bytes, 60_000, 'IF', first.version), 1);
+  assert.equal(await one(client, 'TC.STORE', 'k', second.bytes, 3_600_000, 'IF', third.version), 0);
+  assert.equal(await one(client, 'TC.STORE', 'k', second.bytes, 3_600_000, 'IF', first.version), 1);
   const [[read, left]] = await fetch('k');
   assert.equal(read, second.read);
-  assert.ok(left > 50_000 && left <= 60_000, `${left}`);
+  assert.ok(left > 3_000_000 && left <= 3_600_000, `${left}`);
   assert.equal(await one(client, 'TC.EXTEND', 'k', -1), 1);
   assert.deepEqual(await fetch('k'), [[second.read, -1]]);
   assert.equal(await one(client, 'TC.EXTEND', 'k', 30), 1);
-  await pause(60);
+  await letTimePass(60);
   assert.deepEqual(await fetch('k'), [null]);
   assert.deepEqual([await one(client, 'TC.EXTEND', 'k', 5), await one(client, 'DEL', 'k')], [0, 0]);
-  await one(client, 'TC.STORE', 'k', third.bytes, 60_000);
+  await one(client, 'TC.STORE', 'k', third.bytes, 3_600_000);
   assert.equal(await one(client, 'DEL', 'k', 'l', 'k'), 1);
   const wrong = [
     ['TC.STORE', 'k', 'no header', 5],
@@ -135,7 +133,7 @@ test('an entry is stored by its conditions, and lives as long as is said', LIMIT
   }
 });
 
-test('what another program has written is an error of its own key', LIMIT, async (t) => {
+test('what another program has written is an error of its own key', async (t) => {
   const { client } = await start(t, 'foreign:');
   await ask('SET', 'foreign:text', 'a text that is longer than any header of ours');
   await ask('RPUSH', 'foreign:list', 'a');
@@ -154,30 +152,30 @@ test('what another program has written is an error of its own key', LIMIT, async
   assert.equal(await one(client, 'GET', 'text'), 'ours');
 });
 
-test('a lease is one caller’s, and wiping lets leases and others’ keys be', LIMIT, async (t) => {
+test('a lease is one caller’s, and wiping lets leases and others’ keys be', async (t) => {
   // Every letter of a pattern, to be taken as itself.
   const prefix = 'l*[a]?\\-^:';
   const { client } = await start(t, prefix);
-  assert.equal(await one(client, 'TC.CLAIM', 'k', 'token', 60_000), 1);
-  assert.equal(await one(client, 'TC.CLAIM', 'k', 'other', 60_000), 0);
+  assert.equal(await one(client, 'TC.CLAIM', 'k', 'token', 3_600_000), 1);
+  assert.equal(await one(client, 'TC.CLAIM', 'k', 'other', 3_600_000), 0);
   assert.equal(await one(client, 'TC.YIELD', 'k', 'other'), 0);
   const lease = Buffer.from([...Buffer.from(prefix), 0xff, ...Buffer.from('lease:k')]);
   const raw = (...words) =>
     execFileSync('redis-cli', ['-p', redis.port, '-x', ...words], { input: lease }).toString();
-  assert.ok(Number(raw('PTTL')) > 50_000);
+  assert.ok(Number(raw('PTTL')) > 3_000_000);
   await Promise.all(Array.from({ length: 150 }, (_, at) => one(client, 'SET', `k${at}`, 'v')));
   await ask('SET', 'lxa:another', 'kept');
   assert.equal(await one(client, 'TC.WIPE'), 'OK');
   assert.equal(await one(client, 'EXISTS', 'k0', 'k149'), 0);
   assert.equal(await ask('GET', 'lxa:another'), 'kept');
-  assert.equal(await one(client, 'TC.CLAIM', 'k', 'other', 60_000), 0);
+  assert.equal(await one(client, 'TC.CLAIM', 'k', 'other', 3_600_000), 0);
   assert.equal(await one(client, 'TC.YIELD', 'k', 'token'), 1);
   assert.equal(await one(client, 'TC.CLAIM', 'k', 'other', 40), 1);
-  await pause(80);
+  await letTimePass(80);
   assert.equal(await one(client, 'TC.CLAIM', 'k', 'third', 40), 1);
 });
 
-test('two hundred commands at once are answered in their order', LIMIT, async (t) => {
+test('two hundred commands at once are answered in their order', async (t) => {
   const { client } = await start(t, 'order:');
   const list = Array.from({ length: 200 }, (_, at) =>
     at % 5 === 4
@@ -197,7 +195,7 @@ test('two hundred commands at once are answered in their order', LIMIT, async (t
   many.forEach((answer, at) => assert.equal(answer, `v${at % 2}`));
 });
 
-test('a body whose answers fill several frames is answered, and nobody waits', LIMIT, async (t) => {
+test('a body whose answers fill several frames is answered, and nobody waits', async (t) => {
   const { native, client } = await start(t, 'frames:');
   const value = 'x'.repeat(600_000);
   assert.equal(await one(client, 'SET', 'k', value), 'OK');
@@ -217,7 +215,7 @@ test('a body whose answers fill several frames is answered, and nobody waits', L
   assert.equal(await one(client, 'GET', 'k'), value);
 });
 
-test('commands about one key act in their order, scripts known or not', LIMIT, async (t) => {
+test('commands about one key act in their order, scripts known or not', async (t) => {
   const { client } = await start(t, 'turns:');
   for (let round = 0; round < 5; round++) {
     await one(client, 'SET', 'k', 'before');
@@ -227,7 +225,7 @@ test('commands about one key act in their order, scripts known or not', LIMIT, a
   }
 });
 
-test('a command of many keys acts in its turn, too', LIMIT, async (t) => {
+test('a command of many keys acts in its turn, too', async (t) => {
   const { client } = await start(t, 'many:');
   const keys = Array.from({ length: 100 }, (_, at) => `k${at}`);
   await one(client, 'MSET', ...keys.flatMap((key) => [key, 'before']));
@@ -244,7 +242,7 @@ test('a command of many keys acts in its turn, too', LIMIT, async (t) => {
   assert.deepEqual(gone, [null, null]);
 });
 
-test('changes are pushed with numbers, whoever made them', LIMIT, async (t) => {
+test('changes are pushed with numbers, whoever made them', async (t) => {
   const { native, client } = await start(t, 'watch:');
   const other = await open(t, native);
   await one(other, 'HELLO', 2);
@@ -265,12 +263,15 @@ test('changes are pushed with numbers, whoever made them', LIMIT, async (t) => {
   });
   assert.equal(await one(client, 'TC.WATCH', 'OFF'), 'OK');
   const count = pushed(client).length;
+  const later = await open(t, native);
+  assert.equal(await one(later, 'TC.WATCH', 'ON'), 'OK');
   await one(other, 'SET', 'unheard', 'x');
-  await pause(200);
+  await until('a later watcher hears it', () => pushed(later).some(([, key]) => key === 'unheard'));
+  await one(client, 'PING');
   assert.equal(pushed(client).length, count);
 });
 
-test('flags: what is no engine, or would show a password, is refused in a sentence', LIMIT, () => {
+test('flags: what is no engine, or would show a password, is refused in a sentence', () => {
   const told = (engine, env = {}) => {
     const flags = ['--listen', '127.0.0.1:0', '--check', ...(engine ? ['--engine', engine] : [])];
     const { status, stderr } = spawnSync(program, flags, { env, encoding: 'utf8' });

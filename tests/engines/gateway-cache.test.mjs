@@ -1,17 +1,18 @@
 /** `DistributedCache` through a gateway: the behaviour of every engine, and what is its own. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 
 import { createClient } from 'redis';
 import { WebSocket } from 'ws';
 
-import { DistributedCache } from '../../pkg/cluster.js';
 import { TTLCache } from '../../pkg/index.js';
 import { redisEngine } from '../../pkg/redis.js';
-import { until, withNative } from '../node/lib/native.mjs';
+import { reservePorts } from '../lib/ports.mjs';
+import { until } from '../lib/wait.mjs';
+import { withNative } from '../node/lib/native.mjs';
 import { behaviour } from './lib/behaviour.mjs';
-import { of, startGateway } from './lib/gateway.mjs';
+import { letOthersAsk, newCache } from './lib/caches.mjs';
+import { PATIENCE, of, startGateway } from './lib/gateway.mjs';
 import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 let servers;
@@ -27,7 +28,7 @@ after(async () => {
 
 const openBehaviour = (way) => (place, options) => {
   const engine = redisEngine({ url: gateway[way], prefix: `behaviour:${way}:${place}:` });
-  return new DistributedCache({ engine, timeout: '10s', ...options });
+  return newCache({ engine, ...options });
 };
 behaviour('gateway', openBehaviour('ws'), { hasToken: true });
 behaviour('gateway by requests', openBehaviour('http'), { hasToken: true, hasNear: false });
@@ -40,7 +41,7 @@ function open(t, { url = gateway.ws, prefix, token, WebSocket: opener, ...option
     ...(token && { token }),
     ...(opener && { WebSocket: opener }),
   });
-  const cache = new DistributedCache({ engine, timeout: '10s', ...options });
+  const cache = newCache({ engine, ...options });
   t.after(() => cache.close());
   return cache;
 }
@@ -54,25 +55,25 @@ test('a thousand calls at once wait for room on the connection', async (t) => {
 
 test('a client of Redis and a page behind the gateway share one cache', async (t) => {
   const client = createClient({ socket: { host: '127.0.0.1', port: servers.port } });
-  const direct = new DistributedCache({ engine: redisEngine({ client }), timeout: '10s' });
+  const direct = newCache({ engine: redisEngine({ client }) });
   t.after(async () => {
     await direct.close();
     client.destroy();
   });
   const cache = open(t);
   const value = { map: new Map([['a', 1n]]), date: new Date(0) };
-  await direct.set('shared', value, '1m');
+  await direct.set('shared', value, '1h');
   assert.deepEqual(await cache.get('shared'), value);
   const { version, expiresAt } = await cache.getEntry('shared');
   assert.equal((await direct.getEntry('shared')).version, version);
-  assert.ok(expiresAt > Date.now() + 50_000);
+  assert.ok(expiresAt > Date.now() + 3_000_000);
   assert.equal(await cache.compareAndSet('shared', version, 'next'), true);
   assert.equal(await direct.get('shared'), 'next');
   assert.equal(await direct.compareAndSet('shared', version, 'late'), false);
   let loads = 0;
   const load = async () => {
     loads++;
-    await pause(100);
+    await letOthersAsk([cache, direct], 'once');
     return 'loaded';
   };
   const both = await Promise.all([cache.getOrSet('once', load), direct.getOrSet('once', load)]);
@@ -84,7 +85,7 @@ test('a near cache is told of what others write, and empties when the gateway is
   const near = new TTLCache({ maxSize: 100 });
   t.after(() => near.close());
   t.after(() => native.end());
-  const cache = open(t, { url: native.ws, near, timeout: '5s' });
+  const cache = open(t, { url: native.ws, near });
   const other = open(t);
   await cache.connect();
   await other.set('k', 1);
@@ -94,21 +95,19 @@ test('a near cache is told of what others write, and empties when the gateway is
     await one();
     return cache.getStats().nearHits > nearHits;
   };
-  await until(isNear, 'near');
+  await until('it is near', isNear);
   await other.set('k', 2);
-  await until(async () => (await one()) === 2, 'told');
-  await until(isNear, 'near again');
+  await until('it is told', async () => (await one()) === 2);
+  await until('it is near again', isNear);
   await native.end();
   const gone = { code: 'ERR_CACHE_CONNECTION' };
-  await until(
-    () =>
-      one().then(
-        () => false,
-        () => true,
-      ),
-    'emptied',
+  await until('it is emptied', () =>
+    one().then(
+      () => false,
+      () => true,
+    ),
   );
-  await assert.rejects(cache.get('k', undefined, { timeout: '500ms' }), gone);
+  await assert.rejects(cache.get('k'), gone);
 });
 
 test('a gateway that comes back is used again', async (t) => {
@@ -124,11 +123,17 @@ test('a gateway that comes back is used again', async (t) => {
     await assert.rejects(cache.get('again'), { code: 'ERR_CACHE_CONNECTION' });
     assert.notEqual(cache.nodes[0].state, 'up');
   }
-  await withNative({ web, env: { TIDECACHE_ENGINE: of('redis', servers.ports) } }, async () => {
-    for (const cache of caches) {
-      await until(async () => (await cache.get('again').catch(() => undefined)) === 1, 'back');
-    }
-  });
+  await withNative(
+    { web, env: { ...PATIENCE, TIDECACHE_ENGINE: of('redis', servers.ports) } },
+    async () => {
+      for (const cache of caches) {
+        await until(
+          'it is back',
+          async () => (await cache.get('again').catch(() => undefined)) === 1,
+        );
+      }
+    },
+  );
 });
 
 test('another gateway stands in for one that has ended, and for one that was never there', async (t) => {
@@ -143,7 +148,7 @@ test('another gateway stands in for one that has ended, and for one that was nev
   await first.end();
   for (const [at, way] of ['ws', 'http'].entries()) {
     const read = () => caches[at].get(`stand-in ${way}`).catch(() => undefined);
-    await until(async () => (await read()) === 1, 'the other one answers');
+    await until('the other one answers', async () => (await read()) === 1);
     assert.equal(caches[at].nodes[0].id, new URL(gateway[way]).host);
   }
   // Nothing fails where the first is not there from the beginning.
@@ -173,7 +178,7 @@ test('tokens: a wrong one is ERR_CACHE_AUTH, one of a scope opens its keys', asy
       await assert.rejects(refused.get('k'), { code: 'ERR_CACHE_AUTH' });
     }
     const engine = redisEngine({ url });
-    const cache = new DistributedCache({ engine, token: async () => 'opens-all' });
+    const cache = newCache({ engine, token: async () => 'opens-all' });
     t.after(() => cache.close());
     await cache.connect();
     await cache.set('k', 1);
@@ -187,7 +192,8 @@ test('what is no gateway is refused by connect()', async (t) => {
       await assert.rejects(open(t, { url }).connect(), { code: 'ERR_CACHE_UNSUPPORTED' });
     }
   });
-  for (const url of ['ws://127.0.0.1:9', 'http://127.0.0.1:9']) {
+  const [nobody] = await reservePorts(1);
+  for (const url of [`ws://127.0.0.1:${nobody}`, `http://127.0.0.1:${nobody}`]) {
     await assert.rejects(open(t, { url }).connect(), { code: 'ERR_CACHE_CONNECTION' });
   }
 });
@@ -195,7 +201,7 @@ test('what is no gateway is refused by connect()', async (t) => {
 test('many keys at once, and more bytes than a frame', async (t) => {
   const pairs = Array.from({ length: 600 }, (_, at) => [`k${at}`, 'x'.repeat(5000) + at]);
   for (const url of [gateway.ws, gateway.http]) {
-    const cache = open(t, { url, prefix: 'many:', timeout: '10s' });
+    const cache = open(t, { url, prefix: 'many:' });
     await cache.setMany(pairs);
     const found = await cache.getMany(pairs.map(([key]) => key));
     assert.deepEqual([...found], pairs);

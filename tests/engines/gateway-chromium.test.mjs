@@ -6,13 +6,13 @@ import { after, before, test } from 'node:test';
 import { build } from 'esbuild';
 import { createCluster } from 'redis';
 
-import { DistributedCache } from '../../pkg/cluster.js';
 import { natsEngine } from '../../pkg/nats.js';
 import { redisEngine } from '../../pkg/redis.js';
 import { startChromium } from '../browser/lib/browsers.mjs';
 import { serve } from '../browser/lib/server.mjs';
+import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { inRoot, makeProject } from '../package/lib/project.mjs';
-import { until } from '../node/lib/native.mjs';
+import { newCache } from './lib/caches.mjs';
 import { of, startGateway } from './lib/gateway.mjs';
 import { NatsServers } from './lib/nats-servers.mjs';
 import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
@@ -25,7 +25,8 @@ import { DistributedCache } from 'tidecache/cluster';
 import { redisEngine } from 'tidecache/redis';
 globalThis.open = (url, token) => {
   const near = new TTLCache({ maxSize: 100 });
-  globalThis.cache = new DistributedCache({ engine: redisEngine({ url, token }), near, timeout: '5s' });
+  const engine = redisEngine({ url, token });
+  globalThis.cache = new DistributedCache({ engine, near, timeout: ${LONG_TIMEOUT_MS} });
   return globalThis.cache.connect();
 };
 `;
@@ -59,7 +60,7 @@ async function start(t, cluster, engine, options) {
     ...options,
   });
   t.after(() => gateway.end());
-  await until(async () => (await gateway.fetch('/healthz')).ok, 'the cluster is reached');
+  await until('the cluster is reached', async () => (await gateway.fetch('/healthz')).ok);
   return gateway;
 }
 
@@ -79,14 +80,8 @@ const call = (page, method, ...args) =>
 
 /** Asks again while a master that has died is not replaced, as apps do. */
 const repeated = (page, ...words) =>
-  until(
-    () =>
-      call(page, ...words).then(
-        () => true,
-        () => false,
-      ),
-    words.join(' '),
-    60_000,
+  until(`${words.join(' ')} succeeds`, () =>
+    call(page, ...words, { timeout: '2s' }).catch(() => false),
   );
 
 test('pages and Node share a cluster of Redis, also after a master has died', async (t) => {
@@ -98,12 +93,12 @@ test('pages and Node share a cluster of Redis, also after a master has died', as
     // Calls say what failed.
   });
   await client.connect();
-  const direct = new DistributedCache({ engine: redisEngine({ client }), timeout: '5s' });
+  const direct = newCache({ engine: redisEngine({ client }) });
   t.after(async () => {
     await direct.close();
     client.destroy();
   });
-  await share(gateway, direct, cluster.servers[0]);
+  await share(gateway, direct, () => cluster.killMaster());
 });
 
 test('pages and Node share a bucket of NATS, also after a server has died', async (t) => {
@@ -111,13 +106,13 @@ test('pages and Node share a bucket of NATS, also after a server has died', asyn
   const ports = cluster.servers.map(({ port }) => port);
   const gateway = await start(t, cluster, `${of('nats', ports)}/pages?replicas=3`, { prefix: '' });
   const engine = natsEngine({ servers: cluster.urls, bucket: 'pages', replicas: 3 });
-  const direct = new DistributedCache({ engine, timeout: '5s' });
+  const direct = newCache({ engine });
   t.after(() => direct.close());
-  await share(gateway, direct, cluster.servers[0]);
+  await share(gateway, direct, () => cluster.servers[0].stop('SIGKILL'));
 });
 
 /** Has two pages and a program of Node use one cache, and kills a server meanwhile. */
-async function share(gateway, direct, victim) {
+async function share(gateway, direct, kill) {
   const [one, two] = [await openPage(gateway), await openPage(gateway)];
 
   await call(one, 'set', 'ключ', { from: 'a page' }, '10m');
@@ -130,24 +125,7 @@ async function share(gateway, direct, victim) {
     KEYS.map((key) => [key, key]),
   );
 
-  const loads = await Promise.all(
-    [one, two].map((page) =>
-      page.evaluate(async () => {
-        let loads = 0;
-        const load = async () => {
-          loads++;
-          await new Promise((resolve) => setTimeout(resolve, 200));
-          return 'loaded';
-        };
-        return [await globalThis.cache.getOrSet('once', load), loads];
-      }),
-    ),
-  );
-  assert.deepEqual(loads.map(([value]) => value).concat(loads[0][1] + loads[1][1]), [
-    'loaded',
-    'loaded',
-    1,
-  ]);
+  await loadOnce([one, two]);
 
   // A copy in the page, dropped when Node writes.
   const near = () =>
@@ -156,19 +134,50 @@ async function share(gateway, direct, victim) {
       const value = await globalThis.cache.get('k0', undefined, { consistency: 'one' });
       return [value, globalThis.cache.getStats().nearHits - nearHits];
     });
-  await until(async () => (await near())[1] === 1, 'near');
+  await until('it is near', async () => (await near())[1] === 1);
   await direct.set('k0', 'written by Node');
-  await until(async () => (await near())[0] === 'written by Node', 'told');
+  await until('it is told', async () => (await near())[0] === 'written by Node');
 
-  await victim.stop('SIGKILL');
+  await kill();
   for (const key of KEYS) await repeated(one, 'set', key, `${key} after`);
   for (const key of KEYS) assert.equal(await call(two, 'get', key), `${key} after`);
   assert.equal(await call(one, 'delete', 'k1'), true);
   assert.equal(await call(two, 'has', 'k1'), false);
   // Its own client finds the others in its own time.
-  const seen = () => direct.get('k2').catch(() => undefined);
-  await until(async () => (await seen()) === 'k2 after', 'seen by Node', 60_000);
-  await until(async () => (await near())[1] === 1, 'near again');
+  const seen = () => direct.get('k2', undefined, { timeout: '2s' }).catch(() => undefined);
+  await until('it is seen by Node', async () => (await seen()) === 'k2 after');
+  await until('it is near again', async () => (await near())[1] === 1);
+}
+
+/** Has pages load one key at the same time: one loader runs. */
+async function loadOnce(pages) {
+  let asking = 0;
+  for (const page of pages) {
+    await page.exposeFunction('asks', () => asking++);
+    await page.exposeFunction('whenBothAsk', () => until('both pages ask', () => asking === 2));
+  }
+  const loads = await Promise.all(
+    pages.map((page) =>
+      page.evaluate(async () => {
+        let loads = 0;
+        const load = async () => {
+          loads++;
+          // The other page asks for the key meanwhile.
+          await globalThis.whenBothAsk();
+          for (let trip = 0; trip < 4; trip++) await globalThis.cache.has('once');
+          return 'loaded';
+        };
+        const loading = globalThis.cache.getOrSet('once', load);
+        await globalThis.asks();
+        return [await loading, loads];
+      }),
+    ),
+  );
+  assert.deepEqual(loads.map(([value]) => value).concat(loads[0][1] + loads[1][1]), [
+    'loaded',
+    'loaded',
+    1,
+  ]);
 }
 
 test('a page of another origin is told so, and one without its token', async (t) => {

@@ -6,7 +6,6 @@ import { all, gateway, one, open, reached } from './lib/gateway-client.mjs';
 import { NatsServers } from './lib/nats-servers.mjs';
 import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
-const LIMIT = { timeout: 120_000 };
 const names = Array.from({ length: 300 }, (_, at) => `${at % 3 === 0 ? 'user*' : 'page'}:${at}`);
 const users = names.filter((name) => name.startsWith('user')).sort();
 
@@ -46,20 +45,20 @@ async function live(t, engine) {
   assert.deepEqual(await all(client, ['SELECT', 0], ['GET', 'page:298']), ['OK', 'v']);
 }
 
-test('one server of Redis', LIMIT, async (t) => {
+test('one server of Redis', async (t) => {
   const servers = await RedisServers.start(PROGRAMS.redis);
   t.after(() => servers.stop());
   await live(t, `redis://127.0.0.1:${servers.port}`);
   assert.equal(await servers.servers[0].ask('EXISTS', 'a[b]*:page:298'), '1');
 });
 
-test('a cluster of Redis', LIMIT, async (t) => {
+test('a cluster of Redis', async (t) => {
   const servers = await RedisServers.cluster(PROGRAMS.redis);
   t.after(() => servers.stop());
   await live(t, `redis+cluster://127.0.0.1:${servers.ports[0]}`);
 });
 
-test('NATS', LIMIT, async (t) => {
+test('NATS', async (t) => {
   const servers = await NatsServers.start();
   t.after(() => servers.stop());
   await live(t, `nats://127.0.0.1:${servers.servers[0].port}/keys`);

@@ -7,12 +7,11 @@ import { after, before, test } from 'node:test';
 
 import { natsEngine } from '../../pkg/nats.js';
 import { redisEngine } from '../../pkg/redis.js';
-import { until } from '../node/lib/native.mjs';
+import { until } from '../lib/wait.mjs';
 import { all, gateway, mapOf, one, open, pushed, reached } from './lib/gateway-client.mjs';
 import { killUnderLoad } from './lib/nats-load.mjs';
 import { NatsServers } from './lib/nats-servers.mjs';
 
-const LIMIT = { timeout: 240_000 };
 const STORE = Symbol.for('tidecache.engine');
 
 let servers;
@@ -33,7 +32,7 @@ for (const [what, choose] of [
   ['the leader of the bucket', (name, leader) => name === leader],
   ['another server', (name, leader) => name !== leader],
 ]) {
-  test(`${what} is killed under load: nothing acknowledged is lost`, LIMIT, async (t) => {
+  test(`${what} is killed under load: nothing acknowledged is lost`, async (t) => {
     const bucket = what.replaceAll(' ', '-');
     const [one, other] = [await start(t, bucket), await start(t, bucket)];
     const engines = [
@@ -48,16 +47,15 @@ for (const [what, choose] of [
   });
 }
 
-test('whoever listens hears of changes again after a server has died', LIMIT, async (t) => {
+test('whoever listens hears of changes again after a server has died', async (t) => {
   const native = await start(t, 'watched');
   const [client, watcher] = [await open(t, native), await open(t, native)];
   assert.equal(await one(watcher, 'TC.WATCH', 'ON'), 'OK');
   const hears = async (key) => {
     const heard = () => pushed(watcher).some(([, it]) => it === key);
     await until(
+      `the change of ${key} is heard`,
       async () => (await one(client, 'SET', key, 'v')) && heard(),
-      `heard ${key}`,
-      60_000,
     );
   };
   await hears('before');

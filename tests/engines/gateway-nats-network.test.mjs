@@ -7,7 +7,7 @@ import { after, describe, test } from 'node:test';
 
 import { natsEngine } from '../../pkg/nats.js';
 import { redisEngine } from '../../pkg/redis.js';
-import { until } from '../node/lib/native.mjs';
+import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { gateway } from './lib/gateway-client.mjs';
 import { Line } from './lib/nats-line.mjs';
 import { NatsNetwork } from './lib/nats-network.mjs';
@@ -21,7 +21,7 @@ const LARGEST = 2 ** 20 - 1024 - 20;
 const network = await NatsNetwork.start();
 after(() => network.stop());
 
-const signal = () => AbortSignal.timeout(30_000);
+const signal = () => AbortSignal.timeout(LONG_TIMEOUT_MS);
 const tokenOf = (key) => Buffer.from(key).toString('base64url');
 
 /** Both ways to a bucket: each resolves with an engine. `port` is the one of a server it uses. */
@@ -42,7 +42,7 @@ const WAYS = {
       const login = user ? `${user}:${user}@` : '';
       const settings = `replicas=${replicas}${maxBytes ? `&max_bytes=${maxBytes}` : ''}`;
       const env = { TIDECACHE_ENGINE: `nats://${login}127.0.0.1:${port}/${bucket}?${settings}` };
-      const native = await gateway(t, undefined, { env, flags: ['--max-timeout', '30s'] });
+      const native = await gateway(t, undefined, { env });
       return redisEngine({ url: native.ws });
     },
   },
@@ -55,7 +55,7 @@ function callsOf(store) {
     put: (key, bytes, how) => store.put(key, bytes, { flags: 0, ttlMs: HOUR, ...how }, signal()),
     read: async (key) => (await store.read([key], signal()))[0],
     delete: (key) => store.delete([key], signal()),
-    lease: (key) => store.lease(key, 25_000, signal()),
+    lease: (key) => store.lease(key, LONG_TIMEOUT_MS, signal()),
     watch: (listener) => store.watch(listener),
   };
 }
@@ -87,7 +87,7 @@ const RULES = {
     assert.ok(await leaf.put(key, value, { ifVersion: version }));
     assert.equal(await leaf.delete(key), 1);
     assert.deepEqual([await leaf.read(key), await leaf.read('none')], [undefined, undefined]);
-    await until(() => changed.includes(key), `a change in ${bucket}`);
+    await until(`a change in ${bucket} is told`, () => changed.includes(key));
     assert.doesNotMatch(network.leaf.lines.join(''), /maximum payload/i);
   },
 
@@ -99,8 +99,11 @@ const RULES = {
     const config = { name: mirror, mirror: { name: stream }, mirror_direct: true };
     await network.api(`STREAM.CREATE.${mirror}`, config);
     const direct = `$JS.API.DIRECT.GET.${stream}.$KV.${bucket}.${tokenOf('k')}`;
-    const ask = () => network.connection.request(direct, '', { timeout: 30_000 });
-    await until(async () => (await ask()).headers.get('Nats-Stream') === mirror, 'the mirror');
+    const ask = () => network.connection.request(direct, '', { timeout: LONG_TIMEOUT_MS });
+    await until(
+      'the mirror answers',
+      async () => (await ask()).headers.get('Nats-Stream') === mirror,
+    );
     // The mirror needs some seconds to notice that its origin is new, and answers every other read.
     await network.api(`STREAM.DELETE.${stream}`);
     await network.addBucket(bucket);
@@ -179,7 +182,7 @@ const RULES = {
     const asked = await overheard(t, `$JS.API.STREAM.MSG.GET.KV_${bucket}`);
     const release = line.hold();
     const reading = store.read('k');
-    await until(() => asked.length >= 2, 'a second request');
+    await until('a second request is sent', () => asked.length >= 2);
     release();
     assert.equal((await reading).bytes.length, 900_000);
     assert.equal(asked.filter((body) => body.includes(`.${tokenOf('k')}"`)).length, 1);
@@ -249,7 +252,7 @@ describe('in a network of NATS', { concurrency: 4 }, () => {
   let buckets = 0;
   for (const [way, { port, engine }] of Object.entries(WAYS)) {
     for (const [rule, check] of Object.entries(RULES)) {
-      test(`${way}: ${rule}`, { timeout: 120_000 }, (t) => {
+      test(`${way}: ${rule}`, (t) => {
         const bucket = `b${buckets++}`;
         const open = async (server, settings = {}) => {
           const store = (await engine(t, server[port], bucket, settings))[STORE];

@@ -9,7 +9,7 @@ import { test } from 'node:test';
 import { gateway, one, open } from './lib/gateway-client.mjs';
 import { NatsServers } from './lib/nats-servers.mjs';
 
-test('the certificate of a server is looked at', { timeout: 120_000 }, async (t) => {
+test('the certificate of a server is looked at', async (t) => {
   const folder = mkdtempSync(path.join(tmpdir(), 'tidecache-tls-'));
   t.after(() => rmSync(folder, { recursive: true }));
   const [key, cert] = ['key.pem', 'cert.pem'].map((name) => path.join(folder, name));

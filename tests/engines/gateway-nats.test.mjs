@@ -4,25 +4,25 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 
-import { DistributedCache } from '../../pkg/cluster.js';
 import { natsEngine } from '../../pkg/nats.js';
 import { redisEngine } from '../../pkg/redis.js';
-import { Native, until } from '../node/lib/native.mjs';
+import { until } from '../lib/wait.mjs';
+import { Native } from '../node/lib/native.mjs';
 import { behaviour } from './lib/behaviour.mjs';
+import { letOthersAsk, newCache } from './lib/caches.mjs';
 import { freeze } from './lib/freeze.mjs';
 import { all, gateway, mapOf, one, open, pushed, reached, wrapped } from './lib/gateway-client.mjs';
+import { PATIENCE } from './lib/gateway.mjs';
 import { NatsServers, oldProgram } from './lib/nats-servers.mjs';
 
-const LIMIT = { timeout: 120_000 };
 const UNSUPPORTED = { code: 'ERR_CACHE_UNSUPPORTED' };
 
 let servers;
 let shared;
 before(async () => {
   servers = await NatsServers.start();
-  shared = await Native.start({ flags: ['--engine', engineOf(servers)] });
+  shared = await Native.start({ flags: ['--engine', engineOf(servers)], env: PATIENCE });
 });
 after(async () => {
   await shared.end();
@@ -39,9 +39,8 @@ async function start(t, bucket, options) {
 
 /** Returns a cache that reaches a bucket by itself. */
 function direct(t, bucket) {
-  const cache = new DistributedCache({
+  const cache = newCache({
     engine: natsEngine({ servers: servers.urls, bucket }),
-    timeout: '10s',
   });
   t.after(() => cache.close());
   return cache;
@@ -49,19 +48,23 @@ function direct(t, bucket) {
 
 /** Returns a cache that reaches it through a gateway. */
 function behind(t, url, options = {}) {
-  const cache = new DistributedCache({ engine: redisEngine({ url }), timeout: '10s', ...options });
+  const cache = newCache({ engine: redisEngine({ url }), ...options });
   t.after(() => cache.close());
   return cache;
 }
 
 const openBehaviour = (way) => (place, options) => {
   const engine = redisEngine({ url: shared[way], prefix: `${way}:${place}:` });
-  return new DistributedCache({ engine, timeout: '10s', ...options });
+  return newCache({ engine, ...options });
 };
-behaviour('gateway to NATS', openBehaviour('ws'), { hasToken: true });
-behaviour('gateway to NATS by requests', openBehaviour('http'), { hasToken: true, hasNear: false });
+behaviour('gateway to NATS', openBehaviour('ws'), { minTtlMs: 1000, hasToken: true });
+behaviour('gateway to NATS by requests', openBehaviour('http'), {
+  minTtlMs: 1000,
+  hasToken: true,
+  hasNear: false,
+});
 
-test('a program on the bucket and a page behind the gateway share one cache', LIMIT, async (t) => {
+test('a program on the bucket and a page behind the gateway share one cache', async (t) => {
   const { native } = await start(t, 'shared');
   const [page, program] = [behind(t, native.ws), direct(t, 'shared')];
   const value = { map: new Map([['a', 1n]]), date: new Date(0) };
@@ -69,11 +72,11 @@ test('a program on the bucket and a page behind the gateway share one cache', LI
     [page, program],
     [program, page],
   ]) {
-    await writer.set('', value, 90_500);
+    await writer.set('', value, 9_000_500);
     assert.deepEqual(await reader.get(''), value);
     const [entry, same] = [await reader.getEntry(''), await writer.getEntry('')];
     assert.equal(entry.version, same.version);
-    assert.ok(Math.abs(entry.expiresAt - Date.now() - 90_000) < 30_000, `${entry.expiresAt}`);
+    assert.ok(Math.abs(entry.expiresAt - Date.now() - 9_000_000) < 600_000, `${entry.expiresAt}`);
     assert.equal(await reader.compareAndSet('', entry.version, 'next'), true);
     assert.equal(await writer.compareAndSet('', entry.version, 'late'), false);
     assert.equal(await writer.get(''), 'next');
@@ -82,8 +85,8 @@ test('a program on the bucket and a page behind the gateway share one cache', LI
     assert.equal(await writer.get(''), undefined);
     assert.equal(await writer.set('', 1, { ifAbsent: true, ttl: Infinity }), true);
     assert.equal((await reader.getEntry('')).expiresAt, Infinity);
-    assert.equal(await reader.touch('', '1m'), true);
-    assert.ok((await writer.getEntry('')).expiresAt < Date.now() + 100_000);
+    assert.equal(await reader.touch('', '1h'), true);
+    assert.ok((await writer.getEntry('')).expiresAt < Date.now() + 4_000_000);
     await writer.set('k', 2);
     await reader.clear();
     assert.deepEqual([...(await writer.getMany(['', 'k'])).values()], [undefined, undefined]);
@@ -91,23 +94,23 @@ test('a program on the bucket and a page behind the gateway share one cache', LI
   let loads = 0;
   const load = async () => {
     loads++;
-    await pause(200);
+    await letOthersAsk([page, program], 'once');
     return 'loaded';
   };
   const both = await Promise.all([page.getOrSet('once', load), program.getOrSet('once', load)]);
   assert.deepEqual([both, loads], [['loaded', 'loaded'], 1]);
 });
 
-test('the standard commands, and HTTP, act on the bucket', LIMIT, async (t) => {
+test('the standard commands, and HTTP, act on the bucket', async (t) => {
   const { native, client } = await start(t, 'standard');
   const lines = [
-    ...['SET a hello', 'GET a', 'SET a b NX', 'SET a c XX PX 60000', 'GET a', 'SET none x XX'],
+    ...['SET a hello', 'GET a', 'SET a b NX', 'SET a c XX PX 600000', 'GET a', 'SET none x XX'],
     ...['MSET x 1 y 2', 'MGET x none y', 'EXISTS a x none', 'DEL x y none', 'TTL none'],
-    ...['EXPIRE a 100', 'TTL a', 'PEXPIRE a 0', 'GET a', 'SET b 1', 'PTTL b', 'FLUSHDB', 'GET b'],
+    ...['EXPIRE a 3600', 'TTL a', 'PEXPIRE a 0', 'GET a', 'SET b 1', 'PTTL b', 'FLUSHDB', 'GET b'],
   ];
   const answers = await all(client, ...lines.map((line) => line.split(' ')));
   const [seconds] = answers.splice(12, 1);
-  assert.ok(seconds > 50 && seconds <= 100, `${seconds}`);
+  assert.ok(seconds > 3000 && seconds <= 3660, `${seconds}`);
   assert.deepEqual(answers, [
     ...['OK', 'hello', null, 'OK', 'c', null],
     ...['OK', ['1', null, '2'], 2, 2, -2],
@@ -116,14 +119,14 @@ test('the standard commands, and HTTP, act on the bucket', LIMIT, async (t) => {
   assert.equal((await one(client, 'DBSIZE')).word, 'UNSUPPORTED');
   assert.match((await one(client, 'TC.HELLO', 1, 1)).text, /^UNSUPPORTED this is a gateway/);
   const put = (body, headers) => native.fetch('/v1/kv/r', { method: 'PUT', body, headers });
-  const stored = await put('one', { 'cache-control': 'max-age=60' });
+  const stored = await put('one', { 'cache-control': 'max-age=3600' });
   assert.equal(stored.status, 204);
   const got = await native.fetch('/v1/kv/r');
   assert.deepEqual(
     [await got.text(), got.headers.get('etag')],
     ['one', stored.headers.get('etag')],
   );
-  assert.match(got.headers.get('cache-control'), /^no-cache, max-age=(?:[3-5]\d|60)$/);
+  assert.match(got.headers.get('cache-control'), /^no-cache, max-age=3[0-6]\d\d$/);
   const tag = got.headers.get('etag');
   assert.equal((await put('two', { 'if-none-match': '*' })).status, 412);
   assert.equal((await put('two', { 'if-match': tag })).status, 204);
@@ -139,14 +142,17 @@ test('the standard commands, and HTTP, act on the bucket', LIMIT, async (t) => {
   assert.deepEqual(told, [{ result: 'OK' }, { result: '1' }, { result: null }]);
 });
 
-test('a life is right to the millisecond, and one below a second is refused', LIMIT, async (t) => {
+test('a life is right to the millisecond, and one below a second is refused', async (t) => {
+  const startMs = performance.now();
   const { client } = await start(t, 'lives');
   const value = wrapped('v');
-  assert.equal(await one(client, 'TC.STORE', 'k', value.bytes, 60_500), 1);
+  assert.equal(await one(client, 'TC.STORE', 'k', value.bytes, 600_500), 1);
   const [[read, left]] = await one(client, 'TC.FETCH', 'k');
-  assert.ok(read === value.read && left > 30_000 && left <= 60_500, `${left}`);
+  // What the gateway knows of the server's clock is a round trip off at most.
+  const slackMs = performance.now() - startMs;
+  assert.ok(read === value.read && left > 300_000 && left <= 600_500 + slackMs, `${left}`);
   assert.equal(await one(client, 'TC.EXTEND', 'k', 1500), 1);
-  await until(async () => (await one(client, 'TC.FETCH', 'k'))[0] === null, 'ended');
+  await until('it is ended', async () => (await one(client, 'TC.FETCH', 'k'))[0] === null);
   // Whether or not the server has swept it.
   assert.equal(await one(client, 'TC.STORE', 'k', value.bytes, -1, 'IF', value.version), 0);
   assert.equal(await one(client, 'TC.STORE', 'k', value.bytes, -1, 'NX'), 1);
@@ -169,29 +175,29 @@ test('a life is right to the millisecond, and one below a second is refused', LI
   assert.equal((await one(client, 'TC.FETCH', 'k'))[0][0], largest.read);
 });
 
-test('changes are pushed, whoever made them; leases are not', LIMIT, async (t) => {
+test('changes are pushed, whoever made them; leases are not', async (t) => {
   const { native, client } = await start(t, 'watched');
   const program = direct(t, 'watched');
   assert.equal(await one(client, 'TC.WATCH', 'ON'), 'OK');
   const other = await open(t, native);
   await program.set('by a program', 1);
-  assert.equal(await one(other, 'TC.CLAIM', 'leased', 'mine', 60_000), 1);
-  assert.equal(await one(other, 'TC.CLAIM', 'leased', 'other', 60_000), 0);
+  assert.equal(await one(other, 'TC.CLAIM', 'leased', 'mine', 600_000), 1);
+  assert.equal(await one(other, 'TC.CLAIM', 'leased', 'other', 600_000), 0);
   assert.equal(await one(other, 'TC.YIELD', 'leased', 'other'), 0);
   assert.equal(await one(other, 'TC.YIELD', 'leased', 'mine'), 1);
-  assert.equal(await one(other, 'TC.CLAIM', 'leased', 'other', 60_000), 1);
+  assert.equal(await one(other, 'TC.CLAIM', 'leased', 'other', 600_000), 1);
   await program.delete('by a program');
   await one(other, 'SET', 'by the gateway', 'x');
   const keys = () => pushed(client).map(([, key]) => key);
-  await until(() => keys().includes('by the gateway'), 'heard');
+  await until('it is heard', () => keys().includes('by the gateway'));
   const heard = keys().filter((key) => key !== '');
   assert.deepEqual(heard, ['by a program', 'by a program', 'by the gateway']);
   const before = keys().length;
   await program.clear();
-  await until(() => keys().slice(before).includes(''), 'told of the clear');
+  await until('it is told of the clear', () => keys().slice(before).includes(''));
 });
 
-test('a prefix keeps a cache apart from others in its bucket', LIMIT, async (t) => {
+test('a prefix keeps a cache apart from others in its bucket', async (t) => {
   const [{ client: a }, { client: b }] = [
     await start(t, 'parts', { flags: ['--prefix', 'a:'] }),
     await start(t, 'parts', { flags: ['--prefix', 'b:'] }),
@@ -207,11 +213,11 @@ test('a prefix keeps a cache apart from others in its bucket', LIMIT, async (t) 
   const keys = () => pushed(a).map(([, key]) => key);
   // Each was written and removed, and nothing is told of the other's.
   const heard = (key) => keys().filter((it) => it === key).length;
-  await until(() => heard('k') >= 2 && heard('other') >= 2, 'heard');
+  await until('it is heard', () => heard('k') >= 2 && heard('other') >= 2);
   assert.deepEqual(new Set(keys()), new Set(['', 'k', 'other']));
 });
 
-test('what loses lives or is no such bucket is refused in words', LIMIT, async (t) => {
+test('what loses lives or is no such bucket is refused in words', async (t) => {
   const refused = async (engine, message) => {
     const native = await gateway(t, engine);
     for (const url of [native.ws, native.http]) {
@@ -245,12 +251,12 @@ test('what loses lives or is no such bucket is refused in words', LIMIT, async (
   assert.match(version, /^2\.\d+\.\d+/);
   assert.deepEqual(told, [['n0', 'up']]);
   const options = { servers: servers.urls, bucket: 'made', storage: 'memory', maxBytes: 5_000_000 };
-  const same = new DistributedCache({ engine: natsEngine(options) });
+  const same = newCache({ engine: natsEngine(options) });
   t.after(() => same.close());
   await same.connect();
 });
 
-test('logins open the servers, and are told to nobody', LIMIT, async (t) => {
+test('logins open the servers, and are told to nobody', async (t) => {
   for (const [more, login, wrong] of [
     ['authorization { token: "s3cret" }', 's3cret', 'wr0ng'],
     ['authorization { user: u, password: "s3cret" }', 'u:s3cret', 'u:wr0ng'],
@@ -267,38 +273,37 @@ test('logins open the servers, and are told to nobody', LIMIT, async (t) => {
   }
 });
 
-test(
-  'without its server it says so, in time, and serves again when that is back',
-  LIMIT,
-  async (t) => {
-    const alone = await NatsServers.start();
-    t.after(() => alone.stop());
-    const [server] = alone.servers;
-    const native = await gateway(t, engineOf(alone), { flags: ['--max-timeout', '5s'] });
-    await reached(native);
-    const client = await open(t, native);
-    assert.equal(await one(client, 'SET', 'k', 'v'), 'OK');
-    assert.equal(await one(client, 'TC.WATCH', 'ON'), 'OK');
-    const isHealthy = async (status) => (await native.fetch('/healthz')).status === status;
-    await until(() => isHealthy(200), 'healthy');
-    await freeze(server.child);
-    const told = await all(client, ['GET', 'k'], ['SET', 'l', 'v'], ['PING', 'end']);
-    assert.deepEqual([told[0].word, told[1].word, told[2]], ['ENGINE', 'ENGINE', 'end']);
-    await server.stop();
-    await until(() => isHealthy(503), 'unhealthy');
-    assert.equal((await one(client, 'GET', 'k')).word, 'ENGINE');
-    const refused = await native.fetch('/v1/kv/k');
-    assert.deepEqual([refused.status, refused.headers.get('retry-after')], [503, '1']);
-    await server.start();
-    await until(() => isHealthy(200), 'healthy again');
-    assert.equal(await one(client, 'GET', 'k'), 'v');
-    // News are heard again, too.
-    const heard = () => pushed(client).some(([, key]) => key === 'after');
-    await until(async () => (await one(client, 'SET', 'after', 1)) && heard(), 'told');
-  },
-);
+test('without its server it says so, in time, and serves again when that is back', async (t) => {
+  const alone = await NatsServers.start();
+  t.after(() => alone.stop());
+  const [server] = alone.servers;
+  const native = await gateway(t, engineOf(alone));
+  await reached(native);
+  // Only the calls that have to time out go through this one.
+  const hasty = await gateway(t, engineOf(alone), { flags: ['--max-timeout', '1s'] });
+  await reached(hasty);
+  const client = await open(t, native);
+  assert.equal(await one(client, 'SET', 'k', 'v'), 'OK');
+  assert.equal(await one(client, 'TC.WATCH', 'ON'), 'OK');
+  const isHealthy = async (status) => (await native.fetch('/healthz')).status === status;
+  await until('it is healthy', () => isHealthy(200));
+  await freeze(server.child);
+  const told = await all(await open(t, hasty), ['GET', 'k'], ['SET', 'l', 'v'], ['PING', 'end']);
+  assert.deepEqual([told[0].word, told[1].word, told[2]], ['ENGINE', 'ENGINE', 'end']);
+  await server.stop();
+  await until('it is unhealthy', () => isHealthy(503));
+  assert.equal((await one(client, 'GET', 'k')).word, 'ENGINE');
+  const refused = await native.fetch('/v1/kv/k');
+  assert.deepEqual([refused.status, refused.headers.get('retry-after')], [503, '1']);
+  await server.start();
+  await until('it is healthy again', () => isHealthy(200));
+  assert.equal(await one(client, 'GET', 'k'), 'v');
+  // News are heard again, too.
+  const heard = () => pushed(client).some(([, key]) => key === 'after');
+  await until('it is told', async () => (await one(client, 'SET', 'after', 1)) && heard());
+});
 
-test('a bucket that its server has lost is made again', LIMIT, async (t) => {
+test('a bucket that its server has lost is made again', async (t) => {
   const alone = await NatsServers.start();
   t.after(() => alone.stop());
   const [server] = alone.servers;
@@ -308,7 +313,7 @@ test('a bucket that its server has lost is made again', LIMIT, async (t) => {
   await server.stop();
   await server.start();
   await server.ready();
-  await until(async () => (await one(client, 'SET', 'k', 'new')) === 'OK', 'made again');
+  await until('it is made again', async () => (await one(client, 'SET', 'k', 'new')) === 'OK');
   assert.equal(await one(client, 'GET', 'k'), 'new');
-  await until(async () => (await native.fetch('/healthz')).ok, 'healthy again');
+  await until('it is healthy again', async () => (await native.fetch('/healthz')).ok);
 });

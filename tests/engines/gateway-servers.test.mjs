@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
+import { until } from '../lib/wait.mjs';
 import { all, gateway, mapOf, one, open, pushed, reached } from './lib/gateway-client.mjs';
-import { PROGRAMS, RedisServers, until } from './lib/redis-servers.mjs';
+import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
-const LIMIT = { timeout: 120_000 };
 const keys = Array.from({ length: 30 }, (_, at) => `k${at}`);
 const word = (answer) => answer?.word;
 
@@ -19,24 +19,18 @@ async function writes(client, value) {
 
 /** Waits until a change of each key is heard. */
 async function hears(watcher, client) {
-  await until(
-    'changes of all keys are heard',
-    async () => {
-      const start = pushed(watcher).length;
-      if (!(await writes(client, 'heard'))) return false;
-      const heard = () => new Set(pushed(watcher).map(([, key], at) => at >= start && key));
-      return until('a moment', () => keys.every((key) => heard().has(key)), 1000).then(
-        () => true,
-        () => false,
-      );
-    },
-    60_000,
-  );
+  const start = pushed(watcher).length;
+  await until('changes of all keys are heard', async () => {
+    if (!(await writes(client, 'heard'))) return false;
+    const heard = new Set(pushed(watcher).map(([, key], at) => at >= start && key));
+    return keys.every((key) => heard.has(key));
+  });
 }
 
-async function live(t, servers, engine, victim) {
+async function live(t, servers, engine, kill) {
+  const [victim] = servers.servers;
   t.after(() => servers.stop());
-  const native = await gateway(t, engine, { flags: ['--max-timeout', '2s'] });
+  const native = await gateway(t, engine);
   await reached(native);
   const [client, watcher] = [await open(t, native), await open(t, native)];
   assert.equal(await writes(client, 'before'), true);
@@ -50,13 +44,13 @@ async function live(t, servers, engine, victim) {
   assert.equal(await one(client, 'TC.WIPE'), 'OK');
   assert.equal(await one(client, 'EXISTS', ...keys), 0);
   const start = pushed(watcher).length;
-  await victim.stop('SIGKILL');
+  await kill();
   await until('a loss is told', () =>
     pushed(watcher)
       .slice(start)
       .some(([, key]) => key === ''),
   );
-  await until('the new master takes writes', () => writes(client, 'after'), 60_000);
+  await until('the new master takes writes', () => writes(client, 'after'));
   assert.deepEqual(
     await one(client, 'MGET', ...keys),
     keys.map(() => 'after'),
@@ -66,14 +60,16 @@ async function live(t, servers, engine, victim) {
   assert.ok(!told.some(([id, state]) => id.endsWith(`:${victim.port}`) && state === 'up'));
 }
 
-test('a cluster of three masters, one of which ends by kill -9', LIMIT, async (t) => {
+test('a cluster of three masters, one of which ends by kill -9', async (t) => {
   const servers = await RedisServers.cluster(PROGRAMS.redis);
   const hosts = servers.ports.slice(0, 3).map((port) => `127.0.0.1:${port}`);
-  await live(t, servers, `redis+cluster://${hosts.join(',')}`, servers.servers[0]);
+  await live(t, servers, `redis+cluster://${hosts.join(',')}`, () => servers.killMaster());
 });
 
-test('a master under Sentinel, which ends by kill -9', LIMIT, async (t) => {
+test('a master under Sentinel, which ends by kill -9', async (t) => {
   const servers = await RedisServers.sentinel(PROGRAMS.redis);
   const hosts = servers.ports.slice(2).map((port) => `127.0.0.1:${port}`);
-  await live(t, servers, `redis+sentinel://${hosts.join(',')}/main`, servers.servers[0]);
+  await live(t, servers, `redis+sentinel://${hosts.join(',')}/main`, () =>
+    servers.servers[0].stop(),
+  );
 });

@@ -1,14 +1,12 @@
 /** `DistributedCache` on a real NATS server. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 
-import { load } from '../js/lib/package.mjs';
+import { natsEngine } from '../../pkg/nats.js';
+import { until } from '../lib/wait.mjs';
 import { assertUnreachable, behaviour } from './lib/behaviour.mjs';
+import { newCache } from './lib/caches.mjs';
 import { NatsServers } from './lib/nats-servers.mjs';
-
-const { DistributedCache } = await load('tidecache/cluster');
-const { natsEngine } = await load('tidecache/nats');
 
 let servers;
 before(async () => {
@@ -18,13 +16,12 @@ after(() => servers.stop());
 
 const client = { reconnectTimeWait: 50, reconnectJitter: 10 };
 const open = (bucket, options) =>
-  new DistributedCache({
+  newCache({
     engine: natsEngine({ servers: servers.urls, bucket, client }),
-    timeout: '10s',
     ...options,
   });
 
-behaviour('nats', open);
+behaviour('nats', open, { minTtlMs: 1000 });
 
 test('an engine is for one cache, and tells what it can do before it is used', (t) => {
   const engine = natsEngine({ servers: servers.urls, bucket: 'once' });
@@ -37,10 +34,10 @@ test('an engine is for one cache, and tells what it can do before it is used', (
     maxTtlMs: Infinity,
     maxValueBytes: 2 ** 20 - 1024,
   });
-  const cache = new DistributedCache({ engine });
+  const cache = newCache({ engine });
   t.after(() => cache.close());
-  assert.throws(() => new DistributedCache({ engine }), TypeError);
-  assert.throws(() => new DistributedCache({ engine: {} }), TypeError);
+  assert.throws(() => newCache({ engine }), TypeError);
+  assert.throws(() => newCache({ engine: {} }), TypeError);
 });
 
 test('a life below a second is refused, by default and by call', async (t) => {
@@ -58,26 +55,26 @@ test('a server that goes and returns is told of; calls meanwhile fail by their t
   const one = await NatsServers.start();
   t.after(() => one.stop());
   const engine = natsEngine({ servers: one.urls, bucket: 'b', client });
-  const cache = new DistributedCache({ engine, timeout: 300 });
+  const cache = newCache({ engine });
   t.after(() => cache.close());
   const states = [];
   cache.on('node', ({ state }) => states.push(state));
-  await cache.set('k', 'kept', { timeout: '5s' });
+  await cache.set('k', 'kept');
   await one.servers[0].stop();
-  while (cache.nodes[0].state === 'up') await pause(5);
-  await assert.rejects(cache.get('k'), { code: 'ERR_CACHE_CONNECTION' });
+  await until('the loss is seen', () => cache.nodes[0].state !== 'up');
+  await assert.rejects(cache.get('k', undefined, { timeout: 100 }), {
+    code: 'ERR_CACHE_CONNECTION',
+  });
   await one.servers[0].start();
   await one.servers[0].ready();
-  let value;
-  while (value === undefined) value = await cache.get('k').catch(() => undefined);
-  assert.equal(value, 'kept');
+  assert.equal(await cache.get('k'), 'kept');
   assert.deepEqual(states, ['up', 'suspect', 'up']);
 });
 
 test('nobody there: every call is a connection error', async (t) => {
   const gone = await NatsServers.start();
   await gone.stop();
-  const cache = new DistributedCache({ engine: natsEngine({ servers: gone.urls, bucket: 'b' }) });
+  const cache = newCache({ engine: natsEngine({ servers: gone.urls, bucket: 'b' }) });
   t.after(() => cache.close());
   await assertUnreachable(cache);
 });

@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import { after, before, test } from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 
 import { build } from 'esbuild';
 
 import { startChromium } from '../browser/lib/browsers.mjs';
 import { serve } from '../browser/lib/server.mjs';
+import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { inRoot, makeProject } from '../package/lib/project.mjs';
 import { load } from '../js/lib/package.mjs';
 import { NatsServers } from './lib/nats-servers.mjs';
@@ -58,27 +58,31 @@ async function openPage(options) {
   return page;
 }
 
-/** A write whose answer a dying server has swallowed is an error; it is repeated, as apps do. */
 const put = (page, key, value) =>
   page.evaluate(
-    async ([key, value]) => {
+    ([key, value, ms]) => {
       const bytes = new TextEncoder().encode(value);
-      const how = { flags: 0, ttlMs: 60_000 };
-      for (let tries = 10; ; tries--) {
-        try {
-          return await globalThis.store.put(key, bytes, how, AbortSignal.timeout(3_000));
-        } catch (error) {
-          if (tries === 0) throw error;
-        }
-      }
+      return globalThis.store.put(
+        key,
+        bytes,
+        { flags: 0, ttlMs: 3_600_000 },
+        AbortSignal.timeout(ms),
+      );
     },
-    [key, value],
+    [key, value, LONG_TIMEOUT_MS],
   );
 const read = (page, key) =>
-  page.evaluate(async (key) => {
-    const [held] = await globalThis.store.read([key], AbortSignal.timeout(15_000));
-    return held && new TextDecoder().decode(held.bytes);
-  }, key);
+  page.evaluate(
+    async ([key, ms]) => {
+      const [held] = await globalThis.store.read([key], AbortSignal.timeout(ms));
+      return held && new TextDecoder().decode(held.bytes);
+    },
+    [key, LONG_TIMEOUT_MS],
+  );
+
+/** A write whose answer a dying server has swallowed is an error; it is repeated, as apps do. */
+const putAfterDeath = (page, key, value) =>
+  until(`${key} is written`, () => put(page, key, value).catch(() => false));
 
 test('two pages and Node share a bucket, also after a server of a page has died', async (t) => {
   const client = { reconnectTimeWait: 100, reconnectJitter: 50 };
@@ -92,22 +96,21 @@ test('two pages and Node share a bucket, also after a server of a page has died'
 
   await put(one, 'ключ', 'from a page');
   assert.equal(await read(two, 'ключ'), 'from a page');
-  const [held] = await store.read(['ключ'], AbortSignal.timeout(5000));
+  const [held] = await store.read(['ключ'], AbortSignal.timeout(LONG_TIMEOUT_MS));
   assert.equal(Buffer.from(held.bytes).toString(), 'from a page');
-  await two.waitForFunction(() => globalThis.told.length > 0, undefined, { polling: 20 });
+  await until('the change is told', () => two.evaluate(() => globalThis.told.length > 0));
   assert.deepEqual(await two.evaluate(() => globalThis.told), ['ключ']);
 
   const [{ id }] = await one.evaluate(() => globalThis.store.servers());
   const victim = servers.servers.find(({ name }) => name === id);
   await victim.stop('SIGKILL');
-  await put(one, 'after', 'and after a death');
+  await putAfterDeath(one, 'after', 'and after a death');
   assert.equal(await read(two, 'after'), 'and after a death');
   assert.equal(await read(one, 'ключ'), 'from a page');
-  for (;;) {
-    await put(two, 'heard', 'v');
-    if (await one.evaluate(() => globalThis.told.includes('heard'))) break;
-    await pause(100);
-  }
+  await until('changes are told again', async () => {
+    await putAfterDeath(two, 'heard', 'v');
+    return one.evaluate(() => globalThis.told.includes('heard'));
+  });
   const told = await one.evaluate(() => globalThis.told);
   assert.ok(told.includes(null), 'a page that lost its connection is told that it did');
   await victim.start();

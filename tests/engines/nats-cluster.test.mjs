@@ -5,9 +5,9 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 
 import { load } from '../js/lib/package.mjs';
+import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { killUnderLoad } from './lib/nats-load.mjs';
 import { NatsServers } from './lib/nats-servers.mjs';
 
@@ -47,9 +47,14 @@ test('a watcher learns of what changes while its server dies', async (t) => {
   const told = new Set();
   await watcher.watch((key) => told.add(key));
   const put = (key) =>
-    writer.put(key, new Uint8Array(1), { flags: 0, ttlMs: 60_000 }, AbortSignal.timeout(30_000));
+    writer.put(
+      key,
+      new Uint8Array(1),
+      { flags: 0, ttlMs: 60_000 },
+      AbortSignal.timeout(LONG_TIMEOUT_MS),
+    );
   await put('before');
-  while (!told.has('before')) await pause(5);
+  await until('it is told', () => told.has('before'));
   const [{ id }] = watcher.servers();
   const victim = servers.servers.find(({ name }) => name === id);
   await victim.stop('SIGKILL');
@@ -58,12 +63,8 @@ test('a watcher learns of what changes while its server dies', async (t) => {
     assert.match(error.message, /the reply was lost/);
     return put('while');
   });
-  while (!(told.has('while') || told.has(undefined))) await pause(5);
-  for (let at = 0; ; at++) {
-    await put(`after ${at}`);
-    await pause(100);
-    if (told.has(`after ${at}`)) break;
-  }
+  await until('the change or a loss is told', () => told.has('while') || told.has(undefined));
+  await until('changes are told again', async () => (await put('after')) && told.has('after'));
   await victim.start();
   await victim.ready();
 });

@@ -1,21 +1,21 @@
 /** What is refused before anything is stored, credentials, and connections that end. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 
 import { wsconnect } from '@nats-io/nats-core';
 import { WebSocket } from 'ws';
 
 import { load } from '../js/lib/package.mjs';
+import { ENDLESS_TIMEOUT_MS, LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { freeze } from './lib/freeze.mjs';
 import { NatsServers, oldProgram } from './lib/nats-servers.mjs';
 
 const { natsEngine } = await load('tidecache/nats');
 
 const STORE = Symbol.for('tidecache.engine');
-const HOW = { flags: 0, ttlMs: 60_000 };
+const HOW = { flags: 0, ttlMs: 3_600_000 };
 const bytes = new TextEncoder().encode('v');
-const signal = (ms = 5000) => AbortSignal.timeout(ms);
+const signal = (ms = LONG_TIMEOUT_MS) => AbortSignal.timeout(ms);
 
 let servers;
 before(async () => {
@@ -89,7 +89,9 @@ test('a bucket that is there is taken only if it keeps what is needed', async (t
       allow_rollup_hdrs: true,
     };
     const body = JSON.stringify({ ...fit, ...config });
-    const made = await connection.request(`$JS.API.STREAM.CREATE.KV_${name}`, body);
+    const made = await connection.request(`$JS.API.STREAM.CREATE.KV_${name}`, body, {
+      timeout: LONG_TIMEOUT_MS,
+    });
     assert.equal(made.json().error, undefined);
   };
   await make('fit', {});
@@ -180,13 +182,12 @@ test('a write under way on a connection that dies is an error at once', async (t
   await store.connect();
   const [server] = one.servers;
   await freeze(server.child);
-  const start = performance.now();
-  const writing = store.put('k', bytes, HOW, signal(9000));
+  const writing = store.put('k', bytes, HOW, signal(ENDLESS_TIMEOUT_MS));
   const failed = assert.rejects(writing, { code: 'ERR_CACHE_CONNECTION', message: /lost/ });
-  await pause(100);
+  // On an open connection the write is sent in this turn of the event loop.
+  await new Promise(setImmediate);
   await server.stop();
   await failed;
-  assert.ok(performance.now() - start < 5000);
 });
 
 test('a server that goes and returns: calls wait as long as they may, watchers are told', async (t) => {
@@ -199,23 +200,21 @@ test('a server that goes and returns: calls wait as long as they may, watchers a
   await store.watch((key) => told.push(key));
   await store.put('k', bytes, HOW, signal());
   await one.servers[0].stop();
-  while (store.servers()[0].state === 'up') await pause(10);
-  const start = performance.now();
-  await assert.rejects(store.read(['k'], signal(300)), { name: 'TimeoutError' });
-  await assert.rejects(store.put('k', bytes, HOW, signal(300)), { name: 'TimeoutError' });
-  assert.ok(performance.now() - start < 2000);
+  await until('the loss is seen', () => store.servers()[0].state !== 'up');
+  await assert.rejects(store.read(['k'], signal(50)), { name: 'TimeoutError' });
+  await assert.rejects(store.put('k', bytes, HOW, signal(50)), { name: 'TimeoutError' });
   assert.ok(told.includes(undefined));
-  const waiting = store.put('later', bytes, HOW, signal(20_000));
+  const waiting = store.put('later', bytes, HOW, signal());
   await one.servers[0].start();
   assert.ok(await waiting);
   // What was acknowledged before the process was killed is there.
   const held = await store.read(['k', 'later'], signal());
   assert.ok(held.every((value) => value !== undefined));
   told.length = 0;
-  while (!told.includes('after')) {
+  await until('changes are told again', async () => {
     await store.put('after', bytes, HOW, signal());
-    await pause(50);
-  }
+    return told.includes('after');
+  });
 });
 
 test('a bucket that its server has lost is made again', async (t) => {
@@ -227,9 +226,9 @@ test('a bucket that its server has lost is made again', async (t) => {
   t.after(() => store.close());
   await store.put('k', bytes, HOW, signal());
   await one.servers[0].stop();
-  while (store.servers()[0].state === 'up') await pause(10);
+  await until('the loss is seen', () => store.servers()[0].state !== 'up');
   await one.servers[0].start();
-  assert.ok(await store.put('later', bytes, HOW, signal(30_000)));
+  assert.ok(await store.put('later', bytes, HOW, signal()));
   const held = await store.read(['k', 'later'], signal());
   assert.deepEqual(
     held.map((value) => value !== undefined),

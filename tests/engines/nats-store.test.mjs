@@ -1,12 +1,12 @@
 /** A bucket of a real NATS server as the seam sees it: `EngineStore`. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 
 import { headers, wsconnect } from '@nats-io/nats-core';
 import { WebSocket } from 'ws';
 
 import { load } from '../js/lib/package.mjs';
+import { LONG_TIMEOUT_MS, letTimePass, until } from '../lib/wait.mjs';
 import { NatsServers } from './lib/nats-servers.mjs';
 
 const { natsEngine } = await load('tidecache/nats');
@@ -29,7 +29,7 @@ function storeOf(t, { bucket = `b${buckets++}`, ...more } = {}) {
   return Object.assign(store, { bucket });
 }
 
-const signal = () => AbortSignal.timeout(5000);
+const signal = () => AbortSignal.timeout(LONG_TIMEOUT_MS);
 const put = (store, key, value, how = {}) =>
   store.put(key, text.encode(value), { flags: 3, ttlMs: HOUR, ...how }, signal());
 const read = async (store, key) => (await store.read([key], signal()))[0];
@@ -55,7 +55,12 @@ test('what is put is read with its flags, life and version', async (t) => {
   assert.equal(held.flags, 3);
   assert.equal(held.version, version);
   assert.ok(held.createdAtMs >= before && held.createdAtMs <= Date.now());
-  assert.ok(held.remainingMs > HOUR - 5000 && held.remainingMs <= HOUR + 50, held.remainingMs);
+  // What the client knows of the server's clock is a round trip off at most.
+  const spentMs = Date.now() - before + 50;
+  assert.ok(
+    held.remainingMs > HOUR - 2 * spentMs && held.remainingMs <= HOUR + spentMs,
+    held.remainingMs,
+  );
   assert.notEqual(await put(store, 'k', 'v'), version);
   const [first, second] = await store.read(['absent', 'k'], signal());
   assert.equal(first, undefined);
@@ -85,7 +90,10 @@ test('keys of every kind are kept apart, the empty one too', async (t) => {
 
 test('a life is kept to the millisecond, though servers count seconds', async (t) => {
   const store = storeOf(t);
+  const start = performance.now();
   await put(store, 'least', 'v', { ttlMs: 1000 });
+  // The client has measured the server's clock meanwhile, and is off by less than this.
+  const slackMs = 200 + performance.now() - start;
   await put(store, 'endless', 'v', { ttlMs: Infinity });
   await put(store, 'long', 'v', { ttlMs: 1e14 });
   // The life begins during the write, and each answer is of a moment during its read.
@@ -97,12 +105,12 @@ test('a life is kept to the millisecond, though servers count seconds', async (t
     const held = await read(store, 'exact');
     const remainingMs = held?.remainingMs ?? 0;
     const most = performance.now() - sent + remainingMs;
-    assert.ok(most > 1200, `a life of at most ${most} ms`);
+    assert.ok(most > 1400 - slackMs, `a life of at most ${most} ms`);
     if (held === undefined) break;
     assert.ok(remainingMs > 0, `it is read ${-remainingMs} ms after its end`);
     const least = asked - written + remainingMs;
-    assert.ok(least < 1700, `a life of at least ${least} ms`);
-    await pause(20);
+    assert.ok(least < 1500 + slackMs, `a life of at least ${least} ms`);
+    await letTimePass(20);
   }
   assert.equal(await read(store, 'least'), undefined);
   assert.equal((await read(store, 'endless')).remainingMs, Infinity);
@@ -149,7 +157,7 @@ test('a counter that many raise by its version loses none', async (t) => {
 test('what has ended or been removed is absent, also before the server sweeps it', async (t) => {
   const store = storeOf(t);
   const version = await put(store, 'k', 'v', { ttlMs: 1001 });
-  while ((await read(store, 'k')) !== undefined) await pause(10);
+  await until('it has ended', async () => (await read(store, 'k')) === undefined);
   assert.equal(await put(store, 'k', 'x', { ifVersion: version }), undefined);
   assert.equal(await store.touch('k', HOUR, signal()), false);
   assert.equal(await store.delete(['k'], signal()), 0);
@@ -162,21 +170,23 @@ test('what has ended or been removed is absent, also before the server sweeps it
 
 test('touch sets a life anew and leaves value and version', async (t) => {
   const store = storeOf(t);
-  const version = await put(store, 'k', 'v', { ttlMs: 1000 });
-  assert.equal(await store.touch('k', 60_000, signal()), true);
-  await pause(1500);
+  const version = await until('an entry is touched within its second', async () => {
+    const stored = await put(store, 'k', 'v', { ttlMs: 1000 });
+    return (await store.touch('k', HOUR, signal())) && stored;
+  });
+  await letTimePass(1500);
   const held = await read(store, 'k');
   assert.equal(held.version, version);
-  assert.ok(held.remainingMs > 50_000);
+  assert.ok(held.remainingMs > HOUR / 2);
   assert.ok(await put(store, 'k', 'w', { ifVersion: version }));
-  assert.equal(await store.touch('absent', 60_000, signal()), false);
+  assert.equal(await store.touch('absent', HOUR, signal()), false);
 });
 
 test('clear removes what is in the bucket, and in no other', async (t) => {
   const [store, other] = [storeOf(t), storeOf(t)];
   for (let at = 0; at < 300; at++) await put(store, `k${at}`, 'v');
   await put(other, 'k1', 'kept');
-  const release = await store.lease('k1', 60_000, signal());
+  const release = await store.lease('k1', HOUR, signal());
   await store.clear(signal());
   const held = await store.read(
     Array.from({ length: 300 }, (_, at) => `k${at}`),
@@ -191,18 +201,18 @@ test('clear removes what is in the bucket, and in no other', async (t) => {
 test('one has a lease at a time, until it is given back or ends', async (t) => {
   const one = storeOf(t);
   const two = storeOf(t, { bucket: one.bucket });
-  const release = await one.lease('k', 60_000, signal());
-  assert.equal(await two.lease('k', 60_000, signal()), undefined);
-  assert.ok(await two.lease('other', 60_000, signal()));
+  const release = await one.lease('k', HOUR, signal());
+  assert.equal(await two.lease('k', HOUR, signal()), undefined);
+  assert.ok(await two.lease('other', HOUR, signal()));
   assert.equal(await read(one, 'k'), undefined);
   await release();
+  const start = performance.now();
   const short = await two.lease('k', 10, signal());
-  assert.equal(await one.lease('k', 10, signal()), undefined);
-  let next;
-  while ((next = await one.lease('k', 60_000, signal())) === undefined) await pause(50);
+  const next = await until('the lease has ended', () => one.lease('k', HOUR, signal()));
+  assert.ok(short && performance.now() - start > 500, 'a lease is rounded up to a second');
   // What has ended gives nothing back that is another's.
   await short();
-  assert.equal(await two.lease('k', 60_000, signal()), undefined);
+  assert.equal(await two.lease('k', HOUR, signal()), undefined);
   await next();
 });
 
@@ -220,20 +230,23 @@ test('changes are told in their order, by whomever they were made', async (t) =>
   )();
   await other.clear(signal());
   await put(other, 'last', '3');
-  while (!told.includes('last')) await pause(5);
+  await until('the last change is told', () => told.includes('last'));
   assert.deepEqual(told, ['a', '', 'a', '', undefined, 'last']);
   await end();
+  const later = [];
+  await store.watch((key) => later.push(key));
   await put(other, 'unheard', '4');
-  await pause(200);
+  await until('a later watcher is told', () => later.includes('unheard'));
   assert.equal(told.length, 6);
 });
 
 test('what others wrote is an error that says so, not a value', async (t) => {
   const store = storeOf(t);
+  const [start, patient] = [performance.now(), { timeout: LONG_TIMEOUT_MS }];
   await store.connect();
   const connection = await rawConnection(t);
   const key = Buffer.from('k').toString('base64url');
-  await connection.request(`$KV.${store.bucket}.${key}`, 'plain text');
+  await connection.request(`$KV.${store.bucket}.${key}`, 'plain text', patient);
   const error = await read(store, 'k').then(assert.fail, (caught) => caught);
   assert.equal(error.code, 'ERR_CACHE_SERIALIZATION');
   assert.equal(error.key, 'k');
@@ -244,14 +257,16 @@ test('what others wrote is an error that says so, not a value', async (t) => {
     await connection.request(
       `$JS.API.STREAM.MSG.GET.KV_${store.bucket}`,
       JSON.stringify({ last_by_subj: `$KV.${store.bucket}.${key}` }),
+      patient,
     )
   ).json();
   const given = headers();
-  given.set('Nats-TTL', '1m30s');
+  given.set('Nats-TTL', '1h1m30s');
   const payload = Buffer.from(message.data, 'base64');
-  await connection.request(`$KV.${store.bucket}.${key}`, payload, { headers: given });
+  await connection.request(`$KV.${store.bucket}.${key}`, payload, { ...patient, headers: given });
   const { remainingMs } = await read(store, 'k');
-  assert.ok(remainingMs > 85_000 && remainingMs <= 90_050, `${remainingMs}`);
+  const slackMs = 2 * (performance.now() - start) + 50;
+  assert.ok(Math.abs(remainingMs - HOUR - 90_000) < slackMs, `${remainingMs}`);
 });
 
 test('the largest value passes', async (t) => {

@@ -1,9 +1,9 @@
 /** `DistributedCache` on one real server, Redis and Valkey, by each of three libraries. */
 import { after, before } from 'node:test';
 
-import { DistributedCache } from '../../pkg/cluster.js';
 import { redisEngine } from '../../pkg/redis.js';
 import { behaviour } from './lib/behaviour.mjs';
+import { newCache } from './lib/caches.mjs';
 import { LIBRARIES } from './lib/redis-clients.mjs';
 import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
@@ -21,7 +21,7 @@ for (const [kind, program] of Object.entries(PROGRAMS)) {
       const made = library.single(servers.port);
       clients.push(made);
       const engine = redisEngine({ client: made.client, prefix: `${name}:${place}:` });
-      return new DistributedCache({ engine, timeout: '10s', ...options });
+      return newCache({ engine, ...options });
     });
   }
 }

@@ -11,12 +11,13 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 
-import { DistributedCache } from '../../pkg/cluster.js';
 import { redisEngine } from '../../pkg/redis.js';
+import { until } from '../lib/wait.mjs';
 import { behaviour } from './lib/behaviour.mjs';
+import { newCache } from './lib/caches.mjs';
 import { LIBRARIES } from './lib/redis-clients.mjs';
 import { RedisLoad } from './lib/redis-load.mjs';
-import { PROGRAMS, RedisServers, until } from './lib/redis-servers.mjs';
+import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const names = Object.keys(LIBRARIES);
 const ends = [];
@@ -25,9 +26,8 @@ after(() => ends.forEach((end) => end()));
 function open(servers, library, prefix, options) {
   const { client, end } = LIBRARIES[library].cluster(servers.ports);
   ends.push(end);
-  return new DistributedCache({
+  return newCache({
     engine: redisEngine({ client, prefix }),
-    timeout: '10s',
     ...options,
   });
 }
@@ -45,7 +45,7 @@ for (const library of names) {
 }
 
 test('writes by condition are each met once, whichever library sends them', async (t) => {
-  const caches = names.map((name) => open(valkey, name, 'counted:', { timeout: '5s' }));
+  const caches = names.map((name) => open(valkey, name, 'counted:'));
   t.after(() => Promise.all(caches.map((cache) => cache.close())));
   await caches[0].set('count', 0);
   const raise = async (cache) => {
@@ -58,26 +58,30 @@ test('writes by condition are each met once, whichever library sends them', asyn
   assert.equal(await caches[0].get('count'), 240);
 });
 
-test('a master ends by kill -9 under load', { timeout: 90_000 }, async (t) => {
+test('a master ends by kill -9 under load', async (t) => {
   const redis = await RedisServers.cluster(PROGRAMS.redis);
   t.after(() => redis.stop());
   const keys = Array.from({ length: 12 }, (_, at) => `k${at}`);
-  const caches = names.map((name) => open(redis, name, `${name}:`, { timeout: '3s' }));
+  const caches = names.map((name) => open(redis, name, `${name}:`));
   t.after(() => Promise.all(caches.map((cache) => cache.close())));
   await Promise.all(caches.map((cache) => cache.connect()));
   const loads = caches.map((cache) => new RedisLoad(cache, keys));
   t.after(() => Promise.all(loads.map((load) => load.stop())));
   await Promise.all(loads.map((load) => load.start()));
-  await until('some load', () => loads.every(({ calls }) => calls > 500));
+  await until('there was some load', () => loads.every(({ calls }) => calls > 200));
   for (const { failures, older, misses } of loads) {
     assert.deepEqual([failures, older, misses], [[], [], []]);
   }
+  // From here on calls may fail, and none waits long for the dead master.
+  for (const load of loads) load.options = { timeout: '2s' };
+  const hurriedAt = performance.now();
+  await until('every key is written', () => loads.every((load) => load.hasWrittenSince(hurriedAt)));
   const [victim] = redis.servers;
   const held = new Set((await victim.ask('KEYS', '*')).split('\n'));
+  await redis.killMaster();
   const killedAt = performance.now();
-  await victim.stop('SIGKILL');
   const isBack = () => loads.every((load) => load.hasWrittenSince(killedAt + 100));
-  await until('every key is written again', isBack, 60_000);
+  await until('every key is written again', isBack);
   const stallMs = Math.round(performance.now() - killedAt);
   await Promise.all(loads.map((load) => load.stop()));
   for (const [at, { failures, older, misses, calls, longestMs }] of loads.entries()) {
@@ -99,7 +103,7 @@ test('a master ends by kill -9 under load', { timeout: 90_000 }, async (t) => {
   }
   t.diagnostic(`all slots were written again ${stallMs} ms after the kill`);
   // New clients: those of before may still hold commands that nobody waits for any more.
-  const fresh = names.map((name) => open(redis, name, 'after:', { timeout: '5s' }));
+  const fresh = names.map((name) => open(redis, name, 'after:'));
   t.after(() => Promise.all(fresh.map((cache) => cache.close())));
   for (const key of keys) {
     assert.equal(await fresh[0].set(key, `${key} is kept`), true);

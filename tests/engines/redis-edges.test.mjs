@@ -1,16 +1,17 @@
 /** What is at the edges of `redisEngine`: lives, strangers' values, lost servers, refusals. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 
 import { createClientPool } from 'redis';
 
-import { CacheConnectionError, DistributedCache } from '../../pkg/cluster.js';
+import { CacheConnectionError } from '../../pkg/cluster.js';
 import { TTLCache } from '../../pkg/index.js';
 import { redisEngine } from '../../pkg/redis.js';
+import { letTimePass, until } from '../lib/wait.mjs';
 import { assertUnreachable } from './lib/behaviour.mjs';
+import { newCache } from './lib/caches.mjs';
 import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers, until } from './lib/redis-servers.mjs';
+import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 let servers;
 before(async () => {
@@ -24,7 +25,7 @@ const [server] = [{ ask: (...words) => servers.servers[0].ask(...words) }];
 function open(t, library, { port = servers.port, prefix, settings, ...options } = {}) {
   const { client, end } = LIBRARIES[library].single(port, settings);
   const engine = redisEngine({ client, ...(prefix && { prefix }) });
-  const cache = new DistributedCache({ engine, timeout: '10s', ...options });
+  const cache = newCache({ engine, ...options });
   t.after(async () => {
     await cache.close();
     end();
@@ -36,13 +37,13 @@ for (const library of Object.keys(LIBRARIES)) {
   test(`${library}: lives of 1 ms, of none, and over again`, async (t) => {
     const cache = open(t, library, { prefix: `${library}-life:` });
     await cache.set('short', 1, 1);
-    await pause(3);
+    await letTimePass(3);
     assert.equal(await cache.get('short'), undefined);
     await cache.set('endless', 1, Infinity);
     assert.equal(await server.ask('PTTL', `${library}-life:endless`), '-1');
     assert.equal((await cache.getEntry('endless')).expiresAt, Infinity);
-    assert.equal(await cache.touch('endless', 30_000), true);
-    assert.ok((await cache.getEntry('endless')).expiresAt <= Date.now() + 30_000);
+    assert.equal(await cache.touch('endless', 3_600_000), true);
+    assert.ok((await cache.getEntry('endless')).expiresAt <= Date.now() + 3_600_000);
     assert.equal(await cache.touch('endless', Infinity), true);
     assert.equal(await cache.touch('endless', Infinity), true);
     assert.equal((await cache.getEntry('endless')).expiresAt, Infinity);
@@ -52,7 +53,7 @@ for (const library of Object.keys(LIBRARIES)) {
     assert.ok((await cache.getEntry('long')).expiresAt > Date.now() + 8e13);
     const { version } = await cache.getEntry('endless');
     assert.equal(await cache.set('endless', 2, { ifVersion: version, ttl: 30 }), true);
-    await pause(40);
+    await letTimePass(40);
     assert.equal(await cache.has('endless'), false);
   });
 
@@ -76,7 +77,7 @@ for (const library of Object.keys(LIBRARIES)) {
   });
 
   test(`${library}: clear removes what is below the prefix, as it is written`, async (t) => {
-    const cache = open(t, library, { prefix: `${library}-[a*]?:`, timeout: '10s' });
+    const cache = open(t, library, { prefix: `${library}-[a*]?:` });
     await server.ask('SET', `${library}-a:k`, 'of another');
     await server.ask('SET', `${library}-[ab]x:k`, 'of another');
     await cache.setMany(Array.from({ length: 2500 }, (_, at) => [`k${at}`, at]));
@@ -98,16 +99,16 @@ for (const library of Object.keys(LIBRARIES)) {
     const one = await RedisServers.start(PROGRAMS.redis);
     t.after(() => one.stop());
     const near = new TTLCache({ maxSize: 10 });
-    const cache = open(t, library, { port: one.port, timeout: '2s', near });
+    const cache = open(t, library, { port: one.port, near });
     await cache.connect();
     const states = [];
     cache.on('node', ({ state }) => states.push(state));
     await cache.set('k', 'held');
     const readNear = () => cache.get('k', undefined, { consistency: 'one' });
-    while (cache.getStats().nearHits === 0) await readNear();
+    await until('a copy answers', async () => (await readNear()) && cache.getStats().nearHits > 0);
     await one.servers[0].stop();
     await until('a lost server is seen', () => cache.nodes[0].state !== 'up');
-    await assert.rejects(cache.get('k'), (error) => {
+    await assert.rejects(cache.get('k', undefined, { timeout: 100 }), (error) => {
       assert.ok(error instanceof CacheConnectionError);
       assert.equal(error.code, 'ERR_CACHE_CONNECTION');
       assert.ok(error.cause !== undefined);
@@ -138,7 +139,7 @@ for (const library of Object.keys(LIBRARIES)) {
   test(`${library}: nobody there is a connection error`, async (t) => {
     const gone = await RedisServers.start(PROGRAMS.redis);
     await gone.stop();
-    await assertUnreachable(open(t, library, { port: gone.port, timeout: 200 }));
+    await assertUnreachable(open(t, library, { port: gone.port, timeout: 50 }));
   });
 
   test(`${library}: a password that is wrong or missing is a connection error`, async (t) => {

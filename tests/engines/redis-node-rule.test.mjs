@@ -6,14 +6,14 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, before, test } from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 
 import { redisNode } from '../../pkg/redis-node.js';
 import { initSync, NodeCore } from '../../target/wasm/node/node.js';
 import { forSeeds } from '../js/lib/random.mjs';
 import { commands, replies } from '../js/lib/resp.mjs';
+import { letTimePass, until } from '../lib/wait.mjs';
 import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers, until } from './lib/redis-servers.mjs';
+import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const wasm = readFileSync(new URL('../../target/wasm/node/node.wasm', import.meta.url));
 initSync({ module: new WebAssembly.Module(wasm) });
@@ -49,7 +49,7 @@ function register(kind, library = 'node-redis', options = {}) {
     const frame = commands(HELLO, ...list);
     return { frame, bytes: Buffer.from(await address.request(frame, { signal })) };
   };
-  return { ask, prefix, server: servers[kind].servers[0] };
+  return { ask, prefix, client: made.client, server: servers[kind].servers[0] };
 }
 
 /** A version's 16 bytes. */
@@ -148,7 +148,7 @@ async function compare(random, kind, library) {
     const [ours, theirs] = [bytes, expected].map((one) => one.toString('latin1'));
     assert.equal(ours, theirs, `round ${round}: ${JSON.stringify(list.map(String))}`);
     replies(expected).forEach((one) => seen.add(String(one?.text ?? one).split(/[ ,]/)[0]));
-    if (random.happens(0.3)) await pause(random.below(25));
+    if (random.happens(0.3)) await letTimePass(random.below(25));
   }
   return seen;
 }
@@ -172,7 +172,7 @@ test('a namespace more than there is room for raises the floor of all keys', asy
   const { ask } = register('redis');
   const first = told((await ask()).bytes);
   const answer = twin(first.floor - DRIFT_MS);
-  await pause(2 * DRIFT_MS);
+  await letTimePass(2 * DRIFT_MS);
   for (let at = 0; at < 1100; at += 100) {
     const clears = Array.from({ length: 100 }, (_, more) => [
       'TC.CLEAR',
@@ -218,11 +218,13 @@ const LOSSES = {
     round % 50 === 20 && server.ask('DEL', `${prefix}node`),
   'a server that is emptied': ({ server }, random, round) =>
     round % 50 === 20 && server.ask('FLUSHALL'),
-  'a server that starts with what it had saved': async ({ server }, random, round) => {
+  'a server that starts with what it had saved': async ({ server, client }, random, round) => {
     if (round % 50 === 5) await server.ask('SAVE');
     if (round % 50 !== 20) return;
     await server.stop();
+    await until('the library has seen it', () => !client.isReady);
     await server.start();
+    await until('the library is connected again', () => client.isReady);
   },
   'more keys than it remembers': () => undefined,
 };
@@ -246,19 +248,15 @@ for (const [what, lose] of Object.entries(LOSSES)) {
           const value = random.happens(0.2) ? [] : ['value'];
           return ['TC.PUT', key, given, ends, '0', ...value];
         });
-        const { bytes } = await all.ask(...list).catch(async () => {
-          // The library connects anew.
-          await pause(200);
-          return all.ask(...list);
-        });
+        const { bytes } = await all.ask(...list);
         ({ wall } = told(bytes));
         acknowledged.check(list, rawReplies(bytes).slice(1), wall);
         await lose(all, random, round);
-        if (random.happens(0.3)) await pause(random.below(20));
+        if (random.happens(0.3)) await letTimePass(random.below(20));
       }
       const cells = await all.server.ask('--raw', 'KEYS', `${all.prefix}c*`);
       for (const cell of cells.split('\n').filter(Boolean)) {
-        assert.ok(Number(await all.server.ask('HLEN', cell)) <= 65, 'a cell is bounded');
+        assert.ok((await all.client.hLen(cell)) <= 65, 'a cell is bounded');
       }
     });
   });
@@ -278,7 +276,7 @@ test('a server that has followed its own replica, and lost writes so, begins ane
   // A first replica is a new history, too.
   await follow(other, server);
   const { floor } = told((await ask()).bytes);
-  await pause(2 * DRIFT_MS);
+  await letTimePass(2 * DRIFT_MS);
   const put = (counter, value) => {
     const ends = String(floor + 60_000);
     return ask(['TC.PUT', 'k', version(floor + 1, counter, 1), ends, '0', value]);

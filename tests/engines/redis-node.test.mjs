@@ -5,14 +5,15 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 
-import { DistributedCache } from '../../pkg/cluster.js';
 import { redisNode } from '../../pkg/redis-node.js';
-import { Load, now } from '../cluster-e2e/lib/load.mjs';
+import { HEDGING_CALLS, HEDGING_SHARE, Load, now } from '../cluster-e2e/lib/load.mjs';
+import { reservePorts } from '../lib/ports.mjs';
+import { until } from '../lib/wait.mjs';
+import { letOthersAsk, newCache, newRedisNode } from './lib/caches.mjs';
 import { freeze } from './lib/freeze.mjs';
 import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers, until } from './lib/redis-servers.mjs';
+import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const IDS = ['a', 'b', 'c'];
 const HOUR_MS = 3_600_000;
@@ -40,14 +41,13 @@ class World {
     return this.servers.map(({ port }, at) => {
       const { client, end } = LIBRARIES[library].single(port);
       this.#ending.push(end);
-      return redisNode({ client, id: IDS[at], ...options });
+      return newRedisNode({ client, id: IDS[at], ...options });
     });
   }
 
   cache({ library, node, ...options } = {}) {
-    const cache = new DistributedCache({
+    const cache = newCache({
       nodes: this.nodes(library, node),
-      timeout: '5s',
       ...options,
     });
     this.#ending.push(() => cache.close());
@@ -98,14 +98,22 @@ for (const [kind, library] of [
     await cache.set('large', 'x'.repeat(900_000));
     assert.equal((await other.get('large')).length, 900_000);
     assert.equal(await other.delete('k'), true);
+    // `delete` answers for the replicas that were asked, so all must know of the first one.
+    assert.equal(await other.get('k', undefined, { consistency: 'all' }), undefined);
     assert.equal(await cache.delete('k'), false);
     assert.equal(await cache.get('k'), undefined);
 
+    await until('an entry is touched within its life', async () => {
+      await cache.set('touched', 1, 600);
+      return other.touch('touched', HOUR_MS);
+    });
+    const setAt = Date.now();
     await cache.set('short', 1, 600);
-    await cache.set('touched', 1, 600);
-    assert.equal(await other.touch('touched', 60_000), true);
+    const endMs = (await other.getEntry('short'))?.expiresAt ?? Date.now();
+    assert.ok(endMs > setAt + 300, `a life of ${endMs - setAt} ms`);
     // Versions may be ahead of the clock, and an end is counted from them.
-    await until('it has ended', async () => (await other.get('short')) === undefined, 2_000);
+    await until('it has ended', () => Date.now() > endMs);
+    assert.equal(await other.get('short'), undefined);
     assert.equal(await other.get('touched'), 1);
     assert.equal(await cache.touch('short', 500), false);
 
@@ -121,9 +129,16 @@ for (const [kind, library] of [
     assert.equal(await other.get('m:7'), 'again');
 
     let loads = 0;
-    const load = async () => (await pause(1_000), ++loads);
+    let isAsked = false;
+    const load = async () => {
+      loads++;
+      await until('the other asks', () => isAsked);
+      await letOthersAsk([other], 'loaded');
+      return loads;
+    };
     const first = cache.getOrSet('loaded', load);
-    await pause(200);
+    await until('the loader runs', () => loads > 0);
+    isAsked = true;
     const loaded = await Promise.all([first, other.getOrSet('loaded', load)]);
     assert.deepEqual([loaded, loads], [[1, 1], 1]);
     await assert.rejects(cache.set('k', 1, { ifAbsent: true }), { code: 'ERR_CACHE_UNSUPPORTED' });
@@ -132,23 +147,24 @@ for (const [kind, library] of [
 }
 
 /** Uses the servers before, during and after a fault of the second; the histories are right. */
-async function survive(world, t, name, { fault, heal, plan = {} }) {
+async function survive(world, t, name, { fault, heal, isSilent = false, plan = {} }) {
   const load = new Load(world, `redis-${name}`);
   await Promise.all([
     load.add(0, { library: 'node-redis', ...plan }),
     load.add(16, { library: 'ioredis', ...plan }),
   ]);
-  await pause(700);
+  await load.calls(isSilent ? HEDGING_CALLS : 15);
   const broken = now();
-  await fault();
-  await pause(1_500);
+  await fault(load);
+  await load.calls(10, isSilent ? HEDGING_SHARE : 1);
   const healed = now();
   await heal();
   await load.linked();
-  await pause(500);
+  await load.calls(10);
   const told = await load.stop();
   t.diagnostic(await told.check());
   const [during, after] = [told.worst(broken, healed), told.worst(healed, now())];
+  t.diagnostic(`${told.stats.reduce((sum, { hedges }) => sum + hedges, 0)} hedges`);
   t.diagnostic(`worst stall ${during.ms.toFixed(1)} ms, after ${after.ms.toFixed(1)} ms`);
   assert.deepEqual(
     told.failures.map(({ line }) => line),
@@ -164,6 +180,7 @@ const FAULTS = {
   },
   stuck: {
     what: 'is stuck (SIGSTOP) and goes on',
+    isSilent: true,
     fault: (server) => freeze(server.child),
     heal: (server) => server.child.kill('SIGCONT'),
   },
@@ -174,20 +191,24 @@ const FAULTS = {
   },
   old: {
     what: 'returns with what it had saved before',
-    fault: async (server) => {
+    fault: async (server, load) => {
       await server.ask('SAVE');
-      await pause(300);
+      await load.calls(5);
       await server.stop('SIGKILL');
     },
     heal: (server) => server.start(),
   },
 };
 
-for (const [name, { what, fault, heal }] of Object.entries(FAULTS)) {
+for (const [name, { what, fault, heal, isSilent }] of Object.entries(FAULTS)) {
   test(`one of three servers ${what}: nothing fails, nothing old is read`, async (t) => {
     const world = await World.start(t);
     const [, server] = world.servers;
-    await survive(world, t, name, { fault: () => fault(server), heal: () => heal(server) });
+    await survive(world, t, name, {
+      isSilent,
+      fault: (load) => fault(server, load),
+      heal: () => heal(server),
+    });
   });
 }
 
@@ -200,7 +221,7 @@ test('clients an hour early and an hour late write and read as others do', async
     load.add(16, { ...plan, shiftMs: HOUR_MS }),
     load.add(32, { ...plan, shiftMs: -HOUR_MS }),
   ]);
-  await pause(2_000);
+  await load.calls(30);
   const told = await load.stop();
   t.diagnostic(await told.check());
   assert.deepEqual(
@@ -282,7 +303,7 @@ test('a server that is full refuses writes, and reads go on; with a policy value
     if (name === 'volatile-lru') await fill(300);
     else await fill(300).catch(({ code }) => assert.equal(code, 'ERR_CACHE_QUORUM'));
     const keys = Array.from({ length: 600 }, (_, at) => `f${at}`);
-    const held = [...(await cache.getMany(keys, { timeout: '5s' })).values()];
+    const held = [...(await cache.getMany(keys)).values()];
     const count = held.filter((value) => value !== undefined).length;
     t.diagnostic(`${name}: ${count} of 600 are held`);
     assert.ok(count > 0 && count < 600);
@@ -305,12 +326,13 @@ test('a higher epoch is taken from the first client that has it; others are refu
 
 test('what is no client of one server is refused when the node is made', async (t) => {
   const world = await World.start(t);
+  const [nobody] = await reservePorts(1);
   const ends = [];
   t.after(() => ends.forEach((end) => end()));
   const wrong = { code: 'ERR_CACHE_INVALID_ARGUMENT', name: 'TypeError' };
   for (const [name, library] of Object.entries(LIBRARIES)) {
     for (const way of ['cluster', 'sentinel']) {
-      const { client, end } = library[way]([1]);
+      const { client, end } = library[way]([nobody]);
       client.on('error', () => undefined);
       ends.push(end);
       assert.throws(() => redisNode({ client }), wrong, `${name} ${way}`);
@@ -335,24 +357,24 @@ test('commands of a list of rights as the documentation has it are enough', asyn
   const [, text] = /## Independent servers[^]*?Access lists need ([^]*?), the names/.exec(docs);
   const rights = text.match(/[A-Z]+/g).map((name) => `+${name.toLowerCase()}`);
   const world = await World.start(t);
+  const own = ['+hello', '+client', '+select', '+ping'];
+  for (const server of world.servers) {
+    await server.ask('ACL', 'SETUSER', 'app', 'on', '>secret', '~app:*', ...rights, ...own);
+  }
   const caches = Object.keys(LIBRARIES).map((library) => {
     const nodes = world.servers.map(({ port }, at) => {
       const options = { username: 'app', password: 'secret' };
       const { client, end } = LIBRARIES[library].single(port, options);
       t.after(end);
-      return redisNode({ client, id: IDS[at], prefix: 'app:' });
+      return newRedisNode({ client, id: IDS[at], prefix: 'app:' });
     });
-    return new DistributedCache({ nodes });
+    return newCache({ nodes });
   });
   t.after(() => Promise.all(caches.map((cache) => cache.close())));
-  const own = ['+hello', '+client', '+select', '+ping'];
-  for (const server of world.servers) {
-    await server.ask('ACL', 'SETUSER', 'app', 'on', '>secret', '~app:*', ...rights, ...own);
-  }
   for (const cache of caches) {
     await cache.connect();
-    await cache.set('k', 1, 60_000);
-    await cache.touch('k', 70_000);
+    await cache.set('k', 1, HOUR_MS);
+    await cache.touch('k', 2 * HOUR_MS);
     assert.equal(await cache.get('k'), 1);
     assert.equal(await cache.getOrSet('loaded', () => 1), 1);
     assert.equal(await cache.delete('k'), true);

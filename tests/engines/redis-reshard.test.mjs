@@ -5,13 +5,13 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 
-import { DistributedCache } from '../../pkg/cluster.js';
 import { redisEngine } from '../../pkg/redis.js';
+import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
+import { newCache } from './lib/caches.mjs';
 import { of, startGateway } from './lib/gateway.mjs';
 import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers, until } from './lib/redis-servers.mjs';
+import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
-const LIMIT = { timeout: 120_000 };
 /** Hash tags of a slot of the first, the second and the third master. */
 const TAGS = ['{b}', '{c}', '{a}'];
 const UNUSUAL = { enableAutoPipelining: true, enableOfflineQueue: false, scaleReads: 'all' };
@@ -28,7 +28,7 @@ function open(name, library, settings) {
   // As a program does that does not wait for the connection.
   if (library === 'node-redis') client.connect().catch(() => {});
   const engine = redisEngine({ client, prefix: `${name}:` });
-  const cache = new DistributedCache({ engine, timeout: '60s' });
+  const cache = newCache({ engine });
   ends.push(end, () => cache.close());
   return cache;
 }
@@ -46,7 +46,6 @@ before(async () => {
   caches['iovalkey-unusual'] = open('iovalkey-unusual', 'iovalkey', UNUSUAL);
   const gateway = await startGateway(of('redis+cluster', cluster.ports.slice(0, 1)), {
     prefix: 'gateway:',
-    flags: ['--max-timeout', '60s'],
   });
   const { client, end } = LIBRARIES.ioredis.single(gateway.respPort);
   ends.push(() => gateway.end(), end);
@@ -76,11 +75,11 @@ async function beginMove(tag, from, to) {
   await to.cluster('SETSLOT', slot, 'IMPORTING', from.id);
   await from.cluster('SETSLOT', slot, 'MIGRATING', to.id);
   const names = await from.cluster('GETKEYSINSLOT', slot, 100);
-  await from.migrate('127.0.0.1', to.options.port, '', 0, 30_000, 'KEYS', ...names);
+  await from.migrate('127.0.0.1', to.options.port, '', 0, LONG_TIMEOUT_MS, 'KEYS', ...names);
   return () => Promise.all([from, to].map((one) => one.cluster('SETSLOT', slot, 'STABLE')));
 }
 
-test('commands go to the master of their key at once, whatever the settings', LIMIT, async () => {
+test('commands go to the master of their key at once, whatever the settings', async () => {
   // Without an offline queue, ioredis tries any master until the right one is connected.
   await each(async (cache) => Promise.all(TAGS.map((tag) => cache.get(tag))));
   await Promise.all(masters.map((master) => master.config('RESETSTAT')));
@@ -89,14 +88,14 @@ test('commands go to the master of their key at once, whatever the settings', LI
       await cache.set(tag, name);
       assert.equal(await cache.get(tag), name);
       if (name === 'gateway') continue;
-      assert.equal(await cache.touch(tag, '1m'), true);
+      assert.equal(await cache.touch(tag, '1h'), true);
       assert.equal(await cache.getOrSet(`${tag}loaded`, () => 1), 1);
     }
   });
   for (const master of masters) assert.doesNotMatch(await master.info('errorstats'), /MOVED/);
 });
 
-test('reads go on while all masters pause writes', LIMIT, async (t) => {
+test('reads go on while all masters pause writes', async (t) => {
   // Leases are given back in the background, and a read waits behind a write.
   await until('no lease is left', async () => !/lease:/.test(await held('*')));
   t.after(() => Promise.all(masters.map((master) => master.client('UNPAUSE'))));
@@ -106,7 +105,7 @@ test('reads go on while all masters pause writes', LIMIT, async (t) => {
   });
 });
 
-test('the keys of a slot that is moving are read and cleared', LIMIT, async (t) => {
+test('the keys of a slot that is moving are read and cleared', async (t) => {
   t.after(await beginMove(TAGS[0], masters[0], masters[1]));
   await each(async (cache, name) => {
     assert.equal(await cache.get(TAGS[0]), name);
@@ -126,7 +125,7 @@ async function waitedAt(some) {
   return some[at];
 }
 
-test('clear finds a key that moves to a master that it has searched already', LIMIT, async (t) => {
+test('clear finds a key that moves to a master that it has searched already', async (t) => {
   t.after(() => Promise.all(masters.map((master) => master.client('UNPAUSE'))));
   for (const [name, cache] of Object.entries(caches)) {
     const three = masters.slice(0, 3);
@@ -146,7 +145,7 @@ test('clear finds a key that moves to a master that it has searched already', LI
   }
 });
 
-test('clear finds keys on a new master, of which clients have not heard', LIMIT, async () => {
+test('clear finds keys on a new master, of which clients have not heard', async () => {
   const unaware = Object.keys(LIBRARIES).map((library) => [
     `${library}-unaware`,
     open(`${library}-unaware`, library),
@@ -172,7 +171,7 @@ test('clear finds keys on a new master, of which clients have not heard', LIMIT,
   await Promise.all([clearing, ...unaware.map(clear)]);
 });
 
-test('a new cache reaches the other masters while one is dead', LIMIT, async () => {
+test('a new cache reaches the other masters while one is dead', async () => {
   await cluster.servers[2].stop();
   for (const library of ['ioredis', 'iovalkey']) {
     const cache = open(library, library);

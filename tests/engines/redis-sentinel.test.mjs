@@ -2,13 +2,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { DistributedCache } from '../../pkg/cluster.js';
 import { TTLCache } from '../../pkg/index.js';
 import { redisEngine } from '../../pkg/redis.js';
+import { until } from '../lib/wait.mjs';
+import { newCache } from './lib/caches.mjs';
 import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers, until } from './lib/redis-servers.mjs';
+import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
-test('Sentinel leads every library to the new master', { timeout: 90_000 }, async (t) => {
+test('Sentinel leads every library to the new master', async (t) => {
   const servers = await RedisServers.sentinel(PROGRAMS.redis);
   t.after(() => servers.stop());
   const caches = Object.entries(LIBRARIES).map(([name, library]) => {
@@ -17,12 +18,12 @@ test('Sentinel leads every library to the new master', { timeout: 90_000 }, asyn
     // The Sentinel client of node-redis lends no connection that could be listened on.
     assert.equal(engine.capabilities.watch, name !== 'node-redis');
     if (name === 'node-redis') {
-      assert.throws(() => new DistributedCache({ engine, near: new TTLCache({ maxSize: 10 }) }), {
+      assert.throws(() => newCache({ engine, near: new TTLCache({ maxSize: 10 }) }), {
         code: 'ERR_CACHE_UNSUPPORTED',
       });
     }
     const near = engine.capabilities.watch ? { near: new TTLCache({ maxSize: 10 }) } : {};
-    const cache = new DistributedCache({ engine, timeout: '3s', ...near });
+    const cache = newCache({ engine, ...near });
     t.after(async () => {
       await cache.close();
       end();
@@ -46,14 +47,11 @@ test('Sentinel leads every library to the new master', { timeout: 90_000 }, asyn
   await servers.servers[0].stop('SIGKILL');
   for (const cache of caches) {
     const errors = new Set();
-    await until(
-      'the new master takes writes',
-      () =>
-        cache.set('k', 'after').catch((error) => {
-          errors.add(error.code);
-          return false;
-        }),
-      60_000,
+    await until('the new master takes writes', () =>
+      cache.set('k', 'after', { timeout: '1s' }).catch((error) => {
+        errors.add(error.code);
+        return false;
+      }),
     );
     assert.ok(
       [...errors].every((code) => code === 'ERR_CACHE_CONNECTION'),

@@ -4,16 +4,16 @@ import { after, before, test } from 'node:test';
 
 import { RESP_TYPES } from 'redis';
 
-import { DistributedCache, jsonCodec } from '../../pkg/cluster.js';
+import { jsonCodec } from '../../pkg/cluster.js';
 import { TTLCache } from '../../pkg/index.js';
 import { redisNode } from '../../pkg/redis-node.js';
 import { redisEngine } from '../../pkg/redis.js';
-import { warm } from '../js/lib/cluster.mjs';
+import { ENDLESS_TIMEOUT_MS, LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
+import { newCache, newRedisNode } from './lib/caches.mjs';
 import { startGateway, of } from './lib/gateway.mjs';
 import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers, until } from './lib/redis-servers.mjs';
+import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
-const LIMIT = { timeout: 60_000 };
 const ends = [];
 let all;
 let gateway;
@@ -36,7 +36,7 @@ function clientOf(library, { port } = all[0], settings = {}) {
 
 /** Returns a cache that ends with the tests. */
 function cacheOf(options) {
-  const cache = new DistributedCache({ timeout: options.nodes ? '5s' : '30s', ...options });
+  const cache = newCache(options);
   ends.push(() => cache.close());
   return cache;
 }
@@ -75,12 +75,12 @@ function connecting(library, settings) {
 /** Calls what nodes and engines have in common. */
 async function useAsAnyCache(cache) {
   const bytes = new Uint8Array([0xff, 0, 0xfe]);
-  assert.equal(await cache.set('a', bytes, '1m'), true);
+  assert.equal(await cache.set('a', bytes, '1h'), true);
   assert.deepEqual(await cache.get('a'), bytes);
-  assert.equal(await cache.touch('a', '2m'), true);
+  assert.equal(await cache.touch('a', '2h'), true);
   const leftMs = (await cache.getEntry('a')).expiresAt - Date.now();
-  assert.ok(leftMs > 60_000 && leftMs < 121_000, `${leftMs} ms`);
-  assert.equal(await cache.touch('none', '2m'), false);
+  assert.ok(leftMs > 3_600_000 && leftMs < 7_201_000, `${leftMs} ms`);
+  assert.equal(await cache.touch('none', '2h'), false);
   assert.equal(await cache.getOrSet('b', () => 2), 2);
   assert.deepEqual([await cache.delete('b'), await cache.delete('b')], [true, false]);
   await cache.clear();
@@ -92,7 +92,7 @@ for (const [library, list] of Object.entries(SETTINGS)) {
     const name = `${library} with ${JSON.stringify(settings).replace(/\{\}/, '…')}`;
     const prefix = `${library}-${at}:`;
 
-    test(`${name} is an engine`, LIMIT, async () => {
+    test(`${name} is an engine`, async () => {
       const engine = redisEngine({ client: connecting(library, settings), prefix });
       const cache = cacheOf({ engine, near: new TTLCache({ maxSize: 10 }) });
       await useAsAnyCache(cache);
@@ -113,29 +113,24 @@ for (const [library, list] of Object.entries(SETTINGS)) {
       });
     });
 
-    test(`${name} is a node`, LIMIT, async () => {
+    test(`${name} is a node`, async () => {
       // One prefix for all: a new one takes no writes for `maxDrift`.
-      const nodes = [redisNode({ client: connecting(library, settings), maxEntries: 64 })];
+      const nodes = [newRedisNode({ client: connecting(library, settings), maxEntries: 64 })];
       const cache = cacheOf({ nodes });
       await cache.connect();
-      await warm(cache);
       await useAsAnyCache(cache);
     });
   }
 
-  test(
-    `${library} without an offline queue does not wait for a missing server`,
-    LIMIT,
-    async () => {
-      const gone = await RedisServers.start(PROGRAMS.redis);
-      await gone.stop();
-      const settings = { enableOfflineQueue: false, disableOfflineQueue: true };
-      const client = clientOf(library, gone, settings);
-      if (library === 'node-redis') client.connect().catch(() => {});
-      const cache = cacheOf({ engine: redisEngine({ client }), timeout: '1h' });
-      await assert.rejects(cache.get('a'), { code: 'ERR_CACHE_CONNECTION' });
-    },
-  );
+  test(`${library} without an offline queue does not wait for a missing server`, async () => {
+    const gone = await RedisServers.start(PROGRAMS.redis);
+    await gone.stop();
+    const settings = { enableOfflineQueue: false, disableOfflineQueue: true };
+    const client = clientOf(library, gone, settings);
+    if (library === 'node-redis') client.connect().catch(() => {});
+    const cache = cacheOf({ engine: redisEngine({ client }), timeout: ENDLESS_TIMEOUT_MS });
+    await assert.rejects(cache.get('a'), { code: 'ERR_CACHE_CONNECTION' });
+  });
 
   test(`${library} with a keyPrefix is refused by that name`, () => {
     const client = clientOf(library, all[0], { keyPrefix: 'app:', lazyConnect: true });
@@ -144,19 +139,19 @@ for (const [library, list] of Object.entries(SETTINGS)) {
   });
 }
 
-test('timeouts may have fractions, and be longer than timers are', LIMIT, async () => {
+test('timeouts may have fractions, and be longer than timers are', async () => {
   const backends = [
     () => ({ engine: redisEngine({ client: clientOf('ioredis'), prefix: 'timeouts:' }) }),
     () => ({ engine: redisEngine({ url: gateway.ws, prefix: 'timeouts:' }) }),
     () => ({ engine: redisEngine({ url: gateway.http, prefix: 'timeouts:' }) }),
-    () => ({ nodes: [redisNode({ client: clientOf('ioredis'), maxEntries: 64 })] }),
+    () => ({ nodes: [newRedisNode({ client: clientOf('ioredis'), maxEntries: 64 })] }),
   ];
   for (const backend of backends) {
     const options = backend();
-    const cache = cacheOf({ ...options, timeout: 14_000 / 3 });
-    if (options.nodes) await warm(cache);
+    const cache = cacheOf({ ...options, timeout: LONG_TIMEOUT_MS - 1 / 3 });
+    if (options.nodes) await cache.connect();
     await useAsAnyCache(cache);
-    for (const timeout of [4_000.5, ...(options.engine ? ['30d', '100d'] : [])]) {
+    for (const timeout of [LONG_TIMEOUT_MS - 0.5, ...(options.engine ? ['30d', '100d'] : [])]) {
       assert.equal(await cache.set('a', 1, { timeout }), true);
       assert.equal(await cache.get('a', undefined, { timeout }), 1);
       assert.equal(await cache.getOrSet('b', () => 2, { timeout }), 2);
@@ -174,7 +169,7 @@ async function pauseWrites(t, { servers: [server] }) {
 }
 
 for (const [at, program] of ['Redis', 'Valkey'].entries()) {
-  test(`reads go on while ${program} pauses writes, also the first ones`, LIMIT, async (t) => {
+  test(`reads go on while ${program} pauses writes, also the first ones`, async (t) => {
     const open = (library) =>
       cacheOf({ engine: redisEngine({ client: clientOf(library, all[at]) }) });
     await open('ioredis').set('paused', 'held');
@@ -191,7 +186,7 @@ for (const [at, program] of ['Redis', 'Valkey'].entries()) {
   });
 }
 
-test('a read behind a paused write of the same connection waits with it', LIMIT, async (t) => {
+test('a read behind a paused write of the same connection waits with it', async (t) => {
   const cache = cacheOf({ engine: redisEngine({ client: clientOf('ioredis') }) });
   await cache.set('behind', 1);
   const resume = await pauseWrites(t, all[0]);
@@ -202,7 +197,7 @@ test('a read behind a paused write of the same connection waits with it', LIMIT,
   assert.equal(await cache.get('behind'), 2);
 });
 
-test('a server that knows no flags of scripts is read without them', LIMIT, async () => {
+test('a server that knows no flags of scripts is read without them', async () => {
   const client = clientOf('node-redis');
   const send = client.sendCommand.bind(client);
   let refused = 0;
@@ -218,12 +213,12 @@ test('a server that knows no flags of scripts is read without them', LIMIT, asyn
   assert.equal(refused, 2, 'at the connection, and at the first read');
 });
 
-test('independent servers go on without one that pauses writes', LIMIT, async (t) => {
+test('independent servers go on without one that pauses writes', async (t) => {
   const nodes = all.map((one) =>
-    redisNode({ client: clientOf('ioredis', one), prefix: 'three:', maxEntries: 64 }),
+    newRedisNode({ client: clientOf('ioredis', one), prefix: 'three:', maxEntries: 64 }),
   );
   const cache = cacheOf({ nodes });
-  await warm(cache);
+  await cache.connect();
   await pauseWrites(t, all[0]);
   await cache.set('a', 1);
   assert.equal(await cache.get('a'), 1);
@@ -232,7 +227,7 @@ test('independent servers go on without one that pauses writes', LIMIT, async (t
   });
 });
 
-test('JSON is behind a header in Redis, and bare through a gateway', LIMIT, async () => {
+test('JSON is behind a header in Redis, and bare through a gateway', async () => {
   const cache = cacheOf({ engine: redisEngine({ client: clientOf('ioredis') }), codec: jsonCodec });
   const [direct, through] = [clientOf('ioredis'), clientOf('ioredis', { port: gateway.respPort })];
   await cache.set('json', { name: 'Zoë' });

@@ -2,18 +2,18 @@
 import assert from 'node:assert/strict';
 import net from 'node:net';
 import { once } from 'node:events';
-import { after, before, describe, test } from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
+import { after, before, test } from 'node:test';
 
-import { DistributedCache } from '../../pkg/cluster.js';
 import { TTLCache } from '../../pkg/index.js';
 import { redisEngine } from '../../pkg/redis.js';
+import { ENDLESS_TIMEOUT_MS, until } from '../lib/wait.mjs';
+import { newCache } from './lib/caches.mjs';
 import { freeze } from './lib/freeze.mjs';
 import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers, until } from './lib/redis-servers.mjs';
+import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
-/** A ping each 15 s, 5 s for its answer, and what a busy machine takes. */
-const NOTICED_MS = 24_000;
+/** The timers of the product: between two pings, and for an answer. */
+const [PING_MS, PONG_MS] = [15_000, 5_000];
 
 let servers;
 before(async () => {
@@ -33,7 +33,7 @@ class Muffler {
 
   #connect(socket) {
     const there = net.connect(servers.port, '127.0.0.1');
-    const pair = { sockets: [socket, there], isEar: false, isMute: false };
+    const pair = { sockets: [socket, there], isEar: false, isMute: false, pongs: 0 };
     this.#sockets.add(pair);
     socket.on('data', (bytes) => {
       pair.isEar ||= bytes.includes('TRACKING');
@@ -41,6 +41,7 @@ class Muffler {
     });
     there.on('data', (bytes) => {
       if (!pair.isMute) socket.write(bytes);
+      if (/pong/i.test(bytes)) pair.pongs++;
     });
     for (const one of pair.sockets) {
       one.on('error', () => undefined);
@@ -68,56 +69,96 @@ class Muffler {
   }
 }
 
-describe('each waits for itself', { concurrency: true }, () => {
-  for (const [name, library] of Object.entries(LIBRARIES)) {
-    test(`${name}: copies go when the connection that listens is dead, and are told of again`, async (t) => {
-      const muffler = new Muffler();
-      await muffler.start();
-      const made = [muffler.port, servers.port].map((port) => library.single(port));
-      const [cache, other] = made.map(({ client }, at) => {
-        const engine = redisEngine({ client, prefix: `silent-${name}:` });
-        const near = at === 0 ? { near: new TTLCache({ defaultTtl: '10m', maxSize: 100 }) } : {};
-        return new DistributedCache({ engine, defaultTtl: '10m', ...near });
-      });
-      t.after(async () => {
-        await Promise.all([cache.close(), other.close()]);
-        made.forEach(({ end }) => end());
-        muffler.stop();
-      });
-      const read = () => cache.get('k', undefined, { consistency: 'one' });
-      await other.set('k', 'old');
-      await cache.connect();
-      await until('there is a copy', async () => {
-        await read();
-        return cache.getStats().nearHits > 0;
-      });
-      assert.equal(muffler.ears().length, 1);
-      muffler.muteEars();
-      await other.set('k', 'new');
-      const start = performance.now();
-      assert.equal(await read(), 'old');
-      await until('it is noticed', async () => (await read()) === 'new', NOTICED_MS);
-      t.diagnostic(`noticed after ${Math.round(performance.now() - start)} ms`);
-      await until('it is listened to again', () => muffler.ears().length === 1);
-      const { nearHits } = cache.getStats();
-      await until('there are copies again', async () => {
-        await read();
-        return cache.getStats().nearHits > nearHits;
-      });
-      await other.set('k', 'newer');
-      await until('the change is told', async () => (await read()) === 'newer', 2_000);
-      // Nothing was given up that was alive.
-      await pause(16_000);
-      assert.equal(muffler.ears().length, 1);
+const readNear = (cache, options) => cache.get('k', undefined, { consistency: 'one', ...options });
+
+/** Resolves with whether a copy has answered a read. */
+async function hasCopy(cache) {
+  const { nearHits } = cache.getStats();
+  await readNear(cache);
+  return cache.getStats().nearHits > nearHits;
+}
+
+/**
+ * Stops the clock for those two timers; the libraries keep theirs. Returns a function that fires
+ * the timers of one length.
+ */
+function holdTimers(t) {
+  const held = new Map();
+  for (const [kind, heldMs] of [
+    ['Interval', PING_MS],
+    ['Timeout', PONG_MS],
+  ]) {
+    const [set, clear] = [globalThis[`set${kind}`], globalThis[`clear${kind}`]];
+    t.mock.method(globalThis, `set${kind}`, (act, ms, ...rest) => {
+      if (ms !== heldMs) return set(act, ms, ...rest);
+      const timer = set(act, ENDLESS_TIMEOUT_MS).unref();
+      held.set(timer, { act, ms });
+      return timer;
     });
+    t.mock.method(globalThis, `clear${kind}`, (timer) => (held.delete(timer), clear(timer)));
   }
-});
+  return (length) => {
+    for (const [timer, { act, ms }] of [...held]) {
+      if (ms !== length) continue;
+      if (ms === PONG_MS) clearTimeout(timer);
+      act();
+    }
+  };
+}
+
+for (const [name, library] of Object.entries(LIBRARIES)) {
+  test(`${name}: copies go when the connection that listens is dead, and are told of again`, async (t) => {
+    const fire = holdTimers(t);
+    const muffler = new Muffler();
+    await muffler.start();
+    const made = [muffler.port, servers.port].map((port) => library.single(port));
+    const [cache, other] = made.map(({ client }, at) => {
+      const engine = redisEngine({ client, prefix: `silent-${name}:` });
+      const near = at === 0 ? { near: new TTLCache({ defaultTtl: '10m', maxSize: 100 }) } : {};
+      return newCache({ engine, defaultTtl: '10m', ...near });
+    });
+    t.after(async () => {
+      await Promise.all([cache.close(), other.close()]);
+      made.forEach(({ end }) => end());
+      muffler.stop();
+    });
+    await other.set('k', 'old');
+    await cache.connect();
+    await until('there is a copy', () => hasCopy(cache));
+    assert.equal(muffler.ears().length, 1);
+    muffler.muteEars();
+    await other.set('k', 'new');
+    fire(PING_MS);
+    assert.equal(await readNear(cache), 'old');
+    fire(PONG_MS);
+    assert.equal(await readNear(cache), 'new');
+    await until('it is listened to again', () => muffler.ears().length === 1);
+    const isTold = async (value) => {
+      await until('there are copies again', () => hasCopy(cache));
+      await other.set('k', value);
+      await until('the change is told', async () => (await readNear(cache)) === value);
+    };
+    await isTold('newer');
+    // iovalkey refuses to send the ping, so its connection is replaced although it is alive.
+    if (name === 'iovalkey') return;
+    // Nothing is given up that is alive. The change comes behind the answer to the ping.
+    const [ear] = muffler.ears();
+    fire(PING_MS);
+    await until('the ping is answered', () => ear.pongs > 0);
+    await isTold('after the ping');
+    await until('there is a copy', () => hasCopy(cache));
+    fire(PONG_MS);
+    assert.equal(await hasCopy(cache), true);
+    assert.deepEqual(muffler.ears(), [ear]);
+  });
+}
 
 test('a server that is stuck (SIGSTOP) is listened to again when it goes on', async (t) => {
   const stuck = await RedisServers.start(PROGRAMS.redis);
   const [server] = stuck.servers;
+  const fire = holdTimers(t);
   const { client, end } = LIBRARIES.ioredis.single(server.port);
-  const cache = new DistributedCache({
+  const cache = newCache({
     engine: redisEngine({ client, prefix: 'stuck:' }),
     near: new TTLCache({ defaultTtl: '10m', maxSize: 100 }),
   });
@@ -127,28 +168,15 @@ test('a server that is stuck (SIGSTOP) is listened to again when it goes on', as
     await stuck.stop();
   });
   await cache.set('k', 1);
-  await until('there is a copy', async () => {
-    await cache.get('k', undefined, { consistency: 'one' });
-    return cache.getStats().nearHits > 0;
-  });
+  await cache.connect();
+  await until('there is a copy', () => hasCopy(cache));
   await freeze(server.child);
-  const read = () => cache.get('k', undefined, { consistency: 'one' });
-  await until(
-    'its copies go',
-    () =>
-      read().then(
-        () => false,
-        () => true,
-      ),
-    NOTICED_MS,
-  );
+  fire(PING_MS);
+  fire(PONG_MS);
+  await assert.rejects(readNear(cache, { timeout: 50 }), { code: 'ERR_CACHE_CONNECTION' });
   server.child.kill('SIGCONT');
-  await until('it answers', () =>
-    read().then(
-      (value) => value === 1,
-      () => false,
-    ),
-  );
+  assert.equal(await readNear(cache), 1);
+  await until('there is a copy again', () => hasCopy(cache));
   await server.ask('DEL', 'stuck:k');
-  await until('the change is told', async () => (await read()) === undefined, 2_000);
+  await until('the change is told', async () => (await readNear(cache)) === undefined);
 });

@@ -6,13 +6,13 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, test } from 'node:test';
 
-import { DistributedCache } from '../../pkg/cluster.js';
 import { TTLCache } from '../../pkg/index.js';
 import { redisEngine } from '../../pkg/redis.js';
-import { redisNode } from '../../pkg/redis-node.js';
 import { reservePorts } from '../lib/ports.mjs';
+import { until } from '../lib/wait.mjs';
+import { newCache, newRedisNode } from './lib/caches.mjs';
 import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers, until } from './lib/redis-servers.mjs';
+import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const folder = mkdtempSync(path.join(tmpdir(), 'tidecache-tls-'));
 const [key, cert] = ['key.pem', 'cert.pem'].map((name) => path.join(folder, name));
@@ -59,9 +59,9 @@ function open(name, port, options) {
 async function use(cache) {
   ends.push(() => cache.close());
   await cache.connect();
-  await cache.set('k', ['value'], '1m');
+  await cache.set('k', ['value'], '1h');
   assert.deepEqual(await cache.get('k'), ['value']);
-  assert.equal(await cache.touch('k', '2m'), true);
+  assert.equal(await cache.touch('k', '2h'), true);
   assert.equal(await cache.getOrSet('loaded', () => 1), 1);
   assert.equal(await cache.delete('loaded'), true);
   await cache.clear();
@@ -72,7 +72,7 @@ async function use(cache) {
 async function useEngine(name, client) {
   const engine = redisEngine({ client, prefix: `app:${name}:` });
   const near = new TTLCache({ defaultTtl: '10m', maxSize: 100 });
-  const cache = new DistributedCache({ engine, near, timeout: '5s' });
+  const cache = newCache({ engine, near });
   await use(cache);
   await cache.set('k', 'value');
   const { version } = await cache.getEntry('k');
@@ -82,7 +82,7 @@ async function useEngine(name, client) {
   const read = () => cache.get('k', undefined, { consistency: 'one' });
   await until('there are copies', async () => (await read(), cache.getStats().nearHits > 0));
   await servers.servers[0].ask('DEL', `app:${name}:k`);
-  await until('the change is told', async () => (await read()) === undefined, 5_000);
+  await until('the change is told', async () => (await read()) === undefined);
 }
 
 for (const name of Object.keys(LIBRARIES)) {
@@ -91,13 +91,13 @@ for (const name of Object.keys(LIBRARIES)) {
       open(name, tlsPort, secure(name, readFileSync(cert))),
     );
     await useEngine(name, client);
-    await use(new DistributedCache({ nodes: [redisNode({ client: another })], timeout: '5s' }));
+    await use(newCache({ nodes: [newRedisNode({ client: another })] }));
   });
 
   test(`${name}: a server whose certificate nobody knows is no connection`, async () => {
     const client = open(name, tlsPort, secure(name, undefined));
     client.on('error', () => undefined);
-    const cache = new DistributedCache({ engine: redisEngine({ client }), timeout: '300ms' });
+    const cache = newCache({ engine: redisEngine({ client }), timeout: '300ms' });
     ends.push(() => cache.close());
     await assert.rejects(cache.get('k'), { code: 'ERR_CACHE_CONNECTION' });
   });

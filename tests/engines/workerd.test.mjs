@@ -6,13 +6,13 @@ import { test } from 'node:test';
 import { build } from 'esbuild';
 import { Miniflare } from 'miniflare';
 
+import { LONG_TIMEOUT_MS } from '../lib/wait.mjs';
 import { withNative } from '../node/lib/native.mjs';
 import { makeProject } from '../package/lib/project.mjs';
 import { TODAY } from '../package/lib/workerd.mjs';
 import { of, startGateway } from './lib/gateway.mjs';
 import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
-const LIMIT = { timeout: 240_000 };
 const REQUESTS = 6;
 /** How many requests run at once, and how often. */
 const [CROWD, CROWDS] = [24, 3];
@@ -24,7 +24,8 @@ const [CROWD, CROWDS] = [24, 3];
 const worker = (options) => `
 import { DistributedCache } from 'tidecache/cluster';
 import { redisEngine } from 'tidecache/redis';
-const cache = new DistributedCache({ timeout: '20s', token: async () => 'r1ght-s3cret', ${options} });
+const timeout = ${LONG_TIMEOUT_MS};
+const cache = new DistributedCache({ timeout, token: async () => 'r1ght-s3cret', ${options} });
 const load = () => new Promise((resolve) => setTimeout(resolve, 20, 'made'));
 export default {
   async fetch(request) {
@@ -95,13 +96,12 @@ const EXPECTED = [
 ];
 const env = { TIDECACHE_TOKENS: 'r1ght-s3cret' };
 
-test('a cache on nodes serves all requests, also many at once', LIMIT, () =>
-  withNative({ env, flags: ['--max-timeout', '20s'] }, async (native) => {
+test('a cache on nodes serves all requests, also many at once', () =>
+  withNative({ env, flags: ['--max-timeout', `${LONG_TIMEOUT_MS}ms`] }, async (native) => {
     assert.deepEqual(await ask('nodes', `nodes: ['${native.ws}']`), EXPECTED);
-  }),
-);
+  }));
 
-test('a cache behind a gateway serves all requests, also many at once', LIMIT, async () => {
+test('a cache behind a gateway serves all requests, also many at once', async () => {
   const servers = await RedisServers.start(PROGRAMS.redis);
   const gateway = await startGateway(of('redis', servers.ports), { env });
   try {

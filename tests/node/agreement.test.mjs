@@ -6,22 +6,21 @@ import * as ws from 'ws';
 
 import { withCluster } from '../js/lib/cluster.mjs';
 import { load } from '../js/lib/package.mjs';
-import { Native, until } from './lib/native.mjs';
+import { LONG_TIMEOUT_MS, letTimePass, until } from '../lib/wait.mjs';
+import { PATIENT, newCache } from './lib/caches.mjs';
+import { Native } from './lib/native.mjs';
 
-const { CacheNode, DistributedCache } = await load('tidecache/cluster');
-
-/** Returns a client with timeouts for a busy machine. */
-const open = (options) => new DistributedCache({ timeout: '5s', ...options });
+const { CacheNode } = await load('tidecache/cluster');
 
 const startScript = async (nodes) => {
-  const node = new CacheNode({ nodes });
+  const node = new CacheNode({ nodes, maxTimeout: LONG_TIMEOUT_MS });
   const { url } = await node.listen({ ws });
   return { url, node, end: () => node[Symbol.asyncDispose]() };
 };
 
 const startNative = (threads) => async (nodes) => {
   const flags = ['--threads', threads, ...(nodes === undefined ? [] : ['--nodes', nodes.join()])];
-  const native = await Native.start({ resp: 'off', flags });
+  const native = await Native.start({ resp: 'off', flags: [...flags, ...PATIENT] });
   return { url: native.ws, end: () => native.end() };
 };
 
@@ -39,11 +38,17 @@ async function begin(t, start, count, told) {
   /** Returns a client with the ids `name` and the number of each node. */
   const client = (name, options) => {
     const named = urls.map((address, at) => ({ address, id: `${name}${at}` }));
-    const cache = open({ nodes: named, WebSocket: ws.WebSocket, ...options });
+    const cache = newCache({ nodes: named, WebSocket: ws.WebSocket, ...options });
     t.after(() => cache.close());
     return cache;
   };
   return { nodes, urls, client };
+}
+
+/** Resolves when every node has let a client in. */
+async function admitted(cache) {
+  await cache.connect();
+  await until('all nodes are up', () => cache.nodes.every(({ state }) => state === 'up'));
 }
 
 const isRefused =
@@ -57,15 +62,20 @@ const isRefused =
 
 describe(
   'clients of one cluster have to look for a key in the same places',
-  { concurrency: 2 },
+  { concurrency: 4 },
   () => {
     for (const [kind, start] of Object.entries(KINDS)) {
       test(`${kind}: who differs is refused until the others are gone`, async (t) => {
         const { client } = await begin(t, start, 4);
         const [shop, admin] = [client('n'), client('x')];
-        await shop.connect();
+        await admitted(shop);
+        // `connect` waits its whole timeout for the others to go.
+        const hasty = client('x', { timeout: 100 });
+        await until('it has been refused', () =>
+          hasty.get('k').catch(({ code }) => code === 'ERR_CACHE_NODES'),
+        );
         await assert.rejects(
-          admin.connect(),
+          hasty.connect(),
           isRefused('knows the nodes x0,x1,x2,x3', 'know n0,n1,n2,n3'),
         );
         for (const call of [() => admin.get('k'), () => admin.set('k', 1), () => admin.clear()]) {
@@ -73,22 +83,23 @@ describe(
         }
         assert.equal(await shop.set('k', 1), true);
         const same = client('n');
+        await admitted(same);
         assert.equal(await same.get('k'), 1);
         await shop.close();
         await assert.rejects(admin.get('k'), isRefused('x0'));
         await same.close();
-        await until(() => admin.set('k', 2).catch(() => false), 'is let in');
+        await until('it is let in', () => admin.set('k', 2).catch(() => false));
         assert.equal(await admin.get('k'), 2);
       });
 
       test(`${kind}: a client that asks by HTTP is compared, too`, async (t) => {
         const { urls, client } = await begin(t, start, 4);
         const nodes = urls.map((url) => url.replace('ws:', 'http:'));
-        const shop = open({ nodes });
+        const shop = newCache({ nodes });
         t.after(() => shop.close());
         assert.equal(await shop.set('k', 1), true);
         const localhost = nodes.map((url) => url.replace('127.0.0.1', 'localhost'));
-        const admin = open({ nodes: localhost });
+        const admin = newCache({ nodes: localhost });
         t.after(() => admin.close());
         await assert.rejects(admin.get('k'), isRefused('localhost:', '127.0.0.1:'));
         await assert.rejects(client('x').get('k'), isRefused('x0'));
@@ -127,7 +138,7 @@ describe(
             );
           }
           isLast = failed.some((count) => count > 20) && failed.includes(0);
-          await new Promise((resolve) => setTimeout(resolve, 10));
+          await letTimePass(10);
         }
       });
     }
@@ -135,11 +146,15 @@ describe(
     test('where every node holds all keys it does not matter what they are called', async (t) => {
       const { urls, client } = await begin(t, startScript, 3);
       const clients = [client('n'), client('x')];
-      for (const [at, one] of clients.entries()) await until(() => one.set('k', at), 'is set');
+      await Promise.all(clients.map(admitted));
+      for (const [at, one] of clients.entries()) assert.equal(await one.set('k', at), true);
       for (const one of clients) assert.equal(await one.get('k'), 1);
-      const alone = open({ nodes: [urls[0]], WebSocket: ws.WebSocket });
+      const alone = newCache({ nodes: [urls[0]], WebSocket: ws.WebSocket });
       t.after(() => alone.close());
-      assert.equal(await alone.get('k'), 1, 'who looks at one node sees what that has');
+      await until(
+        'who looks at one node sees what that has',
+        async () => (await alone.get('k')) === 1,
+      );
       const fewer = client('n', { replicationFactor: 2 });
       assert.equal(await fewer.set('other', 1), true);
     });
@@ -148,21 +163,21 @@ describe(
       'a client that asks by ports is let in over the same ports',
       withCluster({ ids: ['a', 'b', 'c', 'd', 'e'] }, async (cluster) => {
         const shop = cluster.client();
-        await shop.connect();
+        await admitted(shop);
         const nodes = ['a', 'b', 'c', 'd'].map((id) => cluster.address(id));
         const admin = cluster.client({ nodes });
         await assert.rejects(admin.get('k'), isRefused('a,b,c,d, others know a,b,c,d,e'));
         await shop.close();
-        await until(() => admin.set('k', 2).catch(() => false), 'is let in');
+        await until('it is let in', () => admin.set('k', 2).catch(() => false));
       }),
     );
 
     test('a new epoch may have other nodes', async (t) => {
       const { nodes, client } = await begin(t, startScript, 3);
       const [shop, admin] = [client('n'), client('x', { epoch: 2 })];
-      await shop.connect();
+      await admitted(shop);
       for (const { node } of nodes) await node.reconfigure(2, ['x0', 'x1', 'x2']);
-      await until(() => admin.set('k', 2).catch(() => false), 'is let in');
+      await until('it is let in', () => admin.set('k', 2).catch(() => false));
       await assert.rejects(client('n', { epoch: 2 }).get('k'), isRefused('was told x0,x1,x2'));
     });
 

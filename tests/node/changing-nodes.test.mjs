@@ -4,12 +4,10 @@ import test, { after } from 'node:test';
 
 import { WebSocket } from 'ws';
 
-import { load } from '../js/lib/package.mjs';
-import { Native, until } from './lib/native.mjs';
+import { until } from '../lib/wait.mjs';
+import { PATIENT, newCache } from './lib/caches.mjs';
+import { Native } from './lib/native.mjs';
 
-const { DistributedCache } = await load('tidecache/cluster');
-
-const LIMIT = { timeout: 120_000 };
 const CLIENTS = 3;
 /** Each client writes so many keys, and reads those of all clients. */
 const KEYS = 2;
@@ -23,7 +21,7 @@ const [OLD, NEW] = await Promise.all([startSet(1, 'abc'), startSet(2, 'defg')]);
  */
 async function startSet(epoch, letters) {
   const ids = [...letters];
-  const all = ['--epoch', String(epoch), '--nodes', ids.join(), '--max-timeout', '1m'];
+  const all = ['--epoch', String(epoch), '--nodes', ids.join(), ...PATIENT];
   const nodes = ids.map(async (id) => {
     const native = await Native.start({ resp: 'off', flags: ['--id', id, ...all] });
     return { id, address: native.ws, native };
@@ -43,7 +41,7 @@ after(() => Promise.all([OLD.end(), NEW.end()]));
  * @param {typeof OLD} set
  */
 async function connect(t, set) {
-  const cache = new DistributedCache({ ...set.options, WebSocket, timeout: '30s' });
+  const cache = newCache({ ...set.options, WebSocket });
   t.after(() => cache.close());
   await cache.connect();
   return cache;
@@ -79,9 +77,8 @@ class Traffic {
     const ends = this.#rounds.map((round) => round + CLIENTS * KEYS + 1);
     const { hits } = this;
     await until(
+      'it has made calls',
       () => this.#rounds.every((round, at) => round >= ends[at]) && this.hits > hits,
-      'made calls',
-      100_000,
     );
   }
 
@@ -143,7 +140,7 @@ function onBothSets(main, other) {
 
 const many = (make) => Promise.all(Array.from({ length: CLIENTS }, make));
 
-test('clients that reconfigure fail no call, and clear ends their stale hits', LIMIT, async (t) => {
+test('clients that reconfigure fail no call, and clear ends their stale hits', async (t) => {
   const clients = await many(() => connect(t, OLD));
   const [first, last] = [clients[0], clients.at(-1)];
   await connect(t, NEW);
@@ -169,7 +166,7 @@ test('clients that reconfigure fail no call, and clear ends their stale hits', L
   assert.deepEqual([traffic.failures, traffic.stale], [[], []]);
 });
 
-test('clients that delete in the other set fail no call and get no stale hit', LIMIT, async (t) => {
+test('clients that delete in the other set fail no call and get no stale hit', async (t) => {
   const [olds, news] = await Promise.all([OLD, NEW].map((set) => many(() => connect(t, set))));
   const clients = [...olds];
   const traffic = new Traffic('both', clients);

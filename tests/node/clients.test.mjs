@@ -11,27 +11,25 @@ import { createClient } from 'redis';
 import { withNative } from './lib/native.mjs';
 
 const run = promisify(execFile);
-const LIMIT = { timeout: 60_000 };
 const TOKEN = 'r1ght-s3cret';
 const env = { TIDECACHE_TOKENS: TOKEN };
 
-test('redis-cli works with RESP2 and RESP3', LIMIT, () =>
+test('redis-cli works with RESP2 and RESP3', () =>
   withNative({}, async (native) => {
     const cli = async (...words) =>
       (await run('redis-cli', ['-p', String(native.respPort), ...words])).stdout.trim();
     assert.equal(await cli('PING'), 'PONG');
-    assert.equal(await cli('SET', 'k', 'value', 'EX', '100'), 'OK');
+    assert.equal(await cli('SET', 'k', 'value', 'EX', '3600'), 'OK');
     assert.equal(await cli('GET', 'k'), 'value');
     assert.equal(await cli('-3', 'GET', 'k'), 'value');
-    assert.match(await cli('TTL', 'k'), /^(100|9\d)$/);
+    assert.match(await cli('TTL', 'k'), /^(3600|3[0-5]\d\d)$/);
     assert.equal(await cli('DEL', 'k', 'other'), '1');
     assert.equal(await cli('GET', 'k'), '');
     assert.match(await cli('INFO', 'server'), /tidecache_version/);
     assert.match(await cli('NOSUCH'), /^ERR unknown command/);
-  }),
-);
+  }));
 
-test('redis-benchmark works with and without pipelines', LIMIT, () =>
+test('redis-benchmark works with and without pipelines', () =>
   withNative({}, async (native) => {
     for (const pipeline of ['1', '16']) {
       const words = ['-p', native.respPort, '-t', 'ping,set,get,mset', '-n', '2000', '-q'];
@@ -40,14 +38,13 @@ test('redis-benchmark works with and without pipelines', LIMIT, () =>
       assert.doesNotMatch(stdout, /error/i);
     }
     assert.ok((await native.metrics()).commands_total >= 16_000);
-  }),
-);
+  }));
 
-test('ioredis', LIMIT, () =>
+test('ioredis', () =>
   withNative({ env }, async (native) => {
     const redis = new IoRedis({ port: native.respPort, password: TOKEN });
     try {
-      assert.equal(await redis.set('k', 'value', 'PX', 60_000), 'OK');
+      assert.equal(await redis.set('k', 'value', 'PX', 3_600_000), 'OK');
       assert.equal(await redis.get('k'), 'value');
       assert.deepEqual(await redis.getBuffer('k'), Buffer.from('value'));
       assert.deepEqual(await redis.mget('k', 'none'), ['value', null]);
@@ -57,15 +54,14 @@ test('ioredis', LIMIT, () =>
         ['OK', 1, 1, null],
       );
       assert.equal(await redis.set('k', 'other', 'NX'), null);
-      assert.ok((await redis.pttl('k')) > 50_000);
+      assert.ok((await redis.pttl('k')) > 3_000_000);
       await assert.rejects(redis.call('NOSUCH'), /unknown command/);
     } finally {
       redis.disconnect();
     }
-  }),
-);
+  }));
 
-test('node-redis, in RESP2 and RESP3', LIMIT, () =>
+test('node-redis, in RESP2 and RESP3', () =>
   withNative({ env }, async (native) => {
     for (const RESP of [2, 3]) {
       const client = createClient({
@@ -77,7 +73,7 @@ test('node-redis, in RESP2 and RESP3', LIMIT, () =>
       await client.connect();
       try {
         assert.equal(
-          await client.set('k', `value ${RESP}`, { expiration: { type: 'EX', value: 60 } }),
+          await client.set('k', `value ${RESP}`, { expiration: { type: 'EX', value: 3600 } }),
           'OK',
         );
         assert.equal(await client.get('k'), `value ${RESP}`);
@@ -89,21 +85,20 @@ test('node-redis, in RESP2 and RESP3', LIMIT, () =>
         await client.close();
       }
     }
-  }),
-);
+  }));
 
-test('@upstash/redis', LIMIT, () =>
+test('@upstash/redis', () =>
   withNative({ env }, async (native) => {
     const redis = new Upstash({ url: native.http, token: TOKEN, enableTelemetry: false });
-    assert.equal(await redis.set('k', { ünï: [1, 'zwei'] }, { ex: 60 }), 'OK');
+    assert.equal(await redis.set('k', { ünï: [1, 'zwei'] }, { ex: 3600 }), 'OK');
     assert.deepEqual(await redis.get('k'), { ünï: [1, 'zwei'] });
     assert.equal(await redis.get('none'), null);
     assert.deepEqual(await redis.mget('k', 'none'), [{ ünï: [1, 'zwei'] }, null]);
-    assert.equal(await redis.ttl('k'), 60);
+    const seconds = await redis.ttl('k');
+    assert.ok(seconds > 3000 && seconds <= 3600, `${seconds}`);
     const piped = await redis.pipeline().set('a', 'text').get('a').del('a').exec();
     assert.deepEqual(piped, ['OK', 'text', 1]);
     assert.deepEqual(await redis.multi().set('b', 5).get('b').exec(), ['OK', 5]);
     const wrong = new Upstash({ url: native.http, token: 'wrong', enableTelemetry: false });
     await assert.rejects(wrong.get('k'), /Unauthorized/);
-  }),
-);
+  }));

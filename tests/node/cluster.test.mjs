@@ -4,11 +4,12 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 
 import { Load } from '../cluster-e2e/lib/load.mjs';
 import { World } from '../cluster-e2e/lib/world.mjs';
-import { Native, until } from './lib/native.mjs';
+import { until } from '../lib/wait.mjs';
+import { PATIENT } from './lib/caches.mjs';
+import { Native } from './lib/native.mjs';
 
 /** A cluster of native servers. */
 class NativeWorld extends World {
@@ -17,7 +18,7 @@ class NativeWorld extends World {
   async startNode(id) {
     const port = await this.portOf(id);
     const web = `127.0.0.1:${port}`;
-    const flags = ['--id', id, '--state-file', path.join(this.folder, id)];
+    const flags = ['--id', id, '--state-file', path.join(this.folder, id), ...PATIENT];
     const native = await Native.start({ resp: 'off', web, flags });
     const { child } = native;
     child.ended = native.ended;
@@ -42,28 +43,28 @@ async function withWorld(t, work) {
   }
 }
 
-test('32 clients see a consistent history while a node is killed', { timeout: 60_000 }, (t) =>
+test('32 clients see a consistent history while a node is killed', (t) =>
   withWorld(t, async (world) => {
     const load = await Load.start(world, 'native-kill');
-    await pause(700);
+    await load.calls(15);
     await world.signal('b', 'SIGKILL');
-    await pause(1_500);
+    await load.calls(15);
     await world.startNode('b');
     await load.linked();
-    await until(async () => (await world.ask('b')).stats.entries >= 6, 'holds entries again');
+    await load.calls(10);
+    await until('it holds entries again', async () => (await world.ask('b')).stats.entries >= 6);
     const told = await load.stop();
     t.diagnostic(await told.check());
     assert.deepEqual(
       told.failures.map(({ line }) => line),
       [],
     );
-  }),
-);
+  }));
 
-test('a rolling restart keeps the cache warm, and consistent', { timeout: 60_000 }, (t) =>
+test('a rolling restart keeps the cache warm, and consistent', (t) =>
   withWorld(t, async (world) => {
     await world.warm();
-    const cache = world.client({ timeout: '5s', defaultTtl: '10m' });
+    const cache = world.client({ defaultTtl: '10m' });
     const pairs = new Map(Array.from({ length: 200 }, (_, at) => [`kept:${at}`, at]));
     for (const id of ['a', 'b', 'c']) pairs.set(`deleted:${id}`, id);
     await cache.setMany(pairs);
@@ -76,31 +77,26 @@ test('a rolling restart keeps the cache warm, and consistent', { timeout: 60_000
       await world.startNode(id);
       await cache.connect();
     }
-    assert.deepEqual(await world.client({ timeout: '5s' }).getMany([...pairs.keys()]), pairs);
-  }),
-);
+    assert.deepEqual(await world.client().getMany([...pairs.keys()]), pairs);
+  }));
 
-test(
-  'values of all kinds, near copies, touch and clear, by WebSocket and fetch',
-  { timeout: 60_000 },
-  (t) =>
-    withWorld(t, async (world) => {
-      await world.warm();
-      for (const scheme of ['ws:', 'http:']) {
-        const nodes = world.addresses().map(({ id, address }) => ({
-          id,
-          address: address.replace('ws:', scheme),
-        }));
-        const cache = world.client({ nodes });
-        const value = { text: 'ünï', list: [1, null], at: new Date(0), many: new Map([[1, 2n]]) };
-        await cache.set('app:k', value, '1m');
-        assert.deepEqual(await cache.get('app:k'), value);
-        assert.equal(await cache.touch('app:k', '2m'), true);
-        assert.equal(await cache.delete('app:k'), true);
-        assert.equal(await cache.get('app:k'), undefined);
-        assert.equal(await cache.getOrSet('app:l', () => 'loaded', { ttl: '1m' }), 'loaded');
-        await cache.clear();
-        assert.equal(await cache.get('app:l'), undefined);
-      }
-    }),
-);
+test('values of all kinds, near copies, touch and clear, by WebSocket and fetch', (t) =>
+  withWorld(t, async (world) => {
+    await world.warm();
+    for (const scheme of ['ws:', 'http:']) {
+      const nodes = world.addresses().map(({ id, address }) => ({
+        id,
+        address: address.replace('ws:', scheme),
+      }));
+      const cache = world.client({ nodes });
+      const value = { text: 'ünï', list: [1, null], at: new Date(0), many: new Map([[1, 2n]]) };
+      await cache.set('app:k', value, '1h');
+      assert.deepEqual(await cache.get('app:k'), value);
+      assert.equal(await cache.touch('app:k', '2h'), true);
+      assert.equal(await cache.delete('app:k'), true);
+      assert.equal(await cache.get('app:k'), undefined);
+      assert.equal(await cache.getOrSet('app:l', () => 'loaded', { ttl: '1m' }), 'loaded');
+      await cache.clear();
+      assert.equal(await cache.get('app:l'), undefined);
+    }
+  }));

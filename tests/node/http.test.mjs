@@ -10,13 +10,10 @@ import test from 'node:test';
 import { Redis } from '@upstash/redis';
 
 import { Client, FRAMES_TYPE, PROTOCOL } from '../js/lib/node-clients.mjs';
-import { load } from '../js/lib/package.mjs';
 import { commands, replies } from '../js/lib/resp.mjs';
-import { Native, until, withNative } from './lib/native.mjs';
-
-const { DistributedCache } = await load('tidecache/cluster');
-
-const LIMIT = { timeout: 60_000 };
+import { until } from '../lib/wait.mjs';
+import { untilReadFails } from './lib/caches.mjs';
+import { Native, withNative } from './lib/native.mjs';
 
 /** The tokens of most tests: with all rights, to read `user:`, to write it, and an expired one. */
 function configured(text = '') {
@@ -37,21 +34,21 @@ const BROWSERS = new Set(['accept-encoding', 'connection', 'content-length', 'ho
 
 const bearer = (token) => ({ authorization: `Bearer ${token}` });
 
-test('an entry has an ETag and a max-age, and obeys preconditions', LIMIT, () =>
+test('an entry has an ETag and a max-age, and obeys preconditions', () =>
   withNative({}, async (native) => {
     const url = '/v1/kv/user%3A1';
     assert.equal((await native.fetch(url)).status, 404);
     const put = await native.fetch(url, {
       method: 'PUT',
       body: 'value',
-      headers: { 'cache-control': 'max-age=60' },
+      headers: { 'cache-control': 'max-age=3600' },
     });
     assert.equal(put.status, 204);
     const got = await native.fetch(url);
     assert.equal(await got.text(), 'value');
     const etag = got.headers.get('etag');
     assert.equal(etag, put.headers.get('etag'));
-    assert.match(got.headers.get('cache-control'), /^no-cache, max-age=(59|60)$/);
+    assert.match(got.headers.get('cache-control'), /^no-cache, max-age=(3600|3[0-5]\d\d)$/);
     const again = await native.fetch(url, { headers: { 'if-none-match': etag } });
     assert.equal(again.status, 304);
     const head = await native.fetch(url, { method: 'HEAD' });
@@ -70,10 +67,9 @@ test('an entry has an ETag and a max-age, and obeys preconditions', LIMIT, () =>
     const unknown = await native.fetch(url, { method: 'PATCH' });
     assert.equal(unknown.status, 405);
     assert.equal(unknown.headers.get('allow'), 'GET, HEAD, PUT, DELETE');
-  }),
-);
+  }));
 
-test('values are at most 1 MiB and keys at most 1 KiB', LIMIT, () =>
+test('values are at most 1 MiB and keys at most 1 KiB', () =>
   withNative({}, async (native) => {
     const put = async (key, bytes) =>
       (await native.fetch(`/v1/kv/${key}`, { method: 'PUT', body: new Uint8Array(bytes) })).status;
@@ -90,13 +86,12 @@ test('values are at most 1 MiB and keys at most 1 KiB', LIMIT, () =>
       'content-length: 99999999\r\n\r\n',
     ]) {
       const wire = native.connect(port).say(`PUT /v1/kv/k HTTP/1.1\r\nhost: a\r\n${rest}`);
-      await until(() => wire.text.startsWith('HTTP/1.1 413 '), 'refused');
+      await until('it is refused', () => wire.text.startsWith('HTTP/1.1 413 '));
       wire.end();
     }
-  }),
-);
+  }));
 
-test('response headers repeat nothing of a request', LIMIT, () =>
+test('response headers repeat nothing of a request', () =>
   withNative({ flags: ['--origins', 'https://app.test'] }, async (native) => {
     const port = Number(new URL(native.http).port);
     const raw = async (text) => {
@@ -123,10 +118,9 @@ test('response headers repeat nothing of a request', LIMIT, () =>
       `POST / HTTP/1.1\r\n${double}${tail}0\r\n\r\nGET /metrics HTTP/1.1\r\n\r\n`,
     );
     assert.doesNotMatch(smuggled, /tidecache_/);
-  }),
-);
+  }));
 
-test('tokens open their scope, and appear in no response or log', LIMIT, () =>
+test('tokens open their scope, and appear in no response or log', () =>
   withNative(configured(), async (native) => {
     const status = async (token, method, key, body) =>
       (await native.fetch(`/v1/kv/${key}`, { method, body, headers: token && bearer(token) }))
@@ -154,23 +148,20 @@ test('tokens open their scope, and appear in no response or log', LIMIT, () =>
     assert.ok((await native.metrics('all-s3cret')).wrong_logins_total >= 4);
     await native.end('SIGTERM');
     assert.doesNotMatch(native.lines.join('\n'), /s3cret/);
-  }),
-);
+  }));
 
-test('an address with too many wrong tokens gets 429', LIMIT, () =>
+test('an address with too many wrong tokens gets 429', () =>
   withNative(configured(), async (native) => {
-    const statuses = [];
-    for (let at = 0; at < 25; at++) {
-      const response = await native.fetch('/v1/kv/k', { headers: bearer(`guess-${at}`) });
-      statuses.push(response.status);
-      if (response.status === 429) assert.ok(Number(response.headers.get('retry-after')) > 0);
-    }
-    assert.equal(statuses[0], 401);
-    assert.equal(statuses.at(-1), 429);
-  }),
-);
+    let count = 0;
+    const guess = () => native.fetch('/v1/kv/k', { headers: bearer(`guess-${count++}`) });
+    assert.equal((await guess()).status, 401);
+    // A window of ten seconds may end among the guesses; one of the two then has more than 20.
+    const answers = await Promise.all(Array.from({ length: 45 }, guess));
+    const refused = answers.find(({ status }) => status === 429);
+    assert.ok(Number(refused.headers.get('retry-after')) > 0);
+  }));
 
-test('after too many failed AUTH commands an address gets BUSY', LIMIT, () =>
+test('after too many failed AUTH commands an address gets BUSY', () =>
   withNative(configured(), async (native) => {
     const guesses = Array.from({ length: 30 }, (_, at) => `AUTH guess-${at}\r\n`).join('');
     const wire = native.connect().say(`${guesses}AUTH all-s3cret\r\n`);
@@ -183,11 +174,10 @@ test('after too many failed AUTH commands an address gets BUSY', LIMIT, () =>
     assert.match(other.text, /^-BUSY /);
     await assert.rejects(Client.open(native.ws, { token: 'all-s3cret' }), /status 429/);
     assert.equal((await native.fetch('/v1/kv/k', { headers: bearer('all-s3cret') })).status, 429);
-  }),
-);
+  }));
 
 /** A pod that still has yesterday's token asks again and again, from the address of all pods. */
-test('a wrong token that is repeated locks out nobody, and the log names its address', LIMIT, () =>
+test('a wrong token that is repeated locks out nobody, and the log names its address', () =>
   withNative(configured(), async (native) => {
     for (let at = 0; at < 30; at++) {
       const response = await native.fetch('/v1/kv/k', { headers: bearer('old-s3cret') });
@@ -198,27 +188,25 @@ test('a wrong token that is repeated locks out nobody, and the log names its add
     }
     const response = await native.fetch('/v1/kv/k', { headers: bearer('all-s3cret') });
     assert.equal(response.status, 404);
+    await native.end('SIGTERM');
     const refused = native.lines.filter((line) => line.includes('wrong-token'));
     assert.match(refused[0], /"from":"127\.0\.0\.1"/);
     assert.ok(refused.length < 10, 'one line for each token in ten seconds');
     assert.doesNotMatch(native.lines.join('\n'), /s3cret/);
-  }),
-);
+  }));
 
-test('a cluster client that is locked out is told why', LIMIT, () =>
+test('a cluster client that is locked out is told why', () =>
   withNative(configured(), async (native) => {
-    for (let at = 0; at < 20; at++) {
-      await native.fetch('/v1/kv/k', { headers: bearer(`guess-${at}`) });
-    }
+    const guesses = Array.from({ length: 30 }, (_, at) => `AUTH guess-${at}\r\n`).join('');
+    // A lockout lasts ten seconds at most, so it is renewed before each read.
+    const lockOut = () => native.connect().say(`${guesses}QUIT\r\n`).closed;
     for (const url of [native.ws, native.ws.replace('ws:', 'http:')]) {
-      const cache = new DistributedCache({ nodes: [url], token: 'all-s3cret' });
-      await assert.rejects(cache.get('k'), /too many wrong tokens came from its address/);
-      await cache.close();
+      const options = { nodes: [url], token: 'all-s3cret' };
+      await untilReadFails(options, /too many wrong tokens came from its address/, lockOut);
     }
-  }),
-);
+  }));
 
-test('failed logins inside a WebSocket are limited, too', LIMIT, () =>
+test('failed logins inside a WebSocket are limited, too', () =>
   withNative(configured(), async (native) => {
     const client = await Client.open(native.ws);
     const guesses = Array.from({ length: 30 }, (_, at) => ['AUTH', `guess-${at}`]);
@@ -226,10 +214,9 @@ test('failed logins inside a WebSocket are limited, too', LIMIT, () =>
     await client.closed;
     assert.equal(client.heard.at(-1).word, 'BUSY');
     assert.ok(client.heard.length <= 21);
-  }),
-);
+  }));
 
-test('a ticket opens one WebSocket with the scope of its token', LIMIT, () =>
+test('a ticket opens one WebSocket with the scope of its token', () =>
   withNative(configured(), async (native) => {
     assert.equal((await native.fetch('/v1/tickets', { method: 'POST' })).status, 401);
     const headers = bearer('reader-s3cret');
@@ -248,10 +235,9 @@ test('a ticket opens one WebSocket with the scope of its token', LIMIT, () =>
     await again.close();
     // This is not a valid token in HTTP.
     assert.equal((await native.fetch('/v1/kv/user:1', { headers: bearer(ticket) })).status, 401);
-  }),
-);
+  }));
 
-test('only pages of listed origins may connect', LIMIT, () =>
+test('only pages of listed origins may connect', () =>
   withNative({ flags: ['--origins', 'https://app.test'] }, async (native) => {
     const open = (origin) => Client.open(native.ws, { origin });
     await (await open('https://app.test')).close();
@@ -270,10 +256,9 @@ test('only pages of listed origins may connect', LIMIT, () =>
     const got = await native.fetch('/v1/kv/k', { headers });
     assert.ok(got.headers.get('etag') !== null);
     assert.match(got.headers.get('access-control-expose-headers'), /\betag\b/);
-  }),
-);
+  }));
 
-test('CORS allows the headers of @upstash/redis', LIMIT, () =>
+test('CORS allows the headers of @upstash/redis', () =>
   withNative({ flags: ['--origins', 'https://app.test'] }, async (native) => {
     const sent = new Set();
     const server = http.createServer((request, response) => {
@@ -298,10 +283,9 @@ test('CORS allows the headers of @upstash/redis', LIMIT, () =>
       const isMeant = name !== 'authorization' && allowed.includes('*');
       assert.ok(isMeant || allowed.includes(name) || BROWSERS.has(name), name);
     }
-  }),
-);
+  }));
 
-test('frames are request bodies, and long replies are streamed', LIMIT, () =>
+test('frames are request bodies, and long replies are streamed', () =>
   withNative({}, async (native) => {
     const post = (body, headers = {}) => {
       const all = { 'content-type': FRAMES_TYPE, ...headers };
@@ -318,10 +302,9 @@ test('frames are request bodies, and long replies are streamed', LIMIT, () =>
     assert.equal((await post('', { 'content-type': 'text/plain' })).status, 415);
     assert.equal((await native.fetch('/v1/frames')).status, 426);
     assert.equal((await native.fetch('/other')).status, 404);
-  }),
-);
+  }));
 
-test('connections beyond max_connections are refused', LIMIT, async () => {
+test('connections beyond max_connections are refused', async () => {
   const native = await Native.start({ flags: ['--max-connections', '3'] });
   try {
     const wires = [native.connect(), native.connect(), native.connect()];
@@ -329,12 +312,11 @@ test('connections beyond max_connections are refused', LIMIT, async () => {
     const fourth = native.connect();
     await fourth.closed;
     assert.equal(fourth.text, '-ERR max number of clients reached\r\n');
-    for (const wire of wires) wire.end();
+    // The server closes them, so it has room again when they are closed.
+    for (const wire of wires) wire.say('QUIT\r\n');
     await Promise.all(wires.map(({ closed }) => closed));
-    const agent = new http.Agent();
     const { turned_away_total: count } = await native.metrics();
     assert.equal(count, 1);
-    agent.destroy();
   } finally {
     await native.end();
   }

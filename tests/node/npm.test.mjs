@@ -6,14 +6,13 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import test, { after } from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
 
 import { PLATFORMS, packLauncher, packPlatform } from '../../xtask/js/node-packages.mjs';
-import { Native, program, until } from './lib/native.mjs';
+import { until } from '../lib/wait.mjs';
+import { Native, program } from './lib/native.mjs';
 import { serveTarballs } from './lib/registry.mjs';
 
-const LIMIT = { timeout: 120_000 };
 const folder = fs.mkdtempSync(path.join(tmpdir(), 'tidecache-'));
 after(() => fs.rmSync(folder, { recursive: true, force: true }));
 
@@ -67,11 +66,19 @@ async function startBusy(t) {
   // The server has the pipe, too.
   const ended = once(launcher, 'close');
   const address = /"127\.0\.0\.1:(\d+)"/;
-  await until(() => address.test(log), 'listened');
+  await until('it has listened', () => address.test(log));
   const wire = native.connect(Number(address.exec(log)[1]));
   await wire.say('PING\r\n*2\r\n$3\r\nGET\r\n$1\r\n').heard('+PONG\r\n');
-  const draining = () => until(() => log.includes('"draining"'), 'drained');
+  const draining = () => until('it has drained', () => log.includes('"draining"'));
   return { launcher, wire, ended, draining, log: () => log };
+}
+
+/** Whether no signal waits for a process, and all its threads sleep. */
+function isIdle(pid) {
+  return fs.readdirSync(`/proc/${pid}/task`).every((thread) => {
+    const status = fs.readFileSync(`/proc/${pid}/task/${thread}/status`, 'utf8');
+    return /^State:\sS/m.test(status) && /^ShdPnd:\s0+$/m.test(status);
+  });
 }
 
 test('npm installs the binary of this platform with its licenses, and no script', () => {
@@ -130,19 +137,18 @@ const REQUESTS_TO_STOP = {
 };
 
 for (const [name, send] of Object.entries(REQUESTS_TO_STOP)) {
-  test(`${name} reaches the server once: it drains and exits with 0`, LIMIT, async (t) => {
+  test(`${name} reaches the server once: it drains and exits with 0`, async (t) => {
     const { launcher, wire, ended, draining } = await startBusy(t);
     send(launcher.pid);
     await draining();
-    // Time for a second signal to do its harm.
-    await pause(100);
+    await until('the launcher has passed on all that it will', () => isIdle(launcher.pid));
     await wire.say('k\r\n').closed;
     assert.equal(wire.text, '+PONG\r\n$-1\r\n');
     assert.deepEqual(await ended, [0, null]);
   });
 }
 
-test('a later signal ends the drain', LIMIT, async (t) => {
+test('a later signal ends the drain', async (t) => {
   const { launcher, ended, draining, log } = await startBusy(t);
   launcher.kill('SIGINT');
   await draining();
@@ -153,7 +159,7 @@ test('a later signal ends the drain', LIMIT, async (t) => {
 });
 
 for (const signal of ['SIGHUP', 'SIGKILL']) {
-  test(`${signal} ends the launcher and the server`, LIMIT, async (t) => {
+  test(`${signal} ends the launcher and the server`, async (t) => {
     const { launcher, wire, ended } = await startBusy(t);
     launcher.kill(signal);
     assert.deepEqual(await ended, [null, signal]);

@@ -8,11 +8,10 @@ import test from 'node:test';
 
 import { PROGRAMS, RedisServers } from '../engines/lib/redis-servers.mjs';
 import { Client } from '../js/lib/node-clients.mjs';
-import { program, root, until, withNative } from './lib/native.mjs';
+import { until } from '../lib/wait.mjs';
+import { program, root, withNative } from './lib/native.mjs';
 
-const LIMIT = { timeout: 60_000 };
-
-test('errors for invalid settings name them and show no secret', LIMIT, () => {
+test('errors for invalid settings name them and show no secret', () => {
   const check = (flags, env = {}) =>
     spawnSync(program, ['--check', ...flags], {
       env: { ...process.env, ...env },
@@ -56,8 +55,8 @@ test('the systemd unit passes all files that the example configuration names', (
   assert.equal(status, 0, stderr);
 });
 
-test('after SIGTERM the server answers what has arrived and exits', LIMIT, () =>
-  withNative({ flags: ['--drain', '5s'] }, async (native) => {
+test('after SIGTERM the server answers what has arrived and exits', () =>
+  withNative({ flags: ['--drain', '1h'] }, async (native) => {
     const idle = native.connect().say('PING\r\n');
     await idle.heard('+PONG\r\n');
     const cut = native.connect().say('PING\r\n*2\r\n$3\r\nGET\r\n$1\r\n');
@@ -72,21 +71,20 @@ test('after SIGTERM the server answers what has arrived and exits', LIMIT, () =>
     assert.equal(cut.text, '+PONG\r\n$-1\r\n');
     assert.deepEqual(await ended, { code: 0, signal: null });
     assert.match(native.lines.at(-1), /"event":"stopped"/);
-  }),
-);
+  }));
 
-test('a gateway logs when its engine is lost and when it is back', LIMIT, async (t) => {
+test('a gateway logs when its engine is lost and when it is back', async (t) => {
   const redis = await RedisServers.start(PROGRAMS.redis);
   t.after(() => redis.stop());
   const env = { TIDECACHE_ENGINE: `redis://127.0.0.1:${redis.port}`, TIDECACHE_THREADS: '1' };
   await withNative({ env }, async (native) => {
     const events = () => native.lines.map((line) => JSON.parse(line));
     const states = () => events().filter(({ event }) => event === 'engine');
-    await until(() => states().length === 1, 'logged that the engine is there');
+    await until('it has logged that the engine is there', () => states().length === 1);
     await redis.servers[0].stop();
-    await until(() => states().length === 2, 'logged that the engine is lost');
+    await until('it has logged that the engine is lost', () => states().length === 2);
     await redis.servers[0].start();
-    await until(() => states().length === 3, 'logged that the engine is back');
+    await until('it has logged that the engine is back', () => states().length === 3);
     assert.deepEqual(
       states().map(({ level, up }) => [level, up]),
       [

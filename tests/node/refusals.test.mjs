@@ -5,13 +5,14 @@ import test from 'node:test';
 import { Redis as Upstash } from '@upstash/redis';
 
 import { load } from '../js/lib/package.mjs';
-import { Native, until, withNative } from './lib/native.mjs';
+import { until } from '../lib/wait.mjs';
+import { PATIENT, newCache, untilReadFails } from './lib/caches.mjs';
+import { Native, withNative } from './lib/native.mjs';
 
-const { CacheNode, DistributedCache } = await load('tidecache/cluster');
-const LIMIT = { timeout: 60_000 };
+const { CacheNode } = await load('tidecache/cluster');
 const MONTH = String(30 * 86_400);
 
-test('a TTL above the largest is refused with the flag to raise it', LIMIT, () =>
+test('a TTL above the largest is refused with the flag to raise it', () =>
   withNative({}, async (native) => {
     const expected = /TTL the node keeps nothing that long; start it with a longer --max-ttl/;
     const wire = native.connect().say(`SET login ada EX ${MONTH}\r\nQUIT\r\n`);
@@ -21,22 +22,20 @@ test('a TTL above the largest is refused with the flag to raise it', LIMIT, () =
     const put = await native.fetch('/v1/kv/login', { method: 'PUT', body: 'ada', headers });
     assert.equal(put.status, 400);
     assert.match(await put.text(), expected);
-  }),
-);
+  }));
 
-test('a client of a cluster names that flag too, also in its first call', LIMIT, () =>
-  withNative({}, async (native) => {
+test('a client of a cluster names that flag too, also in its first call', () =>
+  withNative({ flags: PATIENT }, async (native) => {
     for (const node of [native.ws, native.http]) {
-      const cache = new DistributedCache({ nodes: [node], maxTtl: '30d', timeout: '5s' });
+      const cache = newCache({ nodes: [node], maxTtl: '30d' });
       for (let call = 0; call < 2; call++) {
         await assert.rejects(cache.set('login', 'ada', '30d'), /86400000 ms.* longer --max-ttl/);
       }
       await cache.close();
     }
-  }),
-);
+  }));
 
-test('another version of WebSockets gets 426 with the version to use', LIMIT, (t) =>
+test('another version of WebSockets gets 426 with the version to use', (t) =>
   withNative({}, async (native) => {
     const node = new CacheNode();
     t.after(() => node[Symbol.asyncDispose]());
@@ -47,15 +46,14 @@ test('another version of WebSockets gets 426 with the version to use', LIMIT, (t
           `sec-websocket-version: 25\r\nsec-websocket-key: ${'A'.repeat(22)}==\r\n` +
           'sec-websocket-protocol: tidecache.resp3.v1\r\n\r\n',
       );
-      await until(() => wire.text.includes('\r\n\r\n'), 'answered');
+      await until('it is answered', () => wire.text.includes('\r\n\r\n'));
       wire.end();
       assert.match(wire.text, /^HTTP\/1\.1 426 [^]*\r\nsec-websocket-version: 13\r\n/);
       assert.match(wire.text, /\r\nupgrade: websocket\r\n/);
     }
-  }),
-);
+  }));
 
-test('refused requests say what is wrong with them', LIMIT, () =>
+test('refused requests say what is wrong with them', () =>
   withNative({}, async (native) => {
     for (const [method, where, headers, status, expected] of [
       ['PUT', '/v1/kv/a', { 'cache-control': 'max-age=0' }, 400, /max-age must be a whole number/],
@@ -69,10 +67,9 @@ test('refused requests say what is wrong with them', LIMIT, () =>
     const upgrade = await native.fetch('/v1/frames');
     assert.deepEqual([upgrade.status, upgrade.headers.get('upgrade')], [426, 'websocket']);
     assert.equal((await native.fetch('/metrics', { method: 'POST' })).headers.get('allow'), 'GET');
-  }),
-);
+  }));
 
-test('a pipeline may be longer than a value, and one long value fails alone', LIMIT, () =>
+test('a pipeline may be longer than a value, and one long value fails alone', () =>
   withNative({}, async (native) => {
     const redis = new Upstash({ url: native.http, token: 'none', retry: false });
     // The client sends commands that begin together as one pipeline.
@@ -93,10 +90,9 @@ test('a pipeline may be longer than a value, and one long value fails alone', LI
     const wire = native.connect(Number(new URL(native.http).port)).say(head);
     await wire.closed;
     assert.match(wire.text, /^HTTP\/1\.1 413 [^]*longer than 10 MiB together/);
-  }),
-);
+  }));
 
-test('clients of a cluster hear that they were given the address of another protocol', LIMIT, () =>
+test('clients of a cluster hear that they were given the address of another protocol', () =>
   withNative({}, async (native) => {
     const api = await Native.start({ flags: ['--ws', 'off'] });
     try {
@@ -107,14 +103,11 @@ test('clients of a cluster hear that they were given the address of another prot
         [`ws://${api.at.http}`, /address of the setting http, without WebSockets/],
       ];
       for (const [node, expected] of wrong) {
-        const cache = new DistributedCache({ nodes: [node], timeout: '5s' });
-        await assert.rejects(cache.get('k'), expected);
-        await cache.close();
+        await untilReadFails({ nodes: [node] }, expected);
       }
       const said = await (await fetch(`http://${resp}/v1/kv/a`)).text();
       assert.match(said, /not an HTTP port/);
     } finally {
       await api.end();
     }
-  }),
-);
+  }));

@@ -3,12 +3,13 @@ import assert from 'node:assert/strict';
 import net from 'node:net';
 import { after, before, test } from 'node:test';
 
-import { DistributedCache, jsonCodec } from '../../pkg/cluster.js';
+import { jsonCodec } from '../../pkg/cluster.js';
 import { PROGRAMS, RedisServers } from '../engines/lib/redis-servers.mjs';
 import { Refused, replies } from '../js/lib/resp.mjs';
-import { Native, Wire, until } from './lib/native.mjs';
+import { until } from '../lib/wait.mjs';
+import { PATIENT, newCache } from './lib/caches.mjs';
+import { Native, Wire } from './lib/native.mjs';
 
-const LIMIT = { timeout: 60_000 };
 const latin1 = (bytes) => Buffer.from(bytes).toString('latin1');
 
 let redis;
@@ -17,11 +18,14 @@ before(async () => {
   redis = await RedisServers.start(PROGRAMS.redis);
   const engine = { TIDECACHE_ENGINE: `redis://127.0.0.1:${redis.port}`, TIDECACHE_PREFIX: 'g:' };
   servers = {
-    'a node': await Native.start(),
+    'a node': await Native.start({ flags: PATIENT }),
     'a node with threads': await Native.start({ flags: ['--threads', '3'] }),
-    'a gateway': await Native.start({ env: engine }),
+    'a gateway': await Native.start({ env: engine, flags: PATIENT }),
   };
-  await until(async () => (await servers['a gateway'].fetch('/healthz')).ok, 'reached its engine');
+  await until(
+    'it has reached its engine',
+    async () => (await servers['a gateway'].fetch('/healthz')).ok,
+  );
 });
 after(async () => {
   await Promise.all(Object.values(servers).map((server) => server.end()));
@@ -43,17 +47,22 @@ async function said(port, lines) {
 
 /** Fails if a server answers other than Redis. */
 async function same(lines, skipped = []) {
+  const start = performance.now();
   const expected = await said(redis.port, ['FLUSHDB', ...lines]);
   for (const [name, server] of Object.entries(servers)) {
     if (skipped.includes(name)) continue;
     const answers = await said(server.respPort, ['FLUSHDB', ...lines]);
+    // The seconds that may have passed between a write and its `TTL`: none on an idle machine.
+    const seconds = Math.round((performance.now() - start) / 1000);
     for (const [at, line] of ['FLUSHDB', ...lines].entries()) {
+      const isLife = line.startsWith('TTL') && answers[at] > 0 && expected[at] > 0;
+      if (isLife && Math.abs(answers[at] - expected[at]) <= seconds) continue;
       assert.deepEqual([name, line, answers[at]], [name, line, expected[at]]);
     }
   }
 }
 
-test('SET and its older forms', LIMIT, () =>
+test('SET and its older forms', () =>
   same([
     ...[
       'SET a 1 EX 60',
@@ -76,32 +85,28 @@ test('SET and its older forms', LIMIT, () =>
     ...['GETSET none 1', 'GET a', 'GETEX a EX 60', 'TTL a', 'GETEX a PX 1 EX 1', 'GETEX a NOPE 1'],
     ...['GETEX x', 'GETEX a', 'STRLEN a', 'STRLEN x', 'TYPE a', 'TYPE x', 'APPEND a bc'],
     ...['GET a', 'TTL a', 'APPEND new x', 'GET new', 'TOUCH a x new', 'ECHO hello', 'ECHO'],
-  ]),
-);
+  ]));
 
-test('GETDEL returns a value once', LIMIT, () =>
-  same(['SET a 1', 'GETDEL a', 'GETDEL a', 'EXISTS a'], ['a gateway']),
-);
+test('GETDEL returns a value once', () =>
+  same(['SET a 1', 'GETDEL a', 'GETDEL a', 'EXISTS a'], ['a gateway']));
 
-test('counters', LIMIT, () =>
+test('counters', () =>
   same([
     ...['INCR n', 'INCRBY n 41', 'DECR n', 'DECRBY n 50', 'GET n', 'INCRBY n x', 'INCR n n'],
     ...['SET t abc', 'INCR t', 'SET t 007', 'INCR t', 'SET t 9223372036854775807', 'INCR t'],
     ...['DECR t', 'EXPIRE n 60', 'INCR n', 'TTL n', 'SET e 5 EX 60', 'INCR e', 'TTL e'],
-  ]),
-);
+  ]));
 
-test('a rate limit begins its time with the first request only', LIMIT, () =>
+test('a rate limit begins its time with the first request only', () =>
   same([
     ...['INCR r', 'EXPIRE r 60 NX', 'TTL r', 'INCR r', 'EXPIRE r 70 NX', 'TTL r', 'EXPIRE r 50 GT'],
     ...['EXPIRE r 70 GT', 'TTL r', 'EXPIRE r 80 LT', 'EXPIRE r 40 LT', 'TTL r', 'EXPIRE r 45 XX'],
     ...['EXPIRE none 1 NX', 'PERSIST r', 'PERSIST r', 'EXPIRE r 9 XX', 'EXPIRE r 9 GT'],
     ...['EXPIRE r 9 LT', 'TTL r', 'PEXPIRE r 60000 XX', 'TTL r', 'EXPIREAT r 1', 'EXISTS r'],
     ...['SET s 1 EX 60', 'GETEX s PERSIST', 'EXPIRE s 9 XX', 'PERSIST s'],
-  ]),
-);
+  ]));
 
-test('transactions', LIMIT, () =>
+test('transactions', () =>
   same([
     ...['MULTI', 'SET a 1', 'INCR a', 'GET a', 'EXEC', 'GET a', 'MULTI', 'EXEC', 'EXEC', 'DISCARD'],
     ...[
@@ -118,10 +123,9 @@ test('transactions', LIMIT, () =>
     ],
     ...['SET t x', 'MULTI', 'INCR t', 'MGET a t none', 'DEL a t', 'EXEC', 'EXISTS a t'],
     ...['MULTI', 'SET k 1', 'QUIT'],
-  ]),
-);
+  ]));
 
-test("the commands of Django's RedisCache", LIMIT, () =>
+test("the commands of Django's RedisCache", () =>
   same([
     ...['SET :1:a 1 EX 300', 'SET :1:a 2 NX EX 300', 'SET :1:b {} NX EX 300', 'GET :1:a'],
     ...['EXISTS :1:a', 'INCRBY :1:a 10', 'INCRBY :1:a -3', 'INCRBY :1:b 1', 'EXPIRE :1:a 60'],
@@ -130,12 +134,11 @@ test("the commands of Django's RedisCache", LIMIT, () =>
     ...['MSET :1:m 1 :1:n 2', 'EXPIRE :1:m 300', 'EXPIRE :1:n 300', 'EXEC', 'MGET :1:m :1:n :1:x'],
     ...['MULTI', 'MSET :1:m 3', 'EXPIRE :1:m 0', 'EXEC', 'GET :1:m', 'DEL :1:n :1:x', 'FLUSHDB'],
     'GET :1:g',
-  ]),
-);
+  ]));
 
-test('programs in other languages share JSON with a cache on a node', LIMIT, async (t) => {
+test('programs in other languages share JSON with a cache on a node', async (t) => {
   const node = servers['a node'];
-  const cache = new DistributedCache({ nodes: [node.ws], codec: jsonCodec, timeout: '5s' });
+  const cache = newCache({ nodes: [node.ws], codec: jsonCodec });
   t.after(() => cache.close());
   await cache.set('own', { a: [1, null] });
   assert.equal((await said(node.respPort, ['GET own']))[0], '{"a":[1,null]}');
@@ -148,14 +151,14 @@ test('programs in other languages share JSON with a cache on a node', LIMIT, asy
   await assert.rejects(cache.get('text'), { code: 'ERR_CACHE_SERIALIZATION', key: 'text' });
 });
 
-test('clients that ask for the version of Redis are told one', LIMIT, async () => {
+test('clients that ask for the version of Redis are told one', async () => {
   for (const { respPort } of Object.values(servers)) {
     const [info] = await said(respPort, ['INFO']);
     assert.match(info, /^redis_version:7\.\d/m);
   }
 });
 
-test('KEYS returns the keys that match', LIMIT, async () => {
+test('KEYS returns the keys that match', async () => {
   const names = Array.from({ length: 3000 }, (_, at) => `user:${at}`);
   for (const [name, { respPort }] of Object.entries(servers)) {
     const lines = [
@@ -172,22 +175,18 @@ test('KEYS returns the keys that match', LIMIT, async () => {
   }
 });
 
-test(
-  'MGET returns more than 1 MiB, and a server without scripts or channels names them',
-  LIMIT,
-  async () => {
-    const value = 'x'.repeat(300_000);
-    for (const { respPort } of Object.values(servers)) {
-      const lines = [...'abcdefgh'].map((key) => `SET ${key} ${value}`);
-      const all = await said(respPort, [...lines, 'MGET a b c d e f g h']);
-      assert.deepEqual(all[8], Array(8).fill(value));
-      const [script, channel, list, secret] = await said(respPort, [
-        ...['EVAL return(1) 0', 'PUBLISH c m', 'lpush k v', 'hunter2'],
-      ]);
-      assert.match(script, /^-ERR unknown command 'eval': this cache runs no scripts$/);
-      assert.match(channel, /'publish': this cache has no channels/);
-      assert.match(list, /'lpush': the values of this cache are strings/);
-      assert.equal(secret, '-ERR unknown command');
-    }
-  },
-);
+test('MGET returns more than 1 MiB, and a server without scripts or channels names them', async () => {
+  const value = 'x'.repeat(300_000);
+  for (const { respPort } of Object.values(servers)) {
+    const lines = [...'abcdefgh'].map((key) => `SET ${key} ${value}`);
+    const all = await said(respPort, [...lines, 'MGET a b c d e f g h']);
+    assert.deepEqual(all[8], Array(8).fill(value));
+    const [script, channel, list, secret] = await said(respPort, [
+      ...['EVAL return(1) 0', 'PUBLISH c m', 'lpush k v', 'hunter2'],
+    ]);
+    assert.match(script, /^-ERR unknown command 'eval': this cache runs no scripts$/);
+    assert.match(channel, /'publish': this cache has no channels/);
+    assert.match(list, /'lpush': the values of this cache are strings/);
+    assert.equal(secret, '-ERR unknown command');
+  }
+});

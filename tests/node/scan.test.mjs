@@ -13,7 +13,6 @@ import { PROGRAMS, RedisServers } from '../engines/lib/redis-servers.mjs';
 import { withNative } from './lib/native.mjs';
 
 const run = promisify(execFile);
-const LIMIT = { timeout: 60_000 };
 const names = Array.from({ length: 2000 }, (_, at) => `${at % 4 === 0 ? 'user' : 'page'}:${at}`);
 const users = names.filter((name) => name.startsWith('user')).sort();
 
@@ -32,7 +31,7 @@ function open(t, port, options = {}) {
   return redis;
 }
 
-test('clients find all keys by SCAN, and remove them by UNLINK', LIMIT, (t) =>
+test('clients find all keys by SCAN, and remove them by UNLINK', (t) =>
   withNative({}, async (native) => {
     const redis = open(t, native.respPort);
     await redis.mset(Object.fromEntries(names.slice(0, 500).map((name) => [name, 'v'])));
@@ -57,10 +56,9 @@ test('clients find all keys by SCAN, and remove them by UNLINK', LIMIT, (t) =>
     assert.equal(await client.unlink(users), users.length);
     assert.equal(await redis.dbsize(), names.length - users.length);
     assert.deepEqual(await gathered(redis.scanStream({ match: 'user:*' })), []);
-  }),
-);
+  }));
 
-test('a command may name 16,000 keys', LIMIT, (t) =>
+test('a command may name 16,000 keys', (t) =>
   withNative({}, async (native) => {
     const redis = open(t, native.respPort);
     const keys = Array.from({ length: 16_000 }, (_, at) => `shop:session:${at}`);
@@ -75,10 +73,9 @@ test('a command may name 16,000 keys', LIMIT, (t) =>
     const described = await redis.command('INFO', ...keys.slice(0, 99), 'get');
     assert.deepEqual([described.length, described[98], described[99][0]], [100, null, 'get']);
     await assert.rejects(redis.command('INFO', ...keys), /wrong number of arguments/);
-  }),
-);
+  }));
 
-test('MATCH finds the same keys as in Redis', LIMIT, async (t) => {
+test('MATCH finds the same keys as in Redis', async (t) => {
   const redis = await RedisServers.start(PROGRAMS.redis);
   t.after(() => redis.stop());
   await forSeeds(1, (chance) =>
@@ -99,7 +96,7 @@ test('MATCH finds the same keys as in Redis', LIMIT, async (t) => {
   );
 });
 
-test('commands in another database change nothing in database 0', LIMIT, (t) =>
+test('commands in another database change nothing in database 0', (t) =>
   withNative({}, async (native) => {
     const shop = open(t, native.respPort);
     await shop.mset(Object.fromEntries(names.slice(0, 100).map((name) => [name, 'full'])));
@@ -126,5 +123,4 @@ test('commands in another database change nothing in database 0', LIMIT, (t) =>
     assert.equal(await shop.dbsize(), 100);
     assert.equal(await tests.select(0), 'OK');
     assert.equal(await tests.get(names[0]), 'full');
-  }),
-);
+  }));

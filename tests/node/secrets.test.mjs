@@ -10,7 +10,6 @@ import test from 'node:test';
 
 import { Native, program, withNative } from './lib/native.mjs';
 
-const LIMIT = { timeout: 60_000 };
 const folder = mkdtempSync(path.join(tmpdir(), 'tidecache-'));
 const at = (name) => path.join(folder, name);
 const own = Object.entries(process.env).filter(([name]) => !name.startsWith('TIDECACHE_'));
@@ -63,7 +62,7 @@ const WRITTEN = {
   'with blanks at the ends of lines': (pem) => pem.replaceAll('\n', '  \n'),
 };
 
-test('keys and certificates are read whatever their line breaks are', LIMIT, async (t) => {
+test('keys and certificates are read whatever their line breaks are', async (t) => {
   for (const [how, written] of Object.entries(WRITTEN)) {
     const files = ['--tls-cert', file('c', written(cert)), '--tls-key', file('k', written(key))];
     assert.deepEqual([how, check(files).status], [how, 0]);
@@ -83,7 +82,7 @@ test('keys and certificates are read whatever their line breaks are', LIMIT, asy
   hides(native.lines.join('\n'), key, 'a key in a variable');
 });
 
-test('errors name the type of an unusable key and do not show it', LIMIT, () => {
+test('errors name the type of an unusable key and do not show it', () => {
   const encrypted = openssl(
     'pkey',
     '-in',
@@ -129,7 +128,7 @@ const SECRETS = [
   'a1b2c3d4e5f60718293a4b5c',
 ];
 
-test('a secret in the wrong place is not repeated', LIMIT, () => {
+test('a secret in the wrong place is not repeated', () => {
   for (const secret of SECRETS) {
     const config = (text) => ['--config', file('node.toml', text)];
     const places = {
@@ -168,7 +167,7 @@ test('a secret in the wrong place is not repeated', LIMIT, () => {
   }
 });
 
-test('line breaks, quotes and byte order marks around tokens are ignored', LIMIT, async () => {
+test('line breaks, quotes and byte order marks around tokens are ignored', async () => {
   const bytes = Buffer.from('\ufefft0ken\r\n', 'utf16le');
   for (const [how, flags, variables] of [
     ['a line end', [], { TIDECACHE_TOKENS: 't0ken\r\n' }],
@@ -194,7 +193,7 @@ test('line breaks, quotes and byte order marks around tokens are ignored', LIMIT
   }
 });
 
-test('errors for wrong tokens and invalid commands do not repeat them', LIMIT, () =>
+test('errors for wrong tokens and invalid commands do not repeat them', () =>
   withNative({ env: { TIDECACHE_TOKENS: 'r1ght' }, flags: ['--log', 'debug'] }, async (native) => {
     const secret = 'wr0ng-s3cret';
     const wire = native.connect();
@@ -214,5 +213,4 @@ test('errors for wrong tokens and invalid commands do not repeat them', LIMIT, (
       }),
     );
     hides(answers.join('') + wire.text + native.lines.join('\n'), secret, 'a wrong login');
-  }),
-);
+  }));

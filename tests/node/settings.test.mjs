@@ -10,7 +10,6 @@ import test from 'node:test';
 import { reservePorts } from '../lib/ports.mjs';
 import { program, withNative } from './lib/native.mjs';
 
-const LIMIT = { timeout: 60_000 };
 const folder = mkdtempSync(path.join(tmpdir(), 'tidecache-'));
 const own = Object.entries(process.env).filter(([name]) => !name.startsWith('TIDECACHE_'));
 
@@ -63,7 +62,7 @@ const DOUBTFUL = {
   'an empty file': [['--config', file('empty.toml', '')], {}, /empty\.toml: contains no setting/],
 };
 
-test('--check and the log warn of settings that look like mistakes', LIMIT, async () => {
+test('--check and the log warn of settings that look like mistakes', async () => {
   for (const [what, [flags, variables, expected]] of Object.entries(DOUBTFUL)) {
     const { status, stdout, stderr } = check(flags, variables);
     assert.deepEqual([what, status], [what, 0]);
@@ -80,7 +79,7 @@ test('--check and the log warn of settings that look like mistakes', LIMIT, asyn
   assert.match(check([]).stderr, /warning: no tokens: everybody who reaches the server may use it/);
 });
 
-test('quotes and blanks around a value of the environment are no part of it', LIMIT, () => {
+test('quotes and blanks around a value of the environment are no part of it', () => {
   const variables = {
     TIDECACHE_TOKENS: 't0ken',
     TIDECACHE_MAX_TTL: '"24h"',
@@ -92,7 +91,7 @@ test('quotes and blanks around a value of the environment are no part of it', LI
   assert.deepEqual([status, stderr], [0, '']);
 });
 
-test('errors about the configuration file name the line', LIMIT, () => {
+test('errors about the configuration file name the line', () => {
   for (const [text, expected] of [
     ["epoch = 1\nmax_ttl = '1 week'", /line 2: max_ttl: /],
     ["epoch = 1\npolicy = 'best'", /line 2: policy: `best` is not one of/],
@@ -105,7 +104,7 @@ test('errors about the configuration file name the line', LIMIT, () => {
   }
 });
 
-test('--check refuses listeners that the start refuses', LIMIT, () =>
+test('--check refuses listeners that the start refuses', () =>
   withNative({}, (native) => {
     // An address of documentation, which no machine has.
     const foreign = check(['--http', '192.0.2.1:0']);
@@ -120,10 +119,9 @@ test('--check refuses listeners that the start refuses', LIMIT, () =>
       assert.equal(twice.status, 1);
       assert.match(twice.stderr, /another listener of this server has this port/);
     });
-  }),
-);
+  }));
 
-test('a chain of certificates may begin with the issuer', LIMIT, () => {
+test('a chain of certificates may begin with the issuer', () => {
   const at = (name) => path.join(folder, name);
   const openssl = (...words) => execFileSync('openssl', words, { stdio: 'ignore' });
   const made = ['-newkey', 'rsa:2048', '-nodes', '-days', '2'];

@@ -10,14 +10,18 @@ import { Client } from '../js/lib/node-clients.mjs';
 import { Random } from '../js/lib/random.mjs';
 import { withNative } from './lib/native.mjs';
 
-const MINUTES = Number(process.env.MINUTES ?? 0.05);
+const MINUTES = Number(process.env.MINUTES ?? 0);
 const SEED = Number(process.env.SEED ?? 1);
 /** The number of connections, and of commands in a batch. */
 const [TALKERS, BATCH] = [16, 200];
 const KEYS = 200_000;
-const FLAGS = ['--max-entries', '20000', '--max-weight', '8MiB', '--max-ttl', '1m'];
+/** A short run has a smaller node, which is full sooner. */
+const [ENTRIES, WEIGHT] = MINUTES > 0 ? [20_000, '8MiB'] : [2_500, '1MiB'];
+const FLAGS = ['--max-entries', String(ENTRIES), '--max-weight', WEIGHT, '--max-ttl', '1m'];
 /** After this many commands the node is full and has evicted more entries than it holds. */
-const WARM = 200_000;
+const WARM = 10 * ENTRIES;
+/** The least number of commands after that. Their values are twice the slack. */
+const COMMANDS = 100_000;
 /** Memory that the allocator may keep. */
 const SLACK_BYTES = 8 << 20;
 
@@ -73,7 +77,7 @@ async function visit(native, below, counts, isOver) {
 const memoryOf = ({ child }) =>
   Number(/^VmRSS:\s*(\d+) kB/m.exec(readFileSync(`/proc/${child.pid}/status`, 'utf8'))[1]) * 1024;
 
-test(`memory is steady over ${MINUTES} minutes of full load`, () =>
+test('memory is steady under full load', () =>
   withNative({ flags: FLAGS }, async (native) => {
     const chance = new Random(SEED);
     const below = (count) => chance.below(count);
@@ -85,7 +89,7 @@ test(`memory is steady over ${MINUTES} minutes of full load`, () =>
     };
     const before = await load(() => counts.commands >= WARM);
     const end = performance.now() + MINUTES * 60_000;
-    const after = await load(() => performance.now() > end);
+    const after = await load(() => counts.commands >= WARM + COMMANDS && performance.now() > end);
     const { sockets, entries } = await native.metrics();
     console.log(`# SEED=${SEED} ${JSON.stringify({ ...counts, before, after, sockets, entries })}`);
     assert.ok(after < before * 1.1 + SLACK_BYTES, `${before} bytes have become ${after}`);

@@ -1,14 +1,13 @@
 /** A node with several threads gives the same replies as one with a single thread. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 
 import { Client } from '../js/lib/node-clients.mjs';
 import { forSeeds } from '../js/lib/random.mjs';
 import { Push, command, replies, version } from '../js/lib/resp.mjs';
-import { until, withNative } from './lib/native.mjs';
+import { letTimePass, until } from '../lib/wait.mjs';
+import { withNative } from './lib/native.mjs';
 
-const LIMIT = { timeout: 120_000 };
 const threads = (count, ...more) => ({ flags: ['--threads', String(count), ...more] });
 const KEYS = 40;
 const ROUNDS = 60;
@@ -83,7 +82,7 @@ async function ask(wire, random, list) {
   const cut = random.below(bytes.length);
   wire.text = '';
   wire.say(bytes.subarray(0, cut));
-  if (random.happens(0.2)) await pause(1);
+  if (random.happens(0.2)) await letTimePass(1);
   wire.say(bytes.subarray(cut));
   const text = await wire.heard('the end\r\n');
   const answers = replies(Buffer.from(text, 'latin1'), (part) => part.toString('latin1'));
@@ -98,7 +97,7 @@ function compare(greetings, draw) {
   return withNative(threads(1, ...flags), (one) =>
     withNative(threads(4, ...flags), async (four) => {
       // The versions must be higher than the lowest that a new node accepts.
-      await pause(600);
+      await letTimePass(600);
       await forSeeds(4, async (random) => {
         const wires = [one.connect(), four.connect()];
         for (const wire of wires) await ask(wire, random, [['FLUSHDB'], ...greetings]);
@@ -118,20 +117,17 @@ function compare(greetings, draw) {
   );
 }
 
-test('standard commands have the same answers, in the same order', LIMIT, () =>
-  compare([], standard),
-);
+test('standard commands have the same answers, in the same order', () => compare([], standard));
 
-test('versioned commands have the same answers, in the same order', LIMIT, () =>
-  compare([['TC.HELLO', '1', '1']], versioned),
-);
+test('versioned commands have the same answers, in the same order', () =>
+  compare([['TC.HELLO', '1', '1']], versioned));
 
-test('after a clear is acknowledged no connection reads an old entry', LIMIT, () =>
+test('after a clear is acknowledged no connection reads an old entry', () =>
   withNative(threads(3), async (native) => {
     const clients = await Promise.all(Array.from({ length: 6 }, () => Client.open(native.ws)));
     const keys = Array.from({ length: 100 }, (_, at) => `app:${at}`);
     for (const client of clients) await client.ask(['TC.HELLO', '1', '1']);
-    await pause(600);
+    await letTimePass(600);
     for (const [at, client] of clients.entries()) {
       assert.deepEqual(await client.ask(['MSET', ...keys.flatMap((key) => [key, 'v'])]), ['OK']);
       const clear = at % 2 ? ['FLUSHDB'] : ['TC.CLEAR', 'app', version(Date.now() + 100)];
@@ -139,12 +135,11 @@ test('after a clear is acknowledged no connection reads an old entry', LIMIT, ()
       const told = await Promise.all(clients.map((one) => one.ask(['MGET', ...keys])));
       assert.ok(told.flat(2).every((value) => value === null));
       // Higher than the version of the clear.
-      await pause(110);
+      await letTimePass(110);
     }
-  }),
-);
+  }));
 
-test('subscribers receive the changes of a key in order, from every thread', LIMIT, () =>
+test('subscribers receive the changes of a key in order, from every thread', () =>
   withNative(threads(3), async (native) => {
     const [first, second, ...writers] = await Promise.all(
       Array.from({ length: 6 }, () => Client.open(native.ws, { textOf: (text) => text })),
@@ -158,7 +153,7 @@ test('subscribers receive the changes of a key in order, from every thread', LIM
     }
     const count = 10 * keys.length * writers.length;
     for (const { heard } of listeners) {
-      await until(() => heard.length >= count, `heard ${count}, but ${heard.length}`);
+      await until(`all ${count} changes are heard`, () => heard.length >= count);
       assert.ok(heard.every((one) => one instanceof Push) && heard.length === count);
       const last = new Map();
       heard.forEach(({ values: [kind, key, drawn, seq] }, at) => {
@@ -171,12 +166,11 @@ test('subscribers receive the changes of a key in order, from every thread', LIM
       heard.length = 0;
     }
     await first.ask(['FLUSHDB']);
-    await until(() => second.heard.length === 3, 'heard of the clear from each thread');
+    await until('it has heard of the clear from each thread', () => second.heard.length === 3);
     assert.equal(first.heard.length, 0, 'who writes knows');
-  }),
-);
+  }));
 
-test('of many parallel SET NX one succeeds, on any thread', LIMIT, () =>
+test('of many parallel SET NX one succeeds, on any thread', () =>
   withNative(threads(3), async (native) => {
     for (let at = 0; at < 10; at++) {
       const put = { method: 'PUT', body: 'x', headers: { 'if-none-match': '*' } };
@@ -184,10 +178,9 @@ test('of many parallel SET NX one succeeds, on any thread', LIMIT, () =>
       const told = (await Promise.all(all)).map(({ status }) => status).sort();
       assert.deepEqual(told, [204, ...Array.from({ length: 19 }, () => 412)]);
     }
-  }),
-);
+  }));
 
-test('a client that reads nothing does not block other clients', LIMIT, () =>
+test('a client that reads nothing does not block other clients', () =>
   withNative(threads(3), async (native) => {
     const wire = native.connect();
     const keys = Array.from({ length: 8 }, (_, at) => `long:${at}`);
@@ -203,10 +196,9 @@ test('a client that reads nothing does not block other clients', LIMIT, () =>
     }
     assert.ok((await native.metrics()).hits_total < 2_000, 'not all is read ahead');
     assert.doesNotMatch(native.lines.join(), /panicked/);
-  }),
-);
+  }));
 
-test('threads need memory for each, and a gateway has one thread', LIMIT, async () => {
+test('threads need memory for each, and a gateway has one thread', async () => {
   const start = (count, ...flags) =>
     withNative({ flags: ['--threads', count, ...flags] }, () => undefined);
   await assert.rejects(start('4', '--max-weight', '128KiB'), /threads: each has its part of/);

@@ -11,10 +11,8 @@ import tls from 'node:tls';
 import { WebSocket } from 'ws';
 
 import { Client } from '../js/lib/node-clients.mjs';
-import { load } from '../js/lib/package.mjs';
-import { until, Wire, withNative } from './lib/native.mjs';
-
-const { DistributedCache } = await load('tidecache/cluster');
+import { untilReadFails } from './lib/caches.mjs';
+import { Wire, withNative } from './lib/native.mjs';
 
 /** Returns a self-signed certificate for this machine, and the flags of a node that has it. */
 function certificate() {
@@ -29,7 +27,7 @@ function certificate() {
 
 const { ca, flags } = certificate();
 
-test('RESP, HTTP and WebSockets over TLS', { timeout: 60_000 }, () => {
+test('RESP, HTTP and WebSockets over TLS', () => {
   return withNative({ flags }, async (native) => {
     const options = { host: '127.0.0.1', port: native.respPort, ca };
     const wire = new Wire(tls.connect(options));
@@ -51,7 +49,7 @@ test('RESP, HTTP and WebSockets over TLS', { timeout: 60_000 }, () => {
   });
 });
 
-test('a client of a cluster says why TLS fails, without its token', { timeout: 60_000 }, (t) =>
+test('a client of a cluster says why TLS fails, without its token', () =>
   withNative({ flags }, async (native) => {
     class OtherName extends WebSocket {
       constructor(url, protocols) {
@@ -69,19 +67,11 @@ test('a client of a cluster says why TLS fails, without its token', { timeout: 6
     ];
     const fail = async ([scheme, expected, Socket = WebSocket]) => {
       const nodes = [`${scheme}://${native.at['ws+http']}`];
-      const options = { nodes, token: 'a-secret', timeout: '100ms', WebSocket: Socket };
-      const cache = new DistributedCache(options);
-      t.after(() => cache.close());
-      let [code, message] = [];
-      // On a busy machine a call may end before the first attempt to connect.
-      await until(async () => {
-        ({ code, message } = await cache.get('k').then(assert.fail, (error) => error));
-        return message.includes('TLS');
-      }, `named TLS for ${scheme}`);
+      const options = { nodes, token: 'a-secret', WebSocket: Socket };
+      const { code, message } = await untilReadFails(options, /TLS/);
       assert.equal(code, 'ERR_CACHE_QUORUM');
       assert.match(message, expected);
       assert.doesNotMatch(message, /a-secret/);
     };
     await Promise.all(wrong.map(fail));
-  }),
-);
+  }));

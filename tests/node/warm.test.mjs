@@ -9,7 +9,8 @@ import test from 'node:test';
 
 import { Client } from '../js/lib/node-clients.mjs';
 import { version } from '../js/lib/resp.mjs';
-import { Native, program, until, withNative } from './lib/native.mjs';
+import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
+import { Native, program, withNative } from './lib/native.mjs';
 
 /** Returns the path of a state file, and a function that starts a node with it. */
 function place(t) {
@@ -49,7 +50,10 @@ async function saveOne(start, ...flags) {
 
 function refusal(file, ...flags) {
   const words = ['--listen', '127.0.0.1:0', '--state-file', file, ...flags];
-  const { status, stderr } = spawnSync(program, words, { encoding: 'utf8', timeout: 30_000 });
+  const { status, stderr } = spawnSync(program, words, {
+    encoding: 'utf8',
+    timeout: LONG_TIMEOUT_MS,
+  });
   assert.ok(status > 0, stderr);
   return stderr;
 }
@@ -105,7 +109,7 @@ test('the floor covers the saved keys, since a lower max_ttl forgets them earlie
   const { start } = place(t);
   const put = async (native, key, ms) => {
     const client = await Client.open(native.ws);
-    const words = ['TC.PUT', key, version(ms, 0), String(ms + 60_000), '0', 'v'];
+    const words = ['TC.PUT', key, version(ms, 0), String(ms + 600_000), '0', 'v'];
     const replies = await client.ask(['TC.HELLO', '1', '1'], words);
     await client.close();
     return String(replies[1]);
@@ -113,7 +117,7 @@ test('the floor covers the saved keys, since a lower max_ttl forgets them earlie
   const first = await start('--max-drift', '1ms');
   // Both are above the floor of the first start.
   const [older, newer] = [Date.now() + 2, Date.now() + 3];
-  await until(() => Date.now() > newer, 'waited');
+  await until('the versions are past', () => Date.now() > newer);
   assert.equal(await put(first, 'saved', newer), 'OK');
   await stop(first);
   assert.match(await put(await start('--max-ttl', '1h'), 'unknown', older), /^forgot/);
@@ -176,17 +180,20 @@ test('a start that fails, and --check, lose nothing', async (t) => {
 
 test('a second node is refused a path, unless the first one is stopping', async (t) => {
   const { file, start } = place(t);
-  const first = await start('--drain', '1m');
+  const first = await start('--drain', '1h');
   assert.match(refusal(file), /another process uses the state file/);
   // A request whose body is missing keeps the first node draining.
   const slow = first.connect(Number(new URL(first.http).port));
   slow.say('PUT /v1/kv/k HTTP/1.1\r\nhost: a\r\ncontent-length: 4\r\nexpect: 100-continue\r\n\r\n');
   await slow.heard('Continue\r\n\r\n');
   first.child.kill('SIGTERM');
-  await until(() => logged(first, 'draining'), 'drains');
-  const second = start();
-  setTimeout(() => slow.say('last'), 300);
+  await until('it drains', () => logged(first, 'draining'));
+  const lines = [];
+  const second = Native.start({ flags: ['--state-file', file], lines });
+  await until('the second node waits', () => logged({ lines }, 'waiting'));
+  slow.say('last');
   assert.deepEqual(await ask(await second, 'GET k'), ['last']);
+  await (await second).end();
 });
 
 test('a node that cannot save says so and ends with a failure', async (t) => {
@@ -194,7 +201,7 @@ test('a node that cannot save says so and ends with a failure', async (t) => {
   const native = await start();
   fs.rmSync(folder, { recursive: true });
   assert.equal((await native.end('SIGTERM')).code, 1);
-  await until(() => /the next start will be empty/.test(native.lines.at(-1)), 'says so');
+  await until('it says so', () => /the next start will be empty/.test(native.lines.at(-1)));
 });
 
 test('files of others with the names of the lock and the partial file are left', async (t) => {

@@ -1,18 +1,17 @@
 /** Several clients in a process of their own: they use the cluster until told to stop. */
 import process from 'node:process';
 import { writeFileSync } from 'node:fs';
-import { setTimeout as pause } from 'node:timers/promises';
 
 import { load } from '../../js/lib/package.mjs';
 import { Random } from '../../js/lib/random.mjs';
+import { ENDLESS_TIMEOUT_MS, until } from '../../lib/wait.mjs';
 import { Talker } from '../lib/talker.mjs';
 
 const { DistributedCache } = await load('tidecache/cluster');
 
-const plan = JSON.parse(process.argv[2]);
+let [plan, talkers, running] = [];
 /** Gives up the connections of the libraries. */
 const ends = [];
-const open = await opener();
 
 /** Resolves with what makes a node of an address: a server of Redis is reached by a library. */
 async function opener() {
@@ -22,33 +21,36 @@ async function opener() {
   return ({ redis, id }) => {
     const { client, end } = LIBRARIES[plan.library ?? 'node-redis'].single(redis);
     ends.push(end);
-    return redisNode({ client, id });
+    return redisNode({ client, id, maxTimeout: ENDLESS_TIMEOUT_MS });
   };
 }
 
-const talkers = Array.from({ length: plan.clients }, (_, at) => {
-  const number = plan.first + at;
-  const cache = new DistributedCache({ nodes: plan.nodes.map(open), ...plan.options });
-  return new Talker(cache, { ...plan, number, random: new Random(plan.seed * 1_000 + number) });
-});
-process.on('disconnect', () => process.exit());
-await Promise.all(talkers.map(({ cache }) => connect(cache)));
-const running = Promise.all(talkers.map((talker) => talker.run()));
+/** Starts the clients of a plan; resolves when all are connected. */
+async function begin(next) {
+  plan = next;
+  const open = await opener();
+  talkers = Array.from({ length: plan.clients }, (_, at) => {
+    const number = plan.first + at;
+    const cache = new DistributedCache({ nodes: plan.nodes.map(open), ...plan.options });
+    return new Talker(cache, { ...plan, number, random: new Random(plan.seed * 1_000 + number) });
+  });
+  await Promise.all(talkers.map(({ cache }) => cache.connect()));
+  running = Promise.all(talkers.map((talker) => talker.run()));
+}
 
-/** Connects, by as many attempts as a machine needs that starts so many processes at once. */
-async function connect(cache, attempts = 10) {
-  try {
-    await cache.connect();
-  } catch (error) {
-    if (attempts === 1) throw error;
-    await connect(cache, attempts - 1);
-  }
+/** Resolves when `share` of the clients have made `count` more operations; none makes more. */
+function calls({ count, share }) {
+  let left = Math.ceil(share * talkers.length);
+  let resume;
+  const done = new Promise((resolve) => (resume = resolve));
+  for (const talker of talkers) talker.make(count, done).then(() => --left === 0 && resume());
+  return done;
 }
 
 /** Resolves when each client has a link to each node that answers. */
 async function linked() {
   const isUp = ({ state }) => state === 'up';
-  while (!talkers.every(({ cache }) => cache.nodes.every(isUp))) await pause(10);
+  await until('all links are up', () => talkers.every(({ cache }) => cache.nodes.every(isUp)));
 }
 
 async function stop() {
@@ -56,19 +58,16 @@ async function stop() {
   await running;
   const stats = talkers.map(({ cache }) => cache.getStats());
   await Promise.all(talkers.map(({ cache }) => cache.close()));
-  ends.forEach((end) => end());
+  ends.splice(0).forEach((end) => end());
   writeFileSync(plan.file, talkers.flatMap(({ lines }) => lines).join(''));
-  process.send({ stats, faults: talkers.flatMap(({ faults }) => faults) }, () => {
-    process.disconnect();
-  });
+  return { stats, faults: talkers.flatMap(({ faults }) => faults) };
 }
 
-process.on('message', async (what) => {
-  if (what === 'stop') {
-    await stop();
-  } else {
-    await linked();
-    process.send({});
-  }
-});
-process.send({ isReady: true });
+function obey(what) {
+  if (what === 'stop') return stop();
+  if (what === 'linked') return linked();
+  return what.plan === undefined ? calls(what) : begin(what.plan);
+}
+
+process.on('disconnect', () => process.exit());
+process.on('message', async (what) => process.send((await obey(what)) ?? {}));

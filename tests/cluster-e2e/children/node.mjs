@@ -5,10 +5,18 @@ import { load } from '../../js/lib/package.mjs';
 
 const { CacheNode } = await load('tidecache/cluster');
 
-const { port, ...options } = JSON.parse(process.argv[2]);
-const node = new CacheNode(options);
+let node;
+
+/** Starts a node, in the place of the one before. */
+async function begin({ port, ...options }) {
+  await node?.[Symbol.asyncDispose]();
+  node = new CacheNode(options);
+  process.send(await node.listen({ port }));
+}
+
 process.on('disconnect', () => process.exit());
-process.on('message', () => {
-  process.send({ stats: node.getStats(), rssBytes: process.memoryUsage().rss });
+process.on('message', async (what) => {
+  if (what === 'stats')
+    process.send({ stats: node.getStats(), rssBytes: process.memoryUsage().rss });
+  else await begin(what.plan);
 });
-process.send(await node.listen({ port }));

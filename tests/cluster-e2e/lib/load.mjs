@@ -7,7 +7,8 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
-import { start } from './world.mjs';
+import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
+import { spare, start } from './world.mjs';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 const folder = path.join(root, 'target/cluster-e2e');
@@ -19,7 +20,7 @@ const EPOCH_MS = 1_700_000_000_000n;
 /** What is added to the clock that all processes share. */
 const clockOffset = (BigInt(Date.now()) - EPOCH_MS) * 1_000_000n - process.hrtime.bigint();
 
-/** Builds the checker if need be, which no test has to wait for, and returns its path. */
+/** Builds the checker and returns its path. */
 async function buildChecker() {
   // `cargo test` has built it.
   const words = ['test', '--test', 'history', '--no-run', '--message-format=json'];
@@ -29,7 +30,14 @@ async function buildChecker() {
     .executable;
 }
 
-const checker = await buildChecker();
+/** The test program that has the checker: `TIDECACHE_HISTORY`, or else built here. */
+const checker = process.env.TIDECACHE_HISTORY ?? (await buildChecker());
+
+/** After so many operations most clients have had the 20 answers of each node that they hedge by. */
+export const HEDGING_CALLS = 50;
+
+/** The share of the clients that go on beside a silent node: others wait a part of the timeout. */
+export const HEDGING_SHARE = 0.25;
 
 /** Returns the present as histories have it. */
 export function now() {
@@ -42,7 +50,7 @@ export class Load {
   #world;
   #processes = [];
   #files = [];
-  #plan = { nodes: 3, replicas: 3, read: 2, write: 2, max_drift: 500, timeout: 2_000 };
+  #plan = { nodes: 3, replicas: 3, read: 2, write: 2, max_drift: 500 };
 
   constructor(world, name) {
     this.#world = world;
@@ -71,33 +79,44 @@ export class Load {
       first,
       file,
     };
-    const options = { timeout: this.#plan.timeout, ...plan.options };
+    const options = { timeout: LONG_TIMEOUT_MS, ...plan.options };
     const whole = { ...all, ...plan, options, clockOffset: String(clockOffset) };
     this.#files.push(file);
     const { child } = await start('clients', whole, shiftMs);
-    this.#processes.push(child);
+    this.#processes.push(Object.assign(child, { isShifted: shiftMs !== undefined }));
     // After a failure nobody stops it, and the test's process would wait for it.
-    this.#world.ends(() => child.kill('SIGKILL'));
+    this.#world.ends(() => this.#processes.includes(child) && child.kill('SIGKILL'));
+  }
+
+  /** Resolves when each client, or `share` of them, has made `count` more operations. */
+  calls(count, share = 1) {
+    return this.#tell({ count, share });
   }
 
   /** Resolves when each client has a link to each node that answers. */
-  async linked() {
+  linked() {
+    return this.#tell('linked');
+  }
+
+  /** Resolves with the answer of each process; rejects if one ends before it. */
+  #tell(what) {
     const told = this.#processes.map(async (child) => {
-      child.send('linked');
-      await once(child, 'message');
+      child.send(what);
+      const ended = child.ended.then(() => []);
+      const [answer] = await Promise.race([once(child, 'message'), ended]);
+      assert.ok(answer, 'a process of clients has ended');
+      return answer;
     });
-    await Promise.all(told);
+    return Promise.all(told);
   }
 
   /** Ends the clients; resolves with what they asked and were told. */
   async stop() {
-    const told = this.#processes.map(async (child) => {
-      child.send('stop');
-      const [what] = await once(child, 'message');
-      await child.ended;
-      return what;
-    });
-    const all = await Promise.all(told);
+    const all = await this.#tell('stop');
+    for (const child of this.#processes.splice(0)) {
+      if (child.isShifted) await (child.kill('SIGKILL') && child.ended);
+      else spare.clients.push(child);
+    }
     const faults = all.flatMap((one) => one.faults);
     assert.deepEqual(faults.slice(0, 3), [], `${faults.length} faults`);
     const text = this.#files.map((file) => readFileSync(file, 'utf8')).join('');
@@ -113,10 +132,12 @@ export class Told {
 
   constructor(name, plan, text, stats) {
     this.#file = path.join(folder, `${name}.txt`);
-    const head = Object.entries({ ...plan, max_ttl: 86_400_000 }).map((pair) => pair.join('='));
-    this.#text = `plan ${head.join(' ')}\n${text}`;
     this.stats = stats;
     this.calls = text.split('\n').slice(0, -1).map(parse);
+    // A touch may act until its timeout. No call has reached that, so the checker gets less.
+    const timeout = this.calls.reduce((most, { ms }) => Math.max(most, Math.ceil(ms)), 2_000);
+    const head = Object.entries({ ...plan, timeout, max_ttl: 86_400_000 });
+    this.#text = `plan ${head.map((pair) => pair.join('=')).join(' ')}\n${text}`;
   }
 
   get failures() {
@@ -141,7 +162,7 @@ export class Told {
     const env = { ...process.env, HISTORY: this.#file };
     const args = ['real_clients', '--nocapture'];
     const { stdout } = await run(checker, args, { env }).catch(({ stdout, stderr }) => {
-      throw new Error(`cargo test --test history, HISTORY=${this.#file}: ${stdout}${stderr}`);
+      throw new Error(`HISTORY=${this.#file} ${checker} real_clients: ${stdout}${stderr}`);
     });
     return /^checked .*$/m.exec(stdout)[0];
   }

@@ -1,7 +1,8 @@
 /** A TCP proxy that is slow, cut in one direction, or says what nobody asked for. */
 import { once } from 'node:events';
 import net from 'node:net';
-import { setTimeout as pause } from 'node:timers/promises';
+
+import { letTimePass } from '../../lib/wait.mjs';
 
 /** One direction: nothing of it is lost, as TCP repeats what was; it only comes later. */
 class Way {
@@ -26,8 +27,7 @@ class Way {
     const later = (act) => {
       const due = performance.now() + this.delayMs;
       last = last.then(async () => {
-        const wait = due - performance.now();
-        if (wait > 0) await pause(wait);
+        await letTimePass(due - performance.now());
         await this.#gate;
         if (!to.destroyed) act();
       });

@@ -3,7 +3,8 @@
  * asked and was told; tests/history/record.rs says how.
  */
 import process from 'node:process';
-import { setTimeout as pause } from 'node:timers/promises';
+
+import { letTimePass } from '../../lib/wait.mjs';
 
 const TTLS_MS = [300, 2_000, 60_000];
 /** Up to 4 KiB travel with every reply, more only once. */
@@ -41,6 +42,8 @@ export class Talker {
   #plan;
   #count = 0;
   #isStopped = false;
+  /** Called after each operation; the next one waits for what it returns. */
+  #afterStep = () => undefined;
 
   constructor(cache, plan) {
     this.cache = cache;
@@ -55,8 +58,21 @@ export class Talker {
       } catch (error) {
         this.faults.push(`${error.stack}`);
       }
-      await pause(random.below(2 * pauseMs + 1));
+      await this.#afterStep();
+      await letTimePass(random.below(2 * pauseMs + 1));
     }
+  }
+
+  /** Resolves after `count` more operations, and then rests until `resumed` resolves. */
+  make(count, resumed) {
+    return new Promise((resolve) => {
+      let left = count;
+      this.#afterStep = async () => {
+        if (--left !== 0) return;
+        resolve();
+        await resumed;
+      };
+    });
   }
 
   stop() {

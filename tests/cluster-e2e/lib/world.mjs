@@ -2,8 +2,7 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import process from 'node:process';
-import test from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
+import { after, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
 import { WebSocket } from 'ws';
@@ -12,6 +11,7 @@ import { Client, FRAMES_TYPE } from '../../js/lib/node-clients.mjs';
 import { load, project } from '../../js/lib/package.mjs';
 import { commands } from '../../js/lib/resp.mjs';
 import { reservePorts } from '../../lib/ports.mjs';
+import { ENDLESS_TIMEOUT_MS, LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
 import { Proxy } from './proxy.mjs';
 
 const { DistributedCache } = await load('tidecache/cluster');
@@ -26,11 +26,29 @@ const KNOWN = new RegExp(
 const children = new Set();
 process.on('exit', () => children.forEach((child) => child.kill('SIGKILL')));
 
+/** Processes that wait for another plan, by their program: a start costs more than most tests. */
+export const spare = { node: [], clients: [] };
+after(() => {
+  const all = Object.values(spare).flat();
+  return Promise.all(all.map((child) => child.kill('SIGKILL') && child.ended));
+});
+
 const programs = new URL('../children/', import.meta.url);
 
 /** Starts a program of `children/`, its clock off by `shiftMs`; its first message is awaited. */
 export async function start(name, plan, shiftMs = 0) {
-  const child = fork(fileURLToPath(new URL(`${name}.mjs`, programs)), [JSON.stringify(plan)], {
+  const child = (shiftMs === 0 ? spare[name].pop() : undefined) ?? forked(name, shiftMs);
+  const ended = child.ended.then(() => {
+    throw new Error(`${name} ended before it had begun`);
+  });
+  ended.catch(() => undefined);
+  child.send({ plan });
+  const [told] = await Promise.race([once(child, 'message'), ended]);
+  return { child, told };
+}
+
+function forked(name, shiftMs) {
+  const child = fork(fileURLToPath(new URL(`${name}.mjs`, programs)), {
     execArgv: shiftMs === 0 ? [] : ['--import', new URL('shifted-clock.mjs', programs).href],
     env: { ...process.env, TIDECACHE_PROJECT: project, CLOCK_SHIFT_MS: String(shiftMs) },
   });
@@ -38,21 +56,7 @@ export async function start(name, plan, shiftMs = 0) {
   child.ended = new Promise((resolve) => {
     child.once('exit', () => resolve(children.delete(child)));
   });
-  const ended = child.ended.then(() => {
-    throw new Error(`${name} ended before it had begun`);
-  });
-  ended.catch(() => undefined);
-  const [told] = await Promise.race([once(child, 'message'), ended]);
-  return { child, told };
-}
-
-/** Resolves when `holds` does, which may be a Promise; throws what it was after 10 s. */
-export async function until(holds, what, ms = 10_000) {
-  const end = performance.now() + ms;
-  while (!(await holds())) {
-    if (performance.now() > end) throw new Error(`never ${what}`);
-    await pause(10);
-  }
+  return child;
 }
 
 /** Three nodes, or those that `ids` says, at ports that they keep. */
@@ -71,9 +75,10 @@ export class World {
   }
 
   /** Starts a node, empty, where it was before if it was. */
-  async startNode(id, options = this.#options, shiftMs = 0) {
+  async startNode(id, options = this.#options) {
     const port = await this.portOf(id);
-    const { child, told } = await start('node', { id, port, ...options }, shiftMs);
+    const plan = { id, port, maxTimeout: ENDLESS_TIMEOUT_MS, ...options };
+    const { child, told } = await start('node', plan);
     this.nodes.set(id, { id, child, url: told.url, port });
   }
 
@@ -108,9 +113,9 @@ export class World {
     return proxy;
   }
 
-  /** Returns a client of this process, by default with a timeout that suits a busy machine. */
+  /** Returns a client of this process. By default no call of it times out. */
   client({ nodes = this.addresses(), ...options } = {}) {
-    const cache = new DistributedCache({ nodes, WebSocket, timeout: '5s', ...options });
+    const cache = new DistributedCache({ nodes, WebSocket, timeout: LONG_TIMEOUT_MS, ...options });
     this.ends(() => cache.close());
     return cache;
   }
@@ -147,7 +152,7 @@ export class World {
   async warm() {
     const floors = Object.values(await this.known('nobody'));
     const ms = floors.map(({ version }) => parseInt(version.slice(0, 12), 16));
-    await until(() => Date.now() > Math.max(...ms), 'warm');
+    await until('the nodes are warm', () => Date.now() > Math.max(...ms));
   }
 
   /** Has something done when the test ends. */
@@ -155,24 +160,33 @@ export class World {
     this.#ending.push(work);
   }
 
-  async end() {
+  /** Ends all; with `isSpared` the processes of the nodes stay for other tests. */
+  async end(isSpared = false) {
     await Promise.allSettled(this.#ending.reverse().map((work) => work()));
-    for (const { child } of this.nodes.values()) child.kill('SIGKILL');
-    await Promise.all([...this.nodes.values()].map(({ child }) => child.ended));
+    for (const { child } of this.nodes.values()) {
+      if (isSpared && children.has(child)) {
+        spare.node.push(child);
+      } else {
+        child.kill('SIGKILL');
+        await child.ended;
+      }
+    }
   }
 }
 
 /** A test with a world of its own; it says by which seed it can be had again. */
-export function e2e(name, { ids, options, ms = 30_000 }, work) {
-  test(name, { timeout: ms }, async (t) => {
+export function e2e(name, { ids, options }, work) {
+  test(name, async (t) => {
     const seed = Number(process.env.SEED ?? 1);
     t.diagnostic(`SEED=${seed}`);
     const world = new World({ seed, options });
+    let hasPassed = false;
     try {
       await world.begin(ids);
       await work(world, t);
+      hasPassed = true;
     } finally {
-      await world.end();
+      await world.end(hasPassed);
     }
   });
 }

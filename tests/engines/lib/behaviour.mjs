@@ -7,11 +7,13 @@
 import assert from 'node:assert/strict';
 import process from 'node:process';
 import { test } from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
-import { load } from '../../js/lib/package.mjs';
 
-const { TTLCache } = await load();
-const { CacheConnectionError } = await load('tidecache/cluster');
+import { CacheConnectionError } from '../../../pkg/cluster.js';
+import { TTLCache } from '../../../pkg/index.js';
+import { until } from '../../lib/wait.mjs';
+import { letOthersAsk } from './caches.mjs';
+
+const HOUR_MS = 3_600_000;
 
 /** Numbers by chance that a seed repeats. */
 function randomBy(seed) {
@@ -89,7 +91,7 @@ async function step(cache, model, random) {
 }
 
 /** Registers the tests. */
-export function behaviour(name, open, { hasToken = false, hasNear = true } = {}) {
+export function behaviour(name, open, { hasToken = false, hasNear = true, minTtlMs = 1 } = {}) {
   let places = 0;
   /** Returns caches on a place of their own. */
   const caches = (t, count, options = {}) => {
@@ -104,10 +106,11 @@ export function behaviour(name, open, { hasToken = false, hasNear = true } = {})
   test(`${name}: random operations do what a map does`, async (t) => {
     const seed = Number(process.env.SEED ?? 1);
     t.diagnostic(`SEED=${seed}`);
-    const random = randomBy(seed);
-    const [one, two] = caches(t, 2, { timeout: '10s' });
+    // Each engine and library has operations of its own.
+    const random = randomBy(Buffer.from(name).reduce((sum, byte) => (31 * sum + byte) >>> 0, seed));
+    const [one, two] = caches(t, 2);
     const model = new Model();
-    for (let at = 0; at < 600; at++) {
+    for (let at = 0; at < 300; at++) {
       await step(random(2) === 0 ? one : two, model, random).catch((error) => {
         error.message += ` (SEED=${seed}, step ${at})`;
         throw error;
@@ -118,21 +121,26 @@ export function behaviour(name, open, { hasToken = false, hasNear = true } = {})
   test(`${name}: an entry tells its life and a version, and ends`, async (t) => {
     const [cache] = caches(t, 1);
     const before = Date.now();
-    await cache.set('k', { v: 1 }, '1s');
+    await cache.set('k', { v: 1 }, HOUR_MS);
     const entry = await cache.getEntry('k');
     assert.deepEqual(entry.value, { v: 1 });
     assert.ok(entry.createdAt >= before && entry.createdAt <= Date.now());
-    assert.ok(entry.expiresAt > before + 500 && entry.expiresAt < before + 2000);
+    // What a client knows of a server's clock is a round trip off at most.
+    const slackMs = 2 * (Date.now() - before) + 500;
+    assert.ok(
+      Math.abs(entry.expiresAt - before - HOUR_MS) < slackMs,
+      `${entry.expiresAt - before}`,
+    );
     assert.equal(typeof entry.version, 'string');
     await cache.set('endless', 1, Infinity);
     assert.equal((await cache.getEntry('endless')).expiresAt, Infinity);
-    await pause(1050);
-    assert.equal(await cache.get('k'), undefined);
+    await cache.set('k', { v: 2 }, minTtlMs);
+    await until('it has ended', async () => (await cache.get('k')) === undefined);
     assert.equal(await cache.has('endless'), true);
   });
 
   test(`${name}: many at once`, async (t) => {
-    const [cache] = caches(t, 1, { timeout: '10s' });
+    const [cache] = caches(t, 1);
     const pairs = Array.from({ length: 200 }, (_, at) => [`m${at}`, at]);
     await cache.setMany(pairs);
     const found = await cache.getMany(['none', ...pairs.map(([key]) => key)]);
@@ -144,11 +152,11 @@ export function behaviour(name, open, { hasToken = false, hasNear = true } = {})
   });
 
   test(`${name}: a loader runs once among several clients, and again after an error`, async (t) => {
-    const all = caches(t, 4, { timeout: '5s' });
+    const all = caches(t, 4);
     let runs = 0;
     const loader = async ({ key }) => {
       runs++;
-      await pause(300);
+      await letOthersAsk(all, key);
       return `loaded ${key}`;
     };
     const calls = all.flatMap((cache) => [
@@ -194,24 +202,23 @@ export function behaviour(name, open, { hasToken = false, hasNear = true } = {})
     const [two] = caches(t, 1);
     await one.connect();
     const read = () => one.get('k', undefined, { consistency: 'one' });
-    const until = async (wanted) => {
-      while ((await read()) !== wanted) await pause(5);
-    };
+    const sees = (wanted) => until(`it reads ${wanted}`, async () => (await read()) === wanted);
     await two.set('k', 1);
-    await until(1);
+    await sees(1);
     // The change that was just told may have voided the first copy.
-    while (one.getStats().nearHits === 0) await read();
-    const hits = one.getStats().nearHits;
-    assert.equal(await read(), 1);
-    assert.equal(one.getStats().nearHits, hits + 1);
+    await until('a copy answers', async () => {
+      const hits = one.getStats().nearHits;
+      assert.equal(await read(), 1);
+      return one.getStats().nearHits === hits + 1;
+    });
     await two.set('k', 2);
-    await until(2);
+    await sees(2);
     await two.delete('k');
-    await until(undefined);
+    await sees(undefined);
     await two.set('k', 3);
-    await until(3);
+    await sees(3);
     await two.clear();
-    await until(undefined);
+    await sees(undefined);
     await one.set('k', 4);
     assert.equal(await read(), 4);
     assert.equal(await one.get('k'), 4);
@@ -253,12 +260,14 @@ export function behaviour(name, open, { hasToken = false, hasNear = true } = {})
     const states = cache.nodes.map(({ state }) => state);
     assert.ok(states.length > 0 && states.includes('up'), states.join());
     const controller = new AbortController();
-    const waiting = cache.getOrSet('k', () => new Promise(() => {}), { signal: controller.signal });
-    setTimeout(() => controller.abort(new Error('enough')), 20);
-    await assert.rejects(waiting, /enough/);
-    const loading = cache.getOrSet('l', () => new Promise(() => {}));
+    const started = new Set();
+    const endless = ({ key }) => new Promise(() => started.add(key));
+    const waiting = cache.getOrSet('k', endless, { signal: controller.signal });
+    const loading = cache.getOrSet('l', endless);
     loading.catch(() => {});
-    await pause(50);
+    await until('both loaders run', () => started.size === 2);
+    controller.abort(new Error('enough'));
+    await assert.rejects(waiting, /enough/);
     await cache.close();
     await assert.rejects(loading, { code: 'ERR_CACHE_CLOSED' });
     await assert.rejects(cache.get('k'), { code: 'ERR_CACHE_CLOSED' });

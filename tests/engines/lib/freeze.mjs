@@ -1,6 +1,7 @@
 /** Stops a program as a debugger or a full disk would. */
 import { readdir, readFile } from 'node:fs/promises';
-import { setTimeout as pause } from 'node:timers/promises';
+
+import { until } from '../../lib/wait.mjs';
 
 /** Sends SIGSTOP and waits until every thread stands still: on a busy machine that takes a moment. */
 export async function freeze(child) {
@@ -10,7 +11,7 @@ export async function freeze(child) {
     const stat = await readFile(`${threads}/${thread}/stat`, 'utf8');
     return stat[stat.lastIndexOf(')') + 2] === 'T';
   };
-  while (!(await Promise.all((await readdir(threads)).map(isStill))).every(Boolean)) {
-    await pause(5);
-  }
+  await until('it stands still', async () =>
+    (await Promise.all((await readdir(threads)).map(isStill))).every(Boolean),
+  );
 }

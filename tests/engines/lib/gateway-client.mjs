@@ -3,13 +3,14 @@ import { randomBytes } from 'node:crypto';
 
 import { Client } from '../../js/lib/node-clients.mjs';
 import { Push } from '../../js/lib/resp.mjs';
+import { until } from '../../lib/wait.mjs';
 import { Native } from '../../node/lib/native.mjs';
-import { until } from './redis-servers.mjs';
+import { PATIENCE } from './gateway.mjs';
 
 /** Starts a gateway to an engine, or to that of `env`; ends it after the test. */
 export async function gateway(t, engine, { flags = [], env = {} } = {}) {
   const at = engine === undefined ? [] : ['--engine', engine];
-  const native = await Native.start({ flags: [...at, ...flags], env });
+  const native = await Native.start({ flags: [...at, ...flags], env: { ...PATIENCE, ...env } });
   t.after(() => native.end());
   return native;
 }
@@ -65,7 +66,7 @@ export function wrapped(value, flags = 0) {
 
 /** Waits until a gateway reaches its engine. */
 export function reached(native) {
-  return until('it reaches the engine', async () => (await native.fetch('/healthz')).ok, 60_000);
+  return until('it reaches the engine', async () => (await native.fetch('/healthz')).ok);
 }
 
 /** Returns the map of an array of names and values. */

@@ -1,6 +1,10 @@
 /** A gateway in front of real servers, and a plain connection to it. */
 import { reservePorts } from '../../lib/ports.mjs';
+import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 import { Native } from '../../node/lib/native.mjs';
+
+/** The environment of a gateway whose calls do not time out. A flag overrides it. */
+export const PATIENCE = { TIDECACHE_MAX_TIMEOUT: `${LONG_TIMEOUT_MS}ms` };
 
 /** Starts `tidecache-node` in front of an engine. */
 export async function startGateway(engine, { prefix = 'tidecache:', flags = [], env = {} } = {}) {
@@ -8,7 +12,7 @@ export async function startGateway(engine, { prefix = 'tidecache:', flags = [], 
   return Native.start({
     web: `127.0.0.1:${port}`,
     flags: [...(prefix === '' ? [] : ['--prefix', prefix]), ...flags],
-    env: { TIDECACHE_ENGINE: engine, ...env },
+    env: { TIDECACHE_ENGINE: engine, ...PATIENCE, ...env },
   });
 }
 

@@ -2,6 +2,8 @@
 import { once } from 'node:events';
 import net from 'node:net';
 
+import { reservePorts } from '../../lib/ports.mjs';
+
 /** Passes bytes between clients and one port of loopback. */
 export class Line {
   /** Each chunk from the server passes only if this returns `true`. */
@@ -12,12 +14,14 @@ export class Line {
   static async to(t, port) {
     const line = new Line();
     const listener = net.createServer((near) => line.#join(near, net.connect(port, '127.0.0.1')));
-    await once(listener.listen(0, '127.0.0.1'), 'listening');
+    // Its clients end after it.
+    const [own] = await reservePorts(1);
+    await once(listener.listen(own, '127.0.0.1'), 'listening');
     t.after(() => {
       listener.close();
       line.#fromServer.forEach((far) => far.destroy());
     });
-    return Object.assign(line, { port: listener.address().port });
+    return Object.assign(line, { port: own });
   }
 
   /** Holds back what the server sends. Returns a function that lets it pass again. */

@@ -1,13 +1,14 @@
 /** Writers and readers of a bucket, and what a history of theirs has to show. */
 import assert from 'node:assert/strict';
-import { setTimeout as pause } from 'node:timers/promises';
 
 import { wsconnect } from '@nats-io/nats-core';
 import { WebSocket } from 'ws';
 
+import { LONG_TIMEOUT_MS, letTimePass, until } from '../../lib/wait.mjs';
+
 const HOUR = 3_600_000;
-/** The longest one call may take. */
-const CALL_MS = 2000;
+/** The time between two calls of a worker. */
+const PACE_MS = 40;
 const encoder = new TextEncoder();
 const numberIn = (held) => Number(Buffer.from(held.bytes).toString());
 
@@ -25,6 +26,8 @@ export class NatsLoad {
   /** Reads that gave less than had been acknowledged before they began. */
   stale = 0;
   longestMs = 0;
+  /** The longest that one call may take. */
+  timeoutMs = LONG_TIMEOUT_MS;
 
   constructor(stores) {
     this.#stores = stores;
@@ -42,6 +45,16 @@ export class NatsLoad {
     }
   }
 
+  /** Resolves when each key and counter has been written more than `count` times. */
+  async progress(count) {
+    const states = [...this.written.values(), ...this.raised.values()];
+    const done = ({ acknowledged, surely }) => acknowledged ?? surely;
+    const before = states.map(done);
+    await until('all keys are written', () =>
+      states.every((one, at) => done(one) > before[at] + count),
+    );
+  }
+
   /** Ends the load; resolves when every call has ended. */
   async stop() {
     this.#isOver = true;
@@ -52,13 +65,13 @@ export class NatsLoad {
   async check() {
     const [store] = this.#stores;
     for (const [key, { acknowledged, sent }] of this.written) {
-      const [held] = await store.read([key], AbortSignal.timeout(10_000));
+      const [held] = await store.read([key], AbortSignal.timeout(LONG_TIMEOUT_MS));
       const found = held === undefined ? -1 : numberIn(held);
       assert.ok(acknowledged >= 0, `${key} was never written`);
       assert.ok(found >= acknowledged && found <= sent, `${key}: ${found} after ${acknowledged}`);
     }
     for (const [key, { surely, perhaps }] of this.raised) {
-      const [held] = await store.read([key], AbortSignal.timeout(10_000));
+      const [held] = await store.read([key], AbortSignal.timeout(LONG_TIMEOUT_MS));
       const found = numberIn(held);
       assert.ok(surely > 0, `${key} was never raised`);
       const range = `${surely} to ${surely + perhaps}`;
@@ -78,10 +91,10 @@ export class NatsLoad {
     const start = performance.now();
     this.calls++;
     try {
-      return await work(store, AbortSignal.timeout(CALL_MS));
+      return await work(store, AbortSignal.timeout(this.timeoutMs));
     } catch (error) {
       this.failures.push(error);
-      await pause(20);
+      await letTimePass(PACE_MS);
       return undefined;
     } finally {
       this.longestMs = Math.max(this.longestMs, performance.now() - start);
@@ -98,7 +111,7 @@ export class NatsLoad {
         store.put(key, encoder.encode(`${number}`), { flags: 0, ttlMs: HOUR }, signal),
       );
       if (done !== undefined) state.acknowledged = number;
-      await pause(2);
+      await letTimePass(PACE_MS);
     }
   }
 
@@ -110,7 +123,7 @@ export class NatsLoad {
         const [held] = await store.read([key], signal);
         if ((held === undefined ? -1 : numberIn(held)) < acknowledged) this.stale++;
       });
-      await pause(2);
+      await letTimePass(PACE_MS);
     }
   }
 
@@ -129,7 +142,7 @@ export class NatsLoad {
       }));
       if (done?.version !== undefined) state.surely++;
       if (done === undefined && this.failures.length > failed) state.perhaps++;
-      await pause(2);
+      await letTimePass(PACE_MS);
     }
   }
 }
@@ -139,14 +152,12 @@ async function streamInfo(servers, bucket) {
   const wsFactory = async (url) => ({ socket: new WebSocket(url), encrypted: false });
   const connection = await wsconnect({ servers: servers.urls, wsFactory });
   try {
-    for (let asked = 1; ; asked++) {
-      try {
-        return (await connection.request(`$JS.API.STREAM.INFO.KV_${bucket}`)).json();
-      } catch (error) {
-        // Nobody answers while a new stream has no leader yet.
-        if (error.name !== 'TimeoutError' || asked === 30) throw error;
-      }
-    }
+    // Nobody answers while a new stream has no leader yet.
+    const ask = () =>
+      connection
+        .request(`$JS.API.STREAM.INFO.KV_${bucket}`)
+        .catch((error) => assert.equal(error.name, 'TimeoutError'));
+    return (await until('the stream has a leader', ask)).json();
   } finally {
     await connection.close();
   }
@@ -160,23 +171,22 @@ export async function killUnderLoad(t, { servers, bucket, stores }, choose) {
   assert.equal(config.num_replicas, 3);
   const load = new NatsLoad(stores);
   load.start();
-  await pause(1500);
+  t.after(() => load.stop());
+  await load.progress(3);
   assert.deepEqual(load.failures, []);
+  // From here on calls may fail, and none waits long for what a dead server has swallowed.
+  load.timeoutMs = 2000;
+  await load.progress(0);
   const victim = servers.servers.find(({ name }) => choose(name, cluster.leader));
   await victim.stop('SIGKILL');
   const killed = performance.now();
-  const states = [...load.written.values()];
-  const before = states.map(({ acknowledged }) => acknowledged);
   // Without its leader nobody stores until the others have found a new one.
-  while (!states.every(({ acknowledged }, at) => acknowledged > before[at] + 5)) {
-    assert.ok(performance.now() - killed < 60_000, 'two of three servers do the work');
-    await pause(20);
-  }
+  await load.progress(3);
   const resumedMs = Math.round(performance.now() - killed);
-  await pause(1500);
+  await load.progress(3);
   await victim.start();
   await victim.ready();
-  await pause(1500);
+  await load.progress(3);
   await load.stop();
   t.diagnostic(`every key written again ${resumedMs} ms after the kill; ${load.summary()}`);
   await load.check();

@@ -8,7 +8,7 @@ import { headers, wsconnect } from '@nats-io/nats-core';
 import { WebSocket } from 'ws';
 
 import { reservePorts } from '../../lib/ports.mjs';
-import { until } from '../../node/lib/native.mjs';
+import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
 import { NatsServers, oldProgram } from './nats-servers.mjs';
 
 /** Each user has its name as its password. Who gives none is `app`. */
@@ -74,7 +74,7 @@ export class NatsNetwork {
       const other = await connectTo(server);
       const isThere = (reply) => reply.json().error === undefined;
       const ask = () => other.request('$JS.API.INFO').then(isThere, () => false);
-      await until(ask, `JetStream at ${server.name}`, 60_000);
+      await until(`JetStream answers at ${server.name}`, ask);
       await other.close();
     };
     await Promise.all([member, leaf, limitedLeaf, wideLeaf, leafOfOld].map(answers));
@@ -84,7 +84,9 @@ export class NatsNetwork {
   /** Calls the API of JetStream, and asserts that it succeeds. */
   async api(name, body) {
     const payload = body === undefined ? '' : JSON.stringify(body);
-    const reply = await this.connection.request(`$JS.API.${name}`, payload, { timeout: 60_000 });
+    const reply = await this.connection.request(`$JS.API.${name}`, payload, {
+      timeout: LONG_TIMEOUT_MS,
+    });
     assert.equal(reply.json().error, undefined);
     return reply.json();
   }
@@ -103,7 +105,7 @@ export class NatsNetwork {
       subject_delete_marker_ttl: 60e9,
       ...more,
     });
-    if (!more.no_ack) await until(() => this.#reaches(bucket), `a route to ${bucket}`, 60_000);
+    if (!more.no_ack) await until(`the hub has a route to ${bucket}`, () => this.#reaches(bucket));
   }
 
   /**

@@ -5,10 +5,10 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
-import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
 import { reservePorts } from '../../lib/ports.mjs';
+import { letTimePass, until } from '../../lib/wait.mjs';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 
@@ -18,9 +18,6 @@ const newProgram =
 
 /** One that is too old. */
 export const oldProgram = path.join(root, 'target/xtask/engines/nats-old/bin/nats-server');
-
-/** How long a server may take until it answers. */
-const START_MS = 20_000;
 
 const children = new Set();
 process.on('exit', () => children.forEach((child) => child.kill('SIGKILL')));
@@ -54,13 +51,17 @@ class Server {
 
   /** Waits until the server says that it is well. */
   async ready() {
-    const end = Date.now() + START_MS;
-    while (Date.now() < end) {
+    const { child } = this;
+    const isWell = async () => {
+      if (child.exitCode !== null) throw new Error(`${this.name} has ended`);
       const answer = await fetch(`http://127.0.0.1:${this.healthPort}/healthz`).catch(() => {});
-      if (answer?.ok) return;
-      await pause(25);
-    }
-    throw new Error(`${this.name} did not start:\n${this.lines.join('')}`);
+      // An election takes a second or more, and each question costs both sides.
+      if (answer?.ok === false) await letTimePass(100);
+      return answer?.ok;
+    };
+    await until(`${this.name} is well`, isWell).catch((error) => {
+      throw new Error(`${error.message}:\n${this.lines.join('')}`);
+    });
   }
 }
 

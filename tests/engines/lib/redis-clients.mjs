@@ -38,13 +38,23 @@ function twin({ default: Redis, Cluster = Redis.Cluster }) {
   };
 }
 
+let plain;
+
+/**
+ * Returns a client of node-redis. `createClient` builds a class of some hundred commands for each
+ * new set of options, in a tenth of a second, so clients without settings are copies of one.
+ */
+function nodeRedis(port, options) {
+  const all = { ...options, socket: { host, port, ...socket, ...options.socket } };
+  return Object.keys(options).length > 0
+    ? createClient(all)
+    : (plain ??= createClient()).duplicate(all);
+}
+
 /** By name: clients of one server, of a cluster, of Sentinel. */
 export const LIBRARIES = {
   'node-redis': {
-    single: (port, options = {}) =>
-      ofNodeRedis(
-        createClient({ ...options, socket: { host, port, ...socket, ...options.socket } }),
-      ),
+    single: (port, options = {}) => ofNodeRedis(nodeRedis(port, options)),
     cluster: (ports) =>
       ofNodeRedis(
         createCluster({

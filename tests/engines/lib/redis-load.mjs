@@ -1,6 +1,10 @@
 /** Writers and readers of a cache, and what a history of theirs shows. */
 import assert from 'node:assert/strict';
-import { setTimeout as pause } from 'node:timers/promises';
+
+import { letTimePass } from '../../lib/wait.mjs';
+
+/** The time between two calls of a worker. */
+const PACE_MS = 50;
 
 /** A load on one cache: each key has one writer, whose values are numbers that rise. */
 export class RedisLoad {
@@ -19,6 +23,8 @@ export class RedisLoad {
   misses = [];
   calls = 0;
   longestMs = 0;
+  /** The options of each call. */
+  options = {};
 
   constructor(cache, keys) {
     this.#cache = cache;
@@ -54,7 +60,7 @@ export class RedisLoad {
       return undefined;
     } finally {
       this.longestMs = Math.max(this.longestMs, performance.now() - start);
-      await pause(2);
+      await letTimePass(PACE_MS);
     }
   }
 
@@ -63,7 +69,7 @@ export class RedisLoad {
     while (!this.#isOver) {
       const number = ++one.sent;
       const isDone = await this.#call(key, async () => {
-        assert.equal(await this.#cache.set(key, number), true);
+        assert.equal(await this.#cache.set(key, number, this.options), true);
         one.acknowledged = number;
         one.atMs = performance.now();
         return true;
@@ -77,7 +83,7 @@ export class RedisLoad {
     while (!this.#isOver) {
       const { acknowledged } = one;
       await this.#call(key, async () => {
-        const found = await this.#cache.get(key);
+        const found = await this.#cache.get(key, undefined, this.options);
         if (found === undefined) this.misses.push(key);
         else if (found < acknowledged && !one.failed.has(found)) this.older.push(key);
         // An assertion of ours is no failure of the engine's.

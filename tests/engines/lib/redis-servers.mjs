@@ -2,14 +2,15 @@
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import net from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
-import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
 import { reservePorts } from '../../lib/ports.mjs';
+import { ENDLESS_TIMEOUT_MS, until } from '../../lib/wait.mjs';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 const engines = path.join(root, 'target/xtask/engines');
@@ -20,8 +21,8 @@ export const PROGRAMS = {
   valkey: process.env.TIDECACHE_VALKEY_SERVER ?? path.join(engines, 'valkey/bin/valkey-server'),
 };
 
-/** How long servers may take until they are ready. */
-const START_MS = 30_000;
+/** How long a member of a cluster may be silent. Twice in this time each hears from each. */
+const NODE_TIMEOUT_MS = 2000;
 
 const run = promisify(execFile);
 const children = new Set();
@@ -60,10 +61,25 @@ class Server {
     this.child.stdout.setEncoding('utf8').on('data', (text) => this.lines.push(text));
     this.ended = once(this.child, 'exit').then(() => children.delete(this.child));
     await once(this.child, 'spawn');
-    await until(`${this.program} ${this.port}`, async () =>
-      /PONG|NOAUTH/.test(await this.ask('PING').catch(() => '')),
-    ).catch((error) => {
-      throw new Error(`${error.message}:\n${this.lines.join('')}`);
+    const isReady = () => {
+      const log = this.lines.join('');
+      if (this.child.exitCode !== null) throw new Error(`${this.program} has ended:\n${log}`);
+      return /Ready to accept connections|\+monitor master/.test(log);
+    };
+    await until(`${this.program} listens at ${this.port}`, isReady);
+  }
+
+  /** Resolves when the reply to a line of words, in RESP, passes `test`. Starts no process. */
+  async says(line, test) {
+    await until(`${this.port} has the reply to ${line} that is wanted`, async () => {
+      const socket = net.connect(this.port, '127.0.0.1').setEncoding('utf8');
+      socket.write(`${line}\r\nPING end-of-reply\r\n`);
+      let text = '';
+      for await (const part of socket) {
+        text += part;
+        if (text.endsWith('end-of-reply\r\n')) break;
+      }
+      return test(text);
     });
   }
 
@@ -79,15 +95,6 @@ class Server {
   }
 }
 
-/** Waits until something is so. */
-export async function until(what, isSo, limitMs = START_MS) {
-  const end = Date.now() + limitMs;
-  while (!(await isSo())) {
-    if (Date.now() > end) throw new Error(`not within ${limitMs} ms: ${what}`);
-    await pause(25);
-  }
-}
-
 /** Servers with a folder of their own. */
 export class RedisServers {
   servers = [];
@@ -99,7 +106,13 @@ export class RedisServers {
     all.servers = configurations.map(
       (more, at) => new Server(program, all.folder, ports[at], more(ports)),
     );
-    for (const server of all.servers) await server.start();
+    for (const server of all.servers) {
+      await server.start();
+      // A sentinel asks its master for replicas at its start, and then only every ten seconds.
+      if (server.more.some((line) => line.startsWith('replicaof'))) {
+        await server.says('INFO replication', (text) => text.includes('link_status:up'));
+      }
+    }
     return all;
   }
 
@@ -113,7 +126,7 @@ export class RedisServers {
     const lines = (ports) => (at) => [
       'cluster-enabled yes',
       `cluster-config-file ${ports[at]}.nodes`,
-      'cluster-node-timeout 2000',
+      `cluster-node-timeout ${NODE_TIMEOUT_MS}`,
       // Slots without a master are no reason for the others not to answer.
       'cluster-require-full-coverage no',
     ];
@@ -126,23 +139,26 @@ export class RedisServers {
       ...['--cluster', 'create', ...addresses],
       ...['--cluster-replicas', '1', '--cluster-yes'],
     ]);
-    await until('each replica has what its master has, or it could not follow', async () => {
-      const told = await Promise.all(all.servers.map((one) => one.ask('INFO', 'replication')));
-      return told.filter((text) => text.includes('master_link_status:up')).length === 3;
-    });
-    await until('the cluster is whole', async () => {
-      const told = await Promise.all(
-        all.servers.map(async (server) => [
-          await server.ask('CLUSTER', 'INFO'),
-          await server.ask('CLUSTER', 'NODES'),
-        ]),
-      );
-      return told.every(
-        ([info, nodes]) =>
-          info.includes('cluster_state:ok') && (nodes.match(/ slave |,slave /g) ?? []).length === 3,
-      );
-    });
+    const isWhole = (nodes) => nodes.match(/[ ,]slave /g)?.length === 3;
+    for (const server of all.servers) {
+      // A replica that has not what its master has could not follow it.
+      await server.says('INFO replication', (text) => /link_status:up|state=online/.test(text));
+      await server.says('CLUSTER INFO', (text) => text.includes('cluster_state:ok'));
+      await server.says('CLUSTER NODES', isWhole);
+    }
+    await all.#setNodeTimeout(ENDLESS_TIMEOUT_MS);
     return all;
+  }
+
+  /** Ends the first server of a cluster by kill -9. Only from now on is a silent one replaced. */
+  async killMaster() {
+    await this.#setNodeTimeout(NODE_TIMEOUT_MS);
+    await this.servers[0].stop('SIGKILL');
+  }
+
+  async #setNodeTimeout(ms) {
+    const line = `CONFIG SET cluster-node-timeout ${ms}`;
+    for (const server of this.servers) await server.says(line, (text) => text.startsWith('+OK'));
   }
 
   /** Starts a cluster of `count` masters without replicas; the first three share the slots. */
@@ -166,10 +182,8 @@ export class RedisServers {
     }
     const whole = new RegExp(`state:ok.*slots_ok:16384.*known_nodes:${count}\\b`, 's');
     for (const server of all.servers) {
-      await until('the cluster is whole', async () => {
-        const isWhole = whole.test(await server.ask('CLUSTER', 'INFO'));
-        return isWhole && !(await server.ask('CLUSTER', 'NODES')).includes('handshake');
-      });
+      await server.says('CLUSTER INFO', (text) => whole.test(text));
+      await server.says('CLUSTER NODES', (text) => !text.includes('handshake'));
     }
     return all;
   }
@@ -188,16 +202,10 @@ export class RedisServers {
       watch,
       watch,
     ]);
-    await until('the sentinels know each other and the replica', async () => {
-      const replica = await all.servers[1].ask('INFO', 'replication');
-      if (!replica.includes('master_link_status:up')) return false;
-      const told = await Promise.all(
-        all.servers.slice(2).map((one) => one.ask('SENTINEL', 'MASTER', 'main')),
-      );
-      return told.every(
-        (text) => /num-slaves\s+1\b/.test(text) && /num-other-sentinels\s+2\b/.test(text),
-      );
-    });
+    // The sentinels know each other and the replica.
+    for (const sentinel of all.servers.slice(2)) {
+      await sentinel.says('INFO sentinel', (text) => text.includes('slaves=1,sentinels=3'));
+    }
     return all;
   }
 

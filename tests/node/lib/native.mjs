@@ -4,8 +4,9 @@ import net from 'node:net';
 import path from 'node:path';
 import process from 'node:process';
 import { createInterface } from 'node:readline';
-import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+
+import { until } from '../../lib/wait.mjs';
 
 export const root = fileURLToPath(new URL('../../..', import.meta.url));
 
@@ -34,22 +35,27 @@ export class Native {
   constructor(child) {
     this.child = child;
     this.ended = new Promise((resolve) => {
-      child.once('exit', (code, signal) => {
+      // Not before the last line of its log is read.
+      child.once('close', (code, signal) => {
         children.delete(child);
         resolve({ code, signal });
       });
     });
   }
 
-  /** Starts a server with these flags. It has one listener for RESP and one for all of HTTP. */
-  static async start({ flags = [], env = {}, web = '127.0.0.1:0', resp = '127.0.0.1:0' } = {}) {
+  /**
+   * Starts a server with these flags. It has one listener for RESP and one for all of HTTP.
+   * `lines` gets its log, for a test that reads it before the server listens.
+   */
+  static async start(options = {}) {
+    const { flags = [], env = {}, web = '127.0.0.1:0', resp = '127.0.0.1:0', lines = [] } = options;
     const all = ['--listen', resp, '--ws', web, '--http', web, ...flags];
     const child = spawn(program, all, {
       env: { ...process.env, ...env },
       stdio: ['ignore', 'inherit', 'pipe'],
     });
     children.add(child);
-    const native = new Native(child);
+    const native = Object.assign(new Native(child), { lines });
     await native.#listen(resp === 'off' ? 1 : 2);
     return native;
   }
@@ -132,21 +138,16 @@ export class Wire {
 
   /** Resolves with all replies once they end with `end`. */
   async heard(end) {
-    await until(() => this.text.endsWith(end), `heard ${JSON.stringify(end)}: ${this.text}`);
+    await until(`the replies end with ${JSON.stringify(end)}`, () => this.text.endsWith(end)).catch(
+      (error) => {
+        throw new Error(`${error.message}: ${this.text}`);
+      },
+    );
     return this.text;
   }
 
   end() {
     this.socket.destroy();
-  }
-}
-
-/** Waits until `holds` returns true; throws after `ms` milliseconds. */
-export async function until(holds, what, ms = 30_000) {
-  const end = performance.now() + ms;
-  while (!(await holds())) {
-    if (performance.now() > end) throw new Error(`never ${what}`);
-    await pause(10);
   }
 }
 

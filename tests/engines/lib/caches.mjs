@@ -1,0 +1,22 @@
+/** Caches whose calls do not time out, however busy the machine is. */
+import { DistributedCache } from '../../../pkg/cluster.js';
+import { redisNode } from '../../../pkg/redis-node.js';
+import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
+
+/** Returns a cache; the caller closes it. */
+export function newCache(options) {
+  return new DistributedCache({ timeout: LONG_TIMEOUT_MS, ...options });
+}
+
+/** Returns a node that allows the timeout of such a cache. */
+export function newRedisNode(options) {
+  return redisNode({ maxTimeout: LONG_TIMEOUT_MS, ...options });
+}
+
+/**
+ * Resolves when each of `caches` has had the time to ask for a key and its lease, in round trips
+ * of its own. A loader waits for this, so that it runs while the others want its key.
+ */
+export async function letOthersAsk(caches, key) {
+  for (let trip = 0; trip < 4; trip++) await Promise.all(caches.map((cache) => cache.has(key)));
+}
