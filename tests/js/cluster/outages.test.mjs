@@ -58,7 +58,7 @@ for (const protocol of ['ws', 'http']) {
         for (let at = 0; isRunning; at++) {
           await cache.set('k', at).catch((error) => failures.push(error));
           await cache.get('k').catch((error) => failures.push(error));
-          await elapse(amount(100, 5));
+          await elapse(amount(100, 20));
         }
       })();
       for (const at of [0, 1, 2]) {
