@@ -6,7 +6,7 @@ use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
 use tidecache::cluster::{Client, ClientError, Codec, Consistency, NodeState};
 
-use crate::support::{Node, connected, javascript, options, pause, three_nodes, until};
+use crate::support::{Node, connected, javascript, let_time_pass, options, three_nodes, until};
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 struct User {
@@ -33,11 +33,14 @@ async fn an_entry_ends_with_its_ttl_unless_it_is_touched() {
     let nodes = three_nodes(&[]);
     let cache = connected(options(&nodes)).await;
     let life = Duration::from_secs(2);
-    cache.with_ttl(life).set("touched", &1).await.unwrap();
-    assert_eq!(cache.touch("touched", Duration::from_secs(600)).await, Ok(true));
+    until("a touch comes within the life of its entry", async || {
+        cache.with_ttl(life).set("touched", &1).await.unwrap();
+        cache.touch("touched", Duration::from_secs(600)).await.unwrap()
+    })
+    .await;
     cache.set_with_ttl("left", &2, life).await.unwrap();
     assert_eq!(cache.touch("missing", life).await, Ok(false));
-    pause(2100).await;
+    let_time_pass(2100).await;
     assert_eq!(cache.get_many(["touched", "left"]).await, Ok(vec![Some(1), None]));
 }
 
@@ -79,7 +82,7 @@ async fn rust_and_javascript_put_a_key_on_the_same_of_five_nodes() {
     for number in 0..40 {
         cache.set(&format!("rust:{number}"), &number).await.unwrap();
     }
-    let script = "const options = { replicationFactor: 1, timeout: '5s', codec: jsonCodec };
+    let script = "const options = { replicationFactor: 1, timeout: '1m', codec: jsonCodec };
         const cache = new DistributedCache({ nodes: urls, WebSocket, ...options });
         for (let at = 0; at < 40; at++) await cache.set(`js:${at}`, await cache.get(`rust:${at}`));
         await cache.close();";

@@ -11,7 +11,7 @@ use tidecache::cluster::{
 };
 
 use crate::relay::Relay;
-use crate::support::{Node, TIMEOUT, connected, options, pause, three_nodes, until};
+use crate::support::{Node, TIMEOUT, connected, options, three_nodes, until};
 
 pub(crate) fn quorum_failure<T: std::fmt::Debug>(result: Result<T, ClientError>) -> QuorumFailure {
     match result {
@@ -143,7 +143,7 @@ async fn in_the_same_epoch_a_node_may_get_another_address() {
     let at = |url: &str| [NodeAddress::new(url).id("a")];
     let cache = Client::builder().nodes(at(&silent.url)).timeout(TIMEOUT).build().unwrap();
     let change = async {
-        pause(50).await;
+        until("the client dials", async || silent.accepted() > 0).await;
         cache.reconfigure(at(&relay.url), 1)
     };
     assert_eq!(join(cache.connect(), change).await, (Ok(()), Ok(())));
@@ -173,7 +173,7 @@ async fn a_ttl_or_a_timeout_above_the_limits_of_the_nodes_fails_with_the_limit()
         let stored = cache.set_with_ttl("k", &1, Duration::from_secs(3600)).await;
         assert_eq!(stored, Err(ClientError::TtlTooLong { longest: Duration::from_secs(600) }));
     }
-    let patient = options(&nodes).timeout(Duration::from_secs(6)).build().unwrap();
+    let patient = options(&nodes).timeout(TIMEOUT * 2).build().unwrap();
     let too_long = Err(ClientError::TimeoutTooLong { longest: TIMEOUT });
     until("the nodes have answered", async || patient.get::<u8>("k").await == too_long).await;
     assert_eq!(patient.connect().await, too_long.map(drop));

@@ -8,10 +8,12 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::channel::oneshot;
 use futures::future::{Either, join, join_all, select, try_join_all};
-use tidecache::cluster::{Client, ClientError, Codec, LoadError};
+use tidecache::cluster::{Client, ClientError, Codec, Consistency, LoadError};
 
 use crate::relay::Relay;
-use crate::support::{Node, TIMEOUT, connected, javascript, options, pause, three_nodes, until};
+use crate::support::{
+    Node, TIMEOUT, connected, javascript, let_time_pass, options, three_nodes, until,
+};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn many_calls_of_several_clients_load_once_also_for_longer_than_a_lease() {
@@ -22,7 +24,7 @@ async fn many_calls_of_several_clients_load_once_also_for_longer_than_a_lease() 
         let (cache, loads) = (clients[call % 3].clone(), Arc::clone(&loads));
         tokio::spawn(async move {
             let load = async {
-                pause(2500).await;
+                let_time_pass(2500).await;
                 loads.fetch_add(1, SeqCst) + 7
             };
             cache.get_with("k", load).await
@@ -39,14 +41,19 @@ async fn many_calls_of_several_clients_load_once_also_for_longer_than_a_lease() 
 async fn javascript_waits_for_the_load_of_a_rust_client() {
     let nodes = three_nodes(&[]);
     let cache = connected(options(&nodes).codec(Codec::Json)).await;
+    cache.with_consistency(Consistency::All).get::<u8>("other").await.unwrap();
     let load = async {
         until("JavaScript waits", async || cache.get("waits").await == Ok(Some(true))).await;
-        pause(300).await;
         "of Rust".to_string()
     };
-    let script = "const options = { nodes: urls, WebSocket, timeout: '5s', codec: jsonCodec };
+    // Nodes answer in order: after one round the key has been missed, after two the lease refused.
+    let script = "const options = { nodes: urls, WebSocket, timeout: '1m', codec: jsonCodec };
         const cache = new DistributedCache(options);
+        const round = () => cache.get('other', { consistency: 'all' });
+        await round();
         const value = cache.getOrSet('k', () => 'of JavaScript');
+        await round();
+        await round();
         await cache.set('waits', true);
         console.log(await value);
         await cache.close();";
@@ -62,7 +69,7 @@ async fn javascript_waits_for_the_load_of_a_rust_client() {
 async fn the_error_of_a_loader_reaches_the_calls_that_waited_and_is_not_stored() {
     let nodes = [Node::start(&[])];
     let cache = connected(options(&nodes)).await;
-    let fail = async |call| pause(50).map(|()| Err::<u8, _>(call)).await;
+    let fail = async |call| Err::<u8, _>(call);
     let failing = (0..5).map(|call| cache.try_get_with("k", fail(call)));
     let of_other_type = cache.try_get_with("k", async { Err::<u8, _>("other") });
     let (results, other) = join(join_all(failing), of_other_type).await;
@@ -86,12 +93,14 @@ async fn when_the_call_that_loads_is_dropped_another_one_loads() {
         let Either::Right((_, hanging)) = select(Box::pin(hanging), has_begun).await else {
             panic!("the load has ended");
         };
-        let dropping = pause(100).map(|()| drop(hanging));
+        // The node answers in order, so the next call waits after this read.
+        let dropping = next.get::<u8>("other").map(|_| drop(hanging));
         assert_eq!(join(next.get_with(key, async { 2 }), dropping).await.0, Ok(2));
     }
-    // A lease that arrives for a dropped call is returned; renewed, it would last a minute.
+    // A lease that arrives for a dropped call is returned. Renewed, it would last a minute, which
+    // only the time tells from that.
     assert_eq!(cache.get_with("early", pending::<u8>()).now_or_never(), None);
-    pause(100).await;
+    cache.get::<u8>("other").await.unwrap();
     let load = tokio::time::timeout(Duration::from_secs(30), other.get_with("early", async { 3 }));
     assert_eq!(load.await, Ok(Ok(3)));
 }
@@ -102,7 +111,7 @@ async fn a_write_or_a_delete_during_a_load_wins() {
     let (cache, other) = (connected(options(&nodes)).await, connected(options(&nodes)).await);
     let overtaken = async {
         // Versions of two clients are ordered by their clocks.
-        pause(600).await;
+        let_time_pass(600).await;
         other.set("written", &2).await.unwrap();
         1
     };
@@ -147,7 +156,7 @@ async fn without_nodes_a_loader_runs_only_if_the_options_say_so() {
     assert!(matches!(strict.get_with("k", async { 1 }).await, Err(ClientError::Quorum(_))));
     assert_eq!(strict.stats().loads, 0);
     let lenient = options.load_when_unavailable(true).build().unwrap();
-    let calls = (1..4).map(|call| lenient.get_with("k", pause(50).map(move |()| call)));
+    let calls = (1..4).map(|call| lenient.get_with("k", async move { call }));
     assert_eq!(join_all(calls).await, [Ok(1), Ok(1), Ok(1)]);
     assert_eq!(lenient.stats().unstored, 1);
 }
@@ -185,7 +194,7 @@ async fn a_call_that_begins_after_a_write_does_not_get_the_value_of_an_older_loa
     let (ends, has_ended) = oneshot::channel();
     let later = async {
         until("the load runs", async || cache.stats().loads == 1).await;
-        pause(600).await;
+        let_time_pass(600).await;
         other.set("k", &2).await.unwrap();
         join(cache.get_with("k", async { 3 }), async { ends.send(1) }).await.0
     };

@@ -74,7 +74,7 @@ fn node_with_tls(name: &str, more: &[&str]) -> (Node, Vec<u8>) {
 }
 
 async fn assert_refused(options: ClientBuilder, words: &str) {
-    let cache = options.timeout(Duration::from_millis(300)).build().unwrap();
+    let cache = options.build().unwrap().with_timeout(Duration::from_millis(300));
     until(words, async || cache.connect().await.unwrap_err().to_string().contains(words)).await;
 }
 

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use tidecache::cluster::{Client, ClientBuilder};
 
-/// Long enough for a busy machine, and what nodes allow.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
+/// The timeout of calls that have to be answered, and the longest that these nodes allow.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A process of `tidecache-node`, which is killed when this is dropped.
 pub(crate) struct Node {
@@ -38,7 +38,7 @@ impl Node {
         let reservation = reserve_port();
         let at = reservation.local_addr().unwrap().to_string();
         let mut child = Command::new(env!("CARGO_BIN_EXE_tidecache-node"))
-            .args(["--listen", "off", "--ws", &at, "--http", &at])
+            .args(["--listen", "off", "--ws", &at, "--http", &at, "--max-timeout", "60s"])
             .args(flags)
             .stderr(Stdio::piped())
             .spawn()
@@ -90,16 +90,18 @@ pub(crate) async fn connected(options: ClientBuilder) -> Client {
     client
 }
 
-pub(crate) async fn pause(millis: u64) {
+/// Lets at least this time pass on a clock that the test cannot set, such as that of a server. The
+/// test must also pass if much more goes by.
+pub(crate) async fn let_time_pass(millis: u64) {
     tokio::time::sleep_until(tokio::time::Instant::now() + Duration::from_millis(millis)).await;
 }
 
-/// Waits until `holds` returns true; panics with `what` after half a minute.
+/// Waits until `holds` returns true; panics with `what` after two minutes.
 pub(crate) async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
-    let end = Instant::now() + Duration::from_secs(30);
+    let end = Instant::now() + Duration::from_secs(120);
     while !holds().await {
         assert!(Instant::now() < end, "waited in vain until {what}");
-        pause(10).await;
+        let_time_pass(10).await;
     }
 }
 
@@ -117,7 +119,7 @@ pub(crate) async fn javascript(nodes: &[Node], script: &str) -> String {
         const entry = (name) => import(`./pkg/${{fileOf(exports[`./${{name}}`])}}`);
         const {{ DistributedCache, jsonCodec }} = await entry('cluster');
         const urls = {urls:?};
-        setTimeout(() => {{ throw new Error('the script hangs'); }}, 60_000).unref();
+        setTimeout(() => {{ throw new Error('the script hangs'); }}, 300_000).unref();
         {script}"
     );
     let mut command = Command::new("node");

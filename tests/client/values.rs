@@ -197,7 +197,7 @@ async fn every_line_of_the_tables_of_values_holds_in_both_directions() {
     let nodes = [Node::start(&[])];
     let cache = connected(options(&nodes)).await;
     let mut script = text(
-        "const cache = new DistributedCache({ nodes: urls, WebSocket, timeout: '5s' });
+        "const cache = new DistributedCache({ nodes: urls, WebSocket, timeout: '1m' });
         const write = async (key, value) => {
             await cache.set(key, value);
             await cache.set(`${key}[]`, [value]);
@@ -246,7 +246,7 @@ async fn javascript_copies_json_far_dates_and_every_typed_array_for_rust() {
     let far = Duration::from_secs(8_640_000_000_000);
     let dates = [UNIX_EPOCH - far, UNIX_EPOCH + far, UNIX_EPOCH + Duration::new(1, 999_999_999)];
     cache.set("dates", &dates.map(JsDate)).await.unwrap();
-    let script = "const options = { nodes: urls, WebSocket, timeout: '5s' };
+    let script = "const options = { nodes: urls, WebSocket, timeout: '1m' };
         const cache = new DistributedCache(options);
         const plain = new DistributedCache({ ...options, codec: jsonCodec });
         await plain.set('json copy', await plain.get('json'));

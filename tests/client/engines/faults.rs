@@ -9,7 +9,7 @@ use tokio::time::timeout;
 
 use super::peer::Peer;
 use super::{copy_becomes, text};
-use crate::support::{pause, until};
+use crate::support::until;
 
 const SHORT: Duration = Duration::from_millis(200);
 
@@ -63,15 +63,13 @@ async fn a_call_to_a_server_that_hangs_ends_by_its_timeout_by_drop_or_by_close()
         let (cache, closing) = (peer.client(), peer.client());
         cache.set("a", "A").await.unwrap();
         cache.set("b", "B").await.unwrap();
-        peer.run("peer.server.child.kill('SIGSTOP'); await peer.pause(100)");
+        peer.run("await peer.freeze(peer.server.child)");
         let error = cache.with_timeout(SHORT).get::<String>("a").await.unwrap_err();
         assert!(error.is_unavailable() && error.to_string().contains("200 ms"), "{error}");
         assert!(timeout(SHORT, cache.get::<String>("a")).await.is_err());
-        let close = async {
-            pause(50).await;
-            closing.close().await;
-        };
-        assert_eq!(join(closing.get::<String>("a"), close).await.0, Err(ClientError::Closed));
+        let mut waiting = Box::pin(closing.get::<String>("a"));
+        assert!(timeout(SHORT, &mut waiting).await.is_err());
+        assert_eq!(join(waiting, closing.close()).await.0, Err(ClientError::Closed));
         assert_eq!(closing.set("a", "A").await, Err(ClientError::Closed));
         peer.run("peer.server.child.kill('SIGCONT')");
         assert_eq!(text(&cache, "b").await.as_deref(), Some("B"), "late answers go to nobody");

@@ -13,7 +13,7 @@ use tidecache::cluster::{Client, ClientError, Consistency, NodeState};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::support::{pause, until};
+use crate::support::{let_time_pass, until};
 use peer::Peer;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -81,13 +81,13 @@ async fn entries_are_stored_and_removed(peer: &Peer, cache: &Client) {
 
 async fn both_languages_read_each_other(peer: &mut Peer, cache: &Client) {
     let user = json!({ "name": "Ada", "tags": [1, 2.5, null] });
-    cache.set_with_ttl("rust", &user, Duration::from_secs(100)).await.unwrap();
+    cache.set_with_ttl("rust", &user, Duration::from_secs(1000)).await.unwrap();
     let entry = peer.run(
         "const { value, expiresAt } = await peer.cache.getEntry('rust');
          return [value, expiresAt - Date.now()]",
     );
     assert_eq!(entry[0], user);
-    assert!((50_000.0..101_000.0).contains(&entry[1].as_f64().unwrap()), "{entry}");
+    assert!((500_000.0..1_001_000.0).contains(&entry[1].as_f64().unwrap()), "{entry}");
     peer.run(&format!("await peer.cache.set('js', {user}); await peer.cache.set('text', 'ä')"));
     assert_eq!(cache.get::<Value>("js").await, Ok(Some(user)));
     assert_eq!(text(cache, "text").await.as_deref(), Some("ä"));
@@ -97,7 +97,8 @@ async fn all_clients_share_one_load(peer: &mut Peer) {
     let (clients, loads) = ([peer.client(), peer.client(), peer.client()], AtomicU32::new(0));
     let load = async || {
         loads.fetch_add(1, SeqCst);
-        pause(100).await;
+        // The other clients ask meanwhile; one that comes later finds the value.
+        let_time_pass(100).await;
         "Rust".to_owned()
     };
     let values = join_all(clients.iter().map(|client| client.get_with("one", load()))).await;
@@ -105,10 +106,14 @@ async fn all_clients_share_one_load(peer: &mut Peer) {
 
     peer.run(
         "await new Promise((begun) => {
-           peer.cache.getOrSet('by js', () => (begun(), peer.pause(300, 'JS')));
+           peer.cache.getOrSet('by js', () => new Promise((end) => begun((peer.end = end))));
          })",
     );
-    assert_eq!(clients[0].get_with("by js", load()).await.as_deref(), Ok("JS"));
+    let end = async {
+        clients[0].get::<String>("other").await.unwrap();
+        peer.run("peer.end('JS')");
+    };
+    assert_eq!(join(clients[0].get_with("by js", load()), end).await.0.as_deref(), Ok("JS"));
     assert_eq!(loads.load(SeqCst), 0);
 
     let loader = async {
@@ -169,7 +174,7 @@ async fn entries_expire(cache: &Client) {
     cache.set_with_ttl("short", "v", Duration::from_secs(1)).await.unwrap();
     cache.set("touched", "v").await.unwrap();
     assert_eq!(cache.touch("touched", Duration::from_secs(1)).await, Ok(true));
-    pause(1500).await;
+    let_time_pass(1500).await;
     assert_eq!(cache.get_many::<String>(["short", "touched"]).await, Ok(vec![None, None]));
 }
 
@@ -187,7 +192,7 @@ async fn a_lease_lasts_as_long_as_its_loader(peer: &Peer) {
     let start = Instant::now();
     let waiting = async { (second.get_with("slow", async { 2 }).await, start.elapsed()) };
     let give_up = async {
-        pause(2800).await;
+        let_time_pass(2800).await;
         holder.abort();
     };
     let ((value, waited), ()) = join(waiting, give_up).await;

@@ -9,17 +9,18 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
 import { createInterface } from 'node:readline';
-import { setTimeout as pause } from 'node:timers/promises';
 
 import { DistributedCache } from '../../../pkg/cluster.js';
+import { freeze } from '../../engines/lib/freeze.mjs';
 import { NatsServers } from '../../engines/lib/nats-servers.mjs';
 import { PROGRAMS, RedisServers } from '../../engines/lib/redis-servers.mjs';
 import { reservePorts } from '../../lib/ports.mjs';
+import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 
 const hosts = (servers) => servers.map(({ port }) => `127.0.0.1:${port}`).join(',');
 
 const peer = {
-  pause,
+  freeze,
 
   /** Starts an engine, and returns its address. `more` are lines of its configuration. */
   async start(kind, more = []) {
@@ -74,7 +75,7 @@ const peer = {
       const client = this.kind === 'cluster' ? new Cluster([at]) : new Redis(at);
       engine = redisEngine({ client: client.on('error', () => {}) });
     }
-    this.cache = new DistributedCache({ engine, timeout: '10s' });
+    this.cache = new DistributedCache({ engine, timeout: LONG_TIMEOUT_MS });
     await this.cache.connect();
   },
 

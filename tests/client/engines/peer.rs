@@ -2,11 +2,12 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdout, Command, Stdio};
-use std::time::Duration;
 
 use serde_json::Value;
 use tidecache::cluster::{Client, ClientBuilder};
 use tokio::task::block_in_place;
+
+use crate::support::TIMEOUT;
 
 /// Ends with its servers when it is dropped.
 pub(super) struct Peer {
@@ -42,9 +43,8 @@ impl Peer {
         answer["value"].take()
     }
 
-    /// Returns options with a timeout that is enough on a busy machine.
     pub(super) fn builder(&self) -> ClientBuilder {
-        Client::builder().engine(&self.url).timeout(Duration::from_secs(10))
+        Client::builder().engine(&self.url).timeout(TIMEOUT)
     }
 
     pub(super) fn client(&self) -> Client {
