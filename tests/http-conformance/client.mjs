@@ -1,23 +1,33 @@
 /**
  * Runs the suite against one contestant and sends its results to the parent process.
  *
- *     node tests/http-conformance/client.mjs CONTESTANT ORIGIN [TESTS AT ONCE]
+ *     node tests/http-conformance/client.mjs CONTESTANT ORIGIN
  *
  * A contestant exports its `edition` and `start(origin)`, which resolves with the `fetch` to test,
- * the `base` to fetch from and `stop()`. `ONLY=id` runs that one test and prints its traffic.
+ * the `base` to fetch from, `stop()`, and perhaps `settled()`. `ONLY=id` runs that one test and
+ * prints its traffic. With an origin that was started by hand the pauses are real.
  */
-import { getResults, runTests } from 'http-cache-tests/client/runner.mjs';
+import * as runner from 'http-cache-tests/client/runner.mjs';
+import { testResults as results } from 'http-cache-tests/client/test.mjs';
 import suite from 'http-cache-tests/tests/index.mjs';
 
-/** The suite starts so many tests at once; the rest waits. */
-const [name, origin, atOnce = '100'] = process.argv.slice(2);
-const { edition, start } = await import(`./contestants/${name}.mjs`);
-const { fetch, base, stop } = await start(origin);
+import { letTimePass } from '../lib/wait.mjs';
+import { advanceClock, runPaced } from './lib/clock.mjs';
 
-await runTests(chosen(process.env.ONLY), fetch, edition === 'private', base, Number(atOnce));
+const [name, origin] = process.argv.slice(2);
+const { edition, start } = await import(`./contestants/${name}.mjs`);
+const { fetch, base, settled, stop } = await start(origin);
+
+const { SUITE_CLOCK } = process.env;
+const pass = async (ms) => {
+  await settled?.();
+  await (SUITE_CLOCK === undefined ? letTimePass(ms) : advanceClock(SUITE_CLOCK, ms));
+};
+const how = { fetch, isPrivate: edition === 'private', base, pass };
+const found = await runPaced({ runner, results }, chosen(process.env.ONLY), how);
 await stop();
-if (process.send === undefined) console.log(JSON.stringify(getResults(), undefined, 2));
-else process.send({ edition, results: getResults() }, () => process.exit(0));
+if (process.send === undefined) console.log(JSON.stringify(found, undefined, 2));
+else process.send({ edition, results: found }, () => process.exit(0));
 
 function chosen(only) {
   if (only === undefined) return suite;

@@ -8,30 +8,16 @@ import { test } from 'node:test';
 import { CONTESTANTS } from './lib/contestants.mjs';
 import { score, testsOf } from './lib/suite.mjs';
 
-/** How often a contestant may run: the suite waits by the clock, and a busy machine is late. */
-const RUNS_MAX = 5;
-
 for (const { name, title, floors, run } of CONTESTANTS) {
   test(`${name}: ${title} stays above its floors`, async () => {
-    let got;
-    let failures;
-    for (let runs = 0; runs < RUNS_MAX && !isAbove(got, floors); runs++) {
-      // Responses of the suite are fresh for seconds: a busy machine gets fewer tests at once.
-      const { executed, required, optimal, failures: found } = await run(100 >> runs);
-      got = { executed, required: required.passed, optimal: optimal.passed };
-      failures = found;
-    }
+    const { executed, required, optimal, failures } = await run();
+    const got = { executed, required: required.passed, optimal: optimal.passed };
     const lost = failures.filter(({ kind }) => kind !== 'check');
     const text = lost.map(({ kind, id, why }) => `  ${kind} ${id}: ${why}`).join('\n');
     for (const [what, floor] of Object.entries(floors)) {
       assert.ok(got[what] >= floor, `${what}: ${got[what]}, floor ${floor}; lost:\n${text}`);
     }
   });
-}
-
-/** Whether what a run has got is enough. */
-function isAbove(got, floors) {
-  return got !== undefined && Object.entries(floors).every(([what, floor]) => got[what] >= floor);
 }
 
 test('the suite has as many tests as the figures say', () => {

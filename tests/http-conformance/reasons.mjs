@@ -52,9 +52,6 @@ export const REASONS = {
   '304-etag-update-response-ETag':
     'wants a stored response freshened by a 304 with another strong `ETag`, which RFC 9111, 4.3.4 ' +
     'forbids; we ask again',
-  'cc-resp-must-revalidate-stale':
-    'not always: it asks twice within two seconds by the clock of `Date`, which counts whole ones, ' +
-    'and a busy machine takes longer',
   'other-set-cookie': KEPT,
   'headers-store-Set-Cookie': `${HIDDEN}; ${KEPT}`,
   'headers-store-Set-Cookie2': HIDDEN,

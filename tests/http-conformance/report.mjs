@@ -20,8 +20,8 @@ BSD-3-Clause). Written by a run:
 *required* tests are the RFC's MUST, *optimal* ones ask whether a response that may be reused is; a
 test that depends on a failed one is not passed. *check* tests ask how a cache behaves and have no
 right answer, so they are not scored. A private cache runs the suite's browser edition, a shared one
-the edition for intermediaries. *executed* counts the tests that came to a verdict. A busy machine
-costs a test or two.
+the edition for intermediaries. *executed* counts the tests that came to a verdict. The caches and
+the origin share a clock that moves only in the suite's pauses, so a busy machine changes no result.
 `;
 
 const EDITIONS = `

@@ -7,5 +7,6 @@ export const edition = 'private';
 export async function start(origin) {
   const { createCache } = await load('tidecache/http');
   const cache = createCache({ storage: 'memory', partition: () => 'me' });
-  return { fetch: cache.fetch(globalThis.fetch), base: origin, stop: async () => {} };
+  const settled = () => cache.settled();
+  return { fetch: cache.fetch(globalThis.fetch), base: origin, settled, stop: async () => {} };
 }

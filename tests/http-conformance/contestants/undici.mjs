@@ -3,6 +3,11 @@ import { Agent, cacheStores, fetch, interceptors } from 'undici';
 
 export const edition = 'private';
 
+// undici takes a response for fresh at the moment of its end, so no two readings may be equal.
+const { now } = Date;
+let readings = 0;
+Date.now = () => now() + ++readings / 1_000;
+
 /** Starts a private cache in memory. */
 export async function start(origin) {
   const store = new cacheStores.MemoryCacheStore();

@@ -1,9 +1,8 @@
 /**
  * Who is tested, what they must reach, and what others reached.
  *
- * A floor is what a run must have, a little below what runs have (docs/conformance.md): the suite
- * waits three real seconds at a time, and a busy machine costs a test or two. `executed` is what
- * keeps a suite that silently does not run from passing.
+ * A floor is what a run must have, a little below what runs have (docs/conformance.md). `executed`
+ * is what keeps a suite that silently does not run from passing.
  */
 import { AGE_TESTS } from '../reasons.mjs';
 import { runContestant } from './run.mjs';
@@ -20,7 +19,7 @@ export const CONTESTANTS = [
     is: 'a control: what a test passes when nothing is cached',
     edition: 'private',
     floors: { executed: 140, required: 40, optimal: 0 },
-    run: (atOnce) => runContestant('none', atOnce),
+    run: () => runContestant('none'),
   },
   {
     name: 'undici',
@@ -28,7 +27,7 @@ export const CONTESTANTS = [
     is: 'a control: known to have 119 and 51',
     edition: 'private',
     floors: { executed: 262, required: 117, optimal: 49 },
-    run: (atOnce) => runContestant('undici', atOnce),
+    run: () => runContestant('undici'),
   },
   {
     name: 'private',
@@ -36,7 +35,7 @@ export const CONTESTANTS = [
     is: "`createCache({ partition: () => 'me' }).fetch(fetch)`: one user, whatever his cookies",
     edition: 'private',
     floors: { executed: 285, required: 139 - AGAINST_RFC, optimal: 61 },
-    run: (atOnce) => runContestant('private', atOnce),
+    run: () => runContestant('private'),
   },
   {
     name: 'proxy',
@@ -44,7 +43,7 @@ export const CONTESTANTS = [
     is: '`examples/proxy/proxy.mjs --permissive`: all that the standard allows',
     edition: 'shared',
     floors: { executed: 315, required: 148 - AGAINST_RFC, optimal: 78 },
-    run: (atOnce) => runContestant('proxy', atOnce),
+    run: () => runContestant('proxy'),
   },
   {
     name: 'worker',
@@ -62,7 +61,7 @@ export const CAREFUL = {
   title: 'tidecache, reverse proxy by default',
   is: '`examples/proxy/proxy.mjs`: [one user’s cookies and pages](http.md#users-and-privacy) are not stored',
   edition: 'shared',
-  run: (atOnce) => runContestant('careful', atOnce),
+  run: () => runContestant('careful'),
 };
 
 /** What others reached: one run each, two more or less by chance. */

@@ -10,13 +10,14 @@ const SERVER = fileURLToPath(import.meta.resolve('http-cache-tests/server/server
 /** Where the runs keep what they write. */
 export const inTarget = (...parts) => inRoot('target/http-conformance', ...parts);
 
-/** Starts the origin; besides the tests' resources it serves the files in `folder`. */
-export async function startOrigin(folder = inTarget()) {
+/** Starts the origin with more variables; it also serves the files in `folder`. */
+export async function startOrigin(variables = {}, folder = inTarget()) {
   await mkdir(folder, { recursive: true });
   const child = spawn(process.execPath, [SERVER], {
     cwd: folder,
     env: {
       ...process.env,
+      ...variables,
       npm_config_protocol: 'http',
       npm_config_port: '0',
       npm_config_pidfile: inTarget('origin.pid'),

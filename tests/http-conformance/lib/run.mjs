@@ -3,20 +3,18 @@ import { fork } from 'node:child_process';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 
+import { startClock } from './clock.mjs';
 import { inTarget, startOrigin } from './origin.mjs';
 import { score } from './suite.mjs';
 
 const CLIENT = fileURLToPath(new URL('../client.mjs', import.meta.url));
 
-/** A run takes a minute on an idle machine; the pauses in the tests are most of it. */
-const RUN_MS_MAX = 480_000;
-
 /**
  * Runs the suite against the contestant of that name and resolves with its score. The results are
- * left in target/http-conformance/NAME.json. So many tests run at once.
+ * left in target/http-conformance/NAME.json.
  */
-export async function runContestant(name, atOnce = 100) {
-  const { edition, results } = await ask(name, atOnce);
+export async function runContestant(name) {
+  const { edition, results } = await ask(name);
   return keep(name, score(edition, results), results);
 }
 
@@ -28,12 +26,12 @@ export async function keep(name, scored, results) {
   return scored;
 }
 
-async function ask(name, atOnce) {
-  const origin = await startOrigin();
+async function ask(name) {
+  const clock = startClock(inTarget(`${name}.clock`));
+  const origin = await startOrigin(clock);
   try {
     return await new Promise((resolve, reject) => {
-      const args = [name, origin.url, String(atOnce)];
-      const child = fork(CLIENT, args, { timeout: RUN_MS_MAX });
+      const child = fork(CLIENT, [name, origin.url], { env: { ...process.env, ...clock } });
       let answer;
       child.once('message', (message) => {
         answer = message;

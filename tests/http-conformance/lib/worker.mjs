@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url';
 
 import { startChromium } from '../../browser/lib/browsers.mjs';
 import { packageFile } from '../../js/lib/package.mjs';
+import { advanceClock, runPaced, startClock } from './clock.mjs';
 import { inTarget, startOrigin } from './origin.mjs';
 import { keep } from './run.mjs';
 import { score } from './suite.mjs';
@@ -18,13 +19,20 @@ const PAGE = `<!doctype html><meta charset="utf-8" /><link rel="icon" href="data
  * suite would test both at once.
  */
 const WORKER = `import { createCache, HttpSemantics } from './tidecache/http.js';
+let now = Date.now();
 const cache = createCache({
+  clock: { now: () => now },
   fetch: (request) => {
     const cache = request.cache === 'default' ? 'no-store' : request.cache;
     return fetch(request, { cache });
   },
 });
 const handler = cache.handler({ routes: [], fallback: new HttpSemantics() });
+addEventListener('message', async ({ data, ports: [port] }) => {
+  await cache.settled();
+  now = data;
+  port.postMessage('set');
+});
 addEventListener('install', () => skipWaiting());
 addEventListener('activate', (event) => event.waitUntil(clients.claim()));
 addEventListener('fetch', (event) => {
@@ -34,19 +42,18 @@ addEventListener('fetch', (event) => {
 });
 `;
 
-/**
- * Resolves with the score of our service worker. So many tests run at once: the suite's responses are
- * fresh for two seconds, and all of them have to be stored faster than that.
- */
-export async function runWorker(atOnce = 100) {
+/** Resolves with the score of our service worker. */
+export async function runWorker() {
   const site = await makeSite(inTarget('site'));
-  const origin = await startOrigin(site);
+  const clock = startClock(inTarget('worker.clock'));
+  const origin = await startOrigin(clock, site);
   const browser = await startChromium();
   try {
     const page = await browser.newPage();
     await page.goto(`${origin.url}/page.html`);
     await page.evaluate(takeControl);
-    const results = await page.evaluate(runInPage, atOnce);
+    await page.exposeFunction('advanceClock', (ms) => advanceClock(clock.SUITE_CLOCK, ms));
+    const results = await page.evaluate(`(${runInPage})(${runPaced})`);
     return await keep('worker', score('private', results), results);
   } finally {
     await browser.close();
@@ -76,10 +83,16 @@ async function takeControl() {
   if (navigator.serviceWorker.controller === null) await controlled;
 }
 
-/** Runs in the page: the whole suite, `atOnce` tests at a time. */
-async function runInPage(atOnce) {
-  const { getResults, runTests } = await import('/client/runner.mjs');
-  const { default: tests } = await import('/tests/index.mjs');
-  await runTests(tests, fetch, true, location.origin, atOnce);
-  return getResults();
+/** Runs in the page: the whole suite, by `runPaced` of clock.mjs. */
+async function runInPage(run) {
+  const runner = await import('/client/runner.mjs');
+  const { testResults: results } = await import('/client/test.mjs');
+  const { default: suite } = await import('/tests/index.mjs');
+  const pass = async (ms) => {
+    const { port1, port2 } = new MessageChannel();
+    navigator.serviceWorker.controller.postMessage(await globalThis.advanceClock(ms), [port2]);
+    await new Promise((resolve) => (port1.onmessage = resolve));
+  };
+  await pass(0);
+  return run({ runner, results }, suite, { fetch, isPrivate: true, base: location.origin, pass });
 }

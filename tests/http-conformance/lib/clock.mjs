@@ -1,0 +1,54 @@
+/**
+ * The time of a run. It stands still, and moves only when all running tests of the suite pause, so
+ * that a busy machine changes no result. All processes of a run read it from one file.
+ */
+import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+
+/** Sets the time in `file` to the last whole second; returns the variables of who is to read it. */
+export function startClock(file) {
+  mkdirSync(path.dirname(file), { recursive: true });
+  writeFileSync(file, `${Math.floor(Date.now() / 1_000) * 1_000}`);
+  const reader = new URL('read-clock.mjs', import.meta.url);
+  return { SUITE_CLOCK: file, NODE_OPTIONS: `--import=${reader.href}` };
+}
+
+/** Moves the time in `file`, and returns it. */
+export function advanceClock(file, ms) {
+  const now = Number(readFileSync(file, 'latin1')) + ms;
+  writeFileSync(`${file}.next`, `${now}`);
+  renameSync(`${file}.next`, file);
+  return now;
+}
+
+/**
+ * Runs `suite`, a list of groups of tests, by the suite's own `runner`. `pass(ms)` lets the time of
+ * a pause go by. The function stands alone, since pages get it as source text.
+ */
+export async function runPaced({ runner, results }, suite, { fetch, isPrivate, base, pass }) {
+  const [PAUSE_MS, AT_ONCE] = [3_000, 100];
+  const leftOut = isPrivate ? 'browser_skip' : 'browser_only';
+  const count = suite.flatMap(({ tests }) => tests).filter((one) => one[leftOut] !== true).length;
+  const { setTimeout } = globalThis;
+  const paused = [];
+  // Connections of `fetch` have timers of the same length.
+  const isPause = (ms) => ms === PAUSE_MS && new Error().stack.includes('/client/utils.mjs');
+  globalThis.setTimeout = (work, ms, ...rest) =>
+    isPause(ms) ? paused.push(work) : setTimeout(work, ms, ...rest);
+  let isOver = false;
+  const run = runner.runTests(suite, fetch, isPrivate, base, AT_ONCE).finally(() => {
+    isOver = true;
+  });
+  while (!isOver) {
+    // The suite starts the next hundred when the last hundred have ended.
+    const ended = Object.keys(results).length;
+    const running = Math.min(count, (Math.floor(ended / AT_ONCE) + 1) * AT_ONCE) - ended;
+    if (running > 0 && paused.length === running) {
+      await pass(PAUSE_MS);
+      for (const resume of paused.splice(0)) resume();
+    }
+    await new Promise((resolve) => setTimeout(resolve, 5));
+  }
+  await run;
+  return runner.getResults();
+}
