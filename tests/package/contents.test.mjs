@@ -22,7 +22,7 @@ import {
   REGISTER_NAMES,
   VITE_NAMES,
 } from './lib/contract.mjs';
-import { table, writeBlock } from './lib/matrix.mjs';
+import { checkBlock, table } from './lib/matrix.mjs';
 import { inRoot, makeProject, run, tarball, write } from './lib/project.mjs';
 import { parseFile, walk } from './lib/syntax.mjs';
 
@@ -137,7 +137,7 @@ test('every condition of the exports map has a reason, and each entry has the sa
     const file = main[condition].default ?? main[condition];
     return [`\`${condition}\``, `\`${file.slice(2)}\``, REASONS[condition]];
   });
-  writeBlock('conditions', table(['Condition', 'File', 'Why it stands there'], rows));
+  checkBlock('conditions', table(['Condition', 'File', 'Why it stands there'], rows));
 });
 
 test('the package needs no other and runs nothing when it is installed', () => {

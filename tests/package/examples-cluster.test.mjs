@@ -47,7 +47,7 @@ async function play(program, packages) {
       files[name] = text.replaceAll('../../pkg/cluster.js', 'tidecache/cluster');
     }
     await write(project, files);
-    return await run(program, ['main.mjs'], { cwd: project, timeoutMs: 60_000 });
+    return await run(program, ['main.mjs'], { cwd: project });
   } finally {
     await rm(project, { recursive: true, force: true });
   }

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { examplesOf, expectThrow, expectValue, withChecks } from './lib/examples.mjs';
+import { examplesOf, withChecks } from './lib/examples.mjs';
+import { expectThrow, expectValue } from './lib/expect.mjs';
 
 const fence = '```';
 

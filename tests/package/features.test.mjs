@@ -10,7 +10,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { test } from 'node:test';
 
-import { table, writeBlock } from './lib/matrix.mjs';
+import { checkBlock, table } from './lib/matrix.mjs';
 import { makeProject } from './lib/project.mjs';
 import { parseFile, walk } from './lib/syntax.mjs';
 
@@ -117,7 +117,7 @@ test('the oldest browsers are those that have all that the package uses', async 
   const together = PROMISED.map((_, at) => Math.max(...lines.map(([, , since]) => since[at])));
   const rows = lines.map(([name, kind, since]) => [name, kind, ...since.map(String)]);
   rows.push(['**all of it**', '', ...together.map((version) => `**${version}**`)]);
-  writeBlock('features', table(['Used', 'Of', 'Chrome, Edge', 'Firefox', 'Safari'], rows));
+  checkBlock('features', table(['Used', 'Of', 'Chrome, Edge', 'Firefox', 'Safari'], rows));
   together.forEach((version, at) => assert.ok(version <= PROMISED[at], `${together}`));
 });
 

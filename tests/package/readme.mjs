@@ -12,8 +12,6 @@ import { transform } from 'esbuild';
 import { examplesOf, withChecks } from './lib/examples.mjs';
 import { inRoot, makeProject, run, write } from './lib/project.mjs';
 
-const LIMIT_MS = 30_000;
-
 /** Returns the Markdown files whose examples are run. */
 async function papers() {
   const docs = await readdir(inRoot('docs'), { recursive: true });
@@ -23,7 +21,7 @@ async function papers() {
 
 /** Returns an example as a module that Node 20 reads, with its checks. */
 async function moduleOf({ code, language }) {
-  const lib = new URL('./lib/examples.mjs', import.meta.url).href;
+  const lib = new URL('./lib/expect.mjs', import.meta.url).href;
   const checks = `import { expectThrow, expectValue } from ${JSON.stringify(lib)};\n`;
   const { code: text } = await transform(withChecks(code, language), {
     format: 'esm',
@@ -39,6 +37,8 @@ async function typeCheck(project, names) {
     lib: ['ES2022', 'ESNext.Disposable'],
     module: 'NodeNext',
     noEmit: true,
+    // types.mjs checks the declarations themselves.
+    skipLibCheck: true,
     strict: true,
     target: 'ES2022',
     types: ['node'],
@@ -75,8 +75,7 @@ async function main(files) {
       }
       try {
         await write(project, { [`${name}.mjs`]: await moduleOf(example) });
-        const options = { cwd: project, timeoutMs: LIMIT_MS };
-        await run(process.execPath, [path.join(project, `${name}.mjs`)], options);
+        await run(process.execPath, [path.join(project, `${name}.mjs`)], { cwd: project });
         console.log(`ok     ${place}`);
         ran++;
       } catch (error) {

@@ -82,7 +82,7 @@ test('the tarball installs the package and nothing else, without a registry', as
 });
 
 test("README's first examples give in Node what they say", async () => {
-  const lib = new URL('./lib/examples.mjs', import.meta.url).href;
+  const lib = new URL('./lib/expect.mjs', import.meta.url).href;
   const checks = `import { expectThrow, expectValue } from ${JSON.stringify(lib)};\n`;
   const examples = examplesOf(readme).slice(0, FIRST);
   assert.ok(examples.every(({ language, reason }) => language === 'js' && reason === undefined));

@@ -8,7 +8,6 @@
  * for a bundler; with `skipLibCheck` off, so our declarations are checked too.
  */
 import { readFile } from 'node:fs/promises';
-import { availableParallelism } from 'node:os';
 import path from 'node:path';
 
 import ts from 'typescript';
@@ -16,7 +15,7 @@ import ts from 'typescript';
 import { inRoot, makeProject, run, write } from './lib/project.mjs';
 import { versionOf } from './lib/runtimes.mjs';
 
-const COMPILERS = ['typescript', 'typescript-next'];
+const COMPILERS = { typescript: checkByOldest, 'typescript-next': checkByNewest };
 const PLATFORMS = {
   page: { lib: ['ES2022', 'DOM'], types: [] },
   worker: { lib: ['ES2022', 'WebWorker'], types: [] },
@@ -70,23 +69,52 @@ async function check(project, { compiler, platform, loader }) {
     noEmit: true,
     noImplicitOverride: true,
     noUncheckedIndexedAccess: true,
+    skipDefaultLibCheck: true,
     skipLibCheck: false,
     strict: true,
     target: 'ES2022',
   };
   await write(project, { [name]: JSON.stringify({ compilerOptions, files: all }) });
-  const program = inRoot('node_modules', compiler, 'bin/tsc');
-  return run(process.execPath, [program, '--pretty', 'false', '--project', name], {
-    cwd: project,
-  }).then(
+  return COMPILERS[compiler](project, name);
+}
+
+function checkByNewest(project, name) {
+  const program = inRoot('node_modules/typescript-next/bin/tsc');
+  const args = [program, '--pretty', 'false', '--project', name];
+  return run(process.execPath, args, { cwd: project }).then(
     () => undefined,
     (error) => error.message,
   );
 }
 
+/** The declarations of platforms and of other packages, which all combinations share. */
+const parsed = new Map();
+
+/** Checks the files of the project, our package among them, in this process. */
+function checkByOldest(project, name) {
+  const { config } = ts.readConfigFile(path.join(project, name), ts.sys.readFile);
+  const { options, fileNames, errors } = ts.parseJsonConfigFileContent(config, ts.sys, project);
+  const host = ts.createCompilerHost(options);
+  const { getSourceFile } = host;
+  host.getCurrentDirectory = () => project;
+  host.jsDocParsingMode = ts.JSDocParsingMode.ParseForTypeErrors;
+  host.getSourceFile = (file, how) => {
+    if (file.startsWith(project)) return getSourceFile(file, how);
+    const key = `${file} ${how.impliedNodeFormat}`;
+    if (!parsed.has(key)) parsed.set(key, getSourceFile(file, how));
+    return parsed.get(key);
+  };
+  const program = ts.createProgram(fileNames, options, host);
+  const ours = program.getSourceFiles().filter(({ fileName }) => fileName.startsWith(project));
+  const diagnostics = [
+    ...errors,
+    ...ours.flatMap((file) => ts.getPreEmitDiagnostics(program, file)),
+  ];
+  return ts.formatDiagnostics(ts.sortAndDeduplicateDiagnostics(diagnostics), host) || undefined;
+}
+
 /** Returns the names of exports, and of members of exports, that have no doc comment. */
-function undocumented(file) {
-  const program = ts.createProgram([file], { skipLibCheck: true });
+function undocumented(program, file) {
   const checker = program.getTypeChecker();
   const source = program.getSourceFile(file);
   const isOurs = (declaration) => declaration.getSourceFile() === source;
@@ -116,7 +144,7 @@ function membersOf(checker, symbol) {
   return own.filter(({ flags }) => flags & kinds);
 }
 
-/** Runs everything, some of it at once, and ends with 1 if anything is wrong. */
+/** Runs everything, and ends with 1 if anything is wrong. */
 async function main() {
   const copies = {};
   for (const name of [...FIXTURES, 'legacy']) {
@@ -125,24 +153,21 @@ async function main() {
   }
   copies['same.d.ts'] = await readFile(inRoot('tests/package/types/same.d.ts'), 'utf8');
   const project = await makeProject('types', { ...copies, 'required.cts': REQUIRED });
-  const waiting = COMPILERS.flatMap((compiler) =>
+  const combinations = Object.keys(COMPILERS).flatMap((compiler) =>
     Object.keys(PLATFORMS).flatMap((platform) =>
       Object.keys(LOADERS).map((loader) => ({ compiler, platform, loader })),
     ),
   );
   let failed = 0;
-  const work = async () => {
-    for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
-      const complaint = await check(project, next);
-      const { compiler, platform, loader } = next;
-      const title = `TypeScript ${versionOf(compiler)}, types of ${platform}, for ${loader}`;
-      console.log(`${complaint === undefined ? 'ok    ' : 'FAILED'} ${title}`);
-      if (complaint !== undefined) console.log(complaint);
-      failed += complaint === undefined ? 0 : 1;
-    }
-  };
-  await Promise.all(Array.from({ length: Math.min(4, availableParallelism()) }, work));
-  const missing = [
+  for (const next of combinations) {
+    const complaint = await check(project, next);
+    const { compiler, platform, loader } = next;
+    const title = `TypeScript ${versionOf(compiler)}, types of ${platform}, for ${loader}`;
+    console.log(`${complaint === undefined ? 'ok    ' : 'FAILED'} ${title}`);
+    if (complaint !== undefined) console.log(complaint);
+    failed += complaint === undefined ? 0 : 1;
+  }
+  const entries = [
     'index.d.cts',
     'cluster.d.cts',
     'http.d.cts',
@@ -154,7 +179,9 @@ async function main() {
     'http-lite.d.cts',
     'register.d.cts',
     'vite.d.cts',
-  ].flatMap((file) => undocumented(path.join(project, 'node_modules/tidecache', file)));
+  ].map((file) => path.join(project, 'node_modules/tidecache', file));
+  const program = ts.createProgram(entries, { skipLibCheck: true });
+  const missing = entries.flatMap((file) => undocumented(program, file));
   console.log(
     missing.length === 0
       ? 'ok     every export and every member has a doc comment'

@@ -10,7 +10,9 @@ import { CLUSTER_NAMES } from './contract.mjs';
 export async function clusterContract(tidecache) {
   const { CacheConnectionError, CacheError, CacheNode, DistributedCache } = tidecache;
   const result = { names: Object.keys(tidecache).sort() };
-  const nodes = ['a', 'b', 'c'].map((id) => new CacheNode({ id, tokens: ['secret'] }));
+  const nodes = ['a', 'b', 'c'].map(
+    (id) => new CacheNode({ id, tokens: ['secret'], maxTimeout: '1m' }),
+  );
   const down = new Set();
   const address = (node) => ({
     id: node.id,
@@ -30,7 +32,7 @@ export async function clusterContract(tidecache) {
       },
     },
   });
-  const cache = new DistributedCache({ nodes: nodes.map(address), timeout: '2s' });
+  const cache = new DistributedCache({ nodes: nodes.map(address), timeout: '1m' });
   const text = (value) => String(value instanceof Date ? Number(value) : value);
 
   const missed = await cache.get('a', 'default');

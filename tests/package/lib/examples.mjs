@@ -12,8 +12,6 @@
  * `// => throws NAME_OR_CODE` likewise. The statement before it is an expression, a `console.log` of
  * one, or a `const` with one name.
  */
-import { isDeepStrictEqual, inspect } from 'node:util';
-
 import ts from 'typescript';
 
 const BLOCK = /(?:<!-- setup:([^]*?)-->\s*)?^```(js|ts)\b(.*)\n([^]*?)^```$/gm;
@@ -93,34 +91,4 @@ function replacement(statement, said) {
     ? `await expectThrow(async () => (${value})${said});`
     : `expectValue((${value})${said});`;
   return { from, to, by };
-}
-
-/** Throws unless `value` is what `said` reads or prints as. */
-export function expectValue(value, said) {
-  const printed = inspect(value, { breakLength: Infinity });
-  if (printed !== said && !reads(said, value)) {
-    throw new Error(`it gives ${printed}, and the text says ${said}`);
-  }
-}
-
-/** Returns whether `said`, an expression of our own documentation, has that value. */
-function reads(said, value) {
-  try {
-    return isDeepStrictEqual(value, new Function(`return (${said});`)());
-  } catch {
-    return false;
-  }
-}
-
-/** Throws unless `run` rejects with an error of that name or code. */
-export async function expectThrow(run, said) {
-  const wanted = said.replace('throws ', '').trim();
-  const error = await run().then(
-    () => undefined,
-    (thrown) => thrown,
-  );
-  if (error === undefined) throw new Error(`it throws nothing, and the text says ${wanted}`);
-  if (![error.name, error.code, `${error.name} ${error.code}`].includes(wanted)) {
-    throw new Error(`it throws ${error.name} ${error.code}, and the text says ${wanted}`);
-  }
 }

@@ -1,10 +1,11 @@
 /**
  * Tests that are also the rows of docs/runtimes.md.
  *
- * Each test file owns one block of that file, between markers, and writes it when it is through, so
- * the table cannot say more than what ran. Two files may end at once: a lock keeps their changes
- * apart. The text depends on versions and results alone; a run leaves no trace in git otherwise.
+ * Each test file owns one block of that file, between markers, and compares it with what ran, so
+ * the table cannot say more than that. Versions are not compared: machines have other browsers.
+ * `BLESS=1` writes the blocks; two files may end at once, so a lock keeps their changes apart.
  */
+import assert from 'node:assert/strict';
 import { closeSync, openSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 
@@ -21,9 +22,9 @@ const COLUMNS = ['Runtime', 'Version', 'The package comes by', 'Result'];
 export function matrix(block) {
   const rows = [];
   after(() => {
-    // Part of the tests (--test-name-pattern) is no reason to forget the others.
+    // A row that failed has said so, and one that did not run (--test-name-pattern) says nothing.
     if (rows.every(({ result }) => result !== undefined))
-      writeBlock(block, table(COLUMNS, cells()));
+      checkBlock(block, table(COLUMNS, cells()));
   });
   const cells = () =>
     rows.map(({ runtime, version, by, result }) => [runtime, version, by, result]);
@@ -31,7 +32,6 @@ export function matrix(block) {
     const row = { runtime, version, by, result: undefined };
     rows.push(row);
     test(`${runtime} ${version} runs the package by ${by.replaceAll('`', '')}`, async (context) => {
-      row.result = '**fails**';
       await check(context);
       row.result = 'passes';
     });
@@ -47,17 +47,39 @@ export function table(columns, rows) {
   return [line(columns), rule, ...rows.map(line)].join('\n');
 }
 
-/** Puts `text` between the markers of `block` in docs/runtimes.md, which is about our own build. */
-export function writeBlock(block, text) {
+/** Compares a table with that of `block` in docs/runtimes.md, which is about our own build. */
+export function checkBlock(block, text) {
   if (process.env.TIDECACHE_TARBALL !== undefined) return;
+  if (process.env.BLESS !== undefined) {
+    locked(() => {
+      const [before, , behind] = around(block);
+      writeFileSync(FILE, `${before}\n\n${text}\n\n${behind}`);
+    });
+    return;
+  }
+  const remedy = `the block ${block} of docs/runtimes.md differs; BLESS=1 writes it`;
+  const [listed, found] = [around(block)[1], text].map(rowsOf);
+  const differing = [
+    ...listed.filter((row) => !found.includes(row)).map((row) => `- ${row}`),
+    ...found.filter((row) => !listed.includes(row)).map((row) => `+ ${row}`),
+  ];
+  assert.ok(differing.length === 0, `${remedy}\n${differing.join('\n')}`);
+}
+
+/** Returns what stands before a block, in it, and behind it. */
+function around(block) {
   const [begin, end] = [`<!-- ${block}: written by the tests -->`, `<!-- /${block} -->`];
-  locked(() => {
-    const before = readFileSync(FILE, 'utf8');
-    const [from, to] = [before.indexOf(begin), before.indexOf(end)];
-    if (from < 0 || to < from) throw new Error(`docs/runtimes.md has no block ${block}`);
-    const now = `${before.slice(0, from)}${begin}\n\n${text}\n\n${before.slice(to)}`;
-    if (now !== before) writeFileSync(FILE, now);
-  });
+  const text = readFileSync(FILE, 'utf8');
+  const [from, to] = [text.indexOf(begin) + begin.length, text.indexOf(end)];
+  if (!text.includes(begin) || to < from) throw new Error(`docs/runtimes.md has no block ${block}`);
+  return [text.slice(0, from), text.slice(from, to), text.slice(to)];
+}
+
+/** Returns the rows of a table without its padding and its column of versions. */
+function rowsOf(text) {
+  const lines = text.trim().split('\n');
+  const [head, , ...rows] = lines.map((line) => line.split('|').map((cell) => cell.trim()));
+  return [head, ...rows].map((cells) => cells.filter((_, at) => head[at] !== 'Version').join('|'));
 }
 
 /** Runs `change` while no other process does. A lock that was left behind counts for nothing. */

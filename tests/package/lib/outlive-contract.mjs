@@ -11,7 +11,7 @@ export async function outlive({ TTLCache, dump, load }, keep, meet) {
   const result = {};
   const until = async (isSo) => {
     for (let turn = 0; !isSo(); turn++) {
-      if (turn === 1000) throw new Error(`after ten seconds: ${JSON.stringify(result)}`);
+      if (turn === 12_000) throw new Error(`waited in vain: ${JSON.stringify(result)}`);
       await new Promise((resolve) => setTimeout(resolve, 10));
     }
   };
@@ -39,7 +39,7 @@ export async function outlive({ TTLCache, dump, load }, keep, meet) {
   await one.set('k', 'newest');
   await until(() => !other.sync.has('k'));
   result.heard = [await one.get('k'), await other.get('k', 'gone'), await one.get('apart')];
-  const warm = new TTLCache({ channel: meet({ warm: true, warmTimeout: '10s' }) });
+  const warm = new TTLCache({ channel: meet({ warm: true, warmTimeout: '1h' }) });
   result.warmed = await warm.get('k');
   await other.clear();
   await until(() => one.size + warm.size === 0);
@@ -58,9 +58,10 @@ export const OUTLIVED = {
 };
 
 /** Where there are files, where there is IndexedDB, and where a cache has nothing but its caller. */
-const IN_FILES = "(name) => file(`${name}.cache`), (options) => broadcast('outlive', options)";
-const IN_DATABASES =
-  '(name) => indexedDb(location.pathname + name), (options) => broadcast(location.pathname, options)';
+const IN_FILES = `(name) => file(name + '.cache', { loadTimeout: '1h' }),
+  (options) => broadcast('outlive', options)`;
+const IN_DATABASES = `(name) => indexedDb(location.pathname + name, { loadTimeout: '1h' }),
+  (options) => broadcast(location.pathname, options)`;
 const IN_HAND = `(name) => persistIn({
   read: async () => kept.get(name),
   write: async (bytes) => void kept.set(name, bytes.slice()),

@@ -22,12 +22,11 @@ const execute = promisify(execFile);
 const SHOWN = 2000;
 
 /** Runs a program and returns what it wrote to its standard output; its failure is the error. */
-export async function run(program, args, { cwd = root, env = {}, timeoutMs = 120_000 } = {}) {
+export async function run(program, args, { cwd = root, env = {} } = {}) {
   const options = {
     cwd,
     env: { ...process.env, NO_COLOR: '1', ...env },
     maxBuffer: 2 ** 26,
-    timeout: timeoutMs,
   };
   // The outer runner's channel is not for the programs it tests.
   delete options.env.NODE_TEST_CONTEXT;

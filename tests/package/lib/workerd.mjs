@@ -4,8 +4,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
-import { setTimeout as pause } from 'node:timers/promises';
 
+import { letTimePass } from '../../lib/wait.mjs';
 import { write } from './project.mjs';
 import { WORKERD } from './runtimes.mjs';
 
@@ -51,7 +51,7 @@ export async function askWorkerd(project, files, { requests = 1, compatibility =
     const answers = [];
     while (answers.length < requests) {
       // Longer than a mayfly lives: workerd's clock is the machine's, whatever we fake here.
-      if (answers.length > 0) await pause(50);
+      if (answers.length > 0) await letTimePass(50);
       const answer = await fetch(`http://127.0.0.1:${JSON.parse(line).port}/`);
       const text = await answer.text();
       assert.equal(answer.status, 200, `${text}\n${said.join('')}`);
