@@ -128,18 +128,20 @@ register("Vite's development server", async () => {
 test('the first use compiles the module in a few milliseconds', async (context) => {
   const page = await browser.newPage();
   await page.goto(`${server.url}/node_modules/tidecache/package.json`);
-  const times = await page.evaluate(async (from) => {
-    const start = performance.now();
-    const { TTLCache } = await import(from);
-    const loaded = performance.now();
-    const cache = new TTLCache();
-    await cache.get('first');
-    const first = performance.now();
-    for (let n = 0; n < 1000; n++) await cache.get('next');
-    return [loaded - start, first - loaded, (performance.now() - first) / 1000];
+  await page.evaluate(async (from) => {
+    globalThis.tidecache = await import(from);
   }, `${PACKAGE}/index.js`);
+  // The time that the page's thread computes, which other programs do not lengthen.
+  const session = await page.context().newCDPSession(page);
+  await session.send('Performance.enable', { timeDomain: 'threadTicks' });
+  const computedMs = async () => {
+    const { metrics } = await session.send('Performance.getMetrics');
+    return 1_000 * metrics.find(({ name }) => name === 'ThreadTime').value;
+  };
+  const beforeMs = await computedMs();
+  await page.evaluate(() => new globalThis.tidecache.TTLCache().get('first'));
+  const firstMs = (await computedMs()) - beforeMs;
   await page.close();
-  const [load, first, next] = times.map((ms) => ms.toFixed(3));
-  context.diagnostic(`import ${load} ms, first get ${first} ms, next ones ${next} ms each`);
-  assert.ok(times[1] < 1000);
+  context.diagnostic(`the first get computes for ${firstMs.toFixed(1)} ms`);
+  assert.ok(firstMs > 0 && firstMs < 1_000, `${firstMs} ms`);
 });

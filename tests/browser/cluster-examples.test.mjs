@@ -8,6 +8,7 @@ import { after, test } from 'node:test';
 
 import * as vite from 'vite';
 
+import { until } from '../lib/wait.mjs';
 import { failingLogger } from '../package/lib/bundlers.mjs';
 import { inRoot, makeProject } from '../package/lib/project.mjs';
 import { startServer } from '../lib/playground-server.mjs';
@@ -55,16 +56,15 @@ const logged = (page, pattern) =>
     pattern.source,
   );
 
-/** Waits until this is said of what a node holds. */
+/** Resolves with whether this is said of what a node holds. */
 const holds = (page, id, text) =>
-  page.waitForFunction(
+  page.evaluate(
     ([id, text]) => {
       const cards = [...document.querySelectorAll('#nodes li')];
       const card = cards.find((one) => one.querySelector('h3').textContent === `Node ${id}`);
       return card.querySelector('.held').textContent === text;
     },
     [id, text],
-    { timeout: 2_000 },
   );
 
 /** Does what a visitor would do to see what the page is for. */
@@ -80,7 +80,7 @@ async function tour(page) {
   // A thousand is written 1,000, which Number() does not read.
   await page.waitForFunction(() => /[1-9]/.test(document.querySelector('#done').textContent));
   await press(page, 'Terminate c');
-  await holds(page, 'c', 'Its worker has ended');
+  await until('c has ended', () => holds(page, 'c', 'Its worker has ended'));
   await press(page, 'Read by quorum');
   await logged(page, /get greeting: "moin"/);
 
@@ -90,14 +90,13 @@ async function tour(page) {
   await press(page, 'Read by quorum');
   await logged(page, /get greeting: "moin"/);
   // As long as it is new it may let a write pass by.
-  for (;;) {
+  await until('c holds a write', async () => {
     await press(page, 'Write');
     await logged(page, /set greeting/);
-    const isHeld = await holds(page, 'c', 'Holds "moin"').catch(() => undefined);
-    if (isHeld !== undefined) break;
-  }
+    return holds(page, 'c', 'Holds "moin"');
+  });
+  await until('a hundred calls are done', async () => (await number(page, 'done')) > 100);
   await press(page, 'Stop');
-  assert.ok((await number(page, 'done')) > 100);
   assert.deepEqual([await number(page, 'failed'), await number(page, 'wrong')], [0, 0]);
 
   await press(page, 'Terminate a');
@@ -106,11 +105,9 @@ async function tour(page) {
   await logged(page, /ERR_CACHE_QUORUM, \d of 2 answered: .*a timeout/);
 }
 
-test('the three workers do what the page says, as it is served', { timeout: 60_000 }, () =>
-  visit(served, tour),
-);
+test('the three workers do what the page says, as it is served', () => visit(served, tour));
 
-test('the three workers do so in a page that Vite has built', { timeout: 60_000 }, async () => {
+test('the three workers do so in a page that Vite has built', async () => {
   const files = {};
   for (const name of await readdir(inRoot(EXAMPLE))) {
     const text = await readFile(inRoot(EXAMPLE, name), 'utf8');

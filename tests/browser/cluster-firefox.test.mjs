@@ -6,6 +6,7 @@ import { pathToFileURL } from 'node:url';
 
 import * as ws from 'ws';
 
+import { LONG_TIMEOUT_MS } from '../lib/wait.mjs';
 import { matrix } from '../package/lib/matrix.mjs';
 import { startFirefox } from './lib/browsers.mjs';
 import { loseWorker, makeClusterSite } from './lib/cluster.mjs';
@@ -17,7 +18,7 @@ const entry = path.join(project, 'node_modules/tidecache/cluster.js');
 const { CacheNode } = await import(pathToFileURL(entry).href);
 const server = await serve(project);
 const browser = await startFirefox();
-const options = { tokens: ['secret'], origins: [server.url] };
+const options = { tokens: ['secret'], origins: [server.url], maxTimeout: LONG_TIMEOUT_MS };
 const nodes = ['a', 'b', 'c'].map((id) => new CacheNode({ id, ...options }));
 after(async () => {
   await browser.close();
@@ -41,7 +42,7 @@ const row = matrix('cluster-firefox');
 const register = (by, check) => row({ runtime: 'Firefox', version, by }, check);
 
 register('a page with a node in each of three workers', async () => {
-  const seen = await inPage(loseWorker, PACKAGE);
+  const seen = await inPage(loseWorker, { from: PACKAGE, timeout: LONG_TIMEOUT_MS });
   assert.deepEqual(seen.failures, []);
   assert.equal(seen.wrong, 0);
   assert.deepEqual(seen.states, ['a up', 'b up', 'c suspect']);
@@ -62,6 +63,10 @@ register('a page, by WebSocket to three nodes in Node', async () => {
     await stranger.close();
     return [String(value), states.includes('auth')];
   };
-  const seen = await inPage(use, PACKAGE, { nodes: urls, token: 'secret', timeout: '5s' });
+  const seen = await inPage(use, PACKAGE, {
+    nodes: urls,
+    token: 'secret',
+    timeout: LONG_TIMEOUT_MS,
+  });
   assert.deepEqual(seen, ['1', true]);
 });

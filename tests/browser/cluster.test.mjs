@@ -6,6 +6,7 @@ import { pathToFileURL } from 'node:url';
 
 import * as ws from 'ws';
 
+import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { matrix } from '../package/lib/matrix.mjs';
 import { startChromium } from './lib/browsers.mjs';
 import { Cable, loseWorker, makeClusterSite } from './lib/cluster.mjs';
@@ -24,7 +25,8 @@ const browser = await startChromium();
 
 /** Three nodes that want a token and know one site; clients of Node's, as other clients. */
 const nodes = ['a', 'b', 'c'].map(
-  (id) => new CacheNode({ id, tokens: [TOKEN], origins: [server.url] }),
+  (id) =>
+    new CacheNode({ id, tokens: [TOKEN], origins: [server.url], maxTimeout: LONG_TIMEOUT_MS }),
 );
 const urls = [];
 for (const node of nodes) urls.push((await node.listen({ ws })).url);
@@ -58,7 +60,7 @@ function makeClient(page, options, near = false) {
       const more = near ? { near: new TTLCache({ maxSize: 100 }) } : {};
       globalThis.cache = new DistributedCache({ ...options, ...more });
     },
-    [PACKAGE, options, near],
+    [PACKAGE, { timeout: LONG_TIMEOUT_MS, ...options }, near],
   );
 }
 
@@ -87,7 +89,7 @@ const register = (by, check) => row({ runtime: 'Chromium', version: browser.vers
 
 register('a page with a node in each of three workers', () =>
   withPage(async (page) => {
-    const seen = await page.evaluate(loseWorker, PACKAGE);
+    const seen = await page.evaluate(loseWorker, { from: PACKAGE, timeout: LONG_TIMEOUT_MS });
     assert.deepEqual(seen.failures, []);
     assert.equal(seen.wrong, 0);
     assert.deepEqual(seen.states, ['a up', 'b up', 'c suspect']);
@@ -179,35 +181,36 @@ for (const [what, protocol] of [
 
   test(`a page of another origin is refused, by ${what}, whatever its token`, () =>
     withPage(async (page) => {
-      await makeClient(page, { nodes: addresses, token: TOKEN });
-      const seen = new Set();
+      // Such calls may end by their timeout.
+      await makeClient(page, { nodes: addresses, token: TOKEN, timeout: 500 });
+      await until('a link is known to be refused', async () => {
+        return (await call(page, 'get', 'k')).states.includes('open');
+      });
       for (const [method, ...args] of [['get', 'k'], ['set', 'k', 1], ['connect']]) {
         const { code, codes, states } = await call(page, method, ...args);
         assert.equal(code, 'ERR_CACHE_QUORUM', method);
         // A browser says nothing more of it than that there is no link, and at times not yet.
         const isNoLink = (state) => ['open', 'timeout'].includes(state);
         assert.ok(states.every(isNoLink), `${method}: ${states}`);
-        states.forEach((state) => seen.add(state));
         assert.deepEqual(new Set(codes), new Set(['ERR_CACHE_CONNECTION']), method);
       }
-      assert.ok(seen.has('open'), [...seen].join());
     }, stranger));
 }
 
-const LIMIT = { timeout: 60_000 };
-
-test('a near copy is dropped when another client writes, deletes and clears', LIMIT, () =>
+test('a near copy is dropped when another client writes, deletes and clears', () =>
   withPage(async (page) => {
-    const other = new DistributedCache({ nodes: urls, token: TOKEN, WebSocket: ws.WebSocket });
+    const options = { nodes: urls, token: TOKEN, timeout: LONG_TIMEOUT_MS };
+    const other = new DistributedCache({ ...options, WebSocket: ws.WebSocket });
     others.push(other);
     await other.set('near', 1);
     await makeClient(page, { nodes: urls, token: TOKEN }, true);
     const read = async () =>
       (await call(page, 'get', 'near', 'none', { consistency: 'one' })).value;
     const nearHits = async () => (await call(page, 'getStats')).value.nearHits;
+    const reads = (value) => until(`it reads ${value}`, async () => (await read()) === value);
     /** Reads until the value is there, and then until it comes from the copy. */
     const settle = async (value) => {
-      while ((await read()) !== value);
+      await reads(value);
       for (const before = await nearHits(); (await nearHits()) === before;) {
         assert.equal(await read(), value);
       }
@@ -216,15 +219,14 @@ test('a near copy is dropped when another client writes, deletes and clears', LI
     await other.set('near', 2);
     await settle(2);
     await other.delete('near');
-    while ((await read()) !== 'none');
+    await reads('none');
     await other.set('near', 3);
     await settle(3);
     await other.clear();
-    while ((await read()) !== 'none');
-  }),
-);
+    await reads('none');
+  }));
 
-test('a page whose links break says so, and uses them again when they are back', LIMIT, () =>
+test('a page whose links break says so, and uses them again when they are back', () =>
   withPage(async (page) => {
     const cables = urls.map((url) => new Cable(Number(new URL(url).port)));
     const ports = [];
@@ -253,7 +255,7 @@ test('a page whose links break says so, and uses them again when they are back',
       await cables[1].cut();
       await cables[2].cut();
       await allAre('down');
-      const { code, states: causes } = await call(page, 'get', 'link');
+      const { code, states: causes } = await call(page, 'get', 'link', 0, { timeout: 500 });
       assert.deepEqual([code, new Set(causes)], ['ERR_CACHE_QUORUM', new Set(['open'])]);
 
       for (const cable of cables) await cable.plug();
@@ -264,5 +266,4 @@ test('a page whose links break says so, and uses them again when they are back',
       await page.evaluate(() => globalThis.cache.close());
       for (const cable of cables) await cable.cut();
     }
-  }),
-);
+  }));

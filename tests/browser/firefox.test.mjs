@@ -23,7 +23,7 @@ async function visit(where) {
   try {
     await page.goto(server.url + where);
     const settled = () => globalThis.outcome?.then === undefined && globalThis.outcome;
-    const handle = await page.waitForFunction(settled, { timeout: 30_000 });
+    const handle = await page.waitForFunction(settled);
     return await handle.jsonValue();
   } finally {
     await page.close();

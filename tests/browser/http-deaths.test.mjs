@@ -165,7 +165,7 @@ async function prepare(page, before) {
 }
 
 for (const step of STEPS) {
-  test(`killed at any call while it ${step.does}`, { timeout: 30_000 }, async () => {
+  test(`killed at any call while it ${step.does}`, async () => {
     const context = await browser.newContext();
     const page = await context.newPage();
     await page.goto(`${server.url}/index.html`);

@@ -51,7 +51,7 @@ const shown = (page) =>
   );
 const sources = (page) => page.locator('#why td:nth-child(2)').allTextContents();
 
-test('the almanac works without a network, once it was opened', { timeout: 60_000 }, async () => {
+test('the almanac works without a network, once it was opened', async () => {
   const server = await serveExample();
   await visit(server.url, async (page) => {
     const says = (pattern) =>

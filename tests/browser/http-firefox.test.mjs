@@ -27,7 +27,7 @@ const get = (url, init = {}) =>
     init,
   );
 
-test('Firefox: a response is stored, and a part is cut from it', { timeout: 60_000 }, async () => {
+test('Firefox: a response is stored, and a part is cut from it', async () => {
   const first = await get('/first/a');
   assert.equal(first.said, 'tidecache;fwd=uri-miss;fwd-status=200;stored;detail=CacheFirst');
   await page.evaluate(() => globalThis.ask('stats'));
@@ -37,7 +37,7 @@ test('Firefox: a response is stored, and a part is cut from it', { timeout: 60_0
   assert.deepEqual([part.status, part.body], [206, 'first']);
 });
 
-test('Firefox: without a network the page loads again', { timeout: 60_000 }, async () => {
+test('Firefox: without a network the page loads again', async () => {
   const seen = await get('/data/a');
   await page.evaluate(() => globalThis.ask('stats'));
   site.isDown = true;

@@ -7,6 +7,7 @@ import { createHash } from 'node:crypto';
 import { after, test } from 'node:test';
 
 import { Random, seeds, told } from '../js/lib/random.mjs';
+import { letTimePass } from '../lib/wait.mjs';
 import { startChromium } from './lib/browsers.mjs';
 import { startHttpSite } from './lib/http-site.mjs';
 
@@ -62,46 +63,42 @@ async function hammer([until, urls, life, seed]) {
   return outcome;
 }
 
-const timeout = 60_000 + KILLS * 2_000;
-test(
-  `${KILLS} kills leave nothing corrupt and nothing older than it says`,
-  { timeout },
-  async () => {
-    const chance = new Random(seed);
-    site.answer = (_, response, pathname) => {
-      if (!/^\/(data|first)\//.test(pathname)) return false;
-      response.writeHead(200, { 'cache-control': `max-age=${LIFE_MS / 1000}` });
-      response.end(makeBody(pathname, chance));
-      return true;
-    };
-    const page = await browser.newPage();
-    const client = await page.context().newCDPSession(page);
-    await client.send('ServiceWorker.enable');
-    await page.goto(site.url);
-    await page.evaluate(() => globalThis.started);
-    const sum = { right: 0, hits: 0, failed: 0 };
-    // On a busy machine a worker that lives for a tenth of a second stores nothing to be found: they
-    // live longer there, and it goes on until enough was found.
-    let pace = 1;
-    for (let kills = 0; kills < KILLS || sum.hits <= KILLS / 2;) {
-      const batch = Math.min(10, Math.max(1, KILLS - kills));
-      const end = Date.now() + batch * 120 * pace;
-      const work = page.evaluate(hammer, [end, URLS, LIFE_MS, seed + kills]);
-      for (let at = 0; at < batch; at++) {
-        await page.waitForTimeout((20 + chance.below(120)) * pace);
-        await client.send('ServiceWorker.stopAllWorkers');
-      }
-      kills += batch;
-      const outcome = await work;
-      assert.deepEqual(outcome.wrong, [], told(new Error(), `SEED=${seed}`).message);
-      for (const name of Object.keys(sum)) sum[name] += outcome[name];
-      if (outcome.hits < batch) pace = Math.min(2 * pace, 32);
+test(`${KILLS} kills leave nothing corrupt and nothing older than it says`, async () => {
+  const chance = new Random(seed);
+  site.answer = (_, response, pathname) => {
+    if (!/^\/(data|first)\//.test(pathname)) return false;
+    response.writeHead(200, { 'cache-control': `max-age=${LIFE_MS / 1000}` });
+    response.end(makeBody(pathname, chance));
+    return true;
+  };
+  const page = await browser.newPage();
+  const client = await page.context().newCDPSession(page);
+  await client.send('ServiceWorker.enable');
+  await page.goto(site.url);
+  await page.evaluate(() => globalThis.started);
+  const sum = { right: 0, hits: 0, failed: 0 };
+  // On a busy machine a worker that lives for a tenth of a second stores nothing to be found: they
+  // live longer there, and it goes on until enough was found.
+  let pace = 1;
+  for (let kills = 0; kills < KILLS || sum.hits <= KILLS / 2 || sum.right <= KILLS;) {
+    assert.ok(kills < 10 * KILLS + 100, `too little is served: ${JSON.stringify(sum)}`);
+    const batch = Math.min(10, Math.max(1, KILLS - kills));
+    const end = Date.now() + batch * 120 * pace;
+    const work = page.evaluate(hammer, [end, URLS, LIFE_MS, seed + kills]);
+    for (let at = 0; at < batch; at++) {
+      // Paces the kills.
+      await letTimePass((20 + chance.below(120)) * pace);
+      await client.send('ServiceWorker.stopAllWorkers');
     }
-    // What is stored now is whole as well: read once more, by a worker that has just started.
-    await client.send('ServiceWorker.stopAllWorkers');
-    const last = await page.evaluate(hammer, [Date.now() + 1_000, URLS, LIFE_MS, seed]);
-    assert.deepEqual(last.wrong, []);
-    assert.ok(sum.right > KILLS, JSON.stringify(sum));
-    console.log(`# ${KILLS} kills, SEED=${seed}: ${JSON.stringify(sum)}`);
-  },
-);
+    kills += batch;
+    const outcome = await work;
+    assert.deepEqual(outcome.wrong, [], told(new Error(), `SEED=${seed}`).message);
+    for (const name of Object.keys(sum)) sum[name] += outcome[name];
+    if (outcome.hits < batch) pace = Math.min(2 * pace, 32);
+  }
+  // What is stored now is whole as well: read once more, by a worker that has just started.
+  await client.send('ServiceWorker.stopAllWorkers');
+  const last = await page.evaluate(hammer, [Date.now() + 1_000, URLS, LIFE_MS, seed]);
+  assert.deepEqual(last.wrong, []);
+  console.log(`# ${KILLS} kills, SEED=${seed}: ${JSON.stringify(sum)}`);
+});

@@ -11,8 +11,6 @@ import { inRoot, makeProject, write } from '../package/lib/project.mjs';
 import { startChromium } from './lib/browsers.mjs';
 
 const EXAMPLE = inRoot('examples/service-worker');
-/** Ends a test that waits for something that never comes. */
-const LIMIT = { timeout: 180_000 };
 const TYPES = {
   '.css': 'text/css',
   '.html': 'text/html',
@@ -24,9 +22,9 @@ const browser = await startChromium();
 after(() => browser.close());
 
 const read = (...parts) => readFile(path.join(...parts), 'utf8');
-const until = (tab, condition, value) => tab.waitForFunction(condition, value, { polling: 20 });
+const waitIn = (tab, condition, value) => tab.waitForFunction(condition, value, { polling: 20 });
 const shows = (tab, title) =>
-  until(tab, (wanted) => document.querySelector('h1')?.textContent === wanted, title);
+  waitIn(tab, (wanted) => document.querySelector('h1')?.textContent === wanted, title);
 const isInstalled = (tab) => tab.evaluate(async () => void (await navigator.serviceWorker.ready));
 
 /** Returns a handler for the files of `folder`, which the browser's own cache has to revalidate. */
@@ -52,7 +50,6 @@ async function startApp(t, name, files = {}, settings = {}) {
   );
   await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve));
   const context = await browser.newContext();
-  context.setDefaultTimeout(90_000);
   const errors = [];
   context.on('weberror', (error) => errors.push(error.error()));
   let development;
@@ -92,7 +89,7 @@ test('the guide shows the files of the example, and its worker has ten lines at 
   assert.ok((await read(EXAMPLE, 'src/sw.js')).trimEnd().split('\n').length <= 10);
 });
 
-test('the example updates two tabs by its button, and works offline', LIMIT, async (t) => {
+test('the example updates two tabs by its button, and works offline', async (t) => {
   const app = await startApp(t, 'vite-example');
   await app.build();
   app.serve();
@@ -138,7 +135,7 @@ test('the example updates two tabs by its button, and works offline', LIMIT, asy
   await shows(first, 'Ports');
 });
 
-test('below a relative base, files with unusual names are there offline', LIMIT, async (t) => {
+test('below a relative base, files with unusual names are there offline', async (t) => {
   const names = {
     'a b.txt': 'a b.txt',
     'no#1.txt': 'no%231.txt',
@@ -164,7 +161,7 @@ test('below a relative base, files with unusual names are there offline', LIMIT,
   assert.deepEqual(texts, Object.keys(names));
 });
 
-test('development removes the worker of a build, and hot reloading works', LIMIT, async (t) => {
+test('development removes the worker of a build, and hot reloading works', async (t) => {
   // Without `watchUpdates`, which would reload the tab too.
   const app = await startApp(t, 'vite-development', { 'src/main.js': '' });
   await app.build();
@@ -175,7 +172,7 @@ test('development removes the worker of a build, and hot reloading works', LIMIT
   const isConnected = new Promise((resolve) => server.ws.on('connection', resolve));
   await tab.goto('about:blank');
   await tab.goto(`${app.url}/#part`, { waitUntil: 'commit' });
-  await until(tab, () => document.querySelector('script[src="/@vite/client"]') !== null);
+  await waitIn(tab, () => document.querySelector('script[src="/@vite/client"]') !== null);
   await isConnected;
   const found = await tab.evaluate(async () => ({
     controller: navigator.serviceWorker.controller,

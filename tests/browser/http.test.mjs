@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
 import { untilInPage } from '../lib/page-waits.mjs';
+import { until } from '../lib/wait.mjs';
 import { startChromium } from './lib/browsers.mjs';
 import { startHttpSite } from './lib/http-site.mjs';
 
@@ -105,13 +106,15 @@ test('two tabs that ask at once make one request', () =>
     site.answer = async (_, response, pathname) => {
       if (pathname !== '/data/once') return false;
       await isAnswered;
-      response.writeHead(200, { 'cache-control': 'max-age=60' });
+      response.writeHead(200, { 'cache-control': 'max-age=3600' });
       response.end('once');
       return true;
     };
     const asking = [get(page, '/data/once'), get(other, '/data/once'), get(page, '/data/once')];
-    while (site.asked.length === 0) await page.waitForTimeout(10);
-    await page.waitForTimeout(100);
+    await until('the worker has all three requests', async () => {
+      const arrived = await page.evaluate(() => globalThis.ask('arrived'));
+      return arrived.filter((path) => path === '/data/once').length === 3;
+    });
     answer();
     for (const { body } of await Promise.all(asking)) assert.equal(body, 'once');
     assert.deepEqual(site.asked, ['/data/once']);
@@ -122,8 +125,9 @@ test('two pages that cache by themselves share one request by a lock', () =>
     const other = await context.newPage();
     site.answer = async (_, response, pathname) => {
       if (pathname !== '/direct/a') return false;
-      await page.waitForTimeout(150);
-      response.writeHead(200, { 'cache-control': 'max-age=60' });
+      // The answer comes when the other page waits for the lock.
+      await untilInPage(page, async () => (await navigator.locks.query()).pending.length > 0);
+      response.writeHead(200, { 'cache-control': 'max-age=3600' });
       response.end('direct');
       return true;
     };
@@ -245,7 +249,7 @@ test('users of one browser never see what was stored for another', () =>
   visit(async (page) => {
     site.answer = (request, response, pathname) => {
       if (pathname !== '/data/me') return false;
-      response.writeHead(200, { 'cache-control': 'private, max-age=60' });
+      response.writeHead(200, { 'cache-control': 'private, max-age=3600' });
       response.end(request.headers['x-user'] ?? 'nobody');
       return true;
     };
@@ -272,7 +276,7 @@ for (const way of ['by channel and journal', 'by the journal alone']) {
       const isBegun = new Promise((resolve) => {
         site.answer = (_, response, pathname) => {
           if (pathname !== '/data/slow') return false;
-          response.writeHead(200, { 'cache-control': 'max-age=60' });
+          response.writeHead(200, { 'cache-control': 'max-age=3600' });
           response.write('half');
           finish = () => response.end('whole');
           resolve();

@@ -13,7 +13,7 @@ const SCRIPT = `
 import { TTLCache } from '${FROM}/index.js';
 import { broadcast } from '${FROM}/channel.js';
 import { indexedDb } from '${FROM}/persist.js';
-globalThis.tab = async (name, delay = 1, loadTimeout = '10s') => {
+globalThis.tab = async (name, delay = 1, loadTimeout = '1h') => {
   const persist = indexedDb(name, { delay, loadTimeout });
   const cache = new TTLCache({ persist, channel: broadcast(name) });
   await cache.start();
@@ -21,7 +21,7 @@ globalThis.tab = async (name, delay = 1, loadTimeout = '10s') => {
 };
 /** Resolves with what a new tab would find. */
 globalThis.kept = async (name) => {
-  const cache = new TTLCache({ persist: indexedDb(name) });
+  const cache = new TTLCache({ persist: indexedDb(name, { loadTimeout: '1h' }) });
   await cache.start();
   const found = Object.fromEntries((await cache.items()).sort());
   await cache.close();
@@ -87,7 +87,8 @@ test('the newest value of a key comes back, whoever wrote last', async () => {
   const found = await inPage(async () => {
     const [a, b] = [await tab('newest', '1h'), await tab('newest', '1h')];
     await a.set('k', 'old');
-    await new Promise((resolve) => setTimeout(resolve, 5));
+    const then = Date.now();
+    await until(() => Date.now() > then + 2);
     await b.set('k', 'new');
     await until(() => !a.sync.has('k'));
     await b.close();
@@ -198,7 +199,8 @@ test('a tab writes nothing more once a newer version has its database', async ()
     await a.set('k', 2);
     await until(async () => errors.length > 0 || before !== (await keys()));
     await a.set('k', 3);
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    // A timer behind that of the write, which has a delay of 1 ms.
+    await new Promise((resolve) => setTimeout(resolve, 2));
     await a.close();
     return { errors, isSame: before === (await keys()) };
   });

@@ -30,14 +30,14 @@ const project = await makeProject('register');
 const browser = await startChromium();
 after(() => browser.close());
 
-const until = (tab, condition, value) => tab.waitForFunction(condition, value, { polling: 20 });
-const shows = (tab, version) => until(tab, (wanted) => globalThis.version === wanted, version);
-const isAsked = (tab, times) => until(tab, (wanted) => globalThis.asked.length >= wanted, times);
+const waitIn = (tab, condition, value) => tab.waitForFunction(condition, value, { polling: 20 });
+const shows = (tab, version) => waitIn(tab, (wanted) => globalThis.version === wanted, version);
+const isAsked = (tab, times) => waitIn(tab, (wanted) => globalThis.asked.length >= wanted, times);
 const apply = (tab) => tab.evaluate(() => void setTimeout(globalThis.asked[0]));
 const stateOf = (tab) =>
   tab.evaluate(() => ({ asked: globalThis.asked.length, reloads: Number(sessionStorage.reloads) }));
 const isSettled = (tab) =>
-  until(tab, () => {
+  waitIn(tab, () => {
     const { active, installing, waiting } = globalThis.registration;
     return active?.state === 'activated' && installing === null && waiting === null;
   });
@@ -48,7 +48,6 @@ async function startSite(t, more = '') {
   const texts = { '/index.html': PAGE, '/sw.js': WORKER + more };
   const site = await serve(project, (name) => ({ body: texts[name]?.replace('VERSION', version) }));
   const context = await browser.newContext();
-  context.setDefaultTimeout(90_000);
   const errors = [];
   context.on('weberror', (error) => errors.push(error.error()));
   t.after(async () => {
@@ -61,7 +60,7 @@ async function startSite(t, more = '') {
       const tab = await context.newPage();
       await tab.goto(`${site.url}/index.html`);
       await shows(tab, version);
-      await until(tab, () => globalThis.registration.active?.state === 'activated');
+      await waitIn(tab, () => globalThis.registration.active?.state === 'activated');
       return tab;
     },
     /** Deploys the next version. A check that is under way may still find the last one. */
@@ -95,7 +94,7 @@ rule(
   async (t) => {
     const site = await startSite(t, CLAIM);
     const first = await site.open();
-    await until(first, () => navigator.serviceWorker.controller !== null);
+    await waitIn(first, () => navigator.serviceWorker.controller !== null);
     assert.deepEqual(await stateOf(first), { asked: 0, reloads: 0 });
     const tabs = [first, await site.open()];
     await site.deploy(first);

@@ -13,6 +13,7 @@ import { brokenLinks } from '../../xtask/docs/links.mjs';
 import { inRoot } from '../../xtask/docs/tools.mjs';
 import { startChromium } from '../browser/lib/browsers.mjs';
 import { untilInPage } from '../lib/page-waits.mjs';
+import { until } from '../lib/wait.mjs';
 import { serveFolder } from './serve.mjs';
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
@@ -165,10 +166,11 @@ test('no link has the name of a file for its text', async () => {
 async function search(page, words) {
   // The key does nothing until the page's script has listened for it.
   const input = page.locator('#localsearch-input');
-  while (!(await input.isVisible())) {
+  await until('the search is open', async () => {
+    if (await input.isVisible()) return true;
     await page.keyboard.press('/');
-    await page.waitForTimeout(100);
-  }
+    return false;
+  });
   await input.fill('');
   await page.waitForFunction(() => document.querySelector('.results .result') === null);
   await input.fill(words);

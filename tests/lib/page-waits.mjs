@@ -1,17 +1,13 @@
-/** Waiting in a page for what takes a promise to find out. */
-import assert from 'node:assert/strict';
-import { setTimeout as pause } from 'node:timers/promises';
+/** Waiting in a page. */
+import { until } from './wait.mjs';
 
-const WAIT_MS = 30_000;
+/** After this long a driver takes an event for lost: no load on the machine gets there. */
+export const PAGE_GIVE_UP_MS = 300_000;
 
 /**
  * Runs `isSo` in the page until it resolves with true. `waitForFunction` cannot: it takes the
  * promise itself for a yes.
  */
 export async function untilInPage(page, isSo) {
-  const end = performance.now() + WAIT_MS;
-  while (!(await page.evaluate(isSo))) {
-    assert.ok(performance.now() < end, `waited in vain for ${isSo}`);
-    await pause(20);
-  }
+  await until(`the page says yes to ${isSo}`, () => page.evaluate(isSo));
 }

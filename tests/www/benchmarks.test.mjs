@@ -9,7 +9,7 @@ test('a run shows each cell of each contestant with its spread', async () => {
   await visit('benchmarks', async (page) => {
     await page.getByLabel('Entries', { exact: true }).selectOption('1000');
     await page.getByRole('button', { name: 'Run' }).click();
-    await page.getByText('7 rounds;').waitFor({ timeout: 60_000 });
+    await page.getByText('7 rounds;').waitFor();
     const table = page.getByRole('table', { name: 'Nanoseconds an operation' });
     const rows = await table.locator('tbody tr').allInnerTexts();
     assert.equal(rows.length, 9);

@@ -2,7 +2,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
+import { letTimePass } from '../lib/wait.mjs';
 import { slide, visit, waitForText } from './visit.mjs';
+
+/** In its first half second a node takes no write that it might have to remember. */
+const COLD_MS = 600;
 
 const button = (page, name) => page.getByRole('button', { name, exact: true });
 const newest = (page) => page.locator('.log li').first();
@@ -22,8 +26,7 @@ async function openThree(page) {
     const cells = [...document.querySelectorAll('.nodes tbody td:nth-child(2)')];
     return cells.length === 3 && cells.every(({ textContent }) => textContent === 'up');
   });
-  // In its first half second a node takes no write that it might have to remember.
-  await page.waitForTimeout(800);
+  await letTimePass(COLD_MS);
 }
 
 /** Waits until the table says what each node holds. */
@@ -153,7 +156,7 @@ test('the nodes of a key are marked, and they are those that hold it', async () 
       const cells = [...document.querySelectorAll('.nodes tbody td:nth-child(2)')];
       return cells.length === 5 && cells.every(({ textContent }) => textContent === 'up');
     });
-    await page.waitForTimeout(800);
+    await letTimePass(COLD_MS);
     const placed = new Set();
     for (const key of ['tide', 'moon', 'shore', 'wave', 'foam', 'sand']) {
       await page.getByLabel('Key', { exact: true }).fill(key);

@@ -1,7 +1,5 @@
 /** Brings the live panel to a million entries, for its test and for `bench --only playground`. */
 
-const WAIT_MS = 120_000;
-
 /** Makes room for a million entries that live long. */
 export async function chooseMillion(page) {
   await page.getByLabel('Eviction policy').selectOption('lru');
@@ -15,11 +13,8 @@ export async function fillMillion(page) {
   await page.getByRole('button', { name: 'Fill the cache' }).click();
   await page.waitForFunction(
     () => document.querySelector('[data-count=items]').textContent === '1,000,000',
-    undefined,
-    { timeout: WAIT_MS },
   );
 }
 
 /** Resolves when the table lists them all. */
-export const listMillion = (page) =>
-  page.getByText('1,000,000 listed').waitFor({ timeout: WAIT_MS });
+export const listMillion = (page) => page.getByText('1,000,000 listed').waitFor();

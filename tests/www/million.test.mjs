@@ -18,7 +18,6 @@ function keepCounts() {
 
 test('a million entries: the page draws while it fills, has few rows, and reaches the last', async () => {
   await visit('live', async (page) => {
-    page.setDefaultTimeout(60_000);
     await chooseMillion(page);
     await page.evaluate(keepCounts);
     await fillMillion(page);

@@ -1,10 +1,11 @@
 /** Which policy: the runs, their numbers, and what can be taken along. */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { test } from 'node:test';
 
+import { until } from '../lib/wait.mjs';
+import { inRoot } from '../package/lib/project.mjs';
 import { slide, visit, waitForText } from './visit.mjs';
 
 const ended = (page) =>
@@ -61,7 +62,7 @@ test('a loop of ten keys has the misses that can be counted by hand', async () =
 });
 
 test('a trace that is dragged over the panel and dropped there runs', async () => {
-  const folder = await mkdtemp(path.join(tmpdir(), 'trace-'));
+  const folder = await mkdtemp(inRoot('target/www-trace-'));
   const file = path.join(folder, 'dropped.csv');
   const lines = Array.from({ length: 500 }, (_, at) => `k${at % 20}`);
   await writeFile(file, ['key', ...lines].join('\n'));
@@ -160,7 +161,7 @@ test('a run can be cancelled, and says so', async () => {
     await page.getByRole('button', { name: 'Run' }).click();
     await page.getByRole('button', { name: 'Cancel' }).click();
     await waitForText(page, '.told', /^Cancelled\.$/);
-    await page.waitForTimeout(500);
+    await until('its worker has ended', () => page.workers().length === 0);
     await waitForText(page, '.verdict', /^The run has not finished/);
   });
 });

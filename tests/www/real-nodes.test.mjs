@@ -8,6 +8,7 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
 import { reservePorts } from '../lib/ports.mjs';
+import { until } from '../lib/wait.mjs';
 import { Native } from '../node/lib/native.mjs';
 import { assertAccessible, originOfPage, visit, waitForText } from './visit.mjs';
 
@@ -85,23 +86,22 @@ test('tidecache-node lets the page in with its token, and not without', async (c
 test('a connection given up before it is open leaves the console quiet', async (context) => {
   const native = await Native.start({ flags: ['--origins', originOfPage()] });
   context.after(() => native.end());
-  const slow = createServer((socket) => {
-    const { port, hostname } = new URL(native.ws);
-    setTimeout(() => {
-      const node = connectTo(port, hostname).on('error', () => socket.destroy());
-      socket.on('error', () => node.destroy());
-      socket.pipe(node).pipe(socket);
-    }, 500);
-  });
+  // It holds a connection until the test lets it through.
+  const slow = createServer();
   slow.listen(0, '127.0.0.1');
   context.after(() => slow.close());
   await once(slow, 'listening');
   await visit('cluster', async (page) => {
-    const asked = page.waitForEvent('websocket');
+    const asked = Promise.all([once(slow, 'connection'), page.waitForEvent('websocket')]);
     await connect(page, [`ws://127.0.0.1:${slow.address().port}`]);
-    await asked;
+    const [[socket], webSocket] = await asked;
     await connect(page, [native.ws]);
     await waitForText(page, STATUS, /^Connected\.$/);
+    const { port, hostname } = new URL(native.ws);
+    const node = connectTo(port, hostname).on('error', () => socket.destroy());
+    socket.on('error', () => node.destroy());
+    socket.pipe(node).pipe(socket);
+    await until('the page has closed it', () => webSocket.isClosed());
   });
 });
 

@@ -7,49 +7,48 @@ import assert from 'node:assert/strict';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
 
-import { assertAccessible, preferColours, slide, visit } from './visit.mjs';
+import { letTimePass } from '../lib/wait.mjs';
+import {
+  assertAccessible,
+  nextDrawing,
+  preferColours,
+  slide,
+  untilFilled,
+  visit,
+  waitForText,
+} from './visit.mjs';
 
 const FOLDER = new URL('../../docs/screens/', import.meta.url);
 const PICTURE_BYTES_MIN = 10_000;
 
 const isWritten = process.env.SCREENS === 'write';
 
-/** Lets a panel draw; a picture that people look at shows more of it. */
-const draw = (page, ms) => page.waitForTimeout(isWritten ? ms : 1_500);
+/** Lets a panel go on for a picture that people look at, which shows more of its work. */
+const draw = (ms) => letTimePass(isWritten ? ms : 0);
 
 const press = (page, name) => page.getByRole('button', { name, exact: true }).click();
 
 /** What each panel does before its picture is taken. */
 const ACTS = {
-  start: (page) => draw(page, 5_000),
+  start: (page) => Promise.all([untilFilled(page, ''), draw(5_000)]),
   live: async (page) => {
     await slide(page, 'scan', 20);
-    await draw(page, 6_000);
+    await Promise.all([untilFilled(page, 'live'), draw(6_000)]);
   },
-  policies: async (page) => {
-    await page
-      .locator('.verdict')
-      .filter({ hasText: /^(?:Take|Stay)/ })
-      .waitFor();
-  },
+  policies: (page) => untilFilled(page, 'policies'),
   cluster: async (page) => {
-    await page
-      .locator('.log li')
-      .filter({ hasText: /^read: v/ })
-      .first()
-      .waitFor();
-    await page.waitForTimeout(3_000);
+    await Promise.all([untilFilled(page, 'cluster'), draw(4_000)]);
     await press(page, 'Cut off b');
     await press(page, 'Kill c');
-    await page.waitForTimeout(2_500);
+    await Promise.all([waitForText(page, '.nodes tbody', /stopped/), draw(2_500)]);
   },
-  response: (page) => page.locator('.time-line').waitFor(),
+  response: (page) => untilFilled(page, 'response'),
   benchmarks: async (page) => {
     if (!isWritten) {
       await page.getByLabel('Entries', { exact: true }).selectOption('1000');
       await press(page, 'Run again');
     }
-    await page.getByText('7 rounds;').waitFor({ timeout: 60_000 });
+    await page.getByText('7 rounds;').waitFor();
   },
 };
 
@@ -72,8 +71,7 @@ for (const [panel, act] of Object.entries(ACTS)) {
       ]) {
         await preferColours(page, colorScheme);
         await page.setViewportSize({ width, height });
-        // A drawing or two later everything has the new size and colours.
-        await page.waitForTimeout(700);
+        await Promise.all([nextDrawing(page), draw(700)]);
         await assertAccessible(page);
         await page.evaluate(() => scrollTo(0, 0));
         await keep(await page.screenshot(), `${panel}-${name}`);

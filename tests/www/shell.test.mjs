@@ -3,7 +3,13 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
 import { firstLoad, gzipBytes } from '../../xtask/js/www.mjs';
-import { assertAccessible, assertKeyboardReachesAll, preferColours, visit } from './visit.mjs';
+import {
+  assertAccessible,
+  assertKeyboardReachesAll,
+  preferColours,
+  untilFilled,
+  visit,
+} from './visit.mjs';
 
 const PANELS = ['', 'live', 'policies', 'cluster', 'response', 'benchmarks'];
 const FIRST_LOAD_BYTES_MAX = 47_700;
@@ -14,7 +20,7 @@ for (const panel of PANELS) {
   test(`#/${panel}: axe finds nothing, all is reached by keyboard, 320 to 2560 pixels fit`, async () => {
     const work = async (page) => {
       // What is drawn later is looked at too.
-      await page.waitForTimeout(600);
+      await untilFilled(page, panel);
       for (const width of [2560, 768, 320, 1280]) {
         await page.setViewportSize({ width, height: 900 });
         const content = await page.evaluate(() => document.documentElement.scrollWidth);
@@ -76,12 +82,11 @@ test('the first screen shows a hit rate that rises from nothing', async () => {
 for (const panel of PANELS) {
   test(`#/${panel}: nothing moves while it fills, and a phone shows the results first`, async () => {
     const watch = async (page) => {
-      await page.waitForTimeout(3_000);
-      return page.evaluate(async () => {
-        const shifts = [];
-        const observer = new PerformanceObserver((list) => shifts.push(...list.getEntries()));
+      await untilFilled(page, panel);
+      return page.evaluate(() => {
+        const observer = new PerformanceObserver(() => undefined);
         observer.observe({ type: 'layout-shift', buffered: true });
-        await new Promise((resolve) => setTimeout(resolve, 100));
+        const shifts = observer.takeRecords();
         const top = (selector) => document.querySelector(selector)?.getBoundingClientRect().top;
         return {
           shift: shifts.reduce((sum, { value }) => sum + value, 0),
@@ -168,14 +173,17 @@ test('who wants less motion gets a drawing a second', async () => {
     page.evaluate(
       () =>
         new Promise((resolve) => {
+          const startMs = performance.now();
           let drawings = 0;
-          const observer = new MutationObserver(() => drawings++);
+          const observer = new MutationObserver(() => {
+            if (++drawings === 4) resolve(performance.now() - startMs);
+          });
           observer.observe(document.querySelector('.surface'), { attributes: true });
-          setTimeout(() => resolve(drawings), 3_000);
         }),
     );
-  const drawings = await visit('', watch, { reducedMotion: 'reduce' });
-  assert.ok(drawings >= 1 && drawings <= 4, `${drawings} in three seconds`);
+  const spanMs = await visit('', watch, { reducedMotion: 'reduce' });
+  // The first may be late, and the second on time just after it.
+  assert.ok(spanMs >= 1_990, `four drawings in ${spanMs} ms`);
 });
 
 test('a page that may not compile WebAssembly says what is missing', async () => {

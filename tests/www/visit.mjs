@@ -1,22 +1,15 @@
-/**
- * The playground in Chromium, served as `cargo xtask demo` serves it. CHROME names another browser
- * than /usr/bin/chromium.
- */
+/** The playground in Chromium, served as `cargo xtask demo` serves it. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { after, before } from 'node:test';
 
-import { chromium } from 'playwright-core';
-
+import { startChromium } from '../browser/lib/browsers.mjs';
 import { startServer } from '../lib/playground-server.mjs';
 
 const ARGUMENTS = ['--no-sandbox', '--disable-gpu', '--disable-quic', '--disable-dev-shm-usage'];
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
-
-/** Longest that a test waits for what it expects to see. */
-const WAIT_MS = 15_000;
 
 let server;
 let browser;
@@ -24,8 +17,7 @@ let url;
 
 before(async () => {
   ({ server, url } = await startServer());
-  const executablePath = process.env.CHROME ?? '/usr/bin/chromium';
-  browser = await chromium.launch({ executablePath, args: ARGUMENTS });
+  browser = await startChromium(ARGUMENTS);
 });
 
 after(async () => {
@@ -48,7 +40,6 @@ export async function endServer() {
  */
 export async function visit(address, work, { quiet = true, prepare, ...options } = {}) {
   const page = await browser.newPage(options);
-  page.setDefaultTimeout(WAIT_MS);
   const said = [];
   page.on('console', (message) => said.push(message.text()));
   page.on('pageerror', (error) => said.push(String(error)));
@@ -66,6 +57,29 @@ export async function visit(address, work, { quiet = true, prepare, ...options }
   } finally {
     await page.close();
   }
+}
+
+/** What shows that a panel has done its work, or has been at it for some drawings. */
+const FILLED = {
+  '': (page) =>
+    page.waitForFunction(() => Number(document.querySelector('.rate').textContent) > 30),
+  live: (page) => waitForText(page, '[data-count=evictions]', /^[\d,]{3,}$/),
+  policies: (page) => waitForText(page, '.verdict', /^(?:Take|Stay)/),
+  cluster: (page) => waitForText(page, '.log', /read: v[2-9]/),
+  response: (page) => page.locator('.time-line').waitFor(),
+  benchmarks: (page) => page.locator('.bars svg').first().waitFor(),
+};
+
+/** Resolves when the page has been drawn anew, and its observers have heard of that. */
+export const nextDrawing = (page) =>
+  page.evaluate(async () => {
+    for (let frame = 0; frame < 3; frame++) await new Promise(requestAnimationFrame);
+  });
+
+/** Resolves when a panel shows its results. */
+export async function untilFilled(page, panel) {
+  await FILLED[panel](page);
+  await nextDrawing(page);
 }
 
 /** Makes the system prefer light or dark; resolves when the page has followed. */
@@ -119,7 +133,7 @@ export async function slide(page, name, value) {
   await page.locator(`input[name="${name}"]`).fill(String(value));
 }
 
-/** Resolves when the text of the element fits `pattern`; rejects if that takes too long. */
+/** Resolves when the text of the element fits `pattern`. */
 export async function waitForText(page, selector, pattern) {
   const fits = ([selector, source]) =>
     new RegExp(source).test(document.querySelector(selector)?.textContent ?? '');

@@ -2,25 +2,40 @@
 import { accessSync, constants, readFileSync } from 'node:fs';
 import path from 'node:path';
 
+import { PAGE_GIVE_UP_MS } from '../../lib/page-waits.mjs';
 import { inRoot } from '../../package/lib/project.mjs';
 
 /** The switches that the WebAssembly tests start the same browsers with. */
 const SWITCHES = JSON.parse(readFileSync(inRoot('webdriver.json'), 'utf8'));
 
-/** Starts Chromium; playwright-core drives it. */
-export async function startChromium() {
+/** Starts Chromium, with other switches if they are given; playwright-core drives it. */
+export async function startChromium(args = SWITCHES['goog:chromeOptions'].args) {
   const { chromium } = await import('playwright-core');
   const names = ['chromium', 'chromium-browser', 'google-chrome', 'google-chrome-stable'];
   const executablePath = find('CHROME', names);
-  const { args } = SWITCHES['goog:chromeOptions'];
-  return chromium.launch({ executablePath, args, chromiumSandbox: false, headless: true });
+  const options = { executablePath, args, chromiumSandbox: false, headless: true, timeout: 0 };
+  // Its `newPage` makes a context, too.
+  return patient(await chromium.launch(options), 'newContext');
 }
 
 /** Starts Firefox; puppeteer-core drives it by WebDriver BiDi. */
 export async function startFirefox() {
   const { default: puppeteer } = await import('puppeteer-core');
   const executablePath = find('FIREFOX', ['firefox-esr', 'firefox']);
-  return puppeteer.launch({ browser: 'firefox', executablePath, headless: true });
+  const limits = { timeout: PAGE_GIVE_UP_MS, protocolTimeout: PAGE_GIVE_UP_MS };
+  const options = { browser: 'firefox', executablePath, headless: true, ...limits };
+  return patient(await puppeteer.launch(options), 'newPage');
+}
+
+/** Replaces the drivers' default of 30 s in all that a method of `browser` opens. */
+function patient(browser, method) {
+  const open = browser[method].bind(browser);
+  browser[method] = async (options) => {
+    const opened = await open(options);
+    opened.setDefaultTimeout(PAGE_GIVE_UP_MS);
+    return opened;
+  };
+  return browser;
 }
 
 /** Returns the program that `variable` names, or the first of `names` in PATH. */

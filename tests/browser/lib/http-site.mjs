@@ -40,6 +40,7 @@ const WORKER = `
 /* BEFORE */
 import { CacheFirst, createCache, NetworkFirst, route } from '${PACKAGE}';
 const events = [];
+const arrived = [];
 const cache = createCache({
   name: 'site',
   maxBytes: '40MB',
@@ -56,14 +57,18 @@ addEventListener('activate', (event) => event.waitUntil((async () => {
 })()));
 const handler = cache.handler({ routes: [
   route('/first/*', new CacheFirst({ cacheName: 'first' })),
-  route('/network/*', new NetworkFirst({ networkTimeoutSeconds: 1 })),
+  route('/network/*', new NetworkFirst({ networkTimeoutSeconds: 3_600 })),
   route(({ sameOrigin, url }) => !sameOrigin && url.pathname.startsWith('/allowed'), new CacheFirst({
     cacheName: 'opaque', opaque: { maxEntries: 2, bytes: '1MB' } })),
   route(({ sameOrigin }) => !sameOrigin, new CacheFirst({ cacheName: 'other' })),
 ] });
-addEventListener('fetch', (event) => event.respondWith(handler(event.request, event)));
+addEventListener('fetch', (event) => {
+  arrived.push(new URL(event.request.url).pathname);
+  event.respondWith(handler(event.request, event));
+});
 addEventListener('message', (event) => event.waitUntil((async () => {
   const [port] = event.ports;
+  if (event.data === 'arrived') return port.postMessage(arrived);
   await cache.settled();
   port.postMessage({ stats: cache.stats(), events: events.splice(0) });
 })()));
