@@ -3,7 +3,7 @@
 import { describe, wrongKey, wrongType } from './errors.js';
 import type { MonotonicClock } from './clock.js';
 import type { Duration, Key } from './types.js';
-import { warnOnce } from './warning.js';
+import { warnOnce, warnUnlessPlain } from './warning.js';
 
 /**
  * Returns the options of a call. A TTL or the `Date` of the deadline may stand in their place. An
@@ -19,13 +19,11 @@ export function asOptions<O extends object>(
   if (typeof given !== 'object' || given === null) {
     throw wrongType(`the options are ${describe(given)}; give an object or nothing, or '30s'`);
   }
-  const { getTime, then, forEach } = given as Partial<Date & Promise<0> & Map<0, 0>>;
+  const { getTime } = given as Partial<Date>;
   if (getTime !== undefined && getTime.call(given) > -Infinity) {
     return { ttl: given as unknown as Duration };
   }
-  if ((getTime ?? then ?? forEach) !== undefined) {
-    warnOnce('options are a plain object; map.forEach(f) gives f the value first');
-  }
+  warnUnlessPlain(given);
   return given as O;
 }
 

@@ -6,6 +6,7 @@ import { describe, wrongNumber, wrongType } from './errors.js';
 import type { Attachable, Extension } from './extension.js';
 import type { Storage } from './storage.js';
 import { EvictionPolicy, type CacheOptions, type RemovalReason } from './types.js';
+import { warnUnlessPlain } from './warning.js';
 
 /** The checked options of a cache. Durations are in milliseconds. */
 export interface Config<V> {
@@ -184,7 +185,11 @@ export function checkNames(options: object, names: readonly string[]): void {
       `the options are ${String(options && typeof options)}; give an object or nothing`,
     );
   }
-  for (const name of Object.keys(options)) {
+  const given = Object.keys(options);
+  if (given.length === 0) {
+    warnUnlessPlain(options);
+  }
+  for (const name of given) {
     if (!names.includes(name)) {
       const isLike = (one: string): boolean => one.toLowerCase().includes(name.toLowerCase());
       const likely = names.find(isLike);

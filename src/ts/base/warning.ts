@@ -13,6 +13,16 @@ export function warnOnce(message: string): void {
   }
 }
 
+/** Warns of an object that can hardly be meant as options: a Promise, a Map or an invalid Date. */
+export function warnUnlessPlain(options: object): void {
+  const { getTime, then, forEach } = options as Partial<Date & Promise<0> & Map<0, 0>>;
+  if (then !== undefined) {
+    warnOnce('options are a plain object; await the Promise');
+  } else if ((getTime ?? forEach) !== undefined) {
+    warnOnce('options are a plain object; map.forEach(f) gives f the value first');
+  }
+}
+
 /** Logs a message or an error. */
 export function say(how: 'error' | 'warn', what: unknown): void {
   try {

@@ -40,11 +40,17 @@ const WARNINGS = {
   },
   'options are a plain object': async ({ TTLCache }) => {
     const cache = new TTLCache({ defaultTtl: '1h' });
-    for (const given of [Promise.resolve({ ttl: 1 }), new Map([['ttl', 1]]), new Date(NaN), []]) {
+    for (const given of [new Map([['ttl', 1]]), new Date(NaN), []]) {
       await cache.set('a', 1, given);
       const { createdAt, expiresAt } = await cache.getEntry('a');
       assert.equal(expiresAt - createdAt, 3_600_000, 'as ever');
     }
+  },
+  'await the Promise': async ({ TTLCache }) => {
+    assert.equal(new TTLCache(Promise.resolve({ maxSize: 1 })).maxSize, Infinity, 'as ever');
+  },
+  'plain object; await': async ({ TTLCache }) => {
+    assert.equal(await new TTLCache().set('a', 1, Promise.resolve({ ttl: 1 })), true);
   },
   'iterate with for await': async ({ TTLCache }) => {
     const cache = new TTLCache();
