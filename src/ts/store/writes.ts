@@ -5,6 +5,7 @@ import { describe, wrongType } from '../base/errors.js';
 import type { EntryTable } from './entry-table.js';
 import { checkPair } from '../base/inputs.js';
 import { jittered, sumOf, weightOf, type Lifetime, type Prepared } from './lifetime.js';
+import { CacheSerializationError } from '../base/serialization-error.js';
 import type { PairStore } from '../base/storage.js';
 
 /** The writes of one cache. */
@@ -23,11 +24,28 @@ export class Writes<V> {
     checkPair(key, value);
     const { config } = this.#table;
     const [weight, span] = [this.weigh(key, value), jittered(config, lifetime.ttl)];
-    const stored = this.#table.copy(value);
+    const stored = this.#copy(key, value);
     if (stored === undefined) {
       throw wrongType(`clone gave undefined for ${describe(key)}, which is a miss; give a copy`);
     }
     return { key, value: stored, lifetime, span, weight };
+  }
+
+  /** Returns the value to store. Errors of the program's own `clone` are passed on. */
+  #copy(key: string, value: V): V {
+    try {
+      return this.#table.copy(value);
+    } catch (cause) {
+      if ((cause as Error | undefined)?.name !== 'DataCloneError') {
+        throw cause;
+      }
+      const shown = this.#table.callbacks.shown(key);
+      throw new CacheSerializationError(
+        'ERR_CACHE_SERIALIZATION',
+        `clone cannot copy the value of ${describe(shown)}; store plain data, or give a function`,
+        { cause, key: shown },
+      );
+    }
   }
 
   /** Returns the weight of an entry; 0 without `weigh`. Bytes are staged for the next write. */

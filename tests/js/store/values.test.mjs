@@ -183,17 +183,27 @@ test('a value that cannot be cloned is refused, and nothing has changed', async 
   await cache.set('a', 1);
   await assert.rejects(
     cache.set('a', () => 1),
-    { name: 'DataCloneError' },
+    { code: 'ERR_CACHE_SERIALIZATION' },
   );
   await assert.rejects(
     cache.setMany([
       ['b', 1],
       ['c', () => 1],
     ]),
-    { name: 'DataCloneError' },
+    { code: 'ERR_CACHE_SERIALIZATION' },
   );
   assert.deepEqual(await cache.items(), [['a', 1]]);
   assert.deepEqual(told, []);
+});
+
+test('the error for a value that cannot be cloned names key and option', async () => {
+  const orders = new TTLCache({ clone: true }).namespace('orders');
+  const error = await orders.getOrSet('17', () => ({ at: Promise.resolve() })).catch((all) => all);
+  assert.match(error.message, /^clone .*"orders:17"/);
+  assert.deepEqual([error.key, error.cause.name], ['orders:17', 'DataCloneError']);
+  const mine = new Error('mine');
+  const clone = () => assert.fail(mine);
+  await assert.rejects(new TTLCache({ clone }).set('a', 1), (thrown) => thrown === mine);
 });
 
 test('a version lasts as long as the value and is equal only to itself', async () => {
