@@ -344,9 +344,7 @@ export class EntryTable<V> implements Swept {
     this.slots.clear();
     this.created = [];
     this.extras.clear();
-    this.callbacks.spaces?.all().forEach(({ slots }) => {
-      slots.clear();
-    });
+    this.callbacks.spaces?.noteClear();
   }
 
   /** Makes one step of the sweep for the timer. Returns whether there may be more to free. */

@@ -3,6 +3,7 @@
 import { NO_COUNTS, type Counts } from './counts.js';
 import type { SharedLoad } from './shared-load.js';
 import { KeyedQueue } from '../base/keyed-queue.js';
+import type { Weak } from '../base/weak-reference.js';
 
 /** The state that all `TTLCache` objects of a namespace share. */
 export class Namespace {
@@ -19,6 +20,10 @@ export class Namespace {
   readonly counts: { -readonly [K in keyof Counts]: Counts[K] } = { ...NO_COUNTS };
   /** The slots of a namespace's entries, including expired ones that were not swept yet. */
   readonly slots = new Set<number>();
+  /** The `keyPrefix` of each of its wrapped functions that also has a `key`. */
+  keyPrefixes: Set<string> | undefined;
+  /** A weak reference to itself, once one was needed. */
+  weak: Weak<Namespace> | undefined;
 
   constructor(prefix: string) {
     this.prefix = prefix;

@@ -32,29 +32,27 @@ export class Namespaces {
   readonly #token = `\0${Math.random()}`;
   /** The namespaces by prefix. */
   readonly #regions = new Map<string, Weak<Namespace>>();
+  /** Removes the references to namespaces that were collected, in engines that tell of them. */
+  readonly #collected =
+    typeof FinalizationRegistry === 'undefined'
+      ? undefined
+      : new FinalizationRegistry(this.#forget.bind(this));
+  /** At which size all references are checked, for the other engines. */
   #most = FEW;
 
   /** Returns the namespace `name` inside the one with `prefix`; `''` is the cache. */
   of(prefix: string, name: string): Namespace {
-    return this.at(this.inside([...this.path(prefix).slice(0, -1), name, '']));
+    return this.#keep(this.#at(this.inside([...this.path(prefix).slice(0, -1), name, ''])));
   }
 
-  /** Returns the namespace with `prefix`. */
-  at(prefix: string): Namespace {
-    let region = this.#regions.get(prefix)?.deref();
-    if (region === undefined) {
-      region = new Namespace(prefix);
-      if (this.#regions.size >= this.#most) {
-        this.#forget();
-      }
-    }
-    this.#regions.set(prefix, region);
-    return region;
+  /** Returns the namespace with `prefix`, unless it was dropped. */
+  find(prefix: string): Namespace | undefined {
+    return this.#regions.get(prefix)?.deref();
   }
 
   /** Returns the slots of the namespace with `prefix`, none if it was dropped. */
   slotsOf(prefix: string): Iterable<number> {
-    return this.#regions.get(prefix)?.deref()?.slots ?? [];
+    return this.find(prefix)?.slots ?? [];
   }
 
   /** Returns all namespaces. */
@@ -66,7 +64,8 @@ export class Namespaces {
   note(key: Key, slot: number | undefined, reason?: RemovalReason): void {
     const prefix = this.prefixOf(key);
     if (prefix !== '') {
-      const { counts, slots } = this.at(prefix);
+      const region = this.#at(prefix);
+      const { counts, slots } = region;
       if (reason === undefined) {
         slots.add(slot!);
       } else {
@@ -74,6 +73,15 @@ export class Namespaces {
       }
       counts.evictions += reason === 'evicted' ? 1 : 0;
       counts.expirations += reason === 'expired' ? 1 : 0;
+      this.#keep(region);
+    }
+  }
+
+  /** Notes that all entries were removed. */
+  noteClear(): void {
+    for (const region of this.all()) {
+      region.slots.clear();
+      this.#keep(region);
     }
   }
 
@@ -96,19 +104,32 @@ export class Namespaces {
     return `${this.#token}${JSON.stringify(path.slice(0, -1))}\0${path.at(-1)}`;
   }
 
-  /**
-   * Makes the references to namespaces without entries weak, so that unused ones are collected.
-   * Amortised O(1).
-   */
-  #forget(): void {
-    for (const [prefix, weak] of this.#regions) {
-      const region = weak.deref();
-      if (region === undefined) {
-        this.#regions.delete(prefix);
-      } else if (region.slots.size === 0) {
-        this.#regions.set(prefix, weakly(region));
+  /** Returns the namespace with `prefix`, or a new one for {@link #keep}. Amortised O(1). */
+  #at(prefix: string): Namespace {
+    if (this.#regions.size >= this.#most) {
+      for (const known of this.#regions.keys()) {
+        this.#forget(known);
       }
+      this.#most = FEW + 2 * this.#regions.size;
     }
-    this.#most = FEW + 2 * this.#regions.size;
+    return this.find(prefix) ?? new Namespace(prefix);
+  }
+
+  /** Refers to a namespace: weakly if it is empty and one of many, so that it can be collected. */
+  #keep(region: Namespace): Namespace {
+    const isSpare = region.slots.size === 0 && this.#regions.size > FEW;
+    if (isSpare && region.weak === undefined) {
+      region.weak = weakly(region);
+      this.#collected?.register(region, region.prefix);
+    }
+    this.#regions.set(region.prefix, isSpare ? region.weak! : region);
+    return region;
+  }
+
+  /** Removes the reference to a namespace if that was collected. */
+  #forget(prefix: string): void {
+    if (this.find(prefix) === undefined) {
+      this.#regions.delete(prefix);
+    }
   }
 }
