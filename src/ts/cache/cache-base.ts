@@ -15,7 +15,7 @@ import { LazyStore } from '../store/lazy-store.js';
 import { readTags } from '../store/lifetime.js';
 import { stackOf } from '../base/mapped-calls.js';
 import { readOptions, type Config } from '../base/options.js';
-import { Namespace } from '../store/namespace.js';
+import type { Namespace } from '../store/namespace.js';
 import type { StoreView } from './namespace-store.js';
 import type { CacheEvents, CacheOptions, CacheStats, Key, SyncCache } from '../base/types.js';
 import { warnOnce } from '../base/warning.js';
@@ -135,7 +135,7 @@ export abstract class CacheBase<V> implements AsyncDisposable {
     }
     const callbacks = view?.of.callbacks ?? new Callbacks(config);
     const root = view?.of.root ?? new LazyStore(config, callbacks);
-    const region = view?.region ?? new Namespace('');
+    const region = view?.region ?? callbacks.region;
     const lazy = view === undefined ? root : new LazyNamespace(root, region, config);
     const host: Host<V> = {
       config,

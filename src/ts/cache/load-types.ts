@@ -84,7 +84,10 @@ export type LoadHow<V> = Duration | Date | LoadingOptions<V>;
 export interface WrapOptions<A extends unknown[], R = unknown> extends LoadingOptions<R> {
   /** Returns the key for these arguments. @defaultValue a text of all arguments */
   key?(...args: A): Key;
-  /** Prefix of all keys. @defaultValue unique to each wrapped function; none with `key` */
+  /**
+   * Prefix of all keys. A change of what `key` returns, such as `cache.delete(key)`, removes the
+   * result as well. @defaultValue unique to each wrapped function; none with `key`
+   */
   keyPrefix?: string;
 }
 

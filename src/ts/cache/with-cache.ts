@@ -178,11 +178,14 @@ function readWrap<A extends unknown[], R>(
   readString(keyPrefix === undefined ? '' : keyPrefix, 'keyPrefix');
   // Ids of instances and wrapped functions differ between processes.
   const isStable = key !== undefined || (keyPrefix !== undefined && method === undefined);
-  const { config } = insideOf(cache);
+  const { callbacks, config, shared } = insideOf(cache);
   if (!isStable && config.extensions.length !== 0) {
     throw wrongType('with persist or channel give key; a function may have a keyPrefix');
   }
   readLoad(config, load);
+  if (key !== undefined && keyPrefix) {
+    callbacks.watches.addPrefix(shared, keyPrefix);
+  }
   return {
     load,
     prefix: keyPrefix ?? `${String(method ?? fn.name)}#${++wraps}`,

@@ -7,6 +7,8 @@ import type { CacheEvents, Key, RemovalReason } from '../base/types.js';
 import { setTimer } from '../base/clock.js';
 import { needFunction, type Config } from '../base/options.js';
 import { isError } from '../base/realm.js';
+import { KeyWatches } from './key-watches.js';
+import { Namespace } from './namespace.js';
 import type { Namespaces } from './namespaces.js';
 
 /** Most calls in a row, so that callbacks which cause more callbacks cannot block the program. */
@@ -30,6 +32,10 @@ export class Callbacks<V> {
   heard = false;
   /** Called when {@link heard} may have changed. */
   onHeard: () => void = nothing;
+  /** The watched keys. They are here because wrapped functions are made before the store is. */
+  readonly watches = new KeyWatches();
+  /** The state of the cache outside of its namespaces. */
+  readonly region = new Namespace('');
   /** The namespaces, if there are any. */
   spaces: Namespaces | undefined;
   /** The reasons for which removals are reported. */

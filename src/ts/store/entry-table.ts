@@ -17,7 +17,7 @@ import {
 import { closedError } from '../slots/closed-index.js';
 import { wrongKey } from '../base/errors.js';
 import { Extras, PLAIN, windowOf, type Extra, type FoundEntry } from './extras.js';
-import { KeyWatches } from './key-watches.js';
+import type { KeyWatches } from './key-watches.js';
 import type { Lifetime } from './lifetime.js';
 import type { Config } from '../base/options.js';
 import type { SlotTable } from '../slots/slot-table.js';
@@ -29,7 +29,7 @@ export class EntryTable<V> implements Swept {
   readonly callbacks: Callbacks<V>;
   readonly slots: SlotTable<V>;
   readonly extras = new Extras();
-  readonly watches = new KeyWatches();
+  readonly watches: KeyWatches;
   readonly sweeper: Sweeper;
   /** The clock that the caller has provided, if any. */
   readonly clock: MonotonicClock | undefined;
@@ -48,6 +48,7 @@ export class EntryTable<V> implements Swept {
     this.config = config;
     this.callbacks = callbacks;
     this.slots = slots;
+    this.watches = callbacks.watches;
     this.clock = config.clock;
     this.sweeper = new Sweeper(this, config.cleanupInterval);
     slots.onRemoval = (slot, reason) => {
@@ -195,7 +196,7 @@ export class EntryTable<V> implements Swept {
     const deadline = now + span + lifetime.window;
     // An entry that has already expired must not evict another.
     if (slot === undefined && deadline <= now) {
-      return false;
+      return this.#written(key, lifetime, false);
     }
     const placed =
       slot === undefined
@@ -203,7 +204,7 @@ export class EntryTable<V> implements Swept {
         : slots.replace(key, value, slot, now, deadline, weight);
     if (placed === NO_SLOT) {
       callbacks.note(key, value, 'refused', slot);
-      return false;
+      return this.#written(key, lifetime, false);
     }
     this.created[placed] = now;
     callbacks.spaces?.note(key, placed);
@@ -222,7 +223,43 @@ export class EntryTable<V> implements Swept {
     if (span < this.sweeper.reach) {
       this.sweeper.arm();
     }
-    return true;
+    return this.#written(key, lifetime, true);
+  }
+
+  /** The end of a write, when a storage of bytes may search again. Returns `isStored`. */
+  #written(key: string, lifetime: Lifetime, isStored: boolean): boolean {
+    if (this.watches.hasPrefixes && !lifetime.isLoaded && lifetime.isRestored !== true) {
+      this.discardResults(key, 'invalidated');
+    }
+    return isStored;
+  }
+
+  /** Removes an entry, without running callbacks. Returns whether it was fresh. */
+  discard(key: string, reason: RemovalReason): boolean {
+    const slot = this.findHeld(key);
+    if (this.watches.count !== 0) {
+      this.watches.noteDelete(key);
+    }
+    if (slot === undefined) {
+      return false;
+    }
+    const isFresh = !this.extras.isLasting || this.isFresh(slot, this.now());
+    this.remove(slot, reason);
+    return isFresh;
+  }
+
+  /**
+   * Removes what wrapped functions with a `keyPrefix` have stored for `key`. Returns whether any of
+   * it was fresh. O(number of prefixes).
+   */
+  discardResults(key: string, reason: RemovalReason): boolean {
+    const { spaces, region } = this.callbacks;
+    const place = spaces?.prefixOf(key) ?? '';
+    let isAny = false;
+    for (const prefix of (place === '' ? region : spaces!.find(place))?.keyPrefixes ?? []) {
+      isAny = this.discard(place + prefix + key.slice(place.length), reason) || isAny;
+    }
+    return isAny;
   }
 
   /** Replaces the value of an entry, which keeps its deadline, stale windows and tags. */

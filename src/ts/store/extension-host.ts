@@ -67,7 +67,7 @@ function load<V>(store: Store<V>, rows: readonly Row<V>[]): number {
   const ready = rows.map(
     ([path, value, created, fresh, , slide, staleWhileRevalidate, staleIfError, tags]) => {
       const own = { sliding: slide !== 0, staleWhileRevalidate, staleIfError, tags };
-      const lifetime = lifetimeOf({ ...store.config, ...own });
+      const lifetime = { ...lifetimeOf({ ...store.config, ...own }), isRestored: true };
       const prepared = store.prepare(keyOf(store.callbacks, path), value, lifetime);
       return { ...prepared, span: fresh - now, created, slide };
     },

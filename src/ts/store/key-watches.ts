@@ -4,6 +4,7 @@
  */
 
 import type { ChangeKind } from '../base/extension.js';
+import type { Namespace } from './namespace.js';
 
 /** Called with a change, its key, prefix or tag, and whether a load made it. */
 type ChangeListener = (kind: ChangeKind, text: string, isLoaded: boolean) => void;
@@ -39,6 +40,8 @@ interface Watched extends KeyWatch {
 export class KeyWatches {
   /** How many keys are watched. */
   count = 0;
+  /** Whether a change of a key removes results of wrapped functions, see {@link addPrefix}. */
+  hasPrefixes = false;
   readonly #tags: TagLog = { count: 0, last: new Map(), others: 0 };
   readonly #watched = new Map<string, Watched>();
   readonly #taps = new Set<ChangeListener>();
@@ -53,6 +56,16 @@ export class KeyWatches {
     return () => {
       this.count -= this.#taps.delete(tap) ? 1 : 0;
     };
+  }
+
+  /**
+   * From now on a change of a key in `region` also removes `prefix` + key. All prefixes together
+   * count as one watched key.
+   */
+  addPrefix(region: Namespace, prefix: string): void {
+    (region.keyPrefixes ??= new Set()).add(prefix);
+    this.count += this.hasPrefixes ? 0 : 1;
+    this.hasPrefixes = true;
   }
 
   /**

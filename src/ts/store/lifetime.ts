@@ -27,6 +27,8 @@ export interface Lifetime {
   readonly lasts: boolean;
   /** Whether the value comes from a load; then copies in other caches stay valid. */
   readonly isLoaded: boolean;
+  /** Whether the value comes from a snapshot, so that its key has not changed. */
+  readonly isRestored?: boolean;
 }
 
 /** A value that has passed all checks and can be stored. */

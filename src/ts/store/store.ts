@@ -209,7 +209,8 @@ export class Store<V> implements SyncCache<V> {
     if (slot !== undefined) {
       this.table.expire(slot);
     }
-    return this.finish(slot !== undefined);
+    const hadResult = this.watches.hasPrefixes && this.table.discardResults(key, 'invalidated');
+    return this.finish(slot !== undefined || hadResult);
   }
 
   /** Adds `by` to a number, which keeps its deadline, or to 0. Returns the value held then. */
@@ -291,17 +292,8 @@ export class Store<V> implements SyncCache<V> {
 
   /** Removes an entry, as {@link delete}, without running callbacks. */
   discard(key: string, reason: RemovalReason = 'deleted'): boolean {
-    const { table } = this;
-    const slot = table.findHeld(key);
-    if (this.watches.count !== 0) {
-      this.watches.noteDelete(key);
-    }
-    if (slot === undefined) {
-      return false;
-    }
-    const isFresh = !table.extras.isLasting || table.isFresh(slot, table.now());
-    table.remove(slot, reason);
-    return isFresh;
+    const isFresh = this.table.discard(key, reason);
+    return (this.watches.hasPrefixes && this.table.discardResults(key, reason)) || isFresh;
   }
 
   /** Checks and copies a value that will be stored. Changes nothing. */
