@@ -1,0 +1,39 @@
+/** Builds that copy only the files which they have traced copy those that Node loads. */
+import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
+import path from 'node:path';
+import test from 'node:test';
+import { fileURLToPath } from 'node:url';
+
+import { run, write } from '../package/lib/project.mjs';
+import { load, project } from './lib/apps.mjs';
+
+const { nodeFileTrace } = await load('@vercel/nft');
+const folder = path.join(project, 'node_modules/tidecache');
+const { exports } = JSON.parse(await readFile(path.join(folder, 'package.json'), 'utf8'));
+const entries = Object.keys(exports)
+  .filter((name) => !/\.(json|wasm)$/.test(name))
+  .map((name) => `tidecache${name.slice(1)}`);
+
+test("Nitro's tracer finds the file of each entry that Node imports", async () => {
+  await write(project, {
+    'traced/app.mjs': entries.map((entry) => `import '${entry}';`).join('\n'),
+    'traced/resolve.mjs': `console.log(JSON.stringify(
+      ${JSON.stringify(entries)}.map((entry) => import.meta.resolve(entry))));`,
+  });
+  const app = path.join(project, 'traced/app.mjs');
+  const { fileList } = await nodeFileTrace([app], {
+    base: project,
+    conditions: ['production', 'node'],
+    // Nitro resolves the entries itself: nothing but `exports` leads it to a file.
+    exportsOnly: true,
+    ignore: (file) => file !== 'traced/app.mjs' && !file.startsWith('node_modules/tidecache/'),
+    readFile: (file) => (/\.c?js$/.test(file) ? '' : readFile(file, 'utf8').catch(() => null)),
+  });
+  const loaded = JSON.parse(await run(process.execPath, ['traced/resolve.mjs'], { cwd: project }));
+  const files = loaded.map((url) => path.relative(project, fileURLToPath(url)));
+  assert.deepEqual(
+    files.filter((file) => !fileList.has(file)),
+    [],
+  );
+});
