@@ -63,10 +63,10 @@ test('TTLs of every kind mean what Apollo says', async () => {
   let now = 1_000_000;
   const cache = apolloCache(new TTLCache({ defaultTtl: '1h', clock: { now: () => now } }));
   await cache.set('seconds', 'a', { ttl: 10 });
-  await cache.set('default', 'b');
+  await cache.set('default', 'b', { ttl: 0 });
   await cache.set('for ever', 'c', { ttl: null });
   await cache.set('never', 'd');
-  await cache.set('never', 'd', { ttl: 0 });
+  await cache.set('never', 'd', { ttl: -1 });
   const held = () => Promise.all(['seconds', 'default', 'for ever', 'never'].map(cache.get));
   assert.deepEqual(await held(), ['a', 'b', 'c', undefined]);
   now += 10_000;

@@ -4,6 +4,7 @@ import { readFile, rm } from 'node:fs/promises';
 import path from 'node:path';
 import test from 'node:test';
 
+import { LONG_TIMEOUT_MS } from '../lib/wait.mjs';
 import { run, write } from '../package/lib/project.mjs';
 import { load, project } from './lib/apps.mjs';
 
@@ -11,31 +12,39 @@ const { TTLCache } = await load('tidecache');
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');
 const { keyvStore } = await load('tidecache/keyv');
 const { Keyv } = await load('keyv');
+const { Keyv: Keyv6 } = await load('keyv6');
 const { createCache } = await load('cache-manager');
 
-/** As the suite's authors have it: one test file that hands over vitest and a store. */
+/** As the suite's authors have it: a test file that hands over vitest, a Keyv and a store. */
 const SUITE = `
-import { keyvApiTests, keyvNamespaceTest, keyvValueTests } from '@keyv/test-suite';
-import { Keyv } from 'keyv';
+import * as suite from '@keyv/test-suite';
+import { Keyv as Keyv5 } from 'keyv';
+import { Keyv as Keyv6 } from 'keyv6';
 import { TTLCache } from 'tidecache';
 import { keyvStore } from 'tidecache/keyv';
 import * as vitest from 'vitest';
 
-const cache = new TTLCache({ maxSize: 10_000 });
-const store = () => keyvStore(cache);
-keyvApiTests(vitest, Keyv, store);
-keyvValueTests(vitest, Keyv, store);
-keyvNamespaceTest(vitest, Keyv, store);
+for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 })) {
+  const cache = new TTLCache({ maxSize: 10_000 });
+  // The suite is that of Keyv 5. Whatever the store, Keyv 6 answers deleteMany with an array.
+  const it = (title, work) =>
+    (Keyv === Keyv5 || !/deleteMany.*resolves to false/.test(title)) && vitest.it(title, work);
+  vitest.describe(name, () => {
+    for (const part of ['ApiTests', 'ValueTests', 'NamespaceTest', 'IteratorTests']) {
+      suite['keyv' + part]({ ...vitest, it }, Keyv, () => keyvStore(cache));
+    }
+  });
+}
 `;
 
-test("Keyv's suite passes", async () => {
+test("Keyv's suite passes with Keyv 5 and 6", async () => {
   await write(project, { 'keyv/suite.test.mjs': SUITE });
   const report = path.join(project, 'keyv/report.json');
   await rm(report, { force: true });
   const words = ['run', '--root', 'keyv', '--reporter=json', `--outputFile=${report}`];
   await run(path.join(project, 'node_modules/.bin/vitest'), words, { cwd: project });
   const { numPassedTests, numTotalTests } = JSON.parse(await readFile(report, 'utf8'));
-  assert.ok(numTotalTests >= 38, `${numTotalTests} tests`);
+  assert.ok(numTotalTests >= 80, `${numTotalTests} tests`);
   assert.equal(numPassedTests, numTotalTests);
 });
 
@@ -146,11 +155,11 @@ test('a cache that lists no keys says so', async () => {
 });
 
 test('Keyv keeps in a cluster what two processes would share', async () => {
-  const node = new CacheNode({ id: 'a' });
+  const node = new CacheNode({ id: 'a', maxTimeout: LONG_TIMEOUT_MS });
   const caches = [1, 2].map(() => {
     const { port1, port2 } = new MessageChannel();
     node.attach(port1);
-    return new DistributedCache({ nodes: [{ address: port2, id: 'a' }] });
+    return new DistributedCache({ nodes: [{ address: port2, id: 'a' }], timeout: LONG_TIMEOUT_MS });
   });
   const [one, other] = caches.map((cache) => new Keyv({ store: keyvStore(cache) }));
   await one.set('key', { a: [1] }, 60_000);
@@ -160,6 +169,14 @@ test('Keyv keeps in a cluster what two processes would share', async () => {
   assert.equal(await one.has('key'), false);
   await Promise.all(caches.map((cache) => cache.close()));
   await node[Symbol.asyncDispose]();
+});
+
+test('Keyv 5 and 6 store under the keys that they use in a Map', async () => {
+  const cache = new TTLCache({ maxSize: 10 });
+  for (const Version of [Keyv, Keyv6]) {
+    await new Version({ store: keyvStore(cache), namespace: 'users' }).set('ada', 1);
+  }
+  assert.deepEqual([...cache.sync.keys()], ['users:ada', 'users::ada']);
 });
 
 test('cache-manager keeps and wraps over it', async () => {

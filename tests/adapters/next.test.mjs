@@ -1,4 +1,4 @@
-/** A real Next.js app, built and started, whose cache handler is ours. */
+/** A real Next.js app, built and started, whose cache handlers are ours. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { rm } from 'node:fs/promises';
@@ -6,62 +6,75 @@ import path from 'node:path';
 import { after, before, test } from 'node:test';
 
 import { load, project } from './lib/apps.mjs';
+import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { run, write } from '../package/lib/project.mjs';
 
 const { TTLCache } = await load('tidecache');
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');
 const { nextCacheHandler } = await load('tidecache/next');
 
-/** What the handler is asked goes to standard output, a line a call. */
-const HANDLER = `
+/** Returns the module of a handler, over the cache that the environment asks for. */
+const handlerOf = (name) => `
 import { TTLCache } from 'tidecache';
 import { DistributedCache } from 'tidecache/cluster';
-import { nextCacheHandler } from 'tidecache/next';
+import { ${name} } from 'tidecache/next';
 
-const cache = process.env.CACHE_NODE
-  ? new DistributedCache({ nodes: [process.env.CACHE_NODE], defaultTtl: '1h', timeout: '5s' })
-  : new TTLCache({ defaultTtl: '1d', maxSize: 1_000 });
-
-class CacheHandler extends nextCacheHandler(cache) {
-  async get(key, context) {
-    const entry = await super.get(key, context);
-    console.log('handler', entry === null ? 'miss' : 'hit', key);
-    return entry;
-  }
-}
-export { CacheHandler as default };
+export default ${name}((globalThis.appCache ??= process.env.CACHE_NODE
+  ? new DistributedCache({ nodes: [process.env.CACHE_NODE], defaultTtl: '1h', timeout: '1m' })
+  : new TTLCache({ maxSize: 1_000 })));
 `;
+/** One app for all cases, since its build costs most. Pages say who has made them. */
 const APP = {
   'package.json': '{ "name": "app", "private": true, "type": "module" }',
-  'next.config.mjs': `export default {
-  cacheHandler: new URL('./handler.mjs', import.meta.url).pathname,
+  'next.config.mjs': `const inApp = (name) => new URL(name, import.meta.url).pathname;
+export default {
+  cacheComponents: true,
+  partialPrefetching: false,
+  cacheHandler: inApp('handler.mjs'),
+  cacheHandlers: { default: inApp('use-cache.mjs') },
   cacheMaxMemorySize: 0,
+  experimental: { cpus: 1 },
 };\n`,
-  'handler.mjs': HANDLER,
+  'handler.mjs': handlerOf('nextCacheHandler'),
+  'use-cache.mjs': handlerOf('nextUseCacheHandler'),
+  'made.js': `import { cacheTag } from 'next/cache';
+export async function made(tag) {
+  'use cache';
+  cacheTag(tag);
+  const maker = process.env.NEXT_PHASE === 'phase-production-build' ? 'build' : 'server';
+  return 'made by the ' + maker + ' ' + Math.random();
+}\n`,
   'app/layout.js': `export default ({ children }) => <html><body>{children}</body></html>;\n`,
-  'app/page.js': `export const revalidate = 3600;
-export default () => <p>made {Date.now()}</p>;\n`,
-  'app/bytes/route.js': `export const revalidate = 3600;
-export const GET = async () => new Response(new Uint8Array([0, 255, 128]));\n`,
-  'app/tagged/route.js': `import { unstable_cache } from 'next/cache';
-const made = unstable_cache(async () => Math.random(), ['made'], { tags: ['made'] });
-export const dynamic = 'force-dynamic';
-export const GET = async () => Response.json(await made());\n`,
-  'app/expire/route.js': `import { revalidatePath, revalidateTag } from 'next/cache';
-export const dynamic = 'force-dynamic';
-export const GET = async () => {
-  revalidateTag('made', { expire: 0 });
-  revalidatePath('/');
-  return Response.json('done');
-};\n`,
+  'app/page.js': `import { made } from '../made.js';
+export default async () => <p>{await made('home')}</p>;\n`,
+  'app/item/[id]/page.js': `import { made } from '../../../made.js';
+export const generateStaticParams = () => ['a', 'b'].map((id) => ({ id }));
+export default async ({ params }) => <p>{await made((await params).id)}</p>;\n`,
+  'app/bytes/route.js': `import { made } from '../../made.js';
+export const GET = async () =>
+  new Response(new Blob([new Uint8Array([0, 255, 128]), await made('bytes')]));\n`,
+  'app/call/route.js': `import { revalidatePath, revalidateTag, unstable_cache } from 'next/cache';
+import { made } from '../../made.js';
+const CALLS = {
+  function: unstable_cache(async () => Math.random(), ['made'], { tags: ['function'] }),
+  use: made,
+  expire: (tag) => revalidateTag(tag, { expire: 0 }),
+  stale: (tag) => revalidateTag(tag, 'max'),
+  path: (path) => revalidatePath(path),
+  keys: () => [...globalThis.appCache.sync.keys()],
+  clear: () => globalThis.appCache.clear(),
+};
+export async function POST(request) {
+  const [name, ...args] = await request.json();
+  return Response.json((await CALLS[name](...args)) ?? null);
+}\n`,
 };
 
 const folder = path.join(project, 'next');
 const next = path.join(project, 'node_modules/next/dist/bin/next');
 const env = { NEXT_TELEMETRY_DISABLED: '1', NODE_ENV: 'production' };
-const LIMIT = { timeout: 60_000 };
 const servers = [];
-const node = new CacheNode();
+const node = new CacheNode({ maxTimeout: LONG_TIMEOUT_MS });
 /** The app on a `TTLCache`, and the same build on a `DistributedCache`. */
 let local;
 let shared;
@@ -98,51 +111,115 @@ after(async () => {
   await node[Symbol.asyncDispose]();
 });
 
-const text = async (at) => (await fetch(local.url + at)).text();
-const madeAt = async () => Number(/made[^\d]*(\d+)/.exec(await text('/'))[1]);
-
-test('a page is kept, and made anew when its path is revalidated', async () => {
-  const first = await madeAt();
-  const second = await madeAt();
-  assert.equal(await madeAt(), second);
-  assert.ok(second >= first);
-  assert.match(local.said, /handler hit .*index/);
-  await text('/expire');
-  assert.ok((await madeAt()) > second);
-});
-
-test('a cached function is kept, and called again when its tag is revalidated', async () => {
-  const value = await text('/tagged');
-  assert.equal(await text('/tagged'), value);
-  await text('/expire');
-  const other = await text('/tagged');
-  assert.notEqual(other, value);
-  assert.equal(await text('/tagged'), other);
-});
-
-/** Resolves with the body of a response that comes from the `DistributedCache`. */
-async function hit(at, headers = {}) {
-  for (;;) {
-    const response = await fetch(shared.url + at, { headers });
-    const body = Buffer.from(await response.arrayBuffer());
-    assert.equal(response.status, 200, shared.said);
-    if (response.headers.get('x-nextjs-cache') === 'HIT') return body;
-  }
+/** Calls a function of `CALLS` in an app. */
+async function call(app, ...words) {
+  const response = await fetch(`${app.url}/call`, { method: 'POST', body: JSON.stringify(words) });
+  assert.equal(response.status, 200, app.said);
+  return response.json();
 }
 
-test('a DistributedCache serves pages, navigations, prefetches and routes', LIMIT, async () => {
-  const [, made] = /made[^\d]*(\d+)/.exec(await hit('/'));
-  assert.ok((await hit('/', { rsc: '1' })).includes(made));
+/** Resolves with the body of a response, who has made it, and whether it was a hit. */
+async function visit(app, at, headers = {}) {
+  const response = await fetch(app.url + at, { headers });
+  const body = Buffer.from(await response.arrayBuffer());
+  assert.equal(response.status, 200, app.said);
+  const isHit = response.headers.get('x-nextjs-cache') === 'HIT';
+  return { body, isHit, made: /made by the \w+ [\d.]+/.exec(body)?.[0] };
+}
+
+/** Resolves with the first hit that is not `old`. Next revalidates after it has answered. */
+const renewed = (app, at, old) =>
+  until(`${at} is renewed`, async () => {
+    const page = await visit(app, at);
+    return page.isHit && page.made !== old.made && page;
+  });
+
+test('what the build has prerendered is served as it was built', async () => {
+  for (const app of [local, shared]) {
+    for (const at of ['/', '/item/a', '/bytes']) {
+      const { made, isHit } = await visit(app, at);
+      assert.match(made, /the build/, at);
+      assert.ok(isHit, at);
+    }
+  }
+});
+
+test('a page is made anew when its path is revalidated, and kept in the cache', async () => {
+  const built = await visit(local, '/item/a');
+  await call(local, 'path', '/item/a');
+  const { made } = await renewed(local, '/item/a', built);
+  assert.match(made, /the server/);
+  assert.equal((await visit(local, '/item/a')).made, made);
+  assert.match(String(await call(local, 'keys')), /next:[^,]*\/item\/a/);
+});
+
+test("the build's page does not come back when the cache forgets, or after a restart", async () => {
+  const built = await visit(local, '/item/b');
+  await call(local, 'expire', 'b');
+  await renewed(local, '/item/b', built);
+  const key = (await call(local, 'keys')).find((one) => /^next:.*\/item\/b$/.test(one)).slice(5);
+  const { nodeFs: fs } = await load('next/dist/server/lib/node-fs-methods.js');
+  const options = { fs, serverDistDir: path.join(folder, '.next/server'), revalidatedTags: [] };
+  const restarted = new (nextCacheHandler(new TTLCache({ maxSize: 10 })))(options);
+  await until('the files are replaced', async () => {
+    const entry = await restarted.get(key, { kind: 'APP_PAGE', isRoutePPREnabled: true });
+    return entry?.value.html.includes('made by the server');
+  });
+  await call(local, 'clear');
+  assert.match((await visit(local, '/item/b')).made, /the server/);
+
+  // A shared cache whose entries live for a millisecond cannot vouch for files.
+  const forgetful = { get: async () => undefined, set: async () => true };
+  forgetful.getEntry = async () => ({ expiresAt: Date.now() + 1 });
+  const other = new (nextCacheHandler(forgetful))(options);
+  assert.equal(await other.get(key, { kind: 'APP_PAGE', isRoutePPREnabled: true }), null);
+});
+
+for (const name of ['function', 'use']) {
+  test(`a cached function is called again only when its tag is revalidated: ${name}`, async () => {
+    for (const app of [local, shared]) {
+      const read = () => call(app, name, name);
+      const kept = () =>
+        until('a result is kept', async () => {
+          const value = await read();
+          return value === (await read()) && value;
+        });
+      const value = await kept();
+      await call(app, 'expire', name);
+      await until('the result is another', async () => (await read()) !== value);
+      assert.notEqual(await kept(), value);
+    }
+  });
+}
+
+test("a stale result of 'use cache' is served once more, and renewed", async () => {
+  const value = await call(local, 'use', 'soft');
+  assert.match(String(await call(local, 'keys')), /next-use:/);
+  await call(local, 'stale', 'soft');
+  await until('the tag is stale', async () =>
+    (await call(local, 'keys')).includes('next-use-tag:soft'),
+  );
+  assert.equal(await call(local, 'use', 'soft'), value);
+  await until('it is renewed', async () => (await call(local, 'use', 'soft')) !== value);
+});
+
+test('a DistributedCache serves pages, navigations, prefetches and routes', async () => {
+  const built = [await visit(shared, '/'), await visit(shared, '/bytes')];
+  for (const tag of ['home', 'bytes']) await call(shared, 'expire', tag);
+  const { made } = await renewed(shared, '/', built[0]);
+  assert.equal((await visit(shared, '/', { rsc: '1' })).made, made);
   const prefetch = { rsc: '1', 'next-router-prefetch': '1' };
-  const tree = await hit('/', { ...prefetch, 'next-router-segment-prefetch': '/_tree' });
-  assert.match(String(tree), /__PAGE__/);
-  assert.deepEqual([...(await hit('/bytes'))], [0, 255, 128]);
+  const tree = await visit(shared, '/', { ...prefetch, 'next-router-segment-prefetch': '/_tree' });
+  assert.match(String(tree.body), /__PAGE__/);
+  const { body } = await renewed(shared, '/bytes', built[1]);
+  assert.deepEqual([...body.subarray(0, 3)], [0, 255, 128]);
 });
 
 test('bytes come back from a DistributedCache as the Buffers that Next stored', async (t) => {
   const { port1, port2 } = new MessageChannel();
   node.attach(port2);
-  const cache = new DistributedCache({ nodes: [{ address: port1, id: 'a' }], timeout: '5s' });
+  const nodes = [{ address: port1, id: 'a' }];
+  const cache = new DistributedCache({ nodes, timeout: LONG_TIMEOUT_MS });
   t.after(() => cache.close().finally(() => port1.close()));
   const handler = new (nextCacheHandler(cache))();
   const bytes = Buffer.from('bytes');
@@ -159,7 +236,7 @@ test('bytes come back from a DistributedCache as the Buffers that Next stored', 
 });
 
 test('a handler forgets what it is told to, and what is older than its tags', async () => {
-  const Handler = nextCacheHandler(new TTLCache());
+  const Handler = nextCacheHandler(new TTLCache({ maxSize: 100 }));
   const [one, other] = [new Handler({}), new Handler({})];
   assert.equal(await one.get('a'), null);
   const page = { kind: 'APP_PAGE', headers: { 'x-next-cache-tags': 'x,y' } };

@@ -10,18 +10,23 @@ import { createCache as createManager } from 'cache-manager';
 import { fastify } from 'fastify';
 import { Hono } from 'hono';
 import { Keyv, type KeyvStoreAdapter } from 'keyv';
+import { Keyv as Keyv6 } from 'keyv6';
+import type { CacheHandler } from 'next/dist/server/lib/cache-handlers/types.js';
 import { TTLCache } from 'tidecache';
 import { apolloCache } from 'tidecache/apollo';
 import { responseCache as fastifyCache } from 'tidecache/fastify';
 import { responseCache } from 'tidecache/hono';
 import { createCache } from 'tidecache/http';
 import { keyvStore } from 'tidecache/keyv';
+import { nextUseCacheHandler } from 'tidecache/next';
 import { unstorageDriver } from 'tidecache/unstorage';
 import { createStorage, type Driver } from 'unstorage';
 
 const cache = new TTLCache();
 export const store: KeyvStoreAdapter = keyvStore(cache);
 export const manager = createManager({ stores: [new Keyv({ store })] });
+export const six = [new Keyv6({ store: keyvStore(cache) }), new Keyv6(keyvStore(cache))];
+export const handler: CacheHandler = nextUseCacheHandler(new TTLCache());
 export const driver: Driver = unstorageDriver(cache);
 export const storage = createStorage({ driver });
 export const server = new ApolloServer({

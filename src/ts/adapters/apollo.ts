@@ -1,6 +1,6 @@
 /** An adapter for Apollo Server's option `cache`, which takes a `KeyValueCache`. */
 
-import type { CacheLike } from './cache-like.js';
+import { put, type CacheLike } from './cache-like.js';
 
 /** Apollo's options of `set`. The TTL is in seconds; `null`: no limit. */
 export interface ApolloSetOptions {
@@ -18,25 +18,19 @@ export interface ApolloCache {
  * Returns a cache for Apollo that stores its texts in `cache`.
  *
  * ```ts
- * const server = new ApolloServer({ typeDefs, resolvers, cache: apolloCache(new TTLCache()) });
+ * const cache = apolloCache(new TTLCache({ maxSize: 10_000 }));
+ * const server = new ApolloServer({ typeDefs, resolvers, cache });
  * ```
  *
- * Without a TTL the cache's `defaultTtl` applies. `null` means no limit, if the cache allows that.
+ * Without a TTL, or with 0, an entry has no deadline if the cache has a limit and was given no
+ * `defaultTtl`; else it gets the default. `null` always means no deadline, if the cache allows it.
  */
 export function apolloCache(cache: CacheLike<string>): ApolloCache {
   return {
     get: (key) => cache.get(key),
     async set(key, value, options) {
       const ttl = options?.ttl;
-      if (ttl === null) {
-        await cache.set(key, value, Infinity);
-      } else if (ttl === undefined) {
-        await cache.set(key, value);
-      } else if (ttl > 0) {
-        await cache.set(key, value, ttl * 1000);
-      } else {
-        await cache.delete(key);
-      }
+      await put(cache, key, value, ttl === null ? Infinity : (ttl ?? 0) * 1000);
     },
     delete: (key) => cache.delete(key),
   };

@@ -19,6 +19,26 @@ export interface CacheLike<V> {
   keys?(): AsyncIterable<string>;
 }
 
+/**
+ * Stores a value with a host's TTL in milliseconds. A negative one has passed, so the key is
+ * removed. None or 0 means for ever: no deadline in a `TTLCache` that has a limit and was given no
+ * `defaultTtl`, else the cache's default.
+ */
+export async function put<V>(
+  cache: CacheLike<V>,
+  key: string,
+  value: V,
+  ttl = 0,
+): Promise<boolean> {
+  if (ttl < 0) {
+    await cache.delete(key);
+    return true;
+  }
+  const hooks = cache as unknown as Record<symbol, (() => number | undefined) | undefined>;
+  const span = ttl || hooks[Symbol.for('tidecache.forEver')]?.();
+  return span === undefined ? cache.set(key, value) : cache.set(key, value, span);
+}
+
 /** Returns the keys with the prefix `start`. */
 export async function keysBelow(cache: CacheLike<unknown>, start: string): Promise<string[]> {
   if (cache.keys === undefined) {

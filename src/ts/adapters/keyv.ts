@@ -1,12 +1,15 @@
 /**
- * A store for Keyv 5 and for libraries that use Keyv, such as cache-manager 7.
+ * A store for Keyv 5 and 6, and for libraries that use Keyv, such as cache-manager 7.
  *
- * Keyv adds its namespace to each key; the store needs it only for `clear`. Keyv sets the namespace
- * once, and does not say which Keyv calls `clear`.
+ * Keyv 5 adds its namespace to each key; the store needs it only for `clear` and `iterator`. It
+ * sets the namespace once, and does not say which Keyv calls `clear`.
+ *
+ * Keyv 6 puts an adapter of its own before a store of Keyv 5. That adds the namespace and deletes
+ * key by key, unless it finds the names in {@link HIDDEN} in the store.
  */
 
 import { warnOnce } from '../base/warning.js';
-import { keysBelow, type CacheLike } from './cache-like.js';
+import { keysBelow, put, type CacheLike } from './cache-like.js';
 
 /** An item of Keyv's `setMany`. */
 export interface KeyvPair {
@@ -43,20 +46,19 @@ export interface KeyvStore {
  * const keyv = new Keyv({ store: keyvStore(new TTLCache({ maxSize: 10_000 })) });
  * ```
  *
- * A `set` without a TTL gets the cache's `defaultTtl`. `disconnect` does not close the cache. Give
- * each Keyv a store of its own, even over the same cache: `clear` removes the entries of all Keyvs
- * that share a store.
+ * Without a TTL an entry has no deadline if the cache has a limit and was given no `defaultTtl`;
+ * else it gets the default. `disconnect` does not close the cache. Give each Keyv 5 a store of its
+ * own, even over the same cache: `clear` removes the entries of all that share a store.
  */
 export function keyvStore(cache: CacheLike<unknown>): KeyvStore {
   const spaces = new Spaces(cache);
-  const put = (key: string, value: unknown, ttl?: number): Promise<boolean> => {
+  const set = (key: string, value: unknown, ttl?: number): Promise<boolean> => {
     spaces.note(key);
-    // Keyv uses 0 for no TTL.
-    return ttl ? cache.set(key, value, ttl) : cache.set(key, value);
+    return put(cache, key, value, ttl);
   };
   const store: KeyvStore = {
-    // Keyv requires both for stores that can list their keys.
-    opts: { dialect: 'tidecache', url: '' },
+    // Keyv 5 offers `iterator` only if one of these names a server that it knows.
+    opts: { dialect: 'tidecache', url: cache.keys === undefined ? '' : 'lists keys as redis does' },
     get namespace() {
       return spaces.last;
     },
@@ -74,10 +76,10 @@ export function keyvStore(cache: CacheLike<unknown>): KeyvStore {
       const found = await (cache.getMany?.(keys) ?? getEach(cache, keys));
       return keys.map((key) => found.get(key) as Value | undefined);
     },
-    set: put,
-    async setMany(pairs) {
-      await Promise.all(pairs.map(({ key, value, ttl }) => put(key, value, ttl)));
-    },
+    set,
+    // Keyv 5 declares no result, but returns it to its caller.
+    setMany: (pairs) =>
+      Promise.all(pairs.map(({ key, value, ttl }) => set(key, value, ttl))) as Promise<never>,
     has(key) {
       spaces.note(key);
       return cache.has(key);
@@ -86,10 +88,9 @@ export function keyvStore(cache: CacheLike<unknown>): KeyvStore {
     delete: (key) => cache.delete(key),
     async deleteMany(keys) {
       if (cache.deleteMany !== undefined) {
-        return (await cache.deleteMany(keys)) !== 0;
+        return (await cache.deleteMany(keys)) === keys.length;
       }
-      const held = await Promise.all(keys.map((key) => cache.delete(key)));
-      return held.includes(true);
+      return (await Promise.all(keys.map((key) => cache.delete(key)))).every(Boolean);
     },
     async clear() {
       if (spaces.isShared) {
@@ -104,23 +105,27 @@ export function keyvStore(cache: CacheLike<unknown>): KeyvStore {
     },
     disconnect: () => Promise.resolve(),
     async *iterator<Value>(namespace?: string) {
-      const start = namespace === undefined ? '' : `${namespace}:`;
-      for (const key of await keysBelow(cache, start)) {
-        const isOther = start !== '' && (spaces.of(key) ?? '').length >= start.length;
-        const value = isOther ? undefined : await cache.get(key);
+      for (const key of await keysBelow(cache, '')) {
+        const value = spaces.lists(key, namespace) ? await cache.get(key) : undefined;
         if (value !== undefined) {
           yield [key, value as Awaited<Value>];
         }
       }
     },
     // A cache reports its errors itself. Each Keyv calls this once, so the calls count the Keyvs.
-    on: (event) => {
+    on(event) {
       spaces.keyvs += event === 'error' ? 1 : 0;
-      return store;
+      return this;
     },
   };
-  return store;
+  return new Proxy(store, { has: (_, name) => name in store && !HIDDEN.includes(name) });
 }
+
+/**
+ * What the operator `in` does not find in a store. Keyv 6 would leave namespaces to the store, and
+ * expect an array from `deleteMany`. Keyv 5 uses both without asking.
+ */
+const HIDDEN: readonly unknown[] = ['namespace', 'deleteMany'];
 
 /**
  * The namespaces of all stores over a cache. They are needed because keys of `a:b` also begin with
@@ -177,6 +182,17 @@ class Spaces {
   /** Whether a key belongs to a Keyv that uses the store. */
   has(key: string): boolean {
     return this.#own.has(this.of(key));
+  }
+
+  /** Whether the iterator of the namespace `name` yields a key. */
+  lists(key: string, name: string | undefined): boolean {
+    if (!name) {
+      return true;
+    }
+    const found = this.of(key);
+    return key.startsWith(`${name}:`)
+      ? (found ?? '').length <= name.length
+      : name === this.last && found === undefined && this.#own.has(undefined);
   }
 
   /** Whether Keyvs with different namespaces use the store. */

@@ -2,12 +2,14 @@
  * A `cacheHandler` for Next.js 16.
  *
  * Next creates a handler for each request. All handlers of a class share one cache, which also has
- * the times at which tags were revalidated. Next itself decides which entries are stale.
+ * the times at which tags were revalidated. Next itself decides which entries are stale. What the
+ * build has prerendered is in files, which answer where the cache has nothing.
  */
 
 import { buffers, isBuffer } from '../base/buffers.js';
 import { isA } from '../base/realm.js';
 import type { CacheLike } from './cache-like.js';
+import { builtPages, outside, type BuiltPages } from './next-server.js';
 
 /** An entry as the cache stores it: the value, and the time of its `set`. */
 export interface NextEntry {
@@ -44,25 +46,35 @@ export interface NextCacheHandler {
  * import { TTLCache } from 'tidecache';
  * import { nextCacheHandler } from 'tidecache/next';
  *
- * const cache = new TTLCache({ defaultTtl: '1d', maxSize: 10_000 });
+ * const cache = new TTLCache({ maxSize: 10_000 });
  * export { CacheHandler as default };
  * const CacheHandler = nextCacheHandler(cache);
  * ```
  *
- * Also set `cacheMaxMemorySize: 0`, so that Next keeps no copies. With a `DistributedCache` all
- * instances share the entries. The times at which tags were revalidated are entries, too. They are
- * read after each entry with the tag, so `'lru'` evicts them later than these.
+ * With a `DistributedCache` all instances share the entries. The times at which tags were
+ * revalidated are entries, too. They are read after each entry with the tag, so `'lru'` evicts them
+ * later than these.
  */
 export function nextCacheHandler(
   cache: CacheLike<NextEntry | number>,
 ): new (options?: unknown) => NextCacheHandler {
+  const entries = outside(cache);
   const revalidated = async (tags: readonly string[], since: number): Promise<boolean> => {
-    const moments = await Promise.all(tags.map((tag) => cache.get(TAG + tag)));
+    const moments = await Promise.all(tags.map((tag) => entries.get(TAG + tag)));
     return moments.some((moment) => typeof moment === 'number' && moment >= since);
   };
+  const now = (): number => entries.run(() => Date.now());
+  /** How long the cache remembers a revalidation, in milliseconds. */
+  let memory: number | undefined;
   return class CacheHandler implements NextCacheHandler {
+    readonly #built: BuiltPages | undefined;
+
+    constructor(options?: unknown) {
+      this.#built = builtPages(options);
+    }
+
     async get(key: string, context: NextContext = {}): Promise<NextEntry | null> {
-      const entry = await cache.get(KEY + key);
+      const entry = (await entries.get(KEY + key)) ?? (await this.#getBuilt(key, context));
       if (typeof entry !== 'object') {
         return null;
       }
@@ -70,24 +82,35 @@ export function nextCacheHandler(
       return (await revalidated(tags, entry.lastModified)) ? null : withBuffers(entry);
     }
 
-    async set(key: string, value: unknown, context: NextContext = {}): Promise<void> {
-      if (value === null || value === undefined) {
-        await cache.delete(KEY + key);
-        return;
+    async #getBuilt(key: string, context: NextContext): Promise<NextEntry | undefined> {
+      const page = await this.#built?.get(key, context);
+      if (!page?.value) {
+        return undefined;
       }
-      const { cacheControl } = context;
-      await cache.set(KEY + key, {
-        lastModified: Date.now(),
-        value,
-        tags: [...(context.tags ?? []), ...tagsOf(value)],
-        ...(cacheControl !== undefined && { cacheControl }),
-      });
+      // A shared cache may have forgotten that another instance has revalidated an older page.
+      memory ??= cache.keys === undefined ? await entries.run(() => lifetimeIn(cache)) : Infinity;
+      const isKnown = memory === Infinity || now() - page.lastModified < memory;
+      return isKnown ? { ...page, tags: tagsOf(page.value) } : undefined;
     }
 
-    async revalidateTag(tags: string | readonly string[]): Promise<void> {
-      const now = Date.now();
+    async set(key: string, value: unknown, context: NextContext = {}): Promise<void> {
+      const { cacheControl } = context;
+      const stored =
+        value === null || value === undefined
+          ? entries.delete(KEY + key)
+          : entries.keep(KEY + key, {
+              lastModified: now(),
+              value,
+              tags: [...(context.tags ?? []), ...tagsOf(value)],
+              ...(cacheControl !== undefined && { cacheControl }),
+            });
+      await Promise.all([stored, this.#built?.set(key, value, context)]);
+    }
+
+    async revalidateTag(tags: string | readonly string[], durations?: object): Promise<void> {
       const all = typeof tags === 'string' ? [tags] : tags;
-      await Promise.all(all.map((tag) => cache.set(TAG + tag, now)));
+      const stored = all.map((tag) => entries.keep(TAG + tag, now()));
+      await Promise.all([...stored, this.#built?.revalidateTag(all, durations)]);
     }
 
     resetRequestCache(): void {
@@ -98,6 +121,18 @@ export function nextCacheHandler(
 
 const KEY = 'next:';
 const TAG = 'next-tag:';
+const PROBE = 'next-lifetime';
+
+/** Resolves with how many milliseconds a new entry lives in a cache; 0 if it does not tell. */
+async function lifetimeIn(
+  cache: CacheLike<NextEntry | number> & {
+    getEntry?(key: string): Promise<{ expiresAt: number } | undefined>;
+  },
+): Promise<number> {
+  await cache.set(PROBE, 0);
+  const entry = await cache.getEntry?.(PROBE);
+  return entry === undefined ? 0 : entry.expiresAt - Date.now();
+}
 
 /** The fields of values in which Next keeps bytes: of pages, route handlers and images. */
 const BYTE_FIELDS = ['rscData', 'segmentData', 'body', 'buffer'];

@@ -1,6 +1,6 @@
 /** A driver for unstorage 1, the storage layer of Nitro and Nuxt. */
 
-import { clearBelow, keysBelow, type CacheLike } from './cache-like.js';
+import { clearBelow, keysBelow, put, type CacheLike } from './cache-like.js';
 
 /** Options that unstorage passes to `setItem`. The TTL is in seconds, as in its other drivers. */
 export interface UnstorageSetOptions {
@@ -30,13 +30,13 @@ export interface UnstorageDriver<C> {
  * await storage.setItem('user:ada', { name: 'Ada' }, { ttl: 60 }); // seconds
  * ```
  *
- * Without `ttl` the cache's `defaultTtl` applies. Listing needs a cache with `keys`, and so does
- * clearing a part. unstorage's `dispose` does not close the cache.
+ * Without `ttl` an item has no deadline if the cache has a limit and was given no `defaultTtl`;
+ * else it gets the default. Listing needs a cache with `keys`, and so does clearing a part.
+ * unstorage's `dispose` does not close the cache.
  */
 export function unstorageDriver<C extends CacheLike<unknown>>(cache: C): UnstorageDriver<C> {
-  const put = async (key: string, value: unknown, options?: UnstorageSetOptions): Promise<void> => {
-    const ttl = options?.ttl;
-    await (ttl ? cache.set(key, value, ttl * 1000) : cache.set(key, value));
+  const set = async (key: string, value: unknown, options?: UnstorageSetOptions): Promise<void> => {
+    await put(cache, key, value, (options?.ttl ?? 0) * 1000);
   };
   return {
     name: 'tidecache',
@@ -45,8 +45,8 @@ export function unstorageDriver<C extends CacheLike<unknown>>(cache: C): Unstora
     hasItem: (key) => cache.has(key),
     getItem: async (key) => ((await cache.get(key)) ?? null) as string | null,
     getItemRaw: async (key) => (await cache.get(key)) ?? null,
-    setItem: put,
-    setItemRaw: put,
+    setItem: set,
+    setItemRaw: set,
     async removeItem(key) {
       await cache.delete(key);
     },

@@ -11,6 +11,8 @@ import { warnUnlessPlain } from './warning.js';
 /** The checked options of a cache. Durations are in milliseconds. */
 export interface Config<V> {
   readonly defaultTtl: number;
+  /** Whether the program has chosen {@link defaultTtl}. */
+  readonly hasOwnTtl: boolean;
   /** Changes when the cache is resized. */
   maxSize: number;
   readonly maxWeight: number;
@@ -102,6 +104,7 @@ export function readOptions<V>(options: CacheOptions<V>, copy?: (value: V) => V)
   }
   return {
     defaultTtl: milliseconds(defaultTtl, 'defaultTtl'),
+    hasOwnTtl: options.defaultTtl !== undefined,
     maxSize,
     maxWeight: options.maxWeight ?? Infinity,
     weigh: options.weigh?.bind(options),

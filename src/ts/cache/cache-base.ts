@@ -80,6 +80,19 @@ export abstract class CacheBase<V> implements AsyncDisposable {
       }
       return hostOf(await root.ready());
     };
+    // For adapters: the TTL of an entry that their host wants kept; `undefined`: `defaultTtl`.
+    const forEver = function (this: object): number | undefined {
+      // Not for an object that only inherits from a cache.
+      if (!(#inside in this) || this.#inside.config.hasOwnTtl) {
+        return undefined;
+      }
+      const { config, root } = this.#inside;
+      if (Math.min(root.maxSize, config.maxWeight) < Infinity) {
+        return Infinity;
+      }
+      warnOnce('entries without a TTL end after 5 minutes; give maxSize, maxWeight or defaultTtl');
+      return undefined;
+    };
     // For `console.log` in Node, Deno and Bun.
     const show = function (
       this: CacheBase<unknown>,
@@ -123,6 +136,7 @@ export abstract class CacheBase<V> implements AsyncDisposable {
       },
       [Symbol.for('nodejs.util.inspect.custom')]: { value: show },
       [Symbol.for('tidecache.metrics')]: { value: metrics },
+      [Symbol.for('tidecache.forEver')]: { value: forEver },
       [HOST]: { value: host },
     });
   }

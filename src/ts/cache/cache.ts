@@ -334,6 +334,7 @@ export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V>
     const config = {
       ...this.#inside.config,
       ...defaultsOf(lifetime),
+      hasOwnTtl: this.#inside.config.hasOwnTtl || asOptions(defaults).ttl !== undefined,
       get maxSize() {
         return root.maxSize;
       },

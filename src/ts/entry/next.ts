@@ -1,3 +1,4 @@
 /** The entry `tidecache/next`. */
 
 export * from '../adapters/next.js';
+export * from '../adapters/next-use-cache.js';

@@ -13,7 +13,7 @@ const { file, persistIn } = await load('tidecache/persist');
 const { broadcast, joinBy } = await load('tidecache/channel');
 const { apolloCache } = await loadFresh('apollo.js');
 const { keyvStore } = await loadFresh('keyv.js');
-const { nextCacheHandler } = await loadFresh('next.js');
+const { nextCacheHandler, nextUseCacheHandler } = await loadFresh('next.js');
 const { unstorageDriver } = await loadFresh('unstorage.js');
 
 const never = () => new Promise(() => undefined);
@@ -183,6 +183,14 @@ const NEXT = {
     },
   },
   'NextCacheHandler.revalidateTag': { expire: 'tags are revalidated at once: docs/adapters.md' },
+  nextUseCacheHandler: { ...NOT_ASKED, keys: 'it lists nothing' },
+  'NextUseCacheHandler.updateTags': {
+    expire: async (option) => {
+      const handler = nextUseCacheHandler(new TTLCache({ maxSize: 10 }));
+      await handler.updateTags(['t'], option(60));
+      return (await handler.getExpiration(['t'])) > 0;
+    },
+  },
 };
 
 /** The stories, by entry. */

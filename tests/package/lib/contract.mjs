@@ -37,7 +37,7 @@ export const ADAPTER_NAMES = {
   fastify: ['responseCache'],
   hono: ['responseCache'],
   keyv: ['keyvStore'],
-  next: ['nextCacheHandler'],
+  next: ['nextCacheHandler', 'nextUseCacheHandler'],
   unstorage: ['unstorageDriver'],
 };
 
