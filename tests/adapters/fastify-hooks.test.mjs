@@ -8,6 +8,7 @@ import { text } from 'node:stream/consumers';
 import { after, test } from 'node:test';
 
 import { load, project } from './lib/apps.mjs';
+import { until } from '../lib/wait.mjs';
 import { write } from '../package/lib/project.mjs';
 
 await write(project, { 'fastify.mjs': "export { default as fastify } from 'fastify';\n" });
@@ -19,14 +20,15 @@ const apps = [];
 after(() => Promise.all(apps.map((app) => app.close())));
 
 /** An app behind the cache with the routes that `add` gives it, listening; and how to ask it. */
-async function setUp(add, options = {}) {
+async function setUp(add, { before, ...options } = {}) {
   let now = Date.now();
   const cache = createCache({ shared: true, storage: 'memory', clock: { now: () => now } });
   const app = fastify(options);
   apps.push(app);
+  await before?.(app);
   await app.register(responseCache, { cache });
   await add(app);
-  const url = await app.listen({ host: '0.0.0.0', port: 0 });
+  const url = await app.listen({ host: '127.0.0.1', port: 0 });
   const { port } = new URL(url);
   /** Resolves with status, body and fields; `from` is the client's address. */
   const ask = async (path, { from = '127.0.0.1', ...options } = {}) => {
@@ -191,10 +193,10 @@ test('who goes away, or a handler that answers by itself, leaves nobody waiting'
     });
   });
   const gone = http.get({ host: '127.0.0.1', port, path: '/slow' }).on('error', () => undefined);
-  while (replies.length === 0) await new Promise(setImmediate);
+  await until('the handler runs', () => replies.length === 1);
   const waiting = ask('/slow');
   gone.destroy();
-  while (replies.length === 1) await new Promise(setImmediate);
+  await until('the handler runs again', () => replies.length === 2);
   replies[1].header('cache-control', 'max-age=60').send('here');
   assert.equal((await waiting).body, 'here');
   for (let time = 0; time < 2; time++) assert.equal((await ask('/raw')).body, 'raw');
@@ -251,4 +253,121 @@ test('what hooks give to a request is not stored with the response', async () =>
   for (const user of ['ada', 'bob']) {
     assert.deepEqual(await ownOf(user, '/login'), [`session=${user}`, 'b=2', 'welcome']);
   }
+});
+
+test('a hook that refuses without `return reply` stops the request', async () => {
+  const handler = counting();
+  const preHandler = async (_, reply) => void reply.redirect('/sign-in');
+  const { ask } = await setUp((app) => app.all('/', { preHandler }, handler));
+  for (const method of ['GET', 'POST']) assert.equal((await ask('/', { method })).status, 302);
+  assert.equal(handler.calls, 0);
+});
+
+test('an async handler that sends without `return reply` is answered once', async () => {
+  const sent = [];
+  const { ask } = await setUp((app) => {
+    app.addHook('onSend', (_, __, payload, done) => (sent.push(payload), done()));
+    app.all('/', async (_, reply) => void reply.send('once'));
+  });
+  for (const method of ['GET', 'POST']) assert.equal((await ask('/', { method })).body, 'once');
+  assert.deepEqual(sent, ['once', 'once']);
+});
+
+test('an earlier `onSend` hook changes each reply once, for its own client', async () => {
+  const handler = counting();
+  const before = (app) =>
+    app.addHook('onSend', async ({ headers }, _, payload) => payload.concat(' for ', headers.user));
+  const { ask } = await setUp((app) => app.get('/', handler), { before });
+  for (const user of ['ada', 'bob']) {
+    assert.equal((await ask('/', { headers: { user } })).body, `call 1 for ${user}`);
+  }
+});
+
+test('caching fields and cookies count, however late they are set', async () => {
+  const late = {
+    '/private': (reply) => reply.header('cache-control', 'private'),
+    '/vary': (reply) => reply.header('vary', 'user'),
+    // As middleware of Express does.
+    '/cookie': ({ raw }) => {
+      const { writeHead } = Object.getPrototypeOf(raw);
+      const setting = (...given) => writeHead.apply(raw.setHeader('set-cookie', 'a=1'), given);
+      raw.writeHead = setting;
+    },
+  };
+  const { ask } = await setUp((app) => {
+    const page = (request, reply) =>
+      reply.header('cache-control', 'max-age=60').send(request.headers.user);
+    for (const [path, change] of Object.entries(late)) {
+      const hook = path === '/cookie' ? 'onRequest' : 'onSend';
+      app.get(path, { [hook]: async (_, reply) => void change(reply) }, page);
+    }
+  });
+  for (const path of Object.keys(late)) {
+    for (const user of ['ada', 'bob']) {
+      assert.equal((await ask(path, { headers: { user } })).body, user);
+    }
+  }
+});
+
+test('a stale response replaces an error of the handler, and keeps its cookie', async () => {
+  let isBroken = false;
+  const { ask, advance } = await setUp((app) => {
+    app.get('/', async (_, reply) => {
+      if (!isBroken)
+        return reply.header('cache-control', 'max-age=1, stale-if-error=600').send('a');
+      reply.header('set-cookie', 'tried=1');
+      throw new Error('broken');
+    });
+  });
+  await ask('/');
+  isBroken = true;
+  advance(100_000);
+  const { status, body, headers } = await ask('/');
+  assert.deepEqual([status, body, headers['set-cookie']], [200, 'a', ['tried=1']]);
+  assert.match(headers['content-type'], /^text/);
+});
+
+test('a write that answers by itself makes what is stored invalid', async () => {
+  const { ask } = await setUp((app) => {
+    app.get('/', counting());
+    app.post('/', (_, reply) => void reply.hijack().raw.end('written'));
+  });
+  await ask('/');
+  await ask('/', { method: 'POST' });
+  assert.equal((await ask('/')).body, 'call 2');
+});
+
+test('a reply that is written by hand releases those who wait, while it is open', async () => {
+  const { port, cache } = await setUp((app) => {
+    app.get('/events', (_, reply) => void reply.raw.write('data: 1\n\n'));
+  });
+  const open = () => http.get({ host: '127.0.0.1', port, path: '/events' });
+  const first = open();
+  await once(first, 'response');
+  const second = open();
+  await once(second, 'response');
+  assert.equal(cache.stats().coalesced, 0);
+  for (const request of [first, second]) request.destroy();
+});
+
+test('a stream that fails is not stored', async () => {
+  let calls = 0;
+  const { ask } = await setUp((app) => {
+    app.get('/', (_, reply) => {
+      const chunks = async function* () {
+        if (++calls === 1) throw new Error('broken');
+        yield 'whole';
+      };
+      reply.header('cache-control', 'max-age=60').send(Readable.from(chunks()));
+    });
+  });
+  assert.equal((await ask('/')).status, 500);
+  assert.equal((await ask('/')).body, 'whole');
+});
+
+test('URLs that `rewriteUrl` maps to one route are stored apart', async () => {
+  const page = (request, reply) =>
+    reply.header('cache-control', 'max-age=60').send(request.originalUrl);
+  const { ask } = await setUp((app) => app.get('/', page), { rewriteUrl: () => '/' });
+  for (const path of ['/en', '/fr']) assert.equal((await ask(path)).body, path);
 });

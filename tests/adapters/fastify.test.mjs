@@ -131,3 +131,17 @@ test("a request with a malformed host is the app's affair", async () => {
   }
   assert.deepEqual(calls, ['/list', '/list']);
 });
+
+test('responses to `inject` are stored, with a body and without', async () => {
+  const app = fastify();
+  await app.register(responseCache, { cache: createCache({ shared: true, storage: 'memory' }) });
+  const payloads = [];
+  app.addHook('onSend', async (_, __, payload) => void payloads.push(payload));
+  app.get('/text', (_, reply) => reply.header('cache-control', 'max-age=60').send('text'));
+  app.get('/moved', (_, reply) => reply.header('cache-control', 'max-age=60').redirect('/', 301));
+  for (const url of ['/text', '/moved']) {
+    await app.inject(url);
+    assert.match((await app.inject(url)).headers['cache-status'], /hit/);
+  }
+  assert.deepEqual(payloads, ['text', 'text', undefined, undefined]);
+});

@@ -4,17 +4,14 @@ import { once } from 'node:events';
 import { get } from 'node:http';
 import path from 'node:path';
 import { after, test } from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 
 import { build } from 'esbuild';
 import { Miniflare } from 'miniflare';
 
+import { until } from '../lib/wait.mjs';
 import { write } from '../package/lib/project.mjs';
 import { TODAY } from '../package/lib/workerd.mjs';
 import { project } from './lib/apps.mjs';
-
-/** Longer than workerd lets `waitUntil` run. */
-const LIMIT = { timeout: 60_000 };
 
 /**
  * Each call of `/page` sends its head and then its body when `/release` has allowed one more step.
@@ -34,6 +31,10 @@ const step = async () => {
 const app = new Hono();
 app.get('/state', (context) => context.json(state));
 app.get('/release', (context) => context.json(state.steps++));
+app.use(async (context, next) => {
+  await next();
+  context.header('x-outer', 'yes');
+});
 app.use(responseCache(app, createCache({ shared: true, storage: 'memory', on })));
 app.get('/page', async (context) => {
   const text = new TextEncoder().encode('call ' + ++state.calls);
@@ -75,8 +76,8 @@ const read = async (target) => (await fetch(new URL(target, base))).text();
 const state = async () => JSON.parse(await read('/state'));
 
 /** Resolves when the worker's counter `name` has reached `count`. */
-async function until(name, count, { signal }) {
-  while ((await state())[name] < count) await pause(10, undefined, { signal });
+function reached(name, count) {
+  return until(`${name} is ${count}`, async () => (await state())[name] >= count);
 }
 
 /** Lets one call of the handler finish. */
@@ -85,25 +86,25 @@ async function release() {
   await read('/release');
 }
 
-test('a stale response is renewed after its request has ended', LIMIT, async (context) => {
+test('a stale response is renewed after its request has ended', async () => {
   const page = '/page?control=max-age=0,stale-while-revalidate=600';
   const { calls, stored } = await state();
   await release();
   assert.equal(await read(page), `call ${calls + 1}`);
-  await until('stored', stored + 1, context);
+  await reached('stored', stored + 1);
   assert.equal(await read(page), `call ${calls + 1}`);
   await release();
-  await until('stored', stored + 2, context);
+  await reached('stored', stored + 2);
   await release();
   assert.equal(await read(page), `call ${calls + 2}`);
-  await until('stored', stored + 3, context);
+  await reached('stored', stored + 3);
 });
 
-test('a request gets the response of another whose client has left', LIMIT, async (context) => {
+test('a request gets the response of another whose client has left', async () => {
   const page = '/page?control=max-age=600';
   const { calls } = await state();
   const first = get(new URL(page, base));
-  await until('calls', calls + 1, context);
+  await reached('calls', calls + 1);
   await once(first.destroy(), 'error');
   const second = read(page);
   await release();

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
+import { until } from '../lib/wait.mjs';
 import { load } from './lib/apps.mjs';
 
 const { createCache } = await load('tidecache/http');
@@ -9,11 +10,13 @@ const { responseCache } = await load('tidecache/hono');
 const { Hono } = await load('hono');
 
 /** An app behind the cache, the calls that reach it, and a clock. */
-function setUp() {
+function setUp(before) {
   const calls = [];
   let now = Date.now();
   const cache = createCache({ shared: true, storage: 'memory', clock: { now: () => now } });
   const app = new Hono();
+  app.onError((_, context) => context.text('broken', 500));
+  if (before) app.use(before);
   app.use(responseCache(app, cache));
   app.get('/list', (context) => {
     calls.push(context.req.header('if-none-match') ?? context.req.path);
@@ -176,5 +179,158 @@ test('cookies of the handler and of middleware both reach the client, and are no
   for (const session of [1, 2]) {
     const response = await app.request('/login');
     assert.deepEqual(response.headers.getSetCookie().sort(), ['seen=1', `session=${session}`]);
+  }
+});
+
+test('middleware before the cache runs once, in the context of the handler', async () => {
+  const seen = [];
+  const { app } = setUp(async (context, next) => {
+    if (context.req.method === 'POST') await context.req.text();
+    await next();
+    seen.push([context.get('note'), context.req.routePath, context.error?.message]);
+  });
+  app.all('/note', async (context) => {
+    context.set('note', await context.req.text());
+    return context.text('noted');
+  });
+  await app.request('/note');
+  await app.request('/note', { method: 'POST', body: 'a' });
+  await app.request('/broken');
+  assert.deepEqual(seen, [
+    ['', '/note', undefined],
+    ['a', '/note', undefined],
+    [undefined, '/broken', 'broken'],
+  ]);
+});
+
+test('middleware may replace the request, also that of a renewal', async () => {
+  let rounds = 0;
+  const { app, cache, calls, advance } = setUp(async (context, next) => {
+    assert.ok((rounds += 1) < 9);
+    context.req.raw = new Request(context.req.raw);
+    await next();
+  });
+  for (const ms of [0, 0, 100_000]) {
+    advance(ms);
+    assert.deepEqual(await (await app.request('/list')).json(), { call: 1 });
+    await cache.settled();
+  }
+  assert.deepEqual([calls, rounds], [['/list', '"1"'], 4]);
+});
+
+test('caching fields and cookies count that middleware sets after the handler', async () => {
+  for (const [name, value, expected] of [
+    ['Cache-Control', 'max-age=60', 'ada ada'],
+    ['Cache-Control', 'private', 'ada bob'],
+    ['Vary', 'User', 'ada bob'],
+    ['Set-Cookie', 'a=1', 'ada bob'],
+  ]) {
+    const { app } = setUp(async (context, next) => {
+      await next();
+      await new Promise(setImmediate);
+      context.header(name, value);
+    });
+    const headers = name === 'Cache-Control' ? {} : { 'Cache-Control': 'max-age=60' };
+    app.get('/', (context) => context.text(context.req.header('user'), 200, headers));
+    const read = async (user) => (await app.request('/', { headers: { user } })).text();
+    assert.equal(`${await read('ada')} ${await read('bob')}`, expected);
+  }
+});
+
+test('nothing is stored of a request whose end the cache cannot see, and it says so', async (t) => {
+  const warn = t.mock.method(console, 'warn', () => undefined);
+  const app = new Hono();
+  const { fetch } = app;
+  app.use((_, next) => next());
+  app.use(responseCache(app, createCache({ shared: true, storage: 'memory' })));
+  let calls = 0;
+  app.get('/', (context) => context.json(++calls, 200, { 'Cache-Control': 'max-age=60' }));
+  for (const call of [1, 2]) {
+    assert.equal(await (await fetch(new Request('http://app/'))).json(), call);
+  }
+  assert.equal(warn.mock.callCount(), 1);
+});
+
+test('a stale response replaces an error of the handler', async () => {
+  const { app, advance } = setUp((_, next) => next());
+  let calls = 0;
+  app.get('/', (context) => {
+    assert.equal(++calls, 1);
+    return context.text('page', 200, { 'Cache-Control': 'max-age=1, stale-if-error=600' });
+  });
+  await (await app.request('/')).text();
+  advance(100_000);
+  assert.deepEqual([await (await app.request('/')).text(), calls], ['page', 2]);
+});
+
+test('a stream ends when its client leaves, and is not stored', async () => {
+  const { app, cache } = setUp((_, next) => next());
+  const cancelled = [];
+  app.get('/', (context) => {
+    const control = context.req.query('control');
+    const start = (controller) => controller.enqueue(new Uint8Array(1));
+    const body = new ReadableStream({ start, cancel: () => void cancelled.push(control) });
+    return new Response(body, { headers: { 'cache-control': control } });
+  });
+  for (const control of ['no-store', 'max-age=60']) {
+    const reader = (await app.request(`/?control=${control}`)).body.getReader();
+    await reader.read();
+    await reader.cancel();
+    await until('the stream is cancelled', () => cancelled.includes(control));
+  }
+  await cache.settled();
+  assert.equal(cache.stats().entries, 0);
+});
+
+test('a request that passes the cache twice does not wait for itself', async () => {
+  const { app, cache } = setUp();
+  app.use(responseCache(app, cache));
+  app.get('/', (context) => context.text('page', 200, { 'Cache-Control': 'max-age=60' }));
+  assert.equal(await (await app.request('/')).text(), 'page');
+  assert.equal(cache.stats().coalesced, 0);
+});
+
+test('a handler that ends after a timeout has answered leaves nobody waiting', async () => {
+  const { app, cache } = setUp(async (context, next) => {
+    const running = next();
+    await until('the handler runs', () => releases.length > 0);
+    return context.req.header('is-patient') ? running : context.text('too slow', 408);
+  });
+  const releases = [];
+  app.get('/', async (context) => {
+    if (releases.length === 0) await new Promise((resolve) => releases.push(resolve));
+    return context.text('page', 200, { 'Cache-Control': 'max-age=60' });
+  });
+  assert.equal((await app.request('/')).status, 408);
+  releases[0]();
+  await until('the cache has refused it', () => cache.stats().refused > 0);
+  assert.equal(await (await app.request('/', { headers: { 'is-patient': '1' } })).text(), 'page');
+});
+
+test('a stored response without a body is served without one', async () => {
+  const { app } = setUp();
+  app.get('/', (context) => context.body(null, 301, { 'Cache-Control': 'max-age=60' }));
+  await app.request('/');
+  const { body, headers } = await app.request('/');
+  assert.match(headers.get('cache-status'), /hit/);
+  assert.equal(body, null);
+});
+
+test('a HEAD request that the cache does not answer gets no conditions of the cache', async () => {
+  const { app, calls, advance } = setUp();
+  await (await app.request('/list')).text();
+  advance(1_000_000);
+  assert.equal((await app.request('/list', { method: 'HEAD' })).status, 200);
+  assert.deepEqual(calls, ['/list', '/list']);
+});
+
+test('as the first middleware, the cache stores whichever `fetch` is called', async () => {
+  const app = new Hono();
+  const { fetch } = app;
+  app.use(responseCache(app, createCache({ shared: true, storage: 'memory' })));
+  let calls = 0;
+  app.get('/', (context) => context.json(++calls, 200, { 'Cache-Control': 'max-age=60' }));
+  for (let time = 0; time < 2; time++) {
+    assert.equal(await (await fetch(new Request('http://app/'))).json(), 1);
   }
 });

@@ -1,15 +1,38 @@
 /**
- * A response cache for the routes of a Fastify app. It runs after the hooks before the handler, so
- * clients that these refuse get no stored response. Otherwise the handler runs, and `onSend` passes
- * its reply to the cache, which returns the response to send. The cache's own requests, such as the
- * renewal of a stale response, use `inject`.
+ * A response cache for the routes of a Fastify app; `origin.ts` has the steps. It has three hooks:
+ *
+ * - The last `preHandler` looks the request up, so clients that others refuse get nothing stored.
+ * - The first `onSend` copies the handler's reply. All others run for hits, too, and see the same.
+ * - The last `onSend` offers that copy to the cache, since only then all cookies are written.
+ *
+ * The `onSend` hooks are synchronous unless a handler's reply waits for the cache. Otherwise an
+ * async hook that refuses a client without `return reply` would no longer stop the request.
  */
 
 import type { ResponseCacheLike } from './hono.js';
-import { dropOwn, namesOf } from './own-fields.js';
+import {
+  BodyCopy,
+  coming,
+  consult,
+  decline,
+  forget,
+  isReplaceable,
+  isWrite,
+  MARK,
+  offer,
+  type Run,
+} from './origin.js';
+import {
+  forCache,
+  fromCache,
+  headersOf,
+  kindOf,
+  namesOf,
+  type Head,
+  type Made,
+} from './own-fields.js';
 
 type RequestFields = Record<string, string | string[] | undefined>;
-type Fields = Record<string, number | string | string[] | undefined>;
 
 /** The part of a Fastify request that the plugin uses. */
 export interface FastifyRequestLike {
@@ -61,21 +84,49 @@ export interface FastifyCacheOptions {
   cache: ResponseCacheLike;
 }
 
-/** A request whose handler's reply goes to the cache. */
-interface Run {
-  /** Passes the handler's response to the cache. */
-  tell(response: Response): void;
-  /** The cache's response for the client; missing in requests of the cache itself. */
-  readonly answer?: Promise<Response>;
-  /** Original values of the request fields that the cache has changed. */
-  readonly before?: RequestFields;
-  /** Reply fields that hooks set before the handler. They belong to this request only. */
-  readonly own?: Headers;
-  /** Reply fields when the handler had answered, before `onSend` hooks. */
-  said?: Headers;
+type Hook = (request: FastifyRequestLike, reply: FastifyReplyLike, payload: unknown) => unknown;
+
+/** What Fastify's own apps have besides. */
+interface App {
+  addHook(name: 'onRoute', hook: (this: App | undefined, route: Route) => void): unknown;
+  addHook(name: 'onSend', hook: Hook): unknown;
+  after?(work: () => void): unknown;
 }
 
-const MARK = 'tidecache-inject';
+interface Route {
+  preHandler?: unknown;
+  onSend?: unknown;
+}
+
+/** The part of a stream of Node that the plugin uses. */
+interface NodeStream {
+  prependListener?(event: string, listener: (chunk: unknown) => void): unknown;
+  destroy?(): unknown;
+}
+
+/** A request whose handler runs. */
+interface Miss {
+  readonly run: Run;
+  readonly copy: BodyCopy;
+  /** The reply's fields before the handler. */
+  readonly before: Headers;
+  /** The client's values of the request fields that the cache has changed. */
+  readonly conditions: RequestFields;
+  /** The handler's reply, once there is one. */
+  made?: Made;
+  /** Whether its body is complete, and not a stream. */
+  isWhole?: boolean;
+  /** The cookies of the reply when it was offered to the cache. */
+  cookies?: string | null;
+}
+
+const misses = new WeakMap<FastifyRequestLike, Miss>();
+
+/** For a hit, the function that puts the stored response into the reply and returns its payload. */
+const hits = new WeakMap<FastifyRequestLike, () => unknown>();
+
+/** The removals in progress of each cache. Lookups wait for them, so that writes need not. */
+const removals = new WeakMap<ResponseCacheLike, Promise<unknown>>();
 
 /**
  * A Fastify plugin that answers GET requests from a cache.
@@ -84,281 +135,345 @@ const MARK = 'tidecache-inject';
  * await app.register(responseCache, { cache: createCache({ shared: true, storage: 'memory' }) });
  * ```
  *
- * Register it with `await`, before the routes that it shall cache and after plugins that add hooks
- * to routes. Hooks before the handler run for each request, also if the cache answers it.
- * `Cache-Control` of a response determines whether it is stored. Set `shared: true` if the cache
- * serves more than one user.
+ * Register it with `await`, before the routes that it shall cache. Hooks before the handler and
+ * `onSend` hooks run for each request, also if the cache answers it. `Cache-Control` of a response
+ * determines whether it is stored. Set `shared: true` if the cache serves more than one user.
  */
 export async function responseCache(
   app: FastifyLike,
   { cache }: FastifyCacheOptions,
 ): Promise<void> {
-  const runs = new WeakMap<FastifyRequestLike, Run>();
-  const calls = new Calls(app);
-  app.addHook('onRequest', async ({ headers, raw }) => {
-    calls.dress(headers[MARK], raw.socket);
+  const whole = app as unknown as App;
+  const [first, last] = [hookOf(copyReply), hookOf(offerReply)];
+  const preHandler = (request: FastifyRequestLike, reply: FastifyReplyLike): Promise<unknown> =>
+    lookUp(app, cache, request, reply);
+  // Fastify has no public way to add a hook before those of earlier plugins.
+  const key = Object.getOwnPropertySymbols(app).find((one) => one.description === 'fastify.hooks');
+  if (key === undefined) {
+    whole.addHook('onSend', first);
+  } else {
+    (Reflect.get(app, key) as { onSend: Hook[] }).onSend.unshift(first);
+  }
+  whole.addHook('onRoute', function (route) {
+    const append = (): void => {
+      route.preHandler = [route.preHandler ?? [], preHandler].flat();
+      route.onSend = [route.onSend ?? [], last].flat();
+    };
+    // After the `onRoute` hooks of later plugins.
+    if (this?.after?.(append) === undefined) {
+      append();
+    }
   });
-  const lookUp = async (request: FastifyRequestLike, reply: FastifyReplyLike): Promise<unknown> => {
-    const own = calls.take(request.headers[MARK]);
-    if (own !== undefined) {
-      begin(runs, request, reply, own);
-      return undefined;
-    }
-    const url = urlOf(request);
-    // An upgrade is a GET request, too.
-    if (request.method !== 'GET' || request.headers['upgrade'] !== undefined || url === undefined) {
-      return undefined;
-    }
-    const stored = await answerOf(cache, calls, runs, { request, reply, url });
-    if (stored === undefined) {
-      return undefined;
-    }
-    reply.send((await fill(reply, stored)) ?? undefined);
-    return reply;
-  };
-  app.addHook('onRoute', (route) => {
-    route.preHandler = [route.preHandler ?? [], lookUp].flat();
-  });
-  app.addHook('onSend', async (request, reply, sent) => {
-    const payload = sent instanceof Response ? await fill(reply, sent, true) : sent;
-    const run = runs.get(request);
-    if (run === undefined) {
-      await forget(cache, request, reply);
-      return payload;
-    }
-    runs.delete(request);
-    Object.assign(request.raw.headers, run.before);
-    const said = responseOf(reply, payload);
-    const { own = new Headers(), answer } = run;
-    dropOwn(said.headers, own, run.said ?? new Headers(said.headers));
-    const names = namesOf(said.headers);
-    run.tell(said);
-    if (answer === undefined) {
-      return null;
-    }
-    const response = await answer;
-    for (const name of [...names, 'set-cookie']) {
-      reply.removeHeader(name);
-    }
-    for (const cookie of own.getSetCookie()) {
-      reply.header('set-cookie', cookie);
-    }
-    return fill(reply, response, isStream(payload));
-  });
+  if (whole.after === undefined) {
+    // An app that only has Fastify's form may lack `onSend` hooks of routes.
+    whole.addHook('onSend', last);
+  }
+  watchRequests(app, cache);
 }
 
 // Makes the hooks apply to the whole app, not only to routes inside the plugin.
 Object.assign(responseCache, { [Symbol.for('skip-override')]: true });
 
-/** A request that the cache may answer. */
-interface Asked {
-  readonly request: FastifyRequestLike;
-  readonly reply: FastifyReplyLike;
-  readonly url: string;
+/** Adds the hooks for all routes, also for those that are not cached. */
+function watchRequests(app: FastifyLike, cache: ResponseCacheLike): void {
+  const ended = new WeakSet<FastifyRequestLike>();
+  const endWrite: Hook = (request, reply, payload) => {
+    const url = isWrite(request.method) && !ended.has(request) ? urlOf(request, false) : undefined;
+    if (url !== undefined) {
+      ended.add(request);
+      const asked = { url, headers: headersOf(request.headers) };
+      const [earlier, removal] = [
+        removals.get(cache),
+        forget(cache, asked, headOf(reply, payload)),
+      ];
+      removals.set(
+        cache,
+        removal.then(() => earlier),
+      );
+    }
+    return payload;
+  };
+  app.addHook('onRequest', async (request, reply?: FastifyReplyLike) => {
+    const own = coming.get(request.headers[MARK]);
+    if (own !== undefined) {
+      // `inject` has no option for it.
+      Object.assign(request.raw.socket, { encrypted: own.url.startsWith('https:') });
+    }
+    if (isWrite(request.method) && reply !== undefined) {
+      // For a handler that writes to `reply.raw`.
+      afterCall(reply.raw, 'writeHead', () => endWrite(request, reply, null));
+    }
+  });
+  (app as unknown as App).addHook('onSend', hookOf(endWrite));
 }
 
-/** Resolves with the cache's response, or with `undefined` if the handler has to run. */
-function answerOf(
+/** Answers a request from the cache, or prepares it for its handler. */
+async function lookUp(
+  app: FastifyLike,
   cache: ResponseCacheLike,
-  calls: Calls,
-  runs: WeakMap<FastifyRequestLike, Run>,
-  { request, reply, url }: Asked,
-): Promise<Response | undefined> {
-  const { raw } = request;
-  const { remoteAddress } = raw.socket;
+  request: FastifyRequestLike,
+  reply: FastifyReplyLike,
+): Promise<unknown> {
+  // An upgrade is a GET request, too.
+  const isRead = request.method === 'GET' && request.headers['upgrade'] === undefined;
+  const url = isRead && !misses.has(request) ? urlOf(request) : undefined;
+  if (url === undefined) {
+    return undefined;
+  }
+  const { socket } = request.raw;
+  const { remoteAddress = '0.0.0.0' } = socket;
+  const send = (own: Request): PromiseLike<unknown> => {
+    const headers: Record<string, string> = {};
+    own.headers.forEach((value, name) => (headers[name] = value));
+    headers['host'] = request.host;
+    return app.inject({ method: 'GET', url: targetOf(request), headers, remoteAddress });
+  };
+  await removals.get(cache);
   const leaving = new AbortController();
-  return new Promise((resolve, reject) => {
-    let isDecided = false;
-    const ask = async (input: Request | string | URL): Promise<Response> => {
-      const asked = new Request(input);
-      // If a stale response is served, the cache returns it within this time after the call that
-      // renews it.
-      await new Promise<void>((next) => setImmediate(next));
-      if (isDecided || raw.socket.destroyed) {
-        return calls.make(asked, request, remoteAddress);
-      }
-      isDecided = true;
-      return new Promise((tell, fail) => {
-        const before = setConditions(raw.headers, asked.headers);
-        begin(runs, request, reply, { tell, answer, before });
-        reply.raw.once('close', () => {
-          // Other requests that wait for this response have to ask themselves.
-          if (runs.delete(request)) {
-            leaving.abort();
-            fail(leaving.signal.reason as Error);
-          }
-        });
-        resolve(undefined);
-      });
-    };
-    const { signal } = leaving;
-    const answer = cache.fetch(ask)(
-      new Request(url, { headers: headersOf(request.headers), signal }),
-    );
-    answer.then((response) => {
-      isDecided = true;
-      resolve(response);
-    }, reject);
+  const asked = new Request(url, { headers: headersOf(request.headers), signal: leaving.signal });
+  // `handlerTimeout` may answer while the request waits for another.
+  const isGone = (): boolean => socket.destroyed || Reflect.get(reply, 'sent') === true;
+  const found = await consult(cache, asked, { send, isGone });
+  const before = headersOf(reply.getHeaders());
+  if ('tell' in found) {
+    begin(request, reply, { run: found, before, leaving });
+    return undefined;
+  }
+  const payload = await payloadOf(found);
+  const fill = (): unknown => (setHead(reply, found.status, fromCache(found, before)), payload);
+  // The first `onSend` hook puts it in, since `send` would guess a type and serialize a string.
+  hits.set(request, fill);
+  reply.send(payload === undefined ? undefined : Buffer.from(new ArrayBuffer(0)));
+  return reply;
+}
+
+/** Records a miss, and ends it for the cache if the reply goes another way than by `onSend`. */
+function begin(
+  request: FastifyRequestLike,
+  reply: FastifyReplyLike,
+  { run, before, leaving }: { run: Run; before: Headers; leaving: AbortController },
+): void {
+  const miss: Miss = { run, before, copy: new BodyCopy(run), conditions: {} };
+  for (const [name, value] of run.conditions) {
+    miss.conditions[name] = request.raw.headers[name];
+    request.raw.headers[name] = value;
+  }
+  misses.set(request, miss);
+  const giveUp = (status?: number): void => {
+    decline(run, status);
+    miss.copy.end(false);
+  };
+  afterCall(reply, 'hijack', giveUp);
+  afterCall(reply.raw, 'writeHead', () => {
+    // The reply was not offered, or has new cookies: middleware of Express sets them this late.
+    if (headOf(reply).headers.get('set-cookie') !== miss.cookies) {
+      giveUp();
+    } else if (miss.isWhole === true) {
+      miss.copy.end(true);
+    }
+  });
+  reply.raw.once('close', () => {
+    if (misses.delete(request)) {
+      // One of the requests that wait for this response takes its place.
+      leaving.abort();
+      restore(request, miss);
+    }
+    giveUp(500);
   });
 }
 
-/**
- * Makes the handler's reply go to the cache, and records the fields before and after the handler.
- */
-function begin(
-  runs: WeakMap<FastifyRequestLike, Run>,
+/** The first `onSend` hook. */
+function copyReply(
   request: FastifyRequestLike,
   reply: FastifyReplyLike,
-  given: Run,
-): void {
-  const run: Run = { ...given, own: headersOf(reply.getHeaders()) };
-  const send = reply.send.bind(reply);
-  reply.send = (body) => {
-    run.said ??= headersOf(reply.getHeaders());
-    return send(body);
-  };
-  runs.set(request, run);
+  payload: unknown,
+): unknown {
+  const [fill, miss] = [hits.get(request), misses.get(request)];
+  if (hits.delete(request)) {
+    return fill!();
+  }
+  if (miss === undefined || miss.made !== undefined) {
+    return payload;
+  }
+  const { run, copy, before } = miss;
+  restore(request, miss);
+  const head = { ...headOf(reply, payload), before };
+  if (head.status < 200) {
+    misses.delete(request);
+    return payload;
+  }
+  if (isReplaceable(run, head.status)) {
+    misses.delete(request);
+    run.tell(forCache(head));
+    return holding(reply, replaceReply(reply, payload, head, run.answer!));
+  }
+  miss.made = { ...head, body: copy.stream, kind: typeof payload === 'string' ? 'text' : 'bytes' };
+  const body = isResponse(payload) ? payload.body : payload;
+  const stream = Object(body) as NodeStream & Partial<ReadableStream>;
+  if (stream.getReader !== undefined) {
+    const copying = copy.of(stream as ReadableStream<Uint8Array>);
+    return isResponse(payload) ? new Response(copying, payload) : copying;
+  }
+  if (stream.prependListener === undefined) {
+    copy.add(body ?? '');
+    miss.isWhole = true;
+  } else {
+    // Unlike `on`, this does not start the flow.
+    stream.prependListener('data', (chunk) => copy.add(chunk) || stream.destroy?.());
+    stream.prependListener('end', copy.end.bind(copy, true));
+    stream.prependListener('close', copy.end.bind(copy, false));
+  }
+  return payload;
 }
 
-/** Requests of the cache itself. They have no client and are identified by a random header. */
-class Calls {
-  readonly #app: FastifyLike;
-  readonly #coming = new Map<unknown, Run & { readonly encrypted: boolean }>();
-
-  constructor(app: FastifyLike) {
-    this.#app = app;
+/** The last `onSend` hook. */
+function offerReply(
+  request: FastifyRequestLike,
+  reply: FastifyReplyLike,
+  payload: unknown,
+): unknown {
+  const miss = misses.get(request);
+  if (miss?.made === undefined) {
+    return payload;
   }
+  misses.delete(request);
+  const sent = headOf(reply, payload);
+  miss.cookies = sent.headers.get('set-cookie');
+  if (miss.isWhole === true && !('writeHead' in reply.raw)) {
+    miss.copy.end(true);
+  }
+  const report = (said: string | null | undefined): unknown => {
+    if (said) {
+      reply.header('cache-status', said);
+    }
+    return payload;
+  };
+  return holding(reply, offer(miss.run, miss.made, sent).then(report));
+}
 
-  /** Sends a request to the app on behalf of the client. */
-  make(
-    asked: Request,
-    { url, host }: FastifyRequestLike,
-    remoteAddress = '0.0.0.0',
-  ): Promise<Response> {
-    return new Promise((tell, fail) => {
-      const mark = crypto.randomUUID();
-      this.#coming.set(mark, { tell, encrypted: asked.url.startsWith('https:') });
-      const headers: Record<string, string> = {};
-      asked.headers.forEach((value, name) => {
-        headers[name] = value;
-      });
-      Object.assign(headers, { host, [MARK]: mark });
-      const end = (): void => {
-        this.#coming.delete(mark);
-        // No effect if the handler has answered. A hook's answer to one client is not for others.
-        fail(new Error('a hook has answered in place of the handler'));
-      };
-      this.#app.inject({ method: 'GET', url, headers, remoteAddress }).then(end, end);
+/** Resolves with the payload to send in place of a 304 or an error: a stored one, or the same. */
+async function replaceReply(
+  reply: FastifyReplyLike,
+  payload: unknown,
+  { status, headers, before }: Made,
+  answering: Promise<Response>,
+): Promise<unknown> {
+  const answer = await answering;
+  const said = answer.headers.get('cache-status');
+  if (answer.status !== status) {
+    (Object(payload) as NodeStream).destroy?.();
+    setHead(reply, answer.status, fromCache(answer, before, headers.getSetCookie()));
+    return (await payloadOf(answer)) ?? null;
+  }
+  if (said !== null) {
+    reply.header('cache-status', said);
+  }
+  return payload;
+}
+
+/**
+ * Ignores `send` until `work` ends. Fastify calls it again when an async handler that has sent its
+ * reply returns nothing, unless that reply is written already.
+ */
+function holding(reply: FastifyReplyLike, work: Promise<unknown>): Promise<unknown> {
+  const send: unknown = Reflect.get(reply, 'send');
+  reply.send = () => reply;
+  return work.finally(() => Reflect.set(reply, 'send', send));
+}
+
+/** Returns an `onSend` hook that is synchronous unless `work` returns a promise. */
+function hookOf(work: Hook): Hook {
+  return (request, reply, payload, done?: (error: null, payload: unknown) => void) => {
+    const result = work(request, reply, payload);
+    if (done === undefined || result instanceof Promise) {
+      return result;
+    }
+    done(null, result);
+    return undefined;
+  };
+}
+
+/** Calls `listener` after each call of a method, if `target` has it. */
+function afterCall(target: object, name: string, listener: () => unknown): void {
+  const method = Reflect.get(target, name) as ((...given: unknown[]) => unknown) | undefined;
+  if (method !== undefined) {
+    Reflect.set(target, name, (...given: unknown[]) => {
+      const result = method.apply(target, given);
+      listener();
+      return result;
     });
   }
+}
 
-  /** Sets whether the connection is encrypted, for which `inject` has no option. */
-  dress(mark: unknown, socket: object): void {
-    const call = this.#coming.get(mark);
-    if (call !== undefined) {
-      Object.assign(socket, { encrypted: call.encrypted });
+/** Gives a request the client's conditional fields back. */
+function restore({ raw }: FastifyRequestLike, { conditions }: Miss): void {
+  for (const [name, value] of Object.entries(conditions)) {
+    if (value === undefined) {
+      Reflect.deleteProperty(raw.headers, name);
+    } else {
+      raw.headers[name] = value;
     }
-  }
-
-  /** Returns the call of a request that has reached its handler. */
-  take(mark: unknown): Run | undefined {
-    const call = this.#coming.get(mark);
-    this.#coming.delete(mark);
-    return call;
   }
 }
 
-/** Removes responses that a write has made invalid, before the client gets its reply. */
-async function forget(
-  cache: ResponseCacheLike,
-  request: FastifyRequestLike,
-  reply: FastifyReplyLike,
-): Promise<void> {
-  const url = urlOf(request, false);
-  if (url !== undefined && !['GET', 'HEAD', 'OPTIONS', 'TRACE'].includes(request.method)) {
-    const said = responseOf(reply, null);
-    // The cache treats all writes alike, and `Request` does not accept all methods of Fastify.
-    await cache.fetch(() => Promise.resolve(said))(new Request(url, { method: 'PUT' }));
-  }
+/** Returns the path and query that the client has sent, before `rewriteUrl`. */
+function targetOf(request: FastifyRequestLike): string {
+  return (request as { originalUrl?: string }).originalUrl ?? request.url;
 }
 
 /**
  * Returns the URL of a request. With `isExact`, `undefined` if normalising would change the path.
  */
-function urlOf({ protocol, host, url }: FastifyRequestLike, isExact = true): string | undefined {
-  const whole = `${protocol}://${host}${url}`;
+function urlOf(request: FastifyRequestLike, isExact = true): string | undefined {
+  const { protocol, host } = request;
+  const whole = `${protocol}://${host}${targetOf(request)}`;
   if (host.includes('@') || !URL.canParse(whole)) {
     return undefined;
   }
   const { pathname, search } = new URL(whole);
-  return !isExact || pathname + search === url ? whole : undefined;
+  return !isExact || pathname + search === targetOf(request) ? whole : undefined;
 }
 
-/** Sets the conditional fields of the cache's request. Returns their original values. */
-function setConditions(fields: RequestFields, asked: Headers): RequestFields {
-  const changed = ['if-none-match', 'if-modified-since'].filter((name) => asked.has(name));
-  const before = Object.fromEntries(changed.map((name) => [name, fields[name]]));
-  for (const name of changed) {
-    fields[name] = asked.get(name)!;
+/** Returns the head of a reply. Fastify applies that of a `Response` only after all hooks. */
+function headOf(reply: FastifyReplyLike, payload?: unknown): Head {
+  const headers = headersOf(reply.getHeaders());
+  if (!isResponse(payload)) {
+    return { status: reply.statusCode, headers };
   }
-  return before;
-}
-
-/** Copies `response` to the reply. Resolves with its body, as a stream or as a whole. */
-async function fill(
-  reply: FastifyReplyLike,
-  response: Response,
-  isStreamed = false,
-): Promise<unknown> {
-  reply.code(response.status);
-  response.headers.forEach((value, name) => {
-    reply.header(name, value);
+  payload.headers.forEach((value, name) => {
+    headers[name === 'set-cookie' ? 'append' : 'set'](name, value);
   });
-  if (isStreamed) {
-    return response.body;
-  }
-  const body = await response.arrayBuffer();
-  return body.byteLength === 0 ? null : Buffer.from(body);
+  return { status: payload.status, headers };
 }
 
-/** Returns the fields of a message without those that concern only one connection. */
-function headersOf(fields: Fields): Headers {
-  const headers = new Headers();
-  for (const [name, value] of Object.entries(fields)) {
-    // HTTP/2 has pseudo-fields such as `:path`.
-    if (value !== undefined && !HOP.has(name) && !name.startsWith(':')) {
-      for (const one of Array.isArray(value) ? value : [String(value)]) {
-        headers.append(name, one);
+/** Gives a reply this status and these fields. Those that it has already stay untouched. */
+function setHead(reply: FastifyReplyLike, status: number, headers: Headers): void {
+  reply.code(status);
+  const present = headOf(reply).headers;
+  for (const name of namesOf(present, headers)) {
+    const value = headers.get(name);
+    if (value !== present.get(name)) {
+      reply.removeHeader(name);
+      if (value !== null) {
+        reply.header(name, name === 'set-cookie' ? headers.getSetCookie() : value);
       }
     }
   }
-  return headers;
 }
 
-/** Returns a reply as a `Response` for the cache. */
-function responseOf(reply: FastifyReplyLike, payload: unknown): Response {
-  const { statusCode: status } = reply;
-  const isEmpty = status === 204 || status === 205 || status === 304 || payload === undefined;
-  const body = isStream(payload) ? bytesOf(payload) : payload;
-  return new Response(isEmpty ? null : (body as BodyInit | null), {
-    status,
-    headers: headersOf(reply.getHeaders()),
-  });
-}
-
-/** Whether a body is a stream of Node or of the web. */
-function isStream(payload: unknown): payload is AsyncIterable<Uint8Array | string> {
-  return typeof payload === 'object' && payload !== null && Symbol.asyncIterator in payload;
-}
-
-async function* bytesOf(stream: AsyncIterable<Uint8Array | string>): AsyncGenerator<Uint8Array> {
-  for await (const chunk of stream) {
-    yield typeof chunk === 'string' ? new TextEncoder().encode(chunk) : chunk;
+/** Resolves with the body of a stored response: a string if the handler's was one, else bytes. */
+async function payloadOf(response: Response): Promise<unknown> {
+  const bytes = Buffer.from(await response.arrayBuffer());
+  // A part of a string may end within a character.
+  if (kindOf(response) === 'text' && ![206, 304].includes(response.status)) {
+    return bytes.toString();
   }
+  return bytes.length === 0 ? undefined : bytes;
 }
 
-const HOP = new Set(['connection', 'keep-alive', 'transfer-encoding', 'te', 'trailer', 'upgrade']);
+function isResponse(payload: unknown): payload is Response {
+  return Object.prototype.toString.call(payload) === '[object Response]';
+}
 
 // The package has no dependency on Node's types.
 declare const Buffer: { from(bytes: ArrayBuffer): Uint8Array };
-declare function setImmediate(work: () => void): unknown;

@@ -1,11 +1,22 @@
 /**
- * A response cache for a Hono app. The cache sends its own requests to the app, as to an origin:
- * conditional ones, one for many clients, or one in the background to renew a stale response. The
- * middleware passes these on. Fields that outer middleware adds to their responses are not stored;
- * each client gets those of its own request.
+ * A response cache for a Hono app; `origin.ts` has the steps. On a miss it calls `next`.
+ * Middleware before it may set cookies and caching fields after that, and Hono has no hook for the
+ * end of a request. So `app.fetch` is wrapped, and the cache decides when that returns.
  */
 
-import { dropOwn, namesOf } from './own-fields.js';
+import { warnOnce } from '../base/warning.js';
+import {
+  BodyCopy,
+  consult,
+  decline,
+  discard,
+  forget,
+  isReplaceable,
+  isWrite,
+  offer,
+  type Run,
+} from './origin.js';
+import { forCache, fromCache, headersOf, kindOf, type Made } from './own-fields.js';
 
 /** A response cache: the result of `createCache` of `tidecache/http`. */
 export interface ResponseCacheLike {
@@ -30,9 +41,6 @@ export interface HonoContext {
   body?(data: null): Response;
 }
 
-/** The response fields before and after the handlers that the cache covers. */
-type Moments = readonly [before: Headers, after: Headers];
-
 /** The part of a Hono app that the middleware uses. */
 export interface HonoApp {
   fetch(request: Request, env?: never, executionCtx?: never): Response | Promise<Response>;
@@ -44,70 +52,266 @@ export type HonoMiddleware = (
   next: () => Promise<void>,
 ) => Promise<Response | void>;
 
+/** What Hono's own contexts have besides. */
+interface Context extends HonoContext {
+  readonly req: { raw: Request; readonly routeIndex?: number };
+  readonly finalized?: boolean;
+}
+
+/** The `env` of `@hono/node-server`. */
+interface NodeBindings {
+  readonly outgoing?: {
+    readonly headersSent: boolean;
+    getHeaders?(): Parameters<typeof headersOf>[0];
+  };
+}
+
+/** A call of `app.fetch`. */
+interface Call {
+  readonly url: string;
+  isOver?: boolean;
+  /** Gets the app's response, or nothing if the app throws. Resolves with the one to send. */
+  finish?: (response?: Response) => Promise<Response | undefined>;
+}
+
+/** Returns the call of `app.fetch` that a request belongs to. */
+type CallOf = (request: Request) => Call | undefined;
+
+/** How many open calls can be found by their URL. Those that workerd cancels never end. */
+const OPEN_CALLS_MAX = 1_000;
+
+/** How many bytes of a body that is being stored are read before the client asks for them. */
+const AHEAD_BYTES = 1 << 20;
+
+/** The apps whose `fetch` is wrapped. */
+const watched = new WeakMap<HonoApp, CallOf>();
+
+/** The reads that a cache has taken. Another one would wait for the first. */
+const taken = new WeakSet<HonoContext>();
+
 /**
- * Returns a middleware that answers from `cache`, which gets missing responses from `app`.
+ * Returns a middleware that answers GET and HEAD requests from `cache`.
  *
  * ```ts
  * const app = new Hono();
  * app.use(responseCache(app, createCache({ shared: true, storage: 'memory' })));
  * ```
  *
- * `app` is the outermost app, even if a mounted one uses the middleware. `Cache-Control` of a
- * response determines whether it is stored. Set `shared: true` if the cache serves more than one
- * user. Middleware that was added before this one runs for each request, and again for each request
- * of the cache. Its fields, such as cookies and CORS headers, are not stored. Middleware that was
- * added later does not run for stored responses. The cache gets `executionCtx`, if the platform has
- * one, for its work after the response.
+ * `app` is the outermost app, even if a mounted one uses the middleware. Its `fetch` is wrapped, so
+ * give that to a server after this call. `Cache-Control` of a response determines whether it is
+ * stored. Set `shared: true` if the cache serves more than one user. Middleware that was added
+ * before this one runs for each request, and its fields, such as cookies and CORS headers, are not
+ * stored. Middleware that was added later does not run for stored responses. The cache gets
+ * `executionCtx`, if the platform has one, for its work after the response.
  */
 export function responseCache(app: HonoApp, cache: ResponseCacheLike): HonoMiddleware {
-  const passing = new WeakMap<Request, Moments | undefined>();
-  return async (context, next) => {
-    const request = context.req.raw;
-    if (passing.has(request)) {
-      const before = context.body?.(null).headers ?? new Headers();
-      await next();
-      passing.set(request, [before, new Headers(context.res.headers)]);
-      return undefined;
-    }
+  const callOf = watched.get(app) ?? watch(app);
+  return async (context: Context, next) => {
+    const { raw } = context.req;
     const execution = executionOf(context);
-    const ask = async (input: Request | string | URL): Promise<Response> => {
-      const own = new Request(input);
-      passing.set(own, undefined);
-      const said = await app.fetch(own, context.env as never, execution as never);
-      const moments = passing.get(own);
-      // A response to an upgrade cannot be copied.
-      if (moments === undefined || said.status < 200) {
-        return said;
+    if (isWrite(raw.method)) {
+      await next();
+      if (context.finalized !== false) {
+        report(context, await forget(cache, raw, context.res, execution));
       }
-      const response = new Response(said.body, said);
-      dropOwn(response.headers, ...moments);
-      return response;
-    };
-    return withOwn(await cache.fetch(ask)(request, undefined, execution), context.res.headers);
+      return;
+    }
+    if (!/^(GET|HEAD)$/.test(raw.method) || raw.headers.has('upgrade') || taken.has(context)) {
+      return next();
+    }
+    taken.add(context);
+    // Without middleware before this one, nothing changes the response later.
+    const [call, isFirst] = [callOf(raw), !context.req.routeIndex];
+    const send = async (own: Request): Promise<void> =>
+      discard((await app.fetch(own, context.env as never, execution as never)).body);
+    // Without the client's signal: other requests and the renewal do not end with this client.
+    const request = new Request(raw, { signal: new AbortController().signal });
+    const found = await consult(cache, request, { send, execution });
+    const before = new Headers(context.body?.(null).headers);
+    if (!('tell' in found)) {
+      serve(context, found, fromCache(found, before));
+      return;
+    }
+    await runHandler(context, next, found);
+    await conclude(context, found, before, { call, isFirst });
   };
 }
 
-/**
- * Returns a response with the cookies and the `Vary` that were already set for this request. Hono
- * then adds the fields of `own`, which would replace those of the response, so these are removed
- * from `own`.
- */
-function withOwn(response: Response, own: Headers): Response {
-  if (response.status < 200) {
-    return response;
+/** Wraps `app.fetch`, so that it tells when a GET request has its response. */
+function watch(app: HonoApp): CallOf {
+  const calls = new WeakMap<Request, Call>();
+  const open = new Set<Call>();
+  const fetch = app.fetch.bind(app);
+  const end = async (call: Call, answering: Promise<Response>): Promise<Response> => {
+    const response = await answering.catch(() => undefined);
+    call.isOver = true;
+    open.delete(call);
+    return (await call.finish?.(response)) ?? answering;
+  };
+  app.fetch = (request, ...rest) => {
+    if (request.method !== 'GET') {
+      return fetch(request, ...rest);
+    }
+    const call = { url: request.url };
+    calls.set(request, call);
+    if (open.add(call).size > OPEN_CALLS_MAX) {
+      open.delete(open.values().next().value!);
+    }
+    const answering = fetch(request, ...rest);
+    if ('then' in answering) {
+      return end(call, answering);
+    }
+    open.delete(call);
+    return answering;
+  };
+  // Middleware may have replaced the request. If this finds another's call, nothing is stored.
+  const callOf: CallOf = (request) =>
+    calls.get(request) ?? [...open].find(({ url }) => url === request.url);
+  watched.set(app, callOf);
+  return callOf;
+}
+
+/** Calls `next` with the cache's conditional fields, which outer middleware does not see. */
+async function runHandler({ req }: Context, next: () => Promise<void>, run: Run): Promise<void> {
+  const { raw } = req;
+  const isChanged = run.conditions.length > 0;
+  try {
+    if (isChanged) {
+      req.raw = new Request(raw, { headers: new Headers(raw.headers) });
+      for (const [name, value] of run.conditions) {
+        req.raw.headers.set(name, value);
+      }
+    }
+    await next();
+  } catch (error) {
+    decline(run, 500);
+    throw error;
+  } finally {
+    if (isChanged) {
+      req.raw = raw;
+    }
   }
-  const made = new Response(response.body, response);
-  const vary = own.get('vary');
-  for (const cookie of own.getSetCookie()) {
-    made.headers.append('set-cookie', cookie);
+}
+
+/** Passes the handler's response to the cache, now or when the app has finished with it. */
+async function conclude(
+  context: Context,
+  run: Run,
+  before: Headers,
+  { call, isFirst }: { call: Call | undefined; isFirst: boolean },
+): Promise<void> {
+  // A call is over if middleware has not waited for the handler, as on a timeout.
+  if (context.finalized === false || call?.isOver === true || !isUsual(context.res)) {
+    decline(run, 500);
+    return;
   }
-  if (vary !== null && made.headers.get('vary') !== vary) {
-    made.headers.append('vary', vary);
+  const { res, req } = context;
+  if (isReplaceable(run, res.status) || req.raw.method === 'HEAD') {
+    run.tell(forCache({ status: res.status, headers: res.headers, before }));
+    const answer = await run.answer;
+    if (answer === undefined || answer.status === res.status) {
+      report(context, answer?.headers.get('cache-status'));
+    } else {
+      res.body?.cancel().catch(() => undefined);
+      serve(context, answer, fromCache(answer, before, res.headers.getSetCookie()));
+    }
+    return;
   }
-  for (const name of ['set-cookie', ...namesOf(made.headers)]) {
-    own.delete(name);
+  if (isFirst) {
+    const finish = prepare(context, run, before);
+    await finish(context.res);
+  } else if (call !== undefined && call.finish === undefined) {
+    call.finish = prepare(context, run, before);
+  } else {
+    decline(run);
+    if (call === undefined) {
+      warnOnce(
+        'responseCache stores no response, because its request did not come by `fetch` ' +
+          'of the given app. Give it the outermost app, and read `app.fetch` afterwards',
+      );
+    }
   }
-  return made;
+}
+
+/** Makes the body of the context's response fill a copy. Returns the function that offers it. */
+function prepare(context: Context, run: Run, before: Headers): NonNullable<Call['finish']> {
+  const copy = new BodyCopy(run);
+  // In this order: `@hono/node-server` adds a default type when fields or body are first accessed.
+  const [{ status }, , source] = [context.res, context.res.headers, context.res.body];
+  const fields = new Headers(context.res.headers);
+  const kind = source === null ? 'none' : 'bytes';
+  const made: Made = { status, headers: fields, before, body: copy.stream, kind };
+  const copying = source && copy.of(source);
+  if (copying === null) {
+    copy.end(true);
+  } else {
+    replace(context, new Response(copying, context.res));
+  }
+  return async (sent) => {
+    const { outgoing } = Object(run.answer && context.env) as NodeBindings;
+    if (sent !== context.res || !isUsual(sent) || outgoing?.headersSent === true) {
+      decline(run);
+      copy.end(false);
+      return undefined;
+    }
+    const headers = headersOf(outgoing?.getHeaders?.() ?? {});
+    sent.headers.forEach((value, name) => {
+      headers.append(name, value);
+    });
+    const said = await offer(run, made, { status: sent.status, headers });
+    let body: ReadableStream<Uint8Array> | null = sent.body;
+    if (body === null) {
+      copy.end(false);
+    } else if (copy.stream.locked) {
+      // If middleware has replaced the body, the copy never becomes whole.
+      const flush = (): void => {
+        copy.end(false);
+      };
+      const ahead = { highWaterMark: AHEAD_BYTES, size: (chunk: Uint8Array) => chunk.length };
+      body = body.pipeThrough(new TransformStream({ flush }, undefined, ahead));
+    } else if (body === copying && run.answer !== undefined && !source!.locked) {
+      // Platforms know the length of their own streams.
+      body = source;
+    }
+    replace(context, new Response(body, sent));
+    report(context, said);
+    return context.res;
+  };
+}
+
+/** Answers with a response of the cache. */
+function serve(context: Context, response: Response, headers: Headers): void {
+  const { status, statusText } = response;
+  const body = kindOf(response) === 'none' ? null : response.body;
+  if (body === null) {
+    response.body?.cancel().catch(() => undefined);
+  }
+  replace(context, new Response(body, { status, statusText, headers }));
+}
+
+/** Adds `Cache-Status` to the context's response. */
+function report(context: Context, said: string | null | undefined): void {
+  if (!said) {
+    return;
+  }
+  try {
+    context.res.headers.set('cache-status', said);
+  } catch {
+    // The fields of a response from `fetch` are immutable.
+    replace(context, new Response(context.res.body, context.res));
+    context.res.headers.set('cache-status', said);
+  }
+}
+
+/** Whether a response can be copied. That to an upgrade cannot. */
+function isUsual({ status }: Response): boolean {
+  return status >= 200 && status < 600;
+}
+
+function replace(context: Context, response: Response): void {
+  // Otherwise Hono copies the fields of the old response over those of the new one.
+  context.res = undefined as never;
+  context.res = response;
 }
 
 function executionOf(context: HonoContext): Execution | undefined {

@@ -1,38 +1,166 @@
 /**
- * Separates response fields that middleware sets for one request from those of the handler. The
- * former, such as session cookies, request ids, rate limits and CORS headers, are not stored.
+ * Separates what a handler has answered from what hooks and middleware add for one request, such as
+ * session cookies, request ids, rate limits and CORS headers.
+ *
+ * The cache stores the handler's response, because the layers around the handler run again for each
+ * hit. Whether it may, and for whom, depends on the response as it is sent.
  */
 
-/** Fields that concern caching or the body. They are stored, whoever has set them. */
-const OF_THE_RESPONSE =
-  /control$|^content-|^cache-|^(age|date|etag|expires|last-modified|location|vary)$/;
+/** The status and the fields of a response. */
+export interface Head {
+  readonly status: number;
+  readonly headers: Headers;
+}
 
-/**
- * Removes fields from `headers` that were set before or after the handler. `before` and `after` are
- * the fields at these times.
- */
-export function dropOwn(headers: Headers, before: Headers, after: Headers): void {
-  for (const name of namesOf(headers)) {
-    const value = after.get(name);
-    if (OF_THE_RESPONSE.test(name)) {
+/** A response as its handler has made it. */
+export interface Made extends Head {
+  /** The fields that were set before the handler ran. */
+  readonly before: Headers;
+  readonly body?: ReadableStream<Uint8Array> | undefined;
+  readonly kind?: Kind;
+}
+
+/** What a body was. The layers around the handler get the same kind for a hit. */
+export type Kind = 'bytes' | 'none' | 'text';
+
+/** What a handler did to a field, if the stored value does not say it. `null`: removed. */
+type Change = readonly [name: string, value: string | null, isAppended?: true];
+
+/** The field of a stored response that holds a {@link Note}. No client gets it. */
+const NOTE = 'tidecache-handler';
+
+/** What the stored response does not show of the handler's. */
+type Note = readonly [kind?: Kind, ...changes: Change[]];
+
+/** Tells the cache that a cookie is set, without its value. No client gets it. */
+const SOME_COOKIE = 'tidecache=';
+
+/** A cookie that is long enough to be a session id or a token, on which the body may depend. */
+const SECRET_COOKIE = /^[^=]*=[^;]{16}/;
+
+/** Fields that say how a response is cached. Their last value counts. */
+const OF_CACHING = /(cache|surrogate)-control$|^(cache-tag|expires|vary)$/;
+
+/** Fields that describe the body. They are stored also if they were set before the handler. */
+const OF_THE_BODY = /^content-(?!security)|^(age|date|etag|last-modified|location)$/;
+
+/** Whether a stale response may be served in place of one with this status (RFC 5861, 4). */
+export const isFailure = (status: number): boolean => [500, 502, 503, 504].includes(status);
+
+/** Returns the response that the cache gets. `sent` is missing if it is not known yet. */
+export function forCache(made: Made, sent?: Head): Response {
+  const { status, headers, before } = made;
+  const last = sent ?? made;
+  const isRefused = last.status !== status || isFailure(status) || hasNonce(made, last);
+  const caching = isRefused ? new Headers({ 'cache-control': 'no-store' }) : last.headers;
+  const stored = new Headers();
+  const changes: Change[] = [];
+  for (const name of namesOf(before, headers, caching)) {
+    // A 304 must not remove what later layers have added to the stored `Vary`.
+    if (name === 'set-cookie' || name === NOTE || (name === 'vary' && sent === undefined)) {
       continue;
     }
-    if (value === null || before.get(name) === value) {
+    const [old, value] = [before.get(name), headers.get(name)];
+    const hasOld = value === old || (old !== null && value?.startsWith(`${old}, `) === true);
+    const isOwn = hasOld && !OF_THE_BODY.test(name);
+    const kept = OF_CACHING.test(name) ? caching.get(name) : isOwn ? null : value;
+    if (kept !== null) {
+      stored.set(name, kept);
+    }
+    if (isOwn && (kept !== null || value !== old)) {
+      changes.push([name, value?.slice(`${old}, `.length) ?? '', true]);
+    } else if (!isOwn && (kept !== value || value === null)) {
+      changes.push([name, value]);
+    }
+  }
+  for (const cookie of cookiesOf(made, last)) {
+    stored.append('set-cookie', cookie);
+  }
+  if (sent !== undefined && status !== 304) {
+    stored.set(NOTE, JSON.stringify([made.kind ?? 'bytes', ...changes]));
+  }
+  const body = [204, 205, 304].includes(status) ? null : made.body;
+  return new Response(body, { status, headers: stored });
+}
+
+/**
+ * Returns the fields that the handler of a stored response would leave. `before` has the fields of
+ * this request; `cookies` replace its cookies.
+ */
+export function fromCache(
+  response: Response,
+  before: Headers,
+  cookies = before.getSetCookie(),
+): Headers {
+  const [, ...changes] = noteOf(response);
+  const headers = new Headers(before);
+  for (const name of namesOf(response.headers)) {
+    if (name !== NOTE && !changes.some(([changed]) => changed === name)) {
+      headers.set(name, response.headers.get(name)!);
+    }
+  }
+  for (const [name, value, isAppended] of changes) {
+    if (value === null) {
       headers.delete(name);
-    } else {
+    } else if (!isAppended) {
       headers.set(name, value);
+    } else if (value !== '') {
+      headers.append(name, value);
     }
   }
   headers.delete('set-cookie');
-  const earlier = before.getSetCookie();
-  for (const cookie of after.getSetCookie().filter((one) => !earlier.includes(one))) {
-    headers.append('set-cookie', cookie);
+  for (const cookie of new Set([...cookies, ...response.headers.getSetCookie()])) {
+    if (cookie !== SOME_COOKIE) {
+      headers.append('set-cookie', cookie);
+    }
   }
+  return headers;
 }
 
+/** Returns what the body of a stored response was. */
+export const kindOf = (response: Response): Kind => noteOf(response)[0] ?? 'bytes';
+
 /** Returns the names of all fields. It is a copy, so fields may be removed during an iteration. */
-export function namesOf(headers: Headers): ReadonlySet<string> {
+export function namesOf(...all: Headers[]): ReadonlySet<string> {
   const names = new Set<string>();
-  headers.forEach((_, name) => names.add(name));
+  for (const headers of all) {
+    headers.forEach((_, name) => names.add(name));
+  }
   return names;
+}
+
+/** Returns the fields of a message of Node, without those that concern only one connection. */
+export function headersOf(fields: Record<string, number | string | string[] | undefined>): Headers {
+  const headers = new Headers();
+  for (const [name, value] of Object.entries(fields)) {
+    // HTTP/2 has pseudo-fields such as `:path`.
+    if (!/^(:|(connection|keep-alive|transfer-encoding|te|trailer|upgrade)$)/.test(name)) {
+      for (const one of [value ?? []].flat()) {
+        headers.append(name, String(one));
+      }
+    }
+  }
+  return headers;
+}
+
+function noteOf({ headers }: Response): Note {
+  return JSON.parse(headers.get(NOTE) ?? '[]') as Note;
+}
+
+/** Returns the handler's cookies, and a stand-in for others that the handler may have caused. */
+function cookiesOf({ headers, before }: Made, last: Head): string[] {
+  const earlier = before.getSetCookie();
+  const own = headers.getSetCookie().filter((one) => !earlier.includes(one));
+  const counts = (one: string): boolean =>
+    earlier.includes(one) ? SECRET_COOKIE.test(one) : !own.includes(one);
+  return last.headers.getSetCookie().some(counts) ? [...own, SOME_COOKIE] : own;
+}
+
+/** Whether a nonce of a `Content-Security-Policy` would be stored, in the field or in a page. */
+function hasNonce({ status, headers, before }: Made, last: Head): boolean {
+  const isPage = status !== 304 && /html|xml/i.test(headers.get('content-type') ?? 'html');
+  return ['content-security-policy', 'content-security-policy-report-only'].some((name) => {
+    const own = headers.get(name) === before.get(name) ? null : headers.get(name);
+    return /'nonce-/i.test(`${own} ${isPage ? last.headers.get(name) : ''}`);
+  });
 }

@@ -1,0 +1,230 @@
+/**
+ * An app as the origin of a response cache; what the adapters of Fastify and Hono share.
+ *
+ * 1. {@link consult} gives a stored response, or a {@link Run}: the handler has to run, within the
+ *    client's own request.
+ * 2. The client gets what the handler and the layers around it make. The cache gets a copy of the
+ *    handler's response by {@link offer}, when these layers have finished.
+ * 3. Only a 304 or a server error goes to the cache at once, which may replace it by a stored one.
+ *
+ * To renew a stale response after its client was answered, the cache sends a request of its own to
+ * the app. A random field identifies it.
+ */
+
+import type { ResponseCacheLike } from './hono.js';
+import { forCache, isFailure, type Head, type Made } from './own-fields.js';
+
+/** A request whose handler has to run. */
+export interface Run {
+  /** The conditional fields of the cache. Only the handler sees them. */
+  readonly conditions: readonly (readonly [name: string, value: string])[];
+  /** Passes a response to the cache. Further calls have no effect. */
+  readonly tell: (response: Response) => void;
+  /** The cache's response for the client; missing in requests of the cache itself. */
+  readonly answer?: Promise<Response>;
+}
+
+/** What {@link consult} needs of a framework. */
+export interface Host {
+  /** Sends a request of the cache itself to the app. Settles when the app has answered. */
+  send(request: Request): PromiseLike<unknown>;
+  /** Whether the client's request is over, so that the handler cannot run within it. */
+  isGone?(): boolean;
+  readonly execution?: Parameters<ReturnType<ResponseCacheLike['fetch']>>[2];
+}
+
+/** The field that identifies a request of the cache itself. */
+export const MARK = 'tidecache-inject';
+
+/** The requests of caches that have not reached their handler yet, by their mark. */
+export const coming = new Map<unknown, Run & { readonly url: string }>();
+
+// Read once, so that an app's fake timers do not stop its requests.
+const { setImmediate: defer = setTimeout } = globalThis as {
+  setImmediate?: (work: () => void) => unknown;
+};
+
+const nextTask = (): Promise<undefined> => new Promise((resolve) => defer(resolve as () => void));
+
+const nothing = (): undefined => undefined;
+
+/** Resolves with the cache's response, or with a run if the handler has to make one. */
+export function consult(
+  cache: ResponseCacheLike,
+  request: Request,
+  host: Host,
+): Promise<Response | Run> {
+  const mark = request.headers.get(MARK);
+  const own = coming.get(mark);
+  if (own !== undefined) {
+    coming.delete(mark);
+    return Promise.resolve(own);
+  }
+  return new Promise((resolve, reject) => {
+    let isDecided = false;
+    const ask = async (input: Request | string | URL): Promise<Response> => {
+      const asked = new Request(input);
+      // The cache returns a stale response within the task that starts to renew it.
+      await nextTask();
+      if (isDecided || host.isGone?.() === true) {
+        return sendOwn(asked, host);
+      }
+      isDecided = true;
+      const conditions = conditionsOf(asked).filter(
+        ([name, value]) => value !== request.headers.get(name),
+      );
+      return new Promise((tell) => {
+        resolve({ conditions, tell, answer });
+      });
+    };
+    const answer = cache.fetch(ask)(request, undefined, host.execution);
+    answer.then((response) => {
+      isDecided = true;
+      resolve(response);
+    }, reject);
+  });
+}
+
+function sendOwn(asked: Request, host: Host): Promise<Response> {
+  return new Promise((tell, fail) => {
+    const mark = crypto.randomUUID();
+    const conditions = conditionsOf(asked);
+    coming.set(mark, { conditions, tell, url: asked.url });
+    for (const [name] of conditions) {
+      asked.headers.delete(name);
+    }
+    asked.headers.set(MARK, mark);
+    const end = (): void => {
+      coming.delete(mark);
+      // No effect if the handler has answered. A hook's answer to one client is not for others.
+      fail(new Error('a hook or middleware has answered in place of the handler'));
+    };
+    host.send(asked).then(end, end);
+  });
+}
+
+function conditionsOf({ method, headers }: Request): Run['conditions'] {
+  // For HEAD they would save nothing.
+  const names = method === 'GET' ? ['if-none-match', 'if-modified-since'] : [];
+  return names.filter((name) => headers.has(name)).map((name) => [name, headers.get(name)!]);
+}
+
+/** Whether the cache may replace a response with this status by a stored one. */
+export function isReplaceable({ answer }: Run, status: number): boolean {
+  return answer !== undefined && (status === 304 || isFailure(status));
+}
+
+/** Tells the cache that there is no response to store, so that nobody waits for one. */
+export function decline({ tell }: Run, status = 200): void {
+  tell(new Response(null, { status, headers: { 'cache-control': 'no-store' } }));
+}
+
+/**
+ * Passes the handler's response to the cache; `sent` is what the client gets. Resolves with the
+ * value of `Cache-Status`, if there is one.
+ */
+export function offer(run: Run, made: Made, sent: Head): Promise<string | null | undefined> {
+  const response = forCache(made, sent);
+  run.tell(response);
+  const said = run.answer?.then(({ body, headers }) => {
+    // The cache stores a body while its caller reads it. It returns others untouched.
+    (body === response.body ? body?.cancel() : discard(body))?.catch(nothing);
+    return headers.get('cache-status');
+  }, nothing);
+  // A strategy may wait for the body, which only flows when the client gets it.
+  return Promise.race([said, nextTask()]);
+}
+
+/** Reads a body to its end. */
+export async function discard(body: ReadableStream<Uint8Array> | null): Promise<void> {
+  await body?.pipeTo(new WritableStream());
+}
+
+/** Whether requests with this method may change something. */
+export const isWrite = (method: string): boolean =>
+  !/^(GET|HEAD|OPTIONS|TRACE|QUERY)$/.test(method);
+
+/** Removes the responses that a write has made invalid. Resolves with `Cache-Status`. */
+export async function forget(
+  cache: ResponseCacheLike,
+  { url, headers }: Pick<Request, 'url' | 'headers'>,
+  head: Head,
+  execution?: Host['execution'],
+): Promise<string | null | undefined> {
+  try {
+    const response = new Response(null, { status: head.status, headers: head.headers });
+    // The cache treats all writes alike, and `Request` does not accept all methods.
+    const request = new Request(url, { method: 'PUT', headers });
+    const answer = await cache.fetch(() => Promise.resolve(response))(
+      request,
+      undefined,
+      execution,
+    );
+    return answer.headers.get('cache-status');
+  } catch {
+    // The write has happened, so its client gets the response in any case.
+    return undefined;
+  }
+}
+
+/** The cache's copy of a body. It grows as the original is sent. */
+export class BodyCopy {
+  readonly stream: ReadableStream<Uint8Array>;
+  readonly #hasClient: boolean;
+  #controller: ReadableStreamDefaultController<Uint8Array> | undefined;
+
+  constructor({ answer }: Run) {
+    this.#hasClient = answer !== undefined;
+    this.stream = new ReadableStream({
+      start: (controller) => void (this.#controller = controller),
+      cancel: () => void (this.#controller = undefined),
+    });
+  }
+
+  /** Adds a chunk. Returns whether a client or the cache wants more. */
+  add(chunk: unknown): boolean {
+    if (typeof chunk === 'string') {
+      this.#controller?.enqueue(new TextEncoder().encode(chunk));
+    } else if (ArrayBuffer.isView(chunk)) {
+      this.#controller?.enqueue(new Uint8Array(chunk as Uint8Array));
+    } else {
+      this.end(false);
+    }
+    return this.#hasClient || this.#controller !== undefined;
+  }
+
+  /** Ends the copy. Only a whole one is stored. Further calls have no effect. */
+  end(isWhole: boolean): void {
+    if (isWhole) {
+      this.#controller?.close();
+    } else {
+      this.#controller?.error(new Error('the body was not sent'));
+    }
+    this.#controller = undefined;
+  }
+
+  /** Returns a stream that copies `source`, which stays untouched until that one is read. */
+  of(source: ReadableStream<Uint8Array>): ReadableStream<Uint8Array> {
+    let reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
+    const cancel = (reason?: unknown): Promise<void> => {
+      this.end(false);
+      return (reader ?? source).cancel(reason);
+    };
+    const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+      reader ??= source.getReader();
+      const { done, value } = await reader.read().catch((error: unknown) => {
+        this.end(false);
+        throw error;
+      });
+      if (done) {
+        this.end(true);
+        controller.close();
+      } else {
+        const isWanted = this.add(value);
+        controller.enqueue(value);
+        await (isWanted || cancel());
+      }
+    };
+    return new ReadableStream({ pull, cancel }, { highWaterMark: 0 });
+  }
+}
