@@ -199,8 +199,7 @@ test('a tab writes nothing more once a newer version has its database', async ()
     await a.set('k', 2);
     await until(async () => errors.length > 0 || before !== (await keys()));
     await a.set('k', 3);
-    // A timer behind that of the write, which has a delay of 1 ms.
-    await new Promise((resolve) => setTimeout(resolve, 2));
+    await a.flush().catch(() => undefined);
     await a.close();
     return { errors, isSame: before === (await keys()) };
   });

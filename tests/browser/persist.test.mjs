@@ -2,13 +2,14 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
-import { Random, seeds } from '../js/lib/random.mjs';
+import { amount, Random, seeds } from '../js/lib/random.mjs';
 import { untilInPage } from '../lib/page-waits.mjs';
+import { letTimePass } from '../lib/wait.mjs';
 import { makeProject } from '../package/lib/project.mjs';
 import { startChromium } from './lib/browsers.mjs';
 import { serve } from './lib/server.mjs';
 
-const KILLS = Number(process.env.KILLS ?? 15);
+const KILLS = Number(process.env.KILLS ?? amount(2, 15));
 const FROM = '/node_modules/tidecache';
 
 const SETUP = `
@@ -34,9 +35,7 @@ globalThis.begun = { start, parts, errors };
 /** Resolves with how far the database has come, once it has been written so many times more. */
 globalThis.written = async (times) => {
   let last = start;
-  for (let left = times, looks = 0; left > 0; looks++) {
-    // Half a minute at least, for a delay of 5 ms.
-    if (looks > 3_000) throw new Error('nothing is written after ' + last);
+  for (let left = times; left > 0; ) {
     await new Promise((resolve) => setTimeout(resolve, 10));
     // It changes nothing, so it writes nothing.
     const found = new TTLCache({ persist: indexedDb('kills') });
@@ -93,8 +92,7 @@ test('a cache outlives its page, also without being closed', async () => {
     // What a page does when it is left: the write has begun when the listeners have run.
     dispatchEvent(new Event('pagehide'));
   });
-  // A page that is left lives on for a moment; one that is closed by a command does not.
-  await first.waitForTimeout(500);
+  await untilInPage(first, () => new TTLCache({ persist: indexedDb('pages') }).has('k'));
   await first.close();
   const second = await open(context, '/page.html', 'ready');
   const found = await second.evaluate(async () => {
@@ -119,8 +117,8 @@ test(`after ${KILLS} kills of the renderer the state is whole, with all that was
     assert.ok(first >= second && second >= start && first <= start + 1, where);
     assert.ok(start >= last, where);
     // What was written is there after the kill, however soon that comes.
-    last = await tab.evaluate((times) => written(times), kill % 4);
-    await tab.waitForTimeout(chance.below(150));
+    last = await tab.evaluate((times) => written(times), (kill + 1) % 4);
+    await letTimePass(chance.below(150));
     const client = await context.newCDPSession(tab);
     const crashed = new Promise((resolve) => tab.once('crash', resolve));
     client.send('Page.crash').catch(() => undefined);

@@ -68,8 +68,8 @@ export interface ExtensionHost<V = unknown> {
   now(): number;
   /** Returns what to subtract from a time of the cache to get milliseconds since the epoch. */
   offset(): number;
-  /** Returns all entries, fresh or stale. */
-  rows(): Row<V>[];
+  /** Returns the entries of these keys, by default all entries, fresh or stale. */
+  rows(paths?: readonly Path[]): Row<V>[];
   /**
    * Returns the policy's mark of a key's entry, `undefined` if there is none. Not a use.
    * - LRU and FIFO: the number of the last use or of the insertion; the lowest is evicted first.
@@ -91,6 +91,12 @@ export interface ExtensionHost<V = unknown> {
   drop(kind: ChangeKind, path: Path): void;
   /** Adds a listener; returns a function that removes it. */
   tap(tap: ChangeListener): () => void;
+  /**
+   * Sets the one listener for entries that get another deadline or are about to be set again, and
+   * with a `reason` for those that are removed, except by a `clear` of the whole cache. `created`
+   * is the time of their `set`. It must not look keys up, nor may a listener of a `set`.
+   */
+  follow(listener?: (path: Path, created: number, reason?: string) => void): void;
   /** Emits `error` with what failed, its cause, and the key if it is known. */
   report(what: string, cause: unknown, path?: Path): void;
 }
@@ -99,6 +105,10 @@ export interface ExtensionHost<V = unknown> {
 export interface Extension {
   /** Resolves when the cache may be used. Called at the first use. Reports its failures itself. */
   start(host: ExtensionHost): Promise<void>;
+  /** Resolves when all changes so far are stored. Rejects if the store fails. */
+  flush?(): Promise<void>;
+  /** Resolves when a removal that was just made may be reported as done. Never rejects. */
+  afterRemoval?(): Promise<unknown> | undefined;
   /** Ends its work; resolves after the last write. The host is still open. */
   close(): Promise<void>;
 }

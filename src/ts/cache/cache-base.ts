@@ -156,6 +156,7 @@ export abstract class CacheBase<V> implements AsyncDisposable {
       shared: region,
       atOnce: () => lazy.atOnce(),
       ready: () => lazy.ready(),
+      afterRemoval: (result) => root.afterRemoval(result),
       isHooked: () => this.preSet !== plainPreSet || this.postGet !== plainPostGet,
       preSet: async (key, value) => {
         const changed = await this.preSet(key, value);
@@ -224,13 +225,14 @@ export abstract class CacheBase<V> implements AsyncDisposable {
   /** Removes all entries in one step. Counters stay. */
   async clear(): Promise<void> {
     (this.#inside.atOnce() ?? (await this.#inside.ready())).clear();
+    return this.#inside.root.afterRemoval(undefined);
   }
 
   /** Removes all entries with one of these tags, in all namespaces; resolves with their number. */
   async invalidateTags(...tags: string[]): Promise<number> {
     const wanted = readTags(tags);
     const store = this.#inside.atOnce() ?? (await this.#inside.ready());
-    return store.invalidateTags(wanted);
+    return this.#inside.root.afterRemoval(store.invalidateTags(wanted));
   }
 
   /** Resolves with all valid entries, in no particular order. `postGet` is not called. */
@@ -264,6 +266,21 @@ export abstract class CacheBase<V> implements AsyncDisposable {
   /** Stops sweeping until {@link start}. Entries stay, and expired ones are still misses. */
   async stop(): Promise<void> {
     this.#inside.lazy.stop();
+  }
+
+  /**
+   * Resolves when `persist` has stored all changes so far, those of all namespaces included;
+   * without `persist`, at once.
+   *
+   * ```ts
+   * await settings.set('language', 'de');
+   * await settings.flush();
+   * location.reload();
+   * ```
+   * @throws {CacheError} `ERR_CACHE_CALLBACK`: the store has failed; its error is the `cause`.
+   */
+  async flush(): Promise<void> {
+    await this.#inside.root.flush();
   }
 
   /**

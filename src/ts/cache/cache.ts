@@ -130,7 +130,7 @@ export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V>
   /** Removes an entry; resolves with whether a valid one was held. */
   async delete(key: Key): Promise<boolean> {
     const store = this.#atOnce() ?? (await this.#ready());
-    return store.delete(key);
+    return this.#inside.root.afterRemoval(store.delete(key));
   }
 
   /**
@@ -149,7 +149,7 @@ export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V>
   /** Removes an entry and resolves with its value, or `undefined`. Counts a hit or miss. */
   async take(key: Key): Promise<V | undefined> {
     const store = this.#atOnce() ?? (await this.#ready());
-    return store.take(key);
+    return this.#inside.root.afterRemoval(store.take(key));
   }
 
   /** Resolves with a value or `undefined` for each key, in the order of the keys. */
@@ -206,7 +206,7 @@ export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V>
   async deleteMany(keys: Iterable<Key>): Promise<number> {
     const wanted = readKeys(keys);
     const store = this.#atOnce() ?? (await this.#ready());
-    return wanted.filter((key) => store.delete(key)).length;
+    return this.#inside.root.afterRemoval(wanted.filter((key) => store.delete(key)).length);
   }
 
   /**
@@ -317,7 +317,7 @@ export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V>
   /** Ends the TTL of an entry; its stale windows begin. Resolves with whether it was fresh. */
   async expire(key: Key): Promise<boolean> {
     const store = this.#atOnce() ?? (await this.#ready());
-    return store.expire(key);
+    return this.#inside.root.afterRemoval(store.expire(key));
   }
 
   /**

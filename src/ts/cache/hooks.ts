@@ -16,6 +16,8 @@ export interface Host<V> {
   readonly shared: Namespace;
   atOnce(): StoreView<V> | undefined;
   ready(): Promise<StoreView<V>>;
+  /** Returns the `result` of a removal, or a Promise of it if the removal has to be stored. */
+  afterRemoval<R>(result: R): R | Promise<R>;
   /** Whether a subclass overrides a hook. */
   isHooked(): boolean;
   /** Resolves with the value to store. */

@@ -125,6 +125,9 @@ export class StoreTransaction<V> implements Transaction<V> {
     }
     this.#end('committed');
     store.callbacks.run();
+    if (this.#sets().length < this.#writes.size) {
+      return this.#host.afterRemoval(undefined);
+    }
   }
 
   async rollback(): Promise<void> {

@@ -43,6 +43,8 @@ export class EntryTable<V> implements Swept {
   /** The key of the last miss. A `set` of it needs no search. */
   missed: string | undefined = undefined;
   closed = false;
+  /** Called when an entry gets another deadline, is about to be set again, or is removed. */
+  onChange: ((slot: number, reason?: RemovalReason) => void) | undefined = undefined;
 
   constructor(config: Config<V>, callbacks: Callbacks<V>, slots: SlotTable<V>) {
     this.config = config;
@@ -57,6 +59,7 @@ export class EntryTable<V> implements Swept {
         const left = reason === 'replaced' && !slots.isFree(slot) ? undefined : slot;
         callbacks.note(slots.keyAt(slot), this.stored(slot), reason, left);
       }
+      this.onChange?.(slot, reason);
       this.extras.drop(slot);
     };
     callbacks.onHeard = this.#tune.bind(this);
@@ -191,6 +194,9 @@ export class EntryTable<V> implements Swept {
       return false;
     }
     if (this.watches.count !== 0) {
+      if (slot !== undefined) {
+        this.onChange?.(slot);
+      }
       this.watches.noteWrite(key, lifetime.isLoaded);
     }
     const deadline = now + span + lifetime.window;
@@ -322,6 +328,7 @@ export class EntryTable<V> implements Swept {
       extra.fresh = deadline;
     }
     this.#hold(slot, deadline + windowOf(extra));
+    this.onChange?.(slot);
   }
 
   /** Restarts the TTL of an entry with `span`. */

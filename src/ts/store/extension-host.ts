@@ -1,6 +1,6 @@
 /** The interface of a store for extensions. */
 
-import type { ExtensionHost, Row } from '../base/extension.js';
+import type { ExtensionHost, Path, Row } from '../base/extension.js';
 import { PLAIN } from './extras.js';
 import { lifetimeOf } from './lifetime.js';
 import { keyOf } from './namespaces.js';
@@ -9,11 +9,13 @@ import type { Store } from './store.js';
 /** Returns the interface of a store for extensions. */
 export function hostOf(store: Store<unknown>): ExtensionHost {
   const { callbacks, slots, table } = store;
+  const find = (path: Path): number | undefined => slots.index.find(keyOf(callbacks, path));
   return {
     now: () => table.askNow(),
     offset: () => table.offset(),
-    rows: () => rowsOf(store),
-    mark: (path) => slots.markOf(slots.index.find(keyOf(callbacks, path))),
+    rows: (paths) =>
+      rowsOf(store, paths?.flatMap((path) => find(path) ?? []) ?? table.created.keys()),
+    mark: (path) => slots.markOf(find(path)),
     load: (rows) => load(store, rows),
     drop(kind, path) {
       const text = path.length === 1 ? path[0] : callbacks.spaces?.inside(path);
@@ -32,17 +34,24 @@ export function hostOf(store: Store<unknown>): ExtensionHost {
       table.watches.tap((kind, text, isLoaded) => {
         tap(kind, kind === 'tag' ? [text] : callbacks.path(text), isLoaded);
       }),
+    follow(listener) {
+      table.onChange =
+        listener &&
+        ((slot, reason) => {
+          listener(callbacks.path(slots.keyAt(slot)), table.created[slot]!, reason);
+        });
+    },
     report(what, cause, path) {
       callbacks.report(what, cause, path && keyOf(callbacks, path));
     },
   };
 }
 
-/** Returns all fresh and stale entries. */
-function rowsOf<V>({ callbacks, slots, table }: Store<V>): Row<V>[] {
+/** Returns the fresh and stale entries in the `wanted` slots. */
+function rowsOf<V>({ callbacks, slots, table }: Store<V>, wanted: Iterable<number>): Row<V>[] {
   const now = table.now();
   const rows: Row<V>[] = [];
-  for (const slot of table.created.keys()) {
+  for (const slot of wanted) {
     const value = slots.isFree(slot) ? undefined : table.stored(slot);
     if (value !== undefined && slots.deadlineOf(slot) > now) {
       const { slide, whileRevalidate, ifError, tags } = table.extras.of(slot) ?? PLAIN;

@@ -4,6 +4,7 @@ import type { Callbacks } from './callbacks.js';
 import { closedError } from '../slots/closed-index.js';
 import { NO_COUNTS, type Counts } from './counts.js';
 import { CacheError, named } from '../base/errors.js';
+import type { Extension } from '../base/extension.js';
 import { hostOf } from './extension-host.js';
 import { checkCount, type Config } from '../base/options.js';
 import { Store } from './store.js';
@@ -14,6 +15,13 @@ named(Store, 'SyncCache');
 /** More microtasks than a call needs to continue after the store was loaded. */
 const STEPS = 8;
 
+/** Resolves when the calls that have waited for the store have taken effect. */
+async function afterWaitingCalls(): Promise<void> {
+  for (let step = 0; step < STEPS; step++) {
+    await Promise.resolve();
+  }
+}
+
 /** A store that is created at its first use. */
 export class LazyStore<V> {
   /** The store, from its creation until it is closed. */
@@ -21,12 +29,15 @@ export class LazyStore<V> {
   closed = false;
   readonly #config: Config<V>;
   readonly #callbacks: Callbacks<V>;
+  /** The extension of the option `persist`. */
+  readonly #persist: Extension | undefined;
   #stopped = false;
   #starting: Promise<Store<V>> | undefined;
 
   constructor(config: Config<V>, callbacks: Callbacks<V>) {
     this.#config = config;
     this.#callbacks = callbacks;
+    this.#persist = config.extensions.find((extension) => 'flush' in extension);
   }
 
   /** Returns the store; creates it synchronously if necessary. */
@@ -146,6 +157,20 @@ export class LazyStore<V> {
     this.store?.table.stopSweeping();
   }
 
+  /** Returns the `result` of a removal, or a Promise of it if the removal has to be stored. */
+  afterRemoval<R>(result: R): R | Promise<R> {
+    return this.#persist?.afterRemoval?.()?.then(() => result) ?? result;
+  }
+
+  /** Resolves when all changes so far are stored, also those of calls that wait for the store. */
+  async flush(): Promise<void> {
+    if (this.atOnce() === undefined) {
+      await this.ready();
+      await afterWaitingCalls();
+    }
+    await this.#persist?.flush?.();
+  }
+
   /**
    * Closes the store, after calls that wait for its extensions. Resolves when the extensions have
    * ended.
@@ -157,9 +182,7 @@ export class LazyStore<V> {
       this.store = undefined;
       if (this.#starting !== undefined) {
         store = await this.#starting.catch(() => undefined);
-        for (let step = 0; step < STEPS; step++) {
-          await Promise.resolve();
-        }
+        await afterWaitingCalls();
       }
       const ends = this.#config.extensions.map((extension) => extension.close());
       store?.close();

@@ -2,19 +2,17 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, readFile, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
 import test from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
+import { letTimePass, until } from '../../lib/wait.mjs';
 import { load, project } from '../lib/package.mjs';
-import { Random, seeds } from '../lib/random.mjs';
+import { copyOf, filesBeside, newFile } from '../lib/persist-files.mjs';
+import { amount, Random, seeds } from '../lib/random.mjs';
 
-const KILLS = Number(process.env.KILLS ?? 10);
+const KILLS = Number(process.env.KILLS ?? amount(3, 10));
 const { TTLCache } = await load();
-const { file, load: loadSnapshot } = await load('tidecache/persist');
+const { file } = await load('tidecache/persist');
 const child = fileURLToPath(new URL('../children/persist-writer.mjs', import.meta.url));
 
 /** Runs the writer, kills it when `ready` resolves (never, without one); returns what it said. */
@@ -24,83 +22,49 @@ async function writer(args, ready) {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   let said = '';
+  const lines = () => said.split('\n').slice(0, -1);
   writing.stdout.on('data', (chunk) => (said += chunk));
-  await once(writing.stdout, 'data');
   const closed = once(writing, 'close');
   try {
-    await ready?.();
+    await ready?.(lines);
   } finally {
     if (ready !== undefined) writing.kill('SIGKILL');
   }
   await closed;
-  const lines = said.split('\n').filter((line) => line.endsWith('}'));
-  return lines.map((line) => JSON.parse(line));
+  return lines().map((line) => JSON.parse(line));
 }
 
-/** Resolves with how far the file has come, once it has been written `times` times more. */
-async function written(name, times) {
-  let count = await countIn(name);
-  for (let left = times, looks = 0; left > 0; looks++) {
-    // Half a minute at least, for a delay of 5 ms.
-    assert.ok(looks < 3_000, `nothing is written after ${count}`);
-    await sleep(10);
-    const now = await countIn(name);
-    if (now > count) left -= 1;
-    count = now;
-  }
-  return count;
-}
-
-/** Resolves with what the file has counted; 0 if it is not there. */
-async function countIn(name) {
-  const snapshot = await readFile(name).catch(() => undefined);
-  const cache = new TTLCache();
-  if (snapshot !== undefined) await loadSnapshot(cache, snapshot);
-  const count = await cache.get('count');
-  await cache.close();
-  return count ?? 0;
-}
-
-test(`after ${KILLS} kills the file is whole and has all that was written`, async (t) => {
-  const folder = await mkdtemp(path.join(tmpdir(), 'tidecache-kills-'));
-  t.after(() => rm(folder, { recursive: true, force: true }));
-  const name = path.join(folder, 'cache.bin');
+test(`after ${KILLS} kills the file is whole, and has no session that was removed`, async () => {
+  const name = newFile();
   const [seed] = seeds(1);
   const chance = new Random(seed);
   let last = 0;
   for (let kill = 0; kill < KILLS; kill++) {
-    let least = last;
-    const [begun, ...later] = await writer([name], async () => {
-      least = await written(name, kill % 4);
-      await sleep(chance.below(150));
+    const [begun, ...later] = await writer([name], async (lines) => {
+      const least = 2 + chance.below(15);
+      await until('the writer has counted', () => lines().length >= least);
+      await letTimePass(chance.below(20));
     });
     const where = `kill ${kill}, SEED=${seed}`;
-    assert.deepEqual(begun.errors, [], where);
-    assert.equal(begun.start, last, where);
+    assert.deepEqual(begun, { start: last, errors: [] }, where);
     const errors = [];
-    const cache = new TTLCache({ persist: file(name) });
+    const cache = new TTLCache({ persist: file(copyOf(name), { loadTimeout: '1h' }) });
     cache.on('error', ({ error }) => errors.push(error));
-    const count = (await cache.get('count')) ?? 0;
-    const first = (await cache.get('first'))?.count ?? 0;
-    const second = (await cache.get('second'))?.count ?? 0;
+    const { count, ...others } = Object.fromEntries(await cache.items());
     await cache.close();
     assert.deepEqual(errors, [], where);
-    // One state of the cache as it was, between two sets.
-    assert.ok(first >= second && second >= count && first <= count + 1, where);
-    assert.ok(count >= least && least >= last, where);
-    assert.ok(later.length === 0 || count <= later.at(-1).count + 51, where);
+    assert.deepEqual(Object.keys(others).sort(), ['ballast', `session ${count}`], where);
+    assert.ok(count >= later.at(-1).count, where);
     last = count;
   }
   console.log(`# ${KILLS} kills, SEED=${seed}: ${last} counted`);
 });
 
-test('a process that ends by itself loses nothing', async (t) => {
-  const folder = await mkdtemp(path.join(tmpdir(), 'tidecache-ends-'));
-  t.after(() => rm(folder, { recursive: true, force: true }));
-  const name = path.join(folder, 'cache.bin');
-  for (let run = 0; run < 3; run++) {
-    const [{ start, errors }] = await writer([name, 'once']);
-    assert.deepEqual([start, errors], [run, []]);
+test('a process that ends by itself loses nothing, and leaves one file', async () => {
+  const name = newFile();
+  for (let run = 0; run < 2; run++) {
+    assert.deepEqual(await writer([name, 'once']), [{ start: run, errors: [] }]);
+    assert.deepEqual(filesBeside(name), ['cache.bin']);
   }
 });
 

@@ -1,13 +1,13 @@
 /** Snapshots and persistence, as users have them. */
 import assert from 'node:assert/strict';
-import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readdir, readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import test from 'node:test';
 
+import { until } from '../../lib/wait.mjs';
 import { load as loadPackage } from '../lib/package.mjs';
+import { newFile } from '../lib/persist-files.mjs';
 import { deferred, manualClock } from '../lib/tools.mjs';
-import { until } from '../lib/waiting.mjs';
 
 const { TTLCache, TTLLRUCache, TTLFIFOCache } = await loadPackage();
 const { dump, load, file, indexedDb, persistIn, CacheSerializationError } =
@@ -180,7 +180,7 @@ test('a value that cannot be carried is left out of what is persisted, and told 
   for (const key of ['a', 'b']) {
     const { writes } = store;
     await cache.set(key, 1);
-    await until(() => store.writes > writes);
+    await until('the key is written', () => store.writes > writes);
   }
   await cache.close();
   assert.deepEqual(errors, [['ERR_CACHE_SERIALIZATION', 'n:bad', 'n:bad']]);
@@ -223,7 +223,8 @@ test('where there is no IndexedDB, as on a server, the cache is in memory and co
   const cache = new TTLCache({ persist: indexedDb('users', { delay: 1 }) });
   cache.on('error', (report) => void reports.push(report));
   await cache.set('ada', 1);
-  await new Promise((resolve) => setTimeout(resolve, 50));
+  await cache.flush();
+  await cache.delete('bob');
   assert.equal(await cache.get('ada'), 1);
   await cache.close();
   assert.deepEqual(reports, []);
@@ -246,7 +247,7 @@ test('changes are written together, and the last ones at close', async () => {
   const store = memory();
   const cache = new TTLCache({ persist: persistIn(store, { delay: 5 }) });
   for (let at = 0; at < 100; at++) await cache.set(`k${at}`, at);
-  await until(() => store.writes > 0);
+  await until('the timer has written', () => store.writes > 0);
   await cache.delete('k0');
   await cache.close();
   assert.ok(store.writes < 20, `${store.writes} writes`);
@@ -270,7 +271,7 @@ test('what a store does wrong is an error event, and no call fails', async () =>
   cache.on('error', ({ error }) => errors.push(error.cause.message));
   await cache.set('a', 1);
   assert.equal(await cache.get('a'), 1);
-  await until(() => errors.length >= 3);
+  await until('the write is tried again', () => errors.length >= 3);
   await cache.close();
   assert.deepEqual(errors.slice(0, 3), ['no read', 'no write', 'no write']);
 });
@@ -318,10 +319,8 @@ test('a cache that was only read while it loaded writes nothing when it is close
   assert.equal(store.writes, 0);
 });
 
-test('a file has the old state or the new one, and no drafts', async (t) => {
-  const folder = await mkdtemp(path.join(tmpdir(), 'tidecache-persist-'));
-  t.after(() => rm(folder, { recursive: true, force: true }));
-  const name = path.join(folder, 'deep', 'cache.bin');
+test('a file has the old state or the new one, and no drafts', async () => {
+  const name = path.join(path.dirname(newFile()), 'deep', 'cache.bin');
   const cache = new TTLCache({ persist: file(name, { delay: 1 }) });
   await cache.set('a', 1);
   await cache.close();

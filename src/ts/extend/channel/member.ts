@@ -303,6 +303,6 @@ export class Member implements Extension {
   }
 }
 
-function pass(): void {
+function pass(): undefined {
   // Values that cannot be encoded are left out.
 }

@@ -6,8 +6,9 @@ let table: Uint32Array | undefined;
 export function crc32(bytes: Uint8Array): number {
   table ??= makeTable();
   let crc = -1;
-  for (const byte of bytes) {
-    crc = table[(crc ^ byte) & 255]! ^ (crc >>> 8);
+  // By index, because an iterator takes several times as long.
+  for (let at = 0; at < bytes.length; at++) {
+    crc = table[(crc ^ bytes[at]!) & 255]! ^ (crc >>> 8);
   }
   return ~crc >>> 0;
 }

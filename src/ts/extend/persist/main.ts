@@ -9,9 +9,9 @@ import { checkNames, readString } from '../../base/options.js';
 import { putEntries, takeEntries } from './entries.js';
 import { FileStore, type FileSystem, type Paths } from './file.js';
 import { IndexedDbStore } from './indexed-db.js';
-import { onePart, type Parts } from './parts.js';
 import { Persistence } from './persistence.js';
 import { readSnapshot, writeSnapshot } from './snapshot.js';
+import { wholeSnapshots, type Target } from './target.js';
 import type { PersistentStore, PersistOptions } from './types.js';
 
 export { CacheError } from '../../base/errors.js';
@@ -58,14 +58,14 @@ export function persistIn(store: PersistentStore, options?: PersistOptions): Att
   if (typeof store?.read !== 'function' || typeof store.write !== 'function') {
     throw wrongType(`the store is ${describe(store)}; give an object with read and write`);
   }
-  return persistParts(onePart(store), options);
+  return persistTo(wholeSnapshots(store), options);
 }
 
-function persistParts(parts: Parts, options: PersistOptions = {}): Attachable {
+function persistTo(target: Target, options: PersistOptions = {}): Attachable {
   checkNames(options, ['delay', 'loadTimeout']);
   const delay = milliseconds(options.delay ?? '1s', 'delay');
   const loadTimeout = milliseconds(options.loadTimeout ?? '10s', 'loadTimeout');
-  return once(() => new Persistence(parts, delay, loadTimeout));
+  return once(() => new Persistence(target, delay, loadTimeout));
 }
 
 /**
@@ -74,12 +74,12 @@ function persistParts(parts: Parts, options: PersistOptions = {}): Attachable {
  * `error`. If there is none, as on a server that renders the page, the entries are in memory only.
  */
 export function indexedDb(name: string, options?: PersistOptions): Attachable {
-  return persistParts(new IndexedDbStore(readString(name, 'name')), options);
+  return persistTo(new IndexedDbStore(readString(name, 'name')), options);
 }
 
 /**
  * Returns the value for a cache's option `persist` that keeps the entries in this file (Node, Deno,
- * Bun).
+ * Bun). Until the cache is closed, recent changes may be in `PATH.tidecache-journal`.
  * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: this runtime has no files.
  */
 export function file(path: string, options?: PersistOptions): Attachable {
@@ -94,7 +94,7 @@ export function file(path: string, options?: PersistOptions): Attachable {
   if (readString(path, 'path') === '') {
     throw wrongType('path is empty; give the name of a file');
   }
-  return persistParts({ ...onePart(new FileStore(files, paths, path)), path }, options);
+  return persistTo(new FileStore(files, paths, path), options);
 }
 
 async function hostOf(cache: DumpedCache): Promise<ExtensionHost> {

@@ -1,93 +1,169 @@
-/** Persists the entries of a cache. */
+/**
+ * Persists the entries of a cache.
+ *
+ * The first use waits until the entries are loaded. From then on these invariants hold:
+ *
+ * 1. Each key whose stored entry differs from that in memory is in the pending changes, or in those
+ *    of the write in progress. A write that fails gives its changes back. Entries that have expired
+ *    need no write: they have expired in the store, too.
+ * 2. A write stores the state of one moment, completely or not at all. Writes never overlap, and at
+ *    most one waits; all who ask for a write meanwhile share that one.
+ * 3. `flush`, and a removal in a file or in IndexedDB, resolve after a write that began after them.
+ *    A removal waits for at most `loadTimeout`, and never rejects.
+ * 4. The write after a `clear` leaves no bytes of the cleared values, in a form that older versions
+ *    of the package read. Other writes cost what has changed, amortised, except in `persistIn`.
+ * 5. Nothing is written before the store has answered or has had twice `loadTimeout` for it, and
+ *    nothing over data of a newer version or another program.
+ */
 
-import { unref } from '../../base/clock.js';
-import type { ChangeKind, Extension, ExtensionHost, Path } from '../../base/extension.js';
-import { DELAY_MAX_MS, within } from '../../base/waiting.js';
+import { setTimer } from '../../base/clock.js';
+import { reason as messageOf } from '../../base/codec.js';
+import { CacheError } from '../../base/errors.js';
+import type {
+  ChangeKind,
+  Extension,
+  ExtensionHost,
+  Path,
+  SavedEntry,
+} from '../../base/extension.js';
 import { isForeign } from '../../base/format.js';
-import { putEntries, takeEntries } from './entries.js';
-import { onLeaving } from './page-exit.js';
 import { textOf } from '../../base/path-text.js';
-import { joinParts, type Parts } from './parts.js';
-import { noteRemoval } from './removals.js';
+import { DELAY_MAX_MS, within } from '../../base/waiting.js';
+import { Changes } from './changes.js';
+import { isAlive, putEntries, takeEntries, tombstone } from './entries.js';
+import { onLeaving } from './page-exit.js';
 import { writeSnapshot } from './snapshot.js';
+import type { Batch, Target } from './target.js';
 
-/** The pause between writes is at least this many times the duration of the last encoding. */
+/** A timer waits at least this many times as long as the last snapshot took, before another. */
 const REST = 20;
 /** After each failed write the pause doubles, up to this many times. */
 const DOUBLINGS_MAX = 6;
+const FAILED = 'the cache cannot be persisted';
 
-/**
- * The extension for the option `persist`.
- *
- * The first use waits until the entries are loaded. A change sets a timer, after which the whole
- * cache is written. Writes never overlap; a change during a write causes another one. If encoding
- * takes `t`, the next write comes at least `REST * t` later, so that writing takes only a small
- * part of the time. After a failure the cache emits `error` and continues without persistence.
- */
+/** Why a write has stored nothing; `undefined` if it has succeeded. */
+type Failure = { readonly cause: unknown } | undefined;
+
+/** The extension for the option `persist`. */
 export class Persistence implements Extension {
-  readonly #store: Parts;
+  readonly #target: Target;
   readonly #delayMs: number;
   readonly #loadTimeoutMs: number;
-  #host: ExtensionHost | undefined;
-  /** Whether the store may be overwritten; `undefined` until that is known. */
-  #mayWrite: boolean | undefined;
-  /** Settles when a store that was too slow has loaded, or after a second timeout. */
+  #host!: ExtensionHost;
+  /** Settles when a store that was too slow has answered, or after a second timeout. */
   #answered: Promise<void> | undefined;
-  #isDirty = false;
-  #isClosed = false;
-  #encodingMs = 0;
-  /** Keys whose values were missing from the last snapshot because they cannot be encoded. */
-  #skipped = new Set<string>();
-  /** Removals of entries that the snapshots of other tabs may still contain. */
-  readonly #removals = new Map<string, number>();
-  #failures = 0;
-  /** Whether {@link leave} started the write that is in progress or has failed last. */
+  /** Why the store must not be overwritten. */
+  #refusal: Failure;
+  #pending = new Changes();
+  /** The changes of the write in progress. */
+  #running: Changes | undefined;
+  /** The write that began last. */
+  #written: Promise<Failure> | undefined;
+  /** The write that waits for it, and the same for removals, which wait for a limited time. */
+  #queued: Promise<Failure> | undefined;
+  #queuedWithLimit: Promise<unknown> | undefined;
+  /** Whether the next write is the last, as far as is known. */
+  #isLast = false;
+  /** Whether the write that {@link leave} has started last has failed. */
   #hasLeft = false;
-  #timer: ReturnType<typeof setTimeout> | undefined;
-  #writing: Promise<void> | undefined;
-  #stopHearing: () => void = () => undefined;
+  #isClosed = false;
+  /** Whether the cache is closed and its last write has begun, so that no other may. */
+  #isOver = false;
+  /** The entries for the last writes of a closed cache. */
+  #lastEntries: SavedEntry[] | undefined;
+  #snapshotMs = 0;
+  #failures = 0;
+  /** Whether the listeners of `error` are running for a write that has failed. */
+  #isReporting = false;
+  /** Keys whose values are not stored because they cannot be encoded. */
+  #skipped = new Set<string>();
+  #clearTimer: (() => void) | undefined;
+  #stopListening: (() => void) | undefined;
 
-  constructor(store: Parts, delayMs: number, loadTimeoutMs: number) {
-    this.#store = store;
+  constructor(target: Target, delayMs: number, loadTimeoutMs: number) {
+    this.#target = target;
     this.#delayMs = delayMs;
     this.#loadTimeoutMs = loadTimeoutMs;
   }
 
   async start(host: ExtensionHost): Promise<void> {
+    this.#host = host;
     const refuse = (cause: unknown): void => {
-      host.report(`${this.#store.path ?? 'persisted data'} cannot be loaded`, cause);
+      host.report(`${this.#target.path ?? 'persisted data'} cannot be loaded`, cause);
     };
-    const loaded = this.#load(host, refuse);
+    const loaded = this.#target
+      .read((entries) => this.#load(entries), refuse)
+      .catch((cause: unknown) => {
+        this.#noteRefusal(cause);
+        refuse(cause);
+      });
     const limit = Math.min(this.#loadTimeoutMs, DELAY_MAX_MS);
     await within(limit, loaded, () => {
-      refuse(new Error(`the store has not answered for ${this.#loadTimeoutMs} ms`));
-      this.#answered = within(limit, loaded, () => {
-        this.#allow();
+      refuse(this.#timeoutError());
+      this.#answered = within(limit, loaded).then(() => {
+        if (this.#pending.isDue) {
+          void this.#writeSoon();
+        }
       });
     });
-    this.#host = host;
     const removeTap = host.tap((kind, path) => {
-      this.#change(host, kind, path);
+      this.#noteChange(kind, path);
+    });
+    host.follow((path, created, reason) => {
+      const isForgotten =
+        reason !== undefined && reason !== 'replaced' && this.#pending.forget(path);
+      if (!isForgotten && reason !== 'expired') {
+        this.#noteEntry(path, created - host.offset());
+      }
     });
     const stay = onLeaving(this);
-    this.#stopHearing = () => {
+    this.#stopListening = () => {
       removeTap();
+      host.follow();
       stay();
     };
   }
 
-  async close(): Promise<void> {
-    this.#isClosed = true;
-    this.#stopHearing();
-    clearTimeout(this.#timer);
-    // Now, because the entries are removed after this.
-    const last = this.#isDirty && this.#mayWrite !== false ? this.#encode() : undefined;
-    await this.#writing;
-    await (last && this.#answered);
-    if (last && this.#mayWrite) {
-      await this.#write(last);
+  async flush(): Promise<void> {
+    this.#pending.isDue ||= this.#pending.hasMore && !this.#isClosed;
+    const failure = await this.#writeAll();
+    if (failure !== undefined) {
+      throw new CacheError('ERR_CACHE_CALLBACK', `${FAILED}: ${messageOf(failure.cause)}`, failure);
     }
-    this.#host = undefined;
+  }
+
+  afterRemoval(): Promise<unknown> | undefined {
+    // A listener that answers each failure with a removal gets one more attempt, not a loop.
+    if (this.#target.writes === 'snapshots' || (this.#isReporting && this.#failures > 1)) {
+      return undefined;
+    }
+    const written = this.#writeAll();
+    return (
+      written &&
+      (this.#queuedWithLimit ??= within(this.#loadTimeoutMs, written, () => {
+        this.#queuedWithLimit = undefined;
+        this.#host.report('a removal is not persisted yet', this.#timeoutError());
+      }))
+    );
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = this.#isLast = true;
+    this.#stopListening?.();
+    this.#disarm();
+    this.#isOver = !this.#needsLastWrite();
+    if (!this.#isOver) {
+      // Now, because the entries are removed after this.
+      const keys = [...(this.#running?.keys ?? []), ...this.#pending.keys];
+      const paths = [...new Map(keys).values()].map(({ path }) => path);
+      this.#lastEntries = takeEntries(
+        this.#host,
+        this.#target.writes === 'parts' ? paths : undefined,
+      );
+      await this.#writeSoon();
+      this.#lastEntries = undefined;
+    }
+    await this.#written;
   }
 
   /**
@@ -95,128 +171,216 @@ export class Persistence implements Extension {
    * again after each attempt, so a store that fails would keep it alive.
    */
   leave(): void {
-    if (!this.#hasLeft) {
-      this.#flush(true);
+    if (!this.#hasLeft && this.#needsLastWrite()) {
+      this.#isLast = true;
+      void this.#writeSoon().then((failure) => (this.#hasLeft = failure !== undefined));
     }
   }
 
-  async #load(host: ExtensionHost, refuse: (cause: unknown) => void): Promise<void> {
+  #needsLastWrite(): boolean {
+    const isLeft = this.#pending.isDue || this.#running !== undefined || this.#target.hasJournal;
+    return isLeft === true && this.#refusal === undefined;
+  }
+
+  /** Stores entries in the cache, unless it is in use already. Returns whether it has. */
+  #load(entries: SavedEntry[]): boolean {
+    const host = this.#host;
+    if (this.#answered !== undefined) {
+      return false;
+    }
     try {
-      const entries = joinParts(await this.#store.read(), refuse);
-      if (this.#answered) {
-        // The entries were not loaded, so the next write must not delete them.
-        this.#store.leave?.();
-      } else {
-        putEntries(host, entries);
-      }
-    } catch (cause) {
-      refuse(cause);
-      if (isForeign(cause)) {
-        this.#mayWrite = false;
+      putEntries(host, entries);
+    } finally {
+      // What was evicted or refused has to leave the store, where no tag would reach it.
+      const now = this.#now();
+      for (const entry of entries) {
+        if (isAlive(entry, now) && !this.#isHeld(entry.path)) {
+          this.#noteEntry(entry.path, entry.createdAt);
+        }
       }
     }
-    this.#allow();
+    return true;
   }
 
-  /** Allows writes, unless the store must not be overwritten, and writes earlier changes. */
-  #allow(): void {
-    this.#mayWrite ??= true;
-    if (!this.#isClosed) {
-      this.#flush(false);
-    }
-  }
-
-  /** Writes if there are changes and no write is in progress. */
-  #flush(isLeaving: boolean): void {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
-    if (!this.#isDirty || !this.#mayWrite || this.#writing !== undefined) {
-      return;
-    }
-    const snapshot = this.#encode();
-    if (snapshot === undefined) {
-      return;
-    }
-    this.#hasLeft = isLeaving;
-    this.#writing = this.#write(snapshot).then(() => {
-      this.#writing = undefined;
-      if (this.#isDirty && !this.#isClosed) {
-        this.#arm();
-      }
-    });
-  }
-
-  #change(host: ExtensionHost, kind: ChangeKind, path: Path): void {
-    const { elsewhere: heard } = host;
-    if (heard?.kind === 'set' && kind === 'clear') {
+  /** Notes a set or removal, before it takes effect. */
+  #noteChange(kind: ChangeKind, path: Path): void {
+    const { elsewhere } = this.#host;
+    if (elsewhere?.kind === 'set' && kind === 'clear') {
       // Only this cache was cleared: persisted entries stay for others.
-      this.#store.leave?.();
       return;
     }
-    // After a `set` in another tab the persisted entry there is newer than the one removed here.
-    if (kind !== 'set' && heard?.kind !== 'set') {
-      const now = host.now() - host.offset();
-      const text = kind === 'tag' ? path[0]! : textOf(path);
-      noteRemoval(this.#removals, kind, text, Math.min(now, heard?.at ?? now));
+    const changes = this.#pending;
+    const isHeld = kind === 'delete' && this.#isHeld(path);
+    changes.isDue = true;
+    changes.isCleared ||= kind === 'clear';
+    if (this.#tracksKeys()) {
+      if (kind === 'set') {
+        // A key that is held was noted just before.
+        changes.of(path, true).isSet = true;
+      } else if (isHeld) {
+        changes.of(path);
+      } else if (kind === 'clear' && path.length === 1 && elsewhere === undefined) {
+        changes.keys.clear();
+      }
+      // After a `set` in another tab the persisted entry there is newer than the one removed here.
+      if (this.#target.writes === 'parts' && kind !== 'set' && elsewhere?.kind !== 'set') {
+        const removals = elsewhere === undefined ? changes.removals : changes.remoteRemovals;
+        const name = kind + (kind === 'tag' ? path[0]! : textOf(path));
+        const at = Math.min(this.#now(), elsewhere?.at ?? Infinity);
+        removals.set(name, Math.max(at, removals.get(name) ?? at));
+      }
     }
-    this.#isDirty = true;
-    if (heard !== undefined && kind === 'delete' && host.mark(path) === undefined) {
-      // The key was not held, so no write is needed for this alone.
-      return;
-    }
-    if (this.#timer === undefined && this.#writing === undefined) {
+    // If another cache removes a key that is not held, no write is needed for this alone.
+    if (elsewhere === undefined || kind !== 'delete' || isHeld) {
       this.#arm();
     }
   }
 
-  #arm(): void {
-    const wait = Math.max(this.#delayMs, REST * this.#encodingMs) * 2 ** this.#failures;
-    const timer = setTimeout(
-      () => {
-        this.#flush(false);
-      },
-      Math.min(wait, DELAY_MAX_MS),
-    );
-    unref(timer);
-    this.#timer = timer;
-  }
-
-  #encode(): Uint8Array | undefined {
-    const began = Date.now();
-    this.#isDirty = false;
-    const host = this.#host!;
-    const before = this.#skipped;
-    this.#skipped = new Set();
-    try {
-      return writeSnapshot(takeEntries(host), (path, cause) => {
-        const text = textOf(path);
-        this.#skipped.add(text);
-        if (!before.has(text)) {
-          host.report('the value is not persisted', cause, path);
-        }
-      });
-    } catch (cause) {
-      // There is not enough memory. The next change causes another attempt.
-      host.report('the cache cannot be persisted', cause);
-      return undefined;
-    } finally {
-      this.#encodingMs = Math.max(0, Date.now() - began);
+  /** Notes that an entry was replaced or removed, or got another deadline. */
+  #noteEntry(path: Path, createdAt: number): void {
+    this.#pending.hasMore = true;
+    if (this.#tracksKeys()) {
+      this.#pending.of(path).createdAt = createdAt;
     }
   }
 
-  async #write(snapshot: Uint8Array): Promise<void> {
+  #tracksKeys(): boolean {
+    return this.#target.writes !== 'snapshots' && this.#refusal === undefined;
+  }
+
+  #noteRefusal(cause: unknown): void {
+    if (isForeign(cause)) {
+      this.#refusal = { cause };
+    }
+  }
+
+  /** Sets the timer for the next write, unless it is set. */
+  #arm(): void {
+    if (this.#clearTimer === undefined && this.#refusal === undefined && !this.#isClosed) {
+      const isWhole = this.#target.writes === 'snapshots' || this.#pending.isCleared;
+      const wait = Math.max(this.#delayMs, isWhole ? REST * this.#snapshotMs : 0);
+      const write = (): void => {
+        this.#hasLeft = false;
+        void this.#writeSoon();
+      };
+      this.#clearTimer = setTimer(write, Math.min(wait * 2 ** this.#failures, DELAY_MAX_MS));
+    }
+  }
+
+  #disarm(): void {
+    this.#clearTimer?.();
+    this.#clearTimer = undefined;
+  }
+
+  /** Resolves when the changes that are due are written. `undefined` if there are none. */
+  #writeAll(): Promise<Failure> | undefined {
+    return this.#pending.isDue || this.#running !== undefined ? this.#writeSoon() : undefined;
+  }
+
+  /** Resolves after a write that begins after this call, in a microtask at the earliest. */
+  #writeSoon(): Promise<Failure> {
+    return (this.#queued ??= (async () => {
+      await this.#answered;
+      await this.#written;
+      this.#queued = this.#queuedWithLimit = undefined;
+      this.#disarm();
+      const [changes, isLast, isOver] = [this.#pending, this.#isLast, this.#isOver];
+      this.#isLast = false;
+      this.#isOver = this.#isClosed;
+      if (!changes.isDue && !(isLast && this.#target.hasJournal === true)) {
+        return undefined;
+      }
+      if (this.#refusal !== undefined || isOver) {
+        return this.#refusal ?? { cause: new Error('it was closed') };
+      }
+      return (this.#written = this.#write(changes, isLast));
+    })());
+  }
+
+  async #write(changes: Changes, isLast: boolean): Promise<Failure> {
+    this.#pending = new Changes();
+    this.#running = changes;
     try {
-      await this.#store.write(snapshot, this.#removals);
+      await this.#target.write(this.#batchOf(changes, isLast));
       this.#failures = 0;
       this.#hasLeft = false;
+      return undefined;
     } catch (cause) {
-      this.#isDirty = true;
-      // Another process may have written a newer format since the last time.
-      if (isForeign(cause)) {
-        this.#mayWrite = false;
-      }
+      this.#pending.takeBack(changes);
       this.#failures = Math.min(this.#failures + 1, DOUBLINGS_MAX);
-      this.#host?.report('the cache cannot be persisted', cause);
+      this.#isReporting = true;
+      this.#report(cause);
+      this.#isReporting = false;
+      this.#disarm();
+      this.#arm();
+      return { cause };
+    } finally {
+      this.#running = undefined;
     }
+  }
+
+  #batchOf(changes: Changes, isLast: boolean): Batch {
+    return {
+      changes,
+      isLast,
+      now: this.#now(),
+      changed: () => {
+        const gone = new Map(changes.keys);
+        const paths = [...gone.values()].map(({ path }) => path);
+        const entries = this.#lastEntries ?? takeEntries(this.#host, paths);
+        const held = entries.filter(({ path }) => gone.delete(textOf(path)));
+        return [...gone.values()]
+          .map(({ path, createdAt }) => tombstone(path, createdAt))
+          .concat(held);
+      },
+      encode: (entries) => this.#encode(entries, false),
+      snapshot: (...first) => {
+        const began = Date.now();
+        // The snapshot has the keys that were set since the write began.
+        this.#pending.keys.forEach((key) => (key.isNew = false));
+        const entries = this.#lastEntries ?? takeEntries(this.#host);
+        const snapshot = this.#encode(first.concat(entries), true);
+        this.#snapshotMs = Math.max(0, Date.now() - began);
+        return snapshot;
+      },
+      report: (cause) => {
+        this.#report(cause);
+      },
+    };
+  }
+
+  /** Encodes entries, and reports each value that cannot be encoded once. */
+  #encode(entries: readonly SavedEntry[], isAll: boolean): Uint8Array {
+    const before = this.#skipped;
+    this.#skipped = new Set(isAll ? [] : before);
+    if (this.#skipped.size !== 0) {
+      entries.forEach(({ path }) => this.#skipped.delete(textOf(path)));
+    }
+    return writeSnapshot(entries, ({ path, createdAt }, cause) => {
+      const text = textOf(path);
+      this.#skipped.add(text);
+      if (!before.has(text)) {
+        this.#host.report('the value is not persisted', cause, path);
+      }
+      return isAll ? undefined : tombstone(path, createdAt);
+    });
+  }
+
+  #report(cause: unknown): void {
+    // Another process may have written a newer format since the last time.
+    this.#noteRefusal(cause);
+    this.#host.report(FAILED, cause);
+  }
+
+  #isHeld(path: Path): boolean {
+    return this.#host.mark(path) !== undefined;
+  }
+
+  #now(): number {
+    return this.#host.now() - this.#host.offset();
+  }
+
+  #timeoutError(): Error {
+    return new Error(`the store has not answered for ${this.#loadTimeoutMs} ms`);
   }
 }

@@ -45,14 +45,35 @@ export function noteRemoval(
 }
 
 /** Whether an entry was removed after its `set`, by its key, its namespace or a tag. */
-export function isRemoved({ path, tags, createdAt }: SavedEntry, removals: Removals): boolean {
-  const isGone = (kind: ChangeKind, text: string): boolean =>
-    removals.get(kind + text)! >= createdAt;
-  return (
-    removals.size !== 0 &&
-    (isGone('clear', '') ||
-      isGone('clear', textOf([...path.slice(0, -1), ''])) ||
-      isGone('delete', textOf(path)) ||
-      tags.some((tag) => isGone('tag', tag)))
-  );
+export function isRemoved(entry: SavedEntry, removals: Removals): boolean {
+  return removedAt(entry, removals) >= entry.createdAt;
+}
+
+/** Returns when an entry's key, namespace or one of its tags was removed last, or `-Infinity`. */
+export function removedAt({ path, tags }: SavedEntry, removals: Removals): number {
+  if (removals.size === 0) {
+    return -Infinity;
+  }
+  const at = (kind: ChangeKind, text: string): number => removals.get(kind + text) ?? -Infinity;
+  const space = textOf([...path.slice(0, -1), '']);
+  const ofKey = Math.max(at('clear', ''), at('clear', space), at('delete', textOf(path)));
+  return tags.reduce((last, tag) => Math.max(last, at('tag', tag)), ofKey);
+}
+
+/** Returns the last time of each removal in any of `all`. */
+export function joinRemovals(all: readonly Removals[]): Map<string, number> {
+  const joined = new Map<string, number>();
+  for (const removals of all) {
+    removals.forEach((at, name) => joined.set(name, Math.max(at, joined.get(name) ?? at)));
+  }
+  return joined;
+}
+
+/** Returns the last `clear` and the latest removals after it; older ones count as a `clear`. */
+export function recentRemovals(removals: Removals): Removals {
+  const cleared = removals.get('clear') ?? -Infinity;
+  const later = [...removals].filter(([, at]) => at > cleared).sort(([, a], [, b]) => b - a);
+  const last = later[REMOVALS_MIN]?.[1] ?? cleared;
+  const recent = new Map(later.slice(0, REMOVALS_MIN));
+  return last === -Infinity ? recent : recent.set('clear', last);
 }

@@ -8,7 +8,7 @@ import { defaultParseOperations, type ParseOptions, type StringifyOptions } from
 
 import { decodeStructured, encodeStructured, READING, reason, WRITING } from '../../base/codec.js';
 import { describe, wrongType } from '../../base/errors.js';
-import type { Path, SavedEntry } from '../../base/extension.js';
+import type { SavedEntry } from '../../base/extension.js';
 import { CacheSerializationError } from '../../base/serialization-error.js';
 import { plainBytes, Reader, Writer } from '../../base/bytes-io.js';
 import { buffers, isBuffer } from '../../base/buffers.js';
@@ -57,15 +57,28 @@ const MARKED: ParseOptions = {
   },
 };
 
+/** A value that is copied from one snapshot to another without being decoded. */
+class EncodedValue {
+  readonly flags: number;
+  readonly bytes: Uint8Array;
+  readonly isBuffer: boolean;
+
+  constructor(flags: number, bytes: Uint8Array, wasBuffer: boolean) {
+    this.flags = flags;
+    this.bytes = bytes;
+    this.isBuffer = wasBuffer;
+  }
+}
+
 /**
  * Encodes entries. With `skip`, entries whose values cannot be encoded are left out, and `skip` is
- * called for each.
+ * called for each; it may return an entry to write instead.
  * @throws {CacheSerializationError} `ERR_CACHE_SERIALIZATION` with the key of the first value that
  * cannot be encoded.
  */
 export function writeSnapshot(
   entries: readonly SavedEntry[],
-  skip?: (path: Path, cause: unknown) => void,
+  skip?: (entry: SavedEntry, cause: unknown) => SavedEntry | undefined,
 ): Uint8Array {
   const body = new Writer();
   let count = 0;
@@ -79,7 +92,11 @@ export function writeSnapshot(
         throw error;
       }
       body.length = before;
-      skip(entry.path, error);
+      const instead = skip(entry, error);
+      if (instead !== undefined) {
+        writeEntry(body, instead);
+        count++;
+      }
     }
   }
   const all = new Writer();
@@ -94,25 +111,32 @@ export function writeSnapshot(
 }
 
 /**
- * Decodes the entries of a snapshot, including those that have expired since.
+ * Decodes the entries of a snapshot, including those that have expired since. With `isCopied` the
+ * values stay encoded, and only {@link writeSnapshot} can use them.
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: it is not a `Uint8Array`.
  * @throws {CacheSerializationError} `ERR_CACHE_SNAPSHOT`: it is damaged, of another format or of a
  * newer version.
  */
-export function readSnapshot(snapshot: Uint8Array): SavedEntry[] {
+export function readSnapshot(snapshot: Uint8Array, isCopied = false): SavedEntry[] {
   const bytes = plainBytes(snapshot);
   if (bytes === undefined) {
     throw wrongType(`the snapshot is ${describe(snapshot)}; give the Uint8Array that dump made`);
   }
   try {
-    return readAll(bytes);
+    return readAll(bytes, isCopied);
   } catch (cause) {
     const message = `the snapshot was not loaded: ${reason(cause)}`;
     throw new CacheSerializationError('ERR_CACHE_SNAPSHOT', message, { cause });
   }
 }
 
-function readAll(snapshot: Uint8Array): SavedEntry[] {
+/** Returns the length that the snapshot at the start of `bytes` claims; `NaN` if there is none. */
+export function snapshotLength(bytes: Uint8Array): number {
+  const hasHead = bytes.length >= HEAD_BYTES && MAGIC.every((byte, at) => byte === bytes[at]);
+  return hasHead ? HEAD_BYTES + new Reader(bytes.subarray(HEAD_BYTES - 8)).f64() + SUM_BYTES : NaN;
+}
+
+function readAll(snapshot: Uint8Array, isCopied: boolean): SavedEntry[] {
   // Missing bytes and zeros, as after a power failure, count as damage, not as another format.
   if (!MAGIC.every((byte, at) => byte === (snapshot[at] || byte))) {
     throw foreign('these bytes are no snapshot of tidecache: give others');
@@ -132,7 +156,7 @@ function readAll(snapshot: Uint8Array): SavedEntry[] {
   }
   const entries: SavedEntry[] = [];
   for (let at = 0; at < count; at++) {
-    entries.push(readEntry(reader));
+    entries.push(readEntry(reader, isCopied));
   }
   if (reader.left !== SUM_BYTES) {
     throw new RangeError('bytes follow its entries');
@@ -146,7 +170,8 @@ function writeEntry(writer: Writer, entry: SavedEntry): void {
   const parts =
     (slide === 0 ? 0 : SLIDES) | (hasWindows ? HAS_WINDOWS : 0) | (tags.length && HAS_TAGS);
   writer.u8(parts);
-  writer.text(textOf(path), isBuffer(value) || undefined);
+  const copied = value instanceof EncodedValue ? value : undefined;
+  writer.text(textOf(path), (copied?.isBuffer ?? isBuffer(value)) || undefined);
   writer.f64(createdAt);
   writer.f64(expiresAt);
   if (slide !== 0) {
@@ -163,7 +188,7 @@ function writeEntry(writer: Writer, entry: SavedEntry): void {
     });
   }
   try {
-    const { flags, bytes } = encodeStructured(value, MARKING);
+    const { flags, bytes } = copied ?? encodeStructured(value, MARKING);
     writer.u8(flags);
     writer.bytes(bytes);
   } catch (cause) {
@@ -176,7 +201,7 @@ function writeEntry(writer: Writer, entry: SavedEntry): void {
   }
 }
 
-function readEntry(reader: Reader): SavedEntry {
+function readEntry(reader: Reader, isCopied: boolean): SavedEntry {
   const parts = reader.u8();
   if ((parts & ~KNOWN) !== 0) {
     throw new RangeError('an entry has fields of a newer version');
@@ -200,12 +225,16 @@ function readEntry(reader: Reader): SavedEntry {
   if (![slide, whileRevalidate, ifError].every(isSpan)) {
     throw new RangeError(`a duration of ${describe(key)} is below 0`);
   }
-  const flags = reader.u8();
-  const bytes = decodeStructured({ flags, bytes: reader.bytes() }, MARKED);
-  const value = wasBuffer ? (buffers()?.from((bytes as Uint8Array).buffer) ?? bytes) : bytes;
+  const encoded = new EncodedValue(reader.u8(), reader.bytes(), wasBuffer);
+  const value = isCopied ? encoded : decode(encoded);
   if (value === undefined) {
     throw new TypeError(`the value of ${describe(key)} is undefined`);
   }
   const path = pathOf(key);
   return { path, value, createdAt, expiresAt, slide, whileRevalidate, ifError, tags };
+}
+
+function decode(encoded: EncodedValue): unknown {
+  const value = decodeStructured(encoded, MARKED);
+  return encoded.isBuffer ? (buffers()?.from((value as Uint8Array).buffer) ?? value) : value;
 }

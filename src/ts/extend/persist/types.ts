@@ -15,12 +15,13 @@ export interface PersistentStore {
 /** Options of persistence. */
 export interface PersistOptions {
   /**
-   * How long after a change the cache is written, with all changes until then. A cache that takes
-   * long to write is written less often. @defaultValue `'1s'`
+   * How long after a change it is written, with all others until then. With `file` and `indexedDb`
+   * an awaited removal is written at once. @defaultValue `'1s'`
    */
   delay?: Duration;
   /**
-   * How long the first use waits for the store; then the cache starts empty. @defaultValue `'10s'`
+   * How long the first use waits for the store; then the cache starts empty. Also how long a
+   * removal waits for its write. @defaultValue `'10s'`
    */
   loadTimeout?: Duration;
 }

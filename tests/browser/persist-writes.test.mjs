@@ -1,0 +1,288 @@
+/** What a page has removed or flushed is stored in IndexedDB, however the page ends after that. */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+
+import { amount, forSeeds } from '../js/lib/random.mjs';
+import { makeProject } from '../package/lib/project.mjs';
+import { startChromium } from './lib/browsers.mjs';
+import { serve } from './lib/server.mjs';
+
+const FROM = '/node_modules/tidecache';
+
+const SCRIPT = `
+import { TTLCache } from '${FROM}/index.js';
+import { indexedDb } from '${FROM}/persist.js';
+globalThis.errors = [];
+/** Returns a cache that no timer writes. */
+globalThis.cacheOf = (name, options, loadTimeout = '1h') => {
+  const persist = indexedDb(name, { delay: '1h', loadTimeout });
+  const cache = new TTLCache({ defaultTtl: '1d', persist, ...options });
+  cache.on('error', ({ error }) => errors.push(error.message));
+  return cache;
+};
+/** Resolves with what a new tab would find. */
+globalThis.kept = async (name, options) => Object.fromEntries(await cacheOf(name, options).items());
+const resultOf = (request) =>
+  new Promise((done) => (request.onsuccess = () => done(request.result)));
+/** Resolves with the result of the request that \`ask\` makes of the object store. */
+globalThis.inStore = async (name, ask) => {
+  const database = await resultOf(indexedDB.open('tidecache/persist/' + name));
+  const store = database.transaction('bytes', 'readwrite').objectStore('bytes');
+  return resultOf(ask(store)).finally(() => database.close());
+};
+globalThis.partsOf = (name) => inStore(name, (store) => store.getAll());
+globalThis.ready = true;
+`;
+
+const folder = await makeProject('persist-writes', {
+  'page.html': `<!doctype html>
+<meta charset="utf-8" />
+<link rel="icon" href="data:," />
+<title>tidecache</title>
+<script type="module" src="/page.js"></script>
+`,
+  'page.js': SCRIPT,
+});
+const site = await serve(folder);
+const browser = await startChromium();
+const context = await browser.newContext();
+after(async () => {
+  await browser.close();
+  await site.close();
+});
+
+async function openPage() {
+  const page = await context.newPage();
+  await page.goto(`${site.url}/page.html`);
+  await page.waitForFunction(() => globalThis.ready);
+  return page;
+}
+
+/** Resolves with what `work` gives in a page of its own. */
+async function inPage(work, argument) {
+  const page = await openPage();
+  const result = await page.evaluate(work, argument);
+  await page.close();
+  return result;
+}
+
+/** Calls, each with what is stored after it. */
+const CALLS = [
+  ['cache.clear()', {}],
+  ['cache.delete("user")', { other: 1 }],
+  ['cache.invalidateTags("private")', { other: 1 }],
+  ['cache.transaction((tx) => tx.delete("user"))', { other: 1 }],
+  ['(cache.set("user", "bob"), cache.flush())', { other: 1, user: 'bob' }],
+];
+
+/** Each runs the text of a call in a page, and ends the page as soon as the call has resolved. */
+const ENDS = {
+  reload: (page, call) =>
+    Promise.all([
+      page.waitForEvent('load'),
+      page.evaluate(`void ${call}.then(() => location.reload())`),
+    ]),
+  navigation: (page, call) =>
+    Promise.all([
+      page.waitForEvent('load'),
+      page.evaluate(`void ${call}.then(() => location.assign('?next'))`),
+    ]),
+  'closed tab': async (page, call) => {
+    await page.evaluate(call);
+    await page.close();
+  },
+};
+
+for (const [how, end] of Object.entries(ENDS)) {
+  test(`what was awaited is stored after a ${how}`, async () => {
+    const observer = await openPage();
+    let page;
+    for (const [call, stored] of CALLS) {
+      const name = `${how} ${call}`;
+      await observer.evaluate(async (name) => {
+        const cache = cacheOf(name);
+        await cache.set('user', 'ada', { tags: ['private'] });
+        await cache.set('other', 1);
+        await cache.close();
+      }, name);
+      page = page?.isClosed() === false ? page : await openPage();
+      await page.evaluate((name) => void (globalThis.cache = cacheOf(name)), name);
+      await end(page, call);
+      assert.deepEqual(await observer.evaluate((name) => kept(name), name), stored, call);
+    }
+    await Promise.all([page.close(), observer.close()]);
+  });
+}
+
+test('after a clear no part has a cleared value, not even that of another tab', async () => {
+  const found = await inPage(async () => {
+    const found = [];
+    for (const view of [(cache) => cache.namespace('n'), (cache) => cache]) {
+      const [a, b] = [cacheOf('gone'), cacheOf('gone')];
+      await a.set('mine', 1);
+      await view(b).set('user', 'secret');
+      await b.flush();
+      await view(a).clear();
+      const texts = (await partsOf('gone')).map(([bytes]) => new TextDecoder().decode(bytes));
+      found.push(texts.join().includes('secret'), await kept('gone'));
+    }
+    return found;
+  });
+  assert.deepEqual(found, [false, { mine: 1 }, false, {}]);
+});
+
+test('writes cost what has changed, share a part if concurrent, and leave few parts', async () => {
+  const { written, counts, size } = await inPage(async () => {
+    const cache = cacheOf('cost');
+    await cache.setMany(Array.from({ length: 2_000 }, (_, at) => [`k${at}`, 'x'.repeat(500)]));
+    await cache.flush();
+    let written = 0;
+    const { put } = IDBObjectStore.prototype;
+    IDBObjectStore.prototype.put = function (part, key) {
+      written += part[0].length;
+      return put.call(this, part, key);
+    };
+    await Promise.all([cache.delete('k0'), cache.delete('k1'), cache.delete('k2')]);
+    const counts = [(await partsOf('cost')).length];
+    for (let at = 3; at < 100; at++) await cache.delete(`k${at}`);
+    counts.push((await partsOf('cost')).length);
+    return { written, counts, size: Object.keys(await kept('cost')).length };
+  });
+  assert.ok(written < 50_000, `${written} bytes`);
+  assert.ok(counts[0] === 2 && counts[1] <= 17, `${counts} parts`);
+  assert.equal(size, 1_900);
+});
+
+test('more removals than are remembered take nothing else with them', async () => {
+  const found = await inPage(async () => {
+    const cache = cacheOf('many');
+    await cache.setMany({ old: 1, touched: 1, user: 1 });
+    await cache.flush();
+    const stale = cacheOf('many');
+    await stale.start();
+    await cache.delete('user');
+    await cache.deleteMany(Array.from({ length: 25_000 }, (_, at) => `k${at}`));
+    await stale.touch('user');
+    await stale.touch('touched', Infinity);
+    await stale.flush();
+    const { expiresAt } = await cacheOf('many').getEntry('touched');
+    return [await kept('many'), expiresAt, (await partsOf('many'))[0][1].size];
+  });
+  assert.deepEqual(found, [{ old: 1, touched: 1 }, Infinity, 10_001]);
+});
+
+test('a new deadline in a tab that is out of date brings no replaced value back', async () => {
+  const found = await inPage(async () => {
+    const [stale, other] = [cacheOf('stale'), cacheOf('stale')];
+    await stale.set('user', 'old');
+    await stale.flush();
+    await other.set('user', 'new', { tags: ['t'] });
+    await other.invalidateTags('t');
+    // Merges all parts.
+    await other.namespace('n').clear();
+    await stale.touch('user');
+    await stale.flush();
+    return kept('stale');
+  });
+  assert.deepEqual(found, {});
+});
+
+test('if the database fails, a removal resolves, flush rejects, and close stores it', async () => {
+  const found = await inPage(async () => {
+    const cache = cacheOf('fails');
+    await cache.setMany({ user: 1, other: 1 });
+    await cache.flush();
+    const { put } = IDBObjectStore.prototype;
+    IDBObjectStore.prototype.put = () => {
+      throw new DOMException('full', 'QuotaExceededError');
+    };
+    const found = [await cache.delete('user'), errors.length];
+    found.push(await cache.flush().catch(({ cause }) => cause.name), await kept('fails'));
+    IDBObjectStore.prototype.put = put;
+    await cache.close();
+    return [...found, await kept('fails')];
+  });
+  assert.deepEqual(found, [true, 1, 'QuotaExceededError', { user: 1, other: 1 }, { other: 1 }]);
+});
+
+test('a clear is stored even if there is no room to add a part', async () => {
+  const found = await inPage(async () => {
+    const cache = cacheOf('full');
+    await cache.set('user', 1);
+    await cache.flush();
+    const { put } = IDBObjectStore.prototype;
+    IDBObjectStore.prototype.put = function () {
+      IDBObjectStore.prototype.put = put;
+      throw new DOMException('full', 'QuotaExceededError');
+    };
+    await cache.clear();
+    return [await kept('full'), errors];
+  });
+  assert.deepEqual(found, [{}, []]);
+});
+
+test('if the database hangs, a removal resolves, and later removes only its own', async () => {
+  const found = await inPage(async () => {
+    const first = cacheOf('hangs');
+    await first.setMany({ user: 1, other: 1 });
+    await first.close();
+    let isHeld = true;
+    await inStore('hangs', (store) => {
+      const hold = () => isHeld && (store.count().onsuccess = hold);
+      hold();
+      return store.count();
+    });
+    const cache = cacheOf('hangs', {}, 20);
+    await cache.delete('user');
+    isHeld = false;
+    await cache.flush();
+    return [errors.length, await kept('hangs')];
+  });
+  assert.deepEqual(found, [2, { other: 1 }]);
+});
+
+test('a damaged part is reported until the next write replaces it', async () => {
+  const found = await inPage(async () => {
+    const first = cacheOf('damaged');
+    await first.set('a', 1);
+    await first.close();
+    await inStore('damaged', (store) => store.put([new Uint8Array(9), new Map()], [1, 0]));
+    const cache = cacheOf('damaged');
+    await cache.set('b', 2);
+    await cache.close();
+    return [await kept('damaged'), errors.length];
+  });
+  assert.deepEqual(found, [{ a: 1, b: 2 }, 1]);
+});
+
+test('tabs that know nothing of each other store the last change of each key', () =>
+  forSeeds(amount(1, 10), async (chance, seed) => {
+    const draws = Array.from({ length: 200 }, () => [3, 40, 12].map((most) => chance.below(most)));
+    const states = await inPage(
+      async ([name, draws]) => {
+        let time = Date.now();
+        const options = { clock: { now: () => time } };
+        const tabs = [0, 1, 2].map(() => cacheOf(name, options));
+        const model = new Map();
+        const states = [];
+        for (const [step, [at, kind, key]] of draws.entries()) {
+          const [tab, tags] = [tabs[at], step % 3 === 0 ? ['t'] : []];
+          const remove = (is) => model.forEach((step, key) => is(step, key) && model.delete(key));
+          time++;
+          if (kind < 22)
+            await tab.set(`k${key}`, step, { tags }).then(() => model.set(`k${key}`, step));
+          else if (kind < 28) await tab.delete(`k${key}`).then(() => model.delete(`k${key}`));
+          else if (kind < 34) await tab.touch(`k${key}`);
+          else if (kind < 36)
+            await tab.invalidateTags('t').then(() => remove((set) => set % 3 === 0));
+          else if (kind < 37) await tab.clear().then(() => model.clear());
+          else await tab.close().then(() => (tabs[at] = cacheOf(name, options)));
+          await tabs[at].flush();
+          states.push([await kept(name, options), Object.fromEntries(model)]);
+        }
+        return states;
+      },
+      [`tabs ${seed}`, draws],
+    );
+    states.forEach(([found, wanted], step) => assert.deepEqual(found, wanted, `step ${step}`));
+  }));

@@ -1,0 +1,120 @@
+/** Today's package and a release take turns at one file, or at one name in IndexedDB. */
+import assert from 'node:assert/strict';
+import { existsSync } from 'node:fs';
+import test, { after } from 'node:test';
+
+import { copyOf, fillUp, journalOf, newFile } from '../../js/lib/persist-files.mjs';
+import { drawCalls, searchPersisted } from '../../js/lib/persist-search.mjs';
+import { amount, forSeeds } from '../../js/lib/random.mjs';
+import { startPages } from './lib/page.mjs';
+import { loadReleased, loadToday, RELEASES } from './lib/releases.mjs';
+
+const pages = await startPages();
+after(() => pages.close());
+
+/** Resolves with a function that opens a file with the package that `load` imports. */
+async function opener(load) {
+  const [{ TTLCache }, { file }] = [await load('index'), await load('persist')];
+  return (name) => new TTLCache({ defaultTtl: '1h', persist: file(name, { delay: '1h' }) });
+}
+
+/** Resolves with a page in which `openers[FOLDER](name, options)` opens a cache of each package. */
+async function pageWithCaches() {
+  const page = await pages.open();
+  await page.evaluate(
+    async (folders) => {
+      globalThis.openers = {};
+      for (const folder of folders) {
+        const { TTLCache } = await import(`/${folder}/index.js`);
+        const { indexedDb } = await import(`/${folder}/persist.js`);
+        openers[folder] = (name, options) =>
+          new TTLCache({
+            ...options,
+            persist: indexedDb(name, { delay: '1h', loadTimeout: '1h' }),
+          });
+      }
+    },
+    ['today', ...RELEASES],
+  );
+  return page;
+}
+
+const today = await opener(loadToday);
+
+for (const release of RELEASES) {
+  const old = await opener((entry) => loadReleased(release, entry));
+
+  test(`${release} finds all after a close, and nothing after a clear`, async () => {
+    const name = newFile();
+    const cache = today(name);
+    await fillUp(cache);
+    await cache.delete('fill 0');
+    await cache.close();
+    assert.equal((await old(name).items()).length, 99);
+    await today(name).clear();
+    assert.deepEqual(await old(name).items(), []);
+  });
+
+  test(`a journal is not applied to what ${release} has written, even if equal`, async () => {
+    const first = newFile();
+    const earlier = old(first);
+    await earlier.set('large', 'x'.repeat(20_000));
+    await earlier.close();
+    const cache = today(first);
+    for (const value of ['folded', 'in the journal']) {
+      await cache.set('user', value);
+      await cache.flush();
+    }
+    const name = copyOf(first);
+    assert.equal(await today(name).get('user'), 'in the journal');
+    const back = old(name);
+    await back.delete('user');
+    await back.close();
+    assert.ok(existsSync(journalOf(name)));
+    const again = today(name);
+    assert.deepEqual([await again.has('user'), again.size], [false, 1]);
+  });
+
+  test(`a tab of ${release} neither undoes a removal nor loses a write of today's`, async () => {
+    const page = await pageWithCaches();
+    const found = await page.evaluate(async (release) => {
+      let time = Date.now();
+      const open = (folder) => openers[folder]('both', { clock: { now: () => time } });
+      const first = open('today');
+      await first.setMany({ user: 1, kept: 1, theirs: 1 });
+      await first.flush();
+      const tab = open(release);
+      await tab.start();
+      time++;
+      await first.delete('user');
+      // So many that parts are merged.
+      for (let count = 1; count <= 40; count++) {
+        await first.set('count', count);
+        await first.flush();
+      }
+      await tab.delete('theirs');
+      await tab.close();
+      const seen = async (folder) => Object.fromEntries(await open(folder).items());
+      return [await seen('today'), await seen(release)];
+    }, release);
+    assert.deepEqual(found, Array(2).fill({ kept: 1, count: 40 }));
+  });
+}
+
+test('after any calls, every version finds in IndexedDB exactly what the cache has', async () => {
+  const page = await pageWithCaches();
+  await page.evaluate(`globalThis.search = ${searchPersisted}; 0`);
+  await forSeeds(amount(1, 10), async (chance, seed) => {
+    const result = await page.evaluate(
+      ([name, draws]) => {
+        const readers = Object.entries(openers).map(([folder, open]) => ({
+          read: (options) => open(name, options),
+          isExact: folder === 'today',
+        }));
+        return search((options) => openers.today(name, options), readers, draws);
+      },
+      [`search ${seed}`, drawCalls(chance, 400)],
+    );
+    assert.ok(result > 50, result);
+  });
+});
