@@ -79,7 +79,7 @@ function describe(error) {
   if (!(error instanceof CacheQuorumError)) return `${error.code ?? error.name}: ${error.message}`;
   const { code, received, required, causes } = error;
   const reasons = causes.map(({ node, state }) => `${node} ${state}`).join(', ');
-  return `${code}, ${received} of ${required} answered: ${reasons}`;
+  return `${code}, ${required} nodes were needed and ${received} answered: ${reasons}`;
 }
 
 form.addEventListener('submit', (event) => {

@@ -102,7 +102,7 @@ async function tour(page) {
   await press(page, 'Terminate a');
   await press(page, 'Terminate b');
   await press(page, 'Read by quorum');
-  await logged(page, /ERR_CACHE_QUORUM, \d of 2 answered: .*a timeout/);
+  await logged(page, /ERR_CACHE_QUORUM, 2 nodes were needed and \d answered: .*a timeout/);
 }
 
 test('the three workers do what the page says, as it is served', () => visit(served, tour));

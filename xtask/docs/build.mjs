@@ -7,7 +7,7 @@
  * 3. rustdoc's pages go below rust/, the playground below play/.
  * 4. Every link is checked (links.mjs); a broken one fails.
  *
- *     node xtask/docs/build.mjs
+ *     cargo xtask docs
  */
 import { cp, mkdir, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -17,14 +17,13 @@ import { writeApi } from './api.mjs';
 import { brokenLinks } from './links.mjs';
 import { firstExample, writePages } from './pages.mjs';
 import { sidebar } from './sidebar.mjs';
-import { inRoot, install, run } from './tools.mjs';
+import { inRoot, run, tools } from './tools.mjs';
 
 /** Where the site is. */
 export const site = inRoot('target/docs');
 
 /** Builds the site; returns what the check of its links counted. */
 export async function build() {
-  const tools = await install();
   const pages = path.join(tools, 'pages');
   await rm(pages, { recursive: true, force: true });
   await mkdir(path.join(pages, '.vitepress'), { recursive: true });

@@ -23,7 +23,7 @@ use std::process::ExitCode;
 
 use crate::build::Flavour;
 use crate::project::Project;
-use crate::setup::Packages;
+use crate::setup::{Need, Packages};
 use crate::shell::{Failure, Tool};
 
 fn main() -> ExitCode {
@@ -63,7 +63,10 @@ fn run(command: &str, arguments: &[String]) -> Result<bool, Failure> {
         "test" => return test::run(&project, arguments),
         "demo" => demo::run(&project, arguments)?,
         "bench" => on_release(&project, "benches/js/main.mjs", arguments)?,
-        "docs" => on_release(&project, "xtask/docs/build.mjs", arguments)?,
+        "docs" => {
+            Need::Site.bring(&project)?;
+            on_release(&project, "xtask/docs/build.mjs", arguments)?;
+        }
         "release" if arguments.is_empty() || arguments == ["--dry-run"] => {
             on_release(&project, "xtask/js/release.mjs", arguments)?;
         }

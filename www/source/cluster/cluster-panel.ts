@@ -346,7 +346,7 @@ function failure(error: unknown): string {
   if (!(error instanceof CacheQuorumError)) {
     return describe(error);
   }
-  return `${error.code}, ${error.received} of ${error.required} answered`;
+  return `${error.code}, ${error.required} nodes were needed and ${error.received} answered`;
 }
 
 customElements.define(ClusterPanel.tag, ClusterPanel);

@@ -30,6 +30,10 @@ pub(crate) use wasm_target::WasmCompiler;
 pub(crate) enum Need {
     /// All packages of npm.
     Npm,
+    /// The frameworks that the adapters are tested in.
+    Frameworks,
+    /// The programs that make the site of the documentation.
+    Site,
     /// wasm-bindgen's command line and its test runner.
     Runner,
     /// wasm-pack, cargo-deny and Firefox's driver.
@@ -41,10 +45,26 @@ pub(crate) enum Need {
 }
 
 impl Need {
+    const ALL: [Self; 7] = [
+        Self::Npm,
+        Self::Frameworks,
+        Self::Site,
+        Self::Runner,
+        Self::Tools,
+        Self::Browsers,
+        Self::Engines,
+    ];
+
     /// Brings it, and prints one line.
     pub(crate) fn bring(self, project: &Project) -> Result<(), Failure> {
         match self {
             Self::Npm => node_packages(project, Packages::All),
+            Self::Frameworks => part(project, "setup: frameworks", || {
+                node::install_apart(project, "tests/adapters/apps", "adapters")
+            }),
+            Self::Site => part(project, "setup: VitePress", || {
+                node::install_apart(project, "xtask/docs", "docs-site")
+            }),
             Self::Runner => part(project, "setup: test runner", || tools::bindgen(project, true)),
             Self::Tools => part(project, "setup: tools", || tools::ensure(project)),
             Self::Browsers => part(project, "setup: browsers", || Ok(browsers::ensure(project))),
@@ -56,8 +76,7 @@ impl Need {
 /// `cargo xtask setup`.
 pub(crate) fn everything(project: &Project) -> Result<(), Failure> {
     wasm_compiler(project, true)?;
-    let needs = [Need::Npm, Need::Runner, Need::Tools, Need::Browsers, Need::Engines];
-    at_once(&needs, |need| need.bring(project))?;
+    at_once(&Need::ALL, |need| need.bring(project))?;
     bind(project)?;
     part(project, "setup: PATH", || tools::put_in_path(project))
 }

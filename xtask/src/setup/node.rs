@@ -43,6 +43,25 @@ pub(super) fn ensure(project: &Project, packages: Packages) -> Result<String, Fa
     Ok(format!("installed, Node {version}"))
 }
 
+/// Installs the project of npm in the folder `from` to the folder `to`, apart from our own tools.
+/// By `npm install`, since `npm ci` wants the packages of every other system to be there as well.
+pub(super) fn install_apart(project: &Project, from: &str, to: &str) -> Result<String, Failure> {
+    let names = ["package.json", "package-lock.json", ".npmrc"];
+    let sources = names.map(|name| format!("{from}/{name}"));
+    let wanted = fingerprint(project, &sources.each_ref().map(String::as_str), &[]);
+    let (folder, name) = (project.path("target").join(to), format!("npm-{to}"));
+    Stamp::of(project, &name).make(&wanted, &[folder.join("node_modules")], || {
+        let _ = fs::remove_dir_all(&folder);
+        let copy = |name| fs::copy(project.path(from).join(name), folder.join(name)).map(drop);
+        fs::create_dir_all(&folder)
+            .and_then(|()| names.into_iter().try_for_each(copy))
+            .map_err(|error| Failure::writing(&folder, &error))?;
+        let npm = Tool::new(project, "npm").args(["install", "--ignore-scripts"]);
+        npm.args(["--no-audit", "--no-fund"]).folder(&folder).logged(project, &name)?;
+        Ok("installed".into())
+    })
+}
+
 /// Removes the `node` that the packages node-22 and node-24 put among the npm tools: those are for
 /// the tests that name them, and everything else is to run on the machine's Node.
 fn unshadow(project: &Project) {

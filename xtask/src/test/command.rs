@@ -32,7 +32,7 @@ pub(super) struct Invocation {
 
 impl Invocation {
     /// Returns the command that `line` of the table means on this machine. `compiler` is asked only
-    /// if the command compiles for wasm32.
+    /// if the command compiles for wasm32. With `is_all` it has all seeds and all files.
     ///
     /// # Errors
     /// When it needs a browser's driver or test files that are not here.
@@ -46,6 +46,9 @@ impl Invocation {
             .iter()
             .fold(line.to_string(), |line, (name, words)| line.replace(name, words));
         let mut variables: Vec<(String, String)> = Vec::new();
+        if is_all && !line.contains("ALL_SEEDS=") {
+            variables.push(("ALL_SEEDS".into(), "1".into()));
+        }
         if compiles_for_wasm(&line)
             && let Some(name) = compiler()?.rustup_toolchain()
         {
@@ -87,8 +90,10 @@ impl Invocation {
             .into_iter()
             // The test runner starts the first driver that its environment names, so each of its
             // steps names one.
-            .filter(|(name, _)| !name.ends_with("DRIVER") || !compiles_for_wasm(&self.shown))
-            .fold(tool, |tool, (name, path)| tool.env(name, path));
+            .fold(tool, |tool, (name, path)| {
+                let is_hidden = name.ends_with("DRIVER") && compiles_for_wasm(&self.shown);
+                if is_hidden { tool.without_env(name) } else { tool.env(name, path) }
+            });
         self.variables.iter().fold(tool, |tool, (name, value)| tool.env(name, value))
     }
 }
@@ -194,7 +199,7 @@ mod tests {
     use crate::stamp::files_below;
 
     fn shown(compiler: WasmCompiler, line: &str) -> String {
-        let parsed = Invocation::parse(&Project::locate(), || Ok(compiler), line, true);
+        let parsed = Invocation::parse(&Project::locate(), || Ok(compiler), line, false);
         parsed.expect("nothing to look up").shown().to_string()
     }
 
@@ -255,6 +260,6 @@ mod tests {
     fn folder_without_test_files_is_an_error() {
         let line = "node --test {tests:xtask/js}";
         let compiler = || Ok(WasmCompiler::Pinned);
-        assert!(Invocation::parse(&Project::locate(), compiler, line, true).is_err());
+        assert!(Invocation::parse(&Project::locate(), compiler, line, false).is_err());
     }
 }

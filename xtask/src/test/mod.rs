@@ -152,11 +152,7 @@ impl Run<'_> {
         let has_all_seeds = step.tier == Tier::Wide || (step.tier == Tier::Npm && is_all);
         let compiler = || setup::wasm_compiler(project, true);
         let invocation = Invocation::parse(project, compiler, line, has_all_seeds)?;
-        let mut tool = invocation.tool(project);
-        if has_all_seeds {
-            tool = tool.env("ALL_SEEDS", "1");
-        }
-        let printed = tool.printing_to(&project.log(log))?;
+        let printed = invocation.tool(project).printing_to(&project.log(log))?;
         let tally = count::tally(step.counting, &printed.text, printed.success);
         if tally.failed == 0 {
             return Ok((tally, Vec::new()));

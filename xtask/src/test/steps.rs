@@ -14,10 +14,23 @@ const NPM: Wait = Wait::Setup(Need::Npm);
 const RUNNER: Wait = Wait::Setup(Need::Runner);
 const TOOLS: Wait = Wait::Setup(Need::Tools);
 
-/// Every step, in the order in which they start where there is room: the longest first, so that
-/// none of them is alone at the end.
+/// Every step, in the order in which they start where there is room: those that take turns with
+/// cargo first, then the longest, so that none is alone at the end.
 #[rustfmt::skip] // One step, one paragraph.
 pub(super) const STEPS: &[Step] = &[
+    Step {
+        name: "rust", about: "the native tests and the doc examples",
+        tier: Quick, counting: Libtest, needs: &[Cargo],
+        // tests/tidy reads the sources of every language.
+        from: &[&["*"]],
+        commands: &["cargo test"],
+    },
+    Step {
+        name: "npm", about: "`npm test`: the steps that are marked so",
+        tier: Quick, counting: Xtask, needs: &[Package],
+        from: &[],
+        commands: &["npm test"],
+    },
     Step {
         name: "js", about: "the JavaScript API in Node",
         tier: Npm, counting: NodeTest, needs: &[Package],
@@ -56,10 +69,161 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["node examples/demo.mjs", "node examples/three-nodes/main.mjs"],
     },
     Step {
-        name: "npm", about: "`npm test`: the steps that are marked so",
-        tier: Quick, counting: Xtask, needs: &[Package],
-        from: &[],
-        commands: &["npm test"],
+        name: "searches", about: "the simulator, the models and the twins of Rust with all seeds",
+        tier: Wide, counting: Libtest, needs: &[Cargo],
+        from: &[RUST, &["*.rs", "tests/golden"]],
+        commands: &[
+            // The dependencies stay those of `cargo test`.
+            "cargo test --quiet --no-fail-fast --config profile.test.package.tidecache.opt-level=1 \
+             --test sim --test cluster_model --test store_model --test bytes_model --test wire \
+             --test policies_twins --test policies_adaptive --test http_oracle --test expiry \
+             --test native_bytes --test panics",
+        ],
+    },
+    Step {
+        name: "rust-features", about: "the Rust tests with all features; those of xtask and axum",
+        tier: Wide, counting: Libtest, needs: &[Programs, Cargo],
+        from: &[RUST, &["*.rs", "docs/rust*", "tests/golden", "tests/released"]],
+        commands: &["ALL_SEEDS=0 {linted} cargo test --quiet --no-fail-fast {programs}"],
+    },
+    Step {
+        name: "clippy", about: "clippy is silent about all native code",
+        tier: Wide, counting: ExitCode, needs: &[Programs, Cargo],
+        from: &[RUST, &["*.rs"]],
+        commands: &[
+            // It is the compiler of the native programs; these are the rest.
+            "{linted} cargo build --quiet {programs} --test client --test policies_adaptive",
+            // Each engine compiles without the other, and without the server.
+            "cargo clippy --quiet --lib --features redis -- -D warnings",
+            "cargo clippy --quiet --lib --features nats -- -D warnings",
+        ],
+    },
+    Step {
+        name: "wasm-chrome-page", about: "tests/wasm.rs in a Chromium page, by wasm-pack as typed",
+        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
+        from: &[RUST, &["*.rs", "tests/golden"]],
+        commands: &["wasm-pack test --headless --chrome"],
+    },
+    Step {
+        name: "clippy-wasm", about: "clippy is silent without std, and about WebAssembly",
+        tier: Wide, counting: ExitCode, needs: &[Cargo],
+        from: &[RUST, &["*.rs"]],
+        commands: &[
+            "cargo clippy --quiet --lib --no-default-features -- -D warnings",
+            "{linted} cargo build --quiet {wasm} --lib --test wasm --test wasm_page \
+             --test wasm_network --test sim_traces",
+            "cargo clippy --quiet {wasm} --lib --no-default-features \
+             --features js-core,js-bytes,js-http,js-slots,js-cluster,js-digits,bare -- -D warnings",
+        ],
+    },
+    Step {
+        name: "wasm-network", about: "the Rust client in Chromium and Firefox, with real nodes",
+        tier: Wide, counting: Libtest, needs: &[Package, Programs, Cargo, RUNNER, TOOLS, BROWSERS],
+        from: &[PACKAGE, RUST, &["tests/wasm_network.rs", "tests/wasm_network"]],
+        commands: &[
+            "WASM_BINDGEN_USE_BROWSER=1 {chromium} {network}",
+            "WASM_BINDGEN_USE_DEDICATED_WORKER=1 {chromium} {network}",
+            "WASM_BINDGEN_USE_SERVICE_WORKER=1 {chromium} {network} -- --skip nodes_in_workers",
+            "WASM_BINDGEN_USE_BROWSER=1 {firefox} {network}",
+        ],
+    },
+    Step {
+        name: "rust-examples", about: "the page in Rust, in Chromium and Firefox; clippy",
+        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
+        from: &[RUST, &["examples"]],
+        commands: &[
+            "{chromium} {test-pages}",
+            "{firefox} {test-pages}",
+        ],
+    },
+    Step {
+        name: "board", about: "a Rust page, a JavaScript page and axum share a cluster; clippy",
+        tier: Wide, counting: ExitCode, needs: &[Package, Programs, Cargo, RUNNER, BROWSERS],
+        from: &[PACKAGE, RUST, &["examples", "tests/browser"]],
+        commands: &[
+            "{linted} cargo build --quiet {pages} --all-targets",
+            "wasm-bindgen --target web --no-typescript --out-dir examples/board/public/rust/pkg \
+             --out-name board target/wasm32-unknown-unknown/debug/tidecache-board.wasm",
+            "{node-test} {tests:tests/browser/rust-}",
+        ],
+    },
+    Step {
+        name: "client-size", about: "a page with the Rust client is within its limit",
+        tier: Wide, counting: ExitCode, needs: &[Cargo, RUNNER, NPM],
+        from: &[RUST, &["xtask/client-size"]],
+        commands: &[
+            "cargo build --quiet --package tidecache-client-size --profile page {wasm}",
+            "node xtask/client-size/measure.mjs",
+        ],
+    },
+    Step {
+        name: "docs", about: "the site of the documentation builds, links and reads well",
+        tier: Wide, counting: NodeTest, needs: &[Package, Cargo, BROWSERS, Wait::Setup(Need::Site)],
+        from: &[PACKAGE, &["*.md", "xtask/docs", "tests/docs"]],
+        commands: &["{node-test} {tests:tests/docs}"],
+    },
+    Step {
+        name: "release", about: "a release could be made; the crate packs",
+        tier: Wide, counting: ExitCode, needs: &[Package, Cargo],
+        from: &[PACKAGE, RUST, &["packaging", "CHANGELOG.md", "xtask/js/release.mjs"]],
+        commands: &[
+            "node xtask/js/release.mjs --dry-run",
+            "cargo package --quiet --offline --allow-dirty --package tidecache",
+        ],
+    },
+    Step {
+        name: "wasm-firefox-page", about: "tests/wasm.rs in a Firefox page, by wasm-pack as typed",
+        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
+        from: &[RUST, &["*.rs", "tests/golden"]],
+        commands: &["wasm-pack test --headless --firefox"],
+    },
+    Step {
+        name: "wasm-node", about: "tests/wasm.rs in Node",
+        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER],
+        from: &[RUST, &["*.rs", "tests/golden"]],
+        commands: &["{test-wasm} --test wasm"],
+    },
+    Step {
+        name: "sim-wasm", about: "the simulator's traces in WebAssembly are the native ones",
+        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER],
+        from: &[RUST, &["*.rs", "tests/golden"]],
+        commands: &["{test-wasm} --test sim_traces"],
+    },
+    Step {
+        name: "wasm-chrome-worker", about: "tests/wasm.rs in a Chromium worker",
+        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, BROWSERS],
+        from: &[RUST, &["*.rs", "tests/golden"]],
+        commands: &["WASM_BINDGEN_USE_DEDICATED_WORKER=1 {chromium} {test-wasm} --test wasm"],
+    },
+    Step {
+        name: "wasm-chrome-service-worker", about: "tests/wasm.rs in a Chromium service worker",
+        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, BROWSERS],
+        from: &[RUST, &["*.rs", "tests/golden"]],
+        commands: &["WASM_BINDGEN_USE_SERVICE_WORKER=1 {chromium} {test-wasm} --test wasm"],
+    },
+    Step {
+        name: "schedules", about: "threads share a Rust cache under many schedules",
+        tier: Wide, counting: Libtest, needs: &[Cargo],
+        from: &[RUST, &["tests/sync_schedules.rs"]],
+        commands: &["cargo test --quiet --features shuttle --test sync_schedules"],
+    },
+    Step {
+        name: "rustdoc", about: "the crate's documentation has no broken link",
+        tier: Wide, counting: ExitCode, needs: &[Cargo],
+        from: &[RUST],
+        commands: &[
+            // With the client; clippy has checked the dependencies of just these features.
+            "RUSTDOCFLAGS=-Dwarnings cargo doc --quiet --no-deps --lib --features redis",
+        ],
+    },
+    Step {
+        name: "no-std", about: "the crate links without std (xtask/no-std)",
+        tier: Wide, counting: ExitCode, needs: &[Cargo],
+        from: &[RUST, &["xtask/no-std"]],
+        commands: &[
+            "cargo build --quiet --manifest-path xtask/no-std/Cargo.toml --target-dir target \
+             --target wasm32-unknown-unknown",
+        ],
     },
     Step {
         name: "engines", about: "engines behind the cache: real servers, ended by kill -9",
@@ -92,30 +256,6 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["{node-test} --test-concurrency=2 {tests:tests/browser/http-}"],
     },
     Step {
-        name: "clippy", about: "clippy is silent about all native code",
-        tier: Wide, counting: ExitCode, needs: &[Programs, Cargo],
-        from: &[RUST, &["*.rs"]],
-        commands: &[
-            "cargo clippy --quiet --all-targets --test client {programs} -- -D warnings",
-            // Each engine compiles without the other, and without the server.
-            "cargo clippy --quiet --lib --features redis -- -D warnings",
-            "cargo clippy --quiet --lib --features nats -- -D warnings",
-        ],
-    },
-    Step {
-        name: "clippy-wasm", about: "clippy is silent without std, and about WebAssembly",
-        tier: Wide, counting: ExitCode, needs: &[Cargo],
-        from: &[RUST, &["*.rs"]],
-        commands: &[
-            "cargo clippy --quiet --lib --no-default-features -- -D warnings",
-            "cargo clippy --quiet --target wasm32-unknown-unknown --lib {wasm-tests} \
-             --test wasm_network -- -D warnings",
-            "cargo clippy --quiet --target wasm32-unknown-unknown --lib --no-default-features \
-             --features js-core,js-bytes,js-http,js-slots,js-cluster,js-digits,bare \
-             -- -D warnings",
-        ],
-    },
-    Step {
         name: "cluster", about: "three nodes and 32 clients in processes of their own, and faults",
         tier: Wide, counting: NodeTest, needs: &[Package, Programs],
         from: &[PACKAGE, RUST, &["tests/cluster-e2e", "tests/history", "tests/history.rs"]],
@@ -126,13 +266,6 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, BROWSERS],
         from: &[PACKAGE, RUST, &["tests/www", "www", "xtask/js", "docs/benchmarks.md"]],
         commands: &["{node-test} --test-concurrency=2 {tests:tests/www}"],
-    },
-    Step {
-        name: "rust", about: "the native tests and the doc examples",
-        tier: Quick, counting: Libtest, needs: &[Cargo],
-        // tests/tidy reads the sources of every language.
-        from: &[&["*"]],
-        commands: &["cargo test"],
     },
     Step {
         name: "node", about: "tidecache-node of one thread and three: real clients, strangers",
@@ -150,7 +283,7 @@ pub(super) const STEPS: &[Step] = &[
         name: "rust-client", about: "cluster::Client with real nodes, engines and the package",
         tier: Wide, counting: Libtest, needs: &[Package, Programs, ENGINES],
         from: &[PACKAGE, RUST, &["tests/client", "tests/client.rs", "docs/rust-cluster.md"]],
-        commands: &["cargo test --quiet {programs} --test client"],
+        commands: &["{linted} cargo test --quiet {programs} --test client"],
     },
     Step {
         name: "released", about: "what 0.1.0 offered, stored and said, is as it was",
@@ -171,114 +304,10 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["{node-test} --test-concurrency=1 {tests:tests/http-conformance}"],
     },
     Step {
-        name: "docs", about: "the site of the documentation builds, links and reads well",
-        tier: Wide, counting: NodeTest, needs: &[Package, Programs, BROWSERS],
-        from: &[PACKAGE, &["*.md", "xtask/docs", "tests/docs"]],
-        commands: &["{node-test} {tests:tests/docs}"],
-    },
-    Step {
         name: "adapters", about: "Keyv, unstorage, Apollo, Hono, Fastify, Next.js over our caches",
-        tier: Wide, counting: NodeTest, needs: &[Package],
+        tier: Wide, counting: NodeTest, needs: &[Package, Wait::Setup(Need::Frameworks)],
         from: &[PACKAGE, &["tests/adapters"]],
         commands: &["{node-test} --test-concurrency=1 {tests:tests/adapters}"],
-    },
-    Step {
-        name: "wasm-node", about: "tests/wasm*.rs in Node, by wasm-pack",
-        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS],
-        from: &[RUST, &["*.rs"]],
-        commands: &[
-            "wasm-pack test --node --mode no-install . {wasm-tests}",
-            "{wasm-runner} cargo test --target wasm32-unknown-unknown --test wasm_future",
-        ],
-    },
-    Step {
-        name: "wasm-chrome-page", about: "tests/wasm*.rs in a Chromium page, by wasm-pack",
-        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
-        from: &[RUST, &["*.rs"]],
-        commands: &["WASM_BINDGEN_USE_BROWSER=1 wasm-pack test {chromium-page}"],
-    },
-    Step {
-        name: "wasm-chrome-worker", about: "tests/wasm*.rs in a Chromium worker",
-        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, BROWSERS],
-        from: &[RUST, &["*.rs"]],
-        commands: &[
-            "WASM_BINDGEN_USE_DEDICATED_WORKER=1 CHROMEDRIVER={CHROMEDRIVER} {cargo-test-wasm}",
-        ],
-    },
-    Step {
-        name: "wasm-chrome-service-worker", about: "tests/wasm*.rs in a Chromium service worker",
-        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, BROWSERS],
-        from: &[RUST, &["*.rs"]],
-        commands: &[
-            "WASM_BINDGEN_USE_SERVICE_WORKER=1 CHROMEDRIVER={CHROMEDRIVER} {cargo-test-wasm}",
-        ],
-    },
-    Step {
-        name: "wasm-firefox-page", about: "tests/wasm*.rs in a Firefox page",
-        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
-        from: &[RUST, &["*.rs"]],
-        commands: &["WASM_BINDGEN_USE_BROWSER=1 GECKODRIVER={GECKODRIVER} {cargo-test-wasm}"],
-    },
-    Step {
-        name: "wasm-network", about: "the Rust client in Chromium and Firefox, with real nodes",
-        tier: Wide, counting: Libtest, needs: &[Package, Programs, Cargo, RUNNER, TOOLS, BROWSERS],
-        from: &[PACKAGE, RUST, &["tests/wasm_network.rs", "tests/wasm_network"]],
-        commands: &[
-            "WASM_BINDGEN_USE_BROWSER=1 CHROMEDRIVER={CHROMEDRIVER} {network}",
-            "WASM_BINDGEN_USE_DEDICATED_WORKER=1 CHROMEDRIVER={CHROMEDRIVER} {network}",
-            "WASM_BINDGEN_USE_SERVICE_WORKER=1 CHROMEDRIVER={CHROMEDRIVER} {network} \
-             -- --skip nodes_in_workers",
-            "WASM_BINDGEN_USE_BROWSER=1 GECKODRIVER={GECKODRIVER} {network}",
-        ],
-    },
-    Step {
-        name: "rust-examples", about: "the axum server; the page in Chromium and Firefox; clippy",
-        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
-        from: &[RUST, &["examples"]],
-        commands: &[
-            "{linted} cargo test --quiet --manifest-path examples/axum/Cargo.toml \
-             --target-dir target",
-            "{linted} {page-tests} --chrome --chromedriver {CHROMEDRIVER} {page}",
-            "{linted} {page-tests} --firefox --geckodriver {GECKODRIVER} {page}",
-        ],
-    },
-    Step {
-        name: "board", about: "a Rust page, a JavaScript page and axum share a cluster; clippy",
-        tier: Wide, counting: ExitCode, needs: &[Package, Cargo, RUNNER, BROWSERS],
-        from: &[PACKAGE, RUST, &["examples", "tests/browser"]],
-        commands: &[
-            "{linted} {board}",
-            "{linted} {board} --target wasm32-unknown-unknown",
-            "wasm-bindgen --target web --no-typescript --out-dir examples/board/public/rust/pkg \
-             --out-name board target/wasm32-unknown-unknown/debug/tidecache-board.wasm",
-            "{node-test} {tests:tests/browser/rust-}",
-        ],
-    },
-    Step {
-        name: "client-size", about: "a page with the Rust client is within its limit",
-        tier: Wide, counting: ExitCode, needs: &[Cargo, RUNNER, NPM],
-        from: &[RUST, &["xtask/client-size"]],
-        commands: &[
-            "cargo build --quiet --release --manifest-path xtask/client-size/Cargo.toml \
-             --target-dir target --target wasm32-unknown-unknown",
-            "node xtask/client-size/measure.mjs",
-        ],
-    },
-    Step {
-        name: "sim-wasm", about: "the simulator's traces in WebAssembly are the native ones",
-        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER],
-        from: &[RUST, &["tests/sim_traces.rs", "tests/sim", "tests/golden"]],
-        commands: &[
-            // wasm-pack would compile all other tests, too.
-            "{wasm-runner} cargo test --target wasm32-unknown-unknown {wasm-features} \
-             --test sim_traces",
-        ],
-    },
-    Step {
-        name: "schedules", about: "threads share a Rust cache under many schedules",
-        tier: Wide, counting: Libtest, needs: &[Cargo],
-        from: &[RUST, &["tests/sync_schedules.rs"]],
-        commands: &["cargo test --quiet --features shuttle --test sync_schedules"],
     },
     Step {
         name: "examples", about: "the examples of engines and the one in Rust run to their end",
@@ -297,28 +326,10 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["eslint --config xtask/js/eslint.config.mjs --max-warnings 0 ."],
     },
     Step {
-        name: "release", about: "a release could be made; the crate packs",
-        tier: Wide, counting: ExitCode, needs: &[Package, Cargo],
-        from: &[PACKAGE, RUST, &["packaging", "CHANGELOG.md", "xtask/js/release.mjs"]],
-        commands: &[
-            "node xtask/js/release.mjs --dry-run",
-            "cargo package --quiet --offline --allow-dirty --package tidecache",
-        ],
-    },
-    Step {
-        name: "types", about: "the published types, under each module resolution",
+        name: "types", about: "the published types under each module resolution; the playground's",
         tier: Wide, counting: ExitCode, needs: &[Package],
-        from: &[PACKAGE, &["tests/package"]],
-        commands: &["node tests/package/types.mjs"],
-    },
-    Step {
-        name: "rustdoc", about: "the crate's documentation has no broken link",
-        tier: Wide, counting: ExitCode, needs: &[Cargo],
-        from: &[RUST],
-        commands: &[
-            // With the client; clippy has checked the dependencies of just these features.
-            "RUSTDOCFLAGS=-Dwarnings cargo doc --quiet --no-deps --lib --features redis",
-        ],
+        from: &[PACKAGE, &["tests/package", "www"]],
+        commands: &["node tests/package/types.mjs", "tsc --project www/tsconfig.json"],
     },
     Step {
         name: "readme", about: "the README's examples run",
@@ -343,30 +354,15 @@ pub(super) const STEPS: &[Step] = &[
         commands: &[
             "cargo fmt --all --check",
             "cargo fmt --check --manifest-path xtask/no-std/Cargo.toml",
-            "rustfmt --check --edition 2024 examples/axum/src/main.rs examples/page/src/main.rs \
-             examples/board/src/main.rs xtask/client-size/src/lib.rs",
+            "cargo fmt --check --manifest-path xtask/bindgen/Cargo.toml",
             "prettier --check **/*.{ts,mts,cts,js,mjs,cjs} package.json webdriver.json",
-        ],
-    },
-    Step {
-        name: "no-std", about: "the crate links without std (xtask/no-std)",
-        tier: Wide, counting: ExitCode, needs: &[Cargo],
-        from: &[RUST, &["xtask/no-std"]],
-        commands: &[
-            "cargo build --quiet --manifest-path xtask/no-std/Cargo.toml --target-dir target \
-             --target wasm32-unknown-unknown",
         ],
     },
     Step {
         name: "deny", about: "what the crate stands on has licences that go with ours",
         tier: Wide, counting: ExitCode, needs: &[TOOLS],
         from: &[&["*Cargo.lock", "deny.toml"]],
-        commands: &[
-            "cargo deny --locked check licenses bans sources",
-            "cargo deny --locked --manifest-path examples/axum/Cargo.toml check licenses",
-            "cargo deny --locked --manifest-path examples/page/Cargo.toml check licenses",
-            "cargo deny --locked --manifest-path examples/board/Cargo.toml check licenses",
-        ],
+        commands: &["cargo deny --locked --workspace check licenses bans sources"],
     },
     Step {
         name: "size", about: "gzip sizes are within their limits",
@@ -379,40 +375,37 @@ pub(super) const STEPS: &[Step] = &[
 /// What [`Programs`] stands for.
 pub(super) static PROGRAMS: Step = Step {
     name: "native programs",
-    about: "the server, the tests and the examples, compiled",
+    about: "the server, the tests and the examples, compiled by clippy",
     tier: Wide,
     counting: ExitCode,
     needs: &[],
     from: &[],
-    commands: &["cargo test --quiet --no-run {programs}"],
+    commands: &["{linted} cargo build --quiet {programs} --all-targets"],
 };
 
 /// What several steps share; later ones may stand in earlier ones.
 pub(super) const SHORTHANDS: &[(&str, &str)] = &[
     ("{node-test}", "node --test --test-reporter=spec"),
-    ("{programs}", "--workspace --features xtask/replay,node,client,redis,nats"),
-    ("{cargo-test-wasm}", "{wasm-runner} cargo test --target wasm32-unknown-unknown {wasm-tests}"),
+    ("{test-wasm}", "{runner} cargo test {wasm}"),
     (
         "{network}",
-        "WASM_BINDGEN_TEST_TIMEOUT=120 {wasm-runner} node tests/wasm_network/servers.mjs \
-         cargo test --target wasm32-unknown-unknown {wasm-features} --test wasm_network",
+        "{runner} node tests/wasm_network/servers.mjs cargo test {wasm} --test wasm_network",
     ),
     (
-        "{board}",
-        "cargo build --quiet --manifest-path examples/board/Cargo.toml --target-dir target",
+        "{test-pages}",
+        "WASM_BINDGEN_TEST_WEBDRIVER_JSON=../../webdriver.json {runner} cargo test {pages}",
     ),
-    ("{wasm-runner}", "CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUNNER=wasm-bindgen-test-runner"),
-    (
-        "{chromium-page}",
-        "--headless --chrome --chromedriver {CHROMEDRIVER} --mode no-install . {wasm-tests}",
-    ),
-    (
-        "{page-tests}",
-        "WASM_BINDGEN_TEST_WEBDRIVER_JSON=../../webdriver.json wasm-pack test --headless",
-    ),
-    ("{page}", "--mode no-install examples/page --target-dir ../../target"),
-    // `cargo clippy` would compile all dependencies once more, for a minute.
+    ("{runner}", "CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUNNER=wasm-bindgen-test-runner {linted}"),
+    ("{chromium}", "CHROMEDRIVER={CHROMEDRIVER}"),
+    ("{firefox}", "GECKODRIVER={GECKODRIVER}"),
+    // Clippy as the compiler: `cargo clippy` would check all dependencies once more.
     ("{linted}", "RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=-Dwarnings"),
-    ("{wasm-tests}", "{wasm-features} --test wasm --test wasm_client --test wasm_cluster"),
-    ("{wasm-features}", "--no-default-features --features js-core,js-cluster,client"),
+    // Each set of packages and features compiles dependencies anew, so there are few.
+    (
+        "{programs}",
+        "-p tidecache -p xtask -p tidecache-axum -p tidecache-board \
+         --features xtask/replay,node,client,redis,nats",
+    ),
+    ("{pages}", "-p tidecache-page -p tidecache-board {wasm}"),
+    ("{wasm}", "--target wasm32-unknown-unknown"),
 ];
