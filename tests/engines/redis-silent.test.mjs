@@ -139,8 +139,6 @@ for (const [name, library] of Object.entries(LIBRARIES)) {
       await until('the change is told', async () => (await readNear(cache)) === value);
     };
     await isTold('newer');
-    // iovalkey refuses to send the ping, so its connection is replaced although it is alive.
-    if (name === 'iovalkey') return;
     // Nothing is given up that is alive. The change comes behind the answer to the ping.
     const [ear] = muffler.ears();
     fire(PING_MS);

@@ -149,5 +149,6 @@ export async function listenBy(
     close();
     throw error;
   }
-  return { ping: () => subscriber.call(['PING']), close };
+  // A subscribed client of iovalkey refuses the name in capitals.
+  return { ping: () => subscriber.call(['ping']), close };
 }
