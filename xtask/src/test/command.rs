@@ -80,12 +80,9 @@ impl Invocation {
     /// our own programs.
     pub(super) fn tool(&self, project: &Project) -> Tool {
         let tool = Tool::new(project, &self.words[0]).args(&self.words[1..]);
-        let tool = PROGRAMS
-            .into_iter()
-            .filter(|(name, program)| {
-                env::var_os(name).is_none() && built(project, program).is_file()
-            })
-            .fold(tool, |tool, (name, program)| tool.env(name, built(project, program)));
+        let tool = own_programs(project)
+            .filter(|(name, _)| env::var_os(name).is_none())
+            .fold(tool, |tool, (name, path)| tool.env(name, path));
         let tool = browser_environment(project)
             .into_iter()
             // The test runner starts the first driver that its environment names, so each of its
@@ -149,6 +146,24 @@ fn built(project: &Project, name: &str) -> PathBuf {
     project.root().join(target).join("debug").join(name)
 }
 
+/// Returns our programs that tests start, by the variables that name them. Without its variable a
+/// test calls cargo, and waits for whatever else compiles.
+fn own_programs(project: &Project) -> impl Iterator<Item = (&'static str, PathBuf)> {
+    // A test program has a hash in its name; the newest is that of today's sources.
+    let is_checker = |file: &PathBuf| {
+        let name = file.file_name().unwrap_or_default().to_string_lossy();
+        name.starts_with("history-") && file.extension().is_none()
+    };
+    let checkers = files_below(&built(project, "deps")).into_iter().filter(is_checker);
+    let checker = checkers.max_by_key(|file| file.metadata().and_then(|it| it.modified()).ok());
+    let programs = [
+        ("TIDECACHE_NODE", built(project, "tidecache-node")),
+        ("TIDECACHE_HIT_RATIO", built(project, "hit-ratio")),
+        ("TIDECACHE_HISTORY", checker.unwrap_or_default()),
+    ];
+    programs.into_iter().filter(|(_, path)| path.is_file())
+}
+
 /// Returns the test files that `which` selects, relative to the root.
 fn test_files(project: &Project, which: &str) -> Result<Vec<String>, Failure> {
     let (start, others) = which.split_once('!').unwrap_or((which, ""));
@@ -182,11 +197,6 @@ fn quoted(word: &str) -> String {
     let plain = |letter: char| !"*{}$'\" ".contains(letter);
     if word.chars().all(plain) { word.to_string() } else { format!("'{word}'") }
 }
-
-/// Our programs that tests start, by the variables that name them; without one a test builds its
-/// own.
-const PROGRAMS: [(&str, &str); 2] =
-    [("TIDECACHE_NODE", "tidecache-node"), ("TIDECACHE_HIT_RATIO", "hit-ratio")];
 
 const TEST_ENDINGS: &[&str] = &[".test.mjs", ".test.cjs", ".test.js", ".test.ts"];
 

@@ -259,7 +259,7 @@ pub(super) const STEPS: &[Step] = &[
         name: "cluster", about: "three nodes and 32 clients in processes of their own, and faults",
         tier: Wide, counting: NodeTest, needs: &[Package, Programs],
         from: &[PACKAGE, RUST, &["tests/cluster-e2e", "tests/history", "tests/history.rs"]],
-        commands: &["{node-test} --test-concurrency=1 {tests:tests/cluster-e2e}"],
+        commands: &["{node-test} --test-concurrency=3 {tests:tests/cluster-e2e}"],
     },
     Step {
         name: "www", about: "the playground in Chromium: figures, keyboard, light and dark",
@@ -272,9 +272,9 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, ENGINES, BROWSERS],
         from: &[PACKAGE, RUST, &["tests/node"]],
         commands: &[
-            "{node-test} --test-force-exit --test-concurrency=1 \
+            "{node-test} --test-force-exit --test-concurrency=3 \
              {tests:tests/node}",
-            "TIDECACHE_THREADS=3 {node-test} --test-force-exit --test-concurrency=1 \
+            "TIDECACHE_THREADS=3 {node-test} --test-force-exit --test-concurrency=3 \
              tests/node/clients.test.mjs tests/node/cluster.test.mjs \
              tests/node/http.test.mjs tests/node/process.test.mjs tests/node/scan.test.mjs",
         ],
@@ -286,10 +286,10 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["{linted} cargo test --quiet {programs} --test client"],
     },
     Step {
-        name: "released", about: "what 0.1.0 offered, stored and said, is as it was",
+        name: "released", about: "what the releases offered, stored and said is as it was",
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, ENGINES, BROWSERS],
         from: &[PACKAGE, RUST, &["tests/released", "tests/golden"]],
-        commands: &["{node-test} {tests:tests/released}"],
+        commands: &["{node-test} --test-concurrency=2 {tests:tests/released}"],
     },
     Step {
         name: "package", about: "the packed package in each runtime and bundler",
