@@ -15,25 +15,34 @@ const entries = Object.keys(exports)
   .filter((name) => !/\.(json|wasm)$/.test(name))
   .map((name) => `tidecache${name.slice(1)}`);
 
-test("Nitro's tracer finds the file of each entry that Node imports", async () => {
-  await write(project, {
-    'traced/app.mjs': entries.map((entry) => `import '${entry}';`).join('\n'),
-    'traced/resolve.mjs': `console.log(JSON.stringify(
-      ${JSON.stringify(entries)}.map((entry) => import.meta.resolve(entry))));`,
-  });
-  const app = path.join(project, 'traced/app.mjs');
-  const { fileList } = await nodeFileTrace([app], {
-    base: project,
+await write(project, {
+  'traced/app.mjs': entries.map((entry) => `import '${entry}';`).join('\n'),
+  'traced/resolve.mjs': `console.log(JSON.stringify(
+    ${JSON.stringify(entries)}.map((entry) => import.meta.resolve(entry))));`,
+});
+const loaded = JSON.parse(await run(process.execPath, ['traced/resolve.mjs'], { cwd: project }));
+
+const TRACERS = {
+  'a file tracer': {},
+  "Nitro's tracer": {
     conditions: ['production', 'node'],
     // Nitro resolves the entries itself: nothing but `exports` leads it to a file.
     exportsOnly: true,
-    ignore: (file) => file !== 'traced/app.mjs' && !file.startsWith('node_modules/tidecache/'),
     readFile: (file) => (/\.c?js$/.test(file) ? '' : readFile(file, 'utf8').catch(() => null)),
+  },
+};
+
+for (const [name, options] of Object.entries(TRACERS)) {
+  test(`${name} finds the file of each entry that Node imports`, async () => {
+    const { fileList } = await nodeFileTrace([path.join(project, 'traced/app.mjs')], {
+      base: project,
+      ignore: (file) => file !== 'traced/app.mjs' && !file.startsWith('node_modules/tidecache/'),
+      ...options,
+    });
+    const files = loaded.map((url) => path.relative(project, fileURLToPath(url)));
+    assert.deepEqual(
+      files.filter((file) => !fileList.has(file)),
+      [],
+    );
   });
-  const loaded = JSON.parse(await run(process.execPath, ['traced/resolve.mjs'], { cwd: project }));
-  const files = loaded.map((url) => path.relative(project, fileURLToPath(url)));
-  assert.deepEqual(
-    files.filter((file) => !fileList.has(file)),
-    [],
-  );
-});
+}

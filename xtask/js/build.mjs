@@ -291,7 +291,9 @@ async function writeEntry(entry, texts) {
     entry.same === undefined
       ? `"use strict";\n${withModules(script, texts)}`
       : `module.exports=require('./${entry.same}.cjs')\n${CJS_NAMES.exec(script)[0]}\n`;
-  await writeFile(inPackage(scriptFile), text);
+  // File tracers that do not know `module-sync` choose this file where Node loads the module. They
+  // follow this line; Node and bundlers skip it.
+  await writeFile(inPackage(scriptFile), `${text}0&&require.resolve('./${moduleFile}');\n`);
 }
 
 /** Joins one entry's declarations. */
