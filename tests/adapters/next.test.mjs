@@ -102,7 +102,7 @@ before(async () => {
   const { url } = await node.listen({ port: 0, host: '127.0.0.1' });
   await rm(folder, { recursive: true, force: true });
   await write(folder, APP);
-  await run(process.execPath, [next, 'build'], { cwd: folder, env, timeoutMs: 300_000 });
+  await run(process.execPath, [next, 'build'], { cwd: folder, env });
   [local, shared] = await Promise.all([start({}), start({ CACHE_NODE: url })]);
 });
 

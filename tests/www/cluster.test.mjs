@@ -64,7 +64,10 @@ test('without a node reads and writes go on, without two they fail and say why',
     assert.match(await act(page, 'Write', /^write v2/), /: 2 of 3 have it/);
     assert.match(await act(page, 'Read', /^read: /), /^read: v2/);
     await act(page, 'Kill b', /killed/);
-    assert.match(await act(page, 'Read', /^read: /), /ERR_CACHE_QUORUM, 2 nodes were needed and [01] answered/);
+    assert.match(
+      await act(page, 'Read', /^read: /),
+      /ERR_CACHE_QUORUM, 2 nodes were needed and [01] answered/,
+    );
     await waitForText(page, '.failed', /^1$/);
     await waitForHeld(page, ['stopped', 'stopped', 'v2']);
   });
