@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 /// How long a program may neither print nor compute.
 pub(crate) const PATIENCE: Duration = Duration::from_mins(4);
 
-/// Returns how `child` has ended. If it hangs for `patience`, kills it with all that it has started,
+/// Returns how `child` has ended. If it hangs for `patience`, kills it and its descendants,
 /// and returns their command lines as the error.
 pub(crate) fn wait(
     child: &mut Child,

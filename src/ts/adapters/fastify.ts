@@ -9,7 +9,6 @@
  * async hook that refuses a client without `return reply` would no longer stop the request.
  */
 
-import type { ResponseCacheLike } from './hono.js';
 import {
   BodyCopy,
   coming,
@@ -20,6 +19,7 @@ import {
   isWrite,
   MARK,
   offer,
+  type ResponseCacheLike,
   type Run,
 } from './origin.js';
 import {

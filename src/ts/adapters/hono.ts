@@ -14,21 +14,13 @@ import {
   isReplaceable,
   isWrite,
   offer,
+  type Execution,
+  type ResponseCacheLike,
   type Run,
 } from './origin.js';
 import { forCache, fromCache, headersOf, kindOf, type Made } from './own-fields.js';
 
-/** A response cache: the result of `createCache` of `tidecache/http`. */
-export interface ResponseCacheLike {
-  fetch(
-    network: (input: Request | string | URL) => Promise<Response>,
-  ): (input: Request, init?: undefined, context?: Execution) => Promise<Response>;
-}
-
-/** The part of a platform's execution context that keeps a request alive. */
-interface Execution {
-  waitUntil?(work: Promise<unknown>): void;
-}
+export type { ResponseCacheLike };
 
 /** The part of a Hono context that the middleware uses. */
 export interface HonoContext {

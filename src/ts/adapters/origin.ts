@@ -11,8 +11,19 @@
  * the app. A random field identifies it.
  */
 
-import type { ResponseCacheLike } from './hono.js';
 import { forCache, isFailure, type Head, type Made } from './own-fields.js';
+
+/** A response cache: the result of `createCache` of `tidecache/http`. */
+export interface ResponseCacheLike {
+  fetch(
+    network: (input: Request | string | URL) => Promise<Response>,
+  ): (input: Request, init?: undefined, context?: Execution) => Promise<Response>;
+}
+
+/** The part of a platform's execution context that keeps a request alive. */
+export interface Execution {
+  waitUntil?(work: Promise<unknown>): void;
+}
 
 /** A request whose handler has to run. */
 export interface Run {
@@ -30,7 +41,7 @@ export interface Host {
   send(request: Request): PromiseLike<unknown>;
   /** Whether the client's request is over, so that the handler cannot run within it. */
   isGone?(): boolean;
-  readonly execution?: Parameters<ReturnType<ResponseCacheLike['fetch']>>[2];
+  readonly execution?: Execution | undefined;
 }
 
 /** The field that identifies a request of the cache itself. */

@@ -4,7 +4,6 @@
  */
 
 import type { ChangeKind } from '../base/extension.js';
-import type { Namespace } from './namespace.js';
 
 /** Called with a change, its key, prefix or tag, and whether a load made it. */
 type ChangeListener = (kind: ChangeKind, text: string, isLoaded: boolean) => void;
@@ -62,7 +61,7 @@ export class KeyWatches {
    * From now on a change of a key in `region` also removes `prefix` + key. All prefixes together
    * count as one watched key.
    */
-  addPrefix(region: Namespace, prefix: string): void {
+  addPrefix(region: { keyPrefixes: Set<string> | undefined }, prefix: string): void {
     (region.keyPrefixes ??= new Set()).add(prefix);
     this.count += this.hasPrefixes ? 0 : 1;
     this.hasPrefixes = true;

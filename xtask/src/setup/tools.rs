@@ -11,7 +11,7 @@ use crate::project::Project;
 use crate::shell::{Failure, Tool};
 use crate::stamp::{Stamp, fingerprint};
 
-/// Compiles `bind`, which makes the glue of a module, and `with_runner` the programs of wasm-bindgen.
+/// Compiles `bind`, which makes the glue of a module, or `with_runner` wasm-bindgen's programs.
 pub(super) fn bindgen(project: &Project, with_runner: bool) -> Result<String, Failure> {
     let version = project.locked_version("Cargo.lock", "wasm-bindgen")?;
     if project.locked_version("xtask/bindgen/Cargo.lock", "wasm-bindgen-cli")? != version {

@@ -62,8 +62,10 @@ mod tests {
         assert_eq!(idle.collect::<Vec<_>>(), Vec::<&str>::new());
     }
 
+    /// Leaves out `rust`, which depends on every file.
     fn broken_by(file: &str) -> Vec<&'static str> {
-        STEPS.iter().filter(|step| can_break(file, step)).map(|step| step.name).collect()
+        let broken = STEPS.iter().filter(|step| step.name != "rust" && can_break(file, step));
+        broken.map(|step| step.name).collect()
     }
 
     #[test]

@@ -43,7 +43,7 @@ fn libtest(lines: &[String]) -> Vec<&String> {
     kept
 }
 
-/// Returns the files of Node's tests that `failures` name, in lines like `test at FILE:LINE:COLUMN`.
+/// Returns the files of Node's tests that `failures` name, in lines like `test at FILE:1:1`.
 pub(super) fn files(failures: &[String]) -> BTreeSet<&str> {
     let places = failures.iter().filter_map(|line| line.strip_prefix("test at "));
     places.filter_map(|place| place.split(':').next()).collect()
