@@ -87,9 +87,11 @@ fn compile(
         .iter()
         .filter_map(|file| file.strip_prefix(project.root()).ok()?.to_str())
         .filter(|file| !NOT_IN_MODULES.iter().any(|folder| file.starts_with(folder)))
-        .chain(["Cargo.toml", "Cargo.lock", "rust-toolchain.toml", "xtask/src/modules.rs"])
+        .chain(["Cargo.toml", "Cargo.lock", "rust-toolchain.toml"])
+        .chain(["xtask/src/build.rs", "xtask/src/modules.rs"])
         .collect();
-    let wanted = fingerprint(project, &inputs, &[&format!("{compiler:?}")]);
+    let wanted =
+        fingerprint(project, &inputs, &[&format!("{compiler:?}"), &flags_that_hide_paths()]);
     let mut stale = Vec::new();
     for module in modules {
         let output = [module.folder(project).join("compiled.wasm")];
@@ -217,6 +219,7 @@ const FINISHING_INPUTS: &[&str] = &[
     "xtask/bindgen/src",
     "xtask/js/glue.mjs",
     "xtask/js/without-wasm.mjs",
+    "xtask/src/build.rs",
     "xtask/src/modules.rs",
     // The version of wasm-opt.
     "package.json",

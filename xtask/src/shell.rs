@@ -130,7 +130,7 @@ impl Tool {
         let ended = stall::wait(&mut child, log, stall::PATIENCE);
         let mut text = String::from_utf8_lossy(&fs::read(log).unwrap_or_default()).into_owned();
         if let Err(killed) = &ended {
-            text += "\nIt was ended: for minutes it had neither printed nor computed.\n";
+            text += "\nIt hung, idle or in an endless loop, and was ended with these:\n";
             text += &killed.join("\n");
         }
         Ok(Printed { text, success: ended.is_ok_and(|status| status.success()) })
@@ -167,8 +167,11 @@ pub(crate) fn is_root(project: &Project) -> bool {
 fn search_path(project: &Project) -> std::ffi::OsString {
     let own = [project.path("node_modules/.bin"), project.own("tools/bin")];
     let machine = env::var_os("PATH").unwrap_or_default();
-    env::join_paths(own.into_iter().chain(env::split_paths(&machine)))
-        .expect("our two folders hold no colon, and PATH was one already")
+    // wasm-pack looks for the drivers by name.
+    let given = ["CHROMEDRIVER", "GECKODRIVER"].into_iter().filter_map(env::var_os);
+    let drivers = given.filter_map(|driver| Some(Path::new(&driver).parent()?.to_path_buf()));
+    env::join_paths(own.into_iter().chain(drivers).chain(env::split_paths(&machine)))
+        .expect("our folders hold no colon, and PATH was one already")
 }
 
 fn cannot_start(shown: &str, error: &io::Error) -> Failure {

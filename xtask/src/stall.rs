@@ -2,7 +2,8 @@
 //!
 //! No clock limits work that computes: on a busy machine it only takes longer. A program hangs when
 //! for minutes it has printed nothing and none of xtask's programs has computed. All of them count,
-//! because one may wait for cargo's lock while another compiles.
+//! because one may wait for cargo's lock while another compiles. An endless loop is found by its CPU
+//! time, which other work on the machine does not change.
 
 use std::fs;
 use std::path::Path;
@@ -12,6 +13,9 @@ use std::time::{Duration, Instant};
 
 /// How long a program may neither print nor compute.
 pub(crate) const PATIENCE: Duration = Duration::from_mins(4);
+
+/// Ten times what the longest compiler or search takes.
+const MOST_CPU_SECONDS: f64 = 1_200.0;
 
 /// Returns how `child` has ended. If it hangs for `patience`, kills it and its descendants,
 /// and returns their command lines as the error.
@@ -33,6 +37,11 @@ pub(crate) fn wait(
         next_look = Instant::now() + patience / 4;
         // Where there is no `ps` nothing is known, and nothing is ended.
         let Some(all) = processes() else { continue };
+        let mut own =
+            all.iter().filter(|one| one.pid == child.id()).chain(descendants(&all, child.id()));
+        if own.any(|process| process.cpu_seconds > MOST_CPU_SECONDS) {
+            return Err(kill(child, &all));
+        }
         let now = Activity::of(log, &descendants(&all, process::id()));
         match &last {
             Some((before, since)) if now.is_idle_since(before) => {

@@ -23,7 +23,8 @@ fn command_lines_of_released_versions_are_taken() {
                 != unknown.replace(STRANGE, verb);
         }
         let plain = with(&[]);
-        plain.is_success || plain.text != with(&[STRANGE]).text
+        let is_taken = plain.is_success || plain.text != with(&[STRANGE]).text;
+        is_taken && !plain.text.contains("no test step")
     });
 }
 

@@ -20,6 +20,9 @@ pub(crate) enum Packages {
 
 /// Brings them to `node_modules`, unless that has them as locked.
 pub(super) fn ensure(project: &Project, packages: Packages) -> Result<String, Failure> {
+    if packages == Packages::Installed {
+        return Ok("installed by npm".into());
+    }
     let version = node_version(project)?;
     let lock = fingerprint(project, &["xtask/npm/package-lock.json"], &[&version]);
     let stamp = Stamp::of(project, "node-packages");
@@ -28,7 +31,7 @@ pub(super) fn ensure(project: &Project, packages: Packages) -> Result<String, Fa
     let are_ours = fs::read_to_string(installed.join(".package-lock.json"))
         .is_ok_and(|lock| lock.contains("\"name\": \"tidecache-dev\""));
     let has = |list: Packages| are_ours && stamp.is(&format!("{lock} {list:?}"));
-    if packages == Packages::Installed || has(packages) || has(Packages::All) {
+    if has(packages) || has(Packages::All) {
         return Ok(format!("are there, Node {version}"));
     }
     let ci = Tool::new(project, "npm").arg("ci").folder(&folder);
@@ -71,32 +74,33 @@ fn unshadow(project: &Project) {
 
 /// Returns Node's version, or says which one to install.
 fn node_version(project: &Project) -> Result<String, Failure> {
-    let needed = format!("Node {OLDEST} or newer is needed");
+    let needed = format!("Node {}.{} or later is needed", OLDEST.0, OLDEST.1);
     let shown = Tool::new(project, "node")
         .arg("--version")
         .output()
         .map_err(|_| Failure::new(format!("{needed}, and there is none in PATH")))?;
-    match major(&shown) {
-        Some(major) if major >= OLDEST => Ok(shown),
+    match major_and_minor(&shown) {
+        Some(version) if version >= OLDEST => Ok(shown),
         _ => Err(Failure::new(format!("{needed}; this one is {shown}"))),
     }
 }
 
-/// Returns the 20 of `v20.1.0`.
-fn major(version: &str) -> Option<u32> {
-    version.strip_prefix('v')?.split('.').next()?.parse().ok()
+/// Returns the 20 and the 1 of `v20.1.0`.
+fn major_and_minor(version: &str) -> Option<(u32, u32)> {
+    let mut numbers = version.strip_prefix('v')?.split('.').map(|number| number.parse().ok());
+    Some((numbers.next()??, numbers.next()??))
 }
 
-/// The oldest line of Node that the package and its tools support.
-const OLDEST: u32 = 20;
+/// The oldest Node that Vite, which builds the playground, supports.
+const OLDEST: (u32, u32) = (20, 19);
 
 #[cfg(test)]
 mod tests {
-    use super::major;
+    use super::major_and_minor;
 
     #[test]
-    fn major_version_is_the_number_after_the_v() {
-        assert_eq!(major("v20.1.0"), Some(20));
-        assert_eq!(major("20.1.0"), None);
+    fn version_is_the_numbers_after_the_v() {
+        assert_eq!(major_and_minor("v20.1.0"), Some((20, 1)));
+        assert_eq!(major_and_minor("20.1.0"), None);
     }
 }

@@ -7,7 +7,7 @@
 //! - `{tests:PATH}`: the files `*.test.mjs`, `*.test.cjs`, `*.test.js` and `*.test.ts` whose paths
 //!   begin so (Node 20 and Node 22 disagree on what a folder after `--test` means); after a `!`
 //!   come beginnings of names, with commas between them, that are left to other steps. Files
-//!   `*-packed.test.*` need a release, and are left out without `--all`;
+//!   `*-packed.test.*` need a release, and are left out of a run without one;
 //! - `{built:NAME}`: that program or example, as cargo has left it;
 //! - the names of [`SHORTHANDS`].
 //!
@@ -32,7 +32,7 @@ pub(super) struct Invocation {
 
 impl Invocation {
     /// Returns the command that `line` of the table means on this machine. `compiler` is asked only
-    /// if the command compiles for wasm32. With `is_all` it has all seeds and all files.
+    /// if the command compiles for wasm32. `has_release` says what `pkg/` is.
     ///
     /// # Errors
     /// When it needs a browser's driver or test files that are not here.
@@ -40,15 +40,12 @@ impl Invocation {
         project: &Project,
         compiler: impl FnOnce() -> Result<WasmCompiler, Failure>,
         line: &str,
-        is_all: bool,
+        has_release: bool,
     ) -> Result<Self, Failure> {
         let line = SHORTHANDS
             .iter()
             .fold(line.to_string(), |line, (name, words)| line.replace(name, words));
         let mut variables: Vec<(String, String)> = Vec::new();
-        if is_all && !line.contains("ALL_SEEDS=") {
-            variables.push(("ALL_SEEDS".into(), "1".into()));
-        }
         if compiles_for_wasm(&line)
             && let Some(name) = compiler()?.rustup_toolchain()
         {
@@ -60,7 +57,7 @@ impl Invocation {
                 Some((name, value)) if words.is_empty() => {
                     variables.push((name.into(), program(project, value)?));
                 }
-                _ => words.extend(expand(project, word, is_all)?),
+                _ => words.extend(expand(project, word, has_release)?),
             }
         }
         let shown: Vec<String> = variables
@@ -101,10 +98,10 @@ fn compiles_for_wasm(line: &str) -> bool {
 }
 
 /// Returns the word or words that `word` stands for.
-fn expand(project: &Project, word: &str, is_all: bool) -> Result<Vec<String>, Failure> {
+fn expand(project: &Project, word: &str, has_release: bool) -> Result<Vec<String>, Failure> {
     let Some(which) = tests_of(word) else { return Ok(vec![program(project, word)?]) };
     let files = test_files(project, which)?;
-    Ok(files.into_iter().filter(|file| is_all || !is_packed(file)).collect())
+    Ok(files.into_iter().filter(|file| has_release || !is_packed(file)).collect())
 }
 
 /// Returns the PATH of a word `{tests:PATH}`.

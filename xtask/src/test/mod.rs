@@ -20,9 +20,9 @@ use std::sync::{Mutex, PoisonError};
 use std::thread::available_parallelism;
 use std::time::Instant;
 
-use self::command::Invocation;
+use self::command::{Invocation, for_file};
 use self::count::{Counting, Tally};
-use self::request::{Request, command_for, relative};
+use self::request::{Request, relative};
 use self::step::{Step, Tier, Wait};
 use self::steps::{PROGRAMS, STEPS};
 use crate::build::{self, Flavour};
@@ -142,6 +142,8 @@ impl Run<'_> {
         }
         let (Tally { passed, failed }, seconds) = (tally, started.elapsed().as_secs_f64());
         say(&format!("{}: {passed} passed, {failed} failed ({seconds:.1} s)", step.name));
+        // Said in full at the end, which may be far off.
+        failures.iter().filter(|line| line.starts_with("  to repeat")).for_each(|line| say(line));
         self.record(tally, failures);
         tally
     }
@@ -151,7 +153,10 @@ impl Run<'_> {
         let (project, is_all) = (self.project, self.request.is_all);
         let has_all_seeds = step.tier == Tier::Wide || (step.tier == Tier::Npm && is_all);
         let compiler = || setup::wasm_compiler(project, true);
-        let invocation = Invocation::parse(project, compiler, line, has_all_seeds)?;
+        // A later variable of the line itself overrules it.
+        let seeded = if has_all_seeds { format!("ALL_SEEDS=1 {line}") } else { line.to_string() };
+        let invocation =
+            Invocation::parse(project, compiler, &seeded, self.request.needs_release())?;
         let printed = invocation.tool(project).printing_to(&project.log(log))?;
         let tally = count::tally(step.counting, &printed.text, printed.success);
         if tally.failed == 0 {
@@ -164,7 +169,7 @@ impl Run<'_> {
         }
         let files = extract::files(&said).into_iter().map(|file| relative(project, file));
         let files: Vec<String> =
-            files.filter(|file| command_for(project, step, file).is_some()).collect();
+            files.filter(|file| for_file(project, line, file).is_some()).collect();
         let which = match (step.name == PROGRAMS.name, files.is_empty()) {
             (true, _) => "--only clippy".to_string(),
             (false, true) => format!("--only {}", step.name),

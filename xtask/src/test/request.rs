@@ -15,6 +15,8 @@ pub(super) struct Request {
     pub(super) is_all: bool,
     /// Whether the steps are a whole tier, not a choice.
     pub(super) is_whole: bool,
+    /// Whether changes have chosen the steps, so that no file of them may be left out.
+    is_by_changes: bool,
     /// The test files of Node that run instead of all that their steps have.
     files: Vec<String>,
 }
@@ -43,12 +45,14 @@ impl Request {
                 ));
             }
         };
-        Ok(Self { steps, is_all, is_whole, files })
+        let is_by_changes = words.contains(&"--changed");
+        Ok(Self { steps, is_all, is_whole, is_by_changes, files })
     }
 
     /// Returns whether the tests need the package as it is released.
     pub(super) fn needs_release(&self) -> bool {
         self.is_all
+            || self.is_by_changes
             || self
                 .steps
                 .iter()
@@ -61,7 +65,10 @@ impl Request {
         if self.files.is_empty() {
             return step.commands.iter().map(ToString::to_string).collect();
         }
-        self.files.iter().filter_map(|file| command_for(project, step, file)).collect()
+        // What a step does before its tests, they need.
+        let before = step.commands.iter().take_while(|line| !line.contains("{tests:"));
+        let own = self.files.iter().filter_map(|file| command_for(project, step, file));
+        before.map(ToString::to_string).chain(own).collect()
     }
 }
 
@@ -84,7 +91,7 @@ fn of_files(project: &Project, files: &[String]) -> Result<Vec<&'static Step>, F
 }
 
 /// Returns the command by which `step` runs `file`, if it does.
-pub(super) fn command_for(project: &Project, step: &Step, file: &str) -> Option<String> {
+fn command_for(project: &Project, step: &Step, file: &str) -> Option<String> {
     step.commands.iter().find_map(|line| for_file(project, line, file))
 }
 
@@ -149,6 +156,19 @@ mod tests {
         let script = format!("\"cargo xtask test --only {}\"", own.collect::<Vec<_>>().join(","));
         let manifest = Project::locate().read("package.json").expect("it is there");
         assert!(manifest.contains(&script), "xtask/js/manifest.mjs has to say {script}");
+    }
+
+    #[test]
+    fn every_search_in_rust_runs_with_all_seeds() {
+        let step = STEPS.iter().find(|step| step.name == "searches").expect("it is there");
+        let words: Vec<&str> = step.commands.iter().flat_map(|line| line.split(' ')).collect();
+        for file in std::fs::read_dir(Project::locate().path("tests")).expect("a folder") {
+            let path = file.expect("a file").path();
+            let name = path.file_stem().unwrap_or_default().to_string_lossy();
+            let text = std::fs::read_to_string(&path).unwrap_or_default();
+            let is_native_search = text.contains("lib/search.rs") && name != "sim_traces";
+            assert!(!is_native_search || words.contains(&&*name), "the step lacks {name}");
+        }
     }
 
     #[test]

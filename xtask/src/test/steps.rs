@@ -84,7 +84,11 @@ pub(super) const STEPS: &[Step] = &[
         name: "rust-features", about: "the Rust tests with all features; those of xtask and axum",
         tier: Wide, counting: Libtest, needs: &[Programs, Cargo],
         from: &[RUST, &["*.rs", "docs/rust*", "tests/golden", "tests/released"]],
-        commands: &["ALL_SEEDS=0 {linted} cargo test --quiet --no-fail-fast {programs}"],
+        commands: &[
+            "ALL_SEEDS=0 {linted} cargo test --quiet --no-fail-fast {programs}",
+            // The server's feature adds commands.
+            "{linted} cargo test --quiet {programs} --test wire",
+        ],
     },
     Step {
         name: "clippy", about: "clippy is silent about all native code",
