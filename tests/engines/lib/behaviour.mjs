@@ -110,7 +110,7 @@ export function behaviour(name, open, { hasToken = false, hasNear = true, minTtl
     const random = randomBy(Buffer.from(name).reduce((sum, byte) => (31 * sum + byte) >>> 0, seed));
     const [one, two] = caches(t, 2);
     const model = new Model();
-    for (let at = 0; at < 300; at++) {
+    for (let at = 0; at < 600; at++) {
       await step(random(2) === 0 ? one : two, model, random).catch((error) => {
         error.message += ` (SEED=${seed}, step ${at})`;
         throw error;

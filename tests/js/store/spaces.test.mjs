@@ -85,7 +85,7 @@ test('empty namespaces that nobody holds are forgotten, others keep their counte
   const held = cache.namespace('held');
   await held.get('a');
   const before = heap();
-  for (let at = 0; at < 10_000; at++) {
+  for (let at = 0; at < 30_000; at++) {
     const space = cache.namespace(`tenant ${at}`);
     await space.set('a', 1);
     await space.delete('a');
