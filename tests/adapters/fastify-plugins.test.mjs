@@ -6,7 +6,8 @@ import { write } from '../package/lib/project.mjs';
 import { load, project } from './lib/apps.mjs';
 import { compare, FILLER, KEEP, ROOT, SECRET } from './lib/comparison.mjs';
 
-const NAMES = 'compress cookie cors csrf-protection etag helmet jwt rate-limit session static';
+const NAMES =
+  'compress cookie cors csrf-protection etag helmet jwt rate-limit secure-session session static';
 await write(project, {
   'fastify-plugins.mjs': [
     "export { default as fastify } from 'fastify';",
@@ -33,6 +34,8 @@ const PLUGINS = {
       saveUninitialized: false,
       rolling: false,
     }),
+  secureSession: (app) =>
+    withCookies(app, real['secure-session'], { key: Buffer.alloc(32, 7), sessionName: 'sealed' }),
   csrf: (app) => withCookies(app, real['csrf-protection']),
   helmet: (app) => app.register(real.helmet, { enableCSPNonces: true }),
   cors: (app) => app.register(real.cors, { origin: ['https://ada.example'], credentials: true }),
@@ -120,13 +123,15 @@ function addPersonal(app) {
     kept(reply, true).send(`cart of ${nameOf(request)}`);
   });
   app.get('/visits', (request, reply) => {
-    const { session } = request;
+    const session = request.sealed ?? request.session;
     session?.set('visits', (session.get('visits') ?? 0) + 1);
     kept(reply, session).send(`${nameOf(request)}: ${session?.get('visits')}`);
   });
   app.get('/form', (request, reply) => {
     const isNew = reply.generateCsrf && !request.cookies._csrf;
-    kept(reply, isNew).send(`${nameOf(request)}: token ${reply.generateCsrf?.()}`);
+    request.session?.set('form', request.id);
+    const isKept = isNew || request.session;
+    kept(reply, isKept).send(`${nameOf(request)}: token ${reply.generateCsrf?.()}`);
   });
   app.get('/page', (_, reply) => {
     kept(reply, true).type('text/html').send(`<script nonce="${reply.cspNonce?.script}">`);
@@ -137,14 +142,16 @@ function addPersonal(app) {
   });
   app.get('/private', (request, reply) => {
     reply.header('cache-control', 'private, max-age=60');
-    return `${nameOf(request)} is ${request.session?.get('user')}`;
+    return `${nameOf(request)} is ${request.session?.get('user')} ${request.sealed?.get('user')}`;
   });
   app.post('/sign-in', { onRequest: app.csrfProtection ?? [] }, (request, reply) => {
     request.session?.set('user', nameOf(request));
+    request.sealed?.set('user', nameOf(request));
     reply.redirect('/private');
   });
   app.post('/sign-out', async (request, reply) => {
     await request.session?.destroy();
+    request.sealed?.delete();
     reply.clearCookie?.('cart');
     return 'bye';
   });
