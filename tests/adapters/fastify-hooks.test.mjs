@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import http, { ServerResponse } from 'node:http';
 import net from 'node:net';
-import { Readable } from 'node:stream';
+import { PassThrough, Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { after, test } from 'node:test';
 
@@ -370,4 +370,69 @@ test('URLs that `rewriteUrl` maps to one route are stored apart', async () => {
     reply.header('cache-control', 'max-age=60').send(request.originalUrl);
   const { ask } = await setUp((app) => app.get('/', page), { rewriteUrl: () => '/' });
   for (const path of ['/en', '/fr']) assert.equal((await ask(path)).body, path);
+});
+
+test('the fields of a 304 reach only its own client', async () => {
+  const { ask, advance } = await setUp((app) => {
+    app.addHook('onSend', async ({ headers }, reply) => {
+      if (headers.user) reply.header('set-cookie', 'session=1');
+    });
+    app.get('/', ({ headers }, reply) => {
+      reply.header('cache-control', 'max-age=60').header('etag', '"1"');
+      if (headers.user) reply.header('x-token', headers.user);
+      return headers['if-none-match'] === '"1"' ? reply.code(304).send() : 'page';
+    });
+  });
+  await ask('/');
+  advance(100_000);
+  const own = await ask('/', { headers: { user: 'ada' } });
+  assert.deepEqual([own.body, own.headers['x-token']], ['page', 'ada']);
+  const { headers } = await ask('/');
+  assert.match(headers['cache-status'], /;hit/);
+  assert.equal(headers['x-token'], undefined);
+});
+
+test('a page that shows a short cookie of a hook is not shared', async () => {
+  const onRequest = async ({ headers }, reply) =>
+    void reply.header('set-cookie', `id=${headers.id}`);
+  const page = ({ headers }, reply) =>
+    reply.header('cache-control', 'max-age=60').send(`cart ${headers.id}`);
+  const { ask } = await setUp((app) => app.get('/', { onRequest }, page));
+  for (const id of [7, 8]) assert.equal((await ask('/', { headers: { id } })).body, `cart ${id}`);
+});
+
+test('`private` counts that middleware of Express sets while the head is written', async () => {
+  // As `on-headers` does it.
+  const onRequest = async (_, { raw }) => {
+    const { writeHead } = raw;
+    raw.writeHead = (status, fields) => {
+      for (const [name, value] of Object.entries(fields)) raw.setHeader(name, value);
+      return writeHead.call(raw.setHeader('cache-control', 'private'), status);
+    };
+  };
+  const page = ({ headers }, reply) =>
+    reply.header('cache-control', 'max-age=60').send(headers.user);
+  const { ask } = await setUp((app) => app.get('/', { onRequest }, page));
+  for (const user of ['ada', 'bob']) {
+    assert.equal((await ask('/', { headers: { user } })).body, user);
+  }
+});
+
+test('a stream that ends before its head is written is stored only after that', async () => {
+  const onRequest = async (_, { raw }) => {
+    const { writeHead } = raw;
+    raw.writeHead = (...given) => writeHead.apply(raw.setHeader('set-cookie', 'a=1'), given);
+  };
+  // As compression does, this takes the whole of a short stream before it gives anything.
+  const onSend = async (_, __, payload) => {
+    const later = new PassThrough();
+    void text(payload).then((whole) => later.end(whole));
+    return later;
+  };
+  const page = ({ headers }, reply) =>
+    reply.header('cache-control', 'max-age=60').send(Readable.from([headers.user]));
+  const { ask } = await setUp((app) => app.get('/', { onRequest, onSend }, page));
+  for (const user of ['ada', 'bob']) {
+    assert.equal((await ask('/', { headers: { user } })).body, user);
+  }
 });

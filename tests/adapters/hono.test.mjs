@@ -1,5 +1,6 @@
 /** The response cache as a middleware of a real Hono app. */
 import assert from 'node:assert/strict';
+import { ServerResponse } from 'node:http';
 import test from 'node:test';
 
 import { until } from '../lib/wait.mjs';
@@ -8,6 +9,7 @@ import { load } from './lib/apps.mjs';
 const { createCache } = await load('tidecache/http');
 const { responseCache } = await load('tidecache/hono');
 const { Hono } = await load('hono');
+const { every } = await load('hono/combine');
 
 /** An app behind the cache, the calls that reach it, and a clock. */
 function setUp(before) {
@@ -237,18 +239,108 @@ test('caching fields and cookies count that middleware sets after the handler', 
   }
 });
 
-test('nothing is stored of a request whose end the cache cannot see, and it says so', async (t) => {
+test('if the cache cannot see the end of a request, it warns and asks by itself', async (t) => {
   const warn = t.mock.method(console, 'warn', () => undefined);
+  const cache = createCache({ shared: true, storage: 'memory' });
   const app = new Hono();
   const { fetch } = app;
-  app.use((_, next) => next());
-  app.use(responseCache(app, createCache({ shared: true, storage: 'memory' })));
-  let calls = 0;
-  app.get('/', (context) => context.json(++calls, 200, { 'Cache-Control': 'max-age=60' }));
-  for (const call of [1, 2]) {
-    assert.equal(await (await fetch(new Request('http://app/'))).json(), call);
+  app.use(async (context, next) => {
+    await next();
+    if (context.req.path === '/cookie') context.header('Set-Cookie', 'a=1');
+  });
+  app.use(responseCache(app, cache));
+  let calls;
+  app.get('*', (context) => {
+    const control = context.req.path === '/private' ? 'private, max-age=60' : 'max-age=60';
+    return context.json(++calls, 200, { 'Cache-Control': control });
+  });
+  for (const [path, expected] of [
+    ['/page', [1, 2, 2]],
+    ['/cookie', [1, 3, 5]],
+    ['/private', [1, 2, 3]],
+  ]) {
+    calls = 0;
+    for (const call of expected) {
+      assert.equal(await (await fetch(new Request(`http://app${path}`))).json(), call, path);
+      await cache.settled();
+    }
   }
   assert.equal(warn.mock.callCount(), 1);
+});
+
+test('a cookie counts that is set around the cache within the first middleware', async () => {
+  const app = new Hono();
+  const session = async (context, next) => {
+    await next();
+    context.header('Set-Cookie', `session=${context.req.header('user')}`);
+  };
+  app.use(every(session, responseCache(app, createCache({ shared: true, storage: 'memory' }))));
+  const headers = { 'Cache-Control': 'max-age=60' };
+  app.get('/', (context) => context.text(context.req.header('user'), 200, headers));
+  for (const user of ['ada', 'bob']) {
+    assert.equal(await (await app.request('/', { headers: { user } })).text(), user);
+  }
+});
+
+test('a replaced request is not taken for an earlier one, which would wait for it', async (t) => {
+  t.mock.method(console, 'warn', () => undefined);
+  const { app, cache, calls } = setUp(async (context, next) => {
+    context.req.raw = new Request(context.req.raw);
+    if (context.req.header('is-slow')) await until('the handler has run', () => calls.length > 0);
+    await next();
+  });
+  const slow = app.request('/list', { headers: { 'is-slow': '1' } });
+  await (await app.request('/list')).text();
+  await (await slow).text();
+  await cache.settled();
+  assert.equal(cache.stats().refused, 0);
+});
+
+test('a page that shows a short cookie of middleware, or ends one, is not shared', async () => {
+  const bytes = (text) => [...text].map((one) => new TextEncoder().encode(one));
+  const answers = {
+    '/body': (user) => [ReadableStream.from(bytes(`you are ${user}`))],
+    '/field': (user) => ['page', { 'x-user': user }],
+    '/ended': (user) => [`a message for ${user}`],
+    '/public': (user) => [user, { 'cache-control': 'public, max-age=60' }],
+  };
+  const { app } = setUp(async (context, next) => {
+    const value = context.req.path === '/ended' ? '' : context.req.header('user');
+    context.header('Set-Cookie', `id=${value}; Path=/`);
+    await next();
+  });
+  app.get('*', (context) => {
+    const [body, fields] = answers[context.req.path](context.req.header('user'));
+    return context.body(body, 200, { 'cache-control': 'max-age=60', ...fields });
+  });
+  for (const path of Object.keys(answers)) {
+    await (await app.request(path, { headers: { user: 'ada' } })).text();
+    const response = await app.request(path, { headers: { user: 'bob' } });
+    const seen = `${response.headers.get('x-user')} ${await response.text()}`;
+    assert.match(seen, path === '/public' ? /ada/ : /bob/);
+  }
+});
+
+test('the fields of a 304 or of a response to HEAD reach only their own client', async () => {
+  for (const method of ['GET', 'HEAD']) {
+    const { app, advance } = setUp(async (context, next) => {
+      await next();
+      if (context.req.header('user')) context.header('Set-Cookie', 'session=1');
+    });
+    app.get('/', (context) => {
+      context.header('X-Token', context.req.header('user'));
+      const fields = { 'Cache-Control': 'max-age=60', ETag: '"1"', 'Content-Type': 'text/html' };
+      const isKnown = context.req.header('if-none-match') === '"1"';
+      return context.body(isKnown ? null : 'page', isKnown ? 304 : 200, fields);
+    });
+    await (await app.request('/')).text();
+    advance(100_000);
+    const own = await app.request('/', { method, headers: { user: 'ada' } });
+    assert.deepEqual([own.status, own.headers.get('x-token')], [200, 'ada']);
+    const { headers } = await app.request('/');
+    assert.match(headers.get('cache-status'), /;hit/);
+    assert.equal(headers.get('x-token'), null, method);
+  }
 });
 
 test('a stale response replaces an error of the handler', async () => {
@@ -333,4 +425,24 @@ test('as the first middleware, the cache stores whichever `fetch` is called', as
   for (let time = 0; time < 2; time++) {
     assert.equal(await (await fetch(new Request('http://app/'))).json(), 1);
   }
+});
+
+test("a renewal is not stored if its handler sets a cookie on Node's response", async () => {
+  const { app, cache, advance } = setUp();
+  app.get('/', (context) => {
+    const user = context.req.header('user');
+    if (user) context.env.outgoing.setHeader('set-cookie', `session=${user}`);
+    const control = 'max-age=60, stale-while-revalidate=600';
+    return context.text(`page of ${user}`, 200, { 'Cache-Control': control });
+  });
+  const read = async (headers) => {
+    const outgoing = new ServerResponse({ method: 'GET' });
+    const text = await (await app.request('/', { headers }, { outgoing })).text();
+    await cache.settled();
+    return text;
+  };
+  await read({});
+  advance(100_000);
+  await read({ user: 'ada' });
+  assert.doesNotMatch(await read({}), /ada/);
 });

@@ -23,7 +23,7 @@ import {
   type Run,
 } from './origin.js';
 import {
-  forCache,
+  earlyForCache,
   fromCache,
   headersOf,
   kindOf,
@@ -114,10 +114,8 @@ interface Miss {
   readonly conditions: RequestFields;
   /** The handler's reply, once there is one. */
   made?: Made;
-  /** Whether its body is complete, and not a stream. */
-  isWhole?: boolean;
-  /** The cookies of the reply when it was offered to the cache. */
-  cookies?: string | null;
+  /** The fields of the reply when it was offered to the cache. */
+  offered?: Headers;
 }
 
 const misses = new WeakMap<FastifyRequestLike, Miss>();
@@ -182,14 +180,9 @@ function watchRequests(app: FastifyLike, cache: ResponseCacheLike): void {
     if (url !== undefined) {
       ended.add(request);
       const asked = { url, headers: headersOf(request.headers) };
-      const [earlier, removal] = [
-        removals.get(cache),
-        forget(cache, asked, headOf(reply, payload)),
-      ];
-      removals.set(
-        cache,
-        removal.then(() => earlier),
-      );
+      const earlier = removals.get(cache);
+      const removal = forget(cache, asked, headOf(reply, payload)).then(() => earlier);
+      removals.set(cache, removal);
     }
     return payload;
   };
@@ -253,7 +246,9 @@ function begin(
   reply: FastifyReplyLike,
   { run, before, leaving }: { run: Run; before: Headers; leaving: AbortController },
 ): void {
-  const miss: Miss = { run, before, copy: new BodyCopy(run), conditions: {} };
+  // The copy is whole when the body has ended and the head is written.
+  const copy = new BodyCopy(run, 'writeHead' in reply.raw ? 2 : 1);
+  const miss: Miss = { run, before, copy, conditions: {} };
   for (const [name, value] of run.conditions) {
     miss.conditions[name] = request.raw.headers[name];
     request.raw.headers[name] = value;
@@ -261,16 +256,16 @@ function begin(
   misses.set(request, miss);
   const giveUp = (status?: number): void => {
     decline(run, status);
-    miss.copy.end(false);
+    copy.end(false);
   };
   afterCall(reply, 'hijack', giveUp);
   afterCall(reply.raw, 'writeHead', () => {
-    // The reply was not offered, or has new cookies: middleware of Express sets them this late.
-    if (headOf(reply).headers.get('set-cookie') !== miss.cookies) {
-      giveUp();
-    } else if (miss.isWhole === true) {
-      miss.copy.end(true);
-    }
+    // Middleware of Express sets fields this late.
+    const raw = reply.raw as Partial<Pick<FastifyReplyLike, 'getHeaders'>>;
+    const written = headersOf({ ...reply.getHeaders(), ...raw.getHeaders?.() });
+    const isSame = (name: string): boolean => written.get(name) === miss.offered?.get(name);
+    decline(run);
+    copy.end(isSame('set-cookie') && isSame('cache-control'));
   });
   reply.raw.once('close', () => {
     if (misses.delete(request)) {
@@ -304,7 +299,7 @@ function copyReply(
   }
   if (isReplaceable(run, head.status)) {
     misses.delete(request);
-    run.tell(forCache(head));
+    run.tell(earlyForCache(head));
     return holding(reply, replaceReply(reply, payload, head, run.answer!));
   }
   miss.made = { ...head, body: copy.stream, kind: typeof payload === 'string' ? 'text' : 'bytes' };
@@ -316,12 +311,11 @@ function copyReply(
   }
   if (stream.prependListener === undefined) {
     copy.add(body ?? '');
-    miss.isWhole = true;
+    copy.end(true);
   } else {
     // Unlike `on`, this does not start the flow.
     stream.prependListener('data', (chunk) => copy.add(chunk) || stream.destroy?.());
     stream.prependListener('end', copy.end.bind(copy, true));
-    stream.prependListener('close', copy.end.bind(copy, false));
   }
   return payload;
 }
@@ -338,10 +332,7 @@ function offerReply(
   }
   misses.delete(request);
   const sent = headOf(reply, payload);
-  miss.cookies = sent.headers.get('set-cookie');
-  if (miss.isWhole === true && !('writeHead' in reply.raw)) {
-    miss.copy.end(true);
-  }
+  miss.offered = sent.headers;
   const report = (said: string | null | undefined): unknown => {
     if (said) {
       reply.header('cache-status', said);
@@ -355,14 +346,14 @@ function offerReply(
 async function replaceReply(
   reply: FastifyReplyLike,
   payload: unknown,
-  { status, headers, before }: Made,
+  made: Made,
   answering: Promise<Response>,
 ): Promise<unknown> {
   const answer = await answering;
   const said = answer.headers.get('cache-status');
-  if (answer.status !== status) {
+  if (answer.status !== made.status) {
     (Object(payload) as NodeStream).destroy?.();
-    setHead(reply, answer.status, fromCache(answer, before, headers.getSetCookie()));
+    setHead(reply, answer.status, fromCache(answer, made.before, made));
     return (await payloadOf(answer)) ?? null;
   }
   if (said !== null) {

@@ -13,12 +13,13 @@ import {
   forget,
   isReplaceable,
   isWrite,
+  MARK,
   offer,
   type Execution,
   type ResponseCacheLike,
   type Run,
 } from './origin.js';
-import { forCache, fromCache, headersOf, kindOf, type Made } from './own-fields.js';
+import { earlyForCache, fromCache, headersOf, kindOf, type Made } from './own-fields.js';
 
 export type { ResponseCacheLike };
 
@@ -60,7 +61,7 @@ interface NodeBindings {
 
 /** A call of `app.fetch`. */
 interface Call {
-  readonly url: string;
+  readonly name: string;
   isOver?: boolean;
   /** Gets the app's response, or nothing if the app throws. Resolves with the one to send. */
   finish?: (response?: Response) => Promise<Response | undefined>;
@@ -112,7 +113,6 @@ export function responseCache(app: HonoApp, cache: ResponseCacheLike): HonoMiddl
       return next();
     }
     taken.add(context);
-    // Without middleware before this one, nothing changes the response later.
     const [call, isFirst] = [callOf(raw), !context.req.routeIndex];
     const send = async (own: Request): Promise<void> =>
       discard((await app.fetch(own, context.env as never, execution as never)).body);
@@ -134,6 +134,7 @@ function watch(app: HonoApp): CallOf {
   const calls = new WeakMap<Request, Call>();
   const open = new Set<Call>();
   const fetch = app.fetch.bind(app);
+  const nameOf = ({ url, headers }: Request): string => `${url} ${headers.get(MARK)}`;
   const end = async (call: Call, answering: Promise<Response>): Promise<Response> => {
     const response = await answering.catch(() => undefined);
     call.isOver = true;
@@ -144,7 +145,7 @@ function watch(app: HonoApp): CallOf {
     if (request.method !== 'GET') {
       return fetch(request, ...rest);
     }
-    const call = { url: request.url };
+    const call = { name: nameOf(request) };
     calls.set(request, call);
     if (open.add(call).size > OPEN_CALLS_MAX) {
       open.delete(open.values().next().value!);
@@ -156,9 +157,12 @@ function watch(app: HonoApp): CallOf {
     open.delete(call);
     return answering;
   };
-  // Middleware may have replaced the request. If this finds another's call, nothing is stored.
-  const callOf: CallOf = (request) =>
-    calls.get(request) ?? [...open].find(({ url }) => url === request.url);
+  const callOf: CallOf = (request) => {
+    // Middleware may have replaced the request. Another's call might end only after this one.
+    const [known, wanted] = [calls.get(request), nameOf(request)];
+    const found = known ? [known] : [...open].filter(({ name }) => name === wanted);
+    return found.length === 1 ? found[0] : undefined;
+  };
   watched.set(app, callOf);
   return callOf;
 }
@@ -199,28 +203,32 @@ async function conclude(
   }
   const { res, req } = context;
   if (isReplaceable(run, res.status) || req.raw.method === 'HEAD') {
-    run.tell(forCache({ status: res.status, headers: res.headers, before }));
+    run.tell(earlyForCache({ status: res.status, headers: res.headers, before }));
     const answer = await run.answer;
     if (answer === undefined || answer.status === res.status) {
       report(context, answer?.headers.get('cache-status'));
     } else {
       res.body?.cancel().catch(() => undefined);
-      serve(context, answer, fromCache(answer, before, res.headers.getSetCookie()));
+      serve(context, answer, fromCache(answer, before, res));
     }
     return;
   }
-  if (isFirst) {
+  if (call !== undefined && call.finish === undefined) {
+    call.finish = prepare(context, run, before);
+  } else if (isFirst) {
+    // No middleware is left to change the response.
     const finish = prepare(context, run, before);
     await finish(context.res);
-  } else if (call !== undefined && call.finish === undefined) {
-    call.finish = prepare(context, run, before);
   } else {
-    decline(run);
-    if (call === undefined) {
-      warnOnce(
-        'responseCache stores no response, because its request did not come by `fetch` ' +
-          'of the given app. Give it the outermost app, and read `app.fetch` afterwards',
-      );
+    warnOnce(
+      'responseCache cannot see the end of a request, so it runs the handler again to store its ' +
+        'response. Give it the outermost app, read `app.fetch` afterwards, and keep `req.raw`',
+    );
+    const control = res.headers.get('cache-control') ?? '';
+    if (run.repeat && /max-?age/i.test(control) && !/private|no-store/i.test(control)) {
+      run.repeat();
+    } else {
+      decline(run);
     }
   }
 }
@@ -240,13 +248,15 @@ function prepare(context: Context, run: Run, before: Headers): NonNullable<Call[
     replace(context, new Response(copying, context.res));
   }
   return async (sent) => {
-    const { outgoing } = Object(run.answer && context.env) as NodeBindings;
-    if (sent !== context.res || !isUsual(sent) || outgoing?.headersSent === true) {
+    const { outgoing } = Object(context.env) as NodeBindings;
+    if (sent !== context.res || !isUsual(sent) || (run.answer && outgoing?.headersSent)) {
       decline(run);
       copy.end(false);
       return undefined;
     }
-    const headers = headersOf(outgoing?.getHeaders?.() ?? {});
+    const direct = outgoing?.getHeaders?.() ?? {};
+    // A request of the cache shares `outgoing` with a client, so only its cookies count.
+    const headers = headersOf(run.answer ? direct : { 'set-cookie': direct['set-cookie'] });
     sent.headers.forEach((value, name) => {
       headers.append(name, value);
     });

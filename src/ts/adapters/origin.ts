@@ -33,6 +33,8 @@ export interface Run {
   readonly tell: (response: Response) => void;
   /** The cache's response for the client; missing in requests of the cache itself. */
   readonly answer?: Promise<Response>;
+  /** In place of `tell`: lets the cache send the request itself. Missing where `answer` is. */
+  readonly repeat?: () => void;
 }
 
 /** What {@link consult} needs of a framework. */
@@ -85,7 +87,15 @@ export function consult(
         ([name, value]) => value !== request.headers.get(name),
       );
       return new Promise((tell) => {
-        resolve({ conditions, tell, answer });
+        const repeat = (): void =>
+          void sendOwn(asked, host).then(
+            (response) => pass(run, response),
+            () => {
+              decline(run, 500);
+            },
+          );
+        const run = { conditions, tell, answer, repeat };
+        resolve(run);
       });
     };
     const answer = cache.fetch(ask)(request, undefined, host.execution);
@@ -135,15 +145,18 @@ export function decline({ tell }: Run, status = 200): void {
  * value of `Cache-Status`, if there is one.
  */
 export function offer(run: Run, made: Made, sent: Head): Promise<string | null | undefined> {
-  const response = forCache(made, sent);
+  // A strategy may wait for the body, which only flows when the client gets it.
+  return Promise.race([pass(run, forCache(made, sent)), nextTask()]);
+}
+
+/** Passes the cache a response that no client reads. Resolves with `Cache-Status`. */
+async function pass(run: Run, response: Response): Promise<string | null | undefined> {
   run.tell(response);
-  const said = run.answer?.then(({ body, headers }) => {
+  return run.answer?.then(({ body, headers }) => {
     // The cache stores a body while its caller reads it. It returns others untouched.
     (body === response.body ? body?.cancel() : discard(body))?.catch(nothing);
     return headers.get('cache-status');
   }, nothing);
-  // A strategy may wait for the body, which only flows when the client gets it.
-  return Promise.race([said, nextTask()]);
 }
 
 /** Reads a body to its end. */
@@ -183,8 +196,11 @@ export class BodyCopy {
   readonly stream: ReadableStream<Uint8Array>;
   readonly #hasClient: boolean;
   #controller: ReadableStreamDefaultController<Uint8Array> | undefined;
+  #ends: number;
 
-  constructor({ answer }: Run) {
+  /** The copy is whole after `ends` calls of `end(true)`. */
+  constructor({ answer }: Run, ends = 1) {
+    this.#ends = ends;
     this.#hasClient = answer !== undefined;
     this.stream = new ReadableStream({
       start: (controller) => void (this.#controller = controller),
@@ -204,12 +220,14 @@ export class BodyCopy {
     return this.#hasClient || this.#controller !== undefined;
   }
 
-  /** Ends the copy. Only a whole one is stored. Further calls have no effect. */
+  /** Ends the copy. Only a whole one is stored. After that, calls have no effect. */
   end(isWhole: boolean): void {
-    if (isWhole) {
-      this.#controller?.close();
-    } else {
+    if (!isWhole) {
       this.#controller?.error(new Error('the body was not sent'));
+    } else if (--this.#ends > 0) {
+      return;
+    } else {
+      this.#controller?.close();
     }
     this.#controller = undefined;
   }

@@ -35,8 +35,11 @@ type Note = readonly [kind?: Kind, ...changes: Change[]];
 /** Tells the cache that a cookie is set, without its value. No client gets it. */
 const SOME_COOKIE = 'tidecache=';
 
-/** A cookie that is long enough to be a session id or a token, on which the body may depend. */
-const SECRET_COOKIE = /^[^=]*=[^;]{16}/;
+/**
+ * A cookie on which the body may depend without showing it: one that is long enough to be a session
+ * id or a token, or an empty one, which ends what the request has brought.
+ */
+const SECRET_COOKIE = /^[^=]*=([^;]{16}|[^\w;]*(;|$))/;
 
 /** Fields that say how a response is cached. Their last value counts. */
 const OF_CACHING = /(cache|surrogate)-control$|^(cache-tag|expires|vary)$/;
@@ -47,17 +50,15 @@ const OF_THE_BODY = /^content-(?!security)|^(age|date|etag|last-modified|locatio
 /** Whether a stale response may be served in place of one with this status (RFC 5861, 4). */
 export const isFailure = (status: number): boolean => [500, 502, 503, 504].includes(status);
 
-/** Returns the response that the cache gets. `sent` is missing if it is not known yet. */
-export function forCache(made: Made, sent?: Head): Response {
+/** Returns the response that the cache gets. `last` is the response as it is sent. */
+export function forCache(made: Made, last: Head): Response {
   const { status, headers, before } = made;
-  const last = sent ?? made;
   const isRefused = last.status !== status || isFailure(status) || hasNonce(made, last);
   const caching = isRefused ? new Headers({ 'cache-control': 'no-store' }) : last.headers;
   const stored = new Headers();
   const changes: Change[] = [];
   for (const name of namesOf(before, headers, caching)) {
-    // A 304 must not remove what later layers have added to the stored `Vary`.
-    if (name === 'set-cookie' || name === NOTE || (name === 'vary' && sent === undefined)) {
+    if (name === 'set-cookie' || name === NOTE) {
       continue;
     }
     const [old, value] = [before.get(name), headers.get(name)];
@@ -76,22 +77,33 @@ export function forCache(made: Made, sent?: Head): Response {
   for (const cookie of cookiesOf(made, last)) {
     stored.append('set-cookie', cookie);
   }
-  if (sent !== undefined && status !== 304) {
+  if (status !== 304) {
     stored.set(NOTE, JSON.stringify([made.kind ?? 'bytes', ...changes]));
   }
-  const body = [204, 205, 304].includes(status) ? null : made.body;
+  const body = [204, 205, 304].includes(status) ? null : checkedBody(made, stored);
   return new Response(body, { status, headers: stored });
 }
 
 /**
- * Returns the fields that the handler of a stored response would leave. `before` has the fields of
- * this request; `cookies` replace its cookies.
+ * Returns what the cache gets of a 304, an error or a response to HEAD before it is sent. Later
+ * layers may yet show that it is for one visitor, so it renews only lifetime and validators.
  */
-export function fromCache(
-  response: Response,
-  before: Headers,
-  cookies = before.getSetCookie(),
-): Headers {
+export function earlyForCache(made: Made): Response {
+  const { status, headers } = forCache(made, made);
+  for (const name of namesOf(headers)) {
+    // The stored `Vary` has what later layers add.
+    if (name === 'vary' || isOther(name)) {
+      headers.delete(name);
+    }
+  }
+  return new Response(null, { status, headers });
+}
+
+/**
+ * Returns the fields that the handler of a stored response would leave. `before` has the fields of
+ * this request; `replaced` is its 304 or error, if the handler has run.
+ */
+export function fromCache(response: Response, before: Headers, replaced?: Head): Headers {
   const [, ...changes] = noteOf(response);
   const headers = new Headers(before);
   for (const name of namesOf(response.headers)) {
@@ -108,7 +120,13 @@ export function fromCache(
       headers.append(name, value);
     }
   }
+  replaced?.headers.forEach((value, name) => {
+    if (replaced.status === 304 && isOther(name) && value !== before.get(name)) {
+      headers.set(name, value);
+    }
+  });
   headers.delete('set-cookie');
+  const cookies = (replaced?.headers ?? before).getSetCookie();
   for (const cookie of new Set([...cookies, ...response.headers.getSetCookie()])) {
     if (cookie !== SOME_COOKIE) {
       headers.append('set-cookie', cookie);
@@ -143,6 +161,11 @@ export function headersOf(fields: Record<string, number | string | string[] | un
   return headers;
 }
 
+/** Whether a field is no cookie, and describes neither the body nor its caching. */
+function isOther(name: string): boolean {
+  return name !== 'set-cookie' && !OF_CACHING.test(name) && !OF_THE_BODY.test(name);
+}
+
 function noteOf({ headers }: Response): Note {
   return JSON.parse(headers.get(NOTE) ?? '[]') as Note;
 }
@@ -151,9 +174,44 @@ function noteOf({ headers }: Response): Note {
 function cookiesOf({ headers, before }: Made, last: Head): string[] {
   const earlier = before.getSetCookie();
   const own = headers.getSetCookie().filter((one) => !earlier.includes(one));
+  const isUnreadable = headers.has('content-encoding');
   const counts = (one: string): boolean =>
-    earlier.includes(one) ? SECRET_COOKIE.test(one) : !own.includes(one);
+    earlier.includes(one) ? isUnreadable || SECRET_COOKIE.test(one) : !own.includes(one);
   return last.headers.getSetCookie().some(counts) ? [...own, SOME_COOKIE] : own;
+}
+
+/**
+ * Returns the body for the cache. It fails, and so is not stored, if it or a field shows the first
+ * word of a short cookie that was set before the handler.
+ */
+function checkedBody({ body, before, headers }: Made, stored: Headers): Made['body'] {
+  const short = before.getSetCookie().filter((one) => !SECRET_COOKIE.test(one));
+  if (short.length === 0 || /\bpublic\b/i.test(stored.get('cache-control') ?? '')) {
+    return body;
+  }
+  const words = short.map((one) => /=\W*(\w*)/.exec(one)?.[1]);
+  const shown = new RegExp(`\\b(${words.join('|')})\\b`);
+  const fields = [...namesOf(headers)]
+    .filter((name) => name === 'location' || isOther(name))
+    .map((name) => (headers.get(name) === before.get(name) ? '' : headers.get(name)));
+  let text = '';
+  const check = (more: string): void => {
+    // A word may begin in the chunk before.
+    text = text.slice(-16) + more;
+    if (shown.test(text)) {
+      throw new Error('the response shows a cookie');
+    }
+  };
+  const checking = new TransformStream<Uint8Array, Uint8Array>({
+    transform(chunk, controller) {
+      check(new TextDecoder().decode(chunk));
+      controller.enqueue(chunk);
+    },
+    flush() {
+      check(` ${fields.join()}`);
+    },
+  });
+  return body?.pipeThrough(checking);
 }
 
 /** Whether a nonce of a `Content-Security-Policy` would be stored, in the field or in a page. */
