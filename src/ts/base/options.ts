@@ -31,6 +31,8 @@ export interface Config<V> {
   readonly ifAbsent: boolean;
   readonly jitter: number;
   readonly clone: ((value: V) => V) | undefined;
+  /** Whether {@link clone} is a function of the program. */
+  readonly hasOwnClone: boolean;
   readonly clock: MonotonicClock | undefined;
   readonly random: () => number;
   readonly waitUntil: CacheOptions<V>['waitUntil'];
@@ -121,6 +123,7 @@ export function readOptions<V>(options: CacheOptions<V>, copy?: (value: V) => V)
     jitter,
     // A storage of bytes copies by itself.
     clone: storage?.copy ?? readClone(clone, copy),
+    hasOwnClone: typeof clone === 'function',
     clock: options.clock === undefined ? undefined : new MonotonicClock(options.clock),
     random: options.random?.bind(options) ?? Math.random,
     waitUntil: options.waitUntil?.bind(options),

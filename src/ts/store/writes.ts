@@ -36,7 +36,7 @@ export class Writes<V> {
     try {
       return this.#table.copy(value);
     } catch (cause) {
-      if ((cause as Error | undefined)?.name !== 'DataCloneError') {
+      if (this.#table.config.hasOwnClone || (cause as Error).name !== 'DataCloneError') {
         throw cause;
       }
       const shown = this.#table.callbacks.shown(key);

@@ -201,9 +201,8 @@ test('the error for a value that cannot be cloned names key and option', async (
   const error = await orders.getOrSet('17', () => ({ at: Promise.resolve() })).catch((all) => all);
   assert.match(error.message, /^clone .*"orders:17"/);
   assert.deepEqual([error.key, error.cause.name], ['orders:17', 'DataCloneError']);
-  const mine = new Error('mine');
-  const clone = () => assert.fail(mine);
-  await assert.rejects(new TTLCache({ clone }).set('a', 1), (thrown) => thrown === mine);
+  const own = new TTLCache({ clone: (value) => structuredClone(value) });
+  await assert.rejects(own.set('a', { at: Promise.resolve() }), { name: 'DataCloneError' });
 });
 
 test('a version lasts as long as the value and is equal only to itself', async () => {
