@@ -131,6 +131,21 @@ test('after a clear no part has a cleared value, not even that of another tab', 
   assert.deepEqual(found, [false, { mine: 1 }, false, {}]);
 });
 
+test('a clear also removes what another tab has stored before the clock was set back', async () => {
+  const found = await inPage(async () => {
+    let time = Date.now();
+    const options = { clock: { now: () => time } };
+    const [a, b] = [cacheOf('back', options), cacheOf('back', options)];
+    await a.start();
+    await b.set('user', 'secret');
+    await b.flush();
+    time -= 5_000;
+    await Promise.all([a.clear(), a.set('mine', 1)]);
+    return kept('back', options);
+  });
+  assert.deepEqual(found, { mine: 1 });
+});
+
 test('writes cost what has changed, share a part if concurrent, and leave few parts', async () => {
   const { written, counts, size } = await inPage(async () => {
     const cache = cacheOf('cost');

@@ -1,6 +1,15 @@
 /** When changes are stored, and at what cost: removals, `flush`, and the journal of a file. */
 import assert from 'node:assert/strict';
-import { existsSync, promises, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  promises,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import test from 'node:test';
 
 import { ENDLESS_TIMEOUT_MS } from '../../lib/wait.mjs';
@@ -317,3 +326,86 @@ test('after any calls, a removal or flush leaves the files with exactly what the
     const result = await searchPersisted(make, readers, drawCalls(chance, amount(150, 400)));
     assert.ok(result > 20, result);
   }));
+
+test('an entry that has expired here and not in the file stays removed', async () => {
+  for (const remove of [(of) => of.delete('user'), (of) => of.invalidateTags('private')]) {
+    let time = 1e6;
+    const clock = { now: () => time };
+    const { name, cache } = await filled({ clock });
+    await cache.set('user', 'secret', { ttl: 1_000, tags: ['private'] });
+    await cache.flush();
+    // The clock is corrected. The time of the cache goes on from where it was.
+    time -= 5_000;
+    await cache.has('user');
+    time += 2_000;
+    await remove(cache);
+    assert.equal(await afterKill(name, { clock }).has('user'), false);
+  }
+});
+
+test('a journal and a new snapshot are as private as the snapshot was made', async () => {
+  const { name, cache } = await filled();
+  chmodSync(name, 0o600);
+  const { mode } = statSync(name);
+  await cache.delete('fill 0');
+  assert.equal(statSync(journalOf(name)).mode, mode);
+  await cache.close();
+  assert.equal(statSync(name).mode, mode);
+});
+
+test('a removal is stored even if the journal cannot be written', async (t) => {
+  const { name, cache } = await filled();
+  await cache.delete('fill 0');
+  const real = promises.open;
+  t.mock.method(promises, 'open', (path, ...more) =>
+    path === journalOf(name) ? Promise.reject(new Error('EACCES')) : real(path, ...more),
+  );
+  await cache.delete('fill 1');
+  assert.deepEqual([(await afterKill(name).items()).length, cache.errors], [98, []]);
+});
+
+test('a link in place of the journal is not followed', async () => {
+  const { name, cache } = await filled();
+  symlinkSync(`${name}.elsewhere`, journalOf(name));
+  await cache.delete('fill 0');
+  assert.deepEqual(filesBeside(name), ['cache.bin']);
+  assert.equal(await afterKill(name).has('fill 0'), false);
+});
+
+test('damage in the head of a record brings back no later removal', async () => {
+  const { name, cache } = await filled();
+  await cache.delete('fill 0');
+  const second = statSync(journalOf(name)).size;
+  await cache.delete('fill 1');
+  await cache.delete('fill 2');
+  // The magic number and the length, of the mark and of a write.
+  for (const at of [12, 12 + 22, second, second + 23]) {
+    const copy = copyOf(name);
+    const journal = readFileSync(journalOf(copy));
+    journal[at] ^= 1;
+    writeFileSync(journalOf(copy), journal);
+    assert.deepEqual(await open(copy).items(), [], `byte ${at}`);
+  }
+});
+
+test('while the disk fails, few removals encode the cache, and a clear tries', async (t) => {
+  const name = newFile();
+  const cache = open(name);
+  await fillUp(cache, 10_000);
+  rmSync(name);
+  const renamed = t.mock.method(promises, 'rename', () => Promise.reject(new Error('ENOSPC')));
+  for (let at = 0; at < 15; at++) assert.equal(await cache.delete(`fill ${at}`), true);
+  assert.deepEqual([renamed.mock.callCount(), cache.errors.length], [2, 15]);
+  renamed.mock.restore();
+  await cache.clear();
+  assert.deepEqual(filesBeside(name), ['cache.bin']);
+});
+
+test('the timer calls the write of persistIn at once, as fake timers expect', async (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  const write = t.mock.fn(async () => {});
+  const cache = new TTLCache({ persist: persistIn({ read: async () => undefined, write }) });
+  await cache.set('a', 1);
+  t.mock.timers.tick(1_000);
+  assert.equal(write.mock.callCount(), 1);
+});

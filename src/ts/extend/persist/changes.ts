@@ -15,7 +15,7 @@ export interface ChangedKey {
   createdAt: number;
 }
 
-/** So many keys are noted before those that came and went are forgotten. */
+/** So many keys or removals are noted before anything is done to bound them. */
 const KEYS_MIN = 10_000;
 
 /** The changes for one write. It names keys; their entries are read when the write begins. */
@@ -31,6 +31,11 @@ export class Changes {
   hasMore = false;
   /** Whether the cache or a namespace was cleared. */
   isCleared = false;
+
+  /** Whether other caches have announced so many removals that these alone are worth a write. */
+  get hasManyRemote(): boolean {
+    return this.remoteRemovals.size > KEYS_MIN;
+  }
 
   /** Returns the record of a key, which is added if necessary. */
   of(path: Path, isNew = false): ChangedKey {
@@ -54,8 +59,11 @@ export class Changes {
     );
   }
 
-  /** Adds the earlier changes of a write that has failed. */
-  takeBack(failed: Changes): void {
+  /**
+   * Adds the earlier changes of a write that has failed. If removals pile up, all changes become a
+   * `clear` of the store at `now`, which loses entries but brings none back.
+   */
+  takeBack(failed: Changes, now: number): void {
     for (const [text, earlier] of failed.keys) {
       const later = this.keys.get(text) ?? earlier;
       const createdAt = Math.max(earlier.createdAt, later.createdAt);
@@ -66,5 +74,11 @@ export class Changes {
     this.isDue ||= failed.isDue;
     this.hasMore ||= failed.hasMore;
     this.isCleared ||= failed.isCleared;
+    if (this.removals.size + this.remoteRemovals.size > this.keys.size + KEYS_MIN) {
+      this.keys.clear();
+      this.remoteRemovals.clear();
+      this.removals = new Map([['clear', now]]);
+      this.isCleared = true;
+    }
   }
 }

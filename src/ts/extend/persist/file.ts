@@ -5,8 +5,8 @@
  * draft, syncs it, renames it to the file, and removes the journal. A kill leaves an incomplete
  * last record, a draft, or a journal of the previous snapshot. A reader ignores all three.
  *
- * A write folds after a `clear`, at the end, when the journal would outgrow the snapshot, and
- * whenever the files are not exactly as this cache has loaded or left them.
+ * A write folds after a `clear`, at the end, when the journal would outgrow the snapshot or cannot
+ * be written, and whenever the files are not exactly as this cache has loaded or left them.
  */
 
 import type { SavedEntry } from '../../base/extension.js';
@@ -24,12 +24,12 @@ interface Handle {
 /** The part of `node:fs/promises` that is used here. */
 export interface FileSystem {
   mkdir(path: string, options: { recursive: true }): Promise<unknown>;
-  open(path: string, flags: string): Promise<Handle>;
+  open(path: string, flags: string, mode: number): Promise<Handle>;
   readFile(path: string): Promise<Uint8Array>;
   readdir(path: string): Promise<string[]>;
   rename(from: string, to: string): Promise<void>;
   rm(path: string, options: { force: true }): Promise<void>;
-  stat(path: string): Promise<{ ino: number; mtimeMs: number; size: number }>;
+  stat(path: string): Promise<{ ino: number; mode: number; mtimeMs: number; size: number }>;
 }
 
 /** The part of `node:path` that is used here. */
@@ -108,7 +108,7 @@ export class FileStore implements Target {
     if (!isDue) {
       // Without changes of its own a cache does not replace what another has written.
       await this.#fold(batch, () => this.#isAsKnown());
-    } else if (isCleared || batch.isLast || !(await this.#append(batch))) {
+    } else if (isCleared || batch.isLast || !(await this.#append(batch).catch(() => false))) {
       await this.#fold(batch);
     }
     if (isCleared) {
@@ -132,7 +132,7 @@ export class FileStore implements Target {
     if (length > known.snapshotBytes - BLOCK_BYTES || !(await this.#isAsKnown())) {
       return false;
     }
-    await this.#writeFile(this.#journal, 'a', () => bytes);
+    await this.#writeFile(this.#journal, bytes === record ? 'a' : 'ax', () => bytes);
     known.journalBytes = length;
     return this.#isAsKnown();
   }
@@ -199,7 +199,9 @@ export class FileStore implements Target {
 
   /** Writes and syncs bytes, which are made once the file is open. Resolves with their number. */
   async #writeFile(path: string, flags: string, make: () => Uint8Array): Promise<number> {
-    const handle = await this.#files.open(path, flags);
+    // A new file is open to nobody whom the snapshot keeps out.
+    const { mode } = await this.#files.stat(this.#snapshot).catch(() => ({ mode: 0o666 }));
+    const handle = await this.#files.open(path, flags, (mode & 0o666) | 0o600);
     try {
       const bytes = make();
       await handle.writeFile(bytes);

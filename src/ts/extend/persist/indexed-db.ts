@@ -76,12 +76,12 @@ export class IndexedDbStore implements Target {
           throw error;
         }
         // A full disk may have no room for the part, and yet for what it leaves.
-        await this.#merge(database, batch.now, true, { part, highest, isAdded: false });
+        await this.#merge(database, batch, true, { part, highest, isAdded: false });
       });
       const isAll = isCleared || this.#needsMerge;
       if (keys !== undefined && (isAll || firstToMerge(keys) !== -1)) {
         const last = { part, highest, isAdded: true };
-        await this.#merge(database, batch.now, isAll, last).catch((cause: unknown) => {
+        await this.#merge(database, batch, isAll, last).catch((cause: unknown) => {
           this.#needsMerge ||= isAll;
           batch.report(cause);
         });
@@ -102,7 +102,7 @@ export class IndexedDbStore implements Target {
   }
 
   /** Replaces all parts, or the last ones, by one. `last` is the part of this write. */
-  async #merge(database: IDBDatabase, now: number, isAll: boolean, last: Last): Promise<void> {
+  async #merge(database: IDBDatabase, batch: Batch, isAll: boolean, last: Last): Promise<void> {
     const store = begin(database);
     const work = async (): Promise<void> => {
       const keys = await this.#keysOf(store);
@@ -112,11 +112,14 @@ export class IndexedDbStore implements Target {
         return;
       }
       const old = keys.slice(first);
-      // A part of which a `clear` leaves nothing is not even read.
-      const cleared = (isAll ? last.part[1].get('clear') : undefined) ?? -Infinity;
-      const read = old.filter((key) => highestOf(key) > cleared);
+      const now = batch.now();
+      // A `clear` leaves nothing of earlier parts, nor of those from before the clock was set back.
+      const cleared = isAll ? last.part[1].get('clear') : undefined;
+      const read = old.filter(
+        (key) => cleared === undefined || (highestOf(key) > cleared && (key[3] ?? 0) <= now + 1),
+      );
       const parts = await Promise.all(read.map((key) => resultOf<Part>(store.get(key))));
-      const all = last.isAdded ? parts : [...parts, last.part];
+      const all = last.isAdded && cleared === undefined ? parts : [...parts, last.part];
       const part = mergeParts(all, first === 0 ? now : undefined, this.#needsMerge);
       const highest = Math.max(last.highest, ...read.map(highestOf));
       // A new key, because older versions delete the keys that they have read. It comes first, so

@@ -85,8 +85,11 @@ function readRecord(bytes: Uint8Array): SavedEntry[] | undefined {
   try {
     return readSnapshot(bytes.subarray(0, length));
   } catch (error) {
-    // Nothing is appended after a write that did not end, so bytes after it mean damage.
-    if (length < bytes.length) {
+    // Nothing is appended after a write that did not end, so bytes after it mean damage. If its
+    // head is damaged, a later record that reaches to the end tells of them.
+    const isLast = (byte: number, at: number): boolean =>
+      at > 0 && byte === MAGIC[0] && at + snapshotLength(bytes.subarray(at)) === bytes.length;
+    if (length < bytes.length || bytes.some(isLast)) {
       throw error;
     }
     return undefined;

@@ -4,12 +4,13 @@
  * The first use waits until the entries are loaded. From then on these invariants hold:
  *
  * 1. Each key whose stored entry differs from that in memory is in the pending changes, or in those
- *    of the write in progress. A write that fails gives its changes back. Entries that have expired
- *    need no write: they have expired in the store, too.
+ *    of the write in progress. A write that fails gives its changes back. In IndexedDB an entry
+ *    that has expired is no change, because another tab may have given it a later deadline.
  * 2. A write stores the state of one moment, completely or not at all. Writes never overlap, and at
  *    most one waits; all who ask for a write meanwhile share that one.
  * 3. `flush`, and a removal in a file or in IndexedDB, resolve after a write that began after them.
- *    A removal waits for at most `loadTimeout`, and never rejects.
+ *    A removal waits for at most `loadTimeout`, and never rejects. After a large write has failed,
+ *    the next removals report that failure instead.
  * 4. The write after a `clear` leaves no bytes of the cleared values, in a form that older versions
  *    of the package read. Other writes cost what has changed, amortised, except in `persistIn`.
  * 5. Nothing is written before the store has answered or has had twice `loadTimeout` for it, and
@@ -39,6 +40,8 @@ import type { Batch, Target } from './target.js';
 const REST = 20;
 /** After each failed write the pause doubles, up to this many times. */
 const DOUBLINGS_MAX = 6;
+/** Removals repeat a write that has failed once for every so many of its entries and removals. */
+const ENTRIES_PER_REMOVAL = 1_000;
 const FAILED = 'the cache cannot be persisted';
 
 /** Why a write has stored nothing; `undefined` if it has succeeded. */
@@ -73,6 +76,9 @@ export class Persistence implements Extension {
   #lastEntries: SavedEntry[] | undefined;
   #snapshotMs = 0;
   #failures = 0;
+  #lastCause: unknown;
+  /** The entries and removals of the last write, less a share for each removal since. */
+  #cost = 0;
   /** Whether the listeners of `error` are running for a write that has failed. */
   #isReporting = false;
   /** Keys whose values are not stored because they cannot be encoded. */
@@ -112,7 +118,7 @@ export class Persistence implements Extension {
     host.follow((path, created, reason) => {
       const isForgotten =
         reason !== undefined && reason !== 'replaced' && this.#pending.forget(path);
-      if (!isForgotten && reason !== 'expired') {
+      if (!isForgotten && (reason !== 'expired' || this.#target.writes === 'journal')) {
         this.#noteEntry(path, created - host.offset());
       }
     });
@@ -135,6 +141,11 @@ export class Persistence implements Extension {
   afterRemoval(): Promise<unknown> | undefined {
     // A listener that answers each failure with a removal gets one more attempt, not a loop.
     if (this.#target.writes === 'snapshots' || (this.#isReporting && this.#failures > 1)) {
+      return undefined;
+    }
+    this.#cost -= ENTRIES_PER_REMOVAL;
+    if (this.#failures !== 0 && this.#cost > 0 && this.#isIdle()) {
+      this.#reportFailure();
       return undefined;
     }
     const written = this.#writeAll();
@@ -173,7 +184,7 @@ export class Persistence implements Extension {
   leave(): void {
     if (!this.#hasLeft && this.#needsLastWrite()) {
       this.#isLast = true;
-      void this.#writeSoon().then((failure) => (this.#hasLeft = failure !== undefined));
+      void this.#writeNow().then((failure) => (this.#hasLeft = failure !== undefined));
     }
   }
 
@@ -212,7 +223,10 @@ export class Persistence implements Extension {
     const changes = this.#pending;
     const isHeld = kind === 'delete' && this.#isHeld(path);
     changes.isDue = true;
-    changes.isCleared ||= kind === 'clear';
+    if (kind === 'clear') {
+      changes.isCleared = true;
+      this.#cost = 0;
+    }
     if (this.#tracksKeys()) {
       if (kind === 'set') {
         // A key that is held was noted just before.
@@ -231,7 +245,7 @@ export class Persistence implements Extension {
       }
     }
     // If another cache removes a key that is not held, no write is needed for this alone.
-    if (elsewhere === undefined || kind !== 'delete' || isHeld) {
+    if (elsewhere === undefined || kind !== 'delete' || isHeld || changes.hasManyRemote) {
       this.#arm();
     }
   }
@@ -261,7 +275,7 @@ export class Persistence implements Extension {
       const wait = Math.max(this.#delayMs, isWhole ? REST * this.#snapshotMs : 0);
       const write = (): void => {
         this.#hasLeft = false;
-        void this.#writeSoon();
+        void this.#writeNow();
       };
       this.#clearTimer = setTimer(write, Math.min(wait * 2 ** this.#failures, DELAY_MAX_MS));
     }
@@ -283,34 +297,44 @@ export class Persistence implements Extension {
       await this.#answered;
       await this.#written;
       this.#queued = this.#queuedWithLimit = undefined;
-      this.#disarm();
-      const [changes, isLast, isOver] = [this.#pending, this.#isLast, this.#isOver];
-      this.#isLast = false;
-      this.#isOver = this.#isClosed;
-      if (!changes.isDue && !(isLast && this.#target.hasJournal === true)) {
-        return undefined;
-      }
-      if (this.#refusal !== undefined || isOver) {
-        return this.#refusal ?? { cause: new Error('it was closed') };
-      }
-      return (this.#written = this.#write(changes, isLast));
+      return (this.#written = this.#write());
     })());
   }
 
-  async #write(changes: Changes, isLast: boolean): Promise<Failure> {
+  /** The same, but within this call if nothing is in the way: tests with fake timers expect it. */
+  #writeNow(): Promise<Failure> {
+    const isFree = this.#isIdle() && this.#answered === undefined;
+    return isFree ? (this.#written = this.#write()) : this.#writeSoon();
+  }
+
+  #isIdle(): boolean {
+    return this.#queued === undefined && this.#running === undefined;
+  }
+
+  async #write(): Promise<Failure> {
+    this.#disarm();
+    const [changes, isLast, isOver] = [this.#pending, this.#isLast, this.#isOver];
+    this.#isLast = false;
+    this.#isOver = this.#isClosed;
+    if (!changes.isDue && !(isLast && this.#target.hasJournal === true)) {
+      return undefined;
+    }
+    if (this.#refusal !== undefined || isOver) {
+      return this.#refusal ?? { cause: new Error('it was closed') };
+    }
     this.#pending = new Changes();
     this.#running = changes;
+    this.#cost = changes.removals.size;
     try {
       await this.#target.write(this.#batchOf(changes, isLast));
       this.#failures = 0;
       this.#hasLeft = false;
       return undefined;
     } catch (cause) {
-      this.#pending.takeBack(changes);
+      this.#pending.takeBack(changes, this.#now());
       this.#failures = Math.min(this.#failures + 1, DOUBLINGS_MAX);
-      this.#isReporting = true;
-      this.#report(cause);
-      this.#isReporting = false;
+      this.#lastCause = cause;
+      this.#reportFailure();
       this.#disarm();
       this.#arm();
       return { cause };
@@ -323,7 +347,7 @@ export class Persistence implements Extension {
     return {
       changes,
       isLast,
-      now: this.#now(),
+      now: () => this.#now(),
       changed: () => {
         const gone = new Map(changes.keys);
         const paths = [...gone.values()].map(({ path }) => path);
@@ -351,6 +375,7 @@ export class Persistence implements Extension {
 
   /** Encodes entries, and reports each value that cannot be encoded once. */
   #encode(entries: readonly SavedEntry[], isAll: boolean): Uint8Array {
+    this.#cost += entries.length;
     const before = this.#skipped;
     this.#skipped = new Set(isAll ? [] : before);
     if (this.#skipped.size !== 0) {
@@ -364,6 +389,14 @@ export class Persistence implements Extension {
       }
       return isAll ? undefined : tombstone(path, createdAt);
     });
+  }
+
+  #reportFailure(): void {
+    if (!this.#isReporting) {
+      this.#isReporting = true;
+      this.#report(this.#lastCause);
+      this.#isReporting = false;
+    }
   }
 
   #report(cause: unknown): void {

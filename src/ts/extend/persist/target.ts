@@ -8,10 +8,10 @@ import type { PersistentStore } from './types.js';
 /** The content of one write. */
 export interface Batch {
   readonly changes: Changes;
-  /** Milliseconds since the epoch. */
-  readonly now: number;
   /** Whether the cache, its page or its process ends. */
   readonly isLast: boolean;
+  /** Returns the milliseconds since the epoch. */
+  now(): number;
   /** Returns the entry or a tombstone for each changed key. To be called before any `await`. */
   changed(): SavedEntry[];
   /** Encodes entries, with a tombstone for each whose value cannot be encoded. */
