@@ -23,7 +23,7 @@ let port;
 const seen = [];
 
 before(async () => {
-  origin = createServer((incoming, outgoing) => {
+  origin = createServer({ keepAliveTimeout: 0 }, (incoming, outgoing) => {
     seen.push(incoming);
     const fresh = { 'cache-control': 'max-age=60' };
     if (incoming.url === '/gzip') {

@@ -1,6 +1,6 @@
 /** Imported first by each process of a run: its time is that of clock.mjs. */
 import { readFileSync } from 'node:fs';
-import { ServerResponse } from 'node:http';
+import { Server, ServerResponse } from 'node:http';
 
 Date.now = () => Number(readFileSync(process.env.SUITE_CLOCK, 'latin1'));
 
@@ -12,4 +12,11 @@ ServerResponse.prototype.writeHead = function (...all) {
     this.setHeader('Date', new Date(Date.now()).toUTCString());
   }
   return writeHead.apply(this, all);
+};
+
+// By the real clock a server closes a connection after five idle seconds, just as a client that the
+// machine has held up uses it again.
+Server.prototype.listen = function (...all) {
+  this.keepAliveTimeout = 0;
+  return Object.getPrototypeOf(Server.prototype).listen.apply(this, all);
 };

@@ -16,7 +16,7 @@ let origin;
 let asked = [];
 
 before(async () => {
-  origin = createServer((incoming, outgoing) => {
+  origin = createServer({ keepAliveTimeout: 0 }, (incoming, outgoing) => {
     asked.push(incoming.url);
     const { searchParams } = new URL(incoming.url, 'http://localhost');
     const headers = { 'cache-control': searchParams.get('cc') ?? 'max-age=60' };

@@ -10,7 +10,7 @@ import { reservePorts } from '../../lib/ports.mjs';
 export async function startOrigin(t, answer) {
   const asked = [];
   const requests = [];
-  const server = createServer((request, response) => {
+  const server = createServer({ keepAliveTimeout: 0 }, (request, response) => {
     asked.push(`${request.method} ${request.url}`);
     requests.push(request);
     void answer(request, response, new URL(request.url, 'http://origin'));

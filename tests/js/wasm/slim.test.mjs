@@ -10,7 +10,7 @@ const bytes = new Uint8Array(readFileSync(packageFile('core.wasm')));
 /** The shortest valid module there is: it exports nothing. */
 const empty = new Uint8Array([0, 0x61, 0x73, 0x6d, 1, 0, 0, 0]);
 
-const server = createServer((request, response) => {
+const server = createServer({ keepAliveTimeout: 0 }, (request, response) => {
   const answers = {
     '/core.wasm': () => response.setHeader('content-type', 'application/wasm').end(bytes),
     '/plain': () => response.end(bytes),

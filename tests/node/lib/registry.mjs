@@ -11,7 +11,7 @@ import http from 'node:http';
 export async function serveTarballs(tarballs) {
   /** @type {Map<string, (response: http.ServerResponse) => void>} */
   const routes = new Map();
-  const server = http.createServer((request, response) => {
+  const server = http.createServer({ keepAliveTimeout: 0 }, (request, response) => {
     const route = routes.get(request.url);
     if (route === undefined) response.writeHead(404).end('{}');
     else route(response);
