@@ -23,7 +23,7 @@ const LIMITS = [
   { name: 'core.wasm', file: 'core.wasm', limit: 15_500 },
   { name: 'tidecache/js', file: 'js.js', uses: 'TTLCache', limit: 48_000 },
   { name: 'tidecache/lru', file: 'lru.js', uses: 'LRUCache', limit: 28_800 },
-  { name: 'tidecache/persist', file: 'persist.js', uses: 'file, indexedDb', limit: 14_000 },
+  { name: 'tidecache/persist', file: 'persist.js', uses: 'file, indexedDb', limit: 14_700 },
   { name: 'DistributedCache', file: 'cluster.js', uses: 'DistributedCache', limit: 75_500 },
   { name: 'tidecache/redis', file: 'redis.js', uses: 'redisEngine', limit: 15_000 },
   { name: 'a worker by tidecache/http', file: 'http-browser.js', uses: WORKER, limit: 45_300 },

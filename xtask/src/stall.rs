@@ -2,8 +2,8 @@
 //!
 //! No clock limits work that computes: on a busy machine it only takes longer. A program hangs when
 //! for minutes it has printed nothing and none of xtask's programs has computed. All of them count,
-//! because one may wait for cargo's lock while another compiles. An endless loop is found by its CPU
-//! time, which other work on the machine does not change.
+//! because one may wait for cargo's lock while another compiles. An endless loop is found by
+//! its CPU time, which other work on the machine does not change.
 
 use std::fs;
 use std::path::Path;

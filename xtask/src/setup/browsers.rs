@@ -17,7 +17,10 @@ pub(super) fn ensure(project: &Project) -> String {
         let is_there = || programs.iter().all(|program| program.locate(project).is_some());
         system_programs(project, is_there, packages)
     };
-    let chromium = bring(&[CHROME, CHROMEDRIVER], &["chromium", "chromium-driver"][..]);
+    let chromium = bring(
+        &[CHROME, CHROMEDRIVER],
+        &["chromium", "chromium-driver", "chromium-headless-shell"][..],
+    );
     format!("Chromium {chromium}; Firefox {}", bring(&[FIREFOX], &["firefox-esr"]))
 }
 
@@ -47,7 +50,14 @@ impl Program {
 
 const CHROME: Program = Program {
     variable: "CHROME",
-    names: &["chromium", "chromium-browser", "google-chrome", "google-chrome-stable"],
+    // The shell opens a page in a third of the time. The driver starts the whole browser.
+    names: &[
+        "chromium-headless-shell",
+        "chromium",
+        "chromium-browser",
+        "google-chrome",
+        "google-chrome-stable",
+    ],
 };
 const CHROMEDRIVER: Program = Program { variable: "CHROMEDRIVER", names: &["chromedriver"] };
 const FIREFOX: Program = Program { variable: "FIREFOX", names: &["firefox-esr", "firefox"] };

@@ -53,6 +53,9 @@ pub(super) fn run<'a>(
     })
 }
 
+/// One step compiles while another runs its tests; a third would only wait for cargo's lock.
+const CARGO_TURNS: usize = 2;
+
 #[derive(Clone, Copy)]
 enum Job<'a> {
     Bring(Wait),
@@ -84,12 +87,13 @@ impl<'a> Queue<'a> {
 
     /// Returns the step to start now, if there is one and room for it.
     fn start_next(&mut self, most: usize) -> Option<&'a Step> {
-        let is_compiling = self.coming.contains(&Wait::Programs)
-            || self.running.iter().any(|step| step.needs.contains(&Wait::Cargo));
-        let has =
-            |wait: &Wait| self.there.contains(wait) || (*wait == Wait::Cargo && !is_compiling);
+        // What compiles the programs has both turns, so that the steps behind it start early.
+        let programs = if self.coming.contains(&Wait::Programs) { CARGO_TURNS } else { 0 };
+        let with_cargo = self.running.iter().filter(|step| step.needs.contains(&Wait::Cargo));
+        let has_turn = programs + with_cargo.count() < CARGO_TURNS;
+        let has = |wait: &Wait| self.there.contains(wait) || (*wait == Wait::Cargo && has_turn);
         let at = self.waiting.iter().position(|step| step.needs.iter().all(has))?;
-        (self.running.len() < most).then(|| {
+        (programs + self.running.len() < most).then(|| {
             self.running.push(self.waiting[at]);
             self.waiting.remove(at)
         })
@@ -108,21 +112,23 @@ mod tests {
         Step { name, about: "", tier: Wide, counting: ExitCode, needs, from: &[], commands: &[] }
     }
 
-    static STEPS: [Step; 4] = [
+    static STEPS: [Step; 5] = [
         step("one", &[Wait::Cargo]),
         step("other", &[Wait::Cargo]),
+        step("third", &[Wait::Cargo]),
         step("packed", &[Wait::Package]),
         step("free", &[]),
     ];
 
     #[test]
-    fn a_step_starts_when_it_has_what_it_needs_and_there_is_room_and_one_compiles() {
+    fn a_step_starts_when_it_has_what_it_needs_and_there_is_room_and_two_have_cargo() {
         let mut queue = Queue::new(&STEPS.each_ref());
         let next = |queue: &mut Queue<'_>, most| queue.start_next(most).map(|step| step.name);
         assert_eq!([next(&mut queue, 1), next(&mut queue, 1)], [Some("one"), None]);
-        assert_eq!([next(&mut queue, 4), next(&mut queue, 4)], [Some("free"), None]);
+        assert_eq!(next(&mut queue, 5), Some("other"));
+        assert_eq!([next(&mut queue, 5), next(&mut queue, 5)], [Some("free"), None]);
         queue.brought(Wait::Package, true);
-        assert_eq!([next(&mut queue, 4), next(&mut queue, 4)], [Some("packed"), None]);
+        assert_eq!([next(&mut queue, 5), next(&mut queue, 5)], [Some("packed"), None]);
     }
 
     #[test]
@@ -132,7 +138,7 @@ mod tests {
         let left = run(&STEPS.each_ref(), 2, |_| false, work);
         let mut ran = ran.into_inner().expect("no panic");
         ran.sort_unstable();
-        assert_eq!(ran, ["free", "one", "other"]);
+        assert_eq!(ran, ["free", "one", "other", "third"]);
         assert_eq!(left.iter().map(|step| step.name).collect::<Vec<_>>(), ["packed"]);
     }
 }

@@ -41,7 +41,7 @@ pub(super) enum Wait {
     Package,
     /// The native server, tests and examples with all features, which are compiled once for all.
     Programs,
-    /// Its turn with cargo: a second step that compiles would only wait for the first one's lock.
+    /// Its turn with cargo, which compiles one thing at a time.
     Cargo,
     /// A part of the set-up.
     Setup(Need),

@@ -32,43 +32,6 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["npm test"],
     },
     Step {
-        name: "js", about: "the JavaScript API in Node",
-        tier: Npm, counting: NodeTest, needs: &[Package],
-        from: &[PACKAGE, &["tests/js"]],
-        commands: &[
-            "{node-test} --test-concurrency=3 \
-             {tests:tests/js/base} {tests:tests/js/wasm} {tests:tests/js/slots} \
-             {tests:tests/js/store} {tests:tests/js/cache} {tests:tests/js/extend}",
-        ],
-    },
-    Step {
-        name: "js-twins", about: "random operations on the JavaScript API and its models",
-        tier: Npm, counting: NodeTest, needs: &[Package],
-        from: &[PACKAGE, &["tests/js"]],
-        commands: &[
-            "{node-test} --test-concurrency=3 \
-             {tests:tests/js/model} {tests:tests/js/bytes} {tests:tests/js/lru}",
-        ],
-    },
-    Step {
-        name: "js-http", about: "the response cache in Node",
-        tier: Npm, counting: NodeTest, needs: &[Package],
-        from: &[PACKAGE, &["tests/js"]],
-        commands: &["{node-test} --test-concurrency=3 {tests:tests/js/http}"],
-    },
-    Step {
-        name: "js-cluster", about: "the distributed cache in Node",
-        tier: Npm, counting: NodeTest, needs: &[Package],
-        from: &[PACKAGE, &["tests/js"]],
-        commands: &["{node-test} --test-concurrency=3 {tests:tests/js/cluster}"],
-    },
-    Step {
-        name: "demo", about: "the transcript of the demo: caches, then three nodes in processes",
-        tier: Npm, counting: ExitCode, needs: &[Package],
-        from: &[PACKAGE, &["examples"]],
-        commands: &["node examples/demo.mjs", "node examples/three-nodes/main.mjs"],
-    },
-    Step {
         name: "searches", about: "the simulator, the models and the twins of Rust with all seeds",
         tier: Wide, counting: Libtest, needs: &[Cargo],
         from: &[RUST, &["*.rs", "tests/golden"]],
@@ -81,16 +44,6 @@ pub(super) const STEPS: &[Step] = &[
         ],
     },
     Step {
-        name: "rust-features", about: "the Rust tests with all features; those of xtask and axum",
-        tier: Wide, counting: Libtest, needs: &[Programs, Cargo],
-        from: &[RUST, &["*.rs", "docs/rust*", "tests/golden", "tests/released"]],
-        commands: &[
-            "ALL_SEEDS=0 {linted} cargo test --quiet --no-fail-fast {programs}",
-            // The server's feature adds commands.
-            "{linted} cargo test --quiet {programs} --test wire",
-        ],
-    },
-    Step {
         name: "clippy", about: "clippy is silent about all native code",
         tier: Wide, counting: ExitCode, needs: &[Programs, Cargo],
         from: &[RUST, &["*.rs"]],
@@ -100,6 +53,16 @@ pub(super) const STEPS: &[Step] = &[
             // Each engine compiles without the other, and without the server.
             "cargo clippy --quiet --lib --features redis -- -D warnings",
             "cargo clippy --quiet --lib --features nats -- -D warnings",
+        ],
+    },
+    Step {
+        name: "rust-features", about: "the Rust tests with all features; those of xtask and axum",
+        tier: Wide, counting: Libtest, needs: &[Programs, Cargo],
+        from: &[RUST, &["*.rs", "docs/rust*", "tests/golden", "tests/released"]],
+        commands: &[
+            "ALL_SEEDS=0 {linted} cargo test --quiet --no-fail-fast {programs}",
+            // The server's feature adds commands.
+            "{linted} cargo test --quiet {programs} --test wire",
         ],
     },
     Step {
@@ -230,6 +193,12 @@ pub(super) const STEPS: &[Step] = &[
         ],
     },
     Step {
+        name: "package", about: "the packed package in each runtime and bundler",
+        tier: Wide, counting: NodeTest, needs: &[Package, Programs, BROWSERS],
+        from: &[PACKAGE, &["tests/package", "examples", "xtask/src/hit_ratio"]],
+        commands: &["{node-test} --test-concurrency=2 {tests:tests/package}"],
+    },
+    Step {
         name: "engines", about: "engines behind the cache: real servers, ended by kill -9",
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, ENGINES, BROWSERS],
         from: &[PACKAGE, RUST, &["tests/engines", "examples"]],
@@ -237,39 +206,6 @@ pub(super) const STEPS: &[Step] = &[
             "{node-test} --test-concurrency=3 \
              {tests:tests/engines!gateway}",
         ],
-    },
-    Step {
-        name: "gateways", about: "clients of tidecache-node before real engines",
-        tier: Wide, counting: NodeTest, needs: &[Package, Programs, ENGINES, BROWSERS],
-        from: &[PACKAGE, RUST, &["tests/engines", "examples"]],
-        commands: &[
-            "{node-test} --test-concurrency=3 \
-             {tests:tests/engines/gateway}",
-        ],
-    },
-    Step {
-        name: "browser", about: "the packed package in Chromium and Firefox",
-        tier: Wide, counting: NodeTest, needs: &[Package, Programs, BROWSERS, ENGINES],
-        from: &[PACKAGE, &["tests/browser", "examples"]],
-        commands: &["{node-test} --test-concurrency=2 {tests:tests/browser!http-,rust-}"],
-    },
-    Step {
-        name: "browser-http", about: "the response cache in Chromium and Firefox",
-        tier: Wide, counting: NodeTest, needs: &[Package, BROWSERS],
-        from: &[PACKAGE, &["tests/browser", "examples"]],
-        commands: &["{node-test} --test-concurrency=2 {tests:tests/browser/http-}"],
-    },
-    Step {
-        name: "cluster", about: "three nodes and 32 clients in processes of their own, and faults",
-        tier: Wide, counting: NodeTest, needs: &[Package, Programs],
-        from: &[PACKAGE, RUST, &["tests/cluster-e2e", "tests/history", "tests/history.rs"]],
-        commands: &["{node-test} --test-concurrency=3 {tests:tests/cluster-e2e}"],
-    },
-    Step {
-        name: "www", about: "the playground in Chromium: figures, keyboard, light and dark",
-        tier: Wide, counting: NodeTest, needs: &[Package, Programs, BROWSERS],
-        from: &[PACKAGE, RUST, &["tests/www", "www", "xtask/js", "docs/benchmarks.md"]],
-        commands: &["{node-test} --test-concurrency=2 {tests:tests/www}"],
     },
     Step {
         name: "node", about: "tidecache-node of one thread and three: real clients, strangers",
@@ -284,10 +220,37 @@ pub(super) const STEPS: &[Step] = &[
         ],
     },
     Step {
-        name: "rust-client", about: "cluster::Client with real nodes, engines and the package",
-        tier: Wide, counting: Libtest, needs: &[Package, Programs, ENGINES],
-        from: &[PACKAGE, RUST, &["tests/client", "tests/client.rs", "docs/rust-cluster.md"]],
-        commands: &["{linted} cargo test --quiet {programs} --test client"],
+        name: "gateways", about: "clients of tidecache-node before real engines",
+        tier: Wide, counting: NodeTest, needs: &[Package, Programs, ENGINES, BROWSERS],
+        from: &[PACKAGE, RUST, &["tests/engines", "examples"]],
+        commands: &[
+            "{node-test} --test-concurrency=3 \
+             {tests:tests/engines/gateway}",
+        ],
+    },
+    Step {
+        name: "cluster", about: "three nodes and 32 clients in processes of their own, and faults",
+        tier: Wide, counting: NodeTest, needs: &[Package, Programs],
+        from: &[PACKAGE, RUST, &["tests/cluster-e2e", "tests/history", "tests/history.rs"]],
+        commands: &["{node-test} --test-concurrency=3 {tests:tests/cluster-e2e}"],
+    },
+    Step {
+        name: "browser", about: "the packed package in Chromium and Firefox",
+        tier: Wide, counting: NodeTest, needs: &[Package, Programs, BROWSERS, ENGINES],
+        from: &[PACKAGE, &["tests/browser", "examples"]],
+        commands: &["{node-test} --test-concurrency=2 {tests:tests/browser!http-,rust-}"],
+    },
+    Step {
+        name: "www", about: "the playground in Chromium: figures, keyboard, light and dark",
+        tier: Wide, counting: NodeTest, needs: &[Package, Programs, BROWSERS],
+        from: &[PACKAGE, RUST, &["tests/www", "www", "xtask/js", "docs/benchmarks.md"]],
+        commands: &["{node-test} --test-concurrency=2 {tests:tests/www}"],
+    },
+    Step {
+        name: "adapters", about: "Keyv, unstorage, Apollo, Hono, Fastify, Next.js over our caches",
+        tier: Wide, counting: NodeTest, needs: &[Package, Wait::Setup(Need::Frameworks)],
+        from: &[PACKAGE, &["tests/adapters"]],
+        commands: &["{node-test} --test-concurrency=1 {tests:tests/adapters}"],
     },
     Step {
         name: "released", about: "what the releases offered, stored and said is as it was",
@@ -296,22 +259,59 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["{node-test} --test-concurrency=2 {tests:tests/released}"],
     },
     Step {
-        name: "package", about: "the packed package in each runtime and bundler",
-        tier: Wide, counting: NodeTest, needs: &[Package, Programs, BROWSERS],
-        from: &[PACKAGE, &["tests/package", "examples", "xtask/src/hit_ratio"]],
-        commands: &["{node-test} {tests:tests/package}"],
+        name: "rust-client", about: "cluster::Client with real nodes, engines and the package",
+        tier: Wide, counting: Libtest, needs: &[Package, Programs, ENGINES],
+        from: &[PACKAGE, RUST, &["tests/client", "tests/client.rs", "docs/rust-cluster.md"]],
+        commands: &["{linted} cargo test --quiet {programs} --test client"],
+    },
+    Step {
+        name: "browser-http", about: "the response cache in Chromium and Firefox",
+        tier: Wide, counting: NodeTest, needs: &[Package, BROWSERS],
+        from: &[PACKAGE, &["tests/browser", "examples"]],
+        commands: &["{node-test} --test-concurrency=2 {tests:tests/browser/http-}"],
+    },
+    Step {
+        name: "js", about: "the JavaScript API in Node",
+        tier: Npm, counting: NodeTest, needs: &[Package],
+        from: &[PACKAGE, &["tests/js"]],
+        commands: &[
+            "{node-test} --test-concurrency=3 \
+             {tests:tests/js/base} {tests:tests/js/wasm} {tests:tests/js/slots} \
+             {tests:tests/js/store} {tests:tests/js/cache} {tests:tests/js/extend}",
+        ],
+    },
+    Step {
+        name: "js-twins", about: "random operations on the JavaScript API and its models",
+        tier: Npm, counting: NodeTest, needs: &[Package],
+        from: &[PACKAGE, &["tests/js"]],
+        commands: &[
+            "{node-test} --test-concurrency=3 \
+             {tests:tests/js/model} {tests:tests/js/bytes} {tests:tests/js/lru}",
+        ],
+    },
+    Step {
+        name: "js-http", about: "the response cache in Node",
+        tier: Npm, counting: NodeTest, needs: &[Package],
+        from: &[PACKAGE, &["tests/js"]],
+        commands: &["{node-test} --test-concurrency=3 {tests:tests/js/http}"],
+    },
+    Step {
+        name: "js-cluster", about: "the distributed cache in Node",
+        tier: Npm, counting: NodeTest, needs: &[Package],
+        from: &[PACKAGE, &["tests/js"]],
+        commands: &["{node-test} --test-concurrency=3 {tests:tests/js/cluster}"],
+    },
+    Step {
+        name: "demo", about: "the transcript of the demo: caches, then three nodes in processes",
+        tier: Npm, counting: ExitCode, needs: &[Package],
+        from: &[PACKAGE, &["examples"]],
+        commands: &["node examples/demo.mjs", "node examples/three-nodes/main.mjs"],
     },
     Step {
         name: "http-conformance", about: "the outside suite of HTTP caches: fetch, proxy, worker",
         tier: Wide, counting: NodeTest, needs: &[Package, BROWSERS],
         from: &[PACKAGE, &["tests/http-conformance", "examples/proxy"]],
         commands: &["{node-test} --test-concurrency=1 {tests:tests/http-conformance}"],
-    },
-    Step {
-        name: "adapters", about: "Keyv, unstorage, Apollo, Hono, Fastify, Next.js over our caches",
-        tier: Wide, counting: NodeTest, needs: &[Package, Wait::Setup(Need::Frameworks)],
-        from: &[PACKAGE, &["tests/adapters"]],
-        commands: &["{node-test} --test-concurrency=1 {tests:tests/adapters}"],
     },
     Step {
         name: "examples", about: "the examples of engines and the one in Rust run to their end",
