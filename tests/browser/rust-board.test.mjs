@@ -65,7 +65,7 @@ test('they go on when a node is killed', async () => {
 
 test('they say why they cannot without two nodes, and go on when they are back', async () => {
   await press('Kill c', 'Start c');
-  await allShow(/\d of 2/);
+  await allShow(/\d of 2 nodes|needs 2 nodes/);
   await press('Start b', 'Kill b');
   await press('Start c', 'Kill c');
   // The note may be lost with two of its three replicas.

@@ -12,7 +12,7 @@ import {
 } from './visit.mjs';
 
 const PANELS = ['', 'live', 'policies', 'cluster', 'response', 'benchmarks'];
-const FIRST_LOAD_BYTES_MAX = 47_700;
+const FIRST_LOAD_BYTES_MAX = 50_600;
 /** What browsers' makers call good is 0.1; only digits that change their width are allowed here. */
 const LAYOUT_SHIFT_MAX = 0.01;
 

@@ -1,6 +1,6 @@
 /** Imported first by each process of a run: its time is that of clock.mjs. */
 import { readFileSync } from 'node:fs';
-import { Server, ServerResponse } from 'node:http';
+import { ServerResponse } from 'node:http';
 
 Date.now = () => Number(readFileSync(process.env.SUITE_CLOCK, 'latin1'));
 
@@ -11,12 +11,7 @@ ServerResponse.prototype.writeHead = function (...all) {
   if (this.sendDate && !hasFields && !this.hasHeader('date')) {
     this.setHeader('Date', new Date(Date.now()).toUTCString());
   }
+  // A kept connection would be closed by the real clock, perhaps just as its client uses it again.
+  this.shouldKeepAlive = false;
   return writeHead.apply(this, all);
-};
-
-// By the real clock a server closes a connection after five idle seconds, just as a client that the
-// machine has held up uses it again.
-Server.prototype.listen = function (...all) {
-  this.keepAliveTimeout = 0;
-  return Object.getPrototypeOf(Server.prototype).listen.apply(this, all);
 };
