@@ -10,7 +10,6 @@
  * followed, since they would send the token to another server.
  */
 
-import { within } from '../../base/waiting.js';
 import type { Endpoint } from './addresses.js';
 import { readBody } from './bytes.js';
 import { tlsFailure } from './cluster-errors.js';
@@ -30,6 +29,7 @@ import {
   type SessionListener,
   type Session,
 } from './link-session.js';
+import { startTimeout } from './timeout.js';
 import type { Transport } from './types.js';
 
 /** The outcome of a frame. */
@@ -146,14 +146,13 @@ function carry(
       session.refusal = tlsFailure(error) ?? session.refusal;
       return [LOST];
     });
-    const [status, replies] = await within<FrameReply, FrameReply>(
-      session.host.longestMs(),
-      answer,
-      () => {
+    const [status, replies] = await new Promise<FrameReply>((resolve) => {
+      const cancel = startTimeout(session.host.longestMs(), () => {
         controller.abort();
-        return [FAILED];
-      },
-    );
+        resolve([FAILED]);
+      });
+      void answer.then(resolve).finally(cancel);
+    });
     underWay.delete(controller);
     bytes -= length;
     session.answer(at, status, replies);

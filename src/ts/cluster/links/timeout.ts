@@ -1,0 +1,36 @@
+/** Timeouts that do not count the time in which the event loop was blocked. */
+
+import { DELAY_MAX_MS } from '../../base/waiting.js';
+
+/** A timer that is later than this shows that the event loop was blocked. */
+const BLOCKED_MS = 10;
+/** How often time is given back, so that a timeout ends although the loop is always blocked. */
+const EXTENSIONS_MAX = 3;
+
+/**
+ * Calls `onLate` after `ms` milliseconds; returns a function that prevents that.
+ *
+ * While the event loop is blocked nothing is sent or received, and afterwards timers run before
+ * sockets are read. So the timer runs four times, and one that is late extends the timeout, by the
+ * rule of `src/cluster/coordinator/stalls.rs`.
+ */
+export function startTimeout(ms: number, onLate: () => void): () => void {
+  let [left, extensions] = [ms, 0];
+  let timer: ReturnType<typeof setTimeout>;
+  const wait = (): void => {
+    const [since, step] = [performance.now(), Math.ceil(Math.min(left, ms / 4, DELAY_MAX_MS))];
+    timer = setTimeout(() => {
+      const passed = Math.max(step, performance.now() - since);
+      const blocked = passed - step > BLOCKED_MS ? Math.min(passed, 2 * (passed - step)) : 0;
+      left -= passed;
+      if (blocked > 0 && (blocked >= ms / 8 || left <= 0) && extensions++ < EXTENSIONS_MAX) {
+        left += blocked;
+      }
+      (left > 0 ? wait : onLate)();
+    }, step);
+  };
+  wait();
+  return () => {
+    clearTimeout(timer);
+  };
+}
