@@ -16,10 +16,20 @@ const PAGE = `<!doctype html><meta charset="utf-8" /><link rel="icon" href="data
 
 /**
  * The browser's own cache stands between a worker and the network; it is told to keep out, or the
- * suite would test both at once.
+ * suite would test both at once. The cache's waits of a second or more follow the clock of the run:
+ * on a busy machine a hundred writes take longer than a request waits for one of them.
  */
 const WORKER = `import { createCache, HttpSemantics } from './tidecache/http.js';
 let now = Date.now();
+const timers = new Set();
+const { setTimeout: setReal, clearTimeout: clearReal } = self;
+self.setTimeout = (work, ms) => {
+  if (!(ms >= 1000)) return setReal(work, ms);
+  const timer = { work, at: now + ms };
+  timers.add(timer);
+  return timer;
+};
+self.clearTimeout = (timer) => timers.delete(timer) || clearReal(timer);
 const cache = createCache({
   clock: { now: () => now },
   fetch: (request) => {
@@ -31,6 +41,7 @@ const handler = cache.handler({ routes: [], fallback: new HttpSemantics() });
 addEventListener('message', async ({ data, ports: [port] }) => {
   await cache.settled();
   now = data;
+  for (const timer of timers) if (timer.at <= now && timers.delete(timer)) timer.work();
   port.postMessage('set');
 });
 addEventListener('install', () => skipWaiting());
