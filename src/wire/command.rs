@@ -144,6 +144,44 @@ pub enum Command<'a> {
     Engine(EngineCommand<'a>),
 }
 
+/// What a command does to entries. Tokens are checked by it, and it decides on which thread or
+/// engine the command runs.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Access<'a> {
+    pub(crate) target: Target<'a>,
+    /// Whether the client learns something about entries.
+    pub(crate) reads: bool,
+    /// Whether entries may change.
+    pub(crate) writes: bool,
+}
+
+/// What a command is about.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Target<'a> {
+    /// Its own connection.
+    Connection,
+    /// The connections of all clients.
+    Clients,
+    /// The server, as far as the token shows it.
+    Server,
+    Key(&'a [u8]),
+    /// Keys, which are the first word and each at this distance from it.
+    Keys(Words<'a>, usize),
+    /// All keys with this prefix, which may be empty.
+    Prefix(&'a [u8]),
+    /// All keys of this namespace; all keys if it is empty.
+    Namespace(&'a [u8]),
+    /// All keys that match.
+    #[cfg(feature = "node")]
+    Pattern(&'a KeyScan<'a>),
+}
+
+impl Access<'_> {
+    pub(crate) const fn is_about_entries(&self) -> bool {
+        self.reads || self.writes
+    }
+}
+
 /// Credentials. `Debug` does not print the password.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Login<'a> {
@@ -233,6 +271,68 @@ impl<'a> Command<'a> {
             _ => Self::parse_more(given, name, words),
             #[cfg(not(feature = "node"))]
             _ => Err(CommandError::Unknown),
+        }
+    }
+
+    /// Returns the keys of the command, and whether it reads or writes them. O(1).
+    #[deny(clippy::wildcard_enum_match_arm)]
+    #[inline]
+    pub(crate) fn access(&self) -> Access<'_> {
+        let reading = |target| Access { target, reads: true, writes: false };
+        let writing = |target| Access { target, reads: false, writes: true };
+        let about = |target| Access { target, reads: false, writes: false };
+        match self {
+            Self::Get { key } | Self::Ttl { key } | Self::PTtl { key } => reading(Target::Key(key)),
+            Self::Set { key, .. } | Self::Expire { key, .. } => writing(Target::Key(key)),
+            Self::MGet { keys } | Self::Exists { keys } => reading(Target::Keys(*keys, 1)),
+            Self::Del { keys } => writing(Target::Keys(*keys, 1)),
+            Self::MSet { pairs } => writing(Target::Keys(*pairs, 2)),
+            Self::DbSize => reading(Target::Prefix(b"")),
+            Self::FlushDb => writing(Target::Prefix(b"")),
+            #[cfg(feature = "node")]
+            Self::Scan(scan) | Self::Keys(scan) => reading(Target::Pattern(scan)),
+            #[cfg(feature = "node")]
+            Self::Update(update) => {
+                let (reads, writes) = (update.reads(), update.writes());
+                Access { target: Target::Key(update.key), reads, writes }
+            }
+            Self::Request(request) => match request {
+                Request::Hello { .. } => about(Target::Server),
+                Request::Get { key, .. } => reading(Target::Key(key)),
+                Request::Put { key, .. }
+                | Request::Touch { key, .. }
+                | Request::Lease { key, .. } => writing(Target::Key(key)),
+                Request::Clear { namespace, .. } => writing(Target::Namespace(namespace)),
+            },
+            #[cfg(feature = "node")]
+            Self::Engine(command) => match *command {
+                EngineCommand::Hello { .. } => about(Target::Server),
+                EngineCommand::Watch { .. } => reading(Target::Server),
+                EngineCommand::Fetch { keys } => reading(Target::Keys(keys, 1)),
+                EngineCommand::Store { key, .. }
+                | EngineCommand::Extend { key, .. }
+                | EngineCommand::Claim { key, .. }
+                | EngineCommand::Yield { key, .. } => writing(Target::Key(key)),
+                EngineCommand::Wipe { prefix } => writing(Target::Prefix(prefix)),
+            },
+            Self::Info { .. } => about(Target::Server),
+            Self::Client(Client::List) => about(Target::Clients),
+            Self::Client(
+                Client::Id
+                | Client::Info
+                | Client::GetName
+                | Client::SetName { .. }
+                | Client::SetInfo { .. },
+            )
+            | Self::Ping { .. }
+            | Self::Hello { .. }
+            | Self::Auth(_)
+            | Self::Catalog { .. }
+            | Self::Select
+            | Self::Quit
+            | Self::Nodes(_) => about(Target::Connection),
+            #[cfg(feature = "node")]
+            Self::Time | Self::Transaction(_) => about(Target::Connection),
         }
     }
 

@@ -39,6 +39,7 @@ mod version;
 #[allow(deprecated)]
 pub use crate::deprecated::Held;
 pub use batch::Batch;
+pub(crate) use command::{Access, Target};
 pub use command::{Client, Command, Login};
 pub use encode::{Encoder, Protocol};
 #[cfg(feature = "node")]

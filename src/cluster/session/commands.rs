@@ -15,8 +15,9 @@ use super::host::Host;
 use super::scan;
 use crate::cluster::replica::Record;
 use crate::wire::limits::VALUES_BYTES_MAX;
-use crate::wire::{Command, Condition, Encoder, Reply, Request, Words};
+use crate::wire::{Command, CommandError, Condition, Encoder, Reply, Request, Words};
 
+#[deny(clippy::wildcard_enum_match_arm)]
 pub(super) fn run(
     host: &mut Host,
     from: u64,
@@ -52,7 +53,19 @@ pub(super) fn run(
         }
         Command::DbSize => out.unsigned(entries.host.counts().0 as u64),
         Command::FlushDb => entries.flush(out),
-        _ => out.error(b"ERR unknown command"),
+        // The session or its interceptor answers these.
+        Command::Ping { .. }
+        | Command::Hello { .. }
+        | Command::Auth(_)
+        | Command::Info { .. }
+        | Command::Catalog { .. }
+        | Command::Client(_)
+        | Command::Select
+        | Command::Quit
+        | Command::Request(_)
+        | Command::Nodes(_) => CommandError::Unknown.encode(out),
+        #[cfg(feature = "node")]
+        Command::Transaction(_) | Command::Engine(_) => CommandError::Unknown.encode(out),
     }
 }
 

@@ -10,7 +10,6 @@ use super::host::Host;
 use super::interceptor::{CommandContext, CommandInterceptor, Intercepted, NoInterceptor};
 use super::outbox::Outbox;
 use super::prefetch::Prefetcher;
-use super::scope::is_about_entries;
 use super::{commands, info};
 use crate::wire::limits::FRAME_BYTES_MAX;
 use crate::wire::{Command, Decoder, Encoder, Frame, NO_AUTH, NO_PERM, Protocol, Reply, Request};
@@ -252,7 +251,7 @@ impl SessionState {
         wall_ms: u64,
         command: &Command<'_>,
     ) -> Result<(), &'static [u8]> {
-        if self.has_other_database && is_about_entries(command) {
+        if self.has_other_database && command.access().is_about_entries() {
             return Err(OTHER_DATABASE);
         }
         if !matches!(self.trust, Trust::Scoped(_)) {
@@ -264,9 +263,10 @@ impl SessionState {
             host.subscribe(self.id, None);
             return Err(NO_AUTH);
         }
-        if scope.allows(command) { Ok(()) } else { Err(NO_PERM) }
+        if scope.allows(command.access()) { Ok(()) } else { Err(NO_PERM) }
     }
 
+    #[deny(clippy::wildcard_enum_match_arm)]
     fn run(
         &mut self,
         host: &mut Host,
@@ -311,7 +311,23 @@ impl SessionState {
                 encoder.ok();
                 self.is_ended = true;
             }
-            other => commands::run(host, self.id, wall_ms, &other, encoder),
+            Command::Get { .. }
+            | Command::Set { .. }
+            | Command::Del { .. }
+            | Command::MGet { .. }
+            | Command::MSet { .. }
+            | Command::Exists { .. }
+            | Command::Expire { .. }
+            | Command::Ttl { .. }
+            | Command::PTtl { .. }
+            | Command::DbSize
+            | Command::FlushDb => commands::run(host, self.id, wall_ms, &command, encoder),
+            #[cfg(feature = "node")]
+            Command::Scan(_)
+            | Command::Keys(_)
+            | Command::Update(_)
+            | Command::Transaction(_)
+            | Command::Time => commands::run(host, self.id, wall_ms, &command, encoder),
         }
     }
 

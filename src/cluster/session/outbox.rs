@@ -45,13 +45,12 @@ impl Outbox {
         Self { scope, bytes: Vec::new(), seq: 0, has_gap: false, is_over: false }
     }
 
-    /// Whether the subscriber may get this change: a write within its scope, or any clear, which
-    /// contains no keys.
+    /// Whether the change concerns keys in the subscriber's scope.
     pub(super) fn wants(&self, change: &Invalidation) -> bool {
         !self.is_over
             && match change {
                 Invalidation::Write { key, .. } => self.scope.has(key),
-                Invalidation::Clear { .. } => true,
+                Invalidation::Clear { namespace, .. } => self.scope.overlaps(namespace),
             }
     }
 
@@ -59,15 +58,16 @@ impl Outbox {
     /// `None` is a change that was lost before.
     ///
     /// After the token has expired, the subscriber gets a gap in the numbers and then nothing more.
-    /// So it drops its copies, which would no longer be invalidated.
+    /// So it drops its copies, which would no longer be invalidated. A token that may not read
+    /// gets a gap for each change, which tells it no name.
     pub(super) fn add(&mut self, wall_ms: u64, change: Option<&Invalidation>) -> bool {
         self.is_over = self.scope.is_over(wall_ms);
-        let has_room = !self.is_over && self.bytes.len() < UNSENT_BYTES_MAX;
-        match change.filter(|_| has_room) {
+        let is_open = self.scope.reads && !self.is_over && self.bytes.len() < UNSENT_BYTES_MAX;
+        match change.filter(|_| is_open) {
             Some(change) => self.push(change),
             None => self.seq += 1,
         }
-        self.has_gap = !has_room || change.is_none();
+        self.has_gap = !is_open || change.is_none();
         !self.has_gap
     }
 

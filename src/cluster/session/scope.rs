@@ -5,9 +5,7 @@
 
 use alloc::vec::Vec;
 
-#[cfg(feature = "node")]
-use crate::wire::EngineCommand;
-use crate::wire::{Client, Command, Request, Words};
+use crate::wire::{Access, Target};
 
 /// The permissions of a token.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,104 +37,41 @@ impl Scope {
         self.writes && self.prefix.is_empty()
     }
 
-    pub(super) fn allows(&self, command: &Command<'_>) -> bool {
-        match *command {
-            Command::Get { key } | Command::Ttl { key } | Command::PTtl { key } => {
-                self.reads && self.has(key)
-            }
-            Command::MGet { keys } | Command::Exists { keys } => self.reads && self.has_all(keys),
-            Command::Set { key, .. } | Command::Expire { key, .. } => self.writes && self.has(key),
-            Command::Del { keys } => self.writes && self.has_all(keys),
-            Command::MSet { pairs } => {
-                self.writes && pairs.iter().step_by(2).all(|key| self.has(key))
-            }
-            Command::FlushDb => self.writes && self.prefix.is_empty(),
-            // These reveal the names of other clients and the total number of keys.
-            Command::Client(Client::List) | Command::DbSize => self.reads && self.prefix.is_empty(),
-            // Key names may only be read if all of them are in the scope.
+    pub(super) fn allows(&self, access: Access<'_>) -> bool {
+        let has_target = match access.target {
+            Target::Connection | Target::Server => true,
+            Target::Clients => self.reads && self.prefix.is_empty(),
+            Target::Key(key) | Target::Prefix(key) => self.has(key),
+            Target::Keys(words, step) => words.iter().step_by(step).all(|key| self.has(key)),
+            Target::Namespace(namespace) => self.has(&prefix_of(namespace)),
             #[cfg(feature = "node")]
-            Command::Scan(ref scan) | Command::Keys(ref scan) => {
-                self.reads && scan.is_below(&self.prefix)
-            }
-            #[cfg(feature = "node")]
-            Command::Update(ref update) => {
-                let is_open = (self.reads || !update.reads()) && (self.writes || !update.writes());
-                is_open && self.has(update.key)
-            }
-            Command::Request(ref request) => self.allows_request(request),
-            #[cfg(feature = "node")]
-            Command::Engine(ref command) => self.allows_engine(command),
-            // Greetings and general information.
-            _ => true,
-        }
+            Target::Pattern(scan) => scan.is_below(&self.prefix),
+        };
+        has_target && (self.reads || !access.reads) && (self.writes || !access.writes)
     }
 
-    fn allows_request(&self, request: &Request) -> bool {
-        match request {
-            Request::Hello { .. } => true,
-            Request::Get { key, .. } => self.reads && self.has(key),
-            Request::Put { key, .. } | Request::Touch { key, .. } | Request::Lease { key, .. } => {
-                self.writes && self.has(key)
-            }
-            // All keys of the namespace start with its name and a colon.
-            Request::Clear { namespace, .. } => {
-                let is_within = namespace.iter().chain(b":").take(self.prefix.len());
-                let is_all = namespace.is_empty();
-                self.writes
-                    && (self.prefix.is_empty() || !is_all && is_within.eq(self.prefix.iter()))
-            }
-        }
-    }
-
-    #[cfg(feature = "node")]
-    fn allows_engine(&self, command: &EngineCommand<'_>) -> bool {
-        match *command {
-            EngineCommand::Hello { .. } => true,
-            EngineCommand::Fetch { keys } => self.reads && self.has_all(keys),
-            EngineCommand::Store { key, .. }
-            | EngineCommand::Extend { key, .. }
-            | EngineCommand::Claim { key, .. }
-            | EngineCommand::Yield { key, .. } => self.writes && self.has(key),
-            EngineCommand::Wipe { prefix } => self.writes && self.has(prefix),
-            // Only changes of keys in the scope are pushed.
-            EngineCommand::Watch { .. } => self.reads,
-        }
-    }
-
-    fn has_all(&self, keys: Words<'_>) -> bool {
-        keys.iter().all(|key| self.has(key))
+    /// Whether a key of `namespace` may be in the scope.
+    pub(super) fn overlaps(&self, namespace: &[u8]) -> bool {
+        let prefix = prefix_of(namespace);
+        self.has(&prefix) || self.prefix.starts_with(&prefix)
     }
 }
 
-/// Whether a command reads, writes or counts entries.
-pub(super) const fn is_about_entries(command: &Command<'_>) -> bool {
-    #[cfg(feature = "node")]
-    if matches!(command, Command::Time | Command::Transaction(_)) {
-        return false;
-    }
-    !matches!(
-        command,
-        Command::Ping { .. }
-            | Command::Hello { .. }
-            | Command::Auth(_)
-            | Command::Info { .. }
-            | Command::Catalog { .. }
-            | Command::Client(_)
-            | Command::Select
-            | Command::Quit
-    )
+/// Returns what all keys of a namespace begin with. The empty namespace has all keys.
+fn prefix_of(namespace: &[u8]) -> Vec<u8> {
+    if namespace.is_empty() { Vec::new() } else { [namespace, b":"].concat() }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::{Decoder, Version};
+    use crate::wire::{Command, Decoder, Request, Version};
 
     fn allows(scope: &Scope, line: &str) -> bool {
         let mut decoder = Decoder::of_commands();
         let mut input = line.as_bytes();
         let frame = decoder.decode(&mut input).expect("a command").expect("a whole one");
-        scope.allows(&Command::parse(frame).expect("a known one"))
+        scope.allows(Command::parse(frame).expect("a known one").access())
     }
 
     #[test]
@@ -223,7 +158,7 @@ mod tests {
         let scope = Scope { prefix: b"user:".to_vec(), ..Scope::ALL };
         let clear = |namespace: &str| {
             let (namespace, version) = (namespace.into(), Version::ZERO);
-            scope.allows(&Command::Request(Request::Clear { namespace, version }))
+            scope.allows(Command::Request(Request::Clear { namespace, version }).access())
         };
         assert!(clear("user"));
         assert!(!clear("use") && !clear("page") && !clear(""));

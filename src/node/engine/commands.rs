@@ -10,48 +10,31 @@ use crate::engine::store::{
     EngineError, EngineResult, EntryStore, PutOptions, StoredEntry, WriteCondition,
 };
 use crate::wire::limits::{FRAME_BYTES_MAX, VALUES_BYTES_MAX};
-use crate::wire::{Command, Decoder, Encoder, EngineCommand, KeyScan, Protocol, Update, Words};
+use crate::wire::{Command, Decoder, Encoder, EngineCommand, KeyScan, Protocol, Target, Words};
 
-/// Returns the keys that a command reads or writes, and an estimate of the memory for it and its
-/// reply; `None` if the session answers the command, as it does for logins.
-pub(crate) fn usage<'a>(command: &Command<'a>) -> Option<(KeyAccess<'a>, usize)> {
-    let all = |keys: Words<'a>| keys.iter().collect::<Vec<_>>();
-    let bytes = |words: Words<'_>| words.iter().map(|word| word.len() + KEY_BYTES).sum::<usize>();
-    Some(match *command {
-        Command::Get { key } => (KeyAccess::Reads(vec![key]), READ_BYTES),
-        Command::MGet { keys } | Command::Engine(EngineCommand::Fetch { keys }) => {
-            (KeyAccess::Reads(all(keys)), READ_BYTES + bytes(keys))
-        }
-        Command::Exists { keys } => (KeyAccess::Reads(all(keys)), bytes(keys)),
-        Command::Ttl { key } | Command::PTtl { key } => (KeyAccess::Reads(vec![key]), KEY_BYTES),
-        Command::Set { key, value, .. }
-        | Command::Engine(EngineCommand::Store { key, stored: value, .. }) => {
-            (KeyAccess::Writes(vec![key]), value.len())
-        }
-        Command::Update(Update { key, .. }) => (KeyAccess::Writes(vec![key]), READ_BYTES),
-        Command::Expire { key, .. }
-        | Command::Engine(
-            EngineCommand::Extend { key, .. }
-            | EngineCommand::Claim { key, .. }
-            | EngineCommand::Yield { key, .. },
-        ) => (KeyAccess::Writes(vec![key]), KEY_BYTES),
-        Command::Del { keys } => (KeyAccess::Writes(all(keys)), bytes(keys)),
-        Command::MSet { pairs } => {
-            (KeyAccess::Writes(pairs.iter().step_by(2).collect()), bytes(pairs))
-        }
+/// Returns the keys that a command reads or writes, and an estimate of the memory that it takes
+/// beside its own bytes; `None` if the session answers the command, as it does for logins.
+pub(crate) fn usage<'a>(command: &'a Command<'_>) -> Option<(KeyAccess<'a>, usize)> {
+    let access = command.access();
+    let keys = match access.target {
+        Target::Connection | Target::Clients => return None,
+        Target::Server => return Some((KeyAccess::None, KEY_BYTES)),
         // Earlier writes must be visible, and later ones must not be affected.
-        Command::FlushDb
-        | Command::Scan(_)
-        | Command::Keys(_)
-        | Command::Engine(EngineCommand::Wipe { .. }) => (KeyAccess::WritesAll, KEY_BYTES),
-        Command::Request(_) | Command::DbSize | Command::Info { .. } | Command::Engine(_) => {
-            (KeyAccess::None, KEY_BYTES)
+        Target::Prefix(_) | Target::Namespace(_) | Target::Pattern(_) => {
+            return Some((KeyAccess::WritesAll, KEY_BYTES));
         }
-        _ => return None,
-    })
+        Target::Key(key) => vec![key],
+        Target::Keys(words, step) => words.iter().step_by(step).collect(),
+    };
+    let gets_number =
+        matches!(command, Command::Exists { .. } | Command::Ttl { .. } | Command::PTtl { .. });
+    let gets_value = access.reads && !gets_number || matches!(command, Command::Update(_));
+    let bytes = (keys.len() * KEY_BYTES).max(if gets_value { READ_BYTES } else { 0 });
+    Some((if access.writes { KeyAccess::Writes(keys) } else { KeyAccess::Reads(keys) }, bytes))
 }
 
 /// Runs the command in `frame`, which the session has parsed before, and appends its reply.
+#[deny(clippy::wildcard_enum_match_arm)]
 pub(crate) async fn run(
     status: &EngineStatus,
     store: &impl EntryStore,
@@ -114,7 +97,18 @@ pub(crate) async fn run(
         }
         Command::Info { .. } => out.verbatim(*b"txt", status.info().as_bytes()),
         Command::DbSize => out.error(NO_COUNT),
-        _ => out.error(NO_NODE),
+        // The session answers all but the first.
+        Command::Request(_)
+        | Command::Nodes(_)
+        | Command::Ping { .. }
+        | Command::Hello { .. }
+        | Command::Auth(_)
+        | Command::Transaction(_)
+        | Command::Time
+        | Command::Catalog { .. }
+        | Command::Client(_)
+        | Command::Select
+        | Command::Quit => out.error(NO_NODE),
     }
     Ok(())
 }

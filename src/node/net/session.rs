@@ -308,10 +308,11 @@ impl CommandInterceptor for EngineDispatcher<'_> {
         }
         let Some((keys, bytes)) = commands::usage(&context.command) else { return Intercepted::No };
         self.replies.push(std::mem::take(out));
-        let (slot, notifier) = (self.replies.reserve(bytes), Rc::clone(self.notifier));
-        let (engine, lock) = (Rc::clone(self.engine), self.locks.lock(&keys));
         let mut frame = Vec::new();
         context.frame.append_to(&mut frame);
+        let (slot, notifier) =
+            (self.replies.reserve(frame.len() + bytes), Rc::clone(self.notifier));
+        let (engine, lock) = (Rc::clone(self.engine), self.locks.lock(&keys));
         spawn_local(async move {
             let reply = engine.run(&frame, lock, protocol).await;
             if slot.fill(reply) {

@@ -12,7 +12,7 @@ use crate::cluster::session::{
 };
 use crate::engine::clock::wall_ms;
 use crate::wire::limits::FRAME_BYTES_MAX;
-use crate::wire::{Client, Command, Encoder, Frame, Protocol, Request, Update, Words};
+use crate::wire::{Client, Command, Encoder, Frame, Protocol, Request, Target, Words};
 
 /// The commands that were taken out of one batch.
 pub(crate) struct CommandSplitter<'a> {
@@ -62,6 +62,41 @@ pub(crate) enum MergeRule {
     Names,
 }
 
+impl MergeRule {
+    /// Returns the rule for a command; `None` if one shard or the session answers it.
+    #[deny(clippy::wildcard_enum_match_arm)]
+    fn of(command: &Command<'_>) -> Option<Self> {
+        match *command {
+            Command::Del { .. } | Command::Exists { .. } | Command::DbSize => Some(Self::Count),
+            Command::MSet { .. } | Command::FlushDb => Some(Self::Done),
+            Command::MGet { .. } => Some(Self::Values(Vec::new())),
+            Command::Keys(_) => Some(Self::Keys),
+            Command::Info { sections } => Some(Self::Info(Host::sections(sections))),
+            Command::Client(Client::List) => Some(Self::Names),
+            Command::Request(Request::Clear { .. }) => Some(Self::Clear),
+            Command::Get { .. }
+            | Command::Set { .. }
+            | Command::Expire { .. }
+            | Command::Ttl { .. }
+            | Command::PTtl { .. }
+            | Command::Update(_)
+            | Command::Scan(_)
+            | Command::Request(_)
+            | Command::Engine(_)
+            | Command::Nodes(_)
+            | Command::Ping { .. }
+            | Command::Hello { .. }
+            | Command::Auth(_)
+            | Command::Transaction(_)
+            | Command::Time
+            | Command::Catalog { .. }
+            | Command::Client(_)
+            | Command::Select
+            | Command::Quit => None,
+        }
+    }
+}
+
 impl<'a> CommandSplitter<'a> {
     pub(crate) fn of(shards: &'a Shards<Worker>, session: u64) -> Self {
         let (pending, requests, own) = (Vec::new(), Vec::new(), Replies::default());
@@ -96,7 +131,7 @@ impl<'a> CommandSplitter<'a> {
         &mut self,
         (host, context, out): (&mut Host, &CommandContext<'_>, &[u8]),
         (words, step): (Words<'_>, usize),
-        rule: impl FnOnce(&[u8]) -> MergeRule,
+        mut rule: MergeRule,
     ) -> Intercepted {
         let keys = words.iter().step_by(step);
         let routes: Vec<u8> = keys.map(|key| self.shards.place.of_key(key) as u8).collect();
@@ -123,7 +158,10 @@ impl<'a> CommandSplitter<'a> {
             }
             self.send(host, to, &command);
         }
-        self.expect_merged(shards, rule(&routes), out)
+        if let MergeRule::Values(order) = &mut rule {
+            *order = routes;
+        }
+        self.expect_merged(shards, rule, out)
     }
 
     /// Sends a whole command to every shard.
@@ -188,45 +226,25 @@ impl CommandInterceptor for CommandSplitter<'_> {
         out: &mut Vec<u8>,
     ) -> Intercepted {
         self.set_protocol(context.protocol);
-        match context.command {
-            Command::Get { key }
-            | Command::Set { key, .. }
-            | Command::Expire { key, .. }
-            | Command::Ttl { key }
-            | Command::PTtl { key }
-            | Command::Update(Update { key, .. }) => {
-                self.forward(self.shards.place.of_key(key), context.frame, out)
+        let (command, place) = (&context.command, self.shards.place);
+        let is_refused = matches!(command, Command::Engine(_))
+            || !context.has_greeted && matches!(command, Command::Request(_));
+        if is_refused {
+            return Intercepted::No;
+        }
+        let target = command.access().target;
+        if let Target::Key(key) = target {
+            return self.forward(place.of_key(key), context.frame, out);
+        }
+        match (target, MergeRule::of(command)) {
+            (Target::Keys(words, step), Some(rule)) => {
+                self.split((host, context, out), (words, step), rule)
             }
-            Command::Request(ref request) => match request {
-                _ if !context.has_greeted => Intercepted::No,
-                Request::Hello { .. } => Intercepted::No,
-                Request::Clear { .. } => self.broadcast(host, context, MergeRule::Clear, out),
-                Request::Get { key, .. }
-                | Request::Put { key, .. }
-                | Request::Touch { key, .. }
-                | Request::Lease { key, .. } => {
-                    self.forward(self.shards.place.of_key(key), context.frame, out)
-                }
-            },
-            Command::Del { keys } | Command::Exists { keys } => {
-                self.split((host, context, out), (keys, 1), |_| MergeRule::Count)
+            (_, Some(rule)) => self.broadcast(host, context, rule, out),
+            (Target::Pattern(scan), None) => {
+                self.forward(place.of_cursor(scan.cursor), context.frame, out)
             }
-            Command::MGet { keys } => self
-                .split((host, context, out), (keys, 1), |routes| MergeRule::Values(routes.into())),
-            Command::MSet { pairs } => {
-                self.split((host, context, out), (pairs, 2), |_| MergeRule::Done)
-            }
-            Command::Scan(ref scan) => {
-                self.forward(self.shards.place.of_cursor(scan.cursor), context.frame, out)
-            }
-            Command::Keys(_) => self.broadcast(host, context, MergeRule::Keys, out),
-            Command::DbSize => self.broadcast(host, context, MergeRule::Count, out),
-            Command::FlushDb => self.broadcast(host, context, MergeRule::Done, out),
-            Command::Info { sections } => {
-                self.broadcast(host, context, MergeRule::Info(Host::sections(sections)), out)
-            }
-            Command::Client(Client::List) => self.broadcast(host, context, MergeRule::Names, out),
-            _ => Intercepted::No,
+            (_, None) => Intercepted::No,
         }
     }
 }

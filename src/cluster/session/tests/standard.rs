@@ -59,7 +59,7 @@ fn who_has_selected_another_database_reaches_no_entry_until_it_selects_this_one(
         "EXPIRE cart 0",
         "TTL cart",
         "DBSIZE",
-        "TC.HELLO 1 7",
+        "TC.GET cart",
         "TC.CLEAR a 0123456789abcdef",
         #[cfg(feature = "node")]
         "SCAN 0",
