@@ -1,16 +1,19 @@
 //! One cell of `cluster::Client` or of the crate `redis`, for benches/js/rust-client.mjs.
 //!
 //! Arguments: `nodes`, `engine` or `redis`; URLs with commas between them; `get` or `set`; calls
-//! under way; threads of the runtime; milliseconds. It prints a line of JSON.
+//! under way; threads of the runtime; milliseconds. It prints a line of JSON. With `offer` as the
+//! third and last argument it is the twin of benches/js/links-caller.mjs.
 
 use std::error::Error;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use futures::future::try_join_all;
 use redis::AsyncCommands;
 use redis::aio::MultiplexedConnection;
 use rustix::time::{ClockId, clock_gettime};
-use tidecache::cluster::Client;
+use tidecache::cluster::{Client, ClientBuilder};
 use tokio::runtime::Builder;
 
 type Failure = Box<dyn Error + Send + Sync>;
@@ -27,17 +30,12 @@ enum Contestant {
 
 impl Contestant {
     async fn connect(kind: &str, urls: &str) -> Result<Self, Failure> {
+        if kind == "redis" {
+            let client = redis::Client::open(urls)?;
+            return Ok(Self::Redis(client.get_multiplexed_async_connection().await?));
+        }
         let options = Client::builder().timeout(Duration::from_secs(5));
-        let client = match kind {
-            "nodes" => options.nodes(urls.split(',')).build()?,
-            "engine" => options.engine(urls).build()?,
-            _ => {
-                let client = redis::Client::open(urls)?;
-                return Ok(Self::Redis(client.get_multiplexed_async_connection().await?));
-            }
-        };
-        client.connect().await?;
-        Ok(Self::Ours(client))
+        Ok(Self::Ours(connect(options, kind, urls).await?))
     }
 
     async fn get(&mut self, key: &str) -> Result<(), Failure> {
@@ -55,6 +53,14 @@ impl Contestant {
         }
         Ok(())
     }
+}
+
+async fn connect(options: ClientBuilder, kind: &str, urls: &str) -> Result<Client, Failure> {
+    let options =
+        if kind == "nodes" { options.nodes(urls.split(',')) } else { options.engine(urls) };
+    let client = options.build()?;
+    client.connect().await?;
+    Ok(client)
 }
 
 /// Makes calls in `tasks` tasks for some time; returns how many.
@@ -75,6 +81,50 @@ async fn load(who: &Contestant, is_get: bool, tasks: u64, span: Duration) -> Res
     try_join_all(tasks).await?.into_iter().sum()
 }
 
+/// Begins calls at the rate that the standard input says, and prints how they have ended.
+async fn offer(kind: &str, urls: &str) -> Result<(), Failure> {
+    const KEYS: u64 = 100;
+    static RATE: AtomicU64 = AtomicU64::new(0);
+    static MOST: AtomicU64 = AtomicU64::new(0);
+    static SUCCEEDED: AtomicU64 = AtomicU64::new(0);
+    static FAILED: AtomicU64 = AtomicU64::new(0);
+    let client = connect(Client::builder(), kind, urls).await?;
+    for key in 0..KEYS {
+        client.set(&format!("key:{key}"), &"x".repeat(1000)).await?;
+    }
+    std::thread::spawn(|| {
+        for line in std::io::stdin().lines().map_while(Result::ok) {
+            for (place, word) in [&RATE, &MOST].into_iter().zip(line.split(' ')) {
+                place.store(word.parse().expect("a whole number"), Relaxed);
+            }
+        }
+        std::process::exit(0);
+    });
+    let (mut ticks, mut due, mut begun) = (tokio::time::interval(Duration::from_millis(5)), 0, 0);
+    for tick in 0_u64.. {
+        ticks.tick().await;
+        let (succeeded, failed) = (SUCCEEDED.load(Relaxed), FAILED.load(Relaxed));
+        if tick % 20 == 0 {
+            println!("{succeeded} {failed}");
+        }
+        due += RATE.load(Relaxed);
+        let room = MOST.load(Relaxed).saturating_sub(begun - succeeded - failed);
+        for _ in 0..room.min(due / 200) {
+            let (client, key) = (client.clone(), format!("key:{}", begun * 7 % (KEYS - 1)));
+            tokio::spawn(async move {
+                let ended = match begun % 5 {
+                    0 => client.set(&key, &"x".repeat(1000)).await,
+                    _ => client.get::<String>(&key).await.map(drop),
+                };
+                if ended.is_ok() { &SUCCEEDED } else { &FAILED }.fetch_add(1, Relaxed);
+            });
+            begun += 1;
+        }
+        due %= 200;
+    }
+    Ok(())
+}
+
 /// Returns the CPU time of all threads in nanoseconds.
 fn cpu_ns() -> f64 {
     let time = clock_gettime(ClockId::ProcessCPUTime);
@@ -83,6 +133,9 @@ fn cpu_ns() -> f64 {
 
 fn main() -> Result<(), Failure> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
+    if let [kind, urls, _offer] = &arguments[..] {
+        return Builder::new_current_thread().enable_all().build()?.block_on(offer(kind, urls));
+    }
     let [kind, urls, op, tasks, threads, ms] = &arguments[..] else {
         println!("run by: cargo xtask bench --only rust-client");
         return Ok(());

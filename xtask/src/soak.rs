@@ -1,6 +1,6 @@
 //! `cargo xtask soak WHAT`: what the test run does a few times, many times. `http` and `persist`
 //! kill workers, pages and processes while they write; `loads` loads, and `node` keeps
-//! `tidecache-node` busy, and both look at the memory.
+//! `tidecache-node` busy, and both look at the memory. `links` gives every link every fault.
 
 use crate::build::{self, Flavour};
 use crate::progress::at_once;
@@ -49,6 +49,14 @@ const SOAKS: &[Soak] = &[
         files: &["tests/js/cache/loads-memory.test.mjs"],
     },
     Soak {
+        what: "links",
+        argument: "--only",
+        variable: "ONLY",
+        times: ".",
+        has_package: true,
+        files: &["benches/js/links.mjs"],
+    },
+    Soak {
         what: "node",
         argument: "--minutes",
         variable: "MINUTES",
@@ -88,7 +96,8 @@ fn parse(arguments: &[String]) -> Result<Options<'_>, Failure> {
     let mut rest = arguments.iter().map(String::as_str);
     let what = rest.next();
     let Some(soak) = SOAKS.iter().find(|soak| Some(soak.what) == what) else {
-        return Err(Failure::new("soak: say what: http, persist, loads or node"));
+        let all: Vec<&str> = SOAKS.iter().map(|soak| soak.what).collect();
+        return Err(Failure::new(format!("soak: say what: {}", all.join(", "))));
     };
     let mut options = Options { soak, times: soak.times, seed: "1" };
     while let Some(argument) = rest.next() {
@@ -113,7 +122,8 @@ mod tests {
     #[test]
     fn soak_takes_what_how_often_and_a_seed() {
         let arguments = ["http", "--kills", "7", "--seed", "3"].map(String::from);
-        let [http, _, loads, node] = SOAKS else { panic!("four soaks") };
+        let named = |what| SOAKS.iter().find(|soak| soak.what == what).expect("it is listed");
+        let [http, loads, node] = ["http", "loads", "node"].map(named);
         assert_eq!(parse(&arguments).ok(), Some(Options { soak: http, times: "7", seed: "3" }));
         let arguments = ["loads", "--loads", "9"].map(String::from);
         assert_eq!(parse(&arguments).ok(), Some(Options { soak: loads, times: "9", seed: "1" }));
