@@ -51,6 +51,13 @@ impl ClientBuilder {
         self
     }
 
+    /// Sets the password of the sentinels of an engine at `redis+sentinel://…`. The login in the
+    /// address is that of the master.
+    pub fn sentinel_password(mut self, password: impl Into<String>) -> Self {
+        self.0.sentinel_password = Some(password.into());
+        self
+    }
+
     /// Sets the prefix of all keys in the engine.
     pub fn prefix(mut self, prefix: impl Into<String>) -> Self {
         self.0.prefix = Some(prefix.into());
@@ -184,6 +191,9 @@ impl ClientBuilder {
             Some(url) => engine::open(url, &self.0)?,
             None if self.0.prefix.is_some() => {
                 return Err(ClientError::invalid("nodes have no prefix; put it into the keys"));
+            }
+            None if self.0.sentinel_password.is_some() => {
+                return Err(ClientError::invalid("nodes have no sentinel_password; give a token"));
             }
             None => {
                 let connector = platform::connector(&self.0.root_certificates)?;

@@ -1,6 +1,6 @@
 //! The URL of an engine: `redis://HOST:PORT`, `redis+cluster://HOST:PORT,HOST:PORT`,
 //! `redis+sentinel://HOST:PORT,HOST:PORT/MASTER` or `nats://HOST:PORT,HOST:PORT/BUCKET`. With TLS
-//! the schemes are `rediss` and `tls`.
+//! the schemes are `rediss` and `tls`. An address of Redis may end with `/DATABASE`.
 //!
 //! No library parses these URLs: they name several hosts, and passwords may contain `/`, `@` and
 //! `#` as they are.
@@ -22,10 +22,13 @@ pub struct Address {
     pub(crate) user: Option<String>,
     /// A NATS token is a password without a user.
     pub(crate) password: Option<String>,
+    pub(crate) sentinel_password: Option<String>,
+    /// The number of the database in Redis.
+    pub(crate) database: u32,
     /// Certificates that are trusted beside those of the system.
     pub(crate) roots: Vec<CertificateDer<'static>>,
-    /// The name under which NATS lists the connection.
-    pub(crate) program: &'static str,
+    /// Whether a gateway connects, rather than a client.
+    pub(crate) is_of_gateway: bool,
 }
 
 /// The engine at an address.
@@ -67,18 +70,14 @@ impl Address {
         let Some((scheme, rest)) = text.trim().split_once("://") else { return Err(USAGE.into()) };
         let (login, rest) = rest.rsplit_once('@').map_or((None, rest), |(a, b)| (Some(a), b));
         let (hosts, path) = rest.split_once('/').unwrap_or((rest, ""));
-        let (is_tls, default_port, kind) = match scheme.split_once('+').unwrap_or((scheme, "")) {
-            (name @ ("redis" | "valkey" | "rediss" | "valkeys"), kind) => {
+        let (name, kind) = scheme.split_once('+').unwrap_or((scheme, ""));
+        let (default_port, kind, database) = match (name, kind) {
+            ("redis" | "valkey" | "rediss" | "valkeys", _) => {
                 let default_port = if kind == "sentinel" { 26379 } else { 6379 };
-                (
-                    name.ends_with('s') && name != "redis",
-                    default_port,
-                    EngineKind::Redis(topology(kind, path)?),
-                )
+                let (topology, database) = topology(kind, path)?;
+                (default_port, EngineKind::Redis(topology), database)
             }
-            (name @ ("nats" | "tls"), "") => {
-                (name == "tls", 4222, EngineKind::Nats(NatsBucket::parse(path)?))
-            }
+            ("nats" | "tls", "") => (4222, EngineKind::Nats(NatsBucket::parse(path)?), 0),
             _ => return Err(USAGE.into()),
         };
         let hosts: Vec<_> =
@@ -86,8 +85,19 @@ impl Address {
         if kind == EngineKind::Redis(RedisTopology::One) && hosts.len() > 1 {
             return Err("for several servers use redis+cluster:// or redis+sentinel://".into());
         }
-        let (roots, program) = (Vec::new(), "tidecache-node");
-        let address = Self { kind, hosts, is_tls, user: None, password: None, roots, program };
+        let is_tls = matches!(name, "rediss" | "valkeys" | "tls");
+        let (user, password, sentinel_password, roots) = Default::default();
+        let address = Self {
+            kind,
+            hosts,
+            is_tls,
+            user,
+            password,
+            sentinel_password,
+            database,
+            roots,
+            is_of_gateway: true,
+        };
         let Some(login) = login else { return Ok(address) };
         let (user, password) = match login.split_once(':') {
             Some(login) => login,
@@ -111,6 +121,15 @@ impl Address {
             (None, None) => Err("engine_user needs a password".into()),
             (None, password) => Ok(Self { user, password, ..self }),
         }
+    }
+
+    /// Adds the password of the sentinels. Fails if there are none.
+    pub(crate) fn with_sentinel_password(self, password: Option<String>) -> Result<Self, String> {
+        if password.is_some() && !matches!(self.kind, EngineKind::Redis(RedisTopology::Sentinel(_)))
+        {
+            return Err(NO_SENTINELS.into());
+        }
+        Ok(Self { sentinel_password: password, ..self })
     }
 
     /// Returns the engine's name for logs and clients.
@@ -175,13 +194,17 @@ impl NatsBucket {
     }
 }
 
-/// Returns the deployment that a scheme's suffix and the path describe.
-fn topology(kind: &str, path: &str) -> Result<RedisTopology, String> {
-    match (kind, path) {
-        ("sentinel", "") => Err(NO_MASTER.into()),
-        ("sentinel", name) => Ok(RedisTopology::Sentinel(name.into())),
-        ("", "") => Ok(RedisTopology::One),
-        ("cluster", "") => Ok(RedisTopology::Cluster),
+/// Returns the deployment and the database that a scheme's suffix and the path describe.
+fn topology(kind: &str, path: &str) -> Result<(RedisTopology, u32), String> {
+    let (before, last) = path.rsplit_once('/').unwrap_or(("", path));
+    match (kind, if last.is_empty() { Ok(0) } else { last.parse() }) {
+        ("sentinel", _) if path.is_empty() => Err(NO_MASTER.into()),
+        ("sentinel", Ok(database)) if !before.is_empty() => {
+            Ok((RedisTopology::Sentinel(before.into()), database))
+        }
+        ("sentinel", _) => Ok((RedisTopology::Sentinel(path.into()), 0)),
+        ("", Ok(database)) if before.is_empty() => Ok((RedisTopology::One, database)),
+        ("cluster", Ok(0)) if before.is_empty() => Ok((RedisTopology::Cluster, 0)),
         ("" | "cluster", _) => Err(PATH.into()),
         _ => Err(USAGE.into()),
     }
@@ -223,7 +246,11 @@ const PORT: &str = "the port must be a number, and a login must end with @";
 const SETTINGS: &str = "the settings of a bucket are ?replicas=1, 3 or 5, &storage=file or \
     memory, and &max_bytes=NUMBER";
 const NO_MASTER: &str = "add the name of the master after the sentinels, such as /mymaster";
-const PATH: &str = "remove the path after the servers: only database 0 is supported";
+const PATH: &str =
+    "only the number of a database may follow the servers, and a cluster has only /0";
+/// The error for a password of sentinels without them.
+pub(crate) const NO_SENTINELS: &str =
+    "only an engine at redis+sentinel:// has sentinels; leave their password out";
 
 #[cfg(test)]
 mod tests {
@@ -246,6 +273,21 @@ mod tests {
         assert_eq!(nats.hosts, [("a".into(), 4222), ("b".into(), 7)]);
         assert!(Address::parse("tls://a/pages").expect("an address").is_tls);
         assert!(!Address::parse("valkey://a").expect("an address").is_tls);
+    }
+
+    #[test]
+    fn the_last_number_in_the_path_of_a_redis_url_is_the_database() {
+        let sentinel = |name: &str| RedisTopology::Sentinel(name.into());
+        for (text, topology, database) in [
+            ("redis://a/", RedisTopology::One, 0),
+            ("rediss://:p/1@a:1/12", RedisTopology::One, 12),
+            ("redis+cluster://a,b/0", RedisTopology::Cluster, 0),
+            ("redis+sentinel://a/main/2", sentinel("main"), 2),
+            ("redis+sentinel://a/7", sentinel("7"), 0),
+        ] {
+            let found = Address::parse(text).expect(text);
+            assert_eq!((found.kind, found.database), (EngineKind::Redis(topology), database));
+        }
     }
 
     #[test]
@@ -297,7 +339,10 @@ mod tests {
             "http://a:1",
             "redis://",
             "redis://a:x",
-            "redis://a:1/0",
+            "redis://a:1/-1",
+            "redis://a:1/0?password=secret",
+            "redis://a:1/0/1",
+            "redis+cluster://a:1/1",
             "redis://a:1,b:2",
             "redis+sentinel://a:1",
             "redis+cluster://a:1/x",

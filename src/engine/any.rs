@@ -1,7 +1,5 @@
 //! The engine that an address names.
 
-use std::time::Duration;
-
 use super::address::{Address, EngineKind};
 use super::changes::{ChangeFeed, OnChange};
 #[cfg(any(feature = "nats", feature = "node"))]
@@ -22,14 +20,12 @@ pub(crate) enum AnyStore {
 
 impl AnyStore {
     /// Returns a store that connects when it is first used; `None` if its engine was not compiled.
-    /// Redis gives up a connection on which a command takes longer than `limit`.
-    #[cfg_attr(not(any(feature = "redis", feature = "node")), expect(unused_variables))]
     #[allow(clippy::unnecessary_wraps, reason = "it depends on the features")]
-    pub(crate) fn new(address: Address, prefix: &str, limit: Option<Duration>) -> Option<Self> {
+    pub(crate) fn new(address: Address, prefix: &str) -> Option<Self> {
         match address.kind.clone() {
             #[cfg(any(feature = "redis", feature = "node"))]
             EngineKind::Redis(topology) => {
-                Some(Self::Redis(Box::new(Redis::new(address, topology, prefix, limit))))
+                Some(Self::Redis(Box::new(Redis::new(address, topology, prefix))))
             }
             #[cfg(not(any(feature = "redis", feature = "node")))]
             EngineKind::Redis(_) => None,
@@ -115,10 +111,6 @@ impl EntryStore for AnyStore {
 
     async fn is_reachable(&self) -> bool {
         with!(self, store => store.is_reachable().await)
-    }
-
-    fn reconnect(&self) {
-        with!(self, store => store.reconnect());
     }
 
     fn limits(&self) -> EngineLimits {

@@ -22,3 +22,4 @@ pub(crate) mod redis;
 pub(crate) mod shared;
 pub(crate) mod store;
 pub(crate) mod tls;
+pub(crate) mod window;

@@ -2,38 +2,58 @@
 
 use std::sync::Arc;
 
-use tokio::sync::OnceCell;
+use tokio::sync::SetOnce;
+use tokio::task::{JoinHandle, spawn};
 
 use super::shared::Shared;
 
 /// A connection that all callers share, or the error of the last attempt to open it.
-pub(crate) struct Reconnecting<T, E>(Shared<Arc<OnceCell<Result<T, E>>>>);
+pub(crate) struct Reconnecting<T, E>(Shared<Option<Attempt<T, E>>>);
 
-impl<T: Clone, E: Clone> Reconnecting<T, E> {
+/// Opening has a task of its own, since it may take longer than any one caller waits.
+struct Attempt<T, E> {
+    result: Arc<SetOnce<Result<T, E>>>,
+    task: JoinHandle<()>,
+}
+
+impl<T: Clone + Send + Sync + 'static, E: Clone + Send + Sync + 'static> Reconnecting<T, E> {
     pub(crate) fn new() -> Self {
         Self(Shared::default())
     }
 
-    /// Returns the connection while `is_usable`. Otherwise one caller opens it, and those who wait
-    /// for that get the same result.
-    pub(crate) async fn get(
+    /// Returns the connection while `is_usable`. Otherwise it is opened once for all who wait.
+    pub(crate) async fn get<F: Future<Output = Result<T, E>> + Send + 'static>(
         &self,
         is_usable: impl Fn(&T) -> bool,
-        open: impl Future<Output = Result<T, E>>,
+        open: impl FnOnce() -> F,
     ) -> Result<T, E> {
-        let is_lost = |last: &Result<T, E>| !last.as_ref().is_ok_and(&is_usable);
-        let connection = {
-            let mut current = self.0.lock();
-            if current.get().is_some_and(is_lost) {
-                *current = Arc::default();
+        let result = match &mut *self.0.lock() {
+            Some(Attempt { result, task }) if !task.is_finished() && !result.initialized() => {
+                Arc::clone(result)
             }
-            Arc::clone(&current)
+            current => {
+                let last = current.as_ref().and_then(|it| it.result.get()?.as_ref().ok());
+                if let Some(connection) = last.filter(|it| is_usable(it)) {
+                    return Ok(connection.clone());
+                }
+                let (result, opening) = (Arc::new(SetOnce::new()), open());
+                let shared = Arc::clone(&result);
+                let task = spawn(async move { drop(shared.set(opening.await)) });
+                Arc::clone(&current.insert(Attempt { result, task }).result)
+            }
         };
-        connection.get_or_init(|| open).await.clone()
+        result.wait().await.clone()
     }
 
-    /// Has the next caller open a new connection.
-    pub(crate) fn reset(&self) {
-        self.0.set(Arc::default());
+    /// Returns the connection that was opened last, usable or not.
+    #[cfg(any(feature = "redis", feature = "node"))]
+    pub(crate) fn last(&self) -> Option<T> {
+        self.0.lock().as_ref()?.result.get()?.clone().ok()
+    }
+}
+
+impl<T, E> Drop for Attempt<T, E> {
+    fn drop(&mut self) {
+        self.task.abort();
     }
 }

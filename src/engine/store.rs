@@ -58,11 +58,9 @@ pub(crate) trait EntryStore {
     /// Describes the engine; fails if it lacks a required feature.
     async fn info(&self) -> EngineResult<EngineInfo>;
 
-    /// Whether the engine responds within [`PING_TIMEOUT`].
+    /// Whether all servers that accept writes respond within [`PING_TIMEOUT`]. A check also
+    /// replaces silent connections and follows failovers.
     async fn is_reachable(&self) -> bool;
-
-    /// Has the next call find the servers anew, unless the engine's library does that itself.
-    fn reconnect(&self);
 
     /// Returns what the engine accepts.
     fn limits(&self) -> EngineLimits;

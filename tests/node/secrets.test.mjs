@@ -138,6 +138,9 @@ test('a secret in the wrong place is not repeated', () => {
       'an unknown flag': [['--tokn', secret]],
       'an unknown flag with =': [[`--token=${secret}`]],
       'the value of a flag without one': [[`--check=${secret}`]],
+      "a flag of the sentinels' password": [
+        ['--engine', 'redis+sentinel://127.0.0.1:1/main', '--engine-sentinel-password', secret],
+      ],
       'a flag of a password': [['--engine', 'redis://127.0.0.1:1', '--engine-password', secret]],
       'an engine': [['--engine', `redis://:${secret}@127.0.0.1:1`]],
       'an engine without its host': [[], { TIDECACHE_ENGINE: `redis://user:${secret}` }],

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use async_nats::HeaderMap;
 use bytes::Bytes;
-use futures::TryFutureExt;
 use futures::future::join_all;
 
 use super::message::{BucketMessage, removal_headers};
@@ -31,9 +30,11 @@ pub(crate) type KeyListing = Arc<[(u64, Vec<u8>)]>;
 impl BucketEntries {
     /// Returns the open bucket. Opens it again if it is no longer usable.
     pub(crate) async fn bucket(&self) -> EngineResult<Arc<OpenBucket>> {
-        // The future is large and would be part of every call.
-        let open = async { Box::pin(OpenBucket::open(&self.address, &self.settings)).await };
-        self.bucket.get(|bucket| bucket.is_usable(), open.map_ok(Arc::new)).await
+        let open = || {
+            let (address, settings) = (self.address.clone(), self.settings.clone());
+            async move { OpenBucket::open(&address, &settings).await.map(Arc::new) }
+        };
+        self.bucket.get(|bucket| bucket.is_usable(), open).await
     }
 
     pub(crate) fn name_of(&self, key: &[u8]) -> Vec<u8> {

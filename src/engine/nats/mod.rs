@@ -189,8 +189,6 @@ impl EntryStore for Nats {
         matches!(timeout(PING_TIMEOUT, request).await, Ok(Ok(_)))
     }
 
-    fn reconnect(&self) {}
-
     fn limits(&self) -> EngineLimits {
         EngineLimits { ttl_ms_min: TTL_MS_MIN, stored_bytes_max: STORED_BYTES_MAX }
     }

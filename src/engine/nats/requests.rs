@@ -33,6 +33,7 @@ use crate::engine::address::Address;
 use crate::engine::shared::Shared;
 use crate::engine::store::{EngineError, EngineResult, PING_TIMEOUT};
 use crate::engine::tls;
+use crate::engine::window::{OVERLOADED, Window};
 
 /// A connection to `JetStream`.
 pub(crate) struct JetStream {
@@ -40,6 +41,7 @@ pub(crate) struct JetStream {
     /// The subject of replies, without their numbers.
     inbox: String,
     waiting: PendingReplies,
+    window: Window,
     last_number: AtomicU64,
     /// How often the connection was lost.
     losses: watch::Receiver<u64>,
@@ -99,10 +101,10 @@ impl JetStream {
         let (lost, losses) = watch::channel(0);
         let (denied, denials) = watch::channel(Vec::new());
         let mut options = ConnectOptions::new()
-            .name(address.program)
+            .name(if address.is_of_gateway { "tidecache-node" } else { "tidecache" })
             .require_tls(address.is_tls)
             .connection_timeout(PING_TIMEOUT)
-            .ping_interval(PING_TIMEOUT)
+            .ping_interval(PING_INTERVAL)
             .reconnect_delay_callback(|attempts| RECONNECT_MAX.min(RECONNECT * attempts as u32))
             .event_callback(move |event| {
                 if event == Event::Disconnected {
@@ -143,6 +145,7 @@ impl JetStream {
             client,
             inbox,
             waiting,
+            window: Window::default(),
             last_number: AtomicU64::new(0),
             losses,
             denials,
@@ -226,7 +229,8 @@ impl JetStream {
         loop {
             if self.is_up() {
                 since = None;
-                match self.send_once(request).await {
+                let answer = self.window.run(|| self.send_once(request)).await;
+                match answer.ok_or_else(|| EngineError::failure(OVERLOADED))? {
                     Ok(replies) => return Ok(replies),
                     Err(NoReply::NoResponders) => {
                         if !self.was_reached.get() && !self.client.server_info().jetstream {
@@ -252,22 +256,25 @@ impl JetStream {
         self.waiting.lock().insert(number, pending);
         let _place = PendingGuard { waiting: &self.waiting, number };
         let mut losses = self.losses();
-        let reply = format!("{}.{number}", self.inbox);
-        let sent = self.client.publish_with_reply_and_headers(
-            subject.clone(),
-            reply,
-            headers.clone(),
-            payload.clone(),
-        );
-        sent.await.map_err(|error| NoReply::NotSent(error.to_string()))?;
+        // The connection may have been lost while the request waited for room.
+        if !self.is_up() {
+            return Err(NoReply::NoResponders);
+        }
+        let answer = pin!(async {
+            let (subject, reply) = (subject.clone(), format!("{}.{number}", self.inbox));
+            let (client, headers, payload) = (&self.client, headers.clone(), payload.clone());
+            let sent = client.publish_with_reply_and_headers(subject, reply, headers, payload);
+            sent.await.map_err(|error| NoReply::NotSent(error.to_string()))?;
+            answer.await.map_err(|_| NoReply::Unknown(LOST))
+        });
         let delay = if *may_repeat { PROBE_INTERVAL } else { WRITE_PROBE_DELAY };
         let (lost, overtaken) = (pin!(losses.changed()), pin!(self.overtaken(delay)));
         let replies = match select(answer, select(lost, overtaken)).await {
-            Either::Left((Ok(replies), _)) => replies,
+            Either::Left((replies, _)) => replies?,
             Either::Right((Either::Right(_), _)) => {
                 return Err(NoReply::Unknown("NATS does not respond"));
             }
-            _ => return Err(NoReply::Unknown("the connection to NATS was lost")),
+            Either::Right(_) => return Err(NoReply::Unknown(LOST)),
         };
         if replies.iter().any(|reply| reply.status == Some(StatusCode::NO_RESPONDERS)) {
             return Err(NoReply::NoResponders);
@@ -359,6 +366,8 @@ fn url_of((host, port): &(String, u16)) -> String {
     }
 }
 
+/// The library replaces a connection from which no whole message has come in three of these.
+const PING_INTERVAL: Duration = Duration::from_millis(1300);
 /// The time without a reply before a probe is sent, and between probes.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 /// The time before the first probe for a write that cannot be repeated.
@@ -375,5 +384,6 @@ const NO_LEADER: u64 = 503;
 /// `JetStream` is not enabled: for the account, or at all.
 const NOT_ENABLED: [u64; 2] = [10039, 10076];
 
+const LOST: &str = "the connection to NATS was lost";
 const NO_JETSTREAM: &str = "UNSUPPORTED the NATS server has no JetStream and reaches none; add \
     jetstream {} to its configuration, or default_js_domain to that of a leaf node";

@@ -6,7 +6,7 @@ use futures::future::join_all;
 use redis::cmd;
 use tokio::time::{Instant, timeout};
 
-use super::connection::{RedisClient, RedisFailure, RedisResult, Server};
+use super::connection::{RedisClient, RedisResult, Server};
 use crate::engine::shared::Shared;
 use crate::engine::store::{EngineError, EngineResult, PING_TIMEOUT, version_numbers};
 
@@ -42,7 +42,7 @@ impl Masters {
             join_all(masters.iter().map(|server| timeout(PING_TIMEOUT, self.version(server))));
         let (mut servers, mut failed) = (Vec::new(), None);
         for (server, answer) in masters.iter().zip(versions.await) {
-            let answer = answer.unwrap_or_else(|_| Err(RedisFailure::of("no answer")));
+            let answer = answer.unwrap_or_else(|late| Err(late.into()));
             let version = answer.map_err(|failure| failed = Some(failure)).ok();
             servers.push((format!("{}:{}", server.0, server.1), version));
         }

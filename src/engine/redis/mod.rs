@@ -1,22 +1,23 @@
 //! Entries in Redis or Valkey: strings below a prefix, as `tidecache/redis` stores them.
 
 pub(crate) mod connection;
+mod failure;
 pub(crate) mod layout;
+mod link;
 pub(crate) mod masters;
+pub(crate) mod routes;
 pub(crate) mod scan;
 pub(crate) mod script;
 pub(crate) mod tracking;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use redis::{Value, cmd};
-use tokio::time::timeout;
 
 use super::changes::{ChangeFeed, OnChange};
 use super::store::{
-    EngineError, EngineInfo, EngineLimits, EngineResult, EntryStore, PING_TIMEOUT, PutOptions,
-    StoredEntry, WriteCondition,
+    EngineError, EngineInfo, EngineLimits, EngineResult, EntryStore, PutOptions, StoredEntry,
+    WriteCondition,
 };
 use crate::engine::address::{Address, RedisTopology};
 #[cfg(feature = "node")]
@@ -36,14 +37,9 @@ pub(crate) struct Redis {
 }
 
 impl Redis {
-    pub(crate) fn new(
-        address: Address,
-        topology: RedisTopology,
-        prefix: &str,
-        limit: Option<Duration>,
-    ) -> Self {
+    pub(crate) fn new(address: Address, topology: RedisTopology, prefix: &str) -> Self {
         let prefix = prefix.as_bytes().to_vec();
-        let client = Arc::new(RedisClient::new(address, topology, limit));
+        let client = Arc::new(RedisClient::new(address, topology));
         let masters = Masters::new(Arc::clone(&client));
         Self { prefix, client, masters }
     }
@@ -86,7 +82,7 @@ impl EntryStore for Redis {
     }
 
     async fn read(&self, key: &[u8]) -> EngineResult<Option<Vec<u8>>> {
-        match self.client.query(cmd("GET").arg(self.name_of(key))).await {
+        match self.client.query_with_retry(cmd("GET").arg(self.name_of(key))).await {
             Ok(Value::BulkString(stored)) => Ok(Some(stored)),
             Ok(_) => Ok(None),
             Err(failure) if failure.text.contains("WRONGTYPE") => Ok(Some(Vec::new())),
@@ -179,17 +175,7 @@ impl EntryStore for Redis {
     }
 
     async fn is_reachable(&self) -> bool {
-        // The prefix selects a server of a cluster.
-        let answer = timeout(PING_TIMEOUT, self.query_key("EXISTS", b"")).await;
-        if answer.is_err() {
-            // The connection hangs; open a new one next time.
-            self.client.close();
-        }
-        matches!(answer, Ok(Ok(_)))
-    }
-
-    fn reconnect(&self) {
-        self.client.close();
+        self.client.check(&self.prefix).await
     }
 
     fn limits(&self) -> EngineLimits {

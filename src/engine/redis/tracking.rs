@@ -2,15 +2,17 @@
 //! (`CLIENT TRACKING … BCAST`, RESP3) on a connection of its own.
 
 use std::collections::HashMap;
+use std::collections::hash_map::Entry;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use futures::future::{join, join_all};
 use redis::aio::MultiplexedConnection;
-use redis::{ProtocolVersion, PushInfo, PushKind, Value, cmd};
+use redis::{AsyncConnectionConfig, PushInfo, PushKind, Value, cmd};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::connection::{RedisClient, RedisFailure, RedisResult, Server, timeouts};
+use super::connection::{RedisClient, RedisResult, Server};
 use crate::engine::changes::{ChangeFeed, INCOMPLETE_INTERVAL, OnChange};
 use crate::engine::store::PING_TIMEOUT;
 
@@ -48,28 +50,22 @@ impl<P: OnChange> RedisTracking<'_, P> {
         connections: &mut HashMap<Server, TrackingConnection>,
         changes: &UnboundedSender<(u64, PushInfo)>,
     ) -> RedisResult<()> {
-        let limit = |_| RedisFailure::of("no answer");
-        let masters = timeout(PING_TIMEOUT, self.client.masters()).await.map_err(limit)??;
-        connections.retain(|server, _| masters.contains(server));
+        let ping = async |(server, connection): (&Server, &mut TrackingConnection)| {
+            let answer =
+                timeout(PING_TIMEOUT, cmd("PING").exec_async(&mut connection.client)).await;
+            matches!(answer, Ok(Ok(()))).then(|| server.clone())
+        };
+        let pings = join_all(connections.iter_mut().map(ping));
+        let (alive, masters) = join(pings, timeout(PING_TIMEOUT, self.client.masters())).await;
+        let masters = masters??;
+        connections
+            .retain(|it, _| masters.contains(it) && alive.iter().flatten().any(|up| up == it));
         for server in masters {
-            if let Some(connection) = connections.get_mut(&server) {
-                if connection.checked_at.elapsed() < PING_INTERVAL {
-                    continue;
-                }
-                connection.checked_at = Instant::now();
-                let ping = cmd("PING");
-                let answer =
-                    timeout(PING_TIMEOUT, ping.query_async::<Value>(&mut connection.client)).await;
-                if matches!(answer, Ok(Ok(_))) {
-                    continue;
-                }
-                connections.remove(&server);
+            if let Entry::Vacant(place) = connections.entry(server) {
+                self.changes.set_incomplete();
+                let opened = timeout(PING_TIMEOUT, self.open(place.key(), changes.clone())).await;
+                place.insert(opened??);
             }
-            self.changes.set_incomplete();
-            let connection = timeout(PING_TIMEOUT, self.open(&server, changes.clone()))
-                .await
-                .map_err(limit)??;
-            connections.insert(server, connection);
         }
         Ok(())
     }
@@ -82,12 +78,12 @@ impl<P: OnChange> RedisTracking<'_, P> {
         static NEXT: AtomicU64 = AtomicU64::new(0);
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
         let sender = move |push: PushInfo| changes.send((number, push)).map_err(drop);
-        let config = timeouts(Some(PING_TIMEOUT)).set_push_sender(sender);
-        let mut client = self.client.open_with(server, ProtocolVersion::RESP3, config).await?;
+        let config = AsyncConnectionConfig::new().set_push_sender(sender);
+        let mut client = self.client.open_for_pushes(server, config).await?;
         let mut tracking = cmd("CLIENT");
         tracking.arg("TRACKING").arg("ON").arg("BCAST").arg("PREFIX").arg(self.prefix);
         tracking.query_async::<Value>(&mut client).await?;
-        Ok(TrackingConnection { number, client, checked_at: Instant::now() })
+        Ok(TrackingConnection { number, client })
     }
 
     /// Reports pushed changes for the duration `span`, or until a connection is lost.
@@ -131,11 +127,7 @@ impl<P: OnChange> RedisTracking<'_, P> {
 struct TrackingConnection {
     number: u64,
     client: MultiplexedConnection,
-    /// When it last responded.
-    checked_at: Instant,
 }
 
-/// How often to look for new masters.
+/// How often to look for new masters, and to check the connections.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// How often to check a connection.
-const PING_INTERVAL: Duration = Duration::from_secs(5);

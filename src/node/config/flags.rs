@@ -90,6 +90,7 @@ fn place(parser: &mut lexopt::Parser, count: usize) -> usize {
 fn check_open(name: &str, value: &str) -> Result<(), ConfigError> {
     let instead = match name {
         "engine_password" => ENGINE,
+        "engine_sentinel_password" => &ENGINE.replace("_PASSWORD", "_SENTINEL_PASSWORD"),
         // A login, valid or not, stands before the `@`.
         "engine" if value.contains('@') => ENGINE,
         "tls_key" if pem::is_text(value) => {
@@ -134,7 +135,8 @@ file. Flags override variables, and variables override the file.
                          redis+cluster://HOST:PORT,HOST:PORT, redis+sentinel://HOST:PORT/MASTER or
                          nats://HOST:PORT,HOST:PORT/BUCKET (tls for TLS)
   --engine-user NAME     the engine's user; set the password with TIDECACHE_ENGINE_PASSWORD or
-                         engine_password in the file, or put both into the URL there
+                         engine_password in the file, or put both into the URL there; that of
+                         sentinels is engine_sentinel_password
   --prefix TEXT          prefix of all keys in the engine (tidecache:; none with NATS)
   --id NAME              name of the node for tools
   --epoch NUMBER         number of the cluster's configuration (1)

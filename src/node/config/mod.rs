@@ -18,7 +18,7 @@ use std::env;
 use std::path::{Path, PathBuf};
 
 use crate::cluster::session::Token;
-use crate::engine::address::Address;
+use crate::engine::address::{Address, NO_SENTINELS};
 use crate::node::log::Level;
 use crate::policy::PolicyKind;
 use error::ConfigError;
@@ -222,13 +222,19 @@ impl RawSettings {
             self.texts.get(name).map(|text| text.trim_end_matches(['\r', '\n']).to_owned())
         };
         let (user, password) = (login("engine_user"), login("engine_password"));
+        let of_sentinels = login("engine_sentinel_password");
+        let in_error = |name, what| ConfigError(format!("engine_{name}: {what}"));
         let Some(address) = self.read("engine", Address::parse)? else {
+            if of_sentinels.is_some() {
+                return Err(in_error("sentinel_password", NO_SENTINELS.into()));
+            }
             let is_given = user.is_some() || password.is_some();
             let error = "engine_user and engine_password need the setting engine";
             return if is_given { Err(ConfigError(error.into())) } else { Ok(None) };
         };
-        let with_login = address.with_login(user, password);
-        with_login.map(Some).map_err(|what| ConfigError(format!("engine_password: {what}")))
+        let address = address.with_login(user, password).map_err(|it| in_error("password", it))?;
+        let address = address.with_sentinel_password(of_sentinels);
+        address.map(Some).map_err(|what| in_error("sentinel_password", what))
     }
 
     fn tls(&self) -> Result<Option<(Pem, Pem)>, ConfigError> {

@@ -6,7 +6,7 @@
 use strsim::levenshtein;
 
 /// The names of all settings, as in the file.
-pub(crate) const NAMES: [&str; 25] = [
+pub(crate) const NAMES: [&str; 26] = [
     "listen",
     "ws",
     "http",
@@ -30,13 +30,14 @@ pub(crate) const NAMES: [&str; 25] = [
     "engine",
     "engine_user",
     "engine_password",
+    "engine_sentinel_password",
     "prefix",
     "log",
 ];
 
 /// Settings whose text may be anything, also in quotes.
-pub(crate) const FREE_TEXTS: [&str; 5] =
-    ["id", "nodes", "engine_user", "engine_password", "prefix"];
+pub(crate) const FREE_TEXTS: [&str; 6] =
+    ["id", "nodes", "engine_user", "engine_password", "engine_sentinel_password", "prefix"];
 
 /// Describes an unknown setting of the file.
 pub(crate) fn unknown(given: &str) -> String {

@@ -18,11 +18,12 @@ pub(crate) mod updates;
 use std::rc::Rc;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep_until};
 
 use crate::engine::address::Address;
 use crate::engine::any::AnyStore;
 use crate::engine::store::{EngineError, EntryStore};
+use crate::engine::window::within;
 use crate::node::log::{Level, Log};
 use crate::wire::{Encoder, Protocol};
 use locks::KeyLock;
@@ -47,7 +48,7 @@ impl Engine {
         publish: impl Fn(Option<&[u8]>) + 'static,
     ) -> Self {
         let name = address.name();
-        let store = AnyStore::new(address, prefix, Some(limit)).expect("a server has all engines");
+        let store = AnyStore::new(address, prefix).expect("a server has all engines");
         Self { status: EngineStatus::new(name, prefix, Box::new(publish)), limit, store }
     }
 
@@ -60,7 +61,7 @@ impl Engine {
             lock.acquired().await;
             commands::run(status, &self.store, frame, protocol, &mut answer).await
         };
-        let done = timeout(self.limit, work).await;
+        let done = within(self.limit, work).await;
         let error = match done {
             Ok(Ok(())) => return answer,
             Ok(Err(error)) => error,

@@ -57,6 +57,34 @@ async fn calls_follow_the_master_that_sentinel_names() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_silent_connection_is_replaced() {
+    let silenced = |kind: &str| {
+        let mut peer = Peer::start(kind, &[]);
+        let port = peer.run("return (peer.line = await peer.Line.before(peer.server.port)).port");
+        let cache = peer.builder().engine(format!("{kind}://127.0.0.1:{port}")).build().unwrap();
+        async move {
+            cache.set("k", "v").await.unwrap();
+            peer.run("peer.line.silence('down'); peer.line.mend()");
+            let short = cache.with_timeout(SHORT);
+            until("a read", async || short.get::<String>("k").await.is_ok()).await;
+        }
+    };
+    join(silenced("redis"), silenced("nats")).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn sentinels_have_a_password_of_their_own() {
+    let master = Peer::start("redis", &[]);
+    let monitor = format!("sentinel monitor main {} 1", master.url[8..].replace(':', " "));
+    let sentinel = Peer::start("redis", &[&monitor, "requirepass secret"]);
+    let options = master.builder().engine(sentinel.url.replace("://", "+sentinel://") + "/main");
+    let error = options.clone().build().unwrap().connect().await.unwrap_err();
+    assert!(error.to_string().contains("sentinel_password"), "{error}");
+    options.sentinel_password("secret").build().unwrap().set("k", "v").await.unwrap();
+    assert!(master.builder().sentinel_password("secret").build().is_err());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_call_to_a_server_that_hangs_ends_by_its_timeout_by_drop_or_by_close() {
     for kind in ["redis", "nats"] {
         let mut peer = Peer::start(kind, &[]);

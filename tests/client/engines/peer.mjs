@@ -10,6 +10,7 @@ import path from 'node:path';
 import process from 'node:process';
 import { createInterface } from 'node:readline';
 
+import { Line } from '../../../benches/js/links-line.mjs';
 import { DistributedCache } from '../../../pkg/cluster.js';
 import { freeze } from '../../engines/lib/freeze.mjs';
 import { NatsServers } from '../../engines/lib/nats-servers.mjs';
@@ -21,6 +22,7 @@ const hosts = (servers) => servers.map(({ port }) => `127.0.0.1:${port}`).join('
 
 const peer = {
   freeze,
+  Line,
 
   /** Starts an engine, and returns its address. `more` are lines of its configuration. */
   async start(kind, more = []) {

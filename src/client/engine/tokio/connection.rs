@@ -18,6 +18,7 @@ use crate::engine::address::Address;
 use crate::engine::any::AnyStore;
 use crate::engine::shared::Shared;
 use crate::engine::store::{EngineError, EngineResult, EntryStore, PING_TIMEOUT};
+use crate::engine::window::within;
 
 /// What the calls and the tasks of one client share.
 pub(super) struct EngineConnection {
@@ -28,7 +29,7 @@ pub(super) struct EngineConnection {
     store: Shared<Option<Arc<AnyStore>>>,
     closed: SetOnce<()>,
     servers: Shared<Vec<NodeStatus>>,
-    /// Notified when a call has failed.
+    /// Notified when a call has failed or is slow.
     failed: Notify,
     /// Whether the task runs that checks the servers and watches changes.
     is_monitored: AtomicBool,
@@ -71,7 +72,7 @@ impl EngineConnection {
         limit: Duration,
         call: impl Fn() -> F,
     ) -> Result<T, ClientError> {
-        let attempts = pin!(timeout(limit, async {
+        let mut attempts = pin!(within(limit, async {
             let mut is_first = true;
             loop {
                 match call().await {
@@ -80,7 +81,12 @@ impl EngineConnection {
                 }
             }
         }));
-        match self.unless_closed(attempts).await? {
+        let mut answer = self.unless_closed(pin!(timeout(SLOW, &mut attempts))).await?;
+        if answer.is_err() {
+            self.failed.notify_one();
+            answer = Ok(self.unless_closed(attempts).await?);
+        }
+        match answer.and_then(|answer| answer) {
             Ok(answer) => answer.map_err(|error| self.error(&error)),
             Err(_) => Err(self.error(&no_answer(limit))),
         }
@@ -148,11 +154,6 @@ impl EngineConnection {
         let mut found = store.info().await?.servers.to_vec();
         found.sort();
         let mut servers = self.servers.lock();
-        let was_known = servers.iter().any(|server| server.state == NodeState::Up);
-        if was_known && !servers.iter().map(|it| &it.id).eq(found.iter().map(|it| &it.0)) {
-            // A master that was replaced may hang instead of closing its connections.
-            store.reconnect();
-        }
         let round_trip = servers.first().map_or(Duration::ZERO, |server| server.round_trip);
         let status = |(id, is_up)| {
             let state = if is_up { NodeState::Up } else { NodeState::Down };
@@ -181,19 +182,18 @@ impl Monitor {
     async fn check(&self, store: &AnyStore) {
         let (connection, mut is_suspect) = (&self.0, true);
         loop {
-            let mut is_up = store.is_reachable().await;
-            if is_up {
-                // The first request may have had to connect.
-                let start = Instant::now();
-                is_up = store.is_reachable().await;
+            let finding = async {
+                let find = || timeout(2 * PING_TIMEOUT, connection.find_servers(store));
+                is_suspect && !matches!(find().await, Ok(Ok(())))
+            };
+            let (is_up, is_missing) = join(store.is_reachable(), finding).await;
+            // The first request may have had to connect.
+            let start = Instant::now();
+            if is_up && store.is_reachable().await {
                 let round_trip = start.elapsed();
                 connection.servers.lock().iter_mut().for_each(|it| it.round_trip = round_trip);
-            }
-            if is_suspect || !is_up {
-                let found = timeout(2 * PING_TIMEOUT, connection.find_servers(store)).await;
-                if !is_up && !matches!(found, Ok(Ok(()))) {
-                    connection.servers.lock().iter_mut().for_each(|it| it.state = NodeState::Down);
-                }
+            } else if is_missing {
+                connection.servers.lock().iter_mut().for_each(|it| it.state = NodeState::Down);
             }
             sleep_until(Instant::now() + CHECK_INTERVAL_MIN).await;
             is_suspect = !is_up
@@ -217,6 +217,8 @@ fn no_answer(limit: Duration) -> EngineError {
     EngineError::failure(format!("no answer within {ms} ms; a write may have taken effect"))
 }
 
+/// A call that takes longer causes a check.
+const SLOW: Duration = Duration::from_millis(500);
 /// The pause between attempts of `connect`.
 const CONNECT_INTERVAL: Duration = Duration::from_millis(100);
 /// The time between checks while something fails, and otherwise.

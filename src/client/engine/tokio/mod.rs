@@ -26,12 +26,13 @@ use near::NearCopies;
 /// Checks the options and returns the backend; `None` if the feature of its engine is missing.
 pub(super) fn open(url: &str, options: &Options) -> Result<Option<Box<dyn Backend>>, ClientError> {
     let address = Address::parse(url)
+        .and_then(|address| address.with_sentinel_password(options.sentinel_password.clone()))
         .map_err(|why| ClientError::invalid(format!("the engine's address is invalid: {why}")))?;
     refuse_options_of_nodes(options)?;
     let roots = roots_of(&options.root_certificates)?;
-    let address = Address { roots, program: "tidecache", ..address };
+    let address = Address { roots, is_of_gateway: false, ..address };
     let prefix = options.prefix.as_deref().unwrap_or(address.default_prefix());
-    let Some(store) = AnyStore::new(address.clone(), prefix, None) else {
+    let Some(store) = AnyStore::new(address.clone(), prefix) else {
         return Ok(None);
     };
     let near = (options.near > 0).then(|| NearCopies::new(options.near)).transpose()?;

@@ -1,0 +1,143 @@
+//! Limits the commands under way on a connection to those that can be answered in time.
+//!
+//! Sockets hold seconds of commands, so under overload every answer would come too late. A command
+//! that took `t` as the `n`th under way shows that the line carries `n / t`, and the window is what
+//! it carries in [`TARGET`] of the timeout. Other commands wait here in their order, and are
+//! refused when too little of their time is left. There is no limit until a queue shows.
+
+use std::time::Duration;
+
+use tokio::sync::{Mutex, Notify};
+use tokio::time::error::Elapsed;
+use tokio::time::{Instant, timeout};
+
+use super::shared::Shared;
+
+tokio::task_local! {
+    /// When the running call began, and its timeout.
+    static CALL: (Instant, Duration);
+}
+
+/// Runs a call for at most `limit`. Commands outside of calls, such as checks, pass every window.
+pub(crate) fn within<F: Future>(
+    limit: Duration,
+    call: F,
+) -> impl Future<Output = Result<F::Output, Elapsed>> {
+    CALL.scope((Instant::now(), limit), timeout(limit, call))
+}
+
+/// The window of one connection.
+#[derive(Default)]
+pub(crate) struct Window {
+    state: Shared<WindowState>,
+    /// Held by the first command that waits.
+    turn: Mutex<()>,
+    room: Notify,
+}
+
+#[derive(Default)]
+struct WindowState {
+    under_way: u32,
+    size: Option<u32>,
+    /// The round trip without a queue, and the last one.
+    least: Option<Duration>,
+    last: Duration,
+}
+
+/// A command under way.
+struct Place<'a> {
+    window: &'a Window,
+    start: Instant,
+    limit: Duration,
+    /// How many were under way with it when it started.
+    number: u32,
+    is_answered: bool,
+}
+
+impl Window {
+    /// Runs `send` when there is room; `None` if it is refused.
+    pub(crate) async fn run<F: Future>(&self, send: impl FnOnce() -> F) -> Option<F::Output> {
+        let Ok((began, limit)) = CALL.try_with(|call| *call) else { return Some(send().await) };
+        let is_limited = self.state.lock().size.is_some();
+        let turn = if is_limited { Some(self.turn.lock().await) } else { None };
+        let mut place = loop {
+            {
+                let (start, mut state) = (Instant::now(), self.state.lock());
+                let needed = (state.last * 5 / 4).min(limit / 10 * 9);
+                if is_limited && limit.saturating_sub(start - began) < needed {
+                    return None;
+                }
+                if !is_limited || state.size.is_none_or(|size| state.under_way < size) {
+                    state.under_way += 1;
+                    let number = state.under_way;
+                    break Place { window: self, start, limit, number, is_answered: false };
+                }
+            }
+            self.room.notified().await;
+        };
+        drop(turn);
+        let answer = send().await;
+        place.is_answered = true;
+        Some(answer)
+    }
+}
+
+impl Drop for Place<'_> {
+    fn drop(&mut self) {
+        let (took, mut state) = (self.start.elapsed(), self.window.state.lock());
+        // So few make no queue: if they are slow, the line has become longer.
+        let is_alone = self.number <= SIZE_MIN;
+        if self.is_answered && (is_alone || state.least.is_none_or(|least| took < least)) {
+            state.least = Some(took);
+        }
+        let fits = (f64::from(self.number) * TARGET * self.limit.div_duration_f64(took)) as u32;
+        state.size = if took > state.least.unwrap_or_default() + self.limit / 16 {
+            Some(fits.max(SIZE_MIN))
+        } else {
+            let is_wanted = state.size.is_some() && self.window.turn.try_lock().is_err();
+            is_wanted.then_some(fits.max(2 * self.number))
+        };
+        (state.under_way, state.last) = (state.under_way - 1, took);
+        self.window.room.notify_one();
+    }
+}
+
+/// The part of its timeout that a command should take in a full window.
+const TARGET: f64 = 0.6;
+const SIZE_MIN: u32 = 2;
+
+/// Why a command was refused.
+pub(crate) const OVERLOADED: &str =
+    "more calls are under way than it answers in time, so this one was not sent; make fewer";
+
+#[cfg(test)]
+mod tests {
+    use futures::future::join_all;
+    use tokio::time::sleep_until;
+
+    use super::*;
+
+    /// Begins a call each `gap_us` on a line that takes `work_us` for each and is 200 ms long.
+    /// Returns how many of the second half succeed.
+    async fn succeeding(calls: u64, gap_us: u64, work_us: u64) -> usize {
+        let (window, free_at) = (&Window::default(), &Shared::new(Instant::now()));
+        let (start, us) = (Instant::now(), Duration::from_micros);
+        let send = || {
+            free_at.set(free_at.get().max(Instant::now()) + us(work_us));
+            sleep_until(free_at.get() + us(200_000))
+        };
+        let call = async |number: u64| {
+            sleep_until(start + us(number * gap_us)).await;
+            let answer = within(Duration::from_secs(1), window.run(send)).await;
+            number >= calls / 2 && answer == Ok(Some(()))
+        };
+        join_all((0..calls).map(call)).await.into_iter().filter(|it| *it).count()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn what_fits_succeeds_and_overload_keeps_the_rate() {
+        assert_eq!(succeeding(2000, 0, 300).await, 1000, "a burst");
+        assert_eq!(succeeding(1000, 10_000, 10_000).await, 500, "what just fits");
+        assert!(succeeding(10_000, 1000, 10_000).await >= 450, "ten times as much");
+    }
+}
