@@ -92,7 +92,9 @@ impl Drop for Place<'_> {
         }
         let fits = (f64::from(self.number) * TARGET * self.limit.div_duration_f64(took)) as u32;
         state.size = if took > state.least.unwrap_or_default() + self.limit / 16 {
-            Some(fits.max(SIZE_MIN))
+            // What was given up is still on the line, and has to drain.
+            let drained = state.size.unwrap_or(fits).min(fits / 2);
+            Some(if self.is_answered { fits } else { drained }.max(SIZE_MIN))
         } else {
             let is_wanted = state.size.is_some() && self.window.turn.try_lock().is_err();
             is_wanted.then_some(fits.max(2 * self.number))
