@@ -22,6 +22,8 @@ mod links;
 mod loads;
 #[path = "cluster/near.rs"]
 mod near;
+#[path = "cluster/overload.rs"]
+mod overload;
 #[path = "cluster/refusals.rs"]
 mod refusals;
 #[path = "cluster/rules.rs"]

@@ -9,6 +9,7 @@
 
 mod admission;
 mod maintenance;
+mod stalls;
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -20,7 +21,7 @@ use crate::wire::{Reply, Version};
 use super::clock::Now;
 use super::config::{Config, ConfigError};
 use super::event::{Action, Cause, ClientRequest, Error, Input, Outcome, Output};
-use super::exchange::{Completion, Exchange, MESSAGES_MAX, OperationTime};
+use super::exchange::{Completion, Exchange, OperationTime};
 use super::health::NodeHealth;
 use super::lease::{LEASE_MS, Load, Release};
 use super::operation::{Event, HintDelivery, Operation, Task};
@@ -47,6 +48,8 @@ pub struct Coordinator {
     /// The nodes that are receiving hints, one bit each.
     delivering: u32,
     next_operation: u64,
+    /// The time of the last event that was no request, if stalls are excused.
+    last_event: Option<Instant>,
 }
 
 impl Coordinator {
@@ -65,6 +68,7 @@ impl Coordinator {
             admission: AdmissionQueue::default(),
             delivering: 0,
             next_operation: 1,
+            last_event: None,
         })
     }
 
@@ -72,6 +76,11 @@ impl Coordinator {
     pub fn handle(&mut self, now: Now, input: Input) {
         self.exchange.now = now;
         let is_lost = matches!(input, Input::Lost { .. });
+        // A program that blocks its event loop can still make requests.
+        let may_stall = matches!(input, Input::Request(_)) && self.last_event.is_some();
+        if !may_stall {
+            self.notice_stall();
+        }
         match input {
             Input::Request(request) => self.open(request),
             Input::Reply { node, id, reply } => self.settle(node, id, Ok(reply)),
@@ -97,7 +106,7 @@ impl Coordinator {
             Input::Congested { node, is_full } => self.exchange.set_full(node, is_full),
             Input::Wake => {}
         }
-        self.run_maintenance();
+        self.run_maintenance(!may_stall);
     }
 
     /// Changes to another configuration with a higher epoch. Close all connections before, and
@@ -116,7 +125,7 @@ impl Coordinator {
         }
         new.exchange.now = now;
         new.exchange.take_over(&mut self.exchange);
-        new.next_operation = self.next_operation;
+        (new.next_operation, new.last_event) = (self.next_operation, self.last_event);
         let operations = self.operations.drain();
         *self = new;
         for (_, operation) in operations {
@@ -129,7 +138,7 @@ impl Coordinator {
             let left = current.timeout.saturating_sub(now.since(current.started));
             self.spawn(Some(request), left, task);
         }
-        self.run_maintenance();
+        self.run_maintenance(true);
         Ok(())
     }
 
@@ -303,7 +312,7 @@ impl Coordinator {
         let id = self.next_operation;
         self.next_operation += 1;
         let started = self.exchange.now;
-        let current = OperationTime { base: id * MESSAGES_MAX, sent: 0, started, timeout };
+        let current = OperationTime::new(id, started, timeout);
         let is_parked =
             request.is_some() && !(self.exchange.clock.is_set() && self.has_room(&task));
         let operation = Operation {
@@ -315,6 +324,7 @@ impl Coordinator {
             has_outcome: request.is_none(),
             is_written: false,
             wake_at: started.instant + timeout,
+            paused_until: Instant::ORIGIN,
         };
         self.timers.push(operation.wake_at, id);
         if is_parked {
@@ -375,7 +385,7 @@ impl Coordinator {
         let now = self.exchange.now.instant;
         let next = next.map(|next| if next > now { next } else { now + Duration::from_millis(1) });
         let deadline = operation.deadline();
-        let wake_at = next.map_or(deadline, |next| next.min(deadline));
+        let wake_at = next.map_or(deadline, |next| next.max(operation.paused_until).min(deadline));
         if core::mem::replace(&mut operation.wake_at, wake_at) != wake_at {
             self.timers.push(wake_at, id);
         }

@@ -28,6 +28,7 @@ use super::health::Budget;
 use super::node::{LinkState, Node, NodeLimits, bytes_of};
 use super::random::SeededRandom;
 use super::stats::Stats;
+use super::window::WINDOW_START;
 use limits::Limits;
 use links::NodeListAgreement;
 use near::near_cache;
@@ -45,6 +46,8 @@ pub(super) struct Exchange {
     pub(super) near: NearCache<Version>,
     /// The timing of the operation that is handled now.
     pub(super) current: OperationTime,
+    /// When the client's last stall ended, and how long it was.
+    pub(super) stall: (Instant, Duration),
     nodes: Vec<Node>,
     pending: Sequence<Pending>,
     outputs: VecDeque<Output>,
@@ -65,6 +68,19 @@ pub(super) struct OperationTime {
     pub(super) sent: u64,
     pub(super) started: Now,
     pub(super) timeout: Duration,
+    /// How often a stall of the client has moved `started`.
+    pub(super) extensions: u8,
+}
+
+impl OperationTime {
+    pub(super) const fn new(operation: u64, started: Now, timeout: Duration) -> Self {
+        Self { base: operation * MESSAGES_MAX, sent: 0, started, timeout, extensions: 0 }
+    }
+
+    /// Starts the timeout again.
+    pub(super) const fn restart(&mut self, now: Now) {
+        (self.started, self.extensions) = (now, 0);
+    }
 }
 
 #[derive(Debug)]
@@ -74,6 +90,9 @@ struct Pending {
     to: Correlation,
     sent: Now,
     bytes: usize,
+    /// How many messages were in flight to the node with this one.
+    in_flight: usize,
+    timeout: Duration,
 }
 
 /// Identifies a message within its operation.
@@ -102,7 +121,8 @@ impl Exchange {
             stats: Stats::default(),
             limits: Limits::of(&config),
             near: near_cache(&config),
-            current: OperationTime { base: 0, sent: 0, started: now, timeout: Duration::ZERO },
+            current: OperationTime::new(0, now, Duration::ZERO),
+            stall: (now.instant, Duration::ZERO),
             nodes: config.nodes.iter().map(|_| Node::new()).collect(),
             pending: Sequence::default(),
             outputs: VecDeque::new(),
@@ -128,6 +148,7 @@ impl Exchange {
     ) -> Result<(), Cause> {
         let is_hello = why == Purpose::Hello;
         let is_allowed = self.is_allowed(node, why, &message);
+        let widest = self.nodes.iter().fold(WINDOW_START, |most, node| most.max(node.window.size));
         let state = &mut self.nodes[node as usize];
         match state.link {
             _ if self.agreement.is_apart && !is_hello => return Err(Cause::Nodes),
@@ -137,7 +158,7 @@ impl Exchange {
             _ => {}
         }
         let bytes = bytes_of(&message);
-        if state.is_busy(bytes) && !is_hello {
+        if state.is_busy(bytes, widest) && !is_hello {
             self.stats.busy += 1;
             return Err(if state.link == LinkState::Dialed { Cause::Down } else { Cause::Busy });
         }
@@ -145,8 +166,9 @@ impl Exchange {
         debug_assert!(self.current.sent < MESSAGES_MAX, "an operation sends so many at most");
         let id = self.current.base + self.current.sent;
         let output = Output::Send { node, id, why, message };
-        self.pending.push(id, Pending { node, is_hello, to, sent: self.now, bytes });
         (state.in_flight, state.bytes) = (state.in_flight + 1, state.bytes + bytes);
+        let (sent, in_flight, timeout) = (self.now, state.in_flight, self.current.timeout);
+        self.pending.push(id, Pending { node, is_hello, to, sent, bytes, in_flight, timeout });
         if state.link == LinkState::Up || is_hello {
             self.outputs.push_back(output);
         } else {
@@ -163,15 +185,30 @@ impl Exchange {
         id: u64,
         result: Result<Reply, Cause>,
     ) -> Option<Completion> {
-        let pending = self.pending.get(id).filter(|pending| pending.node == node)?;
-        let (to, round_trip) = (pending.to, self.now.since(pending.sent));
-        let (is_reply, is_hello, bytes) = (result.is_ok(), pending.is_hello, pending.bytes);
-        self.pending.remove(id);
-        let state = &mut self.nodes[node as usize];
+        let state = self.nodes.get_mut(node as usize)?;
+        if self.pending.get(id).is_none_or(|pending| pending.node != node) {
+            if result.is_ok() && state.link == LinkState::Up {
+                state.window.answered_too_late(state.in_flight);
+            }
+            return None;
+        }
+        let Pending { to, sent, is_hello, bytes, in_flight, timeout, .. } =
+            self.pending.remove(id)?;
+        let (is_reply, round_trip) = (result.is_ok(), self.now.since(sent));
         (state.in_flight, state.bytes) = (state.in_flight - 1, state.bytes - bytes);
+        let (resumed, stall) = self.stall;
         match &result {
             Ok(Reply::Busy) => {}
-            Ok(_) => state.health.answered(self.now.instant, round_trip),
+            // The answer has mostly waited for the client.
+            Ok(_) if sent.instant < resumed && round_trip < stall + stall => {
+                state.health.answered(self.now.instant, state.health.round_trip());
+            }
+            Ok(_) => {
+                state.health.answered(self.now.instant, round_trip);
+                if !is_hello {
+                    state.window.answered(in_flight, round_trip, timeout);
+                }
+            }
             Err(_) => state.health.failed(self.now.instant, &mut self.random),
         }
         if let Ok(reply) = &result {
@@ -340,9 +377,17 @@ impl Exchange {
         Duration::from_nanos(nanos / u64::from(of) * u64::from(part))
     }
 
-    /// Returns after how long a replica counts as late in the current operation.
+    /// Returns after how long a replica counts as late in the current operation: a quarter of the
+    /// timeout, or half as long again as the median node takes. Otherwise every read would ask one
+    /// more replica just when the connections are full.
     pub(super) fn replica_timeout(&self) -> Duration {
-        self.current.timeout / 4
+        let quarter = self.share(1, 4);
+        let quarter_us = quarter.as_secs() * 1_000_000 + u64::from(quarter.subsec_micros());
+        let times = self.nodes.iter().map(|node| u64::from(node.health.mean_us) * 3 / 2);
+        let slow = times.filter(|&us| us > quarter_us);
+        let slower = |us: u64| slow.clone().filter(|&other| other >= us).count();
+        let median = slow.clone().filter(|&us| 2 * slower(us) > self.nodes.len()).max();
+        median.map_or(quarter, Duration::from_micros)
     }
 
     pub(super) fn below(&mut self, limit: u64) -> u64 {

@@ -39,7 +39,7 @@ pub(super) struct Health {
     /// The last response times in microseconds; 0 for those still missing.
     round_trips: [u32; SAMPLES],
     next: usize,
-    mean_us: u32,
+    pub(super) mean_us: u32,
     last_answer: Option<Instant>,
     failures: u32,
     /// How often the breaker has opened since the last answer.

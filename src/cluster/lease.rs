@@ -95,7 +95,7 @@ impl Load {
                     Ok(Reply::Granted) => Some(self.grant(exchange)),
                     Ok(Reply::Denied { until_ms }) => {
                         // The timeout runs again: the other client is still loading.
-                        exchange.current.started = exchange.now;
+                        exchange.current.restart(exchange.now);
                         let now = exchange.now.instant;
                         let denied = *self.denied.get_or_insert(now);
                         let waited = now.saturating_since(denied);

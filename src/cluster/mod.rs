@@ -51,6 +51,7 @@ pub mod session;
 mod stats;
 mod timers;
 mod touch;
+mod window;
 mod write;
 
 #[cfg(feature = "client")]

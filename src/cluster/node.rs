@@ -9,6 +9,7 @@ use crate::wire::Request;
 use super::event::{Cause, Output};
 use super::health::Health;
 use super::hint::Hints;
+use super::window::Window;
 
 #[derive(Debug)]
 pub(super) struct Node {
@@ -21,6 +22,7 @@ pub(super) struct Node {
     pub(super) dialed: Option<Instant>,
     pub(super) is_full: bool,
     pub(super) in_flight: usize,
+    pub(super) window: Window,
     /// The total length of the values in flight.
     pub(super) bytes: usize,
     /// Greetings since the last one that was answered.
@@ -87,6 +89,7 @@ impl Node {
             dialed: None,
             is_full: false,
             in_flight: 0,
+            window: Window::new(),
             bytes: 0,
             greetings: 0,
             allowed: None,
@@ -97,23 +100,25 @@ impl Node {
     }
 
     /// Returns the sort key for the order in which a read asks its replicas.
-    pub(super) fn order(&self) -> (bool, bool, bool, u32) {
+    pub(super) fn order(&self) -> (bool, bool, bool, u32, bool) {
         let (is_open, mean_us) = self.health.order();
         let is_unreachable =
             matches!(self.link, LinkState::Down(_) | LinkState::Dialed | LinkState::Refused(_));
-        (is_unreachable, is_open, self.link != LinkState::Up, mean_us)
+        (is_unreachable, is_open, self.link != LinkState::Up, mean_us, !self.has_room_for(0))
     }
 
-    /// Whether a value may be sent. The largest ones are sent alone.
-    pub(super) const fn has_room_for(&self, bytes: usize) -> bool {
-        bytes == 0 || self.bytes == 0 || self.bytes + bytes <= BYTES_MAX
+    /// Whether a request with a value of `bytes` may start. The largest values are sent alone.
+    pub(super) fn has_room_for(&self, bytes: usize) -> bool {
+        let fits = bytes == 0 || self.bytes == 0 || self.bytes + bytes <= self.window.bytes();
+        fits && !self.is_full && self.in_flight < self.window.size
     }
 
-    /// Whether no message but a greeting may be sent. The limit is higher than in
-    /// [`Node::has_room_for`], for values that a request has already sent to other replicas.
-    pub(super) const fn is_busy(&self, bytes: usize) -> bool {
+    /// Whether no message but a greeting may be sent, if the largest window of all nodes is
+    /// `widest`. The limits are higher than in [`Node::has_room_for`], for requests that have
+    /// started: when a connection is lost, all that waited there go to other nodes at once.
+    pub(super) const fn is_busy(&self, bytes: usize, widest: usize) -> bool {
         let is_over = bytes > 0 && self.bytes > 0 && self.bytes + bytes > BEHIND_BYTES_MAX;
-        self.is_full || self.in_flight >= IN_FLIGHT_MAX || is_over
+        self.is_full || self.in_flight >= 4 * widest + 256 || is_over
     }
 
     /// Removes the message `id` if it still waits for the greeting.
@@ -128,12 +133,6 @@ pub(super) fn bytes_of(message: &Request) -> usize {
         _ => 0,
     }
 }
-
-/// The maximum number of unanswered messages to a node.
-pub(super) const IN_FLIGHT_MAX: usize = 1024;
-
-/// A request waits if its value would exceed this length of values in flight to a node.
-pub(super) const BYTES_MAX: usize = 1 << 20;
 
 /// The maximum length of values in flight to a node that is slower than the quorum.
 const BEHIND_BYTES_MAX: usize = 2 << 20;

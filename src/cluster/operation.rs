@@ -35,6 +35,8 @@ pub(super) struct Operation {
     /// Whether it was a write that succeeded.
     pub(super) is_written: bool,
     pub(super) wake_at: Instant,
+    /// After a stall of the client, its task is not woken before this.
+    pub(super) paused_until: Instant,
 }
 
 #[derive(Debug)]

@@ -12,7 +12,7 @@
 //!    for as many as are missing. With 2R ≤ N this would need more replicas than the read itself,
 //!    so there later reads may return an older value.
 //!
-//! If a connection fails, or a quarter of the timeout passes without an answer, the next replica is
+//! If a connection fails, or a replica is late ([`Exchange::replica_timeout`]), the next one is
 //! asked at once. This *failover* does not use the budget for hedged reads; otherwise a silent node
 //! would make reads fail as soon as the budget is empty.
 
@@ -67,11 +67,9 @@ impl Read {
         let goes_back = how == Consistency::One || 2 * read <= total;
         let waits = config.read_repair == ReadRepair::Blocking && !goes_back;
         let knowers = if waits && config.rules.holds(Rule::Knowers) { total - read + 1 } else { 0 };
-        let mut order = replicas;
-        exchange.order(&mut order);
         Self {
             key,
-            replicas: order.into_iter().map(ReadReplica::new).collect(),
+            replicas: replicas.into_iter().map(ReadReplica::new).collect(),
             needed,
             knowers,
             is_widened: false,
@@ -91,6 +89,7 @@ impl Read {
     }
 
     pub(super) fn start(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
+        exchange.order(&mut self.replicas, |replica| replica.node);
         exchange.budget.count_read();
         exchange.stats.reads += 1;
         for replica in 0..self.needed {
@@ -154,15 +153,18 @@ impl Read {
         if self.is_done {
             return None;
         }
-        let timeout = exchange.replica_timeout();
-        let waiting = self.replicas.iter().filter(|replica| replica.is_waiting());
-        let late = waiting.clone().filter_map(|replica| Some(replica.asked? + timeout));
-        let repairs = self.replicas.iter().filter_map(|it| Some(it.repair.sent_at()? + timeout));
         let can_hedge = exchange.config.hedge && !self.has_hedged && self.has_idle();
-        let hedges = waiting
-            .filter(|replica| can_hedge && replica.is_prompt())
-            .filter_map(|replica| Some(replica.asked? + exchange.late_after(replica.node)));
-        late.chain(repairs).chain(hedges).min()
+        let (timeout, mut next) = (exchange.replica_timeout(), Instant::NEVER);
+        for replica in &self.replicas {
+            let asked = replica.asked.filter(|_| replica.is_waiting());
+            for at in [asked, replica.repair.sent_at()].into_iter().flatten() {
+                next = next.min(at + timeout);
+            }
+            if let Some(at) = asked.filter(|_| can_hedge && replica.is_prompt()) {
+                next = next.min(at + exchange.late_after(replica.node));
+            }
+        }
+        (next < Instant::NEVER).then_some(next)
     }
 
     /// Returns the failure of a read at its deadline.

@@ -48,7 +48,8 @@ impl ClientCore {
     pub fn open(numbers: &[f64], names: &[u8]) -> Option<Self> {
         let config = client_config::read(numbers, names);
         let (links, epoch, is_near) = (links_of(&config), config.epoch, config.near > 0);
-        let coordinator = Coordinator::new(config).ok()?;
+        let mut coordinator = Coordinator::new(config).ok()?;
+        coordinator.excuse_stalls();
         let known = coordinator.known();
         Some(Self { coordinator, links, epoch, is_near, known })
     }

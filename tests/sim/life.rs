@@ -67,7 +67,7 @@ impl World {
         self.request(client, action);
     }
 
-    fn draw_action(&mut self) -> Action {
+    pub(crate) fn draw_action(&mut self) -> Action {
         let key = self.draw_key();
         let number = self.history.ops.len();
         let ttl = self.draw_ttl();
@@ -190,6 +190,9 @@ impl World {
             }
             if self.dice.chance(faults.client_step_ppm / 10) {
                 self.step_client_wall(client);
+            }
+            if faults.overload_ppm > 0 && self.dice.chance(faults.overload_ppm / 10) {
+                self.overload(client);
             }
         }
     }

@@ -5,7 +5,8 @@
 //! disks; `bytes` carries messages over the real wire. `plan` draws from the seed what goes wrong,
 //! `life` makes requests and faults happen, `peace` ends them. `history` checks everything that the
 //! cluster promises, with `memory` for the replicas, `near` for the copies and `trouble` for what
-//! fails. `mutants` aims at each rule and `cost` measures what the rules cost.
+//! fails. `overload` floods narrow links.
+//! `mutants` aims at each rule and `cost` measures what the rules cost.
 //! `tests/sim.rs` runs thousands of seeds; `tests/cluster.rs` tells short stories by hand.
 // Each of the two programs uses a part of it.
 #![allow(dead_code)]
@@ -24,6 +25,7 @@ pub(crate) mod mutants;
 pub(crate) mod near;
 pub(crate) mod network;
 pub(crate) mod nodes;
+pub(crate) mod overload;
 pub(crate) mod peace;
 pub(crate) mod plan;
 pub(crate) mod saved;

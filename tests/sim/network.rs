@@ -21,6 +21,8 @@ pub(crate) enum Event {
     Full { link: Link, is_full: bool },
     /// A client makes a request.
     Act { client: u32 },
+    /// An overloaded client makes a request.
+    Flood { client: u32, until: u64 },
     /// Faults are drawn for the next moment.
     Faults,
     /// A node starts, empty.
@@ -64,6 +66,10 @@ pub(crate) struct Wire {
     pub(crate) pushes: u64,
     /// When the last push arrives: the next one does not overtake it.
     pub(crate) push_at: u64,
+    /// Until when it carries one message at a time.
+    pub(crate) narrow_until: u64,
+    /// When it has carried those that it was given.
+    pub(crate) free_at: u64,
 }
 
 impl Wire {

@@ -36,6 +36,8 @@ pub(crate) struct Plan {
     pub(crate) has_bytes: bool,
     /// Whether every structure is checked after every step.
     pub(crate) validates: bool,
+    /// Whether a client that was paused gives its requests that time back.
+    pub(crate) excuses_stalls: bool,
     /// What clients do besides reads and writes.
     pub(crate) actions: Actions,
     pub(crate) faults: Faults,
@@ -78,6 +80,8 @@ pub(crate) struct Faults {
     pub(crate) client_pause_ppm: u64,
     /// A client's wall clock is set, by hours or by more than any drift.
     pub(crate) client_step_ppm: u64,
+    /// A client's links become narrow, and it makes ten times the requests that they carry.
+    pub(crate) overload_ppm: u64,
     /// Whether crashes come in storms.
     pub(crate) has_storms: bool,
     /// Whether a node that starts may crash again at once, and again.
@@ -116,6 +120,7 @@ impl Plan {
         plan.draw_near(&mut dice);
         plan.has_bytes = dice.below(8) == 0;
         plan.validates = dice.below(16) == 0;
+        plan.draw_overload();
         plan
     }
 
@@ -151,6 +156,7 @@ impl Plan {
         plan.policy = policies[dice.below(3) as usize];
         plan.has_bytes = dice.below(8) == 0;
         plan.validates = dice.below(16) == 0;
+        plan.draw_overload();
         plan
     }
 
@@ -214,6 +220,7 @@ impl Plan {
             near_life_ms: 60_000,
             has_bytes: false,
             validates: false,
+            excuses_stalls: false,
             actions: Actions {
                 ones: yes,
                 alls: yes,
@@ -274,6 +281,7 @@ impl Faults {
             step_ppm: level(20_000, 200_000),
             client_pause_ppm: level(20_000, 200_000),
             client_step_ppm: level(20_000, 200_000),
+            overload_ppm: 0,
             has_storms: level(0, 1) == 1,
             has_loops: level(0, 1) == 1,
             has_full_buffers: level(1, 1) == 1,

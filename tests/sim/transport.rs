@@ -23,7 +23,7 @@ impl World {
             let (delay, request) = (self.delay(link), request.clone());
             self.schedule(delay, Event::ToNode { link, id, why, request });
         }
-        let delay = self.delay(link);
+        let delay = self.delay(link) + self.wait_in_line(link);
         self.schedule(delay, Event::ToNode { link, id, why, request });
     }
 

@@ -230,7 +230,7 @@ impl World {
         let coordinator = &self.clients[client as usize].coordinator;
         let ([_, in_flight, hints], nodes) = (coordinator.load(), self.plan.nodes as usize);
         // Greetings are not counted.
-        if in_flight > (256 + 16) * nodes || hints > 1_000 * nodes {
+        if in_flight > (4_096 + 16) * nodes || hints > 1_000 * nodes {
             let what = format!("client {client}: {in_flight} in flight, {hints} hints");
             self.history.violations.push(what);
         }
@@ -267,6 +267,7 @@ impl World {
                 }
             }
             Event::Act { client } => self.act(client),
+            Event::Flood { client, until } => self.flood(client, until),
             Event::Faults => self.draw_faults(),
             Event::Loaded { client, load } => self.fill(client, load),
             Event::RaiseEpoch => self.raise_epoch(),
@@ -308,7 +309,10 @@ fn new_client(plan: &Plan, at: u32, dice: &mut Dice) -> Client {
     config.seed = dice.next();
     let hours = if plan.faults.has_wild_clients { 3_600_000 } else { plan.max_drift_ms / 2 };
     let wall = Wall { offset_ms: dice.around(hours), ppm: 0 };
-    let coordinator = Coordinator::new(config.clone()).expect("the shapes have quorums");
+    let mut coordinator = Coordinator::new(config.clone()).expect("the shapes have quorums");
+    if plan.excuses_stalls {
+        coordinator.excuse_stalls();
+    }
     Client {
         coordinator,
         wall,

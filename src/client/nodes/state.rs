@@ -70,9 +70,10 @@ pub(super) struct Plan {
 
 impl State {
     pub(super) fn new(Membership { members, config }: Membership, timeout: Duration) -> Self {
-        let Ok(coordinator) = Coordinator::new(config.clone()) else {
+        let Ok(mut coordinator) = Coordinator::new(config.clone()) else {
             unreachable!("a membership is checked")
         };
+        coordinator.excuse_stalls();
         Self {
             now: platform::now(),
             known: coordinator.known(),

@@ -1,17 +1,23 @@
 //! Queues requests while their replicas have too many messages in flight.
 //!
-//! The number of messages in flight to a node is limited. A request waits, in order of arrival and
-//! within its timeout, until enough of its replicas for a quorum have room. So a node that does not
-//! answer only delays the keys that need it. Lost nodes have no room, but if there is no quorum
-//! without them, a request does not wait for them: it starts, and fails or restores a connection.
+//! Each node has a window of messages in flight. A request waits, in order of arrival and within
+//! its timeout, until enough of its replicas for a quorum have room. So a node that does not answer
+//! only delays the keys that need it. Lost nodes have no room, but if there is no quorum without
+//! them, a request does not wait for them: it starts, and fails or restores a connection.
+//!
+//! If more requests come than fit, each would start when its time is almost over, and none would
+//! succeed. So one whose turn comes too late fails unsent ([`Coordinator::is_too_late`]). No
+//! request overtakes another for this, so the order of the requests for a key stays.
 //!
 //! At most one megabyte of values is in flight to a node. While a write waits for this and its
 //! replicas answer, its timeout does not run; otherwise the last of many large writes would fail.
 //!
 //! The queue is limited by number and by bytes. Further requests fail at once.
 
+use core::time::Duration;
+
 use crate::cluster::exchange::{Exchange, OperationTime};
-use crate::cluster::operation::{Event, Task};
+use crate::cluster::operation::{Event, Operation, Task};
 use crate::cluster::write::{Subject, Write};
 use crate::index::Sequence;
 
@@ -66,7 +72,7 @@ impl AdmissionQueue {
         if let Some(&QueuedRequest { nodes, needed, is_held: true, .. }) = self.queue.get(id)
             && exchange.has_heard(nodes, needed, current.started.instant)
         {
-            current.started = exchange.now;
+            current.restart(exchange.now);
         }
     }
 
@@ -114,6 +120,9 @@ impl Coordinator {
     /// Starts the requests for which there is room. O(queue) if some nodes have room, else
     /// O(nodes).
     pub(super) fn admit(&mut self) {
+        if self.admission.queue.is_empty() {
+            return;
+        }
         let quorum = self.exchange.config.quorum;
         let least = quorum.read.min(quorum.write);
         let lost = self.exchange.lost();
@@ -134,22 +143,52 @@ impl Coordinator {
             }
             next = id + 1;
             let Some(waiting) = self.admission.queue.get_mut(id) else { continue };
-            let QueuedRequest { nodes, needed, is_read, bytes, .. } = *waiting;
+            let QueuedRequest { nodes, needed, is_read, bytes, is_held } = *waiting;
             if !is_enough(nodes, with_room, needed) {
                 continue;
             }
             if !is_read && !is_enough(nodes, !taken & self.exchange.with_room(bytes), needed) {
                 self.admission.held += usize::from(!core::mem::replace(&mut waiting.is_held, true));
                 taken |= nodes;
-            } else if let Some(operation) = self.operations.get_mut(id) {
+                continue;
+            }
+            let is_too_late = !is_held && self.is_too_late(id, nodes) == Some(true);
+            let Some(operation) = self.operations.get_mut(id) else { continue };
+            if is_too_late {
+                operation.current.timeout = Duration::ZERO;
+            } else {
                 self.admission.renew(&self.exchange, id, &mut operation.current);
                 operation.is_parked = false;
                 self.admission.leave(id, &operation.task);
-                self.run(id, Event::Start);
             }
+            self.run(id, Event::Start);
         }
     }
+
+    /// Whether a request for `nodes` cannot finish any more, or may not while younger ones could
+    /// take its place. All requests of a burst are equally old, so each of them gets its chance.
+    fn is_too_late(&self, id: u64, nodes: u32) -> Option<bool> {
+        let (shortest, usual) = self.exchange.pace(nodes)?;
+        let now = self.exchange.now.instant;
+        let waited =
+            |operation: &Operation| now.saturating_since(operation.current.started.instant);
+        let operation = self.operations.get(id)?;
+        let (age, timeout) = (waited(operation), operation.current.timeout);
+        // A few calls beside a burst do not make it an overload.
+        let last = self.next_operation - self.admission.count.div_ceil(YOUNGER_PART) as u64;
+        let younger = self.admission.queue.numbers(last..u64::MAX).next();
+        let younger = younger.and_then(|id| self.operations.get(id));
+        let is_overload = younger.is_some_and(|younger| waited(younger) < age / 2);
+        let mut needed = if is_overload { usual + usual / 2 } else { shortest };
+        if matches!(operation.task, Task::Touch(_)) {
+            needed += needed;
+        }
+        Some(age > timeout / 8 && age + needed > timeout)
+    }
 }
+
+/// There is an overload if this part of the queue is less than half as old as its first request.
+const YOUNGER_PART: usize = 8;
 
 pub(in crate::cluster) const WAITING_MAX: usize = 10_000;
 

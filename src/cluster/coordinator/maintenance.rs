@@ -10,14 +10,15 @@ use crate::wire::KnownNodes;
 use super::Coordinator;
 
 impl Coordinator {
-    /// Runs expired timers, probes, greetings and hints.
-    pub(super) fn run_maintenance(&mut self) {
+    /// Runs probes, greetings and hints; with `runs_timers` also the expired timers.
+    pub(super) fn run_maintenance(&mut self, runs_timers: bool) {
         let now = self.exchange.now.instant;
         while let Some((node, id, cause)) = self.exchange.take_refused() {
             self.settle(node, id, Err(cause));
         }
         while let Some((at, id)) = self.timers.first()
             && at <= now
+            && runs_timers
         {
             self.timers.pop();
             if self.operations.get(id).is_some_and(|operation| operation.wake_at == at) {

@@ -8,7 +8,8 @@ use crate::cluster::clock::Now;
 use crate::cluster::event::Cause;
 use crate::cluster::health::{NodeHealth, NodeState};
 use crate::cluster::hint::{Hint, MissedWrite};
-use crate::cluster::node::{IN_FLIGHT_MAX, LinkState, Node};
+use crate::cluster::node::{LinkState, Node};
+use crate::cluster::window::Window;
 use crate::index::sort_few;
 use crate::time::Instant;
 
@@ -33,7 +34,7 @@ impl Exchange {
     pub(in crate::cluster) fn link_up(&mut self, node: u32) {
         let state = &mut self.nodes[node as usize];
         state.link = LinkState::Greeted;
-        state.is_full = false;
+        (state.is_full, state.window) = (false, Window::new());
         self.near.relink(node);
     }
 
@@ -141,9 +142,10 @@ impl Exchange {
         self.nodes[node as usize].health.failed(self.now.instant, &mut self.random);
     }
 
-    /// Sorts `replicas` for a read: fast nodes first, failing ones last, and otherwise as placed.
-    pub(in crate::cluster) fn order(&self, replicas: &mut [u32]) {
-        sort_few(replicas, |&node| self.nodes[node as usize].order());
+    /// Sorts `replicas` for a read: fast nodes first, failing ones last; of equal ones those with
+    /// room, and otherwise as placed.
+    pub(in crate::cluster) fn order<T>(&self, replicas: &mut [T], node_of: fn(&T) -> u32) {
+        sort_few(replicas, |replica| self.nodes[node_of(replica) as usize].order());
     }
 
     /// Whether `node`, which was asked `at`, takes longer than usual. If so, the next reads prefer
@@ -194,9 +196,17 @@ impl Exchange {
 
     /// Returns the nodes that have room for a value of `bytes`, or no connection; one bit each.
     pub(in crate::cluster) fn with_room(&self, bytes: usize) -> u32 {
-        self.those(|node| {
-            is_lost(node) || (node.in_flight < ROOM && !node.is_full && node.has_room_for(bytes))
-        })
+        self.those(|node| is_lost(node) || node.has_room_for(bytes))
+    }
+
+    /// Returns how long an answer takes at least and usually, of those of `nodes` that use half of
+    /// their window; `None` if none does.
+    pub(in crate::cluster) fn pace(&self, nodes: u32) -> Option<(Duration, Duration)> {
+        let loaded = nodes & self.those(|node| 2 * node.in_flight >= node.window.size);
+        let loaded = (0..).zip(&self.nodes).filter(|(at, _)| loaded & 1 << at != 0);
+        loaded
+            .filter_map(|(_, node)| Some((node.window.shortest?, node.health.round_trip())))
+            .reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)))
     }
 
     /// Returns the nodes without a connection, one bit each.
@@ -230,10 +240,8 @@ impl Exchange {
     pub(in crate::cluster) fn why_missing(&self, node: u32) -> Cause {
         match self.why_silent(node) {
             Cause::Timeout if !self.is_past((1, 1)) => Cause::Pending,
-            // It had no room for the request the whole time.
-            Cause::Timeout if self.current.sent == 0 && self.with_room(0) & 1 << node == 0 => {
-                Cause::Busy
-            }
+            // The request did not have its turn in time.
+            Cause::Timeout if self.current.sent == 0 && self.clock.is_set() => Cause::Busy,
             cause => cause,
         }
     }
@@ -319,12 +327,6 @@ impl Exchange {
 const fn is_lost(node: &Node) -> bool {
     matches!(node.link, LinkState::Down(_))
 }
-
-/// Requests start only if their nodes have fewer messages in flight than this. The rest up to
-/// [`IN_FLIGHT_MAX`] is for further messages of requests that have started: when a connection is
-/// lost, all that waited there go to other nodes at once.
-const ROOM: usize = 192;
-const _: () = assert!(4 * ROOM < IN_FLIGHT_MAX);
 
 /// How long to wait for the answer to the first greeting. The time doubles with each further one.
 const GREETING_PATIENCE: Duration = Duration::from_millis(250);

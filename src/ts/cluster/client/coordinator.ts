@@ -154,7 +154,7 @@ export class Coordinator implements SessionListener, FrameSource {
       const fail = (failure: Failure): void => {
         reject(withReasons(failure, this.links, this.#ids));
       };
-      this.#connects.add(resolve, fail, this.#config.timeout);
+      this.#connects.add(resolve, fail, this.#config.timeout, () => this.#turn(WAKE));
       this.#turn(WAKE);
       this.links.forEach((link) => {
         link.dial();
@@ -331,7 +331,7 @@ export class Coordinator implements SessionListener, FrameSource {
       const { read, write } = this.#membership;
       const health = this.health();
       this.#connects.settle(health, Math.max(read, write));
-      wakeAt = Math.min(wakeAt, this.#connects.until(health));
+      wakeAt = Math.min(wakeAt, health.warmAt || Infinity);
     }
     this.#sender.schedule(output.pending, this.#requests.size > 1);
     this.#setTimer(wakeAt);

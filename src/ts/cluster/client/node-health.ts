@@ -2,6 +2,7 @@
 
 import type { ClientCore } from '../../../../target/wasm/client/client.js';
 import type { Failure } from '../links/cluster-errors.js';
+import { startTimeout } from '../links/timeout.js';
 import type { NodeHealth } from '../links/types.js';
 import { CAUSES } from './module-messages.js';
 
@@ -30,7 +31,8 @@ export function healthOf(core: ClientCore, ids: readonly string[], now: number):
 /** A call of `connect` that has not settled. */
 interface PendingConnect {
   readonly since: number;
-  readonly until: number;
+  isLate: boolean;
+  cancel(): void;
   resolve(): void;
   reject(failure: Failure): void;
 }
@@ -43,19 +45,19 @@ export class PendingConnects {
     return this.#waiting.length === 0;
   }
 
-  /** Adds a call, which waits `timeoutMs` at most. */
+  /** Adds a call, which waits `timeoutMs` at most; then `onLate` has to call {@link settle}. */
   add(
     resolve: PendingConnect['resolve'],
     reject: PendingConnect['reject'],
     timeoutMs: number,
+    onLate: () => void,
   ): void {
-    const since = performance.now();
-    this.#waiting.push({ resolve, reject, since, until: since + timeoutMs });
-  }
-
-  /** Returns when to call {@link settle} again at the latest. */
-  until({ warmAt }: Health): number {
-    return Math.min(warmAt || Infinity, ...this.#waiting.map(({ until }) => until));
+    const cancel = startTimeout(timeoutMs, () => {
+      one.isLate = true;
+      onLate();
+    });
+    const one = { resolve, reject, cancel, since: performance.now(), isLate: false };
+    this.#waiting.push(one);
   }
 
   /** Settles those for which enough nodes are up, or will not be in time. */
@@ -63,18 +65,23 @@ export class PendingConnects {
     const now = performance.now();
     this.#waiting = this.#waiting.filter((one) => {
       const result = resultOf(one, health, needed, now);
+      if (result === undefined) {
+        return true;
+      }
+      one.cancel();
       if (result === true) {
         one.resolve();
-      } else if (result !== undefined) {
+      } else {
         one.reject(result);
       }
-      return result === undefined;
+      return false;
     });
   }
 
   /** Rejects all. */
   fail(failure: Failure): void {
-    for (const { reject } of this.#waiting.splice(0)) {
+    for (const { reject, cancel } of this.#waiting.splice(0)) {
+      cancel();
       reject(failure);
     }
   }
@@ -85,14 +92,13 @@ export class PendingConnects {
  * cannot come any more, `undefined` while it may.
  */
 function resultOf(
-  { since, until }: PendingConnect,
+  { since, isLate }: PendingConnect,
   { warmAt, nodes }: Health,
   needed: number,
   now: number,
 ): Failure | true | undefined {
   const missing = nodes.filter(({ state }) => state !== 'up');
   const received = nodes.length - missing.length;
-  const isLate = now >= until;
   if (received >= needed) {
     return isLate || warmAt === 0 ? true : undefined;
   }

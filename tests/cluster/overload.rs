@@ -1,0 +1,181 @@
+//! More requests than the connections carry, for a long time; and a client that cannot run.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tidecache::cluster::{Action, Cause, Consistency, Error, Input, NodeState, Outcome, Purpose};
+use tidecache::wire::{Reply, Request as Message, Version};
+
+use super::alone::{Alone, TIMEOUT, WALL_MS, held, hello};
+
+/// A client whose three nodes are behind lines that queue what they cannot carry.
+struct Lines {
+    alone: Alone,
+    round_trip_ms: u64,
+    /// How many microseconds a line needs for a message.
+    message_us: u64,
+    /// When each line has carried all that it was given, in microseconds.
+    free_us: [u64; 3],
+    /// The answers on their way, by their time and their number.
+    answers: BTreeMap<(u64, u64), Input>,
+    requests: u64,
+    /// The most operations that the coordinator had at a time.
+    most: usize,
+}
+
+impl Lines {
+    fn new(round_trip_ms: u64, message_us: u64) -> Self {
+        let (mut alone, answers) = (Alone::greeted(3, 0), BTreeMap::new());
+        alone.sent.clear();
+        Self { alone, round_trip_ms, message_us, free_us: [0; 3], answers, requests: 0, most: 0 }
+    }
+
+    /// Begins a request; one in five is a write.
+    fn request(&mut self) {
+        let (id, key) = (self.requests, (self.requests % 97).to_string().into_bytes());
+        self.requests += 1;
+        let action = match id % 5 {
+            0 => Action::Put { key, value: vec![0; 8], flags: 0, ttl: 9 * TIMEOUT },
+            _ => Action::Get { key, consistency: Consistency::Quorum },
+        };
+        self.alone.ask(id, action);
+    }
+
+    /// Offers `rate` requests a second, and returns how many a second succeed.
+    fn offer(&mut self, rate: u64, seconds: u64) -> u64 {
+        let before = self.alone.done.len();
+        for ms in 0..seconds * 1_000 {
+            (rate * ms / 1_000..rate * (ms + 1) / 1_000).for_each(|_| self.request());
+            self.pass_a_millisecond();
+        }
+        let done = self.alone.done[before..].iter();
+        done.filter(|(_, outcome)| !matches!(outcome, Outcome::Failed(_))).count() as u64 / seconds
+    }
+
+    fn pass_a_millisecond(&mut self) {
+        for (node, id, _, message) in self.alone.sent.drain(..) {
+            let free_us = &mut self.free_us[node as usize];
+            *free_us = (*free_us).max(self.alone.ms * 1_000) + self.message_us;
+            let at_us = *free_us + self.round_trip_ms * 1_000;
+            let reply = match message {
+                Message::Hello { .. } => hello(WALL_MS + at_us / 1_000),
+                Message::Get { .. } => Reply::Forgot { floor: Version::ZERO },
+                _ => Reply::Applied,
+            };
+            self.answers.insert((at_us, id), Input::Reply { node, id, reply });
+        }
+        self.alone.ms += 1;
+        while let Some(first) = self.answers.first_entry()
+            && first.key().0 <= self.alone.ms * 1_000
+        {
+            self.alone.handle(first.remove());
+        }
+        self.alone.handle(Input::Wake);
+        self.most = self.most.max(self.alone.coordinator.load()[0]);
+    }
+}
+
+#[test]
+fn the_window_grows_until_a_long_line_carries_all_requests() {
+    for round_trip_ms in [200, 450] {
+        let mut lines = Lines::new(round_trip_ms, 1);
+        lines.offer(2_000, 5);
+        let rate = lines.offer(2_000, 1);
+        assert!(rate >= 1_900, "{rate} a second at {round_trip_ms} ms");
+    }
+}
+
+#[test]
+fn the_window_follows_a_round_trip_that_grows_under_load() {
+    let mut lines = Lines::new(1, 1);
+    lines.offer(2_000, 1);
+    lines.round_trip_ms = 250;
+    lines.offer(2_000, 3);
+    assert!(lines.offer(2_000, 1) >= 1_900);
+}
+
+#[test]
+fn nine_tenths_of_what_fits_succeed_however_much_is_offered() {
+    for (round_trip_ms, message_us) in [(1, 5_000), (100, 2_000), (100, 20_000), (500, 5_000)] {
+        // Five requests are eleven messages, on three lines.
+        let fits = 3 * 5 * 1_000_000 / (11 * message_us);
+        for times in [1, 3, 10] {
+            let mut lines = Lines::new(round_trip_ms, message_us);
+            lines.offer(times * fits, if message_us > 5_000 { 10 } else { 4 });
+            let rate = lines.offer(times * fits, 3);
+            let what = format!("{rate} of {times} x {fits} a second at {round_trip_ms} ms");
+            assert!(10 * rate >= 9 * fits, "{what}");
+            assert!(lines.most as u64 <= (times + 1) * fits + 200, "{what}: {}", lines.most);
+        }
+    }
+}
+
+#[test]
+fn what_is_too_much_fails_as_busy_and_the_writes_of_a_key_keep_their_order() {
+    let mut lines = Lines::new(100, 2_000);
+    lines.offer(3_000, 3);
+    lines.alone.done.clear();
+    lines.offer(3_000, 1);
+    lines.alone.done.sort_by_key(|done| done.0);
+    let (mut newest, mut refused) = ([Version::ZERO; 97], 0);
+    for (id, outcome) in &lines.alone.done {
+        match outcome {
+            Outcome::Stored { version, .. } => {
+                assert!(std::mem::replace(&mut newest[*id as usize % 97], *version) < *version);
+            }
+            Outcome::Failed(Error::Quorum(error)) => {
+                assert!(error.causes.iter().all(|it| it.cause == Cause::Busy), "{error:?}");
+                refused += 1;
+            }
+            other => assert_eq!(*other, Outcome::Miss),
+        }
+    }
+    assert!(refused > 2_000, "{refused}");
+}
+
+#[test]
+fn a_burst_that_needs_nearly_its_whole_timeout_succeeds() {
+    for (round_trip_ms, message_us, requests) in [(1, 200, 6_000), (100, 2_000, 550)] {
+        let mut lines = Lines::new(round_trip_ms, message_us);
+        (0..requests).for_each(|_| lines.request());
+        assert_eq!(lines.offer(0, 1), requests);
+    }
+}
+
+/// Returns a client that has begun a read and a write, and was woken 1.5 s late.
+fn stalled() -> Alone {
+    let mut alone = Alone::greeted(3, 0);
+    alone.coordinator.excuse_stalls();
+    alone.get(1, Consistency::Quorum);
+    alone.ask(2, Action::Delete { key: b"other".to_vec() });
+    alone.ms += 1_500;
+    alone.ask(3, Action::Release { key: b"made during the stall".to_vec() });
+    alone.handle(Input::Wake);
+    alone
+}
+
+#[test]
+fn answers_that_arrive_during_a_stall_count_and_no_node_is_late() {
+    let mut alone = stalled();
+    for (node, id, why, _) in alone.sent.clone() {
+        let reply = if why == Purpose::Read { held(0) } else { Reply::Applied };
+        alone.ms += 2;
+        alone.handle(Input::Wake);
+        alone.handle(Input::Reply { node, id, reply });
+    }
+    let has_failed = |done: &(u64, Outcome)| matches!(done.1, Outcome::Failed(_));
+    assert!(alone.done.len() == 3 && !alone.done.iter().any(has_failed), "{:?}", alone.done);
+    assert_eq!(alone.count(Purpose::Failover), 0);
+    assert_eq!(alone.states(), [NodeState::Up; 3]);
+    assert!(alone.coordinator.nodes().iter().all(|it| it.round_trip < Duration::from_millis(9)));
+}
+
+#[test]
+fn a_request_ends_although_the_client_stalls_all_the_time() {
+    let mut alone = stalled();
+    for ended in [1, 1, 3] {
+        alone.ms += 1_500;
+        alone.handle(Input::Wake);
+        assert_eq!(alone.done.len(), ended);
+    }
+}

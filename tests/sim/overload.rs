@@ -1,0 +1,58 @@
+//! Overload: for a while a client's links carry little, and it makes ten times as many requests.
+//!
+//! What does not fit may fail. All other promises hold, and in peace everything works again.
+
+use super::dice::Dice;
+use super::network::{Event, Link, MS};
+use super::plan::Plan;
+use super::world::World;
+
+impl Plan {
+    /// Has dice of its own, as warm restarts have.
+    pub(crate) fn draw_overload(&mut self) {
+        let mut dice = Dice::new(self.seed ^ 0xf1_00d);
+        self.faults.overload_ppm = [0, 0, 0, 30_000][dice.below(4) as usize];
+        self.excuses_stalls = dice.below(2) == 0;
+    }
+}
+
+impl World {
+    /// Begins an overload of two or three timeouts, which is long enough for windows to shrink.
+    pub(crate) fn overload(&mut self, client: u32) {
+        let end = (self.plan.life_ms * MS).saturating_sub(4 * self.plan.timeout_ms * MS);
+        let until = end.min(self.now + self.dice.between(2, 3) * self.plan.timeout_ms * MS);
+        if until > self.now && self.wire(client, 0).narrow_until < self.now {
+            self.history.count_one("overloads");
+            (0..self.plan.nodes).for_each(|node| self.wire(client, node).narrow_until = until);
+            self.flood(client, until);
+        }
+    }
+
+    /// Makes a request of an overloaded client, and plans the next.
+    pub(crate) fn flood(&mut self, client: u32, until: u64) {
+        if self.now < until {
+            self.schedule(self.message_time() / 10, Event::Flood { client, until });
+            if self.clients[client as usize].paused_until <= self.now {
+                self.trouble.note_client(client, self.now);
+                let action = self.draw_action();
+                self.request(client, action);
+            }
+        }
+    }
+
+    /// Returns how long a message waits for those before it. The line is empty soon after the end.
+    pub(crate) fn wait_in_line(&mut self, link: Link) -> u64 {
+        let (now, time) = (self.now, self.message_time());
+        let wire = self.wire(link.client, link.node);
+        if wire.narrow_until <= now {
+            return 0;
+        }
+        wire.free_at = (wire.free_at.max(now) + time).min(wire.narrow_until);
+        wire.free_at - now
+    }
+
+    /// A narrow link carries twelve messages in a timeout.
+    const fn message_time(&self) -> u64 {
+        self.plan.timeout_ms * MS / 12
+    }
+}
