@@ -168,7 +168,8 @@ impl ClientBuilder {
     }
 
     /// Sets whether `get_with` runs its loader when the cache cannot be reached, and returns the
-    /// value without storing it. By default it fails, so that the origin is not flooded.
+    /// value without storing it; after three timeouts at once, until the cache answers a probe. By
+    /// default it fails, so that the origin is not flooded.
     pub const fn load_when_unavailable(mut self, loads: bool) -> Self {
         self.0.loads_when_unavailable = loads;
         self

@@ -14,6 +14,7 @@ use serde::de::DeserializeOwned;
 
 use super::address::NodeAddress;
 use super::backend::Backend;
+use super::breaker::Breaker;
 use super::error::ClientError;
 use super::flights::Flights;
 use super::lock;
@@ -67,7 +68,8 @@ pub(super) struct Inner {
     pub(super) closed: Shared<oneshot::Receiver<()>>,
     closer: Mutex<Option<oneshot::Sender<()>>>,
     pub(super) codec: Codec,
-    pub(super) loads_when_unavailable: bool,
+    /// Is there if `get_with` loads when the cache is unavailable.
+    pub(super) breaker: Option<Breaker>,
 }
 
 #[derive(Default)]
@@ -92,7 +94,7 @@ impl Client {
             closed: receiver.shared(),
             closer: Mutex::new(Some(sender)),
             codec,
-            loads_when_unavailable,
+            breaker: loads_when_unavailable.then(Breaker::new),
         });
         Self { inner, timeout, ttl: options.default_ttl, consistency }
     }

@@ -17,6 +17,7 @@ use super::error::{ClientError, LoadError};
 use super::flights::{FlightEnd, Member};
 use super::handle::{Client, count};
 use super::options::whole_ttl;
+use super::platform;
 use super::value::Encoded;
 use crate::cluster::Consistency;
 
@@ -103,14 +104,12 @@ impl Client {
                     select(member.end(), pin!(self.look_up(key, timeout))).await
             {
                 let lease = match found {
-                    Ok(Lookup::Found(found)) => {
+                    Ok(Some(Lookup::Found(found))) => {
                         count(&counts.hits);
                         return Ok(Role::Reader(Arc::new(found)));
                     }
-                    Ok(Lookup::Lease(lease)) => Some(lease),
-                    Err(error) if self.inner.loads_when_unavailable && error.is_unavailable() => {
-                        None
-                    }
+                    Ok(Some(Lookup::Lease(lease))) => Some(lease),
+                    Ok(None) => None,
                     Err(error) => return Err(error),
                 };
                 if member.lead() {
@@ -135,15 +134,36 @@ impl Client {
         }
     }
 
-    /// Returns the value of a key, also from the near cache, or the lease to load it.
-    async fn look_up(&self, key: &str, timeout: Duration) -> Result<Lookup, ClientError> {
+    /// Returns the value of a key, also from the near cache, or the lease to load it; `None` if
+    /// it is to be loaded without the cache.
+    async fn look_up(&self, key: &str, timeout: Duration) -> Result<Option<Lookup>, ClientError> {
         let backend = &self.inner.backend;
-        if self.consistency == Consistency::One
-            && let Some(found) = backend.get(key, Consistency::One, timeout).await?
-        {
-            return Ok(Lookup::Found(found));
+        let lookup = async {
+            if self.consistency == Consistency::One
+                && let Some(found) = backend.get(key, Consistency::One, timeout).await?
+            {
+                return Ok(Some(Lookup::Found(found)));
+            }
+            backend.load(key, timeout).await.map(Some)
+        };
+        let Some(breaker) = &self.inner.breaker else { return lookup.await };
+        if breaker.is_open(|| self.probe(key, timeout)) {
+            return Ok(None);
         }
-        backend.load(key, timeout).await
+        let found = breaker.watch(lookup, timeout).await;
+        found.or_else(|error| if error.is_unavailable() { Ok(None) } else { Err(error) })
+    }
+
+    /// Reads a key in the background, for the breaker.
+    fn probe(&self, key: &str, timeout: Duration) {
+        let (inner, key) = (Arc::clone(&self.inner), key.to_owned());
+        // Without a runtime there is no probe, and the breaker closes by itself.
+        let _ = platform::spawn(async move {
+            if let Some(breaker) = &inner.breaker {
+                let read = inner.backend.get(&key, Consistency::Quorum, timeout);
+                let _ = breaker.watch(read, timeout).await;
+            }
+        });
     }
 
     /// Stores a loaded value if there is a lease, and gives it to the calls that wait.

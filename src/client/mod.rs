@@ -2,7 +2,8 @@
 //!
 //! A call passes through:
 //! 1. `handle.rs`: [`Client`] checks the arguments, and `value/` encodes or decodes the value;
-//! 2. `loads.rs` and `flights.rs`: calls of `get_with` for one key share a load;
+//! 2. `loads.rs` and `flights.rs`: calls of `get_with` for one key share a load, and `breaker.rs`
+//!    spares them the wait for a silent cache;
 //! 3. `backend.rs`: the interface of what holds the entries, which is one of
 //!    - `nodes/`: the coordinator of `cluster`, with a task for each connection;
 //!    - `engine/`: Redis, Valkey or NATS;
@@ -10,6 +11,7 @@
 
 mod address;
 mod backend;
+mod breaker;
 mod builder;
 mod engine;
 mod error;

@@ -162,6 +162,23 @@ async fn without_nodes_a_loader_runs_only_if_the_options_say_so() {
 }
 
 #[tokio::test]
+async fn loads_stop_waiting_for_a_silent_cache_until_it_answers_and_writes_do_not() {
+    let (node, relay) = (Node::start(&[]), Relay::silent().await);
+    let options = Client::builder().nodes([&relay.url]).timeout(TIMEOUT);
+    let cache = options.load_when_unavailable(true).build().unwrap();
+    let hasty = cache.with_timeout(Duration::from_millis(50));
+    join_all(["a", "b", "c"].map(|key| hasty.get_with(key, async { 1 }))).await;
+    assert_eq!(cache.get_with("k", async { 2 }).now_or_never(), Some(Ok(2)));
+    assert!(matches!(hasty.delete("k").await, Err(ClientError::Quorum(_))));
+    relay.lead_to(&node);
+    until("a loaded value is stored", async || {
+        assert_eq!(cache.get_with("k", async { 3 }).await, Ok(3));
+        cache.stats().hits > 0
+    })
+    .await;
+}
+
+#[tokio::test]
 async fn a_cached_value_is_returned_while_an_earlier_call_is_not_polled() {
     let nodes = [Node::start(&[])];
     let cache = connected(options(&nodes)).await;

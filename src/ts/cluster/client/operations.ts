@@ -23,7 +23,9 @@ import type {
   FoundEntry,
   Lease,
 } from './backend.js';
-import { readLoaderTtl, type Call, type Loading, type Reading, type Writing } from './calls.js';
+import { Breaker, isAway } from './breaker.js';
+import { readLoaderTtl, readReading } from './calls.js';
+import type { Call, Loading, Reading, Writing } from './calls.js';
 import { openPool } from './client-source.js';
 import { LoaderRuns } from './loader-runs.js';
 
@@ -38,6 +40,7 @@ export class CacheOperations<V> {
   readonly #loads: LoaderRuns<V>;
   readonly #reads = new SharedCalls<FoundEntry | undefined>(true);
   readonly #lookups: SharedCalls<FoundEntry | Lease>;
+  readonly #breaker = new Breaker();
   readonly #counts = { hits: 0, misses: 0, nearHits: 0, coalesced: 0, unstored: 0 };
 
   constructor(backend: Backend, config: CacheConfig<V>) {
@@ -73,6 +76,7 @@ export class CacheOperations<V> {
     let value: V | undefined;
     try {
       found = await this.#read(encoded, reading);
+      this.#breaker.answered();
       value = found && this.decode(key, found);
     } finally {
       const copyMs = copyMsOf?.(found) ?? 0;
@@ -143,12 +147,9 @@ export class CacheOperations<V> {
     this.backend.checkOpen();
     let running = this.#loads.find(key);
     if (running === undefined) {
-      const found = await this.#findOrLease(encoded, loading.signal).catch((error: unknown) => {
-        if (loading.isAlone && isAway(error)) {
-          return undefined;
-        }
-        throw error;
-      });
+      const found = await (loading.isAlone
+        ? this.#findIfAvailable(encoded, loading.signal)
+        : this.#findOrLease(encoded, loading.signal));
       if (found !== undefined && isEntry(found)) {
         this.#counts.hits++;
         return this.decode(key, found);
@@ -206,6 +207,7 @@ export class CacheOperations<V> {
       this.backend.load(key, this.#config.timeout),
     );
     if (isFirst) {
+      this.#breaker.watch(call.result, this.#config.timeout);
       call.result.then(
         (found) => {
           // A loader of this client that runs by now uses the same lease.
@@ -222,6 +224,24 @@ export class CacheOperations<V> {
     }
     this.#counts.coalesced += isFirst ? 0 : 1;
     return call.join(signal);
+  }
+
+  /** The same, but resolves with `undefined` if the backend is away. */
+  async #findIfAvailable(
+    key: EncodedKey,
+    signal: AbortSignal | undefined,
+  ): Promise<FoundEntry | Lease | undefined> {
+    const probe = (): void => {
+      this.#breaker.watch(this.backend.get(key, readReading(this.#config)), this.#config.timeout);
+    };
+    try {
+      return this.#breaker.isOpen(probe) ? undefined : await this.#findOrLease(key, signal);
+    } catch (error) {
+      if (isAway(error)) {
+        return undefined;
+      }
+      throw error;
+    }
   }
 
   /** Returns by what a loader is found: only callers of one lookup have the same lease. */
@@ -356,11 +376,6 @@ function dropperOf<V>(near: NearCopies<V>): (key: Key | undefined) => void {
 /** Returns a key as backends take it, or throws. */
 export function encodedKey(key: Key): EncodedKey {
   return { key, keyBytes: encodeKey(key) };
-}
-
-/** Whether a call has failed because nodes or an engine do not answer, not because of the key. */
-function isAway(error: unknown): boolean {
-  return error instanceof CacheConnectionError && error.code !== 'ERR_CACHE_TOO_LARGE';
 }
 
 function isEntry(found: FoundEntry | Lease): found is FoundEntry {

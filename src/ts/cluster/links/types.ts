@@ -172,7 +172,8 @@ export interface LoadOptions<V> {
   shouldCache?(value: V): boolean;
   /**
    * What happens if the cache cannot be read. `'fail'`: the call rejects. `'load'`: the loader runs
-   * all the same, once per key and client at a time, and its value is not stored.
+   * all the same, once per key and client at a time, and its value is not stored. After three
+   * timeouts it runs at once, until the cache answers a probe.
    * @defaultValue `'fail'`
    */
   whenUnavailable?: 'fail' | 'load';

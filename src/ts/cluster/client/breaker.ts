@@ -1,0 +1,64 @@
+/**
+ * The circuit breaker of `whenUnavailable: 'load'`: while the cache is silent, such calls load at
+ * once. No other call asks it, so writes and deletes are always sent or rejected.
+ *
+ * `src/client/breaker.rs` has the same rules.
+ */
+
+import { CacheConnectionError } from '../links/cluster-errors.js';
+
+const FAILURES_MAX = 3;
+const PROBE_MS = 250;
+/** Without another failure it closes: in edge workers a probe ends with its request. */
+const OPEN_MS = 10_000;
+
+/** Knows whether the backend of a cache has stopped answering. */
+export class Breaker {
+  #failures = 0;
+  #answers = 0;
+  #openUntil = 0;
+  #probeAt = 0;
+
+  /** Whether it is open; then `probe` is called now and again. */
+  isOpen(probe: () => void): boolean {
+    if (this.#failures < FAILURES_MAX || performance.now() > this.#openUntil) {
+      return false;
+    }
+    if (performance.now() >= this.#probeAt) {
+      this.#probeAt = performance.now() + PROBE_MS;
+      probe();
+    }
+    return true;
+  }
+
+  /** Closes it, since a call has succeeded. */
+  answered(): void {
+    this.#failures = 0;
+    this.#answers++;
+  }
+
+  /**
+   * Counts the end of a call that has just begun. A failure counts if it took long and no call has
+   * succeeded meanwhile: in an overload, or with some nodes away, the cache is still of use.
+   */
+  watch(call: Promise<unknown>, timeoutMs: number): void {
+    const [answers, start] = [this.#answers, performance.now()];
+    call.then(
+      () => {
+        this.answered();
+      },
+      (error: unknown) => {
+        const now = performance.now();
+        if (isAway(error) && answers === this.#answers && now - start >= timeoutMs / 2) {
+          this.#failures++;
+          this.#openUntil = now + timeoutMs + OPEN_MS;
+        }
+      },
+    );
+  }
+}
+
+/** Whether a call has failed because nodes or an engine do not answer, not because of the key. */
+export function isAway(error: unknown): boolean {
+  return error instanceof CacheConnectionError && error.code !== 'ERR_CACHE_TOO_LARGE';
+}
