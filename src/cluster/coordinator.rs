@@ -323,11 +323,11 @@ impl Coordinator {
             is_parked,
             has_outcome: request.is_none(),
             is_written: false,
-            wake_at: started.instant + timeout,
+            wake_at: if is_parked { started.instant + timeout } else { Instant::NEVER },
             paused_until: Instant::ORIGIN,
         };
-        self.timers.push(operation.wake_at, id);
         if is_parked {
+            self.timers.push(operation.wake_at, id);
             self.admission.enter(&operation.task);
         }
         self.operations.push(id, operation);
@@ -375,8 +375,7 @@ impl Coordinator {
         }
         let next = operation.task.next_wake(&self.exchange).filter(|_| !operation.is_parked);
         // A write that has succeeded may still have to be sent to a node whose clock is behind.
-        let is_idle = next.is_none() && !self.exchange.is_waiting(id);
-        if is_over || (operation.has_outcome && is_idle) {
+        if is_over || (operation.has_outcome && next.is_none() && !self.exchange.is_waiting(id)) {
             self.close(id);
             return;
         }

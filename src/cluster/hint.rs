@@ -28,8 +28,8 @@ pub(super) struct HintedRecord {
 }
 
 impl MissedWrite {
-    pub(super) fn to_message(&self) -> Request {
-        match self.clone() {
+    pub(super) fn into_message(self) -> Request {
+        match self {
             Self::Record(HintedRecord { key, version, expires_at_ms, flags, value }) => {
                 Request::Put { key, version, expires_at_ms, flags, value }
             }

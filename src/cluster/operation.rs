@@ -13,7 +13,7 @@ use crate::wire::{Reply, Request};
 use super::clock::Now;
 use super::event::{Action, Cause, Outcome, Purpose};
 use super::exchange::{Correlation, Exchange, OperationTime};
-use super::hint::Hint;
+use super::hint::{Hint, MissedWrite};
 use super::lease::{Load, Release};
 use super::read::Read;
 use super::touch::Touch;
@@ -131,7 +131,7 @@ impl Task {
             Self::Hints(HintDelivery { node, hints, waits }) => {
                 for (index, hint) in (0..).zip(hints) {
                     let Some(Hint { missed, .. }) = hint else { continue };
-                    let message = missed.to_message();
+                    let message = MissedWrite::clone(missed).into_message();
                     // Hints that could not be sent remain, and are stored again at the end.
                     let sent =
                         exchange.send(*node, Correlation { index, tag: 0 }, Purpose::Hint, message);

@@ -197,13 +197,13 @@ impl Write {
 
     /// After a successful write, stores hints for the replicas that missed it.
     pub(super) fn leave_hints(&self, exchange: &mut Exchange) {
-        let missed = Arc::new(self.record());
+        let mut missed = None;
         for replica in &self.replicas {
             if matches!(
                 replica.state,
                 WriteState::Waiting | WriteState::Early(_) | WriteState::Failed(_)
             ) {
-                exchange.hint(replica.node, &missed);
+                exchange.hint(replica.node, missed.get_or_insert_with(|| Arc::new(self.record())));
             }
         }
     }
@@ -338,7 +338,7 @@ impl Write {
 
     fn send(&mut self, exchange: &mut Exchange, replica: usize) {
         let to = Correlation { index: replica as u32, tag: self.tag() };
-        let message = self.record().to_message();
+        let message = self.record().into_message();
         let result = exchange.send(self.replicas[replica].node, to, Purpose::Write, message);
         self.replicas[replica].state =
             result.map_or_else(WriteState::Failed, |()| WriteState::Waiting);

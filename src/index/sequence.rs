@@ -153,6 +153,11 @@ impl Order {
 
     /// Returns how many numbers are below `number`.
     fn first_at(&self, number: u64) -> usize {
+        // Consecutive numbers need no search.
+        let guess = number.saturating_sub(self.places.front().map_or(0, |first| first.0)) as usize;
+        if self.places.get(guess).is_some_and(|&(at, _)| at == number) {
+            return guess;
+        }
         self.places.partition_point(|&(at, _)| at < number)
     }
 

@@ -209,7 +209,7 @@ impl ClientCore {
     /// Takes all outputs of the coordinator. Messages are added to the frames of their nodes; the
     /// rest is returned.
     fn turn(&mut self, now: Now, report: LinkReport) -> Vec<u8> {
-        let mut writer = TurnWriter::default();
+        let mut writer = TurnWriter::new();
         while let Some(output) = self.coordinator.poll() {
             match output {
                 Output::Send { node, id, why, message } => {

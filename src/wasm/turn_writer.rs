@@ -8,7 +8,7 @@ use crate::cluster::{Error, Hit, Outcome, QuorumError};
 use crate::wire::Version;
 
 /// The bytes of a result.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct TurnWriter(Vec<u8>);
 
 /// A near copy to drop; the key follows.
@@ -38,6 +38,11 @@ const TIMEOUT: u8 = 10;
 const TOO_MANY: u8 = 11;
 
 impl TurnWriter {
+    /// Returns one with room for a turn without outcomes.
+    pub(super) fn new() -> Self {
+        Self(Vec::with_capacity(64))
+    }
+
     /// Returns what was written.
     pub(super) fn finish(self) -> Vec<u8> {
         self.0

@@ -88,7 +88,8 @@ impl ReplicaAnswer {
         };
         match reply {
             Reply::Held(held) => {
-                Some(Self { held: Some(held.clone()), ..known(held.version, held.expires_at_ms) })
+                let known = known(held.version, held.expires_at_ms);
+                Some(Self { held: Some(held), ..known })
             }
             Reply::Gone { version, expires_at_ms, dead } => {
                 Some(Self { is_dead: dead, ..known(version, expires_at_ms) })

@@ -41,8 +41,10 @@ export interface Encoded {
 }
 
 const BYTES = 0;
-const TEXT = 1;
-const STRUCTURED = 2;
+/** The flags of a string. */
+export const TEXT = 1;
+/** The flags of text of `devalue`. */
+export const STRUCTURED = 2;
 /** The caller's codec wrote the bytes. */
 const OWN_CODEC = 255;
 

@@ -16,7 +16,7 @@ export function encodeKey(key: unknown): Uint8Array {
   if (typeof key !== 'string') {
     throw wrongKey(key);
   }
-  const bytes = encoder.encode(key);
+  const bytes = shortAscii(key) ?? encoder.encode(key);
   // The lengths are equal for ASCII, which most keys are.
   if (bytes.length !== key.length && hasLoneSurrogate(key)) {
     throw new CacheKeyError(
@@ -35,6 +35,17 @@ export function encodeKey(key: unknown): Uint8Array {
     );
   }
   return bytes;
+}
+
+/** Returns a short text of ASCII as bytes, for which `TextEncoder` costs most. */
+function shortAscii(text: string): Uint8Array | undefined {
+  // V8 keeps arrays up to this length on its own heap.
+  const bytes = text.length <= 64 ? new Uint8Array(text.length) : undefined;
+  let all = 0;
+  for (let at = 0; bytes !== undefined && at < text.length; at++) {
+    all |= bytes[at] = text.charCodeAt(at);
+  }
+  return all < 0x80 ? bytes : undefined;
 }
 
 const LONE_SURROGATE = /\p{Surrogate}/u;

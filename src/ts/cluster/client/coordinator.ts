@@ -376,8 +376,8 @@ export class Coordinator implements SessionListener, FrameSource {
    * do, which is cheaper than to clear and set it with every request.
    */
   #setTimer(wakeAt: number): void {
-    const now = performance.now();
-    const at = this.#sender.isBlocked ? Math.min(wakeAt, now + BUFFER_CHECK_MS) : wakeAt;
+    const { isBlocked } = this.#sender;
+    const at = isBlocked ? Math.min(wakeAt, performance.now() + BUFFER_CHECK_MS) : wakeAt;
     if (at < this.#timerAt || at === Infinity) {
       clearTimeout(this.#timer);
       this.#timerAt = at;
@@ -387,7 +387,7 @@ export class Coordinator implements SessionListener, FrameSource {
         this.#turn(WAKE);
       };
       if (at < Infinity) {
-        const ms = Math.max(0, Math.ceil(at - now));
+        const ms = Math.max(0, Math.ceil(at - performance.now()));
         this.#timer = setTimeout(wake, Math.min(ms, DELAY_MAX_MS));
       }
     }

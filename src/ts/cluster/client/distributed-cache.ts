@@ -166,7 +166,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
    */
   async set(key: Key, value: V, ttlOrOptions?: Duration | Date | WriteOptions): Promise<boolean> {
     const writing = readWriting(this.#config, ttlOrOptions);
-    return this.#operations.put(this.#operations.encode(key, value), writing);
+    return await this.#operations.put(this.#operations.encode(key, value), writing);
   }
 
   /** Whether a live entry is held. Not counted; the value travels all the same. */

@@ -101,8 +101,6 @@ export const CAUSES = [
 const VERSION_BYTES = 16;
 const BUFFER_BYTES = 2 ** 16;
 
-type Flags = [boolean, boolean, boolean];
-
 /** One for all coordinators: a turn is read before anything else runs. */
 let reader: Reader | undefined;
 
@@ -116,7 +114,7 @@ export function readTurn(bytes: Uint8Array, ids: readonly string[]): TurnOutput 
     if (tag === DROP) {
       drops.push(reader.bytes());
     } else {
-      outcomes.push([reader.number(), readOutcome(reader, tag, ids)]);
+      outcomes.push([reader.number(), readOutcome(reader, tag, ids, bytes)]);
     }
   }
   const flags = reader.byte();
@@ -126,11 +124,16 @@ export function readTurn(bytes: Uint8Array, ids: readonly string[]): TurnOutput 
   while (pending.length < ids.length) {
     pending.push(reader.word());
   }
-  const [isOver, isProven, isApart] = [1, 2, 4].map((flag) => (flags & flag) !== 0) as Flags;
+  const [isOver, isProven, isApart] = [(flags & 1) > 0, (flags & 2) > 0, (flags & 4) > 0];
   return { drops, outcomes, isOver, isProven, isApart, wakeAt, longestMs, dials, pending };
 }
 
-function readOutcome(reader: Reader, tag: number, ids: readonly string[]): Outcome {
+function readOutcome(
+  reader: Reader,
+  tag: number,
+  ids: readonly string[],
+  turn: Uint8Array,
+): Outcome {
   if (tag >= QUORUM) {
     return { failure: readFailure(reader, tag, ids) };
   }
@@ -146,7 +149,7 @@ function readOutcome(reader: Reader, tag: number, ids: readonly string[]): Outco
   }
   const [expiresAtMs, createdAtMs] = [reader.number(), reader.number()];
   const [flags, mayFillNear] = [reader.word(), reader.byte() !== 0];
-  const value = reader.bytes();
+  const value = reader.viewOf(turn);
   return { result: { value, flags, expiresAtMs, createdAtMs, version, mayFillNear } };
 }
 
@@ -212,6 +215,13 @@ class Reader {
 
   bytes(): Uint8Array {
     return this.raw(this.word());
+  }
+
+  /** The same without a copy, of the bytes that were opened. */
+  viewOf(opened: Uint8Array): Uint8Array {
+    const length = this.word();
+    this.#at += length;
+    return opened.subarray(this.#at - length, this.#at);
   }
 }
 

@@ -8,7 +8,7 @@
 
 import { Flight } from '../../base/single-flight.js';
 import { abortable } from '../../base/waiting.js';
-import { decode, encode } from '../../base/codec.js';
+import { decode, encode, STRUCTURED, TEXT } from '../../base/codec.js';
 import { encodeKey } from '../../base/encoded-key.js';
 import { checkPair } from '../../base/inputs.js';
 import type { Key } from '../../base/types.js';
@@ -101,18 +101,19 @@ export class CacheOperations<V> {
   /** Returns an entry as it is sent, or throws. */
   encode(key: Key, value: V): EncodedEntry {
     checkPair(key, value);
-    const encoded = encodedKey(key);
+    const keyBytes = encodeKey(key);
     const { bytes, flags } = encode(key, value, this.#config.codec);
     const { valueBytesMax } = this.backend;
     if (bytes.length > valueBytesMax) {
       throw tooLarge(key, bytes.length, valueBytesMax);
     }
-    // A copy: the caller may go on writing to its own array while the module is compiled.
-    return { ...encoded, flags, bytes: new Uint8Array(bytes) };
+    // The caller, or its codec, may go on writing to its own array before that is sent.
+    const isOurs = flags === TEXT || flags === STRUCTURED;
+    return { key, keyBytes, flags, bytes: isOurs ? bytes : new Uint8Array(bytes) };
   }
 
   /** Stores an entry; whether its condition was met. */
-  async put(entry: EncodedEntry, writing: Writing): Promise<boolean> {
+  put(entry: EncodedEntry, writing: Writing): Promise<boolean> {
     this.#loads.detach(entry.key);
     return abortable(this.backend.put(entry, writing), writing.signal);
   }

@@ -207,12 +207,12 @@ export class Quorum implements Backend {
     await dispose(transportsOf(this.#membership));
   }
 
-  async #request<T extends Result>(
+  #request<T extends Result>(
     request: NodeRequest,
     key?: Key,
     coordinator?: Coordinator,
   ): Promise<T> {
-    return (await this.#use((one) => one.request(request), key, coordinator)) as T;
+    return this.#use((one) => one.request(request), key, coordinator) as Promise<T>;
   }
 
   /** Calls a coordinator, in this turn if the module is compiled; failures become errors. */
