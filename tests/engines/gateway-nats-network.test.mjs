@@ -11,6 +11,7 @@ import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { gateway } from './lib/gateway-client.mjs';
 import { Line } from './lib/nats-line.mjs';
 import { NatsNetwork } from './lib/nats-network.mjs';
+import { readFrom } from './lib/stores.mjs';
 
 const STORE = Symbol.for('tidecache.engine');
 const UNSUPPORTED = { code: 'ERR_CACHE_UNSUPPORTED' };
@@ -53,8 +54,8 @@ function callsOf(store) {
   return {
     connect: () => store.connect(),
     put: (key, bytes, how) => store.put(key, bytes, { flags: 0, ttlMs: HOUR, ...how }, signal()),
-    read: async (key) => (await store.read([key], signal()))[0],
-    delete: (key) => store.delete([key], signal()),
+    read: (key) => readFrom(store, key),
+    delete: (key) => store.delete(key, signal()),
     lease: (key) => store.lease(key, LONG_TIMEOUT_MS, signal()),
     watch: (listener) => store.watch(listener),
   };
@@ -79,13 +80,14 @@ const RULES = {
     const [key, changed] = ['k'.repeat(400), []];
     await leaf.watch((name) => changed.push(name));
     const value = new Uint8Array(LARGEST).fill(7);
-    const version = await hub.put(key, value, { ttlMs: HOUR + 1, ifAbsent: true });
+    await hub.put(key, value, { ttlMs: HOUR + 1, ifAbsent: true });
+    const { version } = await hub.read(key);
     const held = await leaf.read(key);
     assert.deepEqual([held.version, Buffer.compare(held.bytes, value)], [version, 0]);
     assert.ok(held.remainingMs > HOUR / 2 && held.remainingMs < 2 * HOUR, `${held.remainingMs}`);
-    assert.equal(await leaf.put(key, value, { ifAbsent: true }), undefined);
+    assert.equal(await leaf.put(key, value, { ifAbsent: true }), false);
     assert.ok(await leaf.put(key, value, { ifVersion: version }));
-    assert.equal(await leaf.delete(key), 1);
+    assert.equal(await leaf.delete(key), true);
     assert.deepEqual([await leaf.read(key), await leaf.read('none')], [undefined, undefined]);
     await until(`a change in ${bucket} is told`, () => changed.includes(key));
     assert.doesNotMatch(network.leaf.lines.join(''), /maximum payload/i);
@@ -191,10 +193,10 @@ const RULES = {
   async 'a read whose reply is lost is sent again'(t, open, bucket, port) {
     const line = await Line.to(t, network.hub[port]);
     const store = await open({ [port]: line.port });
-    const version = await store.put('k', Uint8Array.of(1));
+    await store.put('k', Uint8Array.of(1));
     let replies = 0;
     line.passes = (chunk) => !chunk.includes('stream_msg_get_response') || ++replies > 2;
-    assert.equal((await store.read('k')).version, version);
+    assert.equal((await store.read('k')).bytes[0], 1);
     assert.ok(replies > 2);
   },
 
@@ -214,11 +216,11 @@ const RULES = {
   async 'a lease is given back in a bucket with deny_delete'(t, open, bucket) {
     await network.addBucket(bucket);
     const store = await open(network.hub);
-    const release = await store.lease('k');
+    const { release } = await store.lease('k');
     assert.equal(await store.lease('k'), undefined);
-    await release();
+    await release(signal());
     assert.ok(await store.lease('k'));
-    await release();
+    await release(signal());
     assert.equal(await store.lease('k'), undefined);
   },
 

@@ -74,8 +74,8 @@ const put = (page, key, value) =>
 const read = (page, key) =>
   page.evaluate(
     async ([key, ms]) => {
-      const [held] = await globalThis.store.read([key], AbortSignal.timeout(ms));
-      return held && new TextDecoder().decode(held.bytes);
+      const held = await globalThis.store.read(key, AbortSignal.timeout(ms));
+      return held && new TextDecoder().decode(held.value);
     },
     [key, LONG_TIMEOUT_MS],
   );
@@ -96,8 +96,8 @@ test('two pages and Node share a bucket, also after a server of a page has died'
 
   await put(one, 'ключ', 'from a page');
   assert.equal(await read(two, 'ключ'), 'from a page');
-  const [held] = await store.read(['ключ'], AbortSignal.timeout(LONG_TIMEOUT_MS));
-  assert.equal(Buffer.from(held.bytes).toString(), 'from a page');
+  const held = await store.read('ключ', AbortSignal.timeout(LONG_TIMEOUT_MS));
+  assert.equal(Buffer.from(held.value).toString(), 'from a page');
   await until('the change is told', () => two.evaluate(() => globalThis.told.length > 0));
   assert.deepEqual(await two.evaluate(() => globalThis.told), ['ключ']);
 

@@ -120,7 +120,7 @@ test('a full bucket makes room, first what was stored first', async (t) => {
   const store = storeOf(t, { bucket: 'full', maxBytes: 100_000, storage: 'memory' });
   const large = new Uint8Array(10_000);
   for (let at = 0; at < 50; at++) await store.put(`k${at}`, large, HOW, signal());
-  const held = await store.read(['k0', 'k49'], signal());
+  const held = await Promise.all(['k0', 'k49'].map((key) => store.read(key, signal())));
   assert.deepEqual(
     held.map((value) => value !== undefined),
     [false, true],
@@ -155,9 +155,9 @@ test("the program's own connection is used, and left open", async (t) => {
   assert.equal(connection.isClosed(), false);
   await assert.rejects(store.connect(), /closed/);
   const second = natsEngine({ connection, bucket: 'own' })[STORE];
-  assert.equal((await second.read(['k'], signal())).length, 1);
+  assert.ok(await second.read('k', signal()));
   await connection.close();
-  await assert.rejects(second.read(['k'], signal()), { code: 'ERR_CACHE_CONNECTION' });
+  await assert.rejects(second.read('k', signal()), { code: 'ERR_CACHE_CONNECTION' });
   assert.equal(second.servers()[0].state, 'down');
 });
 
@@ -167,11 +167,11 @@ test('nobody there is an error, and no engine for ever: it is tried again', asyn
   await late.servers[0].stop();
   const store = natsEngine({ servers: late.urls, bucket: 'b' })[STORE];
   t.after(() => store.close());
-  await assert.rejects(store.read(['k'], signal()), { code: 'ERR_CACHE_CONNECTION' });
+  await assert.rejects(store.read('k', signal()), { code: 'ERR_CACHE_CONNECTION' });
   assert.equal(store.servers()[0].state, 'down');
   await late.servers[0].start();
   await late.servers[0].ready();
-  assert.deepEqual(await store.read(['k'], signal()), [undefined]);
+  assert.equal(await store.read('k', signal()), undefined);
 });
 
 test('a write under way on a connection that dies is an error at once', async (t) => {
@@ -201,14 +201,14 @@ test('a server that goes and returns: calls wait as long as they may, watchers a
   await store.put('k', bytes, HOW, signal());
   await one.servers[0].stop();
   await until('the loss is seen', () => store.servers()[0].state !== 'up');
-  await assert.rejects(store.read(['k'], signal(50)), { name: 'TimeoutError' });
+  await assert.rejects(store.read('k', signal(50)), { name: 'TimeoutError' });
   await assert.rejects(store.put('k', bytes, HOW, signal(50)), { name: 'TimeoutError' });
   assert.ok(told.includes(undefined));
   const waiting = store.put('later', bytes, HOW, signal());
   await one.servers[0].start();
   assert.ok(await waiting);
   // What was acknowledged before the process was killed is there.
-  const held = await store.read(['k', 'later'], signal());
+  const held = await Promise.all(['k', 'later'].map((key) => store.read(key, signal())));
   assert.ok(held.every((value) => value !== undefined));
   told.length = 0;
   await until('changes are told again', async () => {
@@ -229,7 +229,7 @@ test('a bucket that its server has lost is made again', async (t) => {
   await until('the loss is seen', () => store.servers()[0].state !== 'up');
   await one.servers[0].start();
   assert.ok(await store.put('later', bytes, HOW, signal()));
-  const held = await store.read(['k', 'later'], signal());
+  const held = await Promise.all(['k', 'later'].map((key) => store.read(key, signal())));
   assert.deepEqual(
     held.map((value) => value !== undefined),
     [false, true],

@@ -8,6 +8,7 @@ import { WebSocket } from 'ws';
 import { load } from '../js/lib/package.mjs';
 import { LONG_TIMEOUT_MS, letTimePass, until } from '../lib/wait.mjs';
 import { NatsServers } from './lib/nats-servers.mjs';
+import { readFrom as read } from './lib/stores.mjs';
 
 const { natsEngine } = await load('tidecache/nats');
 
@@ -32,7 +33,6 @@ function storeOf(t, { bucket = `b${buckets++}`, ...more } = {}) {
 const signal = () => AbortSignal.timeout(LONG_TIMEOUT_MS);
 const put = (store, key, value, how = {}) =>
   store.put(key, text.encode(value), { flags: 3, ttlMs: HOUR, ...how }, signal());
-const read = async (store, key) => (await store.read([key], signal()))[0];
 const valueOf = async (store, key) => {
   const held = await read(store, key);
   return held && Buffer.from(held.bytes).toString();
@@ -49,11 +49,10 @@ async function rawConnection(t) {
 test('what is put is read with its flags, life and version', async (t) => {
   const store = storeOf(t);
   const before = Date.now();
-  const version = await put(store, 'k', 'v');
+  await put(store, 'k', 'v');
   const held = await read(store, 'k');
   assert.equal(Buffer.from(held.bytes).toString(), 'v');
   assert.equal(held.flags, 3);
-  assert.equal(held.version, version);
   assert.ok(held.createdAtMs >= before && held.createdAtMs <= Date.now());
   // What the client knows of the server's clock is a round trip off at most.
   const spentMs = Date.now() - before + 50;
@@ -61,10 +60,9 @@ test('what is put is read with its flags, life and version', async (t) => {
     held.remainingMs > HOUR - 2 * spentMs && held.remainingMs <= HOUR + spentMs,
     held.remainingMs,
   );
-  assert.notEqual(await put(store, 'k', 'v'), version);
-  const [first, second] = await store.read(['absent', 'k'], signal());
-  assert.equal(first, undefined);
-  assert.equal(second.flags, 3);
+  await put(store, 'k', 'v');
+  assert.notEqual((await read(store, 'k')).version, held.version);
+  assert.equal(await read(store, 'absent'), undefined);
 });
 
 test('keys of every kind are kept apart, the empty one too', async (t) => {
@@ -85,7 +83,7 @@ test('keys of every kind are kept apart, the empty one too', async (t) => {
   ];
   for (const key of keys) await put(store, key, `of ${key}`);
   for (const key of keys) assert.equal(await valueOf(store, key), `of ${key}`);
-  assert.equal(await store.delete(keys, signal()), keys.length);
+  for (const key of keys) assert.equal(await store.delete(key, signal()), true);
 });
 
 test('a life is kept to the millisecond, though servers count seconds', async (t) => {
@@ -101,13 +99,13 @@ test('a life is kept to the millisecond, though servers count seconds', async (t
   await put(store, 'exact', 'v', { ttlMs: 1400 });
   const written = performance.now();
   for (;;) {
-    const asked = performance.now();
+    const [asked, askedAt] = [performance.now(), Date.now()];
     const held = await read(store, 'exact');
     const remainingMs = held?.remainingMs ?? 0;
     const most = performance.now() - sent + remainingMs;
     assert.ok(most > 1400 - slackMs, `a life of at most ${most} ms`);
     if (held === undefined) break;
-    assert.ok(remainingMs > 0, `it is read ${-remainingMs} ms after its end`);
+    assert.ok(held.expiresAtMs >= askedAt, 'it is read after its end');
     const least = asked - written + remainingMs;
     assert.ok(least < 1500 + slackMs, `a life of at least ${least} ms`);
     await letTimePass(20);
@@ -127,15 +125,15 @@ test('conditions are decided where writes are ordered', async (t) => {
   const all = await Promise.all(
     others.map((store, at) => put(store, 'k', `${at}`, { ifAbsent: true })),
   );
-  assert.equal(all.filter((version) => version !== undefined).length, 1);
+  assert.equal(all.filter(Boolean).length, 1);
   const { version } = await read(one, 'k');
-  assert.ok(all.includes(version));
+  assert.equal(await valueOf(one, 'k'), `${all.indexOf(true)}`);
   const swaps = await Promise.all(
     others.map((store, at) => put(store, 'k', `swapped ${at}`, { ifVersion: version })),
   );
-  assert.equal(swaps.filter((won) => won !== undefined).length, 1);
-  assert.equal(await put(one, 'k', 'late', { ifVersion: version }), undefined);
-  assert.equal(await put(one, 'none', 'v', { ifVersion: version }), undefined);
+  assert.equal(swaps.filter(Boolean).length, 1);
+  assert.equal(await put(one, 'k', 'late', { ifVersion: version }), false);
+  assert.equal(await put(one, 'none', 'v', { ifVersion: version }), false);
   assert.equal(await read(two, 'k'), undefined);
 });
 
@@ -146,7 +144,7 @@ test('a counter that many raise by its version loses none', async (t) => {
     for (;;) {
       const held = await read(store, 'n');
       const next = `${Number(Buffer.from(held.bytes)) + 1}`;
-      if ((await put(store, 'n', next, { ifVersion: held.version })) !== undefined) return;
+      if (await put(store, 'n', next, { ifVersion: held.version })) return;
     }
   };
   const others = Array.from({ length: 4 }, () => storeOf(t, { bucket: first.bucket }));
@@ -156,14 +154,16 @@ test('a counter that many raise by its version loses none', async (t) => {
 
 test('what has ended or been removed is absent, also before the server sweeps it', async (t) => {
   const store = storeOf(t);
-  const version = await put(store, 'k', 'v', { ttlMs: 1001 });
+  await put(store, 'k', 'v');
+  const { version } = await read(store, 'k');
+  await store.touch('k', 1001, signal());
   await until('it has ended', async () => (await read(store, 'k')) === undefined);
-  assert.equal(await put(store, 'k', 'x', { ifVersion: version }), undefined);
+  assert.equal(await put(store, 'k', 'x', { ifVersion: version }), false);
   assert.equal(await store.touch('k', HOUR, signal()), false);
-  assert.equal(await store.delete(['k'], signal()), 0);
+  assert.equal(await store.delete('k', signal()), false);
   assert.ok(await put(store, 'k', 'again', { ifAbsent: true }));
-  assert.equal(await store.delete(['k', 'other'], signal()), 1);
-  assert.equal(await store.delete(['k'], signal()), 0);
+  assert.equal(await store.delete('k', signal()), true);
+  assert.equal(await store.delete('k', signal()), false);
   assert.equal(await read(store, 'k'), undefined);
   assert.ok(await put(store, 'k', 'after a marker', { ifAbsent: true }));
 });
@@ -171,8 +171,9 @@ test('what has ended or been removed is absent, also before the server sweeps it
 test('touch sets a life anew and leaves value and version', async (t) => {
   const store = storeOf(t);
   const version = await until('an entry is touched within its second', async () => {
-    const stored = await put(store, 'k', 'v', { ttlMs: 1000 });
-    return (await store.touch('k', HOUR, signal())) && stored;
+    await put(store, 'k', 'v', { ttlMs: 1000 });
+    const stored = await read(store, 'k');
+    return (await store.touch('k', HOUR, signal())) && stored.version;
   });
   await letTimePass(1500);
   const held = await read(store, 'k');
@@ -186,34 +187,34 @@ test('clear removes what is in the bucket, and in no other', async (t) => {
   const [store, other] = [storeOf(t), storeOf(t)];
   for (let at = 0; at < 300; at++) await put(store, `k${at}`, 'v');
   await put(other, 'k1', 'kept');
-  const release = await store.lease('k1', HOUR, signal());
+  const { release } = await store.lease('k1', HOUR, signal());
   await store.clear(signal());
-  const held = await store.read(
-    Array.from({ length: 300 }, (_, at) => `k${at}`),
-    signal(),
-  );
+  const held = await Promise.all(Array.from({ length: 300 }, (_, at) => read(store, `k${at}`)));
   assert.equal(held.filter((one) => one !== undefined).length, 0);
   assert.equal(await valueOf(other, 'k1'), 'kept');
   assert.equal(await store.lease('k1', 1000, signal()), undefined);
-  await release();
+  await release(signal());
 });
 
 test('one has a lease at a time, until it is given back or ends', async (t) => {
   const one = storeOf(t);
   const two = storeOf(t, { bucket: one.bucket });
-  const release = await one.lease('k', HOUR, signal());
+  const { release } = await one.lease('k', HOUR, signal());
   assert.equal(await two.lease('k', HOUR, signal()), undefined);
   assert.ok(await two.lease('other', HOUR, signal()));
   assert.equal(await read(one, 'k'), undefined);
-  await release();
+  await release(signal());
   const start = performance.now();
   const short = await two.lease('k', 10, signal());
   const next = await until('the lease has ended', () => one.lease('k', HOUR, signal()));
   assert.ok(short && performance.now() - start > 500, 'a lease is rounded up to a second');
   // What has ended gives nothing back that is another's.
-  await short();
+  assert.equal(await short.renew(signal()), false);
+  await short.release(signal());
   assert.equal(await two.lease('k', HOUR, signal()), undefined);
-  await next();
+  assert.equal(await next.renew(signal()), true);
+  await next.release(signal());
+  assert.ok(await two.lease('k', HOUR, signal()));
 });
 
 test('changes are told in their order, by whomever they were made', async (t) => {
@@ -223,11 +224,9 @@ test('changes are told in their order, by whomever they were made', async (t) =>
   const end = await store.watch((key) => told.push(key));
   await put(other, 'a', '1');
   await put(store, '', '2');
-  await other.delete(['a'], signal());
+  await other.delete('a', signal());
   await other.touch('', HOUR, signal());
-  await (
-    await other.lease('a', 1000, signal())
-  )();
+  await (await other.lease('a', 1000, signal())).release(signal());
   await other.clear(signal());
   await put(other, 'last', '3');
   await until('the last change is told', () => told.includes('last'));

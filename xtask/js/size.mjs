@@ -25,7 +25,7 @@ const LIMITS = [
   { name: 'tidecache/lru', file: 'lru.js', uses: 'LRUCache', limit: 28_800 },
   { name: 'tidecache/persist', file: 'persist.js', uses: 'file, indexedDb', limit: 14_700 },
   { name: 'DistributedCache', file: 'cluster.js', uses: 'DistributedCache', limit: 75_500 },
-  { name: 'tidecache/redis', file: 'redis.js', uses: 'redisEngine', limit: 15_000 },
+  { name: 'tidecache/redis', file: 'redis.js', uses: 'redisEngine', limit: 18_200 },
   { name: 'a worker by tidecache/http', file: 'http-browser.js', uses: WORKER, limit: 45_300 },
   { name: 'a worker by tidecache/http/lite', file: 'http-lite.js', uses: WORKER, limit: 24_400 },
   // Shows whether bundlers can leave the modules out.

@@ -1,11 +1,15 @@
 /**
  * An existing engine as the backend of a cache: each call is a command to the engine's store, with
  * a deadline. Keys, values, options and errors are those of a cache on nodes.
+ *
+ * A load has two rights. The lease keeps other clients from loading; it is short and renewed. The
+ * guard lets it store its value; it outlasts a blocked event loop, and any client that removes the
+ * key removes the guard with it.
  */
 
+import { unref } from '../base/clock.js';
 import { CacheError, outOfRange } from '../base/errors.js';
 import type { Key } from '../base/types.js';
-import { DELAY_MAX_MS } from '../base/waiting.js';
 import type {
   Backend,
   EncodedEntry,
@@ -17,14 +21,23 @@ import type { Reading, Writing } from '../cluster/client/calls.js';
 import { NodeEvents } from '../cluster/client/node-events.js';
 import { CacheConnectionError, closedError } from '../cluster/links/cluster-errors.js';
 import type { DistributedStats, NodeHealth } from '../cluster/links/types.js';
-import type { EngineCapabilities, EngineStore } from './engine-store.js';
+import { EngineCalls } from './engine-calls.js';
+import type {
+  CallSignal,
+  EngineCapabilities,
+  EngineStore,
+  StoreGuard,
+  StoreLease,
+} from './engine-store.js';
+import { pause } from './opening.js';
 import { HEADER_BYTES } from './stored-value.js';
 
-/** The right to load a key, and whether what is loaded may still be stored. */
+/** The rights of a load; each is `undefined` if it was not given, or has been used up. */
 interface EngineLease extends Lease {
   readonly key: Key;
-  readonly giveBack: () => Promise<void>;
-  isVoid: boolean;
+  guard?: StoreGuard | undefined;
+  /** Resolves when no renewal is under way. */
+  held?: Promise<StoreLease | undefined> | undefined;
 }
 
 /** A read that may leave a near copy, unless the key changes meanwhile. */
@@ -33,8 +46,14 @@ interface WatchedRead {
   isVoid: boolean;
 }
 
-/** While another client loads a key, the engine is asked for its value every so often. */
-const POLL_MS = 25;
+/** How long a client that has died keeps a lease, as on nodes. */
+const LEASE_MS = 2000;
+const RENEW_MS = LEASE_MS / 4;
+/** The longest time that a lease is renewed, and that another client is waited for. */
+const LOAD_MS_MAX = 60_000;
+/** While another client loads a key, the engine is asked for its value in pauses that grow. */
+const POLL_MS_MIN = 25;
+const POLL_MS_MAX = 250;
 /** After a failure the engine is asked to report changes again, but not before this. */
 const RETRY_MS = 1000;
 
@@ -51,11 +70,9 @@ export class EngineBackend implements Backend {
   readonly #name: string;
   readonly #capabilities: EngineCapabilities;
   readonly #store: EngineStore;
-  /**
-   * Rejects each call in progress, when the cache is closed. Not one signal for all of them: in
-   * edge workers a request may not use the objects of another one.
-   */
-  readonly #endings = new Set<(reason: unknown) => void>();
+  readonly #calls: EngineCalls;
+  /** Renewals and returns of leases, which wait behind no calls and go on after {@link close}. */
+  readonly #upkeep: EngineCalls;
   /** The leases of loaders that run. */
   readonly #leases = new Map<Key, EngineLease>();
   /** Called with keys that have changed, if the cache has near copies. */
@@ -71,6 +88,10 @@ export class EngineBackend implements Backend {
     this.#name = name;
     this.#capabilities = capabilities;
     this.#store = store;
+    this.#calls = new EngineCalls(name, store, () => {
+      this.#updateEvents();
+    });
+    this.#upkeep = new EngineCalls(name, store, () => undefined);
   }
 
   checkOpen(): void {
@@ -98,32 +119,20 @@ export class EngineBackend implements Backend {
     }
   }
 
-  async get(
-    { key }: EncodedKey,
-    { consistency, timeout }: Reading,
-  ): Promise<FoundEntry | undefined> {
-    if (consistency === ALL) {
-      throw this.#unsupported("has no consistency 'all'; leave it out");
-    }
-    return this.#read(key, timeout);
+  get({ key }: EncodedKey, { consistency, timeout }: Reading): Promise<FoundEntry | undefined> {
+    return consistency === ALL
+      ? Promise.reject(this.#unsupported("has no consistency 'all'; leave it out"))
+      : this.#read(key, timeout);
   }
 
   async put({ key, bytes, flags }: EncodedEntry, writing: Writing): Promise<boolean> {
     const { ttl, ifAbsent, ifVersion, timeout } = writing;
-    const how = {
-      flags,
-      ttlMs: this.#checkedTtl(ttl),
-      ...(ifAbsent === true && { ifAbsent }),
-      ...(ifVersion !== undefined && { ifVersion }),
-    };
-    const version = await this.#write(key, timeout, (signal) =>
-      this.#store.put(key, bytes, how, signal),
-    );
-    return version !== undefined;
+    const how = { flags, ttlMs: this.#checkedTtl(ttl), ifAbsent, ifVersion };
+    return await this.#write(key, timeout, (signal) => this.#store.put(key, bytes, how, signal));
   }
 
-  async delete({ key }: EncodedKey, timeoutMs: number): Promise<boolean> {
-    return (await this.#write(key, timeoutMs, (signal) => this.#store.delete([key], signal))) > 0;
+  delete({ key }: EncodedKey, timeoutMs: number): Promise<boolean> {
+    return this.#write(key, timeoutMs, (signal) => this.#store.delete(key, signal));
   }
 
   async touch({ key }: EncodedKey, ttlMs: number, timeoutMs: number): Promise<boolean> {
@@ -131,11 +140,9 @@ export class EngineBackend implements Backend {
       throw this.#unsupported('cannot touch; set the value again');
     }
     const ttl = this.#checkedTtl(ttlMs);
-    return this.#call(timeoutMs, (signal) =>
-      this.#store.touch(key, ttl, signal).finally(() => {
-        this.#changed(key);
-      }),
-    );
+    return this.#call(timeoutMs, (signal) => this.#store.touch(key, ttl, signal)).finally(() => {
+      this.#changed(key);
+    });
   }
 
   async clear(timeoutMs: number): Promise<void> {
@@ -143,57 +150,81 @@ export class EngineBackend implements Backend {
   }
 
   async load({ key }: EncodedKey, timeoutMs: number): Promise<FoundEntry | Lease> {
-    const end = performance.now() + timeoutMs;
+    const start = performance.now();
     for (;;) {
       const found = await this.#read(key, timeoutMs);
       if (found !== undefined) {
         return found;
       }
-      const giveBack = await this.#call(timeoutMs, (signal) =>
-        this.#store.lease(key, Math.ceil(timeoutMs), signal),
-      ).catch((error: unknown) => {
+      let held: StoreLease | undefined;
+      try {
+        held = await this.#call(timeoutMs, (signal) => this.#store.lease(key, LEASE_MS, signal));
+      } catch (error) {
         // An engine that is full or read-only still has values, but no leases.
         if (error instanceof CacheConnectionError) {
-          return () => Promise.resolve();
+          return { key };
         }
         throw error;
-      });
-      if (giveBack !== undefined) {
-        // Between the read and the lease another client may have stored a value.
-        const stored = await this.#read(key, timeoutMs);
-        if (stored === undefined) {
-          return this.#newLease(key, giveBack);
-        }
-        giveBack().catch(() => undefined);
-        return stored;
       }
-      if (performance.now() > end) {
-        // Loads without the right to: the other client takes too long.
-        return this.#newLease(key, () => Promise.resolve());
+      const waitedMs = performance.now() - start;
+      if (held !== undefined || waitedMs > LOAD_MS_MAX) {
+        return this.#beginLoad({ key, held: Promise.resolve(held) }, timeoutMs);
       }
-      await new Promise((resolve) => setTimeout(resolve, POLL_MS * (0.5 + Math.random())));
+      const pauseMs = Math.min(Math.max(waitedMs / 8, POLL_MS_MIN), POLL_MS_MAX);
+      await pause(pauseMs * (0.5 + Math.random()));
     }
   }
 
   async fill(
     lease: EngineLease,
-    { key, bytes, flags }: EncodedEntry,
+    { bytes, flags }: EncodedEntry,
     ttl: number,
     timeoutMs: number,
   ): Promise<boolean> {
-    const condition = this.#capabilities.compareAndSet && { ifAbsent: true };
-    const how = { flags, ttlMs: this.#checkedTtl(ttl), ...condition };
-    const version = lease.isVoid
-      ? undefined
-      : await this.#call(timeoutMs, (signal) => this.#store.put(key, bytes, how, signal));
-    return version !== undefined;
+    const how = { flags, ttlMs: this.#checkedTtl(ttl) };
+    const { guard } = lease;
+    if (guard === undefined) {
+      return false;
+    }
+    const isStored = await this.#call(timeoutMs, (signal) => guard.fill(bytes, how, signal));
+    lease.guard = undefined;
+    return isStored;
+  }
+
+  keep(lease: EngineLease): () => void {
+    let left = (LOAD_MS_MAX - LEASE_MS) / RENEW_MS;
+    let isRenewing = false;
+    const renew = async (held: StoreLease | undefined): Promise<StoreLease | undefined> => {
+      const renewal = held && this.#upkeep.run(LEASE_MS, (signal) => held.renew(signal));
+      const isHeld = await renewal?.catch(() => true);
+      isRenewing = false;
+      return isHeld === true ? held : undefined;
+    };
+    const timer = setInterval(() => {
+      // A loader that hangs does not keep the other clients waiting for ever.
+      if (left-- <= 0 || lease.held === undefined) {
+        clearInterval(timer);
+      } else if (!isRenewing) {
+        isRenewing = true;
+        lease.held = lease.held.then(renew);
+      }
+    }, RENEW_MS);
+    unref(timer);
+    return () => {
+      clearInterval(timer);
+    };
   }
 
   release(lease: EngineLease): void {
-    if (this.#leases.get(lease.key) === lease) {
-      this.#leases.delete(lease.key);
+    const { key, guard, held } = lease;
+    lease.guard = lease.held = undefined;
+    if (this.#leases.get(key) === lease) {
+      this.#leases.delete(key);
     }
-    lease.giveBack().catch(() => undefined);
+    const giveBack = async (right: StoreGuard | StoreLease | undefined): Promise<unknown> =>
+      right && this.#upkeep.run(LEASE_MS, (signal) => right.release(signal)).catch(() => undefined);
+    // The guard first, or the next loader would share one that is about to go.
+    void giveBack(guard).then(async () => giveBack(await held));
   }
 
   onChange(listener: (key: Key | undefined) => void): void {
@@ -218,73 +249,57 @@ export class EngineBackend implements Backend {
 
   async close(): Promise<void> {
     this.isClosed = true;
-    for (const end of this.#endings) {
-      end(closedError());
-    }
+    this.#calls.close(closedError());
     const end = this.#endWatch;
     this.#endWatch = undefined;
     await end?.().catch(() => undefined);
     await this.#store.close();
   }
 
-  async #read(key: Key, timeoutMs: number): Promise<FoundEntry | undefined> {
-    const [held] = await this.#call(timeoutMs, (signal) => this.#store.read([key], signal));
-    if (held === undefined) {
-      return undefined;
-    }
-    const { bytes, flags, createdAtMs, remainingMs, version } = held;
-    return { value: bytes, flags, createdAtMs, expiresAtMs: Date.now() + remainingMs, version };
+  #read(key: Key, timeoutMs: number): Promise<FoundEntry | undefined> {
+    return this.#call(timeoutMs, (signal) => this.#store.read(key, signal));
   }
 
-  /** Writes a key, or all: what loaders of this client have begun to load is then not stored. */
+  /** Sets the guard, and reads again: another client may have stored a value meanwhile. */
+  async #beginLoad(lease: EngineLease, timeoutMs: number): Promise<FoundEntry | Lease> {
+    const { key } = lease;
+    const guarding = this.#call(timeoutMs, (signal) => this.#store.guard(key, signal));
+    const [guard, read] = await Promise.allSettled([guarding, this.#read(key, timeoutMs)]);
+    // Without a guard the callers get what is loaded, and it is not stored.
+    lease.guard = guard.status === 'fulfilled' ? guard.value : undefined;
+    if (read.status === 'fulfilled' && read.value === undefined) {
+      this.#leases.set(key, lease);
+      return lease;
+    }
+    this.release(lease);
+    if (read.status === 'rejected') {
+      throw read.reason;
+    }
+    return read.value!;
+  }
+
+  /** Writes a key, or all. Loads of this client are then not stored, and nobody waits for them. */
   #write<T>(
     key: Key | undefined,
     timeoutMs: number,
-    write: (signal: AbortSignal) => Promise<T>,
+    write: (signal: CallSignal) => Promise<T>,
   ): Promise<T> {
-    for (const lease of this.#leases.values()) {
-      lease.isVoid ||= key === undefined || lease.key === key;
+    for (const lease of key === undefined ? this.#leases.values() : [this.#leases.get(key)]) {
+      if (lease !== undefined) {
+        this.release(lease);
+      }
     }
-    return this.#call(timeoutMs, (signal) =>
-      write(signal).finally(() => {
-        this.#changed(key);
-      }),
-    );
+    const writing = this.#call(timeoutMs, write);
+    return this.#onChange === undefined
+      ? writing
+      : writing.finally(() => {
+          this.#changed(key);
+        });
   }
 
   /** Settles as the store does, at the latest after `timeoutMs` or when the cache is closed. */
-  async #call<T>(timeoutMs: number, call: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    this.checkOpen();
-    // Node refuses fractions, and takes a longer delay for none.
-    const deadline = AbortSignal.timeout(Math.min(Math.ceil(timeoutMs), DELAY_MAX_MS));
-    let end!: (reason: unknown) => void;
-    const ended = new Promise<never>((_, reject) => {
-      end = reject;
-    });
-    this.#endings.add(end);
-    try {
-      return await Promise.race([call(deadline), ended]);
-    } catch (error) {
-      // The errors of the engine's own client become the cause of one of ours.
-      if (String((error as { code?: unknown } | undefined)?.code).startsWith('ERR_CACHE_')) {
-        throw error;
-      }
-      const message =
-        deadline.aborted && error === deadline.reason
-          ? `did not answer within ${timeoutMs} ms; a write may have acted`
-          : `failed: ${String((error as Error | undefined)?.message)}`;
-      const text = `the engine '${this.#name}' ${message}`;
-      throw new CacheConnectionError('ERR_CACHE_CONNECTION', text, { cause: error });
-    } finally {
-      this.#endings.delete(end);
-      this.#updateEvents();
-    }
-  }
-
-  #newLease(key: Key, giveBack: () => Promise<void>): EngineLease {
-    const lease = { key, giveBack, isVoid: false };
-    this.#leases.set(key, lease);
-    return lease;
+  #call<T>(timeoutMs: number, call: (signal: CallSignal) => Promise<T>): Promise<T> {
+    return this.isClosed ? Promise.reject(closedError()) : this.#calls.run(timeoutMs, call);
   }
 
   /** Drops the near copy of a key, or of all. */

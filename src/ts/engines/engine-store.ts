@@ -7,17 +7,12 @@
  * begins no text, so that what others wrote under the same key is told from ours.
  */
 
-/** What is held of a key. */
-export interface StoredEntry {
-  readonly bytes: Uint8Array;
-  /** How the codec reads `bytes`. */
-  readonly flags: number;
-  /** Unix time in milliseconds, by the writer's clock. */
-  readonly createdAtMs: number;
-  /** What is left of its life, in milliseconds; `Infinity` without an end. */
-  readonly remainingMs: number;
-  /** Another for each write; opaque but to the engine that drew it. */
-  readonly version: string;
+import type { FoundEntry } from '../cluster/client/backend.js';
+
+/** Aborts when a call is given up. Calls share it, so it may also abort after one has ended. */
+export interface CallSignal extends AbortSignal {
+  /** About when it aborts, by `performance.now()`. */
+  readonly endsAt?: number;
 }
 
 /** How a value is stored. */
@@ -26,9 +21,9 @@ export interface PutOptions {
   /** Its life in milliseconds, within what the capabilities say; `Infinity` without an end. */
   readonly ttlMs: number;
   /** Only where nothing is held. */
-  readonly ifAbsent?: boolean;
+  readonly ifAbsent?: boolean | undefined;
   /** Only where this version is held. */
-  readonly ifVersion?: string;
+  readonly ifVersion?: string | undefined;
 }
 
 /** What an engine can do; read before anything is connected. */
@@ -54,37 +49,53 @@ export interface EngineServer {
   readonly rttMs: number;
 }
 
+/** The right to load a key, which ends by itself. */
+export interface StoreLease {
+  /** Has it last as long again as at first; whether it was still held. */
+  renew(signal: CallSignal): Promise<boolean>;
+  /** Gives it back, unless it is another's by now. */
+  release(signal: CallSignal): Promise<unknown>;
+}
+
+/** The right to store what is loaded. Whoever removes or writes the key takes it away. */
+export interface StoreGuard {
+  /** Stores a value and ends the guard, if that is still there and no entry; whether it did. */
+  fill(bytes: Uint8Array, how: PutOptions, signal: CallSignal): Promise<boolean>;
+  /** Ends it without a value. */
+  release(signal: CallSignal): Promise<unknown>;
+}
+
+/** How long a guard lasts whose loader has died, and so the longest load that is stored. */
+export const GUARD_MS = 3_600_000;
+
 /**
- * The commands of an engine. Every method rejects with a `CacheConnectionError` when it cannot be
- * carried out, and gives up when `signal` aborts: a failure never reads as a miss.
+ * The commands of an engine. Every method rejects when it cannot be carried out: a failure never
+ * reads as a miss. Once `signal` has aborted, it sends nothing more, and need not settle.
  */
 export interface EngineStore {
+  /** Whether it limits the calls under way by itself, and may run in edge workers. */
+  readonly ownsQueue?: true;
   /** Connects and probes versions and modules; rejects with what is missing and what to do. */
   connect(): Promise<void>;
-  /** What is held of each key, in their order. */
-  read(keys: readonly string[], signal: AbortSignal): Promise<(StoredEntry | undefined)[]>;
-  /** Stores a value; the version it has got, or `undefined` where its condition was not met. */
-  put(
-    key: string,
-    bytes: Uint8Array,
-    how: PutOptions,
-    signal: AbortSignal,
-  ): Promise<string | undefined>;
-  /** Removes keys; how many were held. */
-  delete(keys: readonly string[], signal: AbortSignal): Promise<number>;
+  /** What is held of a key. Its version is the 16 bytes of the header. */
+  read(key: string, signal: CallSignal): Promise<FoundEntry | undefined>;
+  /** Stores a value; whether its condition was met. */
+  put(key: string, bytes: Uint8Array, how: PutOptions, signal: CallSignal): Promise<boolean>;
+  /** Removes a key; whether it was held. */
+  delete(key: string, signal: CallSignal): Promise<boolean>;
   /** Sets a life anew; whether the key was held. Only with the capability `touch`. */
-  touch(key: string, ttlMs: number, signal: AbortSignal): Promise<boolean>;
+  touch(key: string, ttlMs: number, signal: CallSignal): Promise<boolean>;
   /** Removes everything of this cache that was held when it began, and nothing of others. */
-  clear(signal: AbortSignal): Promise<void>;
+  clear(signal: CallSignal): Promise<void>;
+  /** Takes the right to load a key for `ttlMs`; `undefined` while somebody else has it. */
+  lease(key: string, ttlMs: number, signal: CallSignal): Promise<StoreLease | undefined>;
+  /** Sets the guard of a key, or shares the one that is there; none may be given over an entry. */
+  guard(key: string, signal: CallSignal): Promise<StoreGuard | undefined>;
   /**
-   * Takes the right to load a key, for at most `ttlMs`; what gives it back, or `undefined` while
-   * somebody else has it.
+   * Replaces connections that have gone silent. Called when calls have timed out; `isSilent` if no
+   * other call was answered meanwhile.
    */
-  lease(
-    key: string,
-    ttlMs: number,
-    signal: AbortSignal,
-  ): Promise<(() => Promise<void>) | undefined>;
+  check?(isSilent: boolean): void;
   /**
    * Tells of every change from when it resolves: a key, or `undefined` when anything may have
    * changed (a connection was lost, a clear). Resolves with what ends it. Only with `watch`.

@@ -1,13 +1,46 @@
 /** What the stores of engines do alike with their connections. */
 
-import { abortable } from '../base/waiting.js';
+import { onAbort, reasonOf } from '../base/waiting.js';
 import { connectionError } from '../cluster/links/cluster-errors.js';
 
+/** Work that waits for a connection, in its order. What is given up leaves nothing behind. */
+export class HeldWork extends Set<(failure?: Error) => void> {
+  /** Settles as `work` does after {@link release}; rejects without it if `signal` aborts before. */
+  hold<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      signal.throwIfAborted();
+      const end = (failure?: Error): void => {
+        stop();
+        this.delete(end);
+        if (failure === undefined) {
+          work().then(resolve, reject);
+        } else {
+          reject(failure);
+        }
+      };
+      const stop = onAbort(signal, () => {
+        end(reasonOf(signal));
+      });
+      this.add(end);
+    });
+  }
+
+  /** Starts all work, or rejects it with `failure`. */
+  release(failure?: Error): void {
+    for (const end of [...this]) {
+      end(failure);
+    }
+  }
+}
+
 /** Opens a connection once; after a failure, again. */
-export class Opening<T> {
+export class Opening<T extends object> {
   readonly #open: () => Promise<T>;
+  readonly #held = new HeldWork();
   #opening: Promise<T> | undefined;
   #isClosed = false;
+  /** The connection, once it is open. */
+  opened: T | undefined;
 
   constructor(open: () => Promise<T>) {
     this.#open = open;
@@ -18,15 +51,32 @@ export class Opening<T> {
     if (this.#isClosed) {
       return Promise.reject(connectionError('the engine is closed'));
     }
-    return (this.#opening ??= this.#open().catch((error: unknown) => {
-      this.#opening = undefined;
-      throw error;
-    }));
+    return (this.#opening ??= this.#open().then(
+      (connection) => {
+        this.opened = connection;
+        this.#held.release();
+        return connection;
+      },
+      (error: unknown) => {
+        this.#opening = undefined;
+        this.#held.release(error as Error);
+        throw error;
+      },
+    ));
   }
 
-  /** Works with the connection until `signal` aborts. */
+  /** Works with the connection, unless `signal` aborts before it is open. */
   within<R>(signal: AbortSignal, work: (connection: T) => Promise<R>): Promise<R> {
-    return abortable(this.get().then(work), signal);
+    if (this.#isClosed) {
+      return this.get().then(work);
+    }
+    if (this.opened !== undefined) {
+      return work(this.opened);
+    }
+    if (this.#opening === undefined) {
+      this.get().catch(() => undefined);
+    }
+    return this.#held.hold(signal, () => work(this.opened!));
   }
 
   /** Refuses all later use. */
@@ -39,3 +89,13 @@ export class Opening<T> {
 export function meanOf(beforeMs: number, tookMs: number): number {
   return beforeMs + (tookMs - beforeMs) * (beforeMs === 0 ? 1 : 0.125);
 }
+
+/** Waits. */
+export function pause(ms: number): Promise<void> {
+  return new Promise((resolve) => {
+    setTimeout(resolve, ms);
+  });
+}
+
+/** A connection counts as silent when a small request has had no answer for so long. */
+export const SILENT_MS = 1500;

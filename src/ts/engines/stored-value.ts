@@ -1,28 +1,28 @@
 /** The header of 20 bytes in front of a value, as `engine-store.ts` has it. */
 
-import { toHex } from '../cluster/links/bytes.js';
+import type { FoundEntry } from '../cluster/client/backend.js';
 import { FORMAT, newer } from '../base/format.js';
 import { CacheSerializationError } from '../base/serialization-error.js';
 
 /** How long the header is. */
 export const HEADER_BYTES = 20;
 
-/** What a header says, and the value behind it. */
-export interface StoredValue {
-  readonly bytes: Uint8Array;
-  readonly flags: number;
-  readonly createdAtMs: number;
-  /** The version as 32 hexadecimal digits. */
-  readonly version: string;
-}
+/** Small values are cut from blocks of this size: an array of its own costs more than a `SET`. */
+const BLOCK_BYTES = 16_384;
+/** How many random bytes are fetched at once, for the same reason. */
+const RANDOM_BYTES = 2048;
 
-/** Draws versions: each is above those before it, and by chance nobody else's. */
-export class VersionSource {
+/** Puts headers before values. Each version is above those before it, by chance nobody else's. */
+export class ValueWrapper {
   #lastMs = 0;
   #count = 0;
+  #block = new ArrayBuffer(0);
+  #used = 0;
+  readonly #random = new Uint8Array(RANDOM_BYTES);
+  #drawn = RANDOM_BYTES;
 
-  /** Writes a new version into a header and returns it as text. */
-  draw(header: Uint8Array): string {
+  /** Returns a value behind a header with a new version. */
+  wrap(bytes: Uint8Array, flags: number): Uint8Array {
     const nowMs = Date.now();
     this.#count = nowMs > this.#lastMs ? 0 : this.#count + 1;
     this.#lastMs = Math.max(nowMs, this.#lastMs);
@@ -30,30 +30,41 @@ export class VersionSource {
       this.#count = 0;
       this.#lastMs++;
     }
-    const view = new DataView(header.buffer, header.byteOffset);
-    view.setUint16(4, Math.floor(this.#lastMs / 2 ** 32));
-    view.setUint32(6, this.#lastMs % 2 ** 32);
-    view.setUint16(10, this.#count);
-    crypto.getRandomValues(header.subarray(12, HEADER_BYTES));
-    return versionIn(header);
+    const stored = this.#allocate(HEADER_BYTES + bytes.length);
+    [stored[0], stored[1], stored[2]] = [MARK, FORMAT, flags];
+    for (let at = 9, rest = this.#lastMs; at >= 4; at--, rest = Math.floor(rest / 256)) {
+      stored[at] = rest % 256;
+    }
+    [stored[10], stored[11]] = [this.#count >> 8, this.#count];
+    if (this.#drawn === RANDOM_BYTES) {
+      crypto.getRandomValues(this.#random);
+      this.#drawn = 0;
+    }
+    for (let at = 12; at < HEADER_BYTES; at++) {
+      stored[at] = this.#random[this.#drawn++]!;
+    }
+    stored.set(bytes, HEADER_BYTES);
+    return stored;
+  }
+
+  #allocate(length: number): Uint8Array {
+    if (this.#used + length > this.#block.byteLength) {
+      if (length > BLOCK_BYTES / 4) {
+        return new Uint8Array(length);
+      }
+      [this.#block, this.#used] = [new ArrayBuffer(BLOCK_BYTES), 0];
+    }
+    this.#used += length;
+    return new Uint8Array(this.#block, this.#used - length, length);
   }
 }
 
-/** Returns a value behind a header with a new version, and the version. */
-export function wrapValue(
-  bytes: Uint8Array,
-  flags: number,
-  versions: VersionSource,
-): { readonly stored: Uint8Array; readonly version: string } {
-  const stored = new Uint8Array(HEADER_BYTES + bytes.length);
-  stored.set([MARK, FORMAT, flags]);
-  stored.set(bytes, HEADER_BYTES);
-  return { stored, version: versions.draw(stored) };
-}
-
-/** Reads a stored value; throws `ERR_CACHE_SERIALIZATION` if it is none of ours. */
-export function unwrapValue(stored: Uint8Array, key: string): StoredValue {
-  const [mark, format] = stored;
+/**
+ * Reads a stored value that has `remainingMs` to live, for ever if that is negative.
+ * @throws {CacheSerializationError} `ERR_CACHE_SERIALIZATION`: it is none of ours.
+ */
+export function unwrapValue(stored: Uint8Array, key: string, remainingMs: number): FoundEntry {
+  const [mark, format] = [stored[0], stored[1]];
   if (stored.length < HEADER_BYTES || mark !== MARK || format !== FORMAT) {
     // Above this what begins with 0xFF is a picture, or text of two bytes a character.
     const isNewer = mark === MARK && format! > FORMAT && format! < 0x80;
@@ -65,12 +76,18 @@ export function unwrapValue(stored: Uint8Array, key: string): StoredValue {
       { key },
     );
   }
-  const view = new DataView(stored.buffer, stored.byteOffset);
+  let createdAtMs = 0;
+  for (let at = 4; at < 10; at++) {
+    createdAtMs = createdAtMs * 256 + stored[at]!;
+  }
+  // Plain views: the library's `Buffer` is cut otherwise.
+  const { buffer, byteOffset, length } = stored;
   return {
-    bytes: stored.subarray(HEADER_BYTES),
+    value: new Uint8Array(buffer, byteOffset + HEADER_BYTES, length - HEADER_BYTES),
     flags: stored[2]!,
-    createdAtMs: view.getUint16(4) * 2 ** 32 + view.getUint32(6),
-    version: versionIn(stored),
+    createdAtMs,
+    expiresAtMs: remainingMs < 0 ? Infinity : Date.now() + remainingMs,
+    version: new Uint8Array(buffer, byteOffset + 4, HEADER_BYTES - 4),
   };
 }
 
@@ -81,8 +98,9 @@ export function versionBytes(version: string): Uint8Array | undefined {
     : undefined;
 }
 
-const MARK = 0xff;
-
-function versionIn(header: Uint8Array): string {
-  return toHex(header.subarray(4, HEADER_BYTES));
+/** Returns a life as servers take it: whole milliseconds, which they add to a clock of 64 bits. */
+export function lifeText(ttlMs: number, endless = ''): string {
+  return ttlMs === Infinity ? endless : `${Math.min(Math.ceil(ttlMs), Number.MAX_SAFE_INTEGER)}`;
 }
+
+const MARK = 0xff;

@@ -5,6 +5,7 @@ import { wsconnect } from '@nats-io/nats-core';
 import { WebSocket } from 'ws';
 
 import { LONG_TIMEOUT_MS, letTimePass, until } from '../../lib/wait.mjs';
+import { readFrom } from './stores.mjs';
 
 const HOUR = 3_600_000;
 /** The time between two calls of a worker. */
@@ -65,13 +66,13 @@ export class NatsLoad {
   async check() {
     const [store] = this.#stores;
     for (const [key, { acknowledged, sent }] of this.written) {
-      const [held] = await store.read([key], AbortSignal.timeout(LONG_TIMEOUT_MS));
+      const held = await readFrom(store, key);
       const found = held === undefined ? -1 : numberIn(held);
       assert.ok(acknowledged >= 0, `${key} was never written`);
       assert.ok(found >= acknowledged && found <= sent, `${key}: ${found} after ${acknowledged}`);
     }
     for (const [key, { surely, perhaps }] of this.raised) {
-      const [held] = await store.read([key], AbortSignal.timeout(LONG_TIMEOUT_MS));
+      const held = await readFrom(store, key);
       const found = numberIn(held);
       assert.ok(surely > 0, `${key} was never raised`);
       const range = `${surely} to ${surely + perhaps}`;
@@ -120,7 +121,7 @@ export class NatsLoad {
     while (!this.#isOver) {
       const { acknowledged } = state;
       await this.#call(this.#store(at), async (store, signal) => {
-        const [held] = await store.read([key], signal);
+        const held = await readFrom(store, key, signal);
         if ((held === undefined ? -1 : numberIn(held)) < acknowledged) this.stale++;
       });
       await letTimePass(PACE_MS);
@@ -131,16 +132,18 @@ export class NatsLoad {
   async #raise(key, at) {
     const state = this.raised.get(key);
     while (!this.#isOver) {
-      const found = await this.#call(this.#store(at), (store, signal) => store.read([key], signal));
+      const found = await this.#call(this.#store(at), async (store, signal) => [
+        await readFrom(store, key, signal),
+      ]);
       if (found === undefined) continue;
       const [held] = found;
       const how = held === undefined ? { ifAbsent: true } : { ifVersion: held.version };
       const next = encoder.encode(`${held === undefined ? 1 : numberIn(held) + 1}`);
       const failed = this.failures.length;
       const done = await this.#call(this.#store(at), async (store, signal) => ({
-        version: await store.put(key, next, { flags: 0, ttlMs: HOUR, ...how }, signal),
+        isStored: await store.put(key, next, { flags: 0, ttlMs: HOUR, ...how }, signal),
       }));
-      if (done?.version !== undefined) state.surely++;
+      if (done?.isStored) state.surely++;
       if (done === undefined && this.failures.length > failed) state.perhaps++;
       await letTimePass(PACE_MS);
     }

@@ -241,11 +241,11 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
    * TTL from then on, at most until `maxTtl` after the load began. Counts a hit or miss.
    *
    * There is one load of a key in the whole cluster: whoever asks meanwhile waits for its value,
-   * for at most a minute on nodes, and for the cache's `timeout` on an engine. If the key is
-   * written, deleted or cleared while the loader runs, its callers get what it made, and it is not
-   * stored; likewise when the value is too long or too few nodes answer the write. `undefined` is
-   * passed on and not stored. An error of the loader rejects as it is. If the cache cannot be read,
-   * the call rejects, unless `whenUnavailable` says otherwise.
+   * for at most a minute. If the key is written, deleted or cleared while the loader runs, its
+   * callers get what it made, and it is not stored; likewise when the value is too long or too few
+   * nodes answer the write. `undefined` is passed on and not stored. An error of the loader rejects
+   * as it is. If the cache cannot be read, the call rejects, unless `whenUnavailable` says
+   * otherwise.
    * @throws {CacheLoadError} `ERR_CACHE_LOAD_TIMEOUT`: the loader took longer than `timeout`.
    * @throws {CacheSerializationError} `ERR_CACHE_SERIALIZATION`: the codec cannot carry the value.
    * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: an option of local caches that nodes lack.

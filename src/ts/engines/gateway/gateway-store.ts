@@ -4,12 +4,19 @@
  */
 
 import { connectionError } from '../../cluster/links/cluster-errors.js';
-import { abortable } from '../../base/waiting.js';
+import type { FoundEntry } from '../../cluster/client/backend.js';
 import { CacheError } from '../../base/errors.js';
-import type { PutOptions, EngineServer, EngineStore, StoredEntry } from '../engine-store.js';
-import { unwrapValue, versionBytes, VersionSource, wrapValue } from '../stored-value.js';
+import type {
+  CallSignal,
+  EngineServer,
+  EngineStore,
+  PutOptions,
+  StoreGuard,
+  StoreLease,
+} from '../engine-store.js';
+import { lifeText, unwrapValue, ValueWrapper, versionBytes } from '../stored-value.js';
 import { errorOf } from './refusal.js';
-import { ErrorReply, textOf, type Reply, type Argument } from './resp.js';
+import { ErrorReply, HELLO, textOf, type Reply, type Argument } from './resp.js';
 
 /** What opens a gateway. */
 export type Token = undefined | string | (() => Promise<string>);
@@ -27,7 +34,7 @@ export interface GatewayTransport {
   /** Resolves once the gateway has said what engine it has; rejects if it does not. */
   open(): Promise<unknown>;
   /** Sends a command; an error is a reply too. */
-  ask(args: readonly Argument[], signal: AbortSignal): Promise<Reply>;
+  ask(args: readonly Argument[], signal: CallSignal): Promise<Reply>;
   /** Reports pushes, and each time when some may be lost, until what it returns is called. */
   watch(tell: (parts: readonly Reply[]) => void, lost: () => void): Promise<() => void>;
   /** The gateway in use, as known. */
@@ -35,16 +42,18 @@ export interface GatewayTransport {
   close(): void;
 }
 
-/** How many keys are asked for at once. */
-const AT_ONCE = 128;
-/** How long giving a lease back may take. */
-const YIELD_MS = 5000;
+/** A gateway without guards is asked again after this time: it may have been upgraded. */
+const UPGRADE_MS = 60_000;
 
 /** The entries below a prefix, by a gateway. */
 export class GatewayStore implements EngineStore {
+  readonly ownsQueue = true;
   readonly #link: GatewayTransport;
   readonly #prefix: string;
-  readonly #versions = new VersionSource();
+  readonly #values = new ValueWrapper();
+  /** Whether the gateway has the commands that 0.1.0 lacks, and when it last said so. */
+  #hasGuards = false;
+  #askedAt = -Infinity;
 
   constructor(link: GatewayTransport, prefix: string) {
     this.#link = link;
@@ -55,66 +64,68 @@ export class GatewayStore implements EngineStore {
     await this.#link.open();
   }
 
-  async read(keys: readonly string[], signal: AbortSignal): Promise<(StoredEntry | undefined)[]> {
-    const held: (StoredEntry | undefined)[] = [];
-    for (let at = 0; at < keys.length; at += AT_ONCE) {
-      const some = keys.slice(at, at + AT_ONCE);
-      held.push(...(await Promise.all(some.map((key) => this.#readOne(key, signal)))));
+  async read(key: string, signal: CallSignal): Promise<FoundEntry | undefined> {
+    const [found] = (await this.#ask('TC.FETCH', key, [], signal)) as readonly Reply[];
+    if (found instanceof ErrorReply) {
+      throw errorOf(found, key);
     }
-    return held;
+    const [stored, leftMs] = (found ?? []) as readonly [Uint8Array?, number?];
+    return stored && unwrapValue(stored, key, leftMs!);
   }
 
-  async put(
-    key: string,
-    bytes: Uint8Array,
-    how: PutOptions,
-    signal: AbortSignal,
-  ): Promise<string | undefined> {
-    const { stored, version } = wrapValue(bytes, how.flags, this.#versions);
-    const args: Argument[] = ['TC.STORE', this.#prefix + key, stored, lifeText(how.ttlMs)];
+  async put(key: string, bytes: Uint8Array, how: PutOptions, signal: CallSignal): Promise<boolean> {
+    const args: Argument[] = [this.#values.wrap(bytes, how.flags), lifeText(how.ttlMs, '-1')];
     if (how.ifVersion !== undefined) {
       const expected = versionBytes(how.ifVersion);
       if (expected === undefined) {
-        return undefined;
+        return false;
       }
       args.push('IF', expected);
     } else if (how.ifAbsent === true) {
       args.push('NX');
     }
-    return (await this.#ask(args, signal, key)) === 1 ? version : undefined;
+    return (await this.#ask('TC.STORE', key, args, signal)) === 1;
   }
 
-  async delete(keys: readonly string[], signal: AbortSignal): Promise<number> {
-    let removed = 0;
-    for (let at = 0; at < keys.length; at += AT_ONCE) {
-      const names = keys.slice(at, at + AT_ONCE).map((key) => this.#prefix + key);
-      removed += Number(await this.#ask(['DEL', ...names], signal));
-    }
-    return removed;
+  async delete(key: string, signal: CallSignal): Promise<boolean> {
+    return (await this.#ask('DEL', key, [], signal)) === 1;
   }
 
-  async touch(key: string, ttlMs: number, signal: AbortSignal): Promise<boolean> {
-    return (await this.#ask(['TC.EXTEND', this.#prefix + key, lifeText(ttlMs)], signal, key)) === 1;
+  async touch(key: string, ttlMs: number, signal: CallSignal): Promise<boolean> {
+    return (await this.#ask('TC.EXTEND', key, [lifeText(ttlMs, '-1')], signal)) === 1;
   }
 
-  async clear(signal: AbortSignal): Promise<void> {
-    const prefix = this.#prefix === '' ? [] : [this.#prefix];
-    await this.#ask(['TC.WIPE', ...prefix], signal);
+  async clear(signal: CallSignal): Promise<void> {
+    await this.#ask('TC.WIPE', undefined, this.#prefix === '' ? [] : [this.#prefix], signal);
   }
 
-  async lease(
-    key: string,
-    ttlMs: number,
-    signal: AbortSignal,
-  ): Promise<(() => Promise<void>) | undefined> {
-    const name = this.#prefix + key;
+  async lease(key: string, ttlMs: number, signal: CallSignal): Promise<StoreLease | undefined> {
     const token = crypto.getRandomValues(new Uint8Array(16));
-    const taken = await this.#ask(['TC.CLAIM', name, token, lifeText(ttlMs)], signal, key);
-    return taken === 1
-      ? async () => {
-          await this.#ask(['TC.YIELD', name, token], AbortSignal.timeout(YIELD_MS), key);
-        }
-      : undefined;
+    const args = [token, lifeText(ttlMs)];
+    const release = (next: CallSignal) => this.#ask('TC.YIELD', key, [token], next);
+    const renew = async (next: CallSignal): Promise<boolean> => {
+      const held = await this.#ask('TC.HOLD', key, args, next, true);
+      // With an earlier gateway another client may take the lease between these two.
+      const anew = () => Promise.all([release(next), this.#ask('TC.CLAIM', key, args, next)]);
+      return (held ?? (await anew())[1]) === 1;
+    };
+    return (await this.#ask('TC.CLAIM', key, args, signal)) === 1 ? { renew, release } : undefined;
+  }
+
+  async guard(key: string, signal: CallSignal): Promise<StoreGuard | undefined> {
+    const ticket = (await this.#ask('TC.GUARD', key, [], signal, true)) as
+      Uint8Array | null | undefined;
+    const fill: StoreGuard['fill'] = async (bytes, how, next) => {
+      const args = [this.#values.wrap(bytes, how.flags), lifeText(how.ttlMs, '-1'), ticket!];
+      const filled = ticket && (await this.#ask('TC.FILL', key, args, next, true));
+      // An earlier gateway has no guards.
+      return filled === undefined
+        ? this.put(key, bytes, { ...how, ifAbsent: true }, next)
+        : filled === 1;
+    };
+    const release = async (next: CallSignal): Promise<unknown> =>
+      ticket && this.#ask('TC.UNGUARD', key, [ticket], next);
+    return { fill, release };
   }
 
   async watch(listener: (key: string | undefined) => void): Promise<() => Promise<void>> {
@@ -153,36 +164,37 @@ export class GatewayStore implements EngineStore {
     return Promise.resolve();
   }
 
-  async #readOne(key: string, signal: AbortSignal): Promise<StoredEntry | undefined> {
-    const reply = await this.#ask(['TC.FETCH', this.#prefix + key], signal, key);
-    const [found] = reply as readonly Reply[];
-    if (found instanceof ErrorReply) {
-      throw errorOf(found, key);
-    }
-    if (found === null || found === undefined) {
-      return undefined;
-    }
-    const [stored, left] = found as readonly [Uint8Array, number];
-    return { ...unwrapValue(stored, key), remainingMs: left < 0 ? Infinity : left };
-  }
-
-  async #ask(args: readonly Argument[], signal: AbortSignal, key?: string): Promise<Reply> {
+  /** Resolves with the reply; with `undefined` if a command that `isNew` is unknown there. */
+  async #ask(
+    name: string,
+    key: string | undefined,
+    args: readonly Argument[],
+    signal: CallSignal,
+    isNew = false,
+  ): Promise<Reply | undefined> {
+    const keys = key === undefined ? [] : [this.#prefix + key];
     let reply: Reply;
     try {
-      reply = await abortable(this.#link.ask(args, signal), signal);
+      if (isNew && !this.#hasGuards && performance.now() - this.#askedAt > UPGRADE_MS) {
+        const told = await this.#link.ask(HELLO, signal);
+        this.#hasGuards = told instanceof Map && told.has('guards');
+        this.#askedAt = told instanceof Map ? performance.now() : -Infinity;
+      }
+      if (isNew && !this.#hasGuards) {
+        return undefined;
+      }
+      reply = await this.#link.ask([name, ...keys, ...args], signal);
     } catch (error) {
       throw error instanceof CacheError || signal.aborted
         ? error
         : connectionError('not done', error);
     }
-    if (reply instanceof ErrorReply) {
-      throw errorOf(reply, key);
+    if (!(reply instanceof ErrorReply)) {
+      return reply;
     }
-    return reply;
+    if (isNew && reply.text.startsWith('ERR unknown command')) {
+      return undefined;
+    }
+    throw errorOf(reply, key);
   }
-}
-
-/** Returns a life as the gateway takes it: whole milliseconds, -1 without an end. */
-function lifeText(ttlMs: number): string {
-  return ttlMs === Infinity ? '-1' : String(Math.min(Math.ceil(ttlMs), Number.MAX_SAFE_INTEGER));
 }

@@ -57,6 +57,10 @@ export interface NatsConnection {
     subject: string,
     options: { callback: (error: Error | null, message: NatsMessage) => void },
   ): { unsubscribe(): void };
+  /** Resolves when the server has answered a ping. */
+  flush?(): Promise<void>;
+  /** Gives the socket up and opens another. */
+  reconnect?(): Promise<void>;
   /** What happens to the connection. */
   status(): AsyncIterable<{ readonly type: string }>;
   /** Whether it has ended for good. */

@@ -112,6 +112,13 @@ function sourceOf(options: NatsConnectionOptions, subjects: NatsSubjects): Sessi
   return {
     names: ['nats'],
     open: () => openChecked(connection, subjects, options),
+    reconnect: (isOpen) => {
+      // A connection that must not reconnect would end for good.
+      const { options: own } = connection as { options?: { reconnect?: boolean } };
+      if (isOpen && own?.reconnect !== false) {
+        connection.reconnect?.().catch(() => undefined);
+      }
+    },
     close: () => Promise.resolve(),
   };
 }
@@ -130,14 +137,14 @@ function sourceAt(options: NatsServerOptions, subjects: NatsSubjects): SessionSo
   if (names.length === 0) {
     throw wrongType('servers is empty; give one address at least');
   }
-  const Socket = findWebSocket(given);
+  const sockets = new NatsSockets(findWebSocket(given));
   let opened: NatsConnection | undefined;
   return {
     names,
     open: async () => {
       const known = Object.fromEntries(credentials.filter(([, value]) => value !== undefined));
       const asked = { ...client, ...known, servers: addresses };
-      const connection = await connect(asked, names, Socket);
+      const connection = await sockets.connect(asked, names);
       opened = connection;
       try {
         return await openChecked(connection, subjects, options);
@@ -145,6 +152,9 @@ function sourceAt(options: NatsServerOptions, subjects: NatsSubjects): SessionSo
         await connection.close();
         throw error;
       }
+    },
+    reconnect: (isOpen) => {
+      sockets.drop(isOpen);
     },
     close: async () => {
       await opened?.close();
@@ -174,21 +184,62 @@ function nameOf(address: string): string {
   return address.replace(/\/\/[^]*@/, '//').replace(/[?#][^]*/, '');
 }
 
-async function connect(
-  options: { readonly servers: readonly string[] },
-  names: readonly string[],
-  Socket: WebSocketConstructor | undefined,
-): Promise<NatsConnection> {
-  if (Socket === undefined) {
-    throw wrongType("there is no WebSocket here; give the option WebSocket, such as that of 'ws'");
+/** What is used of a WebSocket; `terminate` is that of `ws`. */
+interface Socket {
+  readonly readyState: number;
+  onerror: ((event: { readonly message?: string }) => void) | null;
+  close: () => void;
+  terminate?: () => void;
+}
+
+/** How long a socket may take to open while calls time out; twice that until it is connected. */
+const DIAL_MS = 2500;
+
+/** Opens the engine's own connection, and knows its socket. */
+class NatsSockets {
+  readonly #Socket: WebSocketConstructor | undefined;
+  #socket: Socket | undefined;
+  #dialledAt = 0;
+
+  constructor(Socket: WebSocketConstructor | undefined) {
+    this.#Socket = Socket;
   }
-  const wsFactory = (url: string): Promise<{ socket: unknown; encrypted: boolean }> =>
-    Promise.resolve({ socket: new Socket(url), encrypted: url.startsWith('wss:') });
-  try {
-    // Reconnects without a limit, because the servers may return at any time.
-    return await wsconnect({ maxReconnectAttempts: -1, ...options, wsFactory });
-  } catch (error) {
-    throw connectionError(`no connection to NATS at ${names.join(', ')}`, error);
+
+  async connect(options: object, names: readonly string[]): Promise<NatsConnection> {
+    const Socket = this.#Socket;
+    if (Socket === undefined) {
+      throw wrongType(
+        "there is no WebSocket here; give the option WebSocket, such as that of 'ws'",
+      );
+    }
+    const wsFactory = (url: string): Promise<{ socket: unknown; encrypted: boolean }> => {
+      [this.#socket, this.#dialledAt] = [new Socket(url) as Socket, performance.now()];
+      return Promise.resolve({ socket: this.#socket, encrypted: url.startsWith('wss:') });
+    };
+    // It reconnects without a limit, because the servers may return at any time. Its traces are two
+    // stacks for each request.
+    const defaults = { maxReconnectAttempts: -1, noAsyncTraces: true };
+    try {
+      return await wsconnect({ ...defaults, ...options, wsFactory });
+    } catch (error) {
+      throw connectionError(`no connection to NATS at ${names.join(', ')}`, error);
+    }
+  }
+
+  /**
+   * Gives the socket up if it `isOpen`, or has taken too long to be. The client is told of an
+   * error: by itself it would wait until the silent server agrees to close.
+   */
+  drop(isOpen: boolean): void {
+    const socket = this.#socket;
+    const limitMs = socket?.readyState === 0 ? DIAL_MS : 2 * DIAL_MS;
+    if (socket?.onerror && (isOpen || performance.now() - this.#dialledAt > limitMs)) {
+      this.#socket = undefined;
+      socket.onerror({ message: 'the server does not answer' });
+      // `ws` reports the end of a socket that is not open yet as an error.
+      socket.onerror = () => undefined;
+      (socket.terminate ?? socket.close).call(socket);
+    }
   }
 }
 

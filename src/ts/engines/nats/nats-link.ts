@@ -7,12 +7,12 @@
  * request counts as lost only when a probe, a small request that was sent later, has been answered.
  */
 
-import { abortable } from '../../base/waiting.js';
+import { onAbort, reasonOf } from '../../base/waiting.js';
 import { headers, NoRespondersError } from '@nats-io/nats-core';
 
 import { CacheConnectionError, connectionError } from '../../cluster/links/cluster-errors.js';
-import { meanOf } from '../opening.js';
-import type { NatsConnection, NatsMessage } from './nats-client.js';
+import { meanOf, pause } from '../opening.js';
+import type { NatsConnection, NatsMessage, NatsRequestOptions } from './nats-client.js';
 import type { NatsSubjects } from './nats-subjects.js';
 
 /** A reply of JetStream, which may be an error. */
@@ -56,8 +56,8 @@ export class NatsLink {
   readonly connection: NatsConnection;
   readonly #subjects: NatsSubjects;
   #isUp = true;
-  /** Aborts the requests under way when the connection is lost: their answers are lost too. */
-  #lost = new AbortController();
+  /** Rejects each request under way when the connection is lost: their answers are lost too. */
+  readonly #underWay = new Set<(error: Error) => void>();
   /** The last probe, which late requests share. It resolves when it was answered. */
   #probe: { readonly atMs: number; readonly answered: Promise<void> } | undefined;
   /** Whether JetStream has been there. From then on requests wait for it when it is away. */
@@ -79,8 +79,9 @@ export class NatsLink {
   set isUp(isUp: boolean) {
     this.#isUp = isUp;
     if (!isUp) {
-      this.#lost.abort(new LostError('the connection was lost'));
-      this.#lost = new AbortController();
+      for (const fail of this.#underWay) {
+        fail(new LostError('the connection was lost'));
+      }
     }
   }
 
@@ -146,24 +147,33 @@ export class NatsLink {
   }
 
   /** Settles as `reply` does, unless it is lost or `signal` aborts. */
-  async #wait<T>(reply: Promise<T>, mayRepeat: boolean, signal: AbortSignal): Promise<T> {
+  #wait<T>(reply: Promise<T>, mayRepeat: boolean, signal: AbortSignal): Promise<T> {
     const start = performance.now();
-    let timer: ReturnType<typeof setInterval> | undefined;
-    const arrived = new Promise<T>((resolve, reject) => {
-      reply.then(resolve, reject);
-      const lose = (): void => {
-        reject(new LostError('the reply was lost'));
+    return new Promise((resolve, reject) => {
+      const end = (): void => {
+        clearInterval(timer);
+        stop();
+        this.#underWay.delete(fail);
       };
-      const probe = (): void => void this.#sendProbe().then(lose);
-      timer = setInterval(probe, mayRepeat ? PROBE_MS : WRITE_PROBE_MS);
+      const fail = (error: Error): void => {
+        end();
+        reject(error);
+      };
+      const probe = (): void =>
+        void this.#sendProbe().then(() => {
+          fail(new LostError('the reply was lost'));
+        });
+      const timer = setInterval(probe, mayRepeat ? PROBE_MS : WRITE_PROBE_MS);
+      const stop = onAbort(signal, () => {
+        fail(reasonOf(signal));
+      });
+      this.#underWay.add(fail);
+      reply.then((answer) => {
+        end();
+        this.rttMs = meanOf(this.rttMs, performance.now() - start);
+        resolve(answer);
+      }, fail);
     });
-    try {
-      const answer = await abortable(abortable(arrived, this.#lost.signal), signal);
-      this.rttMs = meanOf(this.rttMs, performance.now() - start);
-      return answer;
-    } finally {
-      clearInterval(timer);
-    }
   }
 
   /** Resolves when the leader has answered a probe: all earlier replies have arrived by then. */
@@ -186,12 +196,11 @@ export class NatsLink {
     return this.#probe.answered;
   }
 
-  async #request(subject: string, request: ApiRequest): Promise<NatsMessage> {
-    const given = headers();
+  #request(subject: string, request: ApiRequest): Promise<NatsMessage> {
+    const options: NatsRequestOptions = { timeout: REPLY_MS };
     for (const [name, value] of request.headers ?? []) {
-      given.set(name, value);
+      (options.headers ??= headers()).set(name, value);
     }
-    const options = { timeout: REPLY_MS, ...(request.headers && { headers: given }) };
     return this.connection.request(subject, request.payload, options);
   }
 }
@@ -214,11 +223,4 @@ export function unfit(message: string): CacheConnectionError {
 /** Waits before a repetition: at random, so that many clients do not repeat at once. */
 export function pauseAtRandom(): Promise<void> {
   return pause(50 + 100 * Math.random());
-}
-
-/** Waits. */
-export function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => {
-    setTimeout(resolve, ms);
-  });
 }

@@ -11,6 +11,8 @@ export interface HeldMessage {
   readonly sequence: number;
   /** Whether it is an entry, and no marker of a deletion. */
   readonly isEntry: boolean;
+  /** Whether it is the marker that guards a load. */
+  readonly isGuard: boolean;
   /** The header of 20 bytes and the value. */
   readonly payload: Uint8Array;
   /** The server's clock at its deadline, in milliseconds; `Infinity` without an end. */
@@ -53,10 +55,11 @@ export function heldMessage(
   maxAgeMs: number,
 ): HeldMessage {
   // The bucket's limit ends all messages but those that are to stay.
-  const isLimited = maxAgeMs > 0 && fieldOf(headers, 'Nats-TTL') !== 'never';
+  const isLimited = maxAgeMs > 0 && fieldOf(headers, TTL_FIELD) !== 'never';
   return {
     sequence,
     isEntry: !/^(?:KV-Operation|Nats-Marker-Reason):/im.test(headers),
+    isGuard: headers.includes(`${GUARD}:`),
     payload,
     deadlineMs: timeOf(time) + Math.min(lifeOf(headers), isLimited ? maxAgeMs : Infinity),
   };
@@ -71,23 +74,34 @@ export function removalHeaders(ttl: string): [string, string][] {
   ];
 }
 
+/** Returns the headers of the marker that guards a load: to all but loaders the key is deleted. */
+export function guardHeaders(ttlMs: number): [string, string][] {
+  return [...removalHeaders(`${ttlMs / 1000}s`), [GUARD, '1']];
+}
+
 /** Returns a time of the server's in milliseconds; not every engine reads its nanoseconds. */
 export function timeOf(text: string): number {
   return Date.parse(text.replace(/(\.\d{3})\d+/, '$1'));
 }
 
 const OWN = 'Tidecache-TTL';
+const GUARD = 'Tidecache-Load';
+const OWN_FIELD = /^Tidecache-TTL: *([^\r\n]*)/im;
+const TTL_FIELD = /^Nats-TTL: *([^\r\n]*)/im;
 const UNITS: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
 
 /** Returns the TTL of a message; `Infinity` if it has none. */
 function lifeOf(headers: string): number {
-  const own = Number(fieldOf(headers, OWN));
+  const own = Number(fieldOf(headers, OWN_FIELD));
   if (own > 0) {
     return own;
   }
-  const text = fieldOf(headers, 'Nats-TTL');
+  const text = fieldOf(headers, TTL_FIELD);
   if (text === undefined || text === 'never') {
     return Infinity;
+  }
+  if (/^\d+s$/.test(text)) {
+    return Number.parseInt(text) * 1000;
   }
   // Seconds, or a duration as Go writes it: `1h30m`; cut to whole seconds as the server does.
   const parts = [...text.matchAll(/([\d.]+)(h|ms|m|s|$)/g)];
@@ -95,8 +109,8 @@ function lifeOf(headers: string): number {
   return Math.floor(ms / 1000) * 1000;
 }
 
-function fieldOf(headers: string, name: string): string | undefined {
-  return new RegExp(`^${name}: *([^\\r\\n]*)`, 'im').exec(headers)?.[1]?.trim();
+function fieldOf(headers: string, field: RegExp): string | undefined {
+  return field.exec(headers)?.[1]?.trim();
 }
 
 function fromBase64(text: string): Uint8Array {

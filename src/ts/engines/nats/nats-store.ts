@@ -4,20 +4,39 @@
  * Reads go to the stream's leader (`STREAM.MSG.GET`), since another replica might be behind. Writes
  * with a condition compare the sequence of the key's last message, and are repeated if another
  * write came first. A deletion leaves a marker for a minute, which is how watchers learn of it.
+ *
+ * The guard of a load is a marker too, and the loaded value has to follow it. So whatever writes or
+ * purges the key in between keeps that value out.
  */
 
 import { outOfRange } from '../../base/errors.js';
-import type { PutOptions, EngineServer, EngineStore, StoredEntry } from '../engine-store.js';
-import { Opening } from '../opening.js';
-import { unwrapValue, VersionSource, wrapValue } from '../stored-value.js';
+import { within } from '../../base/waiting.js';
+import type { FoundEntry } from '../../cluster/client/backend.js';
+import { toHex } from '../../cluster/links/bytes.js';
+import {
+  GUARD_MS,
+  type EngineServer,
+  type EngineStore,
+  type PutOptions,
+  type StoreGuard,
+  type StoreLease,
+} from '../engine-store.js';
+import { Opening, SILENT_MS } from '../opening.js';
+import { unwrapValue, ValueWrapper } from '../stored-value.js';
 import { refusal } from './nats-link.js';
-import { lifeHeaders, MIN_TTL_MS, removalHeaders, type HeldMessage } from './nats-message.js';
+import {
+  guardHeaders,
+  lifeHeaders,
+  MIN_TTL_MS,
+  removalHeaders,
+  type HeldMessage,
+} from './nats-message.js';
 import type { NatsSession } from './nats-session.js';
 
 /** How long a marker stays: longer than any connected watcher is behind. */
 const MARKER_TTL = '60s';
-/** How long releasing a lease may take; it also expires by itself. */
-const RELEASE_MS = 5000;
+/** What replaces a lease or guard: the buckets of standard tools deny the deletion of messages. */
+const RELEASED = /* @__PURE__ */ removalHeaders('1s');
 const NOTHING = new Uint8Array();
 
 /** Opens the session of a store. */
@@ -25,6 +44,8 @@ export interface SessionSource {
   open(): Promise<NatsSession>;
   /** The ids of the servers before one is connected. */
   readonly names: readonly string[];
+  /** Gives up a connection that is silent, or an attempt to open one that hangs. */
+  reconnect(isOpen: boolean): void;
   /** Closes the connection if it is this engine's own. */
   close(): Promise<void>;
 }
@@ -32,9 +53,9 @@ export interface SessionSource {
 /** The commands of a bucket. */
 export class NatsStore implements EngineStore {
   readonly #source: SessionSource;
-  readonly #versions = new VersionSource();
-  readonly #opening = new Opening(async () => (this.#session = await this.#source.open()));
-  #session: NatsSession | undefined;
+  readonly #values = new ValueWrapper();
+  readonly #opening = new Opening(() => this.#source.open());
+  #isChecking = false;
   #server = 'nats';
 
   constructor(source: SessionSource) {
@@ -45,16 +66,12 @@ export class NatsStore implements EngineStore {
     await this.#opening.get();
   }
 
-  async read(keys: readonly string[], signal: AbortSignal): Promise<(StoredEntry | undefined)[]> {
-    return this.#opening.within(signal, (session) =>
-      Promise.all(
-        keys.map(async (key) => {
-          const message = await session.last(session.subjects.ofKey(key), signal);
-          const remainingMs = session.remainingMs(message);
-          return remainingMs > 0 ? heldValue(message!, key, remainingMs) : undefined;
-        }),
-      ),
-    );
+  read(key: string, signal: AbortSignal): Promise<FoundEntry | undefined> {
+    return this.#opening.within(signal, async (session) => {
+      const message = await session.last(session.subjects.ofKey(key), signal);
+      const remainingMs = session.remainingMs(message);
+      return remainingMs > 0 ? unwrapValue(message!.payload, key, remainingMs) : undefined;
+    });
   }
 
   async put(
@@ -62,10 +79,10 @@ export class NatsStore implements EngineStore {
     bytes: Uint8Array,
     how: PutOptions,
     signal: AbortSignal,
-  ): Promise<string | undefined> {
+  ): Promise<boolean> {
     const life = checkedLife(how.ttlMs);
-    const { stored, version } = wrapValue(bytes, how.flags, this.#versions);
-    const sequence = await this.#opening.within(signal, (session) => {
+    const stored = this.#values.wrap(bytes, how.flags);
+    const written = await this.#opening.within<unknown>(signal, (session) => {
       const subject = session.subjects.ofKey(key);
       if (how.ifAbsent === true) {
         return putIfAbsent(session, subject, stored, life, signal);
@@ -73,29 +90,30 @@ export class NatsStore implements EngineStore {
       if (how.ifVersion === undefined) {
         return session.publish(subject, stored, life, signal);
       }
-      return replace(session, subject, signal, ({ payload }) =>
-        unwrapValue(payload, key).version === how.ifVersion ? [stored, life] : undefined,
+      return replace(session, subject, signal, ({ payload }, isLive) =>
+        isLive && toHex(unwrapValue(payload, key, 0).version as Uint8Array) === how.ifVersion
+          ? [stored, life]
+          : undefined,
       );
     });
-    return sequence === undefined ? undefined : version;
+    return written !== undefined;
   }
 
-  async delete(keys: readonly string[], signal: AbortSignal): Promise<number> {
-    const marker = removalHeaders(MARKER_TTL);
+  async delete(key: string, signal: AbortSignal): Promise<boolean> {
     const removed = await this.#opening.within(signal, (session) =>
-      Promise.all(
-        keys.map((key) =>
-          replace(session, session.subjects.ofKey(key), signal, () => [NOTHING, marker]),
-        ),
+      replace(session, session.subjects.ofKey(key), signal, ({ isGuard }, isLive) =>
+        isLive || isGuard ? [NOTHING, removalHeaders(MARKER_TTL)] : undefined,
       ),
     );
-    return removed.filter((sequence) => sequence !== undefined).length;
+    return removed?.isEntry === true;
   }
 
   async touch(key: string, ttlMs: number, signal: AbortSignal): Promise<boolean> {
     const life = checkedLife(ttlMs);
     const touched = await this.#opening.within(signal, (session) =>
-      replace(session, session.subjects.ofKey(key), signal, ({ payload }) => [payload, life]),
+      replace(session, session.subjects.ofKey(key), signal, ({ payload }, isLive) =>
+        isLive ? [payload, life] : undefined,
+      ),
     );
     return touched !== undefined;
   }
@@ -112,17 +130,54 @@ export class NatsStore implements EngineStore {
     });
   }
 
-  async lease(
-    key: string,
-    ttlMs: number,
-    signal: AbortSignal,
-  ): Promise<(() => Promise<void>) | undefined> {
+  lease(key: string, ttlMs: number, signal: AbortSignal): Promise<StoreLease | undefined> {
     const life = lifeHeaders(Math.max(ttlMs, MIN_TTL_MS));
     return this.#opening.within(signal, async (session) => {
       const subject = session.subjects.ofLease(key);
-      const sequence = await putIfAbsent(session, subject, NOTHING, life, signal);
-      return sequence === undefined ? undefined : () => release(session, subject, sequence);
+      // If the lease has ended, another's has another sequence.
+      let sequence = await putIfAbsent(session, subject, NOTHING, life, signal);
+      const lease: StoreLease = {
+        renew: async (next) => {
+          const renewed = await session.publish(subject, NOTHING, life, next, sequence);
+          sequence = renewed ?? sequence;
+          return renewed !== undefined;
+        },
+        release: (next) => session.publish(subject, NOTHING, RELEASED, next, sequence),
+      };
+      return sequence === undefined ? undefined : lease;
     });
+  }
+
+  guard(key: string, signal: AbortSignal): Promise<StoreGuard | undefined> {
+    return this.#opening.within(signal, async (session) => {
+      const subject = session.subjects.ofKey(key);
+      const ticket = await putIfAbsent(session, subject, undefined, guardHeaders(GUARD_MS), signal);
+      const guard: StoreGuard = {
+        fill: async (bytes, { flags, ttlMs }, next) => {
+          const [stored, life] = [this.#values.wrap(bytes, flags), checkedLife(ttlMs)];
+          return (await session.publish(subject, stored, life, next, ticket)) !== undefined;
+        },
+        release: (next) => session.publish(subject, NOTHING, RELEASED, next, ticket),
+      };
+      return ticket === undefined ? undefined : guard;
+    });
+  }
+
+  check(isSilent: boolean): void {
+    const link = this.#opening.opened?.link;
+    if (link?.isUp !== true) {
+      this.#source.reconnect(false);
+    } else if (isSilent && !this.#isChecking) {
+      this.#isChecking = true;
+      // The server answers a ping also while the stream has no leader.
+      const answered = (): boolean => true;
+      void within(SILENT_MS, link.connection.flush!().then(answered, answered)).then((isUp) => {
+        this.#isChecking = false;
+        if (isUp === undefined) {
+          this.#source.reconnect(true);
+        }
+      });
+    }
   }
 
   async watch(listener: (key: string | undefined) => void): Promise<() => Promise<void>> {
@@ -131,10 +186,11 @@ export class NatsStore implements EngineStore {
   }
 
   servers(): readonly EngineServer[] {
-    if (this.#session === undefined) {
+    const session = this.#opening.opened;
+    if (session === undefined) {
       return this.#source.names.map((id) => ({ id, state: 'down', rttMs: 0 }));
     }
-    const { connection, isUp, rttMs } = this.#session.link;
+    const { connection, isUp, rttMs } = session.link;
     const state = isUp ? 'up' : connection.isClosed() ? 'down' : 'suspect';
     // Without a connection the last server is the one that is down.
     this.#server = connection.info?.server_name ?? this.#server;
@@ -143,42 +199,44 @@ export class NatsStore implements EngineStore {
 
   async close(): Promise<void> {
     this.#opening.close();
-    this.#session?.end();
+    this.#opening.opened?.end();
     await this.#source.close();
   }
 }
 
-/** Writes what stands for a live entry, unless it is let be; its sequence, if it was written. */
+/** Replaces the last message unless `by` lets it be; resolves with the one that was replaced. */
 async function replace(
   session: NatsSession,
   subject: string,
   signal: AbortSignal,
-  by: (held: HeldMessage) => readonly [Uint8Array, [string, string][]] | undefined,
-): Promise<number | undefined> {
+  by: (held: HeldMessage, isLive: boolean) => readonly [Uint8Array, [string, string][]] | undefined,
+): Promise<HeldMessage | undefined> {
   for (;;) {
     const held = await session.last(subject, signal);
-    const written = session.remainingMs(held) > 0 ? by(held!) : undefined;
+    const written = held && by(held, session.remainingMs(held) > 0);
     if (written === undefined) {
       return undefined;
     }
-    const sequence = await session.publish(subject, ...written, signal, held!.sequence);
-    if (sequence !== undefined) {
-      return sequence;
+    if ((await session.publish(subject, ...written, signal, held!.sequence)) !== undefined) {
+      return held;
     }
   }
 }
 
-/** Writes where no live entry is; what has ended may still lie there, or a marker. */
+/**
+ * Writes where no live entry is; what has ended may still lie there, or a marker. Without a payload
+ * it writes a guard, unless one is there. Resolves with the sequence.
+ */
 async function putIfAbsent(
   session: NatsSession,
   subject: string,
-  payload: Uint8Array,
+  payload: Uint8Array | undefined,
   life: [string, string][],
   signal: AbortSignal,
 ): Promise<number | undefined> {
   let after = 0;
   for (;;) {
-    const sequence = await session.publish(subject, payload, life, signal, after);
+    const sequence = await session.publish(subject, payload ?? NOTHING, life, signal, after);
     if (sequence !== undefined) {
       return sequence;
     }
@@ -186,21 +244,11 @@ async function putIfAbsent(
     if (session.remainingMs(held) > 0) {
       return undefined;
     }
+    if (payload === undefined && held?.isGuard === true) {
+      return held.sequence;
+    }
     after = held?.sequence ?? 0;
   }
-}
-
-/**
- * Gives a lease back; if it has ended, another's has another sequence. A marker replaces it, since
- * the buckets of standard tools deny the deletion of messages.
- */
-async function release(session: NatsSession, subject: string, sequence: number): Promise<void> {
-  const signal = AbortSignal.timeout(RELEASE_MS);
-  await session.publish(subject, NOTHING, removalHeaders('1s'), signal, sequence);
-}
-
-function heldValue(message: HeldMessage, key: string, remainingMs: number): StoredEntry {
-  return { ...unwrapValue(message.payload, key), remainingMs };
 }
 
 function checkedLife(ttlMs: number): [string, string][] {

@@ -3,7 +3,7 @@
  * `=` never stands: what begins with it is ours.
  */
 
-const encoder = new TextEncoder();
+import { base64url } from '../../base/base64url.js';
 
 /** The subjects of one bucket. */
 export class NatsSubjects {
@@ -53,9 +53,7 @@ const EMPTY = '=';
 const decoder = new TextDecoder('utf-8', { fatal: true });
 
 function tokenOf(key: string): string {
-  const bytes = encoder.encode(key);
-  const text = btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''));
-  return text.replace(/\+/g, '-').replace(/\//g, '_').replace(/=+$/, '') || EMPTY;
+  return base64url(key) || EMPTY;
 }
 
 function fromToken(token: string): string | undefined {

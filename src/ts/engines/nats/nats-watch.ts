@@ -8,8 +8,9 @@
 
 import { createInbox } from '@nats-io/nats-core';
 
+import { pause } from '../opening.js';
 import type { NatsMessage } from './nats-client.js';
-import { pause, refusal, type NatsLink } from './nats-link.js';
+import { refusal, type NatsLink } from './nats-link.js';
 import type { NatsSubjects } from './nats-subjects.js';
 
 const HEARTBEAT_MS = 5000;

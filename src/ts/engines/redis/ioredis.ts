@@ -1,18 +1,17 @@
 /** Clients of ioredis and of iovalkey, its twin: `Redis` (Sentinel, too) and `Cluster`. */
 
 import type { EngineServer } from '../engine-store.js';
+import { HeldWork } from '../opening.js';
 import {
   CHANGES,
-  listenBy,
   nextEvent,
   serverName,
   toArguments,
-  type ChangeSubscription,
   type Argument,
   type Emitter,
   type RedisLink,
   type RedisMaster,
-  type ChangeListener,
+  type OwnConnection,
 } from './redis-link.js';
 
 /** What is used of a client, of one server or of a cluster. */
@@ -26,16 +25,27 @@ export interface IoredisClient extends Emitter {
     readonly enableAutoPipelining?: boolean;
     readonly enableOfflineQueue?: boolean;
   };
+  readonly stream?: { destroy(): void };
   on(event: string, listener: (...values: unknown[]) => void): unknown;
   connect(): Promise<unknown>;
   callBuffer(...args: readonly Argument[]): Promise<unknown>;
   call(...args: readonly Argument[]): Promise<unknown>;
-  sendCommand(command: unknown): unknown;
+  sendCommand(command: Command): unknown;
+  refreshSlotsCache?(): void;
   subscribe(channel: string): Promise<unknown>;
   duplicate(options: object): IoredisClient;
   nodes?(role: 'master' | 'slave'): readonly IoredisClient[];
   disconnect(): void;
 }
+
+/** What is used of a command. The library calls `toWritable` each time it sends it. */
+interface Command {
+  toWritable: (stream: { writableCorked: number; cork(): void; uncork(): void }) => unknown;
+  reject: (error: Error) => void;
+}
+
+/** What is sent in place of a command that was given up: the library expects a reply. */
+const NOTHING = '*1\r\n$4\r\nPING\r\n';
 
 /** Returns the link of a client. */
 export function ioredisLink(client: IoredisClient): RedisLink {
@@ -45,6 +55,15 @@ export function ioredisLink(client: IoredisClient): RedisLink {
     client.isCluster === true ? client.nodes!(role) : role === 'master' ? [client] : [];
   const isCluster = client.isCluster === true;
   const endOfAttempt = nextEvent(client, isCluster ? ['ready'] : ['ready', 'close', 'end']);
+  // The library's own queue would keep what is given up until there is a connection.
+  const held = new HeldWork();
+  for (const event of ['ready', 'end']) {
+    client.on(event, () => {
+      held.release();
+    });
+  }
+  const mustHold = (): boolean =>
+    held.size > 0 || (!(client.status in STATES) && client.options.enableOfflineQueue !== false);
   return {
     canListen: true,
     isCluster,
@@ -61,8 +80,9 @@ export function ioredisLink(client: IoredisClient): RedisLink {
         await endOfAttempt();
       }
     },
-    send: (_, args) => send(client, args),
-    masters: () => Promise.resolve(nodes('master').map(masterOf)),
+    send: (_, args, signal) =>
+      mustHold() ? held.hold(signal, () => send(client, args, signal)) : send(client, args, signal),
+    masters: () => Promise.resolve(nodes('master').map((node) => masterOf(node, client))),
     servers: () =>
       [...nodes('master'), ...nodes('slave')].map((node) => ({
         id: serverName(node.options),
@@ -78,24 +98,65 @@ const STATES: Readonly<Record<string, EngineServer['state']>> = {
   end: 'down',
 };
 
-function masterOf(client: IoredisClient): RedisMaster {
+function masterOf(node: IoredisClient, client: IoredisClient): RedisMaster {
   return {
-    id: serverName(client.options),
-    send: (args) => send(client, args),
-    listen: (prefix, onChange, end) => listen(client, prefix, onChange, end),
+    id: serverName(node.options),
+    send: (args) => send(node, args),
+    duplicate: (onLost) => duplicate(node, onLost),
+    reconnect: async () => {
+      if (node.status === 'reconnecting') {
+        await node.connect();
+      } else {
+        node.stream?.destroy();
+      }
+    },
+    readSlots: () => client.refreshSlotsCache?.(),
   };
 }
 
-function send(client: IoredisClient, [name, ...args]: readonly Argument[]): Promise<unknown> {
+function send(
+  client: IoredisClient,
+  args: readonly Argument[],
+  signal?: AbortSignal,
+): Promise<unknown> {
+  const words = toArguments(args);
+  // iovalkey finds the key of a command, and so its master, only by the name in lower case.
+  words[0] = (words[0] as string).toLowerCase();
   // With `enableAutoPipelining`, `callBuffer` loses the name of the command, and the pipelines of a
   // cluster mistake the slots of scripts and of keys in bytes. So it is not shown that option.
-  const sender =
-    client.options.enableAutoPipelining === true
-      ? { options: {}, sendCommand: (command: unknown) => client.sendCommand(command) }
-      : client;
-  // iovalkey finds the key of a command, and so its master, only by the name in lower case.
-  const words = toArguments([(name as string).toLowerCase(), ...args]);
+  const sender = { options: {}, sendCommand: (made: Command) => sendCommand(client, made, signal) };
   return client.callBuffer.apply(sender, words).catch(rethrow);
+}
+
+/** Sends a command, which then waits in queues of the library and is repeated by it. */
+function sendCommand(client: IoredisClient, command: Command, signal?: AbortSignal): unknown {
+  const { toWritable, reject } = command;
+  // The library's `commandTimeout` rejects a command and leaves it in its queue.
+  let isRejected = false;
+  const fail = (command.reject = (error) => {
+    isRejected = true;
+    reject.call(command, error);
+  });
+  command.toWritable = (stream) => {
+    // The commands of one turn are one write to the socket.
+    if (stream.writableCorked === 0) {
+      stream.cork();
+      queueMicrotask(() => {
+        stream.uncork();
+      });
+    }
+    return isRejected || signal?.aborted === true ? NOTHING : toWritable.call(command, stream);
+  };
+  const reply = client.sendCommand(command);
+  if (client.isCluster === true) {
+    // A cluster would repeat a script of two keys for as long as their slot moves.
+    const { reject: redirect } = command;
+    command.reject = (error) => {
+      const isFinal = error.message.startsWith('TRYAGAIN Multiple');
+      (isFinal ? fail : redirect).call(command, error);
+    };
+  }
+  return reply;
 }
 
 /**
@@ -110,36 +171,30 @@ function rethrow(error: unknown): never {
   throw Object.assign(new Error(message), { name, stack });
 }
 
-function listen(
-  client: IoredisClient,
-  ...how: [prefix: string, onChange: ChangeListener, end: () => void]
-): Promise<ChangeSubscription> {
-  const make: Parameters<typeof listenBy>[0] = (onLost) => {
-    const subscription = client.duplicate({
-      protocol: 2,
-      replyMapping: 'legacy',
-      lazyConnect: true,
-      enableAutoPipelining: false,
-      retryStrategy: null,
-      sentinelRetryStrategy: null,
-      autoResubscribe: false,
-      autoResendUnfulfilledCommands: false,
-    });
-    subscription.on('error', () => undefined);
-    subscription.on('end', onLost);
-    return {
-      connect: () => subscription.connect(),
-      call: (args) => subscription.call(...args),
-      subscribe: (onMessage) => {
-        subscription.on('messageBuffer', (_, message) => {
-          onMessage(message);
-        });
-        return subscription.subscribe(CHANGES);
-      },
-      close: () => {
-        subscription.disconnect();
-      },
-    };
+function duplicate(client: IoredisClient, onLost: () => void): OwnConnection {
+  const own = client.duplicate({
+    protocol: 2,
+    replyMapping: 'legacy',
+    lazyConnect: true,
+    enableAutoPipelining: false,
+    retryStrategy: null,
+    sentinelRetryStrategy: null,
+    autoResubscribe: false,
+    autoResendUnfulfilledCommands: false,
+  });
+  own.on('error', () => undefined);
+  own.on('end', onLost);
+  return {
+    connect: () => own.connect().catch(rethrow),
+    call: (args) => own.call(...args).catch(rethrow),
+    subscribe: (onMessage) => {
+      own.on('messageBuffer', (_, message) => {
+        onMessage(message);
+      });
+      return own.subscribe(CHANGES).catch(rethrow);
+    },
+    close: () => {
+      own.disconnect();
+    },
   };
-  return listenBy(make, ...how).catch(rethrow);
 }

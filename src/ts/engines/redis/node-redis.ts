@@ -1,19 +1,19 @@
 /** Clients of node-redis: `createClient`, `createCluster`, `createSentinel`. */
 
+import { onAbort } from '../../base/waiting.js';
 import type { EngineServer } from '../engine-store.js';
+import { pause } from '../opening.js';
 import {
   bufferClass,
   CHANGES,
-  listenBy,
   nextEvent,
   serverName,
   toArguments,
-  type ChangeSubscription,
   type Argument,
   type Emitter,
   type RedisLink,
   type RedisMaster,
-  type ChangeListener,
+  type OwnConnection,
 } from './redis-link.js';
 
 /** What all kinds of clients have. */
@@ -22,6 +22,7 @@ interface Connectable extends Emitter {
   /** Missing in the clusters of node-redis 5. */
   readonly isReady?: boolean;
   connect(): Promise<unknown>;
+  destroy(): unknown;
 }
 
 /** What is used of a client of one server. */
@@ -33,7 +34,6 @@ export interface NodeRedisClient extends Connectable {
   sendCommand(args: readonly Argument[], options?: object): Promise<unknown>;
   duplicate(options: object): NodeRedisClient;
   subscribe(channel: string, listener: (message: unknown) => void, raw: true): Promise<unknown>;
-  destroy(): void;
 }
 
 interface ClusterNode {
@@ -45,6 +45,8 @@ interface ClusterNode {
 export interface NodeRedisCluster extends Connectable {
   readonly masters: readonly ClusterNode[];
   readonly replicas: readonly ClusterNode[];
+  /** No part of its documented interface, which has no way to have the slots read again. */
+  readonly _slots?: { rediscover?(from: NodeRedisClient): Promise<unknown> };
   nodeClient(node: ClusterNode): NodeRedisClient | Promise<NodeRedisClient>;
   sendCommand(
     key: Argument,
@@ -57,6 +59,7 @@ export interface NodeRedisCluster extends Connectable {
 /** What is used of a client that Sentinel leads to the master. */
 export interface NodeRedisSentinel extends Connectable {
   sendCommand(isReadonly: boolean, args: readonly Argument[], options: object): Promise<unknown>;
+  duplicate(): NodeRedisSentinel;
 }
 
 /** Returns the link of a client of one server. */
@@ -85,7 +88,7 @@ export function clusterLink(cluster: NodeRedisCluster): RedisLink {
     open: async () => {
       // Somebody else is connecting it. Not all versions have an event for the end of that.
       while (cluster.isOpen && !(cluster.isReady ?? cluster.masters.length > 0)) {
-        await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+        await pause(POLL_MS);
       }
       await openOnce(cluster);
     },
@@ -93,7 +96,11 @@ export function clusterLink(cluster: NodeRedisCluster): RedisLink {
       cluster.sendCommand(toArguments([key])[0]!, false, toArguments(args), sending(signal)),
     masters: () =>
       Promise.all(
-        cluster.masters.map(async (node) => masterOf(node.address, await cluster.nodeClient(node))),
+        cluster.masters.map(async (node) => {
+          const client = await cluster.nodeClient(node);
+          const readSlots = () => void cluster._slots?.rediscover?.(client).catch(() => undefined);
+          return { ...masterOf(node.address, client), readSlots };
+        }),
       ),
     servers: () =>
       cluster.isOpen
@@ -105,16 +112,26 @@ export function clusterLink(cluster: NodeRedisCluster): RedisLink {
   };
 }
 
-/** Returns the link of a client that Sentinel leads; its connections cannot be made twice. */
+/** Returns the link of a client that Sentinel leads; it lends no connection to listen on. */
 export function sentinelLink(sentinel: NodeRedisSentinel): RedisLink {
   ignoreErrors(sentinel);
   const send = (args: readonly Argument[], signal?: AbortSignal): Promise<unknown> =>
     sentinel.sendCommand(false, toArguments(args), sending(signal));
+  const master: RedisMaster = {
+    id: 'master',
+    send,
+    duplicate: () => {
+      const own = sentinel.duplicate();
+      ignoreErrors(own);
+      return ownConnection(own, (args) => own.sendCommand(false, args, {}));
+    },
+    reconnect: () => reconnect(sentinel),
+  };
   return {
     canListen: false,
     open: () => openOnce(sentinel),
     send: (_, args, signal) => send(args, signal),
-    masters: () => Promise.resolve([{ id: 'master', send }]),
+    masters: () => Promise.resolve([master]),
     servers: () => [{ id: 'master', state: stateOf(sentinel) }],
   };
 }
@@ -133,10 +150,37 @@ async function openOnce(client: Connectable): Promise<void> {
 /** How often a cluster that is connecting is looked at. */
 const POLL_MS = 10;
 
-/** Bulk strings come as bytes; what is not sent yet when the signal aborts is not sent. */
+let typeMapping: object | undefined;
+
+/**
+ * Bulk strings come as bytes; what is not sent yet when the signal aborts is not sent. That
+ * replaces the library's timeout, which costs a signal for each command.
+ */
 function sending(signal?: AbortSignal): object {
-  const typeMapping = { [BULK]: bufferClass() };
-  return signal === undefined ? { typeMapping } : { typeMapping, abortSignal: signal };
+  typeMapping ??= { [BULK]: bufferClass() };
+  return { typeMapping, timeout: undefined, abortSignal: signal && new CommandSignal(signal) };
+}
+
+/** A shared signal for one command. On the real one each further listener costs more. */
+class CommandSignal {
+  readonly #signal: AbortSignal;
+  #stop: (() => void) | undefined;
+
+  constructor(signal: AbortSignal) {
+    this.#signal = signal;
+  }
+
+  get aborted(): boolean {
+    return this.#signal.aborted;
+  }
+
+  addEventListener(_: string, listener: () => void): void {
+    this.#stop = onAbort(this.#signal, listener);
+  }
+
+  removeEventListener(): void {
+    this.#stop?.();
+  }
 }
 
 /** The type of bulk strings: `$`. */
@@ -146,39 +190,53 @@ function stateOf(client: Connectable): EngineServer['state'] {
   return client.isReady === true ? 'up' : client.isOpen ? 'suspect' : 'down';
 }
 
+/** Whether the last attempt of a client to connect has failed, so that it will make another. */
+const retries = new WeakMap<Connectable, boolean>();
+
 function masterOf(id: string, client: NodeRedisClient): RedisMaster {
+  if (!retries.has(client)) {
+    retries.set(client, false);
+    client.on('error', () => retries.set(client, !client.isReady));
+    client.on('connect', () => retries.set(client, false));
+  }
   return {
     id,
     send: (args) => client.sendCommand(toArguments(args), sending()),
-    listen: (prefix, onChange, end) => listen(client, prefix, onChange, end),
+    duplicate: (onLost) => {
+      const own = client.duplicate({
+        RESP: 2,
+        // What wants RESP3.
+        clientSideCache: undefined,
+        emitInvalidate: false,
+        maintNotifications: 'disabled',
+        socket: { ...client.options?.socket, reconnectStrategy: false },
+      });
+      own.on('error', onLost);
+      own.on('end', onLost);
+      return {
+        ...ownConnection(own, (args) => own.sendCommand(args)),
+        subscribe: (onMessage) => own.subscribe(CHANGES, onMessage, true),
+      };
+    },
+    reconnect: () => reconnect(client),
   };
 }
 
-function listen(
-  client: NodeRedisClient,
-  ...how: [prefix: string, onChange: ChangeListener, end: () => void]
-): Promise<ChangeSubscription> {
-  const make: Parameters<typeof listenBy>[0] = (onLost) => {
-    const subscription = client.duplicate({
-      RESP: 2,
-      // What wants RESP3.
-      clientSideCache: undefined,
-      emitInvalidate: false,
-      maintNotifications: 'disabled',
-      socket: { ...client.options?.socket, reconnectStrategy: false },
-    });
-    subscription.on('error', onLost);
-    subscription.on('end', onLost);
-    return {
-      connect: () => subscription.connect(),
-      call: (args) => subscription.sendCommand(args),
-      subscribe: (onMessage) => subscription.subscribe(CHANGES, onMessage, true),
-      close: () => {
-        if (subscription.isOpen) {
-          subscription.destroy();
-        }
-      },
-    };
+function ownConnection(own: Connectable, call: OwnConnection['call']): OwnConnection {
+  return {
+    connect: () => own.connect(),
+    call,
+    subscribe: () => Promise.reject(new Error('this client lends no connection to listen on')),
+    close: () => void (own.isOpen && Promise.resolve(own.destroy()).catch(() => undefined)),
   };
-  return listenBy(make, ...how);
+}
+
+/** Ends the connection and opens another. That rejects the program's own commands which wait. */
+async function reconnect(client: Connectable): Promise<void> {
+  if (client.isOpen && retries.get(client) !== true) {
+    await client.destroy();
+    // An attempt to connect has to see that it is over.
+    await pause(0);
+    openOnce(client).catch(() => undefined);
+  }
 }

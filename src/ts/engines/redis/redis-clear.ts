@@ -5,15 +5,12 @@
  * before. Then it is at rest during a second search, which follows if any slot has moved.
  */
 
+import { pause } from '../opening.js';
 import { messageOf, textOf, type RedisLink, type RedisMaster } from './redis-link.js';
-
-/** What no key of a user has behind the prefix. */
-export const LEASE = 0xff;
+import { HASH_TAG, RESERVED, reservedName, slotOf } from './redis-names.js';
 
 /** How long the library is given to learn of a master. */
 const LEARN_MS = 50;
-/** The part of a name that alone decides its slot. */
-const HASH_TAG = /^[^{]*\{([^}]+)\}/;
 /** Among so many numbers behind a prefix there is one for each slot. */
 const NAMES_MAX = 2 ** 18;
 
@@ -34,26 +31,32 @@ interface Member {
   readonly slots: readonly string[];
 }
 
-/** Removes all entries below `prefix`, but no leases. */
+/** Removes all entries below `prefix` and the guards of their loads, but no leases. */
 export async function clearPrefix(
   link: RedisLink,
   prefix: string,
   signal: AbortSignal,
 ): Promise<void> {
-  const pattern = `${prefix.replace(/[*?[\]\\^-]/g, '\\$&')}*`;
+  const literal = prefix.replace(/[*?[\]\\^-]/g, '\\$&');
   const prefixBytes = encoder.encode(prefix).length;
+  const remove = async ({ send }: RedisMaster, areGuards: boolean): Promise<void> => {
+    const pattern = areGuards ? reservedName(literal, 'load:*') : `${literal}*`;
+    let cursor = '0';
+    do {
+      signal.throwIfAborted();
+      const count = areGuards ? '10000' : '1000';
+      const found = await send(['SCAN', cursor, 'MATCH', pattern, 'COUNT', count]);
+      const [next, names] = found as [unknown, Uint8Array[]];
+      const ours = names.filter((name) => areGuards || name[prefixBytes] !== RESERVED);
+      await Promise.all(ours.map((name) => link.send(name, ['UNLINK', name], signal)));
+      cursor = textOf(next);
+    } while (cursor !== '0');
+  };
   const search = async ({ masters }: Layout): Promise<void> => {
-    for (const { send } of masters) {
-      let cursor = '0';
-      do {
-        signal.throwIfAborted();
-        const found = await send(['SCAN', cursor, 'MATCH', pattern, 'COUNT', '1000']);
-        const [next, names] = found as [unknown, Uint8Array[]];
-        const ours = names.filter((name) => name[prefixBytes] !== LEASE);
-        // Not by `signal`: a thousand listeners on one are warned of.
-        await Promise.all(ours.map((name) => link.send(name, ['UNLINK', name])));
-        cursor = textOf(next);
-      } while (cursor !== '0');
+    // The guards first: in one search a load could store its value where the search has been.
+    await Promise.all(masters.map((master) => remove(master, true)));
+    for (const master of masters) {
+      await remove(master, false);
     }
   };
   const before = await findLayout(link, prefix, signal);
@@ -86,7 +89,7 @@ async function findLayout(link: RedisLink, prefix: string, signal: AbortSignal):
       return { masters, owners: owners === '' || owners.includes('[') ? undefined : owners };
     }
     await link.send(name, ['EXISTS', name], signal).catch(() => undefined);
-    await new Promise((resolve) => setTimeout(resolve, LEARN_MS));
+    await pause(LEARN_MS);
   }
 }
 
@@ -126,16 +129,4 @@ function nameIn(prefix: string, ranges: readonly number[][]): string | undefined
     }
   }
   return undefined;
-}
-
-/** Returns the slot of a name: 14 bits of its CRC-16 (XMODEM). */
-function slotOf(name: string): number {
-  let crc = 0;
-  for (const byte of encoder.encode(HASH_TAG.exec(name)?.[1] ?? name)) {
-    crc ^= byte << 8;
-    for (let bit = 0; bit < 8; bit++) {
-      crc = (crc << 1) ^ (crc & 0x8000 ? 0x1021 : 0);
-    }
-  }
-  return crc & 0x3fff;
 }

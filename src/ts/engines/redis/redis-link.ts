@@ -13,16 +13,12 @@ export interface RedisMaster {
   readonly id: string;
   /** Sends it a command. */
   send(args: readonly Argument[]): Promise<unknown>;
-  /**
-   * Opens a connection of its own, on which the server tells of changes below `prefix`: names of
-   * keys, or `undefined` for all. `end` is called once, when the connection is lost. Absent where
-   * the library has no such connection.
-   */
-  readonly listen?: (
-    prefix: string,
-    onChange: ChangeListener,
-    end: () => void,
-  ) => Promise<ChangeSubscription>;
+  /** Makes another connection to it, which does not reconnect but calls `onLost`. */
+  duplicate(onLost: () => void): OwnConnection;
+  /** Has the client give its connection to this server up, and open a new one at once. */
+  reconnect(): Promise<unknown>;
+  /** Has the client of a cluster ask which masters have the slots. */
+  readonly readSlots?: () => void;
 }
 
 /** A connection on which a server reports changes. */
@@ -44,8 +40,11 @@ export interface RedisLink {
   readonly isCluster?: boolean;
   /** Connects the client unless it is, and waits if it would refuse commands until then. */
   open(): Promise<void>;
-  /** Sends a command to the server of a key, and again to another where the slot has moved. */
-  send(key: Argument, args: readonly Argument[], signal?: AbortSignal): Promise<unknown>;
+  /**
+   * Sends a command to the server of a key, and again to another where the slot has moved. Once
+   * `signal` has aborted it is not sent, nor sent again.
+   */
+  send(key: Argument, args: readonly Argument[], signal: AbortSignal): Promise<unknown>;
   /** The servers that take writes, as the client knows them. */
   masters(): Promise<readonly RedisMaster[]>;
   /** All servers, as the client knows them. */
@@ -111,8 +110,8 @@ export function serverName(
   return path ?? `${host}:${port}`;
 }
 
-/** A connection for changes as its library makes it: in RESP2, which all versions speak alike. */
-interface Subscriber {
+/** A connection beside the program's: in RESP2, which all versions speak alike. */
+export interface OwnConnection {
   connect(): Promise<unknown>;
   call(args: readonly string[]): Promise<unknown>;
   /** Listens to the channel {@link CHANGES}. */
@@ -120,9 +119,12 @@ interface Subscriber {
   close(): void;
 }
 
-/** Does what {@link RedisMaster.listen} says; `make` is given what reports a lost connection. */
-export async function listenBy(
-  make: (onLost: () => void) => Subscriber,
+/**
+ * Opens a connection on which a master tells of changes below `prefix`: names of keys, or
+ * `undefined` for all. `end` is called once, when the connection is lost.
+ */
+export async function listen(
+  master: RedisMaster,
   prefix: string,
   onChange: ChangeListener,
   end: () => void,
@@ -132,7 +134,7 @@ export async function listenBy(
     isOver = true;
     subscriber.close();
   };
-  const subscriber = make(() => {
+  const subscriber = master.duplicate(() => {
     if (!isOver) {
       close();
       end();

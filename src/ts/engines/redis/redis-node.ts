@@ -182,7 +182,7 @@ class RedisRegister implements Transport {
   ): Promise<Uint8Array> {
     const words = [this.#prefix, epoch, ...this.#settings, ...commands.flat()];
     try {
-      const answer = await this.#script.run(this.#link, `${this.#prefix}node`, words, signal);
+      const answer = await this.#script.run(this.#link, [`${this.#prefix}node`], words, signal);
       return answer as Uint8Array;
     } catch (error) {
       const message = messageOf(error);

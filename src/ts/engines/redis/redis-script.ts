@@ -3,10 +3,11 @@
 import { toHex } from '../../cluster/links/bytes.js';
 import { messageOf, type Argument, type RedisLink, type RedisMaster } from './redis-link.js';
 
-/** A script of one key. */
+/** A script whose keys are in one slot. */
 export class RedisScript {
   readonly #text: string;
-  #name: Promise<string> | undefined;
+  /** Its hash; empty while that is computed. */
+  #name: string | undefined;
 
   constructor(...lines: readonly string[]) {
     this.#text = lines.join('\n');
@@ -15,31 +16,39 @@ export class RedisScript {
   /** Makes it known to a server by a run without a key, which needs no right to `SCRIPT LOAD`. */
   load({ send }: RedisMaster): void {
     send(['EVAL', this.#text, '0']).catch(() => undefined);
+    this.#hash();
   }
 
-  /** Runs it by its name, or by its text where the server does not know it yet. */
-  async run(
+  /** Runs it by its name, or by its text where the server may not know it yet. */
+  run(
     link: RedisLink,
-    key: Argument,
+    keys: readonly Argument[],
     args: readonly Argument[],
     signal: AbortSignal,
   ): Promise<unknown> {
-    this.#name ??= hashOf(this.#text);
-    const more = ['1', key, ...args];
-    try {
-      return await link.send(key, ['EVALSHA', await this.#name, ...more], signal);
-    } catch (error) {
+    const send = (command: string, script: string): Promise<unknown> =>
+      link.send(keys[0]!, [command, script, `${keys.length}`, ...keys, ...args], signal);
+    // It does not wait for the hash, since a later command would overtake it.
+    if (!this.#name) {
+      this.#hash();
+      return send('EVAL', this.#text);
+    }
+    return send('EVALSHA', this.#name).catch((error: unknown) => {
       if (!messageOf(error).startsWith('NOSCRIPT')) {
         throw error;
       }
-      return link.send(key, ['EVAL', this.#text, ...more], signal);
+      return send('EVAL', this.#text);
+    });
+  }
+
+  #hash(): void {
+    if (this.#name === undefined) {
+      this.#name = '';
+      void crypto.subtle
+        .digest('SHA-1', new TextEncoder().encode(this.#text))
+        .then((hash) => (this.#name = toHex(new Uint8Array(hash))));
     }
   }
-}
-
-async function hashOf(text: string): Promise<string> {
-  const hash = await crypto.subtle.digest('SHA-1', new TextEncoder().encode(text));
-  return toHex(new Uint8Array(hash));
 }
 
 const READ_TEXT = `local left = redis.call('PTTL', KEYS[1])
@@ -77,7 +86,28 @@ export const KEEP = new RedisScript(
   'return 1',
 );
 
-/** Removes a lease that is still this one's. */
+/** Sets a guard unless one is there, and returns its ticket. */
+export const GUARD = new RedisScript(
+  "local ticket = redis.call('GET', KEYS[1]) or ARGV[1]",
+  "redis.call('SET', KEYS[1], ticket, 'PX', ARGV[2])",
+  'return ticket',
+);
+
+/** Removes a guard with this ticket, and then stores where nothing is held: 1, else 0. */
+export const FILL = new RedisScript(
+  "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end",
+  "redis.call('DEL', KEYS[1])",
+  "if ARGV[3] == '' then return redis.call('SET', KEYS[2], ARGV[2], 'NX') and 1 or 0 end",
+  "return redis.call('SET', KEYS[2], ARGV[2], 'PX', ARGV[3], 'NX') and 1 or 0",
+);
+
+/** Gives a lease that is still this one's a new life. */
+export const RENEW = new RedisScript(
+  "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end",
+  "return redis.call('PEXPIRE', KEYS[1], ARGV[2])",
+);
+
+/** Removes a lease or guard that is still this one's. */
 export const RELEASE = new RedisScript(
   "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end",
   'return 0',

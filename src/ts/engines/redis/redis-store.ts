@@ -2,28 +2,39 @@
  * Strings of Redis or Valkey below a prefix as an {@link EngineStore}.
  *
  * One key is one command or one script, run by the server that takes the writes of its slot, on a
- * cluster as on one server. No name of a lease is that of a user's key: 0xFF is in no UTF-8. What a
- * connection has not sent when the caller gives up may act yet.
+ * cluster as on one server.
  */
 
+import type { FoundEntry } from '../../cluster/client/backend.js';
 import { connectionError } from '../../cluster/links/cluster-errors.js';
 import { abortable, within } from '../../base/waiting.js';
 import { CacheError } from '../../base/errors.js';
 import { CacheSerializationError } from '../../base/serialization-error.js';
-import type { PutOptions, EngineServer, EngineStore, StoredEntry } from '../engine-store.js';
+import {
+  GUARD_MS,
+  type EngineServer,
+  type EngineStore,
+  type PutOptions,
+  type StoreGuard,
+  type StoreLease,
+} from '../engine-store.js';
 import { meanOf, Opening } from '../opening.js';
-import { unwrapValue, versionBytes, VersionSource, wrapValue } from '../stored-value.js';
-import { clearPrefix, LEASE } from './redis-clear.js';
+import { lifeText, unwrapValue, ValueWrapper, versionBytes } from '../stored-value.js';
+import { clearPrefix } from './redis-clear.js';
 import { messageOf, textOf, type Argument, type RedisLink } from './redis-link.js';
-import { KEEP, READ, READ_ONLY, RELEASE, REPLACE } from './redis-script.js';
+import { guardNames, RESERVED, reservedName } from './redis-names.js';
+import { FILL, GUARD, KEEP, READ, READ_ONLY, RELEASE, RENEW, REPLACE } from './redis-script.js';
+import { SilenceCheck } from './redis-silence.js';
 import { RedisWatch } from './redis-watch.js';
 
 /** The oldest version of the protocol's servers that tells of changes. */
 const VERSION_MIN = 6;
-/** How long connecting may take, and giving a lease back. */
+/** How long connecting may take. */
 const OPEN_MS = 5000;
 /** When one master has told its version, the others are given this long. */
 const OTHER_MASTERS_MS = 250;
+/** An entry with a shorter life may end before a load of its key does, so it removes the guard. */
+const SHORT_TTL_MS = 10_000;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -33,7 +44,9 @@ export class RedisStore implements EngineStore {
   readonly #link: RedisLink;
   readonly #prefix: string;
   readonly #prefixBytes: number;
-  readonly #versions = new VersionSource();
+  readonly #guardOf: (name: string) => Uint8Array;
+  readonly #silence: SilenceCheck;
+  readonly #values = new ValueWrapper();
   readonly #watches = new Set<RedisWatch>();
   readonly #opening = new Opening(() => this.#probe());
   #rttMs = 0;
@@ -44,6 +57,8 @@ export class RedisStore implements EngineStore {
     this.#link = link;
     this.#prefix = prefix;
     this.#prefixBytes = encoder.encode(prefix).length;
+    this.#guardOf = guardNames(prefix);
+    this.#silence = new SilenceCheck(link);
   }
 
   async connect(): Promise<void> {
@@ -58,71 +73,75 @@ export class RedisStore implements EngineStore {
     }
   }
 
-  async read(keys: readonly string[], signal: AbortSignal): Promise<(StoredEntry | undefined)[]> {
-    return this.#opening.within(signal, () =>
-      Promise.all(keys.map((key) => this.#readOne(key, signal))),
+  read(key: string, signal: AbortSignal): Promise<FoundEntry | undefined> {
+    return this.#opening.within(signal, () => this.#read(key, signal));
+  }
+
+  put(key: string, bytes: Uint8Array, how: PutOptions, signal: AbortSignal): Promise<boolean> {
+    const stored = this.#values.wrap(bytes, how.flags);
+    return this.#write(key, how.ttlMs, signal, (name) =>
+      how.ifVersion === undefined
+        ? this.#set(name, stored, how.ttlMs, how.ifAbsent === true, signal)
+        : this.#replace(key, stored, how, signal),
     );
   }
 
-  async put(
-    key: string,
-    bytes: Uint8Array,
-    how: PutOptions,
-    signal: AbortSignal,
-  ): Promise<string | undefined> {
-    const { stored, version } = wrapValue(bytes, how.flags, this.#versions);
-    const isStored = await this.#opening.within(signal, async () => {
-      const name = this.#prefix + key;
-      if (how.ifVersion !== undefined) {
-        return this.#replace(key, stored, how, signal);
-      }
-      const args = ['SET', name, stored, ...lifeWords(how.ttlMs)];
-      const condition = how.ifAbsent === true ? ['NX'] : [];
-      return (await this.#link.send(name, [...args, ...condition], signal)) !== null;
-    });
-    return isStored ? version : undefined;
-  }
-
-  async delete(keys: readonly string[], signal: AbortSignal): Promise<number> {
-    const removed = await this.#opening.within(signal, () =>
-      Promise.all(
-        keys.map((key) =>
-          this.#link.send(this.#prefix + key, ['UNLINK', this.#prefix + key], signal),
-        ),
-      ),
+  delete(key: string, signal: AbortSignal): Promise<boolean> {
+    return this.#write(key, 0, signal, (name) =>
+      this.#link.send(name, ['UNLINK', name], signal).then(isOne),
     );
-    return removed.reduce<number>((sum, count) => sum + Number(count), 0);
   }
 
-  async touch(key: string, ttlMs: number, signal: AbortSignal): Promise<boolean> {
-    const name = this.#prefix + key;
-    const touched = await this.#opening.within(signal, () =>
+  touch(key: string, ttlMs: number, signal: AbortSignal): Promise<boolean> {
+    return this.#write(key, ttlMs, signal, (name) =>
       ttlMs === Infinity
-        ? KEEP.run(this.#link, name, [], signal)
+        ? KEEP.run(this.#link, [name], [], signal)
         : this.#link.send(name, ['PEXPIRE', name, lifeText(ttlMs)], signal),
-    );
-    // With `stringNumbers` integers come as text.
-    return Number(touched) === 1;
+    ).then(isOne);
   }
 
-  async clear(signal: AbortSignal): Promise<void> {
-    await this.#opening.within(signal, () => clearPrefix(this.#link, this.#prefix, signal));
+  clear(signal: AbortSignal): Promise<void> {
+    return this.#opening.within(signal, (link) => clearPrefix(link, this.#prefix, signal));
   }
 
-  async lease(
-    key: string,
-    ttlMs: number,
-    signal: AbortSignal,
-  ): Promise<(() => Promise<void>) | undefined> {
-    const name = this.#leaseName(key);
+  async lease(key: string, ttlMs: number, signal: AbortSignal): Promise<StoreLease | undefined> {
+    const name = reservedName(this.#prefix, `lease:${key}`);
     const token = crypto.getRandomValues(new Uint8Array(16));
-    const args = ['SET', name, token, 'PX', lifeText(ttlMs), 'NX'];
-    const taken = await this.#opening.within(signal, () => this.#link.send(name, args, signal));
-    return taken === null
-      ? undefined
-      : async () => {
-          await RELEASE.run(this.#link, name, [token], AbortSignal.timeout(OPEN_MS));
-        };
+    const lease: StoreLease = {
+      renew: (next) => RENEW.run(this.#link, [name], [token, lifeText(ttlMs)], next).then(isOne),
+      release: (next) => RELEASE.run(this.#link, [name], [token], next),
+    };
+    const take = (): Promise<boolean> => this.#set(name, token, ttlMs, true, signal);
+    return (await this.#opening.within(signal, take)) ? lease : undefined;
+  }
+
+  async guard(key: string, signal: AbortSignal): Promise<StoreGuard> {
+    const name = this.#prefix + key;
+    const guard = this.#guardOf(name);
+    const offer = [crypto.getRandomValues(new Uint8Array(16)), lifeText(GUARD_MS)];
+    const ticket = (await GUARD.run(this.#link, [guard], offer, signal)) as Uint8Array;
+    const release = (next: AbortSignal) => RELEASE.run(this.#link, [guard], [ticket], next);
+    const fill: StoreGuard['fill'] = async (bytes, { flags, ttlMs }, next) => {
+      const stored = this.#values.wrap(bytes, flags);
+      try {
+        const args = [ticket, stored, lifeText(ttlMs)];
+        return isOne(await FILL.run(this.#link, [guard, name], args, next));
+      } catch (error) {
+        // While their slot moves, no script has both keys.
+        if (!/^(?:TRYAGAIN|CROSSSLOT) /.test(messageOf(error))) {
+          throw error;
+        }
+        return isOne(await release(next)) && this.#set(name, stored, ttlMs, true, next);
+      }
+    };
+    return { fill, release };
+  }
+
+  check(isSilent: boolean): void {
+    // In a cluster the answers may be those of other masters.
+    if (isSilent || this.#link.isCluster === true) {
+      this.#silence.check();
+    }
   }
 
   async watch(listener: (key: string | undefined) => void): Promise<() => Promise<void>> {
@@ -132,7 +151,7 @@ export class RedisStore implements EngineStore {
         listener(undefined);
       }
       for (const name of names ?? []) {
-        if (name[this.#prefixBytes] !== LEASE) {
+        if (name[this.#prefixBytes] !== RESERVED) {
           listener(decoder.decode(name.subarray(this.#prefixBytes)));
         }
       }
@@ -157,47 +176,67 @@ export class RedisStore implements EngineStore {
 
   close(): Promise<void> {
     this.#opening.close();
+    this.#silence.isClosed = true;
     for (const watch of this.#watches) {
       watch.end();
     }
     return Promise.resolve();
   }
 
-  async #readOne(key: string, signal: AbortSignal): Promise<StoredEntry | undefined> {
+  async #read(key: string, signal: AbortSignal): Promise<FoundEntry | undefined> {
     const start = performance.now();
+    const takesFlags = this.#takesFlags;
+    const keys = [this.#prefix + key];
     let answer: unknown;
     try {
-      answer = await this.#runRead(this.#prefix + key, signal);
+      answer = await (takesFlags ? READ_ONLY : READ).run(this.#link, keys, [], signal);
     } catch (error) {
-      throw messageOf(error).includes('WRONGTYPE') ? foreign(key) : error;
+      if (messageOf(error).includes('WRONGTYPE')) {
+        throw foreign(key);
+      }
+      // Redis 6 cannot compile the flags.
+      if (!takesFlags || !messageOf(error).startsWith('ERR ')) {
+        throw error;
+      }
+      answer = await READ.run(this.#link, keys, [], signal);
+      this.#takesFlags = false;
     }
     this.#rttMs = meanOf(this.#rttMs, performance.now() - start);
-    if (answer === null) {
-      return undefined;
-    }
-    const [stored, leftMs] = answer as [Uint8Array, number | string];
-    const left = Number(leftMs);
-    // A `Buffer` of the library's is a view on more, and cut otherwise.
-    const bytes = new Uint8Array(stored.buffer, stored.byteOffset, stored.length);
-    return left === 0
-      ? undefined
-      : { ...unwrapValue(bytes, key), remainingMs: left < 0 ? Infinity : left };
+    const found = answer as [stored: Uint8Array, leftMs: number | string] | null;
+    const leftMs = Number(found?.[1] ?? 0);
+    return leftMs === 0 ? undefined : unwrapValue(found![0], key, leftMs);
   }
 
-  async #runRead(name: string, signal: AbortSignal): Promise<unknown> {
-    if (this.#takesFlags) {
-      try {
-        return await READ_ONLY.run(this.#link, name, [], signal);
-      } catch (error) {
-        // Redis 6 cannot compile the flags.
-        if (!messageOf(error).startsWith('ERR ')) {
-          throw error;
-        }
+  /** Sends a write after which the entry has `ttlMs` to live, if need be behind its guard's end. */
+  #write<T>(
+    key: string,
+    ttlMs: number,
+    signal: AbortSignal,
+    send: (name: string) => Promise<T>,
+  ): Promise<T> {
+    const name = this.#prefix + key;
+    return this.#opening.within(signal, (link) => {
+      if (ttlMs >= SHORT_TTL_MS) {
+        return send(name);
       }
+      const guard = this.#guardOf(name);
+      const both = Promise.all([link.send(guard, ['UNLINK', guard], signal), send(name)]);
+      return both.then(([, answer]) => answer);
+    });
+  }
+
+  #set(
+    name: Argument,
+    value: Uint8Array,
+    ttlMs: number,
+    ifAbsent: boolean,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const args = ['SET', name, value];
+    if (ttlMs !== Infinity) {
+      args.push('PX', lifeText(ttlMs));
     }
-    const answer = await READ.run(this.#link, name, [], signal);
-    this.#takesFlags = false;
-    return answer;
+    return this.#link.send(name, ifAbsent ? [...args, 'NX'] : args, signal).then(isSome);
   }
 
   async #replace(
@@ -210,21 +249,15 @@ export class RedisStore implements EngineStore {
     if (version === undefined) {
       return false;
     }
-    const life = ttlMs === Infinity ? '' : lifeText(ttlMs);
-    const args = [version, stored, life];
-    const answer = Number(await REPLACE.run(this.#link, this.#prefix + key, args, signal));
+    const args = [version, stored, lifeText(ttlMs)];
+    const answer = Number(await REPLACE.run(this.#link, [this.#prefix + key], args, signal));
     if (answer === -1) {
       throw foreign(key);
     }
     return answer === 1;
   }
 
-  #leaseName(key: string): Uint8Array {
-    const [before, after] = [encoder.encode(this.#prefix), encoder.encode(`lease:${key}`)];
-    return new Uint8Array([...before, LEASE, ...after]);
-  }
-
-  async #probe(): Promise<void> {
+  async #probe(): Promise<RedisLink> {
     await this.#link.open();
     const masters = await this.#link.masters();
     // While writes are paused, the hash of an unknown script waits as a write does.
@@ -247,6 +280,7 @@ export class RedisStore implements EngineStore {
         );
       }
     }
+    return this.#link;
   }
 }
 
@@ -256,14 +290,9 @@ function firstAnswer(asked: readonly Promise<string>[]): Promise<unknown> {
   return Promise.race([settled, ...asked.map((answer) => answer.catch(() => settled))]);
 }
 
-function lifeWords(ttlMs: number): Argument[] {
-  return ttlMs === Infinity ? [] : ['PX', lifeText(ttlMs)];
-}
-
-/** The servers count whole milliseconds, and add them to a clock of 64 bits. */
-function lifeText(ttlMs: number): string {
-  return String(Math.min(Math.ceil(ttlMs), Number.MAX_SAFE_INTEGER));
-}
+/** With `stringNumbers` integers come as text. */
+const isOne = (answer: unknown): boolean => Number(answer) === 1;
+const isSome = (answer: unknown): boolean => answer !== null;
 
 function foreign(key: string): CacheSerializationError {
   return new CacheSerializationError(

@@ -7,7 +7,12 @@
  */
 
 import { unref } from '../../base/clock.js';
-import type { ChangeSubscription, RedisLink, ChangeListener } from './redis-link.js';
+import {
+  listen,
+  type ChangeSubscription,
+  type RedisLink,
+  type ChangeListener,
+} from './redis-link.js';
 
 /** How often the list of servers is checked. */
 const LOOK_MS = 250;
@@ -110,12 +115,13 @@ export class RedisWatch {
         this.#subscriptions.delete(id);
       }
     }
-    for (const { id, listen } of masters) {
-      if (!this.#subscriptions.has(id) && listen !== undefined) {
+    for (const master of masters) {
+      const { id } = master;
+      if (!this.#subscriptions.has(id)) {
         this.#onChange(undefined);
         this.#isDeaf = true;
         let isLost = false;
-        const subscription = await listen(this.#prefix, this.#onChange, () => {
+        const subscription = await listen(master, this.#prefix, this.#onChange, () => {
           isLost = true;
           this.#subscriptions.delete(id);
           this.#onChange(undefined);
