@@ -24,6 +24,7 @@ const WRITERS = {
   bytes: (report) => report.map(({ table }) => markdown(table)),
   node: ({ tables }) => tables.map(markdown),
   'rust-client': ({ tables }) => tables.map(markdown),
+  'client-cost': ({ tables }) => tables.map(markdown),
   startup: ({ tables }) => tables.map(markdown),
   playground: ({ tables }) => tables.map(markdown),
   cluster: ({ text }) => [`\`\`\`text\n${text}\n\`\`\``],

@@ -6,7 +6,7 @@
  *     node benches/js/main.mjs --full             every size and skew against every peer; hours
  *     node benches/js/main.mjs --only sync,size   some parts: sync, promise, memory, native, startup,
  *                                                 growth, size; and those that are left out
- *                                                 otherwise: cluster, node, http,
+ *                                                 otherwise: cluster, node, http, client-cost,
  *                                                 rust-client, bytes, browser, playground
  *         --browser           the synchronous cells in headless Chromium too
  *         --rounds N          5 by default; fewer give times and no ratios
@@ -30,6 +30,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 
 import { runBytes } from './bytes.mjs';
+import { runClientCost } from './client-cost.mjs';
 import { runCluster } from './cluster.mjs';
 import { writeDocs } from './docs.mjs';
 import { runGrowth } from './growth.mjs';
@@ -62,12 +63,22 @@ const PARTS = {
   cluster: runCluster,
   node: runServer,
   'rust-client': runRustClient,
+  'client-cost': runClientCost,
   http: runHttp,
   bytes: runBytes,
   playground: runPlayground,
 };
 /** What only runs when it is asked for. */
-const ASKED_FOR = ['browser', 'cluster', 'node', 'rust-client', 'http', 'bytes', 'playground'];
+const ASKED_FOR = [
+  'browser',
+  'cluster',
+  'node',
+  'rust-client',
+  'client-cost',
+  'http',
+  'bytes',
+  'playground',
+];
 const OURS = 'tidecache:';
 /** How long the timed parts of one run of one cell are together. */
 const CELL_MS = 300;
