@@ -26,8 +26,12 @@ mod near;
 mod overload;
 #[path = "cluster/refusals.rs"]
 mod refusals;
+#[path = "cluster/rights.rs"]
+mod rights;
 #[path = "cluster/rules.rs"]
 mod rules;
+#[path = "lib/search.rs"]
+mod search;
 #[path = "cluster/silent.rs"]
 mod silent;
 #[path = "sim/mod.rs"]

@@ -15,7 +15,7 @@
 //! was stopped in order can continue with what it knew (`saved.rs`).
 //!
 //! The replica does no I/O and gets the wall clock as an argument. A request costs O(log n) for the
-//! queue of keys without a value, otherwise O(1).
+//! queue of keys without a value, otherwise O(1); a clear also a small part of its sweep.
 
 mod floors;
 mod key_record;
@@ -27,6 +27,7 @@ mod record;
 mod saved;
 #[cfg(feature = "node")]
 mod scan;
+mod sweep;
 
 use crate::policy::PolicyKind;
 use crate::wire::{DIGEST_VALUE_BYTES_MAX, ReplicaRecord, Reply, Request, Version};
@@ -39,6 +40,7 @@ use key_table::{KeyPosition, KeyState, KeyTable};
 use lease::Leases;
 pub use record::Record;
 pub use saved::{SavedKey, SavedValue, SavedVersions};
+use sweep::Sweep;
 
 /// The configuration of a node. Times are in milliseconds.
 #[derive(Debug, Clone)]
@@ -113,6 +115,7 @@ pub struct Replica {
     config: ReplicaConfig,
     memory: KeyTable,
     floors: Floors,
+    sweep: Sweep,
     leases: Leases,
     /// The highest version that was ever applied.
     newest: Version,
@@ -133,7 +136,8 @@ impl Replica {
 
     fn with_floors(config: ReplicaConfig, floors: Floors, start_floor_ms: u64) -> Self {
         let (memory, newest) = (KeyTable::new(&config), Version::ZERO);
-        Self { config, memory, floors, leases: Leases::default(), newest, start_floor_ms }
+        let (sweep, leases) = (Sweep::default(), Leases::default());
+        Self { config, memory, floors, sweep, leases, newest, start_floor_ms }
     }
 
     /// Answers a request. `wall_ms` is the clock of the node.
@@ -187,9 +191,17 @@ impl Replica {
         Some(ReplicaRecord { version, expires_at_ms, flags, value: Some(value.to_vec()) })
     }
 
-    /// Returns the number of entries, and that of keys whose values are gone. O(1).
+    /// Returns the number of entries, and that of keys whose values are gone. O(1); O(keys) while
+    /// the records of a clear are being removed.
     pub fn counts(&self) -> (usize, usize) {
-        self.memory.counts()
+        let usage = self.usage();
+        (usage.held, usage.gone)
+    }
+
+    /// Returns how many values were evicted or not admitted.
+    #[cfg(feature = "node")]
+    pub(crate) fn evictions(&self) -> u64 {
+        self.memory.slots.stats().evictions
     }
 
     /// Returns the highest version that was ever applied.
@@ -257,6 +269,7 @@ impl Replica {
         if let Some(refusal) = self.refuse(wall_ms, &write) {
             return refusal;
         }
+        self.sweep_for(write.value);
         let found = self.settle(wall_ms, key);
         self.apply_at(wall_ms, found, key, write)
     }
@@ -325,7 +338,7 @@ impl Replica {
         if version.ms() > wall_ms + self.config.max_drift_ms {
             return Reply::Clock { wall_ms };
         }
-        self.floors.raise(namespace, version);
+        self.hide(namespace, version);
         if self.newest > version {
             return Reply::Superseded { version: self.newest };
         }

@@ -164,6 +164,7 @@ async fn serve(
         spawn_local(Rc::clone(engine).poll_health(worker.log));
         spawn_local(Rc::clone(engine).watch());
     }
+    worker.run_on_all(|worker| drop(spawn_local(Rc::clone(worker).sweep())));
     log_start(&worker);
     let mut accepting = Vec::new();
     for (listener, kind) in listeners {

@@ -3,6 +3,10 @@
 //! Many keys share a floor, which is therefore higher than most of them need, and a write of a new
 //! key may be refused because of another key. That costs a second round, but never returns an old
 //! value.
+//!
+//! The floor of a clear also hides the records up to it, until the sweep has removed them. After
+//! that it only refuses writes, and may be merged into a floor of all unknown keys. So the number
+//! of floors is bounded, and the clear of one namespace never removes a record of another.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -16,10 +20,20 @@ use crate::wire::Version;
 pub(super) struct Floors {
     hash_key: HashKey,
     cells: Vec<Version>,
-    /// The lowest floor of all keys.
+    /// The lowest floor of keys that the node does not know. It hides no record.
+    unknown: Version,
+    /// The version up to which all keys were cleared.
     all: Version,
-    /// The floors of cleared namespaces, at most [`NAMESPACES_MAX`].
-    namespaces: NameMap<Version>,
+    /// The namespaces that were cleared above that, at most [`NAMESPACES_MAX`].
+    namespaces: NameMap<Cleared>,
+}
+
+/// The highest clear of a namespace.
+#[derive(Debug, Clone, Copy)]
+struct Cleared {
+    version: Version,
+    /// The pass of the sweep after which its records are removed.
+    pass: u64,
 }
 
 impl Floors {
@@ -28,15 +42,15 @@ impl Floors {
         Self::at(entries, hash_key, Version::ZERO)
     }
 
-    /// Returns floors that are all at `floor`. Unlike a clear, that removes no known key.
-    pub(super) fn at(entries: u32, hash_key: HashKey, floor: Version) -> Self {
-        let cells = vec![floor; entries as usize / 4 + 1];
-        Self { hash_key, cells, all: Version::ZERO, namespaces: NameMap::default() }
+    /// Returns floors that are all at `unknown`. Unlike a clear, that removes no known key.
+    pub(super) fn at(entries: u32, hash_key: HashKey, unknown: Version) -> Self {
+        let cells = vec![Version::ZERO; entries as usize / 4 + 1];
+        Self { hash_key, cells, unknown, all: Version::ZERO, namespaces: NameMap::default() }
     }
 
     /// Returns the floor of `key`. O(log namespaces).
     pub(super) fn of(&self, key: &[u8]) -> Version {
-        self.cells[self.cell(key)].max(self.cleared_of(key))
+        self.cells[self.cell(key)].max(self.unknown).max(self.cleared_of(key))
     }
 
     /// Returns the version up to which the namespace of `key` was cleared. O(log namespaces).
@@ -44,14 +58,13 @@ impl Floors {
         if self.namespaces.is_empty() {
             return self.all;
         }
-        let own = self.namespaces.get(namespace_of(key)).copied();
-        own.unwrap_or(Version::ZERO).max(self.all)
+        self.namespaces.get(namespace_of(key)).map_or(self.all, |own| own.version)
     }
 
     /// Returns the highest floor of any key. O(entries).
     pub(super) fn highest(&self) -> Version {
-        let namespaces = self.namespaces.iter().map(|(_, floor)| floor);
-        self.cells.iter().chain(namespaces).copied().fold(self.all, Version::max)
+        let namespaces = self.namespaces.iter().map(|(_, own)| own.version);
+        self.cells.iter().copied().chain(namespaces).fold(self.all.max(self.unknown), Version::max)
     }
 
     /// Raises the floor that `key` shares with others.
@@ -63,18 +76,28 @@ impl Floors {
     pub(super) fn raise_all(&mut self, floor: Version) {
         self.all = self.all.max(floor);
         let all = self.all;
-        self.namespaces.retain(|own| *own > all);
+        self.namespaces.retain(|own| own.version > all);
     }
 
-    /// Raises the floor of `namespace`. Raises that of all keys if `namespace` is empty or there
-    /// are too many.
-    pub(super) fn raise(&mut self, namespace: &[u8], floor: Version) {
-        if let Some(own) = self.namespaces.get_mut(namespace) {
-            *own = floor.max(*own);
-        } else if namespace.is_empty() || self.namespaces.len() >= NAMESPACES_MAX {
-            self.raise_all(floor);
-        } else if floor > self.all {
-            self.namespaces.insert(namespace, floor);
+    /// Raises the floor of `namespace`, or of all keys if it is empty. Its records are removed
+    /// after this `pass` of the sweep. O(namespaces).
+    pub(super) fn raise(&mut self, namespace: &[u8], version: Version, pass: u64) {
+        if namespace.is_empty() {
+            self.raise_all(version);
+        } else if version > self.namespaces.get(namespace).map_or(self.all, |own| own.version) {
+            self.namespaces.insert(namespace, Cleared { version, pass });
+        }
+    }
+
+    /// If there are too many namespaces, merges the lowest of those that these `passes` have swept
+    /// into the floor of unknown keys. O(namespaces).
+    pub(super) fn bound(&mut self, passes: u64) {
+        while self.namespaces.len() > NAMESPACES_MAX {
+            let swept = self.namespaces.iter().filter(|(_, own)| own.pass <= passes);
+            let Some((name, own)) = swept.min_by_key(|(_, own)| own.version) else { return };
+            self.unknown = self.unknown.max(own.version);
+            let name = name.to_vec();
+            self.namespaces.remove(&name);
         }
     }
 

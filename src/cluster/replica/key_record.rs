@@ -63,7 +63,6 @@ impl KeyRecord {
         self.shape & 3
     }
 
-    #[cfg(any(test, debug_assertions))]
     pub(super) fn is_free(&self) -> bool {
         self.state() == FREE
     }

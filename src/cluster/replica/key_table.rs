@@ -44,6 +44,17 @@ pub(super) struct KeyPosition {
     at: u32,
 }
 
+/// What the keys of a table take.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Usage {
+    /// The number of keys with a value.
+    pub(crate) held: usize,
+    /// The number of keys without one.
+    pub(crate) gone: usize,
+    /// The weight of both in bytes.
+    pub(crate) weight: u64,
+}
+
 #[derive(Debug)]
 pub(super) struct KeyTable {
     pub(super) known: Vec<KeyRecord>,
@@ -89,9 +100,39 @@ impl KeyTable {
         }
     }
 
-    /// Returns the number of keys with a value and that of keys without one.
-    pub(super) fn counts(&self) -> (usize, usize) {
-        (self.slots.held() as usize, self.gone.len())
+    /// Returns what all keys take. O(1).
+    pub(super) fn usage(&self) -> Usage {
+        let weight = self.slots.weight() + self.gone_weight;
+        Usage { held: self.slots.held() as usize, gone: self.gone.len(), weight }
+    }
+
+    /// Returns what the keys take that are counted with their version. O(keys).
+    pub(super) fn usage_of(&self, is_counted: impl Fn(&[u8], Version) -> bool) -> Usage {
+        let mut usage = Usage::default();
+        for record in
+            self.known.iter().filter(|it| !it.is_free() && is_counted(it.key(), it.version))
+        {
+            let value = record.value().map(|(_, value)| value.len() as u64);
+            *(if value.is_some() { &mut usage.held } else { &mut usage.gone }) += 1;
+            usage.weight += record.gone_weight() + value.unwrap_or(0);
+        }
+        usage
+    }
+
+    /// Returns the number of places at which a sweep looks: each slot, since these have the room,
+    /// and then each record. It never decreases.
+    pub(super) const fn places(&self) -> usize {
+        self.owners.len() + self.known.len()
+    }
+
+    /// [Forgets](Self::forget) the key at one of the [places](Self::places) if it is cleared.
+    pub(super) fn forget_if(&mut self, place: usize, is_cleared: impl Fn(&[u8], Version) -> bool) {
+        let at =
+            self.owners.get(place).map_or_else(|| (place - self.owners.len()) as u32, |&at| at);
+        let record = &self.known[at as usize];
+        if !record.is_free() && is_cleared(record.key(), record.version) {
+            self.forget(KeyPosition { hash: 0, at });
+        }
     }
 
     /// Returns the position of `key`. O(1); the key is hashed only here.
@@ -178,6 +219,9 @@ impl KeyTable {
                 self.claim(wall_ms, expires_at_ms, found.hash as u32, weight)
             }
         });
+        if value.is_some() && slot.is_none() {
+            self.slots.stats_mut().evictions += 1;
+        }
         let at = match (found.at, slot, value) {
             (NO_SLOT, Some(slot), Some(value)) => {
                 self.add(found.hash, KeyRecord::held(key, slot, flags, value))

@@ -35,6 +35,7 @@ impl Replica {
         (expires_at_ms, flags, value): (u64, u32, Option<&[u8]>),
         tick: impl FnOnce(Version) -> Version,
     ) -> (Version, Reply) {
+        self.sweep_for(value);
         let found = self.settle(wall_ms, key);
         let version = tick(self.know_at(found, key).version());
         let write = RecordWrite { version, expires_at_ms, flags, value, is_exempt: false };

@@ -148,20 +148,72 @@ fn a_dead_key_that_falls_out_after_its_grace_raises_no_floor() {
     }
 }
 
-#[test]
-fn one_namespace_more_than_there_is_room_for_raises_the_floor_of_all_keys() {
-    let mut replica = replica(8);
-    let mut clear = |at: u64| {
-        let namespace = format!("n{at}").into_bytes();
-        replica.handle(WALL, Request::Clear { namespace, version: version(WALL - 2_000 + at) });
-        replica.know(WALL, b"other:1").version().ms()
-    };
-    for at in 1..=1024 {
-        assert_eq!(clear(at), 500, "each has its own");
+fn clear(replica: &mut Replica, namespace: &str, ms: u64) {
+    replica.handle(WALL, Request::Clear { namespace: namespace.into(), version: version(ms) });
+}
+
+/// Writes `count` keys with this prefix, without checking the invariants each time.
+fn fill(replica: &mut Replica, prefix: &str, count: usize, ms: u64) {
+    for key in (0..count).map(|at| format!("{prefix}{at}")) {
+        let record = (WALL + 5_000, 0, Some(&b"value"[..]));
+        assert_eq!(replica.write(WALL, key.as_bytes(), record, |_| version(ms)).1, Reply::Applied);
     }
-    assert_eq!(clear(1024), 500, "it has one already");
-    assert_eq!(clear(1025), WALL - 2_000 + 1025);
-    assert_eq!(replica.know(WALL, b"n3:1").version().ms(), WALL - 2_000 + 1025);
+}
+
+#[test]
+fn clears_of_more_namespaces_than_have_a_floor_keep_other_entries_and_let_no_old_one_back() {
+    let mut replica = replica(8_000);
+    fill(&mut replica, "other:", 4_000, WALL - 3_000);
+    for at in 0..1_500 {
+        fill(&mut replica, &format!("n{at}:"), 1, WALL - 3_000);
+    }
+    for at in 0..1_500 {
+        clear(&mut replica, &format!("n{at}"), WALL - 2_000 + at);
+    }
+    assert_eq!(replica.counts(), (4_000, 0));
+    let merged = version(WALL - 2_000 + 1_499 - floors::NAMESPACES_MAX as u64);
+    assert_eq!(replica.know(WALL, b"new:1"), KnownVersion::Floor(merged), "the lowest are merged");
+    assert!(replica.saved_versions().floor > merged);
+    for at in 0..1_500 {
+        let know = replica.know(WALL, format!("n{at}:0").as_bytes());
+        assert_eq!(know, KnownVersion::Floor(merged.max(version(WALL - 2_000 + at))));
+    }
+    assert_eq!(
+        put(&mut replica, "n0:0", WALL - 3_000, Some("old")),
+        Reply::Forgot { floor: merged }
+    );
+}
+
+#[test]
+fn a_clear_is_counted_at_once_and_new_entries_get_its_room() {
+    for policy in PolicyKind::ALL {
+        let config = ReplicaConfig { entries: 2_000, policy, ..ReplicaConfig::default() };
+        let mut replica = Replica::new(config, 0);
+        fill(&mut replica, "old:", 6_000, WALL - 2);
+        clear(&mut replica, "", WALL - 1);
+        assert!(replica.is_sweeping(), "a clear does not wait for the whole table");
+        assert_eq!((replica.counts(), replica.usage().weight), ((0, 0), 0));
+        fill(&mut replica, "new:", 2_000, WALL);
+        assert!(!replica.is_sweeping());
+        assert_eq!(replica.counts(), (2_000, 0), "{policy:?}");
+        replica.validate();
+    }
+}
+
+#[test]
+fn a_clear_during_a_sweep_removes_the_records_that_it_has_passed() {
+    let mut replica = replica(3_000);
+    for prefix in ["a:", "b:", "c:"] {
+        fill(&mut replica, prefix, 1_000, WALL - 1);
+    }
+    clear(&mut replica, "c", WALL);
+    replica.sweep(3_000);
+    clear(&mut replica, "a", WALL);
+    let counted = replica.usage();
+    while replica.is_sweeping() {
+        replica.sweep(100);
+    }
+    assert_eq!((replica.counts(), replica.usage().weight), ((1_000, 0), counted.weight));
 }
 
 #[test]

@@ -165,7 +165,7 @@ impl Host {
         HostStats { sessions: self.peers.len() as u64, ..self.stats }
     }
 
-    /// Returns the statistics and the number of entries. O(1).
+    /// Returns the statistics and the number of entries, at the cost of [`counts`](Self::counts).
     pub fn tally(&self) -> HostTotals {
         let (held, gone) = self.counts();
         let config = self.replica_config();
@@ -178,7 +178,8 @@ impl Host {
         }
     }
 
-    /// Returns the number of entries, and that of keys whose values are gone. O(1).
+    /// Returns the number of entries, and that of keys whose values are gone; see
+    /// [`Replica::counts`].
     pub fn counts(&self) -> (usize, usize) {
         self.replica.counts()
     }
@@ -276,10 +277,10 @@ impl Host {
         reply
     }
 
-    /// Exchanges the replica, before the first session or after the last one.
+    /// Returns the replica. Exchange it only before the first session or after the last one.
     #[cfg(feature = "node")]
-    pub(crate) const fn replace_replica(&mut self, replica: Replica) -> Replica {
-        mem::replace(&mut self.replica, replica)
+    pub(crate) const fn replica_mut(&mut self) -> &mut Replica {
+        &mut self.replica
     }
 
     /// Returns some live keys below an index, and the index to continue with.

@@ -2,15 +2,19 @@
 
 use std::fmt::Write;
 
+use crate::cluster::session::Host;
 use crate::node::shards::worker::Worker;
 
 /// Returns all metrics.
 pub(crate) async fn text(worker: &Worker) -> String {
-    let mut totals = worker.with(|host| host.tally());
+    let figures = |host: &mut Host| {
+        (host.tally(), host.replica_mut().usage().weight, host.replica_mut().evictions())
+    };
+    let (mut totals, mut weight, mut evictions) = worker.with(figures);
     if let Some(shards) = &worker.shards {
-        let others = shards.call_others(|worker| worker.with(|host| host.tally())).await;
-        for other in others {
-            totals.add(other);
+        for other in shards.call_others(move |worker| worker.with(figures)).await {
+            totals.add(other.0);
+            (weight, evictions) = (weight + other.1, evictions + other.2);
         }
     }
     let stats = totals.stats;
@@ -23,11 +27,13 @@ pub(crate) async fn text(worker: &Worker) -> String {
         ("entries", "Entries with a value.", totals.held),
         ("gone_keys", "Removed keys whose version is still known.", totals.gone),
         ("max_entries", "Capacity in entries.", u64::from(config.max_entries)),
+        ("weight_bytes", "Bytes of the capacity that are in use.", weight),
         ("max_weight_bytes", "Capacity in bytes.", config.max_weight),
         ("epoch", "Number of the cluster's configuration.", config.epoch),
         ("commands_total", "Commands that were answered.", stats.commands),
         ("hits_total", "Reads that found an entry.", stats.hits),
         ("misses_total", "Reads that found none.", stats.misses),
+        ("evictions_total", "Values that were dropped for lack of room.", evictions),
         ("sessions_opened_total", "Sessions that were opened.", stats.opened),
         ("turned_away_total", "Connections and sessions beyond the limit.", rejected),
         ("wrong_logins_total", "Logins with a wrong token.", stats.wrong_logins),

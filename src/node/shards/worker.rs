@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::task::{Context, Waker};
 use std::time::Duration;
 
-use tokio::sync::SetOnce;
+use tokio::sync::{Notify, SetOnce};
+use tokio::time::{Instant, sleep_until};
 
 use super::peers::{ShardResponses, Shards};
 use super::shared::SharedState;
@@ -31,6 +32,8 @@ pub(crate) struct Worker {
     notifiers: RefCell<HashMap<u64, Rc<Notifier>>>,
     /// Set when the server stops.
     draining: SetOnce<()>,
+    /// Notified while the replica has records of a clear.
+    cleared: Notify,
 }
 
 /// Wakes the task of one connection for anything but its own socket.
@@ -109,6 +112,7 @@ impl Worker {
             host: RefCell::new(host),
             notifiers: RefCell::default(),
             draining: SetOnce::new(),
+            cleared: Notify::new(),
             shared,
         }
     }
@@ -116,14 +120,14 @@ impl Worker {
     /// Continues with a replica that was restored, if there is one. Call it before any session.
     pub(crate) fn resume(&self, restored: Option<Replica>) {
         if let Some(replica) = restored {
-            self.host.borrow_mut().replace_replica(replica);
+            *self.host.borrow_mut().replica_mut() = replica;
         }
     }
 
     /// Takes the replica out. No task of this thread may run afterwards.
     pub(crate) fn take_replica(&self) -> Replica {
         let empty = ReplicaConfig { entries: 1, ..ReplicaConfig::default() };
-        self.host.borrow_mut().replace_replica(Replica::new(empty, wall_ms()))
+        std::mem::replace(self.host.borrow_mut().replica_mut(), Replica::new(empty, wall_ms()))
     }
 
     pub(crate) fn config(&self) -> &Config {
@@ -138,6 +142,9 @@ impl Worker {
             host.set_heard_elsewhere(shards.has_remote_subscribers());
         }
         let done = task(&mut host);
+        if host.replica_mut().is_sweeping() {
+            self.cleared.notify_one();
+        }
         while let Some(id) = host.pop_waiting() {
             if let Some(notifier) = self.notifiers.borrow().get(&id) {
                 notifier.notify_pushes();
@@ -147,6 +154,15 @@ impl Worker {
             shards.publish(&mut host);
         }
         done
+    }
+
+    /// Frees the records of clears forever, in steps between which clients are served.
+    pub(crate) async fn sweep(self: Rc<Self>) {
+        loop {
+            self.cleared.notified().await;
+            self.with(|host| host.replica_mut().sweep(SWEEP_PLACES));
+            sleep_until(Instant::now() + SWEEP_PAUSE).await;
+        }
     }
 
     /// Counts a wrong token of an address, and reports the first use of each in ten seconds.
@@ -192,3 +208,7 @@ impl Worker {
         self.draining.wait().await;
     }
 }
+
+/// A step of the sweep, which takes up to about a millisecond, and the pause after it.
+const SWEEP_PLACES: usize = 4096;
+const SWEEP_PAUSE: Duration = Duration::from_millis(1);
