@@ -82,10 +82,23 @@ pub(crate) fn within(text: &str, min: u64, max: u64) -> Result<u64, String> {
         .ok_or_else(|| format!("{} is not a whole number from {min} to {max}", shown(text)))
 }
 
-/// Parses a size in bytes, with an optional KiB, MiB or GiB.
+/// Parses a size in bytes. As in redis.conf, units ignore case, `M` is 1000² and `MB` is 1024², like
+/// `Mi` and `MiB`.
 pub(crate) fn bytes(text: &str, min: u64, max: u64) -> Result<u64, String> {
-    let units = [("KiB", 1 << 10), ("MiB", 1 << 20), ("GiB", 1 << 30), ("", 1)];
-    let number = with_unit(text, &units).filter(|number| (min..=max).contains(number));
+    let lower = text.trim().replace('_', "").to_ascii_lowercase();
+    let digits = lower.trim_end_matches(char::is_alphabetic);
+    let power = |letter| (1..).zip(b"kmgt").find(|(_, it)| *it == letter).map(|(power, _)| power);
+    let unit = match &lower.as_bytes()[digits.len()..] {
+        [] | [b'b'] => Some(1),
+        [letter] => power(letter).map(|power| 1000_u64.pow(power)),
+        [letter, b'b' | b'i'] | [letter, b'i', b'b'] => {
+            power(letter).map(|power| 1 << (10 * power))
+        }
+        _ => None,
+    };
+    let number = digits.trim().parse::<f64>().ok().zip(unit);
+    let number = number.map(|(number, unit)| (number * unit as f64).round() as u64);
+    let number = number.filter(|number| (min..=max).contains(number));
     number.ok_or_else(|| {
         format!("{} is not a size from {min} to {max} bytes, such as 64MiB", shown(text))
     })
@@ -191,7 +204,16 @@ mod tests {
             ["500ms", "5s", "2m", "24h", "7d", "250"].map(|text| duration(text, u64::MAX));
         let expected = [500, 5_000, 120_000, 86_400_000, 604_800_000, 250];
         assert_eq!(durations, expected.map(Ok));
-        assert_eq!(bytes("64MiB", 0, u64::MAX), Ok(64 << 20));
+        for text in ["64MiB", "64Mi", "64 MB", "64mb", "0.0625GiB", "65536kB", "67108864b"] {
+            assert_eq!(bytes(text, 0, u64::MAX), Ok(64 << 20), "{text}");
+        }
+        assert_eq!(
+            ["2G", "2000m"].map(|text| bytes(text, 0, u64::MAX)),
+            [(); 2].map(|()| Ok(2_000_000_000))
+        );
+        for wrong in ["MB", "1Mbit", "1,5GB", "-1GB", "inf", "1ä"] {
+            assert!(bytes(wrong, 1, u64::MAX).is_err(), "{wrong}");
+        }
         assert_eq!(bytes("1_000", 0, u64::MAX), Ok(1_000));
         for wrong in ["", "5", "0", "-1s", "1.5s", "5 weeks", "99999999999999999999s"] {
             assert!(duration(wrong, 4).is_err(), "{wrong}");
