@@ -136,7 +136,7 @@ impl fmt::Display for CommandError {
             Self::Subcommand => "ERR unknown subcommand",
             Self::Syntax => "ERR syntax error",
             Self::Integer => "ERR value is not an integer or out of range",
-            Self::Database => "ERR DB index is out of range",
+            Self::Database => "ERR DB index is out of range: there is only database 0",
             Self::Protocol => "NOPROTO unsupported protocol version",
             Self::Version => "ERR a version is 16 bytes",
         };

@@ -29,6 +29,7 @@ mod reply;
 mod request;
 mod resp;
 mod scan;
+mod skip;
 #[cfg(feature = "node")]
 mod update;
 #[cfg(feature = "node")]
@@ -55,6 +56,7 @@ pub use option::Condition;
 pub use pipeline::keys_ahead;
 pub use push::Push;
 pub use reply::{NO_AUTH, NO_PERM, WRONG_PASS};
+pub(crate) use resp::Decoded;
 pub use resp::Decoder;
 #[cfg(feature = "node")]
 pub use update::{

@@ -21,6 +21,7 @@ use super::error::WireError;
 use super::frame::Frame;
 use super::limits::FRAME_BYTES_MAX;
 use super::scan::{ScanProgress, Scanner};
+use super::skip::Skipper;
 
 /// Splits a stream of bytes into messages.
 ///
@@ -43,10 +44,21 @@ pub struct Decoder {
     partial: Vec<u8>,
     /// Whether the current message was returned to the caller.
     is_delivered: bool,
+    skipper: Option<Skipper>,
     failed: Option<WireError>,
 }
 
+/// The result of [`Decoder::decode_or_skip`].
+pub(crate) enum Decoded<'a> {
+    Command(Frame<'a>),
+    /// A command beyond the limits has ended.
+    Skipped,
+    /// The input is consumed, and more is needed.
+    Incomplete,
+}
+
 /// The place of a complete message.
+#[derive(Clone, Copy)]
 enum Whole<'a> {
     Input(&'a [u8]),
     Partial,
@@ -64,7 +76,7 @@ impl Decoder {
     }
 
     fn new(scanner: Scanner) -> Self {
-        Self { scanner, partial: Vec::new(), is_delivered: false, failed: None }
+        Self { scanner, partial: Vec::new(), is_delivered: false, skipper: None, failed: None }
     }
 
     /// Returns the next complete message and removes it from `input`; `None` when `input` is
@@ -82,9 +94,7 @@ impl Decoder {
             return Err(error);
         }
         match self.advance(input) {
-            Ok(None) => Ok(None),
-            Ok(Some(Whole::Input(bytes))) => Ok(Some(Frame::new(bytes, self.scanner.tokens()))),
-            Ok(Some(Whole::Partial)) => Ok(Some(Frame::new(&self.partial, self.scanner.tokens()))),
+            Ok(whole) => Ok(whole.map(|whole| self.frame(whole))),
             Err(error) => {
                 let takes_commands = self.scanner.takes_commands();
                 *self = Self::new(Scanner::new(takes_commands));
@@ -92,6 +102,34 @@ impl Decoder {
                 Err(error)
             }
         }
+    }
+
+    /// As [`decode`](Self::decode), but the stream goes on after a command that has too many bytes
+    /// or words. Must not be called after an error.
+    pub(crate) fn decode_or_skip<'a, 'b: 'a>(
+        &'a mut self,
+        input: &mut &'b [u8],
+    ) -> Result<Decoded<'a>, WireError> {
+        if self.skipper.is_none() {
+            match self.advance(input) {
+                Ok(Some(whole)) => return Ok(Decoded::Command(self.frame(whole))),
+                Ok(None) => return Ok(Decoded::Incomplete),
+                Err(WireError::TooLong | WireError::TooMany) => {}
+                Err(error) => return Err(error),
+            }
+            self.skipper.insert(Skipper::default()).skip(&mut &self.partial[..])?;
+            self.reset();
+        }
+        if !self.skipper.get_or_insert_default().skip(input)? {
+            return Ok(Decoded::Incomplete);
+        }
+        self.skipper = None;
+        Ok(Decoded::Skipped)
+    }
+
+    /// Whether a command beyond the limits has arrived in part.
+    pub(crate) const fn is_skipping(&self) -> bool {
+        self.skipper.is_some()
     }
 
     /// Checks that no message is incomplete, at the end of a frame or stream.
@@ -102,6 +140,7 @@ impl Decoder {
     pub fn finish(&self) -> Result<(), WireError> {
         match self.failed {
             Some(error) => Err(error),
+            None if self.is_skipping() => Err(WireError::Truncated),
             None if self.is_delivered || self.partial.is_empty() => Ok(()),
             None => Err(WireError::Truncated),
         }
@@ -110,6 +149,13 @@ impl Decoder {
     /// Returns the allocated memory in bytes. O(1).
     pub fn bytes(&self) -> usize {
         self.partial.capacity() + self.scanner.bytes()
+    }
+
+    fn frame<'a>(&'a self, whole: Whole<'a>) -> Frame<'a> {
+        match whole {
+            Whole::Input(bytes) => Frame::new(bytes, self.scanner.tokens()),
+            Whole::Partial => Frame::new(&self.partial, self.scanner.tokens()),
+        }
     }
 
     fn advance<'b>(&mut self, input: &mut &'b [u8]) -> Result<Option<Whole<'b>>, WireError> {

@@ -13,8 +13,8 @@ test('invalid, too long and too deep RESP closes the connection', () =>
   withNative({}, async (native) => {
     const cases = [
       'GET / HTTP/1.1\r\nhost: a\r\n\r\n',
-      '*2\r\n$3\r\nGET\r\n$1048577\r\n',
-      '*32769\r\n',
+      '*2\r\n$3\r\nGET\r\n$536870913\r\n',
+      '*32769\r\n:1\r\n',
       '*1\r\n*1\r\n$4\r\nPING\r\n',
       '*1\r\n$-5\r\n',
       '*1\r\n$4\r\nPINGPING\r\n',

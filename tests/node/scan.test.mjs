@@ -103,6 +103,11 @@ test('commands in another database change nothing in database 0', (t) =>
     const refused = /ERR DB index is out of range: there is only database 0/;
     const tests = open(t, native.respPort, { db: 1 });
     await assert.rejects(tests.flushdb(), refused);
+    const redis = await createClient({ url: `redis://${native.at.resp}/1` })
+      .on('error', () => undefined)
+      .connect();
+    await assert.rejects(redis.get(names[0]), refused);
+    redis.destroy();
     await assert.rejects(tests.get(names[0]), refused);
     const piped = await tests.pipeline().select(2).flushdb().del(names[0]).set('a', 'b').exec();
     for (const [error] of piped.slice(1)) assert.match(error.message, refused);

@@ -198,6 +198,37 @@ test('a client that reads nothing does not block other clients', () =>
     assert.doesNotMatch(native.lines.join(), /panicked/);
   }));
 
+test('a client may send a pipeline longer than all buffers before it reads a reply', () =>
+  withNative(threads(2), async (native) => {
+    const wire = native.connect();
+    wire.socket.pause();
+    const pairs = Array.from({ length: 120 }, (_, at) => [
+      command(['SET', `long:${at % 8}`, LONG]),
+      command(['GET', `long:${at % 8}`]),
+    ]);
+    const tooLong = command(['SET', 'long:0', LONG.repeat(4)]);
+    const all = Buffer.concat([...pairs.flat(), tooLong, command(['PING'])]);
+    await new Promise((resolve) => wire.socket.end(all, resolve));
+    wire.socket.resume();
+    await wire.closed;
+    const answers = wire.text.replaceAll(`+OK\r\n$${LONG.length}\r\n${LONG}\r\n`, '.');
+    assert.match(answers, /^\.{120}-ERR a command is longer than 1 MiB[^\n]*\n\+PONG\r\n$/);
+  }));
+
+test('the metrics count the evictions and bytes of all threads, and no cleared entry', () =>
+  withNative(threads(2, '--max-weight', '2mb'), async (native) => {
+    const value = 'x'.repeat(10_000);
+    const sets = Array.from({ length: 400 }, (_, at) => command(['SET', `key:${at}`, value]));
+    const wire = native.connect().say(Buffer.concat([...sets, command(['PING'])]));
+    await wire.heard('+PONG\r\n');
+    const full = await native.metrics();
+    assert.equal(full.evictions_total, sets.length - full.entries);
+    assert.ok(full.weight_bytes > full.entries * value.length && full.weight_bytes <= 2 << 20);
+    await wire.say('FLUSHDB\r\nDBSIZE\r\n').heard('+OK\r\n:0\r\n');
+    const { entries, weight_bytes: bytes, evictions_total: evictions } = await native.metrics();
+    assert.deepEqual([entries, bytes, evictions], [0, 0, full.evictions_total]);
+  }));
+
 test('threads need memory for each, and a gateway has one thread', async () => {
   const start = (count, ...flags) =>
     withNative({ flags: ['--threads', count, ...flags] }, () => undefined);

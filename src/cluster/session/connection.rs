@@ -11,8 +11,11 @@ use super::interceptor::{CommandContext, CommandInterceptor, Intercepted, NoInte
 use super::outbox::Outbox;
 use super::prefetch::Prefetcher;
 use super::{commands, info};
-use crate::wire::limits::FRAME_BYTES_MAX;
-use crate::wire::{Command, Decoder, Encoder, Frame, NO_AUTH, NO_PERM, Protocol, Reply, Request};
+use crate::wire::limits::{ARGUMENTS_MAX, FRAME_BYTES_MAX, VALUE_BYTES_MAX};
+use crate::wire::{
+    Command, CommandError, Decoded, Decoder, Encoder, Frame, NO_AUTH, NO_PERM, Protocol, Reply,
+    Request,
+};
 
 /// What the transport has to do after [`Session::receive`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,8 +45,7 @@ struct SessionState {
     /// Whether it has sent a `TC.HELLO` with the node's epoch, and no `TC.NODES` that was refused.
     has_greeted: bool,
     is_ended: bool,
-    /// Whether it has selected a database other than 0.
-    has_other_database: bool,
+    database: Database,
     /// How many wrong tokens it may still send.
     guesses: u32,
     /// The wrong tokens that it has sent since the last [`Session::take_wrong_tokens`]; none if
@@ -51,16 +53,27 @@ struct SessionState {
     wrong_tokens: Vec<Vec<u8>>,
 }
 
+/// The database of a connection. Only 0 exists.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Database {
+    /// 0, and no command was about entries yet.
+    Unused,
+    /// 0.
+    Used,
+    /// Another one: commands about entries are refused.
+    Other,
+}
+
 impl Session {
     fn new(id: u64, trust: Trust, protocol: Protocol) -> Self {
-        let (has_greeted, is_ended, has_other_database, guesses) = (false, false, false, u32::MAX);
+        let (has_greeted, is_ended, guesses) = (false, false, u32::MAX);
         let state = SessionState {
             id,
             trust,
             protocol,
             has_greeted,
             is_ended,
-            has_other_database,
+            database: Database::Unused,
             guesses,
             wrong_tokens: Vec::new(),
         };
@@ -116,15 +129,20 @@ impl Session {
                 continue;
             }
             self.prefetcher.ahead(host, input);
-            match self.decoder.decode(input) {
-                Ok(Some(frame)) => {
+            match self.decoder.decode_or_skip(input) {
+                Ok(Decoded::Command(frame)) => {
                     if self.state.answer(host, wall_ms, frame, out, interceptor)
                         == Intercepted::Last
                     {
                         return SessionStatus::More;
                     }
                 }
-                Ok(None) => {
+                Ok(Decoded::Skipped) => {
+                    host.stats_mut().commands += 1;
+                    interceptor.refused();
+                    self.state.encoder(out).error(TOO_LONG);
+                }
+                Ok(Decoded::Incomplete) => {
                     if !self.is_too_long_before_login() {
                         return SessionStatus::Open;
                     }
@@ -168,7 +186,8 @@ impl Session {
 
     /// Whether a client has sent a long message before logging in.
     fn is_too_long_before_login(&self) -> bool {
-        !self.is_admitted() && self.decoder.bytes() > LOGIN_BYTES_MAX
+        !self.is_admitted()
+            && (self.decoder.bytes() > LOGIN_BYTES_MAX || self.decoder.is_skipping())
     }
 }
 
@@ -225,8 +244,14 @@ impl SessionState {
                 Err(refusal) => refusal,
             },
             Err(error) => {
+                // Clients select the database of their address when they connect. After an error
+                // some connect again forever, and their callers never see it.
+                if error == CommandError::Database && self.database != Database::Used {
+                    self.encoder(out).ok();
+                } else {
+                    error.encode(&mut self.encoder(out));
+                }
                 self.note_refusal(frame);
-                error.encode(&mut self.encoder(out));
                 interceptor.refused();
                 return Intercepted::No;
             }
@@ -239,7 +264,8 @@ impl SessionState {
     /// Records that the client has selected another database, even if it ignores the error.
     fn note_refusal(&mut self, frame: Frame<'_>) {
         if is_named(frame, &["SELECT"]) {
-            self.has_other_database = Command::parse(frame) != Ok(Command::Select);
+            let is_zero = Command::parse(frame) == Ok(Command::Select);
+            self.database = if is_zero { Database::Unused } else { Database::Other };
         }
     }
 
@@ -251,8 +277,11 @@ impl SessionState {
         wall_ms: u64,
         command: &Command<'_>,
     ) -> Result<(), &'static [u8]> {
-        if self.has_other_database && command.access().is_about_entries() {
-            return Err(OTHER_DATABASE);
+        if self.database != Database::Used && command.access().is_about_entries() {
+            if self.database == Database::Other {
+                return Err(OTHER_DATABASE);
+            }
+            self.database = Database::Used;
         }
         if !matches!(self.trust, Trust::Scoped(_)) {
             return Ok(());
@@ -304,7 +333,7 @@ impl SessionState {
             }
             Command::Catalog { query } => info::catalog(query, encoder),
             Command::Select => {
-                self.has_other_database = false;
+                self.database = Database::Unused;
                 encoder.ok();
             }
             Command::Quit => {
@@ -384,6 +413,11 @@ fn is_named(frame: Frame<'_>, names: &[&str]) -> bool {
 /// The error for commands on entries after another database was selected.
 const OTHER_DATABASE: &[u8] = b"ERR DB index is out of range: there is only database 0, and this \
     connection has selected another; SELECT 0, or leave the number out of the address";
+
+const TOO_LONG: &[u8] = b"ERR a command is longer than 1 MiB or has more than 32768 words; send \
+    shorter values, or fewer at a time";
+
+const _: () = assert!(VALUE_BYTES_MAX == 1 << 20 && ARGUMENTS_MAX == 32_768, "as the text says");
 
 /// The maximum memory of a decoder before the login, which needs much less.
 const LOGIN_BYTES_MAX: usize = FRAME_BYTES_MAX / 16;

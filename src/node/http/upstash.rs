@@ -11,7 +11,6 @@ use serde_json::{Value, json};
 use super::reply::{HandlerResult, HttpResponse, method_not_allowed, text_response, unavailable};
 use super::request::RequestContext;
 use crate::node::net::session::ClientSession;
-use crate::wire::limits::{ARGUMENTS_MAX, FRAME_BYTES_MAX, VALUE_BYTES_MAX};
 use crate::wire::{Decoder, Protocol, Value as RespValue};
 
 /// Executes the commands of a request body.
@@ -89,16 +88,6 @@ impl CommandRunner {
         let words: Option<Vec<Vec<u8>>> = words.iter().map(word).collect();
         let words =
             words.ok_or("ERR the arguments of a command must be strings, numbers or booleans")?;
-        if words.len() > ARGUMENTS_MAX {
-            return Err(format!("ERR a command has at most {ARGUMENTS_MAX} arguments"));
-        }
-        // In RESP each word has a `$`, its length and two line breaks. A command that is too long
-        // would end the session, and with it the rest of the pipeline.
-        let encoded = words.iter().map(|word| word.len() + word.len().max(1).ilog10() as usize + 6);
-        let is_long = encoded.sum::<usize>() + LENGTH_BYTES > FRAME_BYTES_MAX;
-        if is_long || words.iter().any(|word| word.len() > VALUE_BYTES_MAX) {
-            return Err(LONG_COMMAND.into());
-        }
         let borrowed: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
         let out = self.session.run(Protocol::Resp2, &borrowed).await;
         let (mut decoder, mut input) = (Decoder::of_replies(), out.as_slice());
@@ -158,9 +147,6 @@ fn json_response(status: StatusCode, value: &Value) -> HttpResponse {
 /// The longest body: a value in JSON is up to six times as long, and a pipeline has several.
 const BODY_BYTES_MAX: usize = 10 << 20;
 const LONG_BODY: &str = "ERR the commands of a request are longer than 10 MiB together; send fewer";
-/// The longest first line of a command in RESP.
-const LENGTH_BYTES: usize = 8;
-const LONG_COMMAND: &str = "ERR a command is longer than 1 MiB";
 
 const REPLIES_BYTES_MAX: usize = 4 << 20;
 

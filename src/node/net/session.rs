@@ -1,7 +1,7 @@
 //! One client session over any transport: bytes in, replies out.
 //!
 //! A session holds at most one partial command of up to a frame, one reply that did not fit the
-//! last frame, and the input of the last read while replies wait to be sent. Nothing more is read
+//! last frame, and the input of the last read while replies wait to be sent. It gets no more input
 //! until those are sent. `shards/merge.rs` and `engine/replies.rs` limit what else may wait.
 
 use std::future::poll_fn;

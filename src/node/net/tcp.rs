@@ -5,25 +5,33 @@
 //! thread share one buffer for input and one for output. Only a client that does not read, or has
 //! sent half a command, uses memory of its own.
 //!
+//! Some clients send a whole pipeline before they read a reply. So while output waits, input is
+//! still read, into a backlog, and executed when the output is sent. All connections share one
+//! limit for that. Replies are not stored instead, since a short command can have a long one.
+//!
 //! Redis clients keep idle connections, so a client that has logged in may be silent forever;
 //! keep-alive finds dead peers. There are timeouts for the login, for the rest of a command, and
 //! for clients that do not read.
 
 use std::cell::RefCell;
+use std::collections::VecDeque;
 use std::future::{Future, poll_fn};
 use std::io;
 use std::net::IpAddr;
 use std::pin::Pin;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
+use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, Sleep, sleep_until};
 
 use super::misdirected;
 use super::session::ClientSession;
 use crate::cluster::session::{SessionStatus, Trust};
+use crate::node::log::Level;
 use crate::node::shards::worker::Worker;
 use crate::wire::Protocol;
 
@@ -42,7 +50,11 @@ pub(crate) async fn serve(
 ) {
     let Some(mut connection) = TcpConnection::new(&worker, stream, from) else { return };
     // I/O errors end the connection; there is nobody to report them to.
-    let _ = poll_fn(|context| connection.poll(context)).await;
+    let ended = poll_fn(|context| connection.poll(context)).await;
+    if ended.is_ok() && !std::mem::take(&mut connection.backlog).is_empty() {
+        let fields = [("from", from.to_string().into()), ("why", UNREAD.into())];
+        worker.log.line(Level::Warn, "unread-replies", &fields);
+    }
     let _ = connection.stream.shutdown().await;
 }
 
@@ -52,7 +64,9 @@ struct TcpConnection<S> {
     session: ClientSession,
     unsent: Vec<u8>,
     sent: usize,
-    /// When waiting output was last sent in part.
+    /// Input that was read while output waited, each part with its share of the limit.
+    backlog: VecDeque<(Vec<u8>, OwnedSemaphorePermit)>,
+    /// When waiting output was last sent in part, or the backlog has grown.
     progressed_at: Instant,
     opened: Instant,
     /// Whether the client has closed its side.
@@ -74,6 +88,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> TcpConnection<S> {
             session,
             unsent: Vec::new(),
             sent: 0,
+            backlog: VecDeque::new(),
             progressed_at: opened,
             opened,
             is_closed: false,
@@ -94,7 +109,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> TcpConnection<S> {
     fn step(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         self.session.notifier.wait(context);
         loop {
-            ready!(self.flush(context))?;
+            if self.flush(context)?.is_pending() {
+                return self.read_ahead(context);
+            }
             if self.session.status() == SessionStatus::Ended || self.is_http == Some(true) {
                 return Poll::Ready(Ok(()));
             }
@@ -107,6 +124,17 @@ impl<S: AsyncRead + AsyncWrite + Unpin> TcpConnection<S> {
                 // Earlier output did not pass through `unsent`, so the last progress may be long
                 // ago.
                 self.progressed_at = Instant::now();
+                continue;
+            }
+            if !self.backlog.is_empty() && self.session.is_full() {
+                return Poll::Pending;
+            }
+            if let Some((part, _share)) = self.backlog.pop_front() {
+                self.backlog.shrink_to(2 * self.backlog.len().next_power_of_two());
+                BUFFERS.with_borrow_mut(|buffers| {
+                    buffers.input[..part.len()].copy_from_slice(&part);
+                    self.answer(context, buffers, part.len())
+                })?;
                 continue;
             }
             let is_closed = self.is_closed
@@ -127,6 +155,27 @@ impl<S: AsyncRead + AsyncWrite + Unpin> TcpConnection<S> {
             // Commands that arrived before the end are still answered.
             self.is_closed = !ready!(has_read)?;
         }
+    }
+
+    /// Reads into the backlog while its limit allows. Ready only with an error.
+    #[cold]
+    fn read_ahead(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        while !self.is_closed && self.session.is_admitted() {
+            let room = Arc::clone(&self.session.worker.shared.backlog_room);
+            let Ok(mut share) = room.try_acquire_many_owned((INPUT_BYTES + PART_BYTES) as u32)
+            else {
+                break;
+            };
+            let part = ready!(BUFFERS.with_borrow_mut(|buffers| {
+                let mut input = ReadBuf::new(&mut buffers.input);
+                let read = Pin::new(&mut self.stream).poll_read(context, &mut input);
+                read.map_ok(|()| input.filled().to_vec())
+            }))?;
+            drop(share.split(INPUT_BYTES - part.len()));
+            (self.is_closed, self.progressed_at) = (part.is_empty(), Instant::now());
+            self.backlog.extend((!part.is_empty()).then_some((part, share)));
+        }
+        Poll::Pending
     }
 
     /// Executes the first `len` bytes of the input and sends the replies, as far as possible.
@@ -220,14 +269,18 @@ fn progress(written: usize) -> io::Result<usize> {
 
 /// The size of the input buffer.
 const INPUT_BYTES: usize = 64 << 10;
+/// What a part of the backlog counts beside its bytes.
+const PART_BYTES: usize = 128;
+const UNREAD: &str = "the client sent commands and read no replies; shorten its pipelines";
 /// A larger output buffer is released after use.
 const KEPT_BYTES_MAX: usize = 256 << 10;
 
 #[cfg(test)]
 mod tests {
     use futures::FutureExt;
-    use tokio::io::{DuplexStream, duplex};
-    use tokio::task::LocalSet;
+    use futures::future::join;
+    use tokio::io::{AsyncReadExt, DuplexStream, duplex};
+    use tokio::task::{LocalSet, unconstrained};
 
     use super::*;
     use crate::engine::clock::wall_ms;
@@ -250,7 +303,7 @@ mod tests {
             let worker = Worker::new(shared, None);
             let (client, server) = duplex(room);
             let connection = TcpConnection::new(&worker, server, IpAddr::from([127, 0, 0, 1]));
-            work(&worker, connection.expect("there is capacity"), client).await;
+            unconstrained(work(&worker, connection.expect("there is capacity"), client)).await;
         });
     }
 
@@ -274,6 +327,31 @@ mod tests {
                 "the timeout is that of the second command"
             );
             assert_eq!(partial_since[2], None);
+        });
+    }
+
+    #[test]
+    fn a_pipeline_is_read_up_to_a_limit_while_replies_wait_and_is_answered_in_order() {
+        with_connection(&[], 1024, async |worker, mut connection, mut client| {
+            let room = &worker.shared.backlog_room;
+            room.forget_permits(room.available_permits() - 4 * INPUT_BYTES);
+            let mut expected = String::new();
+            for number in 1.. {
+                let command = format!("ECHO {number:0100}\r\n");
+                // A part of a command gets no reply.
+                if client.write_all(command.as_bytes()).now_or_never().is_none() {
+                    break;
+                }
+                expected = expected + "$100\r\n" + &command[5..];
+                assert!(is_open(&mut connection));
+            }
+            assert!((INPUT_BYTES..4 * INPUT_BYTES).contains(&expected.len()));
+            client.shutdown().await.expect("it is open");
+            let mut replies = String::new();
+            let serving = async move { poll_fn(|context| connection.poll(context)).await };
+            let (served, read) = join(serving, client.read_to_string(&mut replies)).await;
+            assert!(served.is_ok() && read.is_ok() && replies == expected);
+            assert_eq!(room.available_permits(), 4 * INPUT_BYTES);
         });
     }
 

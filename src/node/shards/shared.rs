@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use tokio::sync::Notify;
+use tokio::sync::{Notify, Semaphore};
 
 use crate::cluster::ReplicaConfig;
 use crate::cluster::session::{Agreement, Trust};
@@ -26,6 +26,8 @@ pub(crate) struct SharedState {
     pub(crate) agreement: Arc<Mutex<Agreement>>,
     /// The start of the server, in milliseconds since the Unix epoch.
     pub(crate) started_ms: u64,
+    /// The bytes that connections may still read ahead while their replies wait.
+    pub(crate) backlog_room: Arc<Semaphore>,
     tickets: Mutex<Tickets>,
     failed_logins: Mutex<FailedLogins>,
     /// Whether there are failed logins to check.
@@ -59,7 +61,9 @@ impl SharedState {
             *word = drawn.map_err(|error| io::Error::other(error.to_string()))?;
         }
         let mut nodes: Vec<&[u8]> = config.nodes.iter().map(String::as_bytes).collect();
+        let backlog_bytes = (config.max_weight / 2).clamp(64 << 20, 1 << 30) as usize;
         Ok(Arc::new(Self {
+            backlog_room: Arc::new(Semaphore::new(backlog_bytes.min(Semaphore::MAX_PERMITS))),
             agreement: Arc::new(Mutex::new(Agreement::of(&mut nodes))),
             config,
             random,
