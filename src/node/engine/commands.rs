@@ -65,18 +65,7 @@ pub(crate) async fn run(
         Command::MSet { pairs } if pairs.iter().any(|word| word.len() > PLAIN_BYTES_MAX) => {
             out.error(LONG);
         }
-        Command::MSet { pairs } => {
-            let (keys, values) = (pairs.iter().step_by(2), pairs.iter().skip(1).step_by(2));
-            let pairs: Vec<_> = keys.zip(values).collect();
-            let options = PutOptions { ttl_ms: None, condition: WriteCondition::Always };
-            for some in pairs.chunks(PARALLEL_WRITES) {
-                let sets = some.iter().map(async |(key, value)| {
-                    store.put(key, &encoded(status, value), options).await
-                });
-                join_all(sets).await.into_iter().collect::<Result<Vec<_>, _>>()?;
-            }
-            out.ok();
-        }
+        Command::MSet { pairs } => set_many(status, store, pairs, out).await?,
         Command::Del { keys } => out.integer(count(keys, |key| store.remove(key)).await?),
         Command::Exists { keys } => out.integer(count(keys, |key| store.has(key)).await?),
         Command::Expire { key, ttl } => {
@@ -227,6 +216,25 @@ async fn get_many(
             Some(Some(stored)) => out.bulk(stored.value),
         }
     }
+    Ok(())
+}
+
+async fn set_many(
+    status: &EngineStatus,
+    store: &impl EntryStore,
+    pairs: Words<'_>,
+    out: &mut Encoder<'_>,
+) -> EngineResult<()> {
+    let (keys, values) = (pairs.iter().step_by(2), pairs.iter().skip(1).step_by(2));
+    let pairs: Vec<_> = keys.zip(values).collect();
+    let options = PutOptions { ttl_ms: None, condition: WriteCondition::Always };
+    for some in pairs.chunks(PARALLEL_WRITES) {
+        let sets = some
+            .iter()
+            .map(async |(key, value)| store.put(key, &encoded(status, value), options).await);
+        join_all(sets).await.into_iter().collect::<Result<Vec<_>, _>>()?;
+    }
+    out.ok();
     Ok(())
 }
 
