@@ -20,6 +20,8 @@ mod limits;
 mod links;
 #[path = "cluster/loads.rs"]
 mod loads;
+#[path = "cluster/long_commands.rs"]
+mod long_commands;
 #[path = "cluster/near.rs"]
 mod near;
 #[path = "cluster/overload.rs"]

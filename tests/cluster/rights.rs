@@ -6,7 +6,7 @@
 
 use tidecache::cluster::ReplicaConfig;
 use tidecache::cluster::session::{Host, HostConfig, Scope, Session, Token, Trust};
-use tidecache::wire::{Encoder, Protocol, Version};
+use tidecache::wire::{Encoder, Protocol, Push, Version};
 
 use crate::search;
 
@@ -54,6 +54,30 @@ fn the_search_for_rights_sends_every_command_of_the_node() {
     for name in list.lines().filter(|line| !line.starts_with(['*', '$']) && *line != "quit") {
         let is_named = |command: &str| command.split(' ').next() == Some(&name.to_uppercase());
         assert!(COMMANDS.split(',').any(is_named), "{name}");
+    }
+}
+
+/// Its near copies would otherwise stay when others write.
+#[test]
+fn a_token_that_may_not_read_hears_of_a_gap_for_a_write() {
+    let mut node = Node::new(&Scope { reads: false, ..Scope::ALL });
+    let mut scoped = node.host.open(START_MS, Trust::Scoped(0), Protocol::Resp3).expect("room");
+    scoped.receive(&mut node.host, START_MS, &mut &b"TC.HELLO 1 1 PUSH\n"[..], &mut Vec::new());
+    node.ask(START_MS + 1_000, "SET hidden 1");
+    let mut gap = Vec::new();
+    Push::Invalidate { key: Vec::new(), version: Version::ZERO, seq: 2 }
+        .encode(&mut Encoder::new(&mut gap, Protocol::Resp3));
+    assert_eq!(node.host.pushes(&scoped), gap);
+}
+
+#[test]
+fn a_token_with_a_prefix_hears_of_each_clear_that_removes_one_of_its_keys() {
+    for (prefix, namespace) in [("team-", "team-1"), ("team-1:a", "team-1"), ("team-", "''")] {
+        let mut node = Node::new(&Scope { prefix: prefix.into(), ..Scope::ALL });
+        let scoped = node.host.open(START_MS, Trust::Scoped(0), Protocol::Resp3).expect("room");
+        scoped.watch(&mut node.host, true);
+        node.ask(START_MS, &format!("TC.CLEAR {namespace} \"{}\"", "\\x00".repeat(16)));
+        assert!(text(&node.host.pushes(&scoped)).contains("+clear"), "{prefix} {namespace}");
     }
 }
 

@@ -82,8 +82,8 @@ pub(crate) fn within(text: &str, min: u64, max: u64) -> Result<u64, String> {
         .ok_or_else(|| format!("{} is not a whole number from {min} to {max}", shown(text)))
 }
 
-/// Parses a size in bytes. As in redis.conf, units ignore case, `M` is 1000² and `MB` is 1024², like
-/// `Mi` and `MiB`.
+/// Parses a size in bytes. As in redis.conf, units ignore case, `M` is 1000² and `MB` is 1024²,
+/// like `Mi` and `MiB`.
 pub(crate) fn bytes(text: &str, min: u64, max: u64) -> Result<u64, String> {
     let lower = text.trim().replace('_', "").to_ascii_lowercase();
     let digits = lower.trim_end_matches(char::is_alphabetic);

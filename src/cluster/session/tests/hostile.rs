@@ -1,7 +1,6 @@
 //! Tests with invalid and hostile input.
 
 use super::*;
-use crate::wire::Encoder;
 use crate::wire::limits::{DECODER_BYTES_MAX, VALUES_BYTES_MAX};
 
 /// Xorshift, for random bytes.
@@ -79,41 +78,6 @@ fn what_is_no_command_ends_the_session_and_what_came_before_it_stands() {
         assert_eq!(standing, SessionStatus::Ended);
         host.close(&session);
     }
-}
-
-#[test]
-fn a_command_beyond_the_limits_gets_one_error_and_the_session_goes_on() {
-    let command = |words: &[&[u8]]| {
-        let mut bytes = Vec::new();
-        Encoder::new(&mut bytes, Protocol::Resp3).command(words);
-        bytes
-    };
-    let long = b"FLUSHDB\r\n".repeat(120_000);
-    // Ends two bytes before the limit, so that the length of the next word crosses it.
-    let rest = FRAME_BYTES_MAX - 2 - command(&[b"DEL", &long[..1 << 20], &long[..4000]]).len();
-    let commands = [
-        command(&[b"SET", b"k", &long, b"EX", b"5"]),
-        command(&[b"MSET", b"k", &long[..600_000], b"l", &long[..600_000], b"m", &long]),
-        command(&[b"DEL", &long[..1 << 20], &long[..4000 + rest], b"k"]),
-        command(&vec![&b"DEL"[..]; 32_769]),
-    ];
-    let mut host = host();
-    let mut session = stranger(&mut host);
-    for (command, part) in commands.iter().flat_map(|it| [(it, 61), (it, 65_536), (it, 1 << 30)]) {
-        let mut answer = Vec::new();
-        for part in [b"SET k v\r\n", &command[..], b"GET k\r\n"].concat().chunks(part) {
-            answer.append(&mut feed(&mut host, &mut session, part).0);
-            assert!(session.bytes() <= DECODER_BYTES_MAX);
-        }
-        let [Value::Simple(_), Value::Error(error), Value::Bulk(value)] = &values(&answer)[..]
-        else {
-            panic!("three replies: {}", String::from_utf8_lossy(&answer))
-        };
-        assert!(error.starts_with(b"ERR a command is longer than 1 MiB") && value == b"v");
-        assert!(!session.is_cut());
-    }
-    feed(&mut host, &mut session, b"*1\r\n$1048577\r\n");
-    assert!(session.is_cut(), "the transport limits the time for the rest");
 }
 
 #[test]

@@ -99,28 +99,6 @@ fn who_has_a_token_that_is_over_hears_of_a_gap_and_of_no_name() {
 }
 
 #[test]
-fn a_subscriber_hears_no_name_that_its_token_may_not_read() {
-    let scopes =
-        [Scope { reads: false, ..Scope::ALL }, Scope { prefix: b"a:1".to_vec(), ..Scope::ALL }];
-    let tokens = scopes.map(|scope| Token { secret: b"secret".to_vec(), scope }).into();
-    let mut host = Host::new(HostConfig { tokens, ..config() }, START);
-    let [writer, reader] = [0, 1].map(|token| {
-        let mut session = host.open(NOW, Trust::Scoped(token), Protocol::Resp3).expect("room");
-        ask(&mut host, &mut session, Request::Hello { epoch: EPOCH, pushes: true });
-        session
-    });
-    let (mut other, version) = (peer(&mut host, false), Version::new(NOW, 0, 1));
-    ask(&mut host, &mut other, put("b:1", NOW));
-    for namespace in ["b", "a", ""] {
-        ask(&mut host, &mut other, Request::Clear { namespace: namespace.into(), version });
-    }
-    let gap = Push::Invalidate { key: Vec::new(), version: Version::ZERO, seq: 5 };
-    assert_eq!(pushed(&mut host, &writer), [gap]);
-    let clear = |namespace: &str, seq| Push::Clear { namespace: namespace.into(), version, seq };
-    assert_eq!(pushed(&mut host, &reader), [clear("a", 1), clear("", 2)]);
-}
-
-#[test]
 fn a_subscription_ends_with_the_epoch_the_protocol_or_the_session() {
     let mut host = host();
     let mut writer = peer(&mut host, false);
