@@ -90,7 +90,7 @@ test('a new version of the worker brings its files and removes the old ones', ()
     await page.reload();
     assert.equal(await page.textContent('#version'), '2');
     const bodies = await page.evaluate(async () => {
-      const cache = await caches.open('tidecache/site/precache');
+      const cache = await caches.open(`tidecache/%precache/site/${location.origin}/`);
       return (await cache.keys()).length;
     });
     assert.equal(bodies, 3);

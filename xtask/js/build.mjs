@@ -224,6 +224,12 @@ async function minifyMore(code) {
   return small;
 }
 
+/** Returns the module of which `tidecache/vite` makes the workers that it writes itself. */
+function bundleWorkerRuntime() {
+  const { variants } = ENTRIES.find(({ entry }) => entry === 'http-lite');
+  return bundleCode({ entry: '../http/flow/built-worker', outputs: ['vite.js'], variants });
+}
+
 /** Returns the code of an entry as an ES module, with a mark for each module that it carries. */
 async function bundleCode({ entry, outputs, variants = [], hasNoWasm }) {
   const { outputFiles } = await bundle({
@@ -231,7 +237,10 @@ async function bundleCode({ entry, outputs, variants = [], hasNoWasm }) {
     absWorkingDir: root,
     bundle: true,
     charset: 'utf8',
-    define: { PACKAGE_VERSION: JSON.stringify(version) },
+    define: {
+      PACKAGE_VERSION: JSON.stringify(version),
+      ...(entry === 'vite' && { WORKER_RUNTIME: JSON.stringify(await bundleWorkerRuntime()) }),
+    },
     entryPoints: [inRoot('src/ts/entry', `${entry}.ts`)],
     external: PEERS,
     format: 'esm',

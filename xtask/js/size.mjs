@@ -26,8 +26,8 @@ const LIMITS = [
   { name: 'tidecache/persist', file: 'persist.js', uses: 'file, indexedDb', limit: 14_700 },
   { name: 'DistributedCache', file: 'cluster.js', uses: 'DistributedCache', limit: 75_500 },
   { name: 'tidecache/redis', file: 'redis.js', uses: 'redisEngine', limit: 18_200 },
-  { name: 'a worker by tidecache/http', file: 'http-browser.js', uses: WORKER, limit: 45_300 },
-  { name: 'a worker by tidecache/http/lite', file: 'http-lite.js', uses: WORKER, limit: 24_400 },
+  { name: 'a worker by tidecache/http', file: 'http-browser.js', uses: WORKER, limit: 49_900 },
+  { name: 'a worker by tidecache/http/lite', file: 'http-lite.js', uses: WORKER, limit: 28_900 },
   // Shows whether bundlers can leave the modules out.
   { name: 'CacheError of tidecache/http', file: 'http.js', uses: 'CacheError', limit: 800 },
 ];

@@ -78,7 +78,10 @@ test('bad routes and calls are refused with a typed error', async () => {
   assert.throws(() => cache.handler({ fallback: 1 }), invalid('TypeError'));
   assert.throws(() => cache.fetch(), invalid('TypeError'));
   assert.throws(() => cache.precache('/a'), invalid('TypeError'));
-  assert.throws(() => cache.precache([{ url: 'http://a.test/' }]), invalid('TypeError'));
+  assert.throws(
+    () => cache.precache([{ url: 'http://a.test/', revision: 1 }]),
+    invalid('TypeError'),
+  );
   await assert.rejects(cache.purge({}), invalid('TypeError'));
   await assert.rejects(cache.purge({ urls: [] }), invalid('TypeError'));
 });

@@ -72,6 +72,8 @@ export class CacheState implements BucketHost {
   /** Functions that make bodies continue to the store even if their callers do not read them. */
   readonly hurries = new Set<() => void>();
   readonly openBodies = new OpenBodies();
+  /** Returns the sizes of the precached files that are in no bucket. */
+  precached = (): readonly number[] => [];
   /** Whether `close` was called. New requests then bypass the cache. */
   isClosing = false;
   /**
@@ -138,7 +140,7 @@ export class CacheState implements BucketHost {
    * @throws {CacheError} `ERR_CACHE_CLOSED`, `ERR_CACHE_WASM`
    */
   async ready(name: string): Promise<Bucket> {
-    this.#checkOpen();
+    this.checkOpen();
     // The same script may call `init` after this.
     await Promise.resolve();
     await httpModule.underWay;
@@ -154,7 +156,8 @@ export class CacheState implements BucketHost {
     }
   }
 
-  #checkOpen(): void {
+  /** @throws {CacheError} `ERR_CACHE_CLOSED` */
+  checkOpen(): void {
     if (this.isClosed) {
       throw closedError();
     }
@@ -189,7 +192,7 @@ export class CacheState implements BucketHost {
 
   /** Resolves with all buckets of this cache, including those that only other contexts use. */
   async all(): Promise<readonly Bucket[]> {
-    this.#checkOpen();
+    this.checkOpen();
     const { prefix } = this;
     const stored = await storedNames(this.config.storage);
     const ours = stored.filter((name) => name.startsWith(prefix));
@@ -317,11 +320,12 @@ export class CacheState implements BucketHost {
   stats(): HttpCacheStats {
     const { counts } = this;
     const buckets = [...this.buckets.values()];
+    const files = this.precached();
     const asked = counts.hits + counts.misses;
     return Object.freeze({
       ...counts,
-      entries: buckets.reduce((sum, { size }) => sum + size, 0),
-      bytes: buckets.reduce((sum, { bytes }) => sum + bytes, 0),
+      entries: buckets.reduce((sum, { size }) => sum + size, files.length),
+      bytes: [...files, ...buckets.map(({ bytes }) => bytes)].reduce((sum, one) => sum + one, 0),
       hitRate: asked === 0 ? 0 : counts.hits / asked,
     });
   }

@@ -2,15 +2,14 @@
 
 import { describe, wrongType } from '../../base/errors.js';
 import { checkNames, readString } from '../../base/options.js';
+import { warnOnce } from '../../base/warning.js';
 import { requestOf, send } from './any-fetch.js';
 import { CacheState, cannotCache } from './cache-state.js';
 import { Exchange } from './exchange.js';
 import { readHttpOptions, readSeconds, readUrl } from '../storage/options.js';
 import { isOwn, type Network } from './network.js';
-import { pruneCopies } from './page-copies.js';
+import { matcherOf } from './matchers.js';
 import { Pages } from './pages.js';
-import { PRECACHE } from '../storage/quota.js';
-import type { Removed } from '../storage/removal.js';
 import { Precache } from './precache.js';
 import { inPlace, isRead } from './responses.js';
 import { findAnswer, registered, type AnyRoute } from './routes.js';
@@ -79,8 +78,10 @@ export class HttpCache {
 
   constructor(options: HttpCacheOptions = {}) {
     this.#engine = new CacheState(readHttpOptions(options));
-    this.#precache = new Precache(this.#engine, (request, context, strategy) =>
-      this.#answer(request, context, strategy, this.#network),
+    this.#precache = new Precache(
+      this.#engine,
+      (request, context, strategy) => this.#answer(request, context, strategy, this.#network),
+      this.#network,
     );
     this.#claim(this.#default);
   }
@@ -112,15 +113,20 @@ export class HttpCache {
     for (const strategy of [...all, fallback].filter((one) => typeof one !== 'function')) {
       this.#claim(strategy);
     }
-    const pages = new Pages(this.#precache, options.offlinePage, options.appShell);
+    const pages = this.#pagesOf(options);
     const respond = async (call: RouteCall): Promise<Response> => {
       const { request, event } = call;
-      const isListed = request.method === 'GET' && this.#precache.find(request.url) !== undefined;
-      const found = isListed ? this.#precache.strategy : findAnswer(routes, call);
+      const { isClosing } = this.#engine;
+      const file = request.method === 'GET' ? this.#precache.list.find(request.url) : undefined;
+      if (file !== undefined) {
+        return isClosing
+          ? this.#pass(request, event, this.#network)
+          : this.#precache.serve(file, request, event);
+      }
+      const found = findAnswer(routes, call);
       if (typeof found === 'function') {
         return inPlace(request, await this.#pass(request, event, found, false));
       }
-      const { isClosing } = this.#engine;
       const shell = found || isClosing ? undefined : await pages.shell(call);
       const strategy = found ?? fallback;
       if (shell !== undefined) {
@@ -140,16 +146,7 @@ export class HttpCache {
         return this.#network(request);
       }
       const call = { url: new URL(request.url), request, event, sameOrigin: isOwn(request.url) };
-      try {
-        return pages.awaited(request) ?? pages.deliver(request, await respond(call));
-      } catch (error) {
-        const isWanted = !request.signal.aborted && !this.#engine.isClosing;
-        const instead = isWanted ? await pages.instead(call) : undefined;
-        if (instead === undefined) {
-          throw error;
-        }
-        return instead;
-      }
+      return pages.answer(call, respond, () => !this.#engine.isClosing);
     };
   }
 
@@ -187,9 +184,10 @@ export class HttpCache {
    * Rejects if one cannot be fetched, so that `install` fails. Handlers serve them from then on.
    * Call it at the top level of a worker, and pass the Promise to `waitUntil` of `install`.
    */
-  precache(entries: readonly PrecacheEntry[]): Promise<PrecacheResult> {
+  precache(
+    entries: readonly (PrecacheEntry | Omit<PrecacheEntry, 'revision'> | string)[],
+  ): Promise<PrecacheResult> {
     this.#claim(this.#precache.strategy);
-    this.#precache.list(entries);
     const added = this.#precache.add(entries);
     // If the worker starts without a network and files are missing, `on` gets the error.
     void this.#engine.track(added);
@@ -237,7 +235,7 @@ export class HttpCache {
     const meant = url === undefined ? undefined : readUrl(url, 'url');
     const start = prefix === undefined ? undefined : readUrl(prefix, 'prefix');
     const urls = meant === undefined ? [] : [meant];
-    const count = await this.#removeAll({ urls, prefix: start, tag });
+    const count = await this.#precache.purge({ urls, prefix: start, tag });
     this.#engine.emit('purged', meant ?? start ?? '', '', `${count} entries`);
     return count;
   }
@@ -251,7 +249,7 @@ export class HttpCache {
 
   /** Removes all responses. Resolves with their number. */
   async clear(): Promise<number> {
-    return this.#removeAll({ prefix: '' });
+    return this.#precache.purge({ prefix: '' });
   }
 
   /** Returns the counters, frozen. */
@@ -279,10 +277,32 @@ export class HttpCache {
 
   #network: Network = (request) => send(this.#engine.config.fetch ?? globalThis.fetch, request);
 
-  async #removeAll(removed: Removed): Promise<number> {
-    const count = await this.#engine.removeAll(removed);
-    await pruneCopies(this.#engine, this.#engine.buckets.get(PRECACHE));
-    return count;
+  /** @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT` */
+  #pagesOf({ offlinePage, appShell }: HandlerOptions): Pages {
+    const shell = typeof appShell === 'string' ? { url: appShell } : appShell;
+    if (shell !== undefined) {
+      checkNames(shell, ['url', 'except']);
+    }
+    const { except = [] } = shell ?? {};
+    if (!Array.isArray(except)) {
+      throw wrongType(`appShell.except is ${describe(except)}; give an array, such as ['/api/*']`);
+    }
+    const read = (given: string, name: string): string => {
+      if (typeof given !== 'string') {
+        throw wrongType(`${name} is ${describe(given)}; give the URL of a precached page`);
+      }
+      const url = readUrl(given, name);
+      // The script may call `precache` after `handler`.
+      queueMicrotask(() => {
+        if (this.#precache.list.find(url) === undefined) {
+          warnOnce(`${name} is ${describe(given)}, which is not precached; add it to precache()`);
+        }
+      });
+      return url;
+    };
+    const offline = offlinePage === undefined ? undefined : read(offlinePage, 'offlinePage');
+    const shellUrl = shell && read(shell.url, 'appShell');
+    return new Pages(this.#precache, offline, shellUrl, except.map(matcherOf));
   }
 
   #claim(strategy: Strategy): void {

@@ -59,15 +59,21 @@ export async function ask(question: NetworkRequest): Promise<Answer> {
 }
 
 /** Sends a request with the options and conditional fields. */
-async function send({ request, network, options, conditional }: NetworkRequest): Promise<Response> {
+export async function send(
+  question: Pick<NetworkRequest, 'request' | 'network' | 'options' | 'conditional'>,
+): Promise<Response> {
+  const { request, network, options, conditional } = question;
   if (conditional === '' && options === undefined) {
     return network(request);
+  }
+  if (request.mode === 'navigate') {
+    return navigate(request, network, { ...(conditional && { cache: 'no-cache' }), ...options });
   }
   const isMine = isOwn(request.url);
   if (conditional !== '' && !isMine) {
     // An additional field would cause a CORS preflight request. The browser's own cache revalidates
     // instead.
-    return network(new Request(request, { cache: 'no-cache', ...options }));
+    return network(copyOf(request, { cache: 'no-cache', ...options }));
   }
   const headers = new Headers(options?.headers ?? request.headers);
   for (const [name, value] of headPairs(conditional)) {
@@ -77,13 +83,51 @@ async function send({ request, network, options, conditional }: NetworkRequest):
   if (isMine && request.mode === 'no-cors' && (conditional !== '' || headers.has('range'))) {
     // Browsers remove conditional fields and `Range` from copied requests of images and films,
     // unless their mode is `same-origin`.
-    const kept = new Request(request, { ...init, mode: 'same-origin', redirect: 'manual' });
+    const kept = copyOf(request, { ...init, mode: 'same-origin', redirect: 'manual' });
     const response = await network(kept);
     if (response.type !== 'opaqueredirect') {
       return response;
     }
   }
-  return network(new Request(request, init));
+  return network(copyOf(request, init));
+}
+
+/**
+ * Sends a navigation as it is, because a copy counts as a request of the own site, wherever it came
+ * from. A copy is sent only for `headers`, or if the browser's own cache has answered against
+ * `cache`; and never for a form of another site.
+ */
+async function navigate(request: Request, network: Network, init: RequestInit): Promise<Response> {
+  const isGet = request.method === 'GET';
+  if (init.headers !== undefined && (isGet || (request.referrer && isOwn(request.referrer)))) {
+    return network(copyOf(request, init));
+  }
+  const isStrict = isGet && request.cache !== 'reload' && /^(no-|reload)/.test(init.cache ?? '');
+  const look = (): Promise<Response> =>
+    fetch(request.url, { cache: 'only-if-cached', mode: 'same-origin', redirect: 'manual' });
+  const before = isStrict ? await look().catch(() => undefined) : undefined;
+  before?.body?.cancel().catch(() => undefined);
+  const response = await network(request);
+  const { headers } = response;
+  const isReusable = !/no-cache|no-store|max-age=0/.test(headers.get('cache-control') ?? '');
+  const hasLife = ['cache-control', 'expires', 'last-modified'].some((name) => headers.has(name));
+  if (
+    !before?.ok ||
+    !isReusable ||
+    !hasLife ||
+    before.headers.get('date') !== headers.get('date')
+  ) {
+    return response;
+  }
+  response.body?.cancel().catch(() => undefined);
+  return network(copyOf(request, init));
+}
+
+/** Returns a request with other options and the same `Referer`, or none if that cannot be kept. */
+function copyOf(request: Request, init: RequestInit): Request {
+  const { referrer, referrerPolicy } = request;
+  const isKept = !/^http/.test(referrer) || isOwn(referrer);
+  return new Request(request, { referrer: isKept ? referrer : '', referrerPolicy, ...init });
 }
 
 /** Whether a URL has the origin of the page or worker; true in runtimes without an origin. */

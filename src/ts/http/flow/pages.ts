@@ -1,13 +1,14 @@
 /** Navigations: the app shell, the offline page, and stored pages that were redirected. */
 
-import { describe, wrongType } from '../../base/errors.js';
-import { checkNames } from '../../base/options.js';
-import { warnOnce } from '../../base/warning.js';
-import { readUrl } from '../storage/options.js';
-import type { Precache } from './precache.js';
 import { inPlace } from './responses.js';
-import { matcherOf } from './routes.js';
-import type { AppShell, HandlerContext, RouteCall } from '../rules/types.js';
+import { folderOf, type PrecacheList } from '../storage/precache-list.js';
+import type { HandlerContext, RouteCall } from '../rules/types.js';
+
+/** What is used of a precache. */
+interface Precache {
+  readonly list: PrecacheList;
+  match(url: string, context?: HandlerContext): Promise<Response | undefined>;
+}
 
 /** How long a page waits for the browser to follow the redirect to it. */
 const FOLLOW_MS = 10_000;
@@ -21,27 +22,34 @@ export class Pages {
   /** Pages by the URL to which the browser was sent for them. */
   readonly #awaited = new Map<string, Response>();
 
-  /** @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT` */
-  constructor(precache: Precache, offlinePage?: string, appShell?: string | AppShell) {
-    const shell = typeof appShell === 'string' ? { url: appShell } : appShell;
-    if (shell !== undefined) {
-      checkNames(shell, ['url', 'except']);
-    }
-    const { except = [] } = shell ?? {};
-    if (!Array.isArray(except)) {
-      throw wrongType(`appShell.except is ${describe(except)}; give an array, such as ['/api/*']`);
-    }
+  constructor(
+    precache: Precache,
+    offlinePage: string | undefined,
+    appShell: string | undefined,
+    except: readonly ((call: RouteCall) => unknown)[],
+  ) {
     this.#precache = precache;
-    this.#offline = offlinePage === undefined ? undefined : this.#read(offlinePage, 'offlinePage');
-    this.#shell = shell && this.#read(shell.url, 'appShell');
-    this.#except = except.map(matcherOf);
+    this.#offline = offlinePage;
+    this.#shell = appShell;
+    this.#except = except;
   }
 
-  /** Returns the page to which the browser has just been redirected, once. */
-  awaited({ mode, method, url }: Request): Response | undefined {
-    const at = url.split('#', 1)[0]!;
-    const page = mode === 'navigate' && method === 'GET' ? this.#awaited.get(at) : undefined;
-    return page && (this.#awaited.delete(at), page);
+  /** Answers by `respond`. If that fails and `mayReplace` agrees, a precached file may stand in. */
+  async answer(
+    call: RouteCall,
+    respond: (call: RouteCall) => Promise<Response>,
+    mayReplace = (): boolean => true,
+  ): Promise<Response> {
+    const { request } = call;
+    try {
+      return this.#redirected(request) ?? this.#deliver(request, await respond(call));
+    } catch (error) {
+      const instead = !request.signal.aborted && mayReplace() && (await this.#instead(call));
+      if (!instead) {
+        throw error;
+      }
+      return instead;
+    }
   }
 
   /**
@@ -58,8 +66,15 @@ export class Pages {
     return own ?? (isFile ? undefined : this.#page(this.#shell, request, event));
   }
 
+  /** Returns the page to which the browser has just been redirected, once. */
+  #redirected({ mode, method, url }: Request): Response | undefined {
+    const at = url.split('#', 1)[0]!;
+    const page = mode === 'navigate' && method === 'GET' ? this.#awaited.get(at) : undefined;
+    return page && (this.#awaited.delete(at), page);
+  }
+
   /** Resolves with what replaces a request that has failed, if anything does. */
-  async instead(call: RouteCall): Promise<Response | undefined> {
+  async #instead(call: RouteCall): Promise<Response | undefined> {
     const { request, event } = call;
     const shell = this.#isOfShell(call) ? this.#shell : undefined;
     return (await this.#similar(call)) ?? this.#page(shell ?? this.#offline, request, event);
@@ -69,7 +84,7 @@ export class Pages {
    * Returns a response as browsers accept it. If it was redirected, and its relative links need the
    * other URL, the browser is sent there.
    */
-  deliver(request: Request, response: Response): Response {
+  #deliver(request: Request, response: Response): Response {
     const page = inPlace(request, response);
     const isPage = page !== response && request.mode === 'navigate';
     if (!isPage || folderOf(response.url) === folderOf(request.url)) {
@@ -90,7 +105,8 @@ export class Pages {
 
   /** Resolves with the precached file that servers commonly give for the URL. */
   async #similar({ request, url, event }: RouteCall): Promise<Response | undefined> {
-    const listed = request.method === 'GET' ? this.#precache.findSimilar(request) : undefined;
+    const listed =
+      request.method === 'GET' ? this.#precache.list.findSimilar(request)?.url : undefined;
     if (listed === undefined) {
       return undefined;
     }
@@ -99,7 +115,7 @@ export class Pages {
       return Response.redirect(folderOf(listed) + url.search);
     }
     const file = await this.#precache.match(listed, event);
-    return file && this.deliver(request, file);
+    return file && this.#deliver(request, file);
   }
 
   /** Resolves with a precached page for a navigation, which keeps its URL. */
@@ -112,20 +128,4 @@ export class Pages {
     const page = isPage ? await this.#precache.match(url, event) : undefined;
     return page && inPlace(request, page);
   }
-
-  #read(given: string, name: string): string {
-    if (typeof given !== 'string') {
-      throw wrongType(`${name} is ${describe(given)}; give the URL of a precached page`);
-    }
-    const url = readUrl(given, name);
-    // The script may call `precache` after `handler`.
-    queueMicrotask(() => {
-      if (this.#precache.find(url) === undefined) {
-        warnOnce(`${name} is ${describe(given)}, which is not precached; add it to precache()`);
-      }
-    });
-    return url;
-  }
 }
-
-const folderOf = (url: string): string => new URL('.', url).href;

@@ -1,7 +1,7 @@
 /** Assigns requests to strategies. */
 
-import { isA } from '../../base/realm.js';
 import { describe, wrongType } from '../../base/errors.js';
+import { matcherOf } from './matchers.js';
 import { planOf, Strategy } from './strategies.js';
 import type { RouteCall, RouteHandler, RouteMatch } from '../rules/types.js';
 
@@ -89,51 +89,4 @@ export function findAnswer(
     }
   }
   return undefined;
-}
-
-/**
- * Returns a function that tells whether a request matches; with its parameters, if there are any.
- * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`
- */
-export function matcherOf(match: RouteMatch): (call: RouteCall) => unknown {
-  if (typeof match === 'function') {
-    return match;
-  }
-  if (isA(match, 'RegExp')) {
-    // Flags `g` and `y` would make the result depend on earlier calls.
-    const pattern = new RegExp(match.source, match.flags.replace(/[gy]/g, ''));
-    return ({ url, sameOrigin }) => {
-      const found = pattern.exec(url.href);
-      const isMatch = found !== null && (sameOrigin || found.index === 0);
-      return isMatch && (found.length === 1 || Object.assign(found.slice(1), found.groups));
-    };
-  }
-  if (typeof match !== 'string' || !/^(\/|https?:\/\/)/.test(match)) {
-    throw wrongType(
-      `a route matches ${describe(match)}; give a path such as '/api/*', a whole URL, a RegExp ` +
-        'or a function',
-    );
-  }
-  const names: string[] = [];
-  const text = match
-    .replace(/[.+?^${}()|[\]\\]/g, '\\$&')
-    .replaceAll('*', '.*')
-    .replace(/\/:([a-z_]\w*)/gi, (_, name: string) => (names.push(name), '/([^/?]+)'));
-  const pattern = new RegExp(`^${text}$`);
-  const test = (part: string): unknown => {
-    const found = pattern.exec(part);
-    const pairs = found && names.map((name, at) => [name, decode(found[at + 1]!)]);
-    return pairs !== null && (pairs.length === 0 || Object.fromEntries(pairs));
-  };
-  return match.startsWith('/')
-    ? ({ url, sameOrigin }) => sameOrigin && test(url.pathname)
-    : ({ url }) => test(url.href.slice(0, url.href.length - url.hash.length));
-}
-
-function decode(segment: string): string {
-  try {
-    return decodeURIComponent(segment);
-  } catch {
-    return segment;
-  }
 }

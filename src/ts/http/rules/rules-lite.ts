@@ -5,6 +5,7 @@
  */
 
 import { headBlock, headPairs, ownUrls } from './blocks.js';
+import { byteRange } from './byte-range.js';
 import { fieldOf } from './head.js';
 import type { RangePlan, RequestHead, ResponseHead, StoredHead } from './rule-types.js';
 import type { Rules as AllRules } from './rules.js';
@@ -61,23 +62,11 @@ export class Rules implements Pick<AllRules, Needed | 'invalidates'> {
   }
 
   range({ method, headers }: RequestHead, stored: StoredHead, length: number): RangePlan {
-    const [, from, to] = /^bytes= *(\d*)-(\d*)$/i.exec(fieldOf(headers, 'range') ?? '') ?? [];
     const ifRange = fieldOf(headers, 'if-range');
     const validator = fieldOf(stored.headers, ifRange?.startsWith('"') ? 'etag' : 'last-modified');
-    const isValid = from && to ? Number(from) <= Number(to) : Boolean(from || to);
-    if (
-      !isValid ||
-      method !== 'GET' ||
-      stored.status !== 200 ||
-      (ifRange ?? validator) !== validator
-    ) {
-      return { kind: 'whole' };
-    }
-    const start = from ? Number(from) : Math.max(0, length - Number(to));
-    const end = from && to ? Math.min(length, Number(to) + 1) : length;
-    return start < end
-      ? { kind: 'part', start, end, contentRange: `bytes ${start}-${end - 1}/${length}` }
-      : { kind: 'unsatisfiable', contentRange: `bytes */${length}` };
+    const isAsked =
+      method === 'GET' && stored.status === 200 && (ifRange ?? validator) === validator;
+    return byteRange((isAsked && fieldOf(headers, 'range')) || '', length);
   }
 
   invalidates({ method, url }: RequestHead, { headers, status }: ResponseHead): readonly string[] {

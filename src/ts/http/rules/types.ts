@@ -181,6 +181,10 @@ export interface PrecacheEntry {
   url: string;
   /** Changes when the file does; `null` if the URL changes instead. */
   revision: string | null;
+  /** Hashes as in the attribute `integrity`. A file with other content is not stored. */
+  integrity?: string;
+  /** By this a service worker recognizes the file of the build. `tidecache/vite` writes it. */
+  digest?: string;
 }
 
 /** Result of precaching. */

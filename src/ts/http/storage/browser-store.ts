@@ -177,9 +177,9 @@ function wrapped(body: BodyInit, record: StoredRecord): Response {
 }
 
 /** Returns the record that is stored with a body. */
-function metaOf(held: Response): StoredRecord | undefined {
+export function metaOf(held: Response): StoredRecord | undefined {
   try {
-    return JSON.parse(decodeURIComponent(held.headers.get(META)!)) as StoredRecord;
+    return JSON.parse(decodeURIComponent(held.headers.get(META) ?? '')) as StoredRecord;
   } catch {
     return undefined;
   }

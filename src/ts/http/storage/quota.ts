@@ -18,6 +18,8 @@ const SHRUNK = 0.8;
 interface BucketOwner {
   readonly config: HttpConfig;
   readonly isClosed: boolean;
+  /** Returns the sizes of the precached files that are in no bucket. */
+  precached(): readonly number[];
   /** Returns all buckets, opened. */
   all(): Promise<readonly Bucket[]>;
   /** Makes `close` wait for `work`. */
@@ -72,7 +74,9 @@ export class Quota {
     const wanted = ({ limits }: Bucket): number =>
       limits.maxBytes === Number.MAX_SAFE_INTEGER ? config.maxBytes : limits.maxBytes;
     const listed = sum(all, ({ bytes }) => bytes) - sum(buckets, ({ bytes }) => bytes);
-    const share = Math.max(0, quota / 2 - listed) / sum(buckets, wanted);
+    const share =
+      Math.max(0, quota / 2 - listed - sum(this.#engine.precached(), Number)) /
+      sum(buckets, wanted);
     const left = Math.min(1, share) * this.#left;
     if (left < 1) {
       await Promise.all(buckets.map((bucket) => bucket.fit(wanted(bucket) * left)));
@@ -92,5 +96,5 @@ async function estimate(): Promise<StorageEstimate> {
 const evictable = (buckets: readonly Bucket[]): Bucket[] =>
   buckets.filter(({ name }) => name !== PRECACHE);
 
-const sum = (buckets: readonly Bucket[], of: (bucket: Bucket) => number): number =>
-  buckets.reduce((total, bucket) => total + of(bucket), 0);
+const sum = <T>(all: readonly T[], of: (one: T) => number): number =>
+  all.reduce((total, one) => total + of(one), 0);

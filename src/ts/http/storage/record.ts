@@ -18,8 +18,6 @@ export interface StoredRecord extends StoredHead {
   readonly statusText: string;
   /** Tags by which it can be purged. */
   readonly tags: readonly string[];
-  /** Version of a precached file. */
-  readonly revision?: string | undefined;
   /** Only for a 206: its `Content-Range`, and the `Range` of the request. */
   readonly part?: { readonly is: string; readonly asked: string };
   /** Its `type`, unless that is `basic` for the own origin or `cors` for another one. */
@@ -78,12 +76,17 @@ export function urlOf(key: string): string {
  * request: see {@link bornAt}.
  */
 export function newId(key: string, askedAt: number): string {
+  const chance = Math.floor(Math.random() * 2 ** 48).toString(36);
+  return `${hashOfKey(key)}-${askedAt.toString(36)}-${chance}`;
+}
+
+/** Returns the text with which the names of the bodies of a key begin. */
+export function hashOfKey(key: string): string {
   let hash = 0x811c9dc5;
   for (let at = 0; at < key.length; at++) {
     hash = Math.imul(hash ^ key.charCodeAt(at), 0x01000193);
   }
-  const chance = Math.floor(Math.random() * 2 ** 48).toString(36);
-  return `${(hash >>> 0).toString(36)}-${askedAt.toString(36)}-${chance}`;
+  return (hash >>> 0).toString(36);
 }
 
 /** Returns the time of the request for a body; NaN if its name has none. */

@@ -36,7 +36,10 @@ export function removalOf(removed: Removed): Removal {
 }
 
 /** Whether a removal matches a record, whatever its time. */
-export function isMeant(removal: Removed, { url, key, tags }: StoredRecord): boolean {
+export function isMeant(
+  removal: Removed,
+  { url, key, tags }: Pick<StoredRecord, 'url' | 'key' | 'tags'>,
+): boolean {
   const { urls, prefix, tag, partition } = removal;
   return (
     // A response that is found without its query also matches the URL without the query.

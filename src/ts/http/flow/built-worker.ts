@@ -1,0 +1,142 @@
+/** The workers that `tidecache/vite` writes itself. The plugin carries this file as text. */
+
+import { Pages } from './pages.js';
+import { dropCopies } from '../storage/page-copies.js';
+import { emptyBucket } from '../storage/precache-buckets.js';
+import { folderOf, PrecacheList, type ListedFile } from '../storage/precache-list.js';
+import { BUILT, DOUBT, nameIn, PRECACHES, PrecacheStore } from '../storage/precache-store.js';
+import type { HandlerContext, RouteCall } from '../rules/types.js';
+
+export { matcherOf } from './matchers.js';
+
+/** What is used of the events of a service worker. */
+interface WorkerEvent {
+  readonly request: Request;
+  waitUntil(work: Promise<unknown>): void;
+  respondWith(response: Promise<Response>): void;
+  addRoutes?(routes: object[]): Promise<void>;
+}
+
+declare const registration: ServiceWorkerRegistration;
+declare const clients: {
+  claim(): Promise<void>;
+  matchAll(): Promise<{ url: string; navigate(url: string): Promise<unknown> }[]>;
+};
+declare function skipWaiting(): Promise<void>;
+declare function addEventListener(type: string, listener: (event: WorkerEvent) => void): void;
+
+/** The pages of {@link serveFiles}. The plugin has checked them. */
+interface PageOptions {
+  readonly appShell?: string;
+  readonly except?: readonly ((call: RouteCall) => unknown)[];
+  readonly offlinePage?: string;
+}
+
+/** Precaches the files of a build and serves them. Other requests are left to the browser. */
+export function serveFiles(files: readonly ListedFile[], options: PageOptions = {}): void {
+  const { appShell, except = [], offlinePage } = options;
+  const list = new PrecacheList();
+  const whole = (url: string): string => new URL(url, location.href).href;
+  const base = whole('.');
+  for (const file of files) {
+    // Parsing a thousand URLs would delay each start by milliseconds.
+    list.add({ ...file, url: /^\w[\w./-]*$/.test(file.url) ? base + file.url : whole(file.url) });
+  }
+  const store = new PrecacheStore(BUILT, list);
+  const serve = async (file: ListedFile, event?: HandlerContext, request?: Request) => {
+    const stored = await store.match(file, request).catch(() => undefined);
+    if (!stored) {
+      event?.waitUntil?.(store.repair());
+    }
+    return stored ?? fetch(request ?? file.url);
+  };
+  const match = (url: string, event?: HandlerContext): Promise<Response | undefined> =>
+    serve(list.find(whole(url))!, event).catch(() => undefined);
+  const pages = new Pages({ list, match }, offlinePage, appShell, except);
+  addEventListener('install', (event) => {
+    event.waitUntil(store.fill().then(() => addRoutes(event, store, list)));
+  });
+  addEventListener('activate', (event) => {
+    event.waitUntil(Promise.all([clients.claim(), store.prune(() => true)]));
+  });
+  addEventListener('fetch', (event) => {
+    const { request } = event;
+    const isGet = request.method === 'GET';
+    const file = isGet ? list.find(request.url) : undefined;
+    if (file ?? (request.mode === 'navigate' || (isGet && list.findSimilar(request)))) {
+      const url = new URL(request.url);
+      const call = { url, request, event, sameOrigin: url.origin === location.origin };
+      const respond = async (): Promise<Response> =>
+        file ? serve(file, event, request) : ((await pages.shell(call)) ?? fetch(request));
+      event.respondWith(pages.answer(call, respond));
+    }
+  });
+}
+
+/**
+ * Lets the browser serve the folders in which every file has a hash in its name, without the
+ * worker. What is not in the cache goes to the network.
+ */
+async function addRoutes(event: WorkerEvent, store: PrecacheStore, list: PrecacheList) {
+  const folders = new Map<string, boolean>();
+  for (const { url, revision } of list.all()) {
+    // A name that can be escaped in two ways needs the worker.
+    const isFit = !revision && /^[\w.:/-]+$/.test(url);
+    folders.set(folderOf(url), isFit && folders.get(folderOf(url)) !== false);
+  }
+  const routes = [...folders].flatMap(([folder, isFit]) =>
+    (isFit ? ['script', 'style', 'font', 'image'] : []).map((requestDestination) => ({
+      condition: {
+        urlPattern: { baseURL: folder, pathname: ':name', search: '' },
+        requestDestination,
+      },
+      source: { cacheName: store.cacheName },
+    })),
+  );
+  const all = await (await caches.open(store.cacheName)).matchAll();
+  if (!all.some(({ redirected, headers }) => redirected || headers.has(DOUBT))) {
+    await event.addRoutes?.(routes).catch(() => undefined);
+  }
+}
+
+/** Removes the worker with the caches of its scope, and reloads its tabs. */
+export function removeWorker(): void {
+  const remove = async (): Promise<void> => {
+    const tabs = await clients.matchAll();
+    await removeCaches(registration.scope).finally(() => registration.unregister());
+    for (const tab of tabs) {
+      // A navigation to the same URL with a fragment would only scroll.
+      tab.navigate(tab.url.split('#')[0]!).catch(() => undefined);
+    }
+  };
+  addEventListener('install', () => void skipWaiting());
+  addEventListener('activate', (event) => {
+    event.waitUntil(remove());
+  });
+}
+
+/**
+ * Removes the precaches of a scope, Workbox's too. The other caches of a NAME do not say whose they
+ * are: they go with its last precache.
+ */
+async function removeCaches(scope: string): Promise<void> {
+  const used = new Set<string>();
+  for (const name of await caches.keys()) {
+    const isOwn = name.endsWith(scope) && (await caches.delete(name)) && name.startsWith(PRECACHES);
+    if (isOwn || (await emptyBucket(name, scope, new Set([scope]))).length > 0) {
+      used.add(nameIn(name));
+    }
+  }
+  const left = await caches.keys();
+  for (const name of used) {
+    const prefix = `tidecache/${name}/`;
+    if (left.some((one) => one.startsWith(`${PRECACHES}${name}/`) || one === `${prefix}precache`)) {
+      await dropCopies(name, (url) => folderOf(url) === scope);
+      continue;
+    }
+    for (const cache of left.filter((one) => `${one}/`.startsWith(prefix))) {
+      indexedDB.deleteDatabase(cache);
+      await caches.delete(cache);
+    }
+  }
+}

@@ -1,0 +1,80 @@
+/** The listed files of an application, and the URLs that each of them answers. */
+
+/** A file of the list. Its `url` is whole. */
+export interface ListedFile {
+  readonly url: string;
+  readonly revision?: string | null | undefined;
+  readonly integrity?: string | undefined;
+  readonly digest?: string | undefined;
+}
+
+/** URL parameter with the version, in the key of a file. */
+const REVISION = '__tidecache_revision';
+/** URL parameters for tracking. They do not change the file. */
+const TRACKING = /^(utm_|fbclid$|gclid$)/;
+
+/** The listed files. */
+export class PrecacheList {
+  readonly #files = new Map<string, ListedFile>();
+
+  /** Adds a file, or replaces the one with its URL. */
+  add(file: ListedFile): void {
+    this.#files.set(unescaped(file.url), file);
+  }
+
+  /** Returns all files. */
+  all(): ListedFile[] {
+    return [...this.#files.values()];
+  }
+
+  /** Returns the file for `url`, `undefined` if there is none. */
+  find(url: string): ListedFile | undefined {
+    const exact = this.#files.get(url);
+    if (exact !== undefined || this.#files.size === 0) {
+      return exact;
+    }
+    const wanted = new URL(url);
+    wanted.hash = '';
+    new URL(url).searchParams.forEach((_, name) => {
+      if (TRACKING.test(name)) {
+        wanted.searchParams.delete(name);
+      }
+    });
+    const href = unescaped(wanted.href);
+    return (
+      this.#files.get(href) ?? this.#files.get(href.replace(/^[^?]*\/(?=\?|$)/, '$&index.html'))
+    );
+  }
+
+  /**
+   * Returns the file that servers commonly give for a request. The path of a page may lack `.html`
+   * or the name of the index page. The query is ignored, except for `fetch`.
+   */
+  findSimilar({ url, mode, destination, headers }: Request): ListedFile | undefined {
+    const { origin, pathname, search } = new URL(url);
+    const isPage = mode === 'navigate' || headers.get('accept')?.startsWith('text/html') === true;
+    const pages = [`${pathname}.html`, `${pathname}/`, pathname.replace(/index\.html$/, '')];
+    const query = isPage || destination ? '' : search;
+    const paths = [pathname, ...(isPage ? pages : [])];
+    return paths.map((path) => this.find(origin + path + query)).find(Boolean);
+  }
+}
+
+/** Returns the URL under which a version of a file is stored. */
+export function keyUrl({ url, revision }: ListedFile): string {
+  if (!revision) {
+    return url;
+  }
+  const keyed = new URL(url);
+  keyed.searchParams.set(REVISION, revision);
+  return keyed.href;
+}
+
+/** Returns the URL of the folder that has `url`. */
+export const folderOf = (url: string): string => new URL('.', url).href;
+
+/** Returns one text for all ways to escape a path. What would end a segment stays escaped. */
+const unescaped = (url: string): string =>
+  url.replace(/\?.*|%([\da-f]{2})/gi, (all, digits?: string) =>
+    !digits || /2[35f]|3f/i.test(digits) ? all : String.fromCharCode(parseInt(digits, 16)),
+  );

@@ -1,0 +1,287 @@
+/**
+ * The precache of a service worker: one cache of Cache Storage for each name and scope, in which a
+ * file lies under its URL and revision as it is served. A hit is one `match`.
+ *
+ * All versions of the worker share the cache, so an update fetches only what has changed. Three
+ * rules keep each of them whole:
+ *
+ * 1. Only the cache says what is stored, since a program may delete it at any time.
+ * 2. Pages are stored last. A page whose scripts are gone would hide the working one of the host.
+ * 3. Nothing is pruned while another version installs or waits; its activation does that.
+ *
+ * A file that differs from the build's may have been changed on purpose, as by an optimizer of
+ * images. Unless it is plainly wrong it is stored with a doubt: each use asks the host for the
+ * right one first, until the host has confirmed it after an hour.
+ */
+
+import { byteRange } from '../rules/byte-range.js';
+import type { PrecacheResult } from '../rules/types.js';
+import { digestOf, extensionOf, isPage, textOf } from './digest.js';
+import { copyPages, dropCopies } from './page-copies.js';
+import { bucketReader, emptyBucket } from './precache-buckets.js';
+import { folderOf, keyUrl, type ListedFile, type PrecacheList } from './precache-list.js';
+
+/**
+ * Prefix of the names of the caches; `NAME/SCOPE` follows. No escaped name is `%precache`, so no
+ * release takes them for its buckets, and programs that spare `tidecache/` spare them.
+ */
+export const PRECACHES = 'tidecache/%precache/';
+/** The NAME of the worker that `tidecache/vite` writes. */
+export const BUILT = '-';
+/** `Cache-Status` of a hit. It is stored with the file. */
+export const HIT = 'tidecache;hit;detail=CacheFirst';
+/** Most files that are fetched at the same time. */
+export const AT_ONCE = 6;
+/** The field of a file with a doubt: the time from which it can be confirmed; 0 if it was. */
+export const DOUBT = 'tidecache-doubt';
+const DOUBT_MS = 3_600_000;
+/** How long a use of a file with a doubt waits for the host. */
+const CHECK_MS = 1_000;
+
+declare const registration: ServiceWorkerRegistration;
+
+/** A response with its body. */
+export interface Candidate {
+  readonly response: Response;
+  readonly bytes: ArrayBuffer;
+  /** Whether it is the listed file; `undefined`: a doubt. */
+  readonly isRight: boolean | undefined;
+  readonly askedAt: number;
+}
+
+/** The stored files of one list. */
+export class PrecacheStore {
+  readonly cacheName: string;
+  readonly #name: string;
+  readonly #list: PrecacheList;
+  #repair: Promise<unknown> | undefined;
+
+  /** `name` is that of the cache, escaped. */
+  constructor(name: string, list: PrecacheList) {
+    this.cacheName = `${PRECACHES}${name}/${registration.scope}`;
+    this.#name = name;
+    this.#list = list;
+  }
+
+  /** Stores the files that are missing. Rejects if the host lacks one or has other content. */
+  async fill(files = this.#list.all()): Promise<PrecacheResult> {
+    const missing = await this.missing(files);
+    const updated: string[] = [];
+    const readOld = await bucketReader();
+    for (const arePages of [false, true]) {
+      const waiting = missing.filter(({ url }) => isPage(url) === arePages);
+      const work = async (): Promise<void> => {
+        for (let file; (file = waiting.shift());) {
+          const old = await readOld(keyUrl(file));
+          let found = old && (await this.#judge(file, old, Date.now()));
+          if (!found || found.isRight === false) {
+            found = await this.#fetch(file, 'reload');
+            updated.push(file.url);
+          }
+          await this.#put(file, found);
+        }
+      };
+      await Promise.all(Array.from({ length: AT_ONCE }, work));
+    }
+    // Files may have been deleted while others were fetched.
+    const [lost] = missing.length > 0 ? await this.missing(files) : [];
+    if (lost) {
+      throw notStored(lost, 'it was deleted');
+    }
+    await this.#copyPages((url) => updated.includes(url));
+    return { updated: updated.length, kept: files.length - updated.length };
+  }
+
+  /** Fills the cache after a miss, once at a time. It fails while the host has another version. */
+  repair(): Promise<unknown> {
+    return (this.#repair ??= Promise.allSettled([this.fill()]).then(
+      () => (this.#repair = undefined),
+    ));
+  }
+
+  /** Resolves with a stored file, or the part that `request` names, if it is there. */
+  async match(file: ListedFile, request?: Request): Promise<Response | undefined> {
+    let stored = await this.#read(file);
+    if (Number(stored?.headers.get(DOUBT)) > 0) {
+      const checked = Promise.allSettled([this.#checkAgain(file, stored!)]);
+      await Promise.race([checked, new Promise((resolve) => setTimeout(resolve, CHECK_MS))]);
+      stored = await this.#read(file);
+    }
+    return stored && request?.headers.has('range') ? partOf(stored, request.headers) : stored;
+  }
+
+  /**
+   * Removes the files that are not listed, and what workers of this scope have precached in buckets
+   * or under other names, if `isReplaced` accepts the name. Resolves with the unlisted keys.
+   */
+  prune(isReplaced: (name: string) => boolean): Promise<string[]> {
+    const { scope } = registration;
+    const listed = new Set(this.#list.all().map(keyUrl));
+    const folders = new Set([scope, ...[...listed].map(folderOf)]);
+    return this.#locked(async () => {
+      const cache = await caches.open(this.cacheName);
+      const old = (await this.keys()).filter((key) => !listed.has(key));
+      if (registration.installing ?? registration.waiting) {
+        return old;
+      }
+      await Promise.all(old.map((key) => cache.delete(key, { ignoreVary: true })));
+      for (const name of await caches.keys()) {
+        const of = nameIn(name);
+        const isOther = name === `${PRECACHES}${of}/${scope}` && of !== this.#name;
+        const keys = isReplaced(of) ? await emptyBucket(name, scope, folders) : [];
+        old.push(...keys.filter((key) => !listed.has(key)));
+        if (isOther ? isReplaced(of) && (await caches.delete(name)) : keys.length > 0) {
+          await dropCopies(of, (url) => folders.has(folderOf(url)));
+        }
+      }
+      await dropCopies(this.#name, (url) => old.some((key) => key.split('?')[0] === url));
+      await this.#copyPages(() => true);
+      return old;
+    });
+  }
+
+  /** Waits while another version prunes, so that nothing is counted that is about to go. */
+  protected async missing(files: readonly ListedFile[]): Promise<ListedFile[]> {
+    const held = new Set(await this.#locked(() => this.keys()));
+    return files.filter((file) => !held.has(keyUrl(file)));
+  }
+
+  /** Resolves with the keys of the stored files. */
+  protected async keys(): Promise<string[]> {
+    return (await (await caches.open(this.cacheName)).keys()).map(({ url }) => url);
+  }
+
+  /** Sends a request for a file. */
+  protected ask(request: Request): Promise<Response> {
+    return fetch(request);
+  }
+
+  /** Stores the `response` of a file. */
+  protected async save(file: ListedFile, { response }: Candidate): Promise<void> {
+    await (await caches.open(this.cacheName)).put(keyUrl(file), response);
+  }
+
+  /** Resolves with `isRight` of a body. A page has its digest in a `<meta>`, which hosts keep. */
+  protected async check(
+    { url, digest = '' }: ListedFile,
+    type: string,
+    bytes: ArrayBuffer,
+  ): Promise<boolean | undefined> {
+    const extension = extensionOf(url);
+    const isHtml = /htm/.test(extension);
+    if (
+      (await digestOf(url, bytes)).startsWith(digest) ||
+      (isHtml && textOf(bytes).includes(digest))
+    ) {
+      return true;
+    }
+    // The types of error messages.
+    const isMessage = (
+      /json|txt|xml|manifest/.test(extension) ? /html/ : /html|json|plain|\/xml/
+    ).test(type);
+    return isHtml || isMessage || bytes.byteLength === 0 || (await this.isOld(url, bytes))
+      ? false
+      : undefined;
+  }
+
+  /** Resolves with whether a body is that of a stored revision, which a CDN may still have. */
+  protected async isOld(url: string, bytes: ArrayBuffer): Promise<boolean> {
+    const cache = await caches.open(this.cacheName);
+    const digest = await digestOf(url, bytes);
+    for (const old of await cache.matchAll(url, { ignoreSearch: true, ignoreVary: true })) {
+      if (!old.headers.has(DOUBT) && (await digestOf(url, await old.arrayBuffer())) === digest) {
+        return true;
+      }
+    }
+    return false;
+  }
+
+  #read(file: ListedFile): Promise<Response | undefined> {
+    return caches.match(keyUrl(file), { cacheName: this.cacheName, ignoreVary: true });
+  }
+
+  async #locked<T>(work: () => Promise<T>): Promise<T> {
+    return (navigator.locks as LockManager | undefined)?.request(this.cacheName, work) ?? work();
+  }
+
+  #copyPages(isChanged: (url: string) => boolean): Promise<void> {
+    const pages = this.#list.all().filter(({ url }) => isPage(url));
+    return copyPages(this.#name, pages, isChanged, (page) => this.#read(page));
+  }
+
+  /** Fetches a file. For other content it asks again, by a URL that no CDN has seen. */
+  async #fetch(file: ListedFile, cache: RequestCache): Promise<Candidate> {
+    const askedAt = Date.now();
+    const get = async (url: string): Promise<Candidate> =>
+      this.#judge(file, await this.ask(new Request(url, { cache })), askedAt);
+    const first = await get(file.url);
+    if (first.isRight || !first.response.ok) {
+      return first;
+    }
+    const second = await get(keyUrl({ ...file, revision: `${askedAt}` }));
+    // As a copy, so that a redirect does not show that URL.
+    return second.isRight ? { ...second, response: new Response(null, second.response) } : first;
+  }
+
+  async #checkAgain(file: ListedFile, stored: Response): Promise<void> {
+    const found = await this.#fetch(file, 'no-cache');
+    if (found.isRight) {
+      await this.#put(file, found);
+    } else if (found.askedAt > Number(stored.headers.get(DOUBT))) {
+      await this.#put(file, await this.#judge(file, stored, found.askedAt));
+    }
+  }
+
+  async #judge(file: ListedFile, response: Response, askedAt: number): Promise<Candidate> {
+    const bytes = await (response.redirected ? response.clone() : response).arrayBuffer();
+    const type = response.headers.get('content-type') ?? '';
+    const isRight = response.status === 200 && (await this.check(file, type, bytes));
+    return { response, bytes, isRight, askedAt };
+  }
+
+  async #put(file: ListedFile, found: Candidate): Promise<void> {
+    const { response, bytes, isRight, askedAt } = found;
+    if (isRight === false) {
+      throw notStored(
+        file,
+        response.ok ? 'the host has other content' : `status ${response.status}`,
+      );
+    }
+    const copy = new Response(bytes, response);
+    const { headers } = copy;
+    // Only the browser's own response keeps the URL to which relative imports refer.
+    const isOriginal = response.redirected && headers.get('vary') !== '*';
+    headers.delete('vary');
+    if (headers.has(DOUBT)) {
+      headers.set(DOUBT, '0');
+    } else {
+      headers.append('cache-status', HIT);
+      if (!isRight) {
+        headers.set(DOUBT, `${askedAt + DOUBT_MS}`);
+      }
+    }
+    await this.save(file, { ...found, response: isOriginal ? response : copy });
+  }
+}
+
+/** Returns the NAME in the name of a precache or bucket. */
+export const nameIn = (cache: string): string => cache.replace(PRECACHES, '/').split('/')[1]!;
+
+/** Returns the error for a file that could not be stored. */
+export const notStored = ({ url }: ListedFile, reason: string): Error =>
+  new Error(`precache: ${url} was not stored (${reason})`);
+
+/** Resolves with the part of a response that the fields of a request name. */
+async function partOf(whole: Response, asked: Headers): Promise<Response> {
+  const body = await whole.blob();
+  const headers = new Headers(whole.headers);
+  const validators = [null, headers.get('etag'), headers.get('last-modified')];
+  const range = byteRange(asked.get('range')!, body.size);
+  if (range.kind === 'whole' || !validators.includes(asked.get('if-range'))) {
+    return new Response(body, whole);
+  }
+  const part = range.kind === 'part' ? body.slice(range.start, range.end) : new Blob();
+  headers.set('content-range', range.contentRange);
+  headers.set('content-length', `${part.size}`);
+  return new Response(part, { status: part.size > 0 ? 206 : 416, headers });
+}
