@@ -1,10 +1,11 @@
 /** `DistributedCache` through a gateway: the behaviour of every engine, and what is its own. */
 import assert from 'node:assert/strict';
-import { after, before, test } from 'node:test';
+import { after, before, describe, test } from 'node:test';
 
 import { createClient } from 'redis';
 import { WebSocket } from 'ws';
 
+import { Line } from '../../benches/js/links-line.mjs';
 import { TTLCache } from '../../pkg/index.js';
 import { redisEngine } from '../../pkg/redis.js';
 import { reservePorts } from '../lib/ports.mjs';
@@ -46,11 +47,52 @@ function open(t, { url = gateway.ws, prefix, token, WebSocket: opener, ...option
   return cache;
 }
 
-test('a thousand calls at once wait for room on the connection', async (t) => {
+test('twenty thousand calls at once wait for room on the connection', async (t) => {
   const cache = open(t);
   const keys = Array.from({ length: 1000 }, (_, at) => `burst${at}`);
   await Promise.all(keys.map((key) => cache.set(key, key)));
-  assert.deepEqual(await Promise.all(keys.map((key) => cache.get(key))), keys);
+  const many = Array.from({ length: 20 }, () => keys).flat();
+  assert.deepEqual(await Promise.all(many.map((key) => cache.get(key))), many);
+});
+
+/** Resolves with a cache that reaches the gateway over several lines, of which it uses the first. */
+async function overLines(t, scheme, count, prefix) {
+  const to = Number(new URL(gateway.http).port);
+  const lines = await Promise.all(Array.from({ length: count }, () => Line.before(to)));
+  const cache = open(t, { url: lines.map(({ port }) => `${scheme}://127.0.0.1:${port}`), prefix });
+  t.after(() => lines.forEach((line) => line.close()));
+  await cache.set('k', 1);
+  return { cache, first: lines[0] };
+}
+
+describe('a link that fails', { concurrency: true }, () => {
+  for (const scheme of ['ws', 'http']) {
+    test(`${scheme}: reads go to another gateway when theirs dies, writes do not`, async (t) => {
+      const { cache, first } = await overLines(t, scheme, 2, `dies:${scheme}:`);
+      first.reset();
+      const [reading, writing] = [cache.get('k'), cache.set('other', 2)];
+      await assert.rejects(writing, { code: 'ERR_CACHE_CONNECTION' });
+      assert.deepEqual([await reading, await cache.get('other')], [1, undefined]);
+    });
+
+    test(`${scheme}: reads go to another gateway when theirs is silent`, async (t) => {
+      const { cache, first } = await overLines(t, scheme, 2, `silent:${scheme}:`);
+      first.silence('down');
+      assert.equal(await cache.get('k'), 1);
+      assert.notEqual(cache.nodes[0].id, `127.0.0.1:${first.port}`);
+    });
+  }
+
+  test('a silent WebSocket is replaced, and no call overtakes its writes', async (t) => {
+    const { cache, first } = await overLines(t, 'ws', 1, 'replaced:');
+    first.silence('up');
+    first.mend();
+    cache.set('k', 2).catch(() => undefined);
+    const isServed = () => cache.set('other', 1, { timeout: 500 }).catch(() => false);
+    await until('another key is written', isServed);
+    const behind = cache.get('k').catch(() => 'fails');
+    assert.equal(await Promise.race([behind, cache.has('other')]), true);
+  });
 });
 
 test('a client of Redis and a page behind the gateway share one cache', async (t) => {

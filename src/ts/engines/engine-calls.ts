@@ -74,11 +74,15 @@ export class EngineCalls {
   /** Settles as `send` does, at the latest soon after `timeoutMs`; errors have one of our codes. */
   run<T>(timeoutMs: number, send: (signal: CallSignal) => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
+      const refusal = this.#store.refuse?.(this.#queue.length - this.#head);
+      if (refusal !== undefined) {
+        throw refusal;
+      }
       const now = performance.now();
       const cohort = this.#cohortOf(timeoutMs, now);
       const call = { cohort, send, resolve, reject, sentAt: 0, ahead: 0 };
       cohort.calls.add(call);
-      if (this.#store.ownsQueue || (this.#queue.length === 0 && this.#underWay < this.#window)) {
+      if (this.#store.isAtEdge || (this.#queue.length === 0 && this.#underWay < this.#window)) {
         this.#send(call, now, false);
       } else {
         this.#queue.push(call);
@@ -94,7 +98,7 @@ export class EngineCalls {
         call.reject(reason);
       }
       // In edge workers a request may not use the signal of another one.
-      if (!this.#store.ownsQueue) {
+      if (!this.#store.isAtEdge) {
         cohort.controller.abort(reason);
       }
     }
@@ -118,7 +122,7 @@ export class EngineCalls {
       openUntil,
       stopTimer,
     };
-    if (this.#store.ownsQueue) {
+    if (this.#store.isAtEdge) {
       // In edge workers a timer ends with its request, so only one turn may share it.
       queueMicrotask(() => (cohort.openUntil = -1));
     }
@@ -214,6 +218,8 @@ export class EngineCalls {
       // If later calls were answered, the line is not full: one of several servers hangs.
       if (call.ahead > 0 && call.sentAt >= this.#heardSentAt) {
         this.#window = Math.max(WINDOW_MIN, Math.min(this.#window, call.ahead / 2));
+        // Or the oldest calls would take the places, end at once, and pass them on to the next.
+        this.#queuedMs = cohort.timeoutMs;
       }
       sentAt = call.ahead > 0 ? call.sentAt : sentAt;
     }

@@ -73,8 +73,10 @@ export const GUARD_MS = 3_600_000;
  * reads as a miss. Once `signal` has aborted, it sends nothing more, and need not settle.
  */
 export interface EngineStore {
-  /** Whether it limits the calls under way by itself, and may run in edge workers. */
-  readonly ownsQueue?: true;
+  /** Whether it runs in an edge worker, where requests may share no queue and no timer. */
+  readonly isAtEdge?: boolean;
+  /** Returns the error for a call if no more than these may wait. */
+  refuse?(waiting: number): Error | undefined;
   /** Connects and probes versions and modules; rejects with what is missing and what to do. */
   connect(): Promise<void>;
   /** What is held of a key. Its version is the 16 bytes of the header. */

@@ -8,6 +8,10 @@ import { joinBytes } from '../../cluster/links/bytes.js';
 import { connectionError } from '../../cluster/links/cluster-errors.js';
 import { base64url } from '../../base/base64url.js';
 import type { WebSocketConstructor } from '../../base/web-socket.js';
+import { setIdleTimer } from '../../base/clock.js';
+import { DELAY_MAX_MS } from '../../base/waiting.js';
+import type { CallSignal } from '../engine-store.js';
+import { meanOf } from '../opening.js';
 import { busy, errorOf, lockedOut } from './refusal.js';
 import {
   decodeAll,
@@ -31,37 +35,56 @@ interface Socket {
   close(): void;
 }
 
-/** A command that waits for its reply, or to be sent. */
-interface PendingCommand {
+/** A command, and who waits for its reply. */
+export interface Command {
+  readonly args: readonly Argument[];
+  readonly signal?: CallSignal;
   readonly resolve: (answer: Reply) => void;
-  readonly reject: (error: Error) => void;
-  readonly command: Uint8Array;
-  /** Aborts when nobody waits for it any more. */
-  readonly signal: AbortSignal | undefined;
+  reject: (error: Error) => void;
+  /** How often it may be sent again. */
+  repeats: number;
 }
 
-/** How many commands may wait for replies, and how many bytes to be sent. */
-const CALLS_MAX = 256;
-const BUFFERED_MAX = 2 ** 20;
-/** How many commands, and how many bytes of them, may wait until there is room. */
-const WAITING_MAX = 10_000;
-const WAITING_BYTES_MAX = 2 ** 26;
+/** How many bytes may wait in the socket. */
+const BUFFERED_MAX = 2 ** 26;
 /** How long opening a connection may take. */
 const HANDSHAKE_MS = 5000;
+
+const LOST = 'the connection to the gateway was lost';
+
+/** Whether a command may be sent twice. */
+export function isRead(args: readonly Argument[]): boolean {
+  return args[0] === 'TC.FETCH';
+}
+
+/** Returns how long a gateway may be silent before another connection is tried for a call. */
+export function patienceOf(signal: CallSignal | undefined, sentAt: number, rttMs: number): number {
+  return Math.max(250, 4 * rttMs, Math.min(2000, ((signal?.endsAt ?? Infinity) - sentAt) / 2));
+}
 
 /** A connection that is open. */
 export class Connection {
   readonly #socket: Socket;
-  readonly #pending: PendingCommand[] = [];
-  #waiting: PendingCommand[] = [];
-  #waitingBytes = 0;
+  /** The commands that wait for replies, in their order. */
+  readonly #pending: { readonly command: Command; readonly sentAt: number }[] = [];
   #unsent: Uint8Array[] = [];
   #isOver = false;
-  /** When the last message arrived, by `performance.now()`. */
+  #isRetired = false;
+  #clearTimer: (() => void) | undefined;
+  /** When the last reply arrived, by `performance.now()`. */
   heardAt = performance.now();
-  /** `onPush` is called with each push, `onEnd` once. */
+  /** The mean round trip. */
+  rttMs = 0;
+  /** Called with each push. */
   onPush: (parts: readonly Reply[]) => void = () => undefined;
-  onEnd: () => void = () => undefined;
+  /** Called each time the patience of a command has passed without a reply. */
+  onSilence: (isRepeated: boolean) => void = () => undefined;
+  /** Called once, with the commands that have no reply. */
+  onEnd = (commands: readonly Command[], error: Error): void => {
+    for (const { reject } of commands) {
+      reject(error);
+    }
+  };
 
   private constructor(socket: Socket) {
     this.#socket = socket;
@@ -69,7 +92,7 @@ export class Connection {
       this.#receive(data);
     };
     socket.onclose = socket.onerror = () => {
-      this.end(connectionError('the connection to the gateway was lost'));
+      this.end(connectionError(LOST));
     };
   }
 
@@ -112,62 +135,88 @@ export class Connection {
     });
   }
 
-  /**
-   * Sends a command, as soon as there is room, and resolves with its reply; rejects when the
-   * connection ends. Once `signal` aborts, a command that still waits for room is not sent.
-   */
-  ask(args: readonly Argument[], signal?: AbortSignal): Promise<Reply> {
-    if (this.#isOver) {
-      return Promise.reject(connectionError('the connection to the gateway was lost'));
-    }
-    if (this.#waiting.length >= WAITING_MAX || this.#waitingBytes >= WAITING_BYTES_MAX) {
-      return Promise.reject(busy());
-    }
-    const command = encodeCommand(args);
+  /** Sends a command and resolves with its reply. */
+  ask(args: readonly Argument[]): Promise<Reply> {
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ resolve, reject, command, signal });
-      this.#waitingBytes += command.length;
-      this.#admit();
+      this.send({ args, resolve, reject, repeats: 0 });
     });
   }
 
-  /** Closes it, and rejects the commands that wait for replies. */
+  /** Sends a command at the end of this turn. */
+  send(command: Command): void {
+    if (this.#isOver || this.#socket.bufferedAmount > BUFFERED_MAX) {
+      command.reject(this.#isOver ? connectionError(LOST) : busy());
+      return;
+    }
+    if (this.#unsent.push(encodeCommand(command.args)) === 1) {
+      queueMicrotask(() => {
+        this.#send();
+      });
+    }
+    this.#pending.push({ command, sentAt: performance.now() });
+    if (this.#clearTimer === undefined) {
+      this.#watchSilence(false);
+    }
+  }
+
+  /** Whether a write is under way that a command must not overtake. */
+  isAheadOf([name, key]: readonly Argument[]): boolean {
+    return this.#pending.some(
+      ({ command: { args, signal } }) =>
+        signal?.aborted === false &&
+        !isRead(args) &&
+        (args[1] === key || args[0] === 'TC.WIPE' || name === 'TC.WIPE'),
+    );
+  }
+
+  /** Has it end when its commands, which it returns, are answered or out of time. */
+  retire(): Command[] {
+    const [commands, now] = [this.#pending.map(({ command }) => command), performance.now()];
+    const end = commands.reduce((last, { signal }) => Math.max(last, signal?.endsAt ?? 0), now);
+    this.#isRetired = true;
+    this.onPush = () => undefined;
+    this.#clearTimer?.();
+    this.#clearTimer = setIdleTimer(
+      () => {
+        this.end(connectionError('the gateway does not answer'));
+      },
+      Math.min(end - now, DELAY_MAX_MS),
+    );
+    return commands;
+  }
+
+  /** Closes it. */
   end(error: Error): void {
     if (this.#isOver) {
       return;
     }
     this.#isOver = true;
+    this.#clearTimer?.();
     this.#socket.onmessage = this.#socket.onclose = null;
     this.#socket.onerror = () => undefined;
     this.#socket.close();
-    for (const { reject } of [...this.#pending.splice(0), ...this.#waiting.splice(0)]) {
-      reject(error);
-    }
-    this.onEnd();
+    const commands = this.#pending.splice(0).map(({ command }) => command);
+    this.onEnd(commands, error);
   }
 
-  /** Takes the commands for which there is room out of the queue. */
-  #admit(): void {
-    const hasRoom = (): boolean =>
-      this.#pending.length === 0 ||
-      (this.#pending.length < CALLS_MAX && this.#socket.bufferedAmount <= BUFFERED_MAX);
-    let taken = 0;
-    while (taken < this.#waiting.length && hasRoom()) {
-      const next = this.#waiting[taken++]!;
-      this.#waitingBytes -= next.command.length;
-      if (next.signal?.aborted === true) {
-        next.reject(next.signal.reason as Error);
-        continue;
-      }
-      if (this.#unsent.length === 0) {
-        queueMicrotask(() => {
-          this.#send();
-        });
-      }
-      this.#unsent.push(next.command);
-      this.#pending.push(next);
+  /** Calls {@link onSilence} while commands wait and nothing arrives. */
+  #watchSilence(wasSilent: boolean): void {
+    const [first] = this.#pending;
+    this.#clearTimer = undefined;
+    if (first === undefined) {
+      return;
     }
-    this.#waiting.splice(0, taken);
+    const [{ heardAt }, now] = [this, performance.now()];
+    const since = wasSilent ? now : Math.max(heardAt, first.sentAt);
+    const look = (): void => {
+      const isSilent = this.heardAt === heardAt;
+      this.#watchSilence(isSilent);
+      if (isSilent) {
+        this.onSilence(wasSilent);
+      }
+    };
+    const patienceMs = patienceOf(first.command.signal, first.sentAt, this.rttMs);
+    this.#clearTimer = setIdleTimer(look, Math.max(0, since + patienceMs - now));
   }
 
   /** Sends the commands of this turn in as few frames as possible. */
@@ -199,7 +248,7 @@ export class Connection {
   }
 
   #receive(data: unknown): void {
-    this.heardAt = performance.now();
+    const now = performance.now();
     let answers: ReturnType<typeof decodeAll>;
     try {
       answers = decodeAll(new Uint8Array(data as ArrayBuffer));
@@ -217,8 +266,12 @@ export class Connection {
         this.end(connectionError('the gateway answered what was not asked'));
         return;
       }
-      pending.resolve(answer);
+      this.heardAt = now;
+      this.rttMs = meanOf(this.rttMs, now - pending.sentAt);
+      pending.command.resolve(answer);
     }
-    this.#admit();
+    if (this.#isRetired && this.#pending.length === 0) {
+      this.end(connectionError(LOST));
+    }
   }
 }

@@ -5,16 +5,17 @@
  * without WebSockets. The commands of one turn of the event loop share a body, so no I/O of one
  * request is used by another. Changes cannot be watched.
  *
- * After a failure the next gateway is used, if there are several. The failed commands may have
- * acted, so they are not repeated.
+ * After a failure or silence the next gateway is used, if there are several, and reads are sent
+ * there again. Other commands may have acted.
  */
 
-import { onAbort } from '../../base/waiting.js';
+import { checkAborted, onAbort, within } from '../../base/waiting.js';
 import { joinBytes } from '../../cluster/links/bytes.js';
 import { connectionError } from '../../cluster/links/cluster-errors.js';
 import { CacheError } from '../../base/errors.js';
 import { plainToken } from '../../base/token.js';
-import type { EngineServer } from '../engine-store.js';
+import type { CallSignal, EngineServer } from '../engine-store.js';
+import { isRead, patienceOf } from './connection.js';
 import { busy, checkEngine, errorOf, lockedOut } from './refusal.js';
 import {
   decodeAll,
@@ -52,6 +53,7 @@ export class FetchLink implements GatewayTransport {
   #isKnown = false;
   #state: EngineServer['state'] = 'suspect';
   #rttMs = 0;
+  #heardAt = 0;
   #isClosed = false;
 
   constructor(addresses: readonly GatewayAddress[], token: Token) {
@@ -68,7 +70,33 @@ export class FetchLink implements GatewayTransport {
     await this.ask(['PING'], AbortSignal.timeout(PATIENCE_MS));
   }
 
-  async ask(args: readonly Argument[], signal: AbortSignal): Promise<Reply> {
+  async ask(
+    args: readonly Argument[],
+    signal: CallSignal,
+    repeats = isRead(args) ? this.#addresses.length - 1 : 0,
+  ): Promise<Reply> {
+    const [address, start] = [this.#addresses[0]!, performance.now()];
+    const answer = this.#askOnce(args, signal);
+    if (repeats === 0) {
+      return answer;
+    }
+    try {
+      const early = await within(patienceOf(signal, start, this.#rttMs), answer);
+      if (early !== undefined || this.#heardAt > start) {
+        return await answer;
+      }
+    } catch (error) {
+      if ((error as CacheError).code !== 'ERR_CACHE_CONNECTION') {
+        throw error;
+      }
+    }
+    this.#leave(address);
+    const again = this.ask(args, signal, repeats - 1);
+    return Promise.any([answer, again]).catch(() => again);
+  }
+
+  async #askOnce(args: readonly Argument[], signal: AbortSignal): Promise<Reply> {
+    checkAborted(signal);
     const command = encodeCommand(args);
     let body = this.#body;
     if (
@@ -87,7 +115,9 @@ export class FetchLink implements GatewayTransport {
     const at = body.commands.push(command) - 1;
     body.signals.push(signal);
     body.length += command.length;
-    return (await body.answers)[at]!;
+    const answer = (await body.answers)[at]!;
+    checkAborted(signal);
+    return answer;
   }
 
   watch(): Promise<never> {
@@ -114,11 +144,11 @@ export class FetchLink implements GatewayTransport {
     const greeting = this.#isKnown ? [] : [encodeCommand(HELLO)];
     const address = this.#addresses[0]!;
     try {
-      const bytes = await this.#post(
-        address,
-        joinBytes([...greeting, ...commands]),
-        lastOf(signals),
-      );
+      // Waiting for a token may outlast some of the calls.
+      const live = (): Uint8Array[] =>
+        commands.map((command, at) => (signals[at]!.aborted ? encodeCommand(['PING']) : command));
+      const body = (): Uint8Array => joinBytes([...greeting, ...live()]);
+      const bytes = await this.#post(address, body, lastOf(signals));
       const answers = decodeAll(bytes) as Reply[];
       if (greeting.length > 0) {
         checkEngine(answers.shift());
@@ -128,22 +158,31 @@ export class FetchLink implements GatewayTransport {
         throw connectionError('the gateway did not answer all that was asked');
       }
       this.#state = 'up';
-      this.#rttMs = performance.now() - start;
+      this.#heardAt = performance.now();
+      this.#rttMs = this.#heardAt - start;
       return answers;
     } catch (error) {
       this.#state = 'down';
-      // Another call may have changed the gateway already.
-      if (this.#addresses.length > 1 && this.#addresses[0] === address) {
-        this.#addresses.push(this.#addresses.shift()!);
-        this.#isKnown = false;
-      }
+      this.#leave(address);
       throw error instanceof CacheError
         ? error
         : connectionError('no answer from the gateway', error);
     }
   }
 
-  async #post(address: GatewayAddress, body: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+  /** Goes on to the next gateway, unless another call has. */
+  #leave(address: GatewayAddress): void {
+    if (this.#addresses.length > 1 && this.#addresses[0] === address) {
+      this.#addresses.push(this.#addresses.shift()!);
+      this.#isKnown = false;
+    }
+  }
+
+  async #post(
+    address: GatewayAddress,
+    body: () => Uint8Array,
+    signal: AbortSignal,
+  ): Promise<Uint8Array> {
     for (;;) {
       const kept = this.#given;
       const given =
@@ -155,7 +194,7 @@ export class FetchLink implements GatewayTransport {
           'content-type': 'application/vnd.tidecache.resp3',
           ...(token !== undefined && { authorization: `Bearer ${token}` }),
         },
-        body: body as Uint8Array<ArrayBuffer>,
+        body: body() as Uint8Array<ArrayBuffer>,
         signal,
         // A redirect would send the token to another server.
         redirect: 'manual',

@@ -1,47 +1,59 @@
 /**
  * Sends commands to a gateway over one WebSocket, which is opened with the first command and again
- * when it was lost; to the next gateway, if there are several and one does not answer.
+ * when it was lost; to the next gateway, if there are several. Reads are then sent again.
  *
  * A connection is used once the gateway has said which engine it has. While changes are watched, it
  * is kept open and pinged.
+ *
+ * A silent connection may be dead, or carry a large value slowly. So it is replaced but stays open
+ * for the commands that it has, and for later ones that must not overtake its writes.
  */
 
-import { onAbort, within } from '../../base/waiting.js';
+import { reasonOf, within } from '../../base/waiting.js';
 import { connectionError } from '../../cluster/links/cluster-errors.js';
 import { setIdleTimer } from '../../base/clock.js';
 import type { WebSocketConstructor } from '../../base/web-socket.js';
 import { CacheError } from '../../base/errors.js';
-import type { EngineServer } from '../engine-store.js';
-import { meanOf } from '../opening.js';
-import { Connection } from './connection.js';
+import type { CallSignal, EngineServer } from '../engine-store.js';
+import { Connection, isRead, type Command } from './connection.js';
 import { checkEngine, errorOf } from './refusal.js';
 import { HELLO, ErrorReply, type Reply, type Argument } from './resp.js';
 import type { GatewayTransport, GatewayAddress, Token } from './gateway-store.js';
 
 /** The shortest and the longest pause between attempts to connect. */
 const PAUSE_MIN_MS = 50;
-const PAUSE_MAX_MS = 5000;
+const PAUSE_MAX_MS = 2000;
+/** After this time an attempt to connect may be dead, and another begins beside it. */
+const ATTEMPT_MS = 2000;
 /** How often a watched connection is pinged, and how long a reply may take. */
 const ASK_MS = 15_000;
 const PATIENCE_MS = 5000;
 
+const CLOSED = 'the engine is closed';
+
 /** The connection to one of several gateways. */
 export class GatewayLink implements GatewayTransport {
-  /** The first one is in use, or tried next. */
-  readonly #addresses: GatewayAddress[];
+  readonly #addresses: readonly GatewayAddress[];
+  /** The gateway that was used last, and the number of the one to try next. */
+  #used: GatewayAddress;
+  #next = 0;
   readonly #WebSocket: WebSocketConstructor;
   #token: Token;
   #connection: Connection | undefined;
+  readonly #retired = new Set<Connection>();
   #opening: Promise<Connection> | undefined;
+  #openingAt = 0;
+  /** The commands that wait for a connection. */
+  #unsent: Command[] = [];
   #failures = 0;
   #nextAt = 0;
-  #rttMs = 0;
   #isClosed = false;
   #clearTimer: (() => void) | undefined;
   #watch: { tell: (parts: readonly Reply[]) => void; lost: () => void } | undefined;
 
   constructor(addresses: readonly GatewayAddress[], WebSocket: WebSocketConstructor, token: Token) {
-    this.#addresses = [...addresses];
+    this.#addresses = addresses;
+    this.#used = addresses[0]!;
     this.#WebSocket = WebSocket;
     this.#token = token;
   }
@@ -50,37 +62,16 @@ export class GatewayLink implements GatewayTransport {
     this.#token = token ?? this.#token;
   }
 
-  async ask(args: readonly Argument[], signal: AbortSignal): Promise<Reply> {
-    const connection = await this.open(signal);
-    const start = performance.now();
-    const stop = onAbort(signal, () => {
-      // Nothing has arrived since: the connection may be dead.
-      if (connection.heardAt < start) {
-        connection.end(connectionError('the gateway does not answer'));
-      }
+  ask(args: readonly Argument[], signal: CallSignal): Promise<Reply> {
+    const repeats = isRead(args) ? this.#addresses.length : 0;
+    return new Promise((resolve, reject) => {
+      this.#send({ args, signal, resolve, reject, repeats });
     });
-    try {
-      const answer = await connection.ask(args, signal);
-      this.#measure(performance.now() - start);
-      return answer;
-    } finally {
-      stop();
-    }
   }
 
   /** Resolves with an open connection. */
-  async open(signal?: AbortSignal): Promise<Connection> {
-    if (this.#isClosed) {
-      throw connectionError('the engine is closed');
-    }
-    if (this.#connection !== undefined) {
-      return this.#connection;
-    }
-    this.#opening ??= this.#connect().finally(() => {
-      this.#opening = undefined;
-    });
-    signal?.throwIfAborted();
-    return this.#opening;
+  async open(): Promise<Connection> {
+    return this.#connection ?? this.#openAnother();
   }
 
   async watch(tell: (parts: readonly Reply[]) => void, lost: () => void): Promise<() => void> {
@@ -100,73 +91,134 @@ export class GatewayLink implements GatewayTransport {
   server(): EngineServer {
     const isUp = this.#connection !== undefined;
     const state = isUp ? 'up' : this.#failures > 0 ? 'down' : 'suspect';
-    return { id: this.#addresses[0]!.id, state, rttMs: this.#rttMs };
+    return { id: this.#used.id, state, rttMs: this.#connection?.rttMs ?? 0 };
   }
 
   close(): void {
     this.#isClosed = true;
     this.#watch = undefined;
     this.#clearTimer?.();
-    this.#connection?.end(connectionError('the engine is closed'));
+    for (const connection of [this.#connection, ...this.#retired]) {
+      connection?.end(connectionError(CLOSED));
+    }
   }
 
-  async #connect(): Promise<Connection> {
-    const waitMs = this.#nextAt - performance.now();
-    if (waitMs > 0) {
-      await new Promise((resolve) => {
-        setTimeout(resolve, waitMs);
+  #send(command: Command): void {
+    let connection = this.#connection;
+    for (const retired of this.#retired) {
+      connection = retired.isAheadOf(command.args) ? retired : connection;
+    }
+    if (command.signal?.aborted === true) {
+      command.reject(reasonOf(command.signal));
+    } else if (connection === undefined) {
+      this.#unsent.push(command);
+      void this.#openAnother();
+    } else {
+      connection.send(command);
+    }
+  }
+
+  /** Opens a connection, or joins a recent attempt. The failure of the last one fails all calls. */
+  #openAnother(): Promise<Connection> {
+    if (this.#opening === undefined || performance.now() > this.#openingAt + ATTEMPT_MS) {
+      this.#unsent = this.#unsent.filter(({ signal }) => signal?.aborted !== true);
+      const opening = this.#connect();
+      [this.#opening, this.#openingAt] = [opening, performance.now()];
+      opening.catch((error: unknown) => {
+        if (this.#opening === opening) {
+          this.#opening = undefined;
+          for (const { reject } of this.#unsent.splice(0)) {
+            reject(error as Error);
+          }
+        }
       });
     }
-    let connection: Connection;
-    try {
-      connection = await this.#connectToAny();
-    } catch (error) {
-      this.#failures++;
-      const most = Math.min(PAUSE_MAX_MS, PAUSE_MIN_MS * 2 ** this.#failures);
-      this.#nextAt = performance.now() + PAUSE_MIN_MS + Math.random() * (most - PAUSE_MIN_MS);
-      throw error instanceof CacheError
-        ? error
-        : connectionError('no connection to the gateway', error);
-    }
-    if (this.#isClosed) {
-      connection.end(connectionError('the engine is closed'));
-      throw connectionError('the engine is closed');
-    }
-    this.#failures = 0;
-    this.#connection = connection;
-    connection.onEnd = () => {
-      this.#connection = undefined;
-      this.#watch?.lost();
-      this.#watchAgain();
-    };
-    return connection;
+    return this.#opening;
   }
 
   /** Tries each gateway once; rejects with the error of the last. */
-  async #connectToAny(): Promise<Connection> {
-    for (let left = this.#addresses.length - 1; ; left--) {
+  async #connect(): Promise<Connection> {
+    const start = performance.now();
+    if (this.#nextAt > start) {
+      await new Promise((resolve) => setTimeout(resolve, this.#nextAt - start));
+    }
+    for (let left = this.#addresses.length - 1; !this.#isClosed; left--) {
+      const address = this.#addresses[this.#next++ % this.#addresses.length]!;
       let connection: Connection | undefined;
       try {
         const token = typeof this.#token === 'function' ? await this.#token() : this.#token;
-        connection = await Connection.open(this.#addresses[0]!.url, token, this.#WebSocket);
-        await this.#greet(connection);
-        return connection;
+        connection = await Connection.open(address.url, token, this.#WebSocket);
+        checkEngine(await prompt(connection, connection.ask(HELLO)));
+        return this.#use(connection, address, start);
       } catch (error) {
         connection?.end(connectionError('the connection is given up'));
-        this.#addresses.push(this.#addresses.shift()!);
-        if (left === 0 || this.#isClosed) {
-          throw error;
+        if (left === 0) {
+          const most = Math.min(PAUSE_MAX_MS, PAUSE_MIN_MS * 2 ** ++this.#failures);
+          this.#nextAt = performance.now() + PAUSE_MIN_MS + Math.random() * (most - PAUSE_MIN_MS);
+          throw error instanceof CacheError
+            ? error
+            : connectionError('no connection to the gateway', error);
         }
       }
     }
+    throw connectionError(CLOSED);
   }
 
-  /** Checks that there is an engine behind the connection. */
-  async #greet(connection: Connection): Promise<void> {
-    const start = performance.now();
-    const reply = await prompt(connection, connection.ask(HELLO));
-    this.#measure(performance.now() - start);
-    checkEngine(reply);
+  /** Uses a new connection, unless the present one has answered since its attempt began. */
+  #use(connection: Connection, address: GatewayAddress, start: number): Connection {
+    if (this.#isClosed) {
+      throw connectionError(CLOSED);
+    }
+    [this.#opening, this.#failures, this.#nextAt] = [undefined, 0, 0];
+    if (this.#connection !== undefined && this.#connection.heardAt > start) {
+      connection.end(connectionError('the connection is given up'));
+      this.#next = this.#addresses.indexOf(this.#used) + 1;
+      return this.#connection;
+    }
+    connection.onSilence = (isRepeated) => {
+      if (isRepeated) {
+        this.#retire();
+      }
+      void this.#openAnother();
+    };
+    connection.onEnd = (commands, error) => {
+      if (!this.#retired.delete(connection)) {
+        this.#lose();
+      }
+      for (const command of commands) {
+        if (command.repeats-- > 0) {
+          this.#send(command);
+        } else {
+          command.reject(error);
+        }
+      }
+    };
+    this.#retire();
+    [this.#connection, this.#used] = [connection, address];
+    for (const command of this.#unsent.splice(0)) {
+      this.#send(command);
+    }
+    return connection;
+  }
+
+  /** Stops using a silent connection. Its reads go to the next gateway, too. */
+  #retire(): void {
+    const connection = this.#connection;
+    if (connection === undefined) {
+      return;
+    }
+    this.#retired.add(connection);
+    this.#lose();
+    for (const command of connection.retire().filter(({ repeats }) => repeats > 1)) {
+      this.#unsent.push({ ...command, repeats: command.repeats - 1 });
+      Object.assign(command, { repeats: 0, reject: () => undefined });
+    }
+  }
+
+  #lose(): void {
+    this.#connection = undefined;
+    this.#watch?.lost();
+    this.#watchAgain();
   }
 
   async #startWatch(connection: Connection): Promise<void> {
@@ -213,10 +265,6 @@ export class GatewayLink implements GatewayTransport {
           this.#watchAgain();
         });
     }, PAUSE_MIN_MS);
-  }
-
-  #measure(tookMs: number): void {
-    this.#rttMs = meanOf(this.#rttMs, tookMs);
   }
 }
 

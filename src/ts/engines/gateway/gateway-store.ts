@@ -15,7 +15,7 @@ import type {
   StoreLease,
 } from '../engine-store.js';
 import { lifeText, unwrapValue, ValueWrapper, versionBytes } from '../stored-value.js';
-import { errorOf } from './refusal.js';
+import { busy, errorOf } from './refusal.js';
 import { ErrorReply, HELLO, textOf, type Reply, type Argument } from './resp.js';
 
 /** What opens a gateway. */
@@ -44,10 +44,12 @@ export interface GatewayTransport {
 
 /** A gateway without guards is asked again after this time: it may have been upgraded. */
 const UPGRADE_MS = 60_000;
+/** How many calls may wait for room. */
+const WAITING_MAX = 100_000;
 
 /** The entries below a prefix, by a gateway. */
 export class GatewayStore implements EngineStore {
-  readonly ownsQueue = true;
+  readonly isAtEdge = 'WebSocketPair' in globalThis || 'EdgeRuntime' in globalThis;
   readonly #link: GatewayTransport;
   readonly #prefix: string;
   readonly #values = new ValueWrapper();
@@ -58,6 +60,10 @@ export class GatewayStore implements EngineStore {
   constructor(link: GatewayTransport, prefix: string) {
     this.#link = link;
     this.#prefix = prefix;
+  }
+
+  refuse(waiting: number): Error | undefined {
+    return waiting < WAITING_MAX ? undefined : busy();
   }
 
   async connect(): Promise<void> {
