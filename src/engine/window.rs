@@ -26,7 +26,7 @@ pub(crate) fn within<F: Future>(
     CALL.scope((Instant::now(), limit), timeout(limit, call))
 }
 
-/// The window of one connection.
+/// The window of one line.
 #[derive(Default)]
 pub(crate) struct Window {
     state: Shared<WindowState>,
@@ -42,6 +42,8 @@ struct WindowState {
     /// The round trip without a queue, and the last one.
     least: Option<Duration>,
     last: Duration,
+    /// When a command last found no room.
+    full_at: Option<Instant>,
 }
 
 /// A command under way.
@@ -72,6 +74,7 @@ impl Window {
                     let number = state.under_way;
                     break Place { window: self, start, limit, number, is_answered: false };
                 }
+                state.full_at = Some(start);
             }
             self.room.notified().await;
         };
@@ -96,7 +99,7 @@ impl Drop for Place<'_> {
             let drained = state.size.unwrap_or(fits).min(fits / 2);
             Some(if self.is_answered { fits } else { drained }.max(SIZE_MIN))
         } else {
-            let is_wanted = state.size.is_some() && self.window.turn.try_lock().is_err();
+            let is_wanted = state.full_at.is_some_and(|at| at.elapsed() < 2 * self.limit);
             is_wanted.then_some(fits.max(2 * self.number))
         };
         (state.under_way, state.last) = (state.under_way - 1, took);

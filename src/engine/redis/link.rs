@@ -29,13 +29,13 @@ use crate::engine::window::{OVERLOADED, Window};
 pub(super) struct Link {
     pub(super) server: Server,
     connector: Arc<Connector>,
+    window: Window,
     connection: Reconnecting<Arc<Connection>, RedisFailure>,
 }
 
 /// An open connection.
 pub(super) struct Connection {
     socket: MultiplexedConnection,
-    window: Window,
     answered_at: Shared<Instant>,
     is_lost: AtomicBool,
     /// Ends the commands under way.
@@ -53,13 +53,13 @@ pub(super) struct Connector {
 
 impl Link {
     pub(super) fn new(connector: Arc<Connector>, server: Server) -> Self {
-        Self { server, connector, connection: Reconnecting::new() }
+        Self { server, connector, window: Window::default(), connection: Reconnecting::new() }
     }
 
     /// Sends a command once; `is_asking` if it is about a slot that the server is receiving.
     pub(super) async fn send(&self, request: &Cmd, is_asking: bool) -> RedisResult<Value> {
         let connection = self.connection().await?;
-        let answer = pin!(connection.window.run(|| connection.send(request, is_asking)));
+        let answer = pin!(self.window.run(|| connection.send(request, is_asking)));
         match select(pin!(connection.abandoned.wait()), answer).await {
             Either::Left(_) => Err(RedisFailure::lost("the connection has gone silent")),
             Either::Right((answer, _)) => answer.ok_or_else(|| RedisFailure::of(OVERLOADED))?,
@@ -182,9 +182,9 @@ impl Connector {
         let loading = join(all.exec_async(&mut same), read_only.exec_async(&mut socket));
         let (_, answer) = timeout(PING_TIMEOUT, loading).await?;
         self.takes_flags.store(!answer.is_err_and(|error| error.code() == Some("ERR")), Relaxed);
-        let (window, is_lost, abandoned) = Default::default();
+        let (is_lost, abandoned) = Default::default();
         let answered_at = Shared::new(Instant::now());
-        Ok(Arc::new(Connection { socket, window, answered_at, is_lost, abandoned }))
+        Ok(Arc::new(Connection { socket, answered_at, is_lost, abandoned }))
     }
 
     /// Sends, on a new connection, a script that changes nothing but waits as a write does.
