@@ -43,7 +43,7 @@ const COHORT_SHARE = 1 / 128;
 const WINDOW_START = 512;
 const WINDOW_MIN = 8;
 /** A call from the queue needs so many times the last latency, up to this share of its time. */
-const MARGIN = 1.5;
+const MARGIN = 2;
 const NEEDED_SHARE_MAX = 7 / 8;
 
 /** The calls under way and those that wait. */
@@ -182,21 +182,12 @@ export class EngineCalls {
     this.#onEnd();
     while (this.#head < this.#queue.length) {
       const call = this.#queue[this.#head]!;
-      if (call.cohort.calls.has(call)) {
+      const now = performance.now();
+      if (call.cohort.calls.has(call) && !this.#isPassedOver(call.cohort, now)) {
         if (this.#underWay >= this.#window) {
           break;
         }
-        const now = performance.now();
-        const { signal, timeoutMs } = call.cohort;
-        const endsAt = now + Math.min(MARGIN * this.#queuedMs, NEEDED_SHARE_MAX * timeoutMs);
-        // In one burst no call would gain by it. A call beyond its end has been given time back.
-        const isPassed =
-          now < signal.endsAt &&
-          signal.endsAt < endsAt &&
-          endsAt < this.#queue.at(-1)!.cohort.signal.endsAt;
-        if (!isPassed) {
-          this.#send(call, now, true);
-        }
+        this.#send(call, now, true);
       }
       this.#head++;
     }
@@ -204,6 +195,13 @@ export class EngineCalls {
       this.#queue = this.#queue.slice(this.#head);
       this.#head = 0;
     }
+  }
+
+  /** Whether a call from the queue would end too late, and a newer one would not. */
+  #isPassedOver({ signal, timeoutMs }: Cohort, now: number): boolean {
+    const doneAt = now + Math.min(MARGIN * this.#queuedMs, NEEDED_SHARE_MAX * timeoutMs);
+    const newest = this.#queue.at(-1)!.cohort.signal;
+    return this.#queuedMs > 0 && signal.endsAt < doneAt && doneAt < newest.endsAt;
   }
 
   #expire(cohort: Cohort): void {

@@ -32,6 +32,7 @@ export interface NodeRedisClient extends Connectable {
     readonly disableOfflineQueue?: boolean;
   };
   sendCommand(args: readonly Argument[], options?: object): Promise<unknown>;
+  withCommandOptions(options: object): NodeRedisClient;
   duplicate(options: object): NodeRedisClient;
   subscribe(channel: string, listener: (message: unknown) => void, raw: true): Promise<unknown>;
 }
@@ -67,13 +68,15 @@ export function clientLink(client: NodeRedisClient): RedisLink {
   ignoreErrors(client);
   const master = masterOf(serverName(client.options?.socket), client);
   const endOfAttempt = nextEvent(client, ['ready', 'error', 'end']);
+  // The library merges a command's options into these, which is faster if it adds no name.
+  const sender = client.withCommandOptions(sending());
   return {
     canListen: true,
     open: () =>
       client.isOpen && client.isReady === false && client.options?.disableOfflineQueue === true
         ? endOfAttempt()
         : openOnce(client),
-    send: (_, args, signal) => client.sendCommand(toArguments(args), sending(signal)),
+    send: (_, args, signal) => sender.sendCommand(toArguments(args), sending(signal)),
     masters: () => Promise.resolve([master]),
     servers: () => [{ id: master.id, state: stateOf(client) }],
   };

@@ -10,9 +10,10 @@ import { within } from '../../base/waiting.js';
 import { pause, SILENT_MS } from '../opening.js';
 import type { RedisLink, RedisMaster } from './redis-link.js';
 
-/** How long a new connection may take to answer. */
-const PROBE_MS = 2500;
-/** How much later than the new connection the old one may answer, and the pause between probes. */
+/** The least time between two checks, and how long the new connection of one may take to answer. */
+const CHECK_MS = 750;
+const PROBE_MS = 4000;
+/** How much later than the new connection the old one may answer. */
 const LAG_MS = 250;
 /** A small request that the documented access list allows. */
 const ASK = ['INFO', 'cluster'];
@@ -21,54 +22,55 @@ const ASK = ['INFO', 'cluster'];
 export class SilenceCheck {
   isClosed = false;
   readonly #link: RedisLink;
-  /** The masters that have not answered the request of a check. */
-  readonly #unanswered = new Set<string>();
-  #isChecking = false;
+  /** By master, a request that has no answer yet. It resolves after {@link SILENT_MS} at most. */
+  readonly #unanswered = new Map<string, Promise<unknown>>();
+  #checkedAt = -Infinity;
 
   constructor(link: RedisLink) {
     this.#link = link;
   }
 
-  /** Begins a check, unless one is under way. */
+  /** Begins a check. Checks overlap, since a new connection may be as dead as the old one. */
   check(): void {
-    if (!this.#isChecking) {
-      this.#isChecking = true;
-      void this.#checkAll()
-        .catch(() => undefined)
-        .then(() => (this.#isChecking = false));
+    if (performance.now() - this.#checkedAt > CHECK_MS) {
+      this.#checkedAt = performance.now();
+      this.#checkAll().catch(() => undefined);
     }
   }
 
   async #checkAll(): Promise<void> {
     const masters = (await within(SILENT_MS, this.#link.masters())) ?? [];
-    const answers = await Promise.all(masters.map((master) => this.#answers(master)));
-    const silent = masters.filter((_, at) => !answers[at]);
-    if (silent.length > 0 && !this.isClosed) {
+    const asked = masters.map((master) => this.#unanswered.get(master.id) ?? this.#ask(master));
+    await Promise.all(asked);
+    const isSilent = ({ id }: RedisMaster): boolean =>
+      !this.isClosed && asked.includes(this.#unanswered.get(id)!);
+    if (masters.some(isSilent)) {
       // In a cluster a replica may have taken over.
-      masters.find((_, at) => answers[at])?.readSlots?.();
-      await Promise.all(silent.map((master) => this.#replace(master)));
+      masters.find((master) => !isSilent(master))?.readSlots?.();
     }
+    const replace = async (master: RedisMaster): Promise<void> => {
+      if ((await answersAnew(master)) && isSilent(master)) {
+        this.#unanswered.delete(master.id);
+        await master.reconnect();
+      }
+    };
+    await Promise.all(masters.filter(isSilent).map(replace));
   }
 
-  /** Resolves with whether the connection of a master answers or fails. */
-  async #answers({ id, send }: RedisMaster): Promise<boolean> {
-    if (this.#unanswered.has(id)) {
-      return false;
-    }
-    const end = (): boolean => this.#unanswered.delete(id);
-    this.#unanswered.add(id);
-    await within(SILENT_MS, send(ASK).then(end, end));
-    return !this.#unanswered.has(id);
+  #ask({ id, send }: RedisMaster): Promise<unknown> {
+    const end = (): unknown => this.#unanswered.get(id) === asked && this.#unanswered.delete(id);
+    const asked: Promise<unknown> = within(SILENT_MS, send(ASK).then(end, end));
+    this.#unanswered.set(id, asked);
+    return asked;
   }
+}
 
-  async #replace(master: RedisMaster): Promise<void> {
-    const probe = master.duplicate(() => undefined);
-    const asked = probe.connect().then(() => probe.call(ASK));
-    const answer = await within(PROBE_MS, asked).catch(() => undefined);
-    probe.close();
-    await pause(LAG_MS);
-    if (answer !== undefined && !this.isClosed && this.#unanswered.delete(master.id)) {
-      await master.reconnect();
-    }
-  }
+/** Resolves with whether a master answers on a new connection. */
+async function answersAnew(master: RedisMaster): Promise<boolean> {
+  const probe = master.duplicate(() => undefined);
+  const asked = probe.connect().then(() => probe.call(ASK));
+  const answer = await within(PROBE_MS, asked).catch(() => undefined);
+  probe.close();
+  await pause(LAG_MS);
+  return answer !== undefined;
 }
