@@ -217,6 +217,21 @@ test('one has a lease at a time, until it is given back or ends', async (t) => {
   assert.ok(await two.lease('k', HOUR, signal()));
 });
 
+test('loaders share a guard, which is no entry, and only the first one stores', async (t) => {
+  const store = storeOf(t);
+  const [one, two] = [await store.guard('k', signal()), await store.guard('k', signal())];
+  assert.equal(await read(store, 'k'), undefined);
+  const fill = (guard, value) =>
+    guard.fill(text.encode(value), { flags: 3, ttlMs: HOUR }, signal());
+  assert.deepEqual([await fill(one, 'one'), await fill(two, 'two')], [true, false]);
+  await two.release(signal());
+  assert.equal(await valueOf(store, 'k'), 'one');
+  assert.equal(await store.guard('k', signal()), undefined);
+  const removed = await store.guard('other', signal());
+  assert.equal(await store.delete('other', signal()), false);
+  assert.equal(await fill(removed, 'old'), false);
+});
+
 test('changes are told in their order, by whomever they were made', async (t) => {
   const store = storeOf(t);
   const other = storeOf(t, { bucket: store.bucket });

@@ -189,3 +189,17 @@ test('getOrSet returns what it has loaded while the server takes no writes', asy
   assert.equal(cache.getStats().unstored, 1);
   await assert.rejects(cache.set('page', 1), { code: 'ERR_CACHE_CONNECTION' });
 });
+
+test('a load is stored after its lease has ended, but not after an entry that has', async (t) => {
+  const [one, two] = [0, 1].map(() => open(t, 'ioredis', { prefix: 'guard:' }));
+  const endLease =
+    "redis.call('DEL', 'guard:' .. string.char(255) .. 'lease:' .. ARGV[1]) return 'ended'";
+  await one.getOrSet('slow', () => server.ask('EVAL', endLease, '0', 'slow'));
+  assert.equal(await two.get('slow'), 'ended');
+  await one.getOrSet('short', async () => {
+    await two.set('short', 'new', 1);
+    await until('the entry has ended', async () => !(await two.has('short')));
+    return 'old';
+  });
+  assert.equal(await two.get('short'), undefined);
+});

@@ -90,9 +90,12 @@ test('commands go to the master of their key at once, whatever the settings', as
       if (name === 'gateway') continue;
       assert.equal(await cache.touch(tag, '1h'), true);
       assert.equal(await cache.getOrSet(`${tag}loaded`, () => 1), 1);
+      assert.equal(await cache.getOrSet(`without a tag ${TAGS.indexOf(tag)}`, () => 1), 1);
     }
   });
-  for (const master of masters) assert.doesNotMatch(await master.info('errorstats'), /MOVED/);
+  for (const master of masters) {
+    assert.doesNotMatch(await master.info('errorstats'), /MOVED|CROSSSLOT/);
+  }
 });
 
 test('reads go on while all masters pause writes', async (t) => {
@@ -105,10 +108,15 @@ test('reads go on while all masters pause writes', async (t) => {
   });
 });
 
-test('the keys of a slot that is moving are read and cleared', async (t) => {
+test('the keys of a slot that is moving are read, loaded and cleared', async (t) => {
   t.after(await beginMove(TAGS[0], masters[0], masters[1]));
   await each(async (cache, name) => {
     assert.equal(await cache.get(TAGS[0]), name);
+    if (name !== 'gateway') {
+      await cache.getOrSet(`${TAGS[0]}moving`, () => 'loaded');
+      assert.equal(await cache.get(`${TAGS[0]}moving`), 'loaded');
+      await until('no lease is left', async () => !/lease:/.test(await held(name)));
+    }
     await cache.clear();
     assert.deepEqual(await held(name), []);
   });

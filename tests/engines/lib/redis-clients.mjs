@@ -26,13 +26,14 @@ function twin({ default: Redis, Cluster = Redis.Cluster }) {
           { clusterRetryStrategy: retryStrategy, retryDelayOnFailover: 100, ...options },
         ),
       ),
-    sentinel: (ports) =>
+    sentinel: (ports, options = {}) =>
       ofIoredis(
         new Redis({
           sentinels: ports.map((port) => ({ host, port })),
           name: 'main',
           retryStrategy,
           sentinelRetryStrategy: retryStrategy,
+          ...options,
         }),
       ),
   };

@@ -1,0 +1,159 @@
+/** The links of `redisEngine` and `natsEngine` when they go silent, or get more calls than fit. */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
+import net from 'node:net';
+import { after, before, describe, test } from 'node:test';
+
+import { createCluster, createSentinel } from 'redis';
+
+import { natsEngine } from '../../pkg/nats.js';
+import { redisEngine } from '../../pkg/redis.js';
+import { reservePorts } from '../lib/ports.mjs';
+import { ENDLESS_TIMEOUT_MS, until } from '../lib/wait.mjs';
+import { newCache } from './lib/caches.mjs';
+import { NatsServers } from './lib/nats-servers.mjs';
+import { LIBRARIES } from './lib/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
+
+const host = '127.0.0.1';
+const BRIEF = { timeout: 200 };
+
+let redis, cluster, watched, nats;
+before(async () => {
+  [redis, cluster, watched, nats] = await Promise.all([
+    RedisServers.start(PROGRAMS.redis),
+    RedisServers.masters(PROGRAMS.redis, 3),
+    RedisServers.sentinel(PROGRAMS.redis),
+    NatsServers.start(),
+  ]);
+  // No failover on a busy machine.
+  const patience = ['main', 'down-after-milliseconds', `${ENDLESS_TIMEOUT_MS}`];
+  for (const one of watched.servers.slice(2)) await one.ask('SENTINEL', 'SET', ...patience);
+});
+after(() => Promise.all([redis, cluster, watched, nats].map((servers) => servers.stop())));
+
+/** Resolves with a proxy before a port. `sent` is all that it has passed on to the server. */
+async function lineTo(t, to) {
+  const [port] = await reservePorts(1);
+  const pairs = [];
+  const line = {
+    port,
+    sent: '',
+    /** The connections that exist carry nothing any more, and are not closed. */
+    silence: () => pairs.forEach((pair) => (pair.isSilent = true)),
+    /** Holds the answers back, or lets them pass again. */
+    hold: (isHeld) => pairs.forEach(({ far }) => (isHeld ? far.pause() : far.resume())),
+  };
+  const server = net.createServer((near) => {
+    const far = net.connect(to, host);
+    const pair = { near, far, isSilent: false };
+    pairs.push(pair);
+    near.on('data', (bytes) => pair.isSilent || ((line.sent += bytes), far.write(bytes)));
+    far.on('data', (bytes) => pair.isSilent || near.write(bytes));
+    for (const socket of [near, far]) socket.on('error', () => undefined);
+  });
+  await once(server.listen(port, host), 'listening');
+  t.after(() => {
+    server.close();
+    for (const { near, far } of pairs) [near, far].forEach((socket) => socket.destroy());
+  });
+  return line;
+}
+
+let places = 0;
+/** Returns a cache on a client of Redis; both end with the test. */
+function onRedis(t, { client, end = () => client.destroy() }) {
+  const cache = newCache({ engine: redisEngine({ client, prefix: `${places++}:` }) });
+  t.after(() => cache.close().then(end));
+  return cache;
+}
+
+/** Returns what has a library reach servers through lines. */
+const mapOf = (ports, lines) =>
+  Object.fromEntries(ports.map((to, at) => [`${host}:${to}`, { host, port: lines[at].port }]));
+
+/** By name: the ports of the servers, and what opens a cache on lines to them. */
+const LINKS = {
+  NATS: [
+    () => [nats.servers[0].webPort],
+    (t, [{ port }]) => {
+      const cache = newCache({
+        engine: natsEngine({ servers: `ws://${host}:${port}`, bucket: `b${places++}` }),
+      });
+      t.after(() => cache.close());
+      return cache;
+    },
+  ],
+};
+for (const [name, library] of Object.entries(LIBRARIES)) {
+  LINKS[name] = [() => redis.ports, (t, [{ port }]) => onRedis(t, library.single(port))];
+  LINKS[`${name} to a cluster`] = [
+    () => cluster.ports,
+    (t, lines) => {
+      const [map, { port }] = [mapOf(cluster.ports, lines), lines[0]];
+      if (name !== 'node-redis') return onRedis(t, library.cluster([port], { natMap: map }));
+      const rootNodes = [{ socket: { host, port } }];
+      return onRedis(t, { client: createCluster({ rootNodes, nodeAddressMap: map }) });
+    },
+  ];
+  LINKS[`${name} under Sentinel`] = [
+    () => [watched.port],
+    (t, lines) => {
+      const [map, ports] = [mapOf([watched.port], lines), watched.ports.slice(2)];
+      if (name !== 'node-redis') return onRedis(t, library.sentinel(ports, { natMap: map }));
+      const sentinelRootNodes = ports.map((port) => ({ host, port }));
+      const options = { name: 'main', sentinelRootNodes, nodeAddressMap: map };
+      return onRedis(t, { client: createSentinel(options) });
+    },
+  ];
+}
+
+async function open(t, name) {
+  const [ports, cacheOn] = LINKS[name];
+  const lines = await Promise.all(ports().map((port) => lineTo(t, port)));
+  const cache = cacheOn(t, lines);
+  await cache.connect();
+  return { cache, lines };
+}
+
+describe(
+  'a silent connection is replaced, and no failed write follows',
+  { concurrency: true },
+  () => {
+    for (const name of Object.keys(LINKS)) {
+      test(name, async (t) => {
+        const { cache, lines } = await open(t, name);
+        await cache.set('k', 'before');
+        lines.forEach((line) => line.silence());
+        await assert.rejects(cache.set('k', 'failed', BRIEF), { code: 'ERR_CACHE_CONNECTION' });
+        const read = () => cache.get('k', undefined, BRIEF).catch(() => undefined);
+        assert.equal(await until('a read succeeds', read), 'before');
+      });
+    }
+  },
+);
+
+test('calls that find no room are not sent, and a burst keeps its order', async (t) => {
+  const { cache, lines } = await open(t, 'ioredis');
+  const [line] = lines;
+  line.hold(true);
+  const burst = Array.from({ length: 2000 }, (_, at) => cache.set('k', at));
+  await assert.rejects(cache.set('late', 1, BRIEF), /no room .* it was not sent/);
+  line.hold(false);
+  await Promise.all(burst);
+  assert.equal(await cache.get('k'), 1999);
+  assert.doesNotMatch(line.sent, /late/);
+});
+
+test('an answer counts that has arrived while the event loop was blocked', async (t) => {
+  const cache = onRedis(t, LIBRARIES.ioredis.single(redis.port));
+  await cache.set('k', 1);
+  // Timers are the next thing that the loop turns to.
+  await new Promise(setImmediate);
+  const reading = cache.get('k', undefined, BRIEF);
+  await Promise.resolve();
+  // The server answers the read first, and this takes twice its timeout.
+  execFileSync('redis-cli', ['-p', `${redis.port}`, 'BLPOP', 'none', '0.4']);
+  assert.equal(await reading, 1);
+});
