@@ -8,7 +8,7 @@ use super::nats::Nats;
 use super::redis::Redis;
 use super::store::{EngineInfo, EngineLimits, EngineResult, EntryStore, PutOptions, StoredEntry};
 #[cfg(feature = "node")]
-use crate::wire::KeyScan;
+use crate::{engine::header::Header, wire::KeyScan, wire::Update, wire::UpdateReply};
 
 /// One of the engines that were compiled. It is `Send` and `Sync`, and so are its futures.
 pub(crate) enum AnyStore {
@@ -60,8 +60,13 @@ impl EntryStore for AnyStore {
         with!(self, store => store.read(key).await)
     }
 
-    async fn put(&self, key: &[u8], stored: &[u8], options: PutOptions) -> EngineResult<bool> {
+    async fn put(&self, key: &[u8], stored: &[u8], options: PutOptions<'_>) -> EngineResult<bool> {
         with!(self, store => store.put(key, stored, options).await)
+    }
+
+    #[cfg(feature = "node")]
+    async fn update(&self, update: &Update<'_>, header: Header) -> EngineResult<UpdateReply> {
+        with!(self, store => store.update(update, header).await)
     }
 
     async fn remove(&self, key: &[u8]) -> EngineResult<bool> {
@@ -90,6 +95,14 @@ impl EntryStore for AnyStore {
 
     async fn release(&self, key: &[u8], token: &[u8]) -> EngineResult<bool> {
         with!(self, store => store.release(key, token).await)
+    }
+
+    async fn guard(&self, key: &[u8]) -> EngineResult<Option<Vec<u8>>> {
+        with!(self, store => store.guard(key).await)
+    }
+
+    async fn unguard(&self, key: &[u8], ticket: &[u8]) -> EngineResult<bool> {
+        with!(self, store => store.unguard(key, ticket).await)
     }
 
     async fn wipe(&self, prefix: &[u8]) -> EngineResult<()> {

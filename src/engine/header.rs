@@ -9,11 +9,13 @@ use crate::wire::limits::VALUE_BYTES_MAX;
 
 /// The length of the header.
 pub(crate) const HEADER_BYTES: usize = 20;
+/// The bytes of a header.
+pub(crate) type Header = [u8; HEADER_BYTES];
 
 /// The longest value without a header.
 pub(crate) const PLAIN_BYTES_MAX: usize = VALUE_BYTES_MAX - HEADER_BYTES;
 /// The error for a longer one.
-pub(crate) const LONG: &[u8] = b"ERR the value and its header of 20 bytes are longer than 1 MiB";
+pub(crate) const LONG: &str = "ERR the value and its header of 20 bytes are longer than 1 MiB";
 
 const MARK: u8 = 0xff;
 /// The format that this version reads and writes.
@@ -86,7 +88,7 @@ impl VersionGenerator {
     }
 
     /// Returns a header with the flags of a codec and a new version.
-    pub(crate) fn header(&mut self, flags: u8) -> [u8; HEADER_BYTES] {
+    pub(crate) fn header(&mut self, flags: u8) -> Header {
         let mut header = [0; HEADER_BYTES];
         header[..3].copy_from_slice(&[MARK, FORMAT, flags]);
         header[4..].copy_from_slice(&self.draw());

@@ -22,4 +22,6 @@ pub(crate) mod redis;
 pub(crate) mod shared;
 pub(crate) mod store;
 pub(crate) mod tls;
+#[cfg(feature = "node")]
+pub(crate) mod update;
 pub(crate) mod window;

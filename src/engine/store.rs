@@ -4,14 +4,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::changes::{ChangeFeed, OnChange};
+#[cfg(feature = "node")]
+use super::header::Header;
 use super::header::{FORMAT, newer_version};
 #[cfg(feature = "node")]
-use crate::wire::{self, KeyScan, StoreCondition};
+use crate::wire::{self, KeyScan, StoreCondition, Update, UpdateReply};
 
 /// Entries by key. Stored values begin with a header (`header.rs`).
 ///
 /// Writes that must not happen twice fail rather than being repeated. Nothing continues after a
 /// call has returned.
+///
+/// A load has a *lease*, the right to load, and a *guard*, the right to store what was loaded.
+/// Whatever removes a key removes its guard. The loads of a key share the guard that is there.
 pub(crate) trait EntryStore {
     /// Returns the entry of a key, even if another program has written it.
     async fn find(&self, key: &[u8]) -> EngineResult<Option<StoredEntry>>;
@@ -20,7 +25,11 @@ pub(crate) trait EntryStore {
     async fn read(&self, key: &[u8]) -> EngineResult<Option<Vec<u8>>>;
 
     /// Stores a value; returns whether the condition was met.
-    async fn put(&self, key: &[u8], stored: &[u8], options: PutOptions) -> EngineResult<bool>;
+    async fn put(&self, key: &[u8], stored: &[u8], options: PutOptions<'_>) -> EngineResult<bool>;
+
+    /// Carries out a command atomically. A new value gets this header.
+    #[cfg(feature = "node")]
+    async fn update(&self, update: &Update<'_>, header: Header) -> EngineResult<UpdateReply>;
 
     /// Removes an entry; returns whether it existed.
     async fn remove(&self, key: &[u8]) -> EngineResult<bool>;
@@ -44,7 +53,14 @@ pub(crate) trait EntryStore {
     /// Releases a lease; returns `false` if another token holds it.
     async fn release(&self, key: &[u8], token: &[u8]) -> EngineResult<bool>;
 
-    /// Removes all entries whose keys begin with `prefix`, but no leases.
+    /// Sets the guard of a key and returns the ticket that names it; `None` may be the result if
+    /// the key has an entry.
+    async fn guard(&self, key: &[u8]) -> EngineResult<Option<Vec<u8>>>;
+
+    /// Removes a guard; returns `false` unless the ticket names it.
+    async fn unguard(&self, key: &[u8], ticket: &[u8]) -> EngineResult<bool>;
+
+    /// Removes all entries and guards whose keys begin with `prefix`, but no leases.
     async fn wipe(&self, prefix: &[u8]) -> EngineResult<()>;
 
     /// Returns some keys and the next position, 0 at the end. A full scan returns every key that
@@ -74,23 +90,25 @@ pub(crate) struct StoredEntry {
 
 /// The options of [`EntryStore::put`].
 #[derive(Clone, Copy)]
-pub(crate) struct PutOptions {
+pub(crate) struct PutOptions<'a> {
     /// The lifetime in milliseconds; `None` is forever.
     pub(crate) ttl_ms: Option<u64>,
-    pub(crate) condition: WriteCondition,
+    pub(crate) condition: WriteCondition<'a>,
 }
 
 /// The condition of a write, checked by the engine.
 #[derive(Clone, Copy)]
-pub(crate) enum WriteCondition {
+pub(crate) enum WriteCondition<'a> {
     Always,
     IfAbsent,
     IfPresent,
     IfVersion([u8; 16]),
+    /// There is no entry, and the guard of this ticket is still there. It ends with the write.
+    IfGuarded(&'a [u8]),
 }
 
 #[cfg(feature = "node")]
-impl From<StoreCondition> for WriteCondition {
+impl From<StoreCondition> for WriteCondition<'_> {
     fn from(condition: StoreCondition) -> Self {
         match condition {
             StoreCondition::Always => Self::Always,
@@ -101,7 +119,7 @@ impl From<StoreCondition> for WriteCondition {
 }
 
 #[cfg(feature = "node")]
-impl From<wire::Condition> for WriteCondition {
+impl From<wire::Condition> for WriteCondition<'_> {
     fn from(condition: wire::Condition) -> Self {
         match condition {
             wire::Condition::Always => Self::Always,
@@ -185,6 +203,9 @@ const ERROR_CHARS_MAX: usize = 300;
 
 const FOREIGN: &str = "FOREIGN the value of this key was written by another program; \
     give the cache its own prefix";
+
+/// How long a guard stays that nobody removes: longer than any load.
+pub(crate) const GUARD_MS: u64 = 3_600_000;
 
 /// The timeout for health checks, and for opening and closing connections.
 pub(crate) const PING_TIMEOUT: Duration = Duration::from_secs(2);

@@ -26,6 +26,19 @@ pub(crate) fn within<F: Future>(
     CALL.scope((Instant::now(), limit), timeout(limit, call))
 }
 
+/// Returns the running call, so that another task can work [`for_call`].
+pub(crate) fn running_call() -> Option<(Instant, Duration)> {
+    CALL.try_with(|call| *call).ok()
+}
+
+/// Has the commands of `work` wait in windows as those of a call do.
+pub(crate) async fn for_call<F: Future>(call: Option<(Instant, Duration)>, work: F) -> F::Output {
+    match call {
+        Some(call) => CALL.scope(call, work).await,
+        None => work.await,
+    }
+}
+
 /// The window of one line.
 #[derive(Default)]
 pub(crate) struct Window {

@@ -312,6 +312,10 @@ impl<'a> Command<'a> {
                 EngineCommand::Store { key, .. }
                 | EngineCommand::Extend { key, .. }
                 | EngineCommand::Claim { key, .. }
+                | EngineCommand::Hold { key, .. }
+                | EngineCommand::Guard { key }
+                | EngineCommand::Fill { key, .. }
+                | EngineCommand::Unguard { key, .. }
                 | EngineCommand::Yield { key, .. } => writing(Target::Key(key)),
                 EngineCommand::Wipe { prefix } => writing(Target::Prefix(prefix)),
             },

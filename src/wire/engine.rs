@@ -8,7 +8,11 @@
 //! | `TC.STORE key stored ttl [NX \| IF version]` | 1, or 0 if the condition was not met |
 //! | `TC.EXTEND key ttl` | 1, or 0 if there is no entry |
 //! | `TC.CLAIM key token ttl` | 1, or 0 while another client has the lock to load the key |
+//! | `TC.HOLD key token ttl` | 1, or 0 if this token does not have the lock |
 //! | `TC.YIELD key token` | 1, or 0 if another client has the lock |
+//! | `TC.GUARD key` | the ticket of the key's guard; it may be null if there is an entry |
+//! | `TC.FILL key stored ttl ticket` | 1, or 0 if there is an entry or the guard is gone |
+//! | `TC.UNGUARD key ticket` | 1, or 0 if the guard is gone |
 //! | `TC.WIPE [prefix]` | OK: all keys with the prefix are removed |
 //! | `TC.WATCH ON \| OFF` | OK; then a push for each change |
 //!
@@ -70,6 +74,38 @@ pub enum EngineCommand<'a> {
         /// The token of the `TC.CLAIM`.
         token: &'a [u8],
     },
+    /// `TC.HOLD key token ttl`
+    Hold {
+        /// The key.
+        key: &'a [u8],
+        /// The token of the `TC.CLAIM`.
+        token: &'a [u8],
+        /// When the lock ends, in milliseconds from now; not zero.
+        ttl_ms: u64,
+    },
+    /// `TC.GUARD key`: a load begins. Whatever removes the key removes its guard.
+    Guard {
+        /// The key.
+        key: &'a [u8],
+    },
+    /// `TC.FILL key stored ttl ticket`
+    Fill {
+        /// The key.
+        key: &'a [u8],
+        /// Header and value.
+        stored: &'a [u8],
+        /// The TTL in milliseconds, not zero; `None` for no deadline.
+        ttl_ms: Option<u64>,
+        /// The answer to the `TC.GUARD`.
+        ticket: &'a [u8],
+    },
+    /// `TC.UNGUARD key ticket`
+    Unguard {
+        /// The key.
+        key: &'a [u8],
+        /// The answer to the `TC.GUARD`.
+        ticket: &'a [u8],
+    },
     /// `TC.WIPE [prefix]`
     Wipe {
         /// The prefix of the keys to remove; empty for all keys.
@@ -101,8 +137,22 @@ impl<'a> EngineCommand<'a> {
             b"FETCH" => keys("tc.fetch", words).map(|keys| EngineCommand::Fetch { keys }),
             b"STORE" => store(words),
             b"EXTEND" => extend(words),
-            b"CLAIM" => claim(words),
-            b"YIELD" => yielded(words),
+            b"CLAIM" => lease("tc.claim", words).map(|(key, token, ttl_ms)| Self::Claim {
+                key,
+                token,
+                ttl_ms,
+            }),
+            b"HOLD" => lease("tc.hold", words).map(|(key, token, ttl_ms)| Self::Hold {
+                key,
+                token,
+                ttl_ms,
+            }),
+            b"YIELD" => short("tc.yield", words).map(|[key, token]| Self::Yield { key, token }),
+            b"GUARD" => short("tc.guard", words).map(|[key]| Self::Guard { key }),
+            b"FILL" => fill(words),
+            b"UNGUARD" => {
+                short("tc.unguard", words).map(|[key, ticket]| Self::Unguard { key, ticket })
+            }
             b"WIPE" => wipe(words),
             b"WATCH" => watch(words),
             _ => return None,
@@ -142,15 +192,27 @@ fn extend(words: Words<'_>) -> Result<EngineCommand<'_>, CommandError> {
     Ok(EngineCommand::Extend { key: checked(key)?, ttl_ms: ttl_ms("tc.extend", ttl)? })
 }
 
-fn claim(words: Words<'_>) -> Result<EngineCommand<'_>, CommandError> {
-    let [key, token, ttl] = exactly("tc.claim", words)?;
-    let ttl_ms = ttl_ms("tc.claim", ttl)?.ok_or(CommandError::Ttl("tc.claim"))?;
-    Ok(EngineCommand::Claim { key: checked(key)?, token: checked(token)?, ttl_ms })
+/// Parses a key, a token and a TTL.
+fn lease<'a>(
+    name: &'static str,
+    words: Words<'a>,
+) -> Result<(&'a [u8], &'a [u8], u64), CommandError> {
+    let [key, token, ttl] = short(name, words)?;
+    Ok((key, token, ttl_ms(name, ttl)?.ok_or(CommandError::Ttl(name))?))
 }
 
-fn yielded(words: Words<'_>) -> Result<EngineCommand<'_>, CommandError> {
-    let [key, token] = exactly("tc.yield", words)?;
-    Ok(EngineCommand::Yield { key: checked(key)?, token: checked(token)? })
+fn fill(words: Words<'_>) -> Result<EngineCommand<'_>, CommandError> {
+    let [key, stored, ttl, ticket] = exactly("tc.fill", words)?;
+    Ok(EngineCommand::Fill { key: checked(key)?, stored, ttl_ms: ttl_ms("tc.fill", ttl)?, ticket })
+}
+
+/// Returns `N` words, none longer than a key.
+fn short<'a, const N: usize>(
+    name: &'static str,
+    words: Words<'a>,
+) -> Result<[&'a [u8]; N], CommandError> {
+    let all = exactly(name, words)?;
+    all.iter().try_for_each(|word| checked(word).map(drop)).map(|()| all)
 }
 
 fn wipe(words: Words<'_>) -> Result<EngineCommand<'_>, CommandError> {
@@ -242,6 +304,10 @@ mod tests {
             format!("TC.CLAIM {long} t 5\n"),
             "TC.CLAIM a t -1\n".to_owned(),
             "TC.YIELD a\n".to_owned(),
+            "TC.HOLD a t -1\n".to_owned(),
+            format!("TC.GUARD {long}\n"),
+            "TC.FILL a b 5\n".to_owned(),
+            format!("TC.UNGUARD a {long}\n"),
             "TC.WATCH\n".to_owned(),
             "TC.WATCH MAYBE\n".to_owned(),
             "TC.WIPE a b\n".to_owned(),

@@ -4,6 +4,7 @@ import net from 'node:net';
 import { after, before, test } from 'node:test';
 
 import { jsonCodec } from '../../pkg/cluster.js';
+import { NatsServers } from '../engines/lib/nats-servers.mjs';
 import { PROGRAMS, RedisServers } from '../engines/lib/redis-servers.mjs';
 import { Refused, replies } from '../js/lib/resp.mjs';
 import { until } from '../lib/wait.mjs';
@@ -13,14 +14,18 @@ import { Native, Wire } from './lib/native.mjs';
 const latin1 = (bytes) => Buffer.from(bytes).toString('latin1');
 
 let redis;
+let nats;
 let servers;
 before(async () => {
   redis = await RedisServers.start(PROGRAMS.redis);
+  nats = await NatsServers.start();
+  const bucket = ['--engine', `nats://127.0.0.1:${nats.servers[0].port}`];
   const engine = { TIDECACHE_ENGINE: `redis://127.0.0.1:${redis.port}`, TIDECACHE_PREFIX: 'g:' };
   servers = {
     'a node': await Native.start({ flags: PATIENT }),
     'a node with threads': await Native.start({ flags: ['--threads', '3'] }),
     'a gateway': await Native.start({ env: engine, flags: PATIENT }),
+    'a gateway to NATS': await Native.start({ flags: [...bucket, ...PATIENT] }),
   };
   await until(
     'it has reached its engine',
@@ -29,7 +34,7 @@ before(async () => {
 });
 after(async () => {
   await Promise.all(Object.values(servers).map((server) => server.end()));
-  await redis.stop();
+  await Promise.all([redis.stop(), nats.stop()]);
 });
 
 /** Resolves with the replies to lines of words on a connection of their own. */
@@ -46,11 +51,10 @@ async function said(port, lines) {
 }
 
 /** Fails if a server answers other than Redis. */
-async function same(lines, skipped = []) {
+async function same(lines) {
   const start = performance.now();
   const expected = await said(redis.port, ['FLUSHDB', ...lines]);
   for (const [name, server] of Object.entries(servers)) {
-    if (skipped.includes(name)) continue;
     const answers = await said(server.respPort, ['FLUSHDB', ...lines]);
     // The seconds that may have passed between a write and its `TTL`: none on an idle machine.
     const seconds = Math.round((performance.now() - start) / 1000);
@@ -87,8 +91,7 @@ test('SET and its older forms', () =>
     ...['GET a', 'TTL a', 'APPEND new x', 'GET new', 'TOUCH a x new', 'ECHO hello', 'ECHO'],
   ]));
 
-test('GETDEL returns a value once', () =>
-  same(['SET a 1', 'GETDEL a', 'GETDEL a', 'EXISTS a'], ['a gateway']));
+test('GETDEL returns a value once', () => same(['SET a 1', 'GETDEL a', 'GETDEL a', 'EXISTS a']));
 
 test('counters', () =>
   same([
@@ -96,6 +99,15 @@ test('counters', () =>
     ...['SET t abc', 'INCR t', 'SET t 007', 'INCR t', 'SET t 9223372036854775807', 'INCR t'],
     ...['DECR t', 'EXPIRE n 60', 'INCR n', 'TTL n', 'SET e 5 EX 60', 'INCR e', 'TTL e'],
   ]));
+
+test('counters are exact in all 64 bits', () => {
+  const edges = [0n, 1n, 10n ** 9n - 1n, 10n ** 9n, 2n ** 53n + 1n, 10n ** 18n, 2n ** 63n - 1n];
+  const numbers = [...edges, ...edges.map((edge) => -edge), -(2n ** 63n)];
+  const texts = [...numbers, 2n ** 63n, -(2n ** 63n) - 1n, 10n ** 19n, '-0', '+1', '1.0', '-'];
+  const counts = [1n, -1n, 10n ** 9n + 1n, -(2n ** 63n)];
+  const sum = (text, count) => [`SET n ${text}`, `INCRBY n ${count}`, 'GET n'];
+  return same(texts.flatMap((text) => counts.flatMap((count) => sum(text, count))));
+});
 
 test('a rate limit begins its time with the first request only', () =>
   same([

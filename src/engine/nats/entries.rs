@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use async_nats::HeaderMap;
 use bytes::Bytes;
 use futures::future::join_all;
 
+use super::edits::{Draft, EditQueues, edit};
 use super::message::{BucketMessage, removal_headers};
 use super::stream::OpenBucket;
 use crate::engine::address::{Address, NatsBucket};
@@ -20,6 +20,7 @@ pub(crate) struct BucketEntries {
     /// The prefix of all keys; empty if the bucket has no other users.
     pub(crate) prefix: Vec<u8>,
     pub(crate) bucket: Reconnecting<Arc<OpenBucket>, EngineError>,
+    pub(crate) edits: EditQueues,
     /// The keys of the scan under way.
     pub(crate) listed: Shared<Option<KeyListing>>,
 }
@@ -50,24 +51,14 @@ impl BucketEntries {
         }))
     }
 
-    /// Replaces a live entry, unless `by` returns `None`. Returns whether it was replaced.
-    pub(crate) async fn replace(
+    /// Changes a key atomically, depending on what it holds.
+    pub(crate) async fn edit<T: Send + 'static>(
         &self,
         key: &[u8],
-        by: impl Fn(BucketMessage) -> EngineResult<Option<(Bytes, HeaderMap)>>,
-    ) -> EngineResult<bool> {
+        change: impl Fn(&mut Draft) -> EngineResult<T> + Send + 'static,
+    ) -> EngineResult<T> {
         let bucket = self.bucket().await?;
-        let subject = bucket.subjects.of_key(&self.name_of(key));
-        loop {
-            let message = bucket.last_message(&subject).await?;
-            let message = message.filter(|message| bucket.ttl_left_ms(message).is_some());
-            let Some(message) = message else { return Ok(false) };
-            let sequence = message.sequence;
-            let Some((payload, headers)) = by(message)? else { return Ok(false) };
-            if bucket.publish(&subject, payload, headers, Some(sequence)).await? {
-                return Ok(true);
-            }
-        }
+        edit(&self.edits, bucket.subjects.of_key(&self.name_of(key)), bucket, change).await
     }
 
     /// Removes each key below a prefix, so that watchers hear of it.

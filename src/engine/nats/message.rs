@@ -3,11 +3,15 @@
 //! The server truncates lifetimes to whole seconds (a `Nats-TTL` of 1500 ms ends after 1 s) and
 //! refuses shorter ones. So `Nats-TTL` is rounded up, and `Tidecache-TTL` holds the exact lifetime.
 //! The server frees memory; readers check the deadline. `natsEngine` does the same.
+//!
+//! A lifetime counts from the arrival of its message, so each write that keeps it would add its own
+//! delay, and a busy counter would never end. Such a write also names the `Tidecache-Deadline`.
 
 use async_nats::{HeaderMap, Message};
 use serde_json::Value;
 
 use crate::engine::base64;
+use crate::engine::store::GUARD_MS;
 use crate::http::date::days_since_1970;
 
 /// The newest message of a subject.
@@ -16,6 +20,8 @@ pub(crate) struct BucketMessage {
     pub(crate) sequence: u64,
     /// Whether it is an entry rather than a marker.
     pub(crate) is_entry: bool,
+    /// Whether it is the marker that guards a load.
+    pub(crate) is_guard: bool,
     /// The header of 20 bytes and the value.
     pub(crate) stored: Vec<u8>,
     /// The deadline by the server's clock, in milliseconds; `None` without an end.
@@ -50,11 +56,13 @@ impl BucketMessage {
         // The bucket's limit ends all messages but those that are to stay.
         let is_limited = age_ms_max > 0 && field(headers, TTL) != Some("never");
         let ttl_ms = ttl_of(headers).into_iter().chain(is_limited.then_some(age_ms_max)).min();
+        let kept_ms = field(headers, DEADLINE).and_then(|text| text.parse().ok());
         Self {
             sequence,
             is_entry: is_marker == [None, None],
+            is_guard: field(headers, GUARD).is_some(),
             stored,
-            deadline_ms: ttl_ms.map(|ttl_ms| stored_ms.saturating_add(ttl_ms)),
+            deadline_ms: kept_ms.or(ttl_ms.map(|ttl_ms| stored_ms.saturating_add(ttl_ms))),
         }
     }
 }
@@ -87,7 +95,15 @@ pub(crate) fn removal_headers() -> HeaderMap {
     headers
 }
 
-/// Returns the headers of the marker that replaces a lease. Nobody watches leases.
+/// Returns the headers of a guard, which is a marker on the subject of its key.
+pub(crate) fn guard_headers() -> HeaderMap {
+    let mut headers = removal_headers();
+    headers.insert(TTL, format!("{}s", GUARD_MS / 1000));
+    headers.insert(GUARD, "1");
+    headers
+}
+
+/// Returns the headers of the marker that replaces a lease or a guard. No watcher needs it.
 pub(crate) fn release_headers() -> HeaderMap {
     let mut headers = removal_headers();
     headers.insert(TTL, "1s");
@@ -170,6 +186,8 @@ fn field<'a>(headers: &'a str, name: &str) -> Option<&'a str> {
 
 const TTL: &str = "Nats-TTL";
 const OWN_TTL: &str = "Tidecache-TTL";
+pub(crate) const DEADLINE: &str = "Tidecache-Deadline";
+pub(crate) const GUARD: &str = "Tidecache-Load";
 /// The server counts nanoseconds in 64 bits, so longer lifetimes are sent as forever.
 const TTL_SECONDS_MAX: u64 = 1_000_000_000;
 
@@ -225,6 +243,7 @@ mod tests {
             ("nats-ttl: 2s\r\n", 0, Some(3500)),
             ("Nats-TTL: 1m1.5s\r\n", 70_000, Some(62_500)),
             ("Nats-TTL: 2s\r\n", 5, Some(1505)),
+            ("Nats-TTL: 2s\r\nTidecache-Deadline: 3400\r\n", 0, Some(3400)),
             ("Nats-TTL: 3\r\n", 0, Some(4500)),
             ("Nats-TTL: never\r\n", 5, None),
             ("", 5, Some(1505)),

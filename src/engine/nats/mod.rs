@@ -2,20 +2,24 @@
 //! npm package.
 //!
 //! Reads ask the stream's leader (`STREAM.MSG.GET`), since replicas may lag. Conditional writes
-//! name the sequence of the key's last message; when one fails, another write has succeeded, so
-//! retries come to an end. Removed entries leave a marker for a minute, by which watchers learn of
-//! the removal.
+//! name the sequence of the key's last message (`edits.rs`). Removed entries leave a marker for a
+//! minute, by which watchers learn of the removal. The guard of a load is a marker too, and its
+//! ticket is its sequence.
 
 pub(crate) mod bucket;
 pub(crate) mod consumer;
 pub(crate) mod direct;
+pub(crate) mod edits;
 pub(crate) mod entries;
+pub(crate) mod listing;
 pub(crate) mod message;
 pub(crate) mod requests;
 #[cfg(feature = "node")]
 pub(crate) mod scan;
 pub(crate) mod stream;
 pub(crate) mod subjects;
+#[cfg(feature = "node")]
+mod update;
 
 use async_nats::HeaderMap;
 use bytes::Bytes;
@@ -31,11 +35,12 @@ use super::store::{
     StoredEntry, WriteCondition,
 };
 use crate::engine::address::{Address, NatsBucket};
-#[cfg(feature = "node")]
-use crate::wire::KeyScan;
 use crate::wire::limits::VALUE_BYTES_MAX;
+#[cfg(feature = "node")]
+use crate::{engine::header::Header, wire::KeyScan, wire::Update, wire::UpdateReply};
+use edits::{Draft, EditQueues};
 use entries::BucketEntries;
-use message::{BucketMessage, marker_headers, release_headers, removal_headers, ttl_headers};
+use message::{BucketMessage, GUARD, guard_headers, marker_headers, release_headers, ttl_headers};
 use stream::{OpenBucket, check_answer};
 
 /// The entries of a bucket, or those below a prefix.
@@ -48,6 +53,7 @@ impl Nats {
             settings,
             prefix: prefix.into(),
             bucket: Reconnecting::new(),
+            edits: EditQueues::default(),
             listed: Shared::default(),
         })
     }
@@ -68,7 +74,22 @@ impl Nats {
         };
         let Some(message) = message.filter(is_own) else { return Ok(false) };
         // Another token may hold the lease by now.
-        bucket.publish(&subject, payload, headers, Some(message.sequence)).await
+        Ok(bucket.publish(&subject, payload, headers, Some(message.sequence)).await?.is_some())
+    }
+
+    /// Replaces the guard of a key; returns `false` unless the ticket names it.
+    async fn replace_guard(
+        &self,
+        key: &[u8],
+        ticket: &[u8],
+        payload: Bytes,
+        headers: HeaderMap,
+    ) -> EngineResult<bool> {
+        // The server takes 0 for "no message".
+        let Ok(sequence @ 1..) = String::from_utf8_lossy(ticket).parse() else { return Ok(false) };
+        let bucket = self.0.bucket().await?;
+        let subject = bucket.subjects.of_key(&self.0.name_of(key));
+        Ok(bucket.publish(&subject, payload, headers, Some(sequence)).await?.is_some())
     }
 }
 
@@ -82,34 +103,50 @@ impl EntryStore for Nats {
         Ok(self.0.message(key).await?.map(|(message, _)| message.stored))
     }
 
-    async fn put(&self, key: &[u8], stored: &[u8], options: PutOptions) -> EngineResult<bool> {
-        if stored.len() > STORED_BYTES_MAX {
-            return Err(EngineError::unsupported(LONG));
-        }
-        let ttl_headers = checked_ttl_headers(options.ttl_ms)?;
-        let payload = Bytes::copy_from_slice(stored);
+    async fn put(&self, key: &[u8], stored: &[u8], options: PutOptions<'_>) -> EngineResult<bool> {
+        let PutOptions { ttl_ms, condition } = options;
+        check_limits(stored.len(), ttl_ms)?;
+        let (payload, headers) = (Bytes::copy_from_slice(stored), ttl_headers(ttl_ms));
         let bucket = self.0.bucket().await?;
         let subject = bucket.subjects.of_key(&self.0.name_of(key));
-        match options.condition {
-            WriteCondition::Always => bucket.publish(&subject, payload, ttl_headers, None).await,
+        // A write that did not join the edits under way would make them start again.
+        let is_edited = self.0.edits.lock().contains_key(&subject);
+        let (may_create, version) = match condition {
+            WriteCondition::Always if !is_edited => {
+                return Ok(bucket.publish(&subject, payload, headers, None).await?.is_some());
+            }
             WriteCondition::IfAbsent => {
-                put_if_absent(&bucket, &subject, &payload, &ttl_headers).await
+                return Ok(put_if_absent(&bucket, &subject, &payload, &headers).await?.is_some());
             }
-            WriteCondition::IfPresent => {
-                self.0.replace(key, |_| Ok(Some((payload.clone(), ttl_headers.clone())))).await
+            WriteCondition::IfGuarded(ticket) => {
+                return self.replace_guard(key, ticket, payload, headers).await;
             }
-            WriteCondition::IfVersion(version) => {
-                let by = |message: BucketMessage| {
-                    let found = decode(&message.stored).ok_or_else(EngineError::foreign)?;
-                    Ok((found.version == version).then(|| (payload.clone(), ttl_headers.clone())))
-                };
-                self.0.replace(key, by).await
+            WriteCondition::Always => (true, None),
+            WriteCondition::IfPresent => (false, None),
+            WriteCondition::IfVersion(version) => (false, Some(version)),
+        };
+        let replace = move |draft: &mut Draft| {
+            let is_met = match (&draft.entry, version) {
+                (Some((former, _)), Some(version)) => {
+                    decode(former).ok_or_else(EngineError::foreign)?.version == version
+                }
+                (former, _) => may_create || former.is_some(),
+            };
+            if is_met {
+                draft.set(Some((payload.clone(), draft.deadline_ms(ttl_ms))));
             }
-        }
+            Ok(is_met)
+        };
+        self.0.edit(key, replace).await
+    }
+
+    #[cfg(feature = "node")]
+    async fn update(&self, update: &Update<'_>, header: Header) -> EngineResult<UpdateReply> {
+        update::run(&self.0, update, header).await
     }
 
     async fn remove(&self, key: &[u8]) -> EngineResult<bool> {
-        self.0.replace(key, |_| Ok(Some((Bytes::new(), removal_headers())))).await
+        self.0.edit(key, |draft| Ok(draft.set(None))).await
     }
 
     async fn has(&self, key: &[u8]) -> EngineResult<bool> {
@@ -124,8 +161,12 @@ impl EntryStore for Nats {
         if ttl_ms == Some(0) {
             return self.remove(key).await;
         }
-        let ttl_headers = checked_ttl_headers(ttl_ms)?;
-        self.0.replace(key, |message| Ok(Some((message.stored.into(), ttl_headers.clone())))).await
+        check_limits(0, ttl_ms)?;
+        let extend = move |draft: &mut Draft| {
+            let Some((stored, _)) = draft.entry.clone() else { return Ok(false) };
+            Ok(draft.set(Some((stored, draft.deadline_ms(ttl_ms)))))
+        };
+        self.0.edit(key, extend).await
     }
 
     async fn claim(&self, key: &[u8], token: &[u8], ttl_ms: u64) -> EngineResult<bool> {
@@ -133,7 +174,7 @@ impl EntryStore for Nats {
         let subject = bucket.subjects.of_lease(&self.0.name_of(key));
         let (token, ttl_headers) =
             (Bytes::copy_from_slice(token), ttl_headers(Some(ttl_ms.max(TTL_MS_MIN))));
-        put_if_absent(&bucket, &subject, &token, &ttl_headers).await
+        Ok(put_if_absent(&bucket, &subject, &token, &ttl_headers).await?.is_some())
     }
 
     async fn renew(&self, key: &[u8], token: &[u8], ttl_ms: u64) -> EngineResult<bool> {
@@ -144,6 +185,17 @@ impl EntryStore for Nats {
     async fn release(&self, key: &[u8], token: &[u8]) -> EngineResult<bool> {
         // A marker replaces it, since the buckets of standard tools deny the deletion of messages.
         self.replace_lease(key, token, Bytes::new(), release_headers()).await
+    }
+
+    async fn guard(&self, key: &[u8]) -> EngineResult<Option<Vec<u8>>> {
+        let bucket = self.0.bucket().await?;
+        let subject = bucket.subjects.of_key(&self.0.name_of(key));
+        let sequence = put_if_absent(&bucket, &subject, &Bytes::new(), &guard_headers()).await?;
+        Ok(sequence.map(|sequence| sequence.to_string().into()))
+    }
+
+    async fn unguard(&self, key: &[u8], ticket: &[u8]) -> EngineResult<bool> {
+        self.replace_guard(key, ticket, Bytes::new(), release_headers()).await
     }
 
     async fn wipe(&self, prefix: &[u8]) -> EngineResult<()> {
@@ -194,31 +246,40 @@ impl EntryStore for Nats {
     }
 }
 
-/// Writes unless there is a live entry. An expired message or a marker is replaced.
+/// Writes unless there is a live entry, and returns the sequence. An expired message or a marker is
+/// replaced, but no guard by another: loads share it.
 async fn put_if_absent(
     bucket: &OpenBucket,
     subject: &str,
     payload: &Bytes,
-    ttl_headers: &HeaderMap,
-) -> EngineResult<bool> {
+    headers: &HeaderMap,
+) -> EngineResult<Option<u64>> {
     let mut after = 0;
     loop {
-        if bucket.publish(subject, payload.clone(), ttl_headers.clone(), Some(after)).await? {
-            return Ok(true);
+        let sequence =
+            bucket.publish(subject, payload.clone(), headers.clone(), Some(after)).await?;
+        if sequence.is_some() {
+            return Ok(sequence);
         }
-        let message = bucket.last_message(subject).await?;
-        if message.as_ref().is_some_and(|message| bucket.ttl_left_ms(message).is_some()) {
-            return Ok(false);
-        }
-        after = message.map_or(0, |message| message.sequence);
+        after = match bucket.last_message(subject).await? {
+            Some(last) if bucket.ttl_left_ms(&last).is_some() => return Ok(None),
+            Some(last) if last.is_guard && headers.get(GUARD).is_some() => {
+                return Ok(Some(last.sequence));
+            }
+            last => last.map_or(0, |last| last.sequence),
+        };
     }
 }
 
-fn checked_ttl_headers(ttl_ms: Option<u64>) -> EngineResult<HeaderMap> {
+/// Refuses a stored value of this length, or a new lifetime, if NATS does not take it.
+fn check_limits(bytes: usize, ttl_ms: Option<u64>) -> EngineResult<()> {
+    if bytes > STORED_BYTES_MAX {
+        return Err(EngineError::unsupported(LONG));
+    }
     if ttl_ms.is_some_and(|ttl_ms| ttl_ms < TTL_MS_MIN) {
         return Err(EngineError::unsupported(SHORT));
     }
-    Ok(ttl_headers(ttl_ms))
+    Ok(())
 }
 
 /// The shortest lifetime that the server accepts.

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 
 use super::bucket::{check, check_server, check_version, config_of};
 use super::direct::{DirectRead, DirectReads};
+use super::listing::Listing;
 use super::message::{BucketMessage, time_ms};
 use super::requests::{JetStream, JetStreamRequest};
 use super::subjects::Subjects;
@@ -88,31 +89,34 @@ impl OpenBucket {
         Ok(found)
     }
 
+    /// Returns the server's clock.
+    pub(crate) fn now_ms(&self) -> u64 {
+        let clock = self.clock.get();
+        clock.server_ms + clock.at.elapsed().as_millis() as u64
+    }
+
     /// Returns the remaining lifetime in milliseconds, -1 without an end; `None` if this is no live
     /// entry.
     pub(crate) fn ttl_left_ms(&self, message: &BucketMessage) -> Option<i64> {
         let Some(deadline_ms) = message.deadline_ms else { return message.is_entry.then_some(-1) };
-        let clock = self.clock.get();
-        let now_ms = clock.server_ms + clock.at.elapsed().as_millis() as u64;
-        let ttl_left_ms = deadline_ms.checked_sub(now_ms).filter(|ttl_left_ms| *ttl_left_ms > 0)?;
+        let ttl_left_ms =
+            deadline_ms.checked_sub(self.now_ms()).filter(|ttl_left_ms| *ttl_left_ms > 0)?;
         message.is_entry.then(|| ttl_left_ms.min(LEFT_MS_MAX).cast_signed())
     }
 
     /// Returns the keys with a prefix, including some that were removed lately.
     pub(crate) async fn names_with_prefix(&self, prefix: &[u8]) -> EngineResult<Vec<Vec<u8>>> {
-        let (mut names, mut seen) = (Vec::new(), 0);
+        let mut listing = Listing::default();
         loop {
-            let request = json!({ "subjects_filter": self.subjects.keys(), "offset": seen });
+            let filter = self.subjects.keys();
+            let request = json!({ "subjects_filter": filter, "offset": listing.offset });
             let found = self.load_info(&request).await?;
-            let Some(page) = found["state"]["subjects"].as_object() else { break };
-            let keys = page.keys().filter_map(|subject| self.subjects.key_of(subject));
-            names.extend(keys.filter(|name| name.starts_with(prefix)));
-            seen += page.len();
-            if page.is_empty() || seen as u64 >= found["total"].as_u64().unwrap_or(0) {
-                break;
+            let page = found["state"]["subjects"].as_object().into_iter().flat_map(|it| it.keys());
+            if listing.add(page.cloned().collect(), found["total"].as_u64().unwrap_or(0) as usize) {
+                let keys = listing.subjects.iter().filter_map(|it| self.subjects.key_of(it));
+                return Ok(keys.filter(|name| name.starts_with(prefix)).collect());
             }
         }
-        Ok(names)
     }
 
     /// Returns the newest message of a subject, which may be a marker.
@@ -135,7 +139,7 @@ impl OpenBucket {
         message.map(Some).ok_or_else(|| EngineError::failure("NATS has sent an invalid message"))
     }
 
-    /// Publishes a message. With `after`, returns `false` unless that is the sequence of the
+    /// Publishes a message and returns its sequence; `None` if `after` is not the sequence of the
     /// subject's last message (0 for none).
     pub(crate) async fn publish(
         &self,
@@ -143,7 +147,7 @@ impl OpenBucket {
         payload: Bytes,
         mut headers: HeaderMap,
         after: Option<u64>,
-    ) -> EngineResult<bool> {
+    ) -> EngineResult<Option<u64>> {
         if let Some(after) = after {
             headers.insert("Nats-Expected-Last-Subject-Sequence", after.to_string());
         }
@@ -152,9 +156,11 @@ impl OpenBucket {
         let request = JetStreamRequest { subject, headers, payload, ..JetStreamRequest::default() };
         loop {
             let answer = self.jetstream.send(&request).await?;
-            let Some(code) = code_of(&answer) else { return Ok(true) };
+            let Some(code) = code_of(&answer) else {
+                return Ok(Some(answer["seq"].as_u64().unwrap_or(0)));
+            };
             if after.is_some() && WRONG_SEQUENCE.contains(&code) {
-                return Ok(false);
+                return Ok(None);
             }
             let why = answer["error"]["description"].as_str().unwrap_or_default();
             if !(why.contains("maximum bytes exceeded") && Box::pin(self.make_room(bytes)).await?) {

@@ -70,7 +70,7 @@ impl RedisClient {
     ) -> RedisResult<Value> {
         let call = |command: &str, text: &str| -> Cmd {
             let mut request = cmd(command);
-            request.arg(text).arg(1).arg(key);
+            request.arg(text).arg(script.keys).arg(key);
             for word in words {
                 request.arg(*word);
             }

@@ -9,29 +9,34 @@ pub(crate) mod routes;
 pub(crate) mod scan;
 pub(crate) mod script;
 pub(crate) mod tracking;
+#[cfg(feature = "node")]
+mod update;
 
 use std::sync::Arc;
 
+use futures::future::join;
 use redis::{Value, cmd};
 
 use super::changes::{ChangeFeed, OnChange};
 use super::store::{
-    EngineError, EngineInfo, EngineLimits, EngineResult, EntryStore, PutOptions, StoredEntry,
-    WriteCondition,
+    EngineError, EngineInfo, EngineLimits, EngineResult, EntryStore, GUARD_MS, PutOptions,
+    StoredEntry, WriteCondition,
 };
 use crate::engine::address::{Address, RedisTopology};
-#[cfg(feature = "node")]
-use crate::wire::KeyScan;
 use crate::wire::limits::VALUE_BYTES_MAX;
+#[cfg(feature = "node")]
+use crate::{engine::header::Header, wire::KeyScan, wire::Update, wire::UpdateReply};
 use connection::{RedisClient, RedisFailure, RedisResult};
 use masters::Masters;
-use script::{KEEP, RELEASE, RENEW, REPLACE};
+use script::{FILL, GUARD, KEEP, RELEASE, RENEW, REPLACE};
 use tracking::RedisTracking;
 
 /// The entries below a prefix.
 pub(crate) struct Redis {
     /// The prefix of all keys.
     prefix: Vec<u8>,
+    /// The prefix of all guards.
+    guards: Vec<u8>,
     client: Arc<RedisClient>,
     masters: Masters,
 }
@@ -41,7 +46,7 @@ impl Redis {
         let prefix = prefix.as_bytes().to_vec();
         let client = Arc::new(RedisClient::new(address, topology));
         let masters = Masters::new(Arc::clone(&client));
-        Self { prefix, client, masters }
+        Self { guards: guard_prefix(&prefix), prefix, client, masters }
     }
 
     /// Returns the name of a key in Redis.
@@ -52,6 +57,28 @@ impl Redis {
     /// Returns the name of the lease to load a key. Keys are UTF-8, which has no 0xFF.
     fn lease_of(&self, key: &[u8]) -> Vec<u8> {
         [&self.prefix, &b"\xfflease:"[..], key].concat()
+    }
+
+    /// Returns the name of the guard of a key.
+    fn guard_of(&self, key: &[u8]) -> Vec<u8> {
+        [&self.guards, key].concat()
+    }
+
+    /// Sends a write that leaves a key this lifetime. If a load might outlast it, the removal of
+    /// the guard goes first; otherwise the load will find the entry.
+    async fn write(
+        &self,
+        key: &[u8],
+        ttl_ms: Option<u64>,
+        write: impl Future<Output = RedisResult<Value>>,
+    ) -> RedisResult<Value> {
+        if ttl_ms.is_none_or(|ttl_ms| ttl_ms >= SHORT_TTL_MS) {
+            return write.await;
+        }
+        let mut unguard = cmd("UNLINK");
+        unguard.arg(self.guard_of(key));
+        let (unguarded, answer) = join(self.client.query(&unguard), write).await;
+        unguarded.and(answer)
     }
 
     /// Runs a command with only a key; it may be repeated.
@@ -90,19 +117,35 @@ impl EntryStore for Redis {
         }
     }
 
-    async fn put(&self, key: &[u8], stored: &[u8], options: PutOptions) -> EngineResult<bool> {
+    async fn put(&self, key: &[u8], stored: &[u8], options: PutOptions<'_>) -> EngineResult<bool> {
         let (name, PutOptions { ttl_ms, condition }) = (self.name_of(key), options);
+        let ttl = || ttl_ms.map(|ttl_ms| clamped_ttl(ttl_ms).to_string()).unwrap_or_default();
         let word = match condition {
             WriteCondition::Always => None,
             WriteCondition::IfAbsent => Some("NX"),
             WriteCondition::IfPresent => Some("XX"),
             WriteCondition::IfVersion(version) => {
-                let ttl = ttl_ms.map(|ttl_ms| clamped_ttl(ttl_ms).to_string()).unwrap_or_default();
+                let ttl = ttl();
                 let words = [&version[..], stored, ttl.as_bytes()];
-                return match number(&self.client.run(&REPLACE, &name, &words).await?) {
+                let replace = self.client.run(&REPLACE, &name, &words);
+                return match number(&self.write(key, ttl_ms, replace).await?) {
                     -1 => Err(EngineError::foreign()),
                     answer => Ok(answer == 1),
                 };
+            }
+            WriteCondition::IfGuarded(ticket) => {
+                let (guard, ttl) = (self.guard_of(key), ttl());
+                match self.client.run(&FILL, &guard, &[&name, ticket, stored, ttl.as_bytes()]).await
+                {
+                    // One step cannot use both names: their slot moves, or they have two.
+                    Err(RedisFailure { code: Some(code), .. })
+                        if ["TRYAGAIN", "CROSSSLOT"].contains(&&*code) => {}
+                    answer => return Ok(number(&answer?) == 1),
+                }
+                if !self.unguard(key, ticket).await? {
+                    return Ok(false);
+                }
+                Some("NX")
             }
         };
         let mut request = cmd("SET");
@@ -113,11 +156,22 @@ impl EntryStore for Redis {
         if let Some(word) = word {
             request.arg(word);
         }
-        Ok(self.client.query(&request).await? != Value::Nil)
+        Ok(self.write(key, ttl_ms, self.client.query(&request)).await? != Value::Nil)
+    }
+
+    #[cfg(feature = "node")]
+    async fn update(&self, update: &Update<'_>, header: Header) -> EngineResult<UpdateReply> {
+        update::run(self, update, header).await
     }
 
     async fn remove(&self, key: &[u8]) -> EngineResult<bool> {
-        Ok(self.query_key("UNLINK", key).await? > 0)
+        let mut request = cmd("UNLINK");
+        request.arg(self.name_of(key));
+        let remove = || self.write(key, Some(0), self.client.query(&request));
+        match remove().await {
+            Err(failure) if failure.is_lost => Ok(number(&remove().await?) > 0),
+            answer => Ok(number(&answer?) > 0),
+        }
     }
 
     async fn has(&self, key: &[u8]) -> EngineResult<bool> {
@@ -132,7 +186,9 @@ impl EntryStore for Redis {
         let name = self.name_of(key);
         let answer = match ttl_ms {
             Some(ttl_ms) => {
-                self.client.query(cmd("PEXPIRE").arg(name).arg(clamped_ttl(ttl_ms))).await?
+                let mut request = cmd("PEXPIRE");
+                request.arg(name).arg(clamped_ttl(ttl_ms));
+                self.write(key, Some(ttl_ms), self.client.query(&request)).await?
             }
             None => self.client.run(&KEEP, &name, &[]).await?,
         };
@@ -154,8 +210,21 @@ impl EntryStore for Redis {
         Ok(number(&self.client.run(&RELEASE, &self.lease_of(key), &[token]).await?) == 1)
     }
 
+    async fn guard(&self, key: &[u8]) -> EngineResult<Option<Vec<u8>>> {
+        let (mut ticket, ttl) = ([0; 16], GUARD_MS.to_string());
+        getrandom::fill(&mut ticket).map_err(EngineError::failure)?;
+        match self.client.run(&GUARD, &self.guard_of(key), &[&ticket, ttl.as_bytes()]).await? {
+            Value::BulkString(ticket) => Ok(Some(ticket)),
+            _ => Ok(None),
+        }
+    }
+
+    async fn unguard(&self, key: &[u8], ticket: &[u8]) -> EngineResult<bool> {
+        Ok(number(&self.client.run(&RELEASE, &self.guard_of(key), &[ticket]).await?) == 1)
+    }
+
     async fn wipe(&self, prefix: &[u8]) -> EngineResult<()> {
-        Ok(scan::wipe(&self.client, &self.prefix, prefix).await?)
+        Ok(scan::wipe(&self.client, [&self.guards, &self.prefix], prefix).await?)
     }
 
     #[cfg(feature = "node")]
@@ -189,6 +258,22 @@ impl From<RedisFailure> for EngineError {
     }
 }
 
+/// Returns what stands before a key in the name of its guard: a head and the prefix. The head ends
+/// with its own CRC-16, which makes its sum 0, so a guard is in the slot of its entry.
+fn guard_prefix(prefix: &[u8]) -> Vec<u8> {
+    let mut head = [prefix, b"\xffload:"].concat();
+    loop {
+        let sum = head.iter().fold(0_u16, |sum, byte| {
+            (0..8).fold(sum ^ (u16::from(*byte) << 8), |sum, _| (sum << 1) ^ ((sum >> 15) * 0x1021))
+        });
+        // Braces would choose another slot.
+        if !sum.to_be_bytes().iter().any(|byte| b"{}".contains(byte)) {
+            return [&head, &sum.to_be_bytes()[..], prefix].concat();
+        }
+        head.push(b':');
+    }
+}
+
 fn number(answer: &Value) -> i64 {
     match answer {
         Value::Int(number) => *number,
@@ -200,3 +285,6 @@ fn number(answer: &Value) -> i64 {
 fn clamped_ttl(ttl_ms: u64) -> u64 {
     ttl_ms.min((1 << 53) - 1)
 }
+
+/// A write with a shorter lifetime removes the guard of its key.
+const SHORT_TTL_MS: u64 = 10_000;

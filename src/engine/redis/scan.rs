@@ -38,7 +38,7 @@ pub(crate) async fn scan(
         from_redis_value(answer).map_err(|_| RedisFailure::of("the reply to SCAN is invalid"))?;
     let keys = names.into_iter().filter_map(|name| {
         let key = name.strip_prefix(prefix)?;
-        // Skips leases, and keys that are too long for an entry.
+        // Skips leases, guards, and keys that are too long for an entry.
         (key.first() != Some(&0xff) && key.len() <= KEY_BYTES_MAX).then(|| key.to_vec())
     });
     let next = match next {
@@ -49,23 +49,37 @@ pub(crate) async fn scan(
     Ok((next, keys.collect()))
 }
 
-/// Removes all entries whose keys begin with `keys`, but no leases.
+/// Removes all guards and then all entries whose keys begin with `keys`, but no leases. `prefixes`
+/// are those of guards and of entries: in one search, a load could be stored between the two.
 ///
 /// Masters are searched one after the other, so a key escapes if it moves to one that was searched
 /// before. Then it is at rest during a second search, which follows if any slot has moved.
-pub(crate) async fn wipe(client: &RedisClient, prefix: &[u8], keys: &[u8]) -> RedisResult<()> {
-    let pattern = pattern_of(&[prefix, keys].concat(), b"*");
+pub(crate) async fn wipe(
+    client: &RedisClient,
+    prefixes: [&[u8]; 2],
+    keys: &[u8],
+) -> RedisResult<()> {
     let mut before = Layout::find(client).await?;
-    for connection in &mut before.masters {
-        wipe_master(client, connection, &pattern, prefix.len()).await?;
+    wipe_masters(client, &mut before, prefixes, keys).await?;
+    if client.is_cluster() {
+        let mut after = Layout::find(client).await?;
+        if !after.is_unchanged_since(&before) {
+            wipe_masters(client, &mut after, prefixes, keys).await?;
+        }
     }
-    if !client.is_cluster() {
-        return Ok(());
-    }
-    let mut after = Layout::find(client).await?;
-    if !after.is_unchanged_since(&before) {
-        for connection in &mut after.masters {
-            wipe_master(client, connection, &pattern, prefix.len()).await?;
+    Ok(())
+}
+
+async fn wipe_masters(
+    client: &RedisClient,
+    layout: &mut Layout,
+    prefixes: [&[u8]; 2],
+    keys: &[u8],
+) -> RedisResult<()> {
+    for (prefix, count) in prefixes.into_iter().zip(SCAN_COUNTS) {
+        let pattern = pattern_of(&[prefix, keys].concat(), b"*");
+        for connection in &mut layout.masters {
+            wipe_master(client, connection, (&pattern, count), prefix.len()).await?;
         }
     }
     Ok(())
@@ -75,13 +89,13 @@ pub(crate) async fn wipe(client: &RedisClient, prefix: &[u8], keys: &[u8]) -> Re
 async fn wipe_master(
     client: &RedisClient,
     connection: &mut MultiplexedConnection,
-    pattern: &[u8],
+    (pattern, count): (&[u8], u32),
     prefix_bytes: usize,
 ) -> RedisResult<()> {
     let mut cursor = 0_u64;
     loop {
         let mut scan = cmd("SCAN");
-        scan.arg(cursor).arg("MATCH").arg(pattern).arg("COUNT").arg(SCAN_COUNT);
+        scan.arg(cursor).arg("MATCH").arg(pattern).arg("COUNT").arg(count);
         let (next, names): (u64, Vec<Vec<u8>>) = scan.query_async(connection).await?;
         let mut unlink = pipe();
         for name in names.iter().filter(|name| name.get(prefix_bytes) != Some(&0xff)) {
@@ -119,8 +133,8 @@ fn pattern_of(prefix: &[u8], rest: &[u8]) -> Vec<u8> {
 
 /// A cluster has at most 1,000 masters.
 const MASTER_BITS: u32 = 10;
-/// How many keys a step of a scan examines.
-const SCAN_COUNT: u32 = 1000;
+/// How many keys a step of a scan examines: for guards, which are few, and for entries.
+const SCAN_COUNTS: [u32; 2] = [10_000, 1000];
 
 #[cfg(test)]
 mod tests {

@@ -7,12 +7,14 @@ use std::sync::OnceLock;
 /// A script and its hash, by which servers know it: computed once, since reads are scripts.
 pub(crate) struct Script {
     pub(crate) text: &'static str,
+    /// How many of the arguments are keys.
+    pub(crate) keys: usize,
     hash: OnceLock<String>,
 }
 
 impl Script {
-    const fn new(text: &'static str) -> Self {
-        Self { text, hash: OnceLock::new() }
+    pub(crate) const fn new(keys: usize, text: &'static str) -> Self {
+        Self { text, keys, hash: OnceLock::new() }
     }
 
     /// Returns the hash of the text.
@@ -25,7 +27,7 @@ impl Script {
 /// a later call could overtake it.
 pub(crate) fn load_all() -> redis::Pipeline {
     let mut all = redis::pipe();
-    for script in [&READ, &REPLACE, &KEEP, &RELEASE] {
+    for script in [&READ, &REPLACE, &KEEP, &RELEASE, &GUARD, &FILL] {
         all.cmd("SCRIPT").arg("LOAD").arg(script.text).ignore();
     }
     all
@@ -46,16 +48,19 @@ return { redis.call('GET', KEYS[1]), left }"
 }
 
 /// Returns the value and its remaining lifetime.
-pub(crate) static READ: Script = Script::new(read_text!());
+pub(crate) static READ: Script = Script::new(1, read_text!());
 
 /// [`READ`] for Redis 7 and Valkey, which run it while writes are paused. A run without a key only
 /// makes it known to the server.
-pub(crate) static READ_ONLY: Script =
-    Script::new(concat!("#!lua flags=no-writes\nif not KEYS[1] then return 1 end\n", read_text!()));
+pub(crate) static READ_ONLY: Script = Script::new(
+    1,
+    concat!("#!lua flags=no-writes\nif not KEYS[1] then return 1 end\n", read_text!()),
+);
 
 /// Replaces a value with a given version: 1 if replaced, 0 if not, -1 if another program has
 /// written it.
 pub(crate) static REPLACE: Script = Script::new(
+    1,
     "local head = redis.call('GETRANGE', KEYS[1], 0, 19)
 if head == '' then return 0 end
 if #head < 20 or string.sub(head, 1, 2) ~= '\\255\\1' then return -1 end
@@ -70,19 +75,39 @@ return 1",
 
 /// Removes the lifetime of a key: 1, or 0 if it is missing.
 pub(crate) static KEEP: Script = Script::new(
+    1,
     "if redis.call('EXISTS', KEYS[1]) == 0 then return 0 end
 redis.call('PERSIST', KEYS[1])
 return 1",
 );
 
-/// Removes a lease with a given token.
+/// Removes a lease or a guard with a given token.
 pub(crate) static RELEASE: Script = Script::new(
+    1,
     "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end
 return 0",
 );
 
-/// Gives a lease with a given token a new lifetime. Only the Rust client does.
+/// Gives a lease with a given token a new lifetime.
 pub(crate) static RENEW: Script = Script::new(
+    1,
     "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end
 return redis.call('PEXPIRE', KEYS[1], ARGV[2])",
+);
+
+/// Sets a guard, or prolongs the one that is there; returns its ticket.
+pub(crate) static GUARD: Script = Script::new(
+    1,
+    "local ticket = redis.call('GET', KEYS[1]) or ARGV[1]
+redis.call('SET', KEYS[1], ticket, 'PX', ARGV[2])
+return ticket",
+);
+
+/// Removes a guard with a given ticket, and then stores a value unless there is one: 1 if stored.
+pub(crate) static FILL: Script = Script::new(
+    2,
+    "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end
+redis.call('DEL', KEYS[1])
+if ARGV[3] == '' then return redis.call('SET', KEYS[2], ARGV[2], 'NX') and 1 or 0 end
+return redis.call('SET', KEYS[2], ARGV[2], 'PX', ARGV[3], 'NX') and 1 or 0",
 );

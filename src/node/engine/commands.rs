@@ -4,13 +4,16 @@ use futures::future::join_all;
 
 use super::locks::KeyAccess;
 use super::status::EngineStatus;
-use super::updates;
+use crate::engine::clock::wall_ms;
 use crate::engine::header::{HEADER_BYTES, LONG, PLAIN_BYTES_MAX, decode, has_header};
 use crate::engine::store::{
     EngineError, EngineResult, EntryStore, PutOptions, StoredEntry, WriteCondition,
 };
+use crate::engine::update::decide;
 use crate::wire::limits::{FRAME_BYTES_MAX, VALUES_BYTES_MAX};
-use crate::wire::{Command, Decoder, Encoder, EngineCommand, KeyScan, Protocol, Target, Words};
+use crate::wire::{
+    Command, Decoder, Encoder, EngineCommand, KeyScan, Protocol, Target, Update, UpdateReply, Words,
+};
 
 /// Returns the keys that a command reads or writes, and an estimate of the memory that it takes
 /// beside its own bytes; `None` if the session answers the command, as it does for logins.
@@ -55,7 +58,7 @@ pub(crate) async fn run(
             None => out.null(),
         },
         Command::MGet { keys } => get_many(store, keys, out).await?,
-        Command::Set { value, .. } if value.len() > PLAIN_BYTES_MAX => out.error(LONG),
+        Command::Set { value, .. } if value.len() > PLAIN_BYTES_MAX => out.error(LONG.as_bytes()),
         Command::Set { key, value, ttl, condition } => {
             let ttl_ms = ttl.map(|ttl| ttl.as_millis() as u64);
             let options = PutOptions { ttl_ms, condition: condition.into() };
@@ -63,14 +66,13 @@ pub(crate) async fn run(
             if is_set { out.ok() } else { out.null() }
         }
         Command::MSet { pairs } if pairs.iter().any(|word| word.len() > PLAIN_BYTES_MAX) => {
-            out.error(LONG);
+            out.error(LONG.as_bytes());
         }
         Command::MSet { pairs } => set_many(status, store, pairs, out).await?,
         Command::Del { keys } => out.integer(count(keys, |key| store.remove(key)).await?),
         Command::Exists { keys } => out.integer(count(keys, |key| store.has(key)).await?),
         Command::Expire { key, ttl } => {
-            let ttl_ms = Some(ttl.as_millis() as u64);
-            out.integer(i64::from(store.extend(key, ttl_ms).await?));
+            out.integer(i64::from(store.extend(key, Some(ttl.as_millis() as u64)).await?));
         }
         Command::Ttl { key } => {
             let left_ms = store.left(key).await?;
@@ -79,7 +81,7 @@ pub(crate) async fn run(
         Command::PTtl { key } => out.integer(store.left(key).await?),
         Command::Scan(request) => scan(store, request, out).await?,
         Command::Keys(request) => keys(store, request, out).await?,
-        Command::Update(update) => updates::run(status, store, &update, out).await?,
+        Command::Update(update) => run_update(status, store, &update).await?.encode(out),
         Command::FlushDb => {
             store.wipe(b"").await?;
             out.ok();
@@ -112,10 +114,28 @@ async fn run_engine(
     match command {
         EngineCommand::Hello { protocol } => status.hello(store, protocol, out).await?,
         EngineCommand::Fetch { keys } => fetch(store, keys, out).await?,
-        EngineCommand::Store { stored, .. } if !has_header(stored) => out.error(NO_HEADER),
+        EngineCommand::Store { stored, .. } | EngineCommand::Fill { stored, .. }
+            if !has_header(stored) =>
+        {
+            out.error(NO_HEADER);
+        }
         EngineCommand::Store { key, stored, ttl_ms, condition } => {
             let options = PutOptions { ttl_ms, condition: condition.into() };
             out.integer(i64::from(store.put(key, stored, options).await?));
+        }
+        EngineCommand::Fill { key, stored, ttl_ms, ticket } => {
+            let options = PutOptions { ttl_ms, condition: WriteCondition::IfGuarded(ticket) };
+            out.integer(i64::from(store.put(key, stored, options).await?));
+        }
+        EngineCommand::Guard { key } => match store.guard(key).await? {
+            Some(ticket) => out.bulk(&ticket),
+            None => out.null(),
+        },
+        EngineCommand::Unguard { key, ticket } => {
+            out.integer(i64::from(store.unguard(key, ticket).await?));
+        }
+        EngineCommand::Hold { key, token, ttl_ms } => {
+            out.integer(i64::from(store.renew(key, token, ttl_ms).await?));
         }
         EngineCommand::Extend { key, ttl_ms } => {
             out.integer(i64::from(store.extend(key, ttl_ms).await?));
@@ -140,6 +160,20 @@ async fn run_engine(
         }
     }
     Ok(())
+}
+
+/// Runs a command such as `INCR`. One that only reads also works while the engine takes no writes.
+async fn run_update(
+    status: &EngineStatus,
+    store: &impl EntryStore,
+    update: &Update<'_>,
+) -> EngineResult<UpdateReply> {
+    if update.writes() {
+        let header = status.versions.borrow_mut().header(0);
+        return store.update(update, header).await;
+    }
+    let found = store.read(update.key).await?;
+    Ok(decide(update, wall_ms(), found.as_deref().map(|stored| (stored, None)))?.1)
 }
 
 /// Adds a header to a plain value.

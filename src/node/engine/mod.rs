@@ -13,7 +13,6 @@ pub(crate) mod commands;
 pub(crate) mod locks;
 pub(crate) mod replies;
 pub(crate) mod status;
-pub(crate) mod updates;
 
 use std::rc::Rc;
 use std::time::Duration;

@@ -55,7 +55,7 @@ impl EngineStatus {
             return Ok(());
         }
         let info = store.info().await?;
-        out.map(10);
+        out.map(11);
         let texts: [(&str, &[u8]); 3] = [
             ("engine", info.name.as_bytes()),
             ("version", info.version.as_bytes()),
@@ -86,6 +86,9 @@ impl EngineStatus {
             out.bulk(name.as_bytes());
             out.bulk(if *is_up { b"up" } else { b"down" });
         }
+        // It has `TC.HOLD`, `TC.GUARD`, `TC.FILL` and `TC.UNGUARD`.
+        out.bulk(b"guards");
+        out.integer(1);
         Ok(())
     }
 

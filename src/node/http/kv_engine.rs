@@ -63,7 +63,7 @@ impl EngineEntry {
         match &condition {
             WriteCondition::IfAbsent => words.push(b"NX"),
             WriteCondition::IfVersion(version) => words.extend([&b"IF"[..], version]),
-            WriteCondition::IfPresent | WriteCondition::Always => {}
+            _ => {}
         }
         let reply = self.session.run(Protocol::Resp3, &words).await;
         check_reply(&reply)?;
@@ -71,7 +71,7 @@ impl EngineEntry {
     }
 
     /// Returns the condition of a write, from the request's headers.
-    fn condition(&self) -> Result<WriteCondition, HttpResponse> {
+    fn condition(&self) -> Result<WriteCondition<'static>, HttpResponse> {
         match (self.headers.get(IF_MATCH), self.headers.get(IF_NONE_MATCH)) {
             (None, None) => Ok(WriteCondition::Always),
             (None, Some(value)) if value == "*" => Ok(WriteCondition::IfAbsent),

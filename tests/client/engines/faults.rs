@@ -105,18 +105,19 @@ async fn a_call_to_a_server_that_hangs_ends_by_its_timeout_by_drop_or_by_close()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_failed_load_returns_its_lease_and_a_closed_client_its_connections() {
+async fn a_failed_load_returns_lease_and_guard_and_a_closed_client_its_connections() {
     let mut peer = Peer::start("redis", &[]);
     let cache = peer.builder().near_cache(10).build().unwrap();
     cache.connect().await.unwrap();
     let loader = async {
-        assert_eq!(peer.run("return peer.server.ask('DBSIZE')"), "1");
+        assert_eq!(peer.run("return peer.server.ask('DBSIZE')"), "2", "a lease and a guard");
         Err::<u32, _>("no origin")
     };
     assert!(cache.try_get_with("k", loader).await.is_err());
     cache.close().await;
     let calls = "return peer.server.ask('INFO', 'commandstats')";
-    until("the return", async || peer.run(calls).as_str().unwrap().contains("cmdstat_del:")).await;
+    let has_both = |stats: &str| stats.contains("cmdstat_del:calls=2");
+    until("the return", async || has_both(peer.run(calls).as_str().unwrap())).await;
     let clients = "return (await peer.server.ask('CLIENT', 'LIST')).split('\\n').length";
     until("only redis-cli is connected", async || peer.run(clients) == 1).await;
 }

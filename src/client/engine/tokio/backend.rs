@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::{OptionFuture, join};
 use tokio::time::Instant;
 
 use super::connection::EngineConnection;
@@ -87,7 +88,8 @@ impl Backend for EngineBackend {
         timeout: Duration,
     ) -> Answer<'a, ()> {
         Box::pin(async move {
-            let (stored, options) = self.0.prepare(value, ttl, WriteCondition::Always)?;
+            let (stored, ttl_ms) = self.0.prepare(value, ttl)?;
+            let options = PutOptions { ttl_ms, condition: WriteCondition::Always };
             let store = self.0.connection.store()?;
             let put = || store.put(key.as_bytes(), &stored, options);
             self.0.write(Some(key), timeout, put).await.map(drop)
@@ -124,14 +126,15 @@ impl Backend for EngineBackend {
                     return Ok(Lookup::Found(found));
                 }
                 let mut load = Load::new(&entries.connection, &entries.loads, key);
-                let may_load = match load.claim(timeout).await {
+                let (may_load, may_store) = match load.claim(timeout).await {
                     // An engine that is full or read-only still has values, but no leases.
-                    Err(ClientError::Engine(_)) => true,
-                    is_granted => is_granted? || start.elapsed() > LOAD_MAX,
+                    Err(ClientError::Engine(_)) => (true, false),
+                    is_granted => (is_granted? || start.elapsed() > LOAD_MAX, true),
                 };
                 if may_load {
+                    let guard = OptionFuture::from(may_store.then(|| load.guard(timeout)));
                     // Between the read and the lease another client may have stored a value.
-                    return Ok(match entries.read(key, timeout).await? {
+                    return Ok(match join(entries.read(key, timeout), guard).await.0? {
                         Some(found) => Lookup::Found(found),
                         None => {
                             Lookup::Lease(Box::new(EngineLease { entries: entries.clone(), load }))
@@ -181,14 +184,9 @@ impl Lease for EngineLease {
     fn fill(&self, value: Encoded, ttl: Duration, timeout: Duration) -> Answer<'_, bool> {
         Box::pin(async move {
             let Self { entries, load } = self;
-            let (stored, options) = entries.prepare(value, ttl, WriteCondition::IfAbsent)?;
-            let store = entries.connection.store()?;
+            let (stored, ttl_ms) = entries.prepare(value, ttl)?;
             let _copy = entries.drop_copy(Some(&load.key));
-            let put = || async {
-                let is_void = load.is_void.lock().await;
-                Ok(!*is_void && store.put(load.key.as_bytes(), &stored, options).await?)
-            };
-            entries.connection.call(timeout, put).await
+            load.fill(&stored, ttl_ms, timeout).await
         })
     }
 }
@@ -225,10 +223,7 @@ impl Entries {
         write: impl Fn() -> F,
     ) -> Result<T, ClientError> {
         let _copy = self.drop_copy(key);
-        let write = || async {
-            self.loads.void(key).await;
-            write().await
-        };
+        self.loads.void(key);
         self.connection.call(limit, write).await
     }
 
@@ -242,17 +237,16 @@ impl Entries {
         &self,
         value: Encoded,
         ttl: Duration,
-        condition: WriteCondition,
-    ) -> Result<(Vec<u8>, PutOptions), ClientError> {
+    ) -> Result<(Vec<u8>, Option<u64>), ClientError> {
         let Encoded { mut bytes, flags } = value;
         let limit = self.limits.stored_bytes_max - HEADER_BYTES;
         if bytes.len() > limit {
             return Err(ClientError::ValueTooLarge { bytes: bytes.len(), limit });
         }
-        let options = PutOptions { ttl_ms: self.checked_ttl(ttl)?, condition };
+        let ttl_ms = self.checked_ttl(ttl)?;
         let header = self.versions.lock().header(flags as u8);
         bytes.splice(..0, header);
-        Ok((bytes, options))
+        Ok((bytes, ttl_ms))
     }
 
     /// Returns a TTL in milliseconds; `None` for one that is too long to count, which is forever.

@@ -1,12 +1,13 @@
-//! Leases to load a key, and what keeps a loaded value from undoing a write of this client.
+//! Loads: the lease to load a key, and the guard that keeps a loaded value from undoing a write.
 
 use std::collections::HashMap;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::{Either, select};
 use tokio::runtime::Handle;
-use tokio::sync::{Mutex, watch};
+use tokio::sync::{SetOnce, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -14,7 +15,7 @@ use super::connection::EngineConnection;
 use crate::client::error::ClientError;
 use crate::client::platform::random;
 use crate::engine::shared::Shared;
-use crate::engine::store::EntryStore;
+use crate::engine::store::{EntryStore, PutOptions, WriteCondition};
 
 /// The loads of one client.
 pub(super) struct Loads {
@@ -23,23 +24,21 @@ pub(super) struct Loads {
     returns: watch::Sender<()>,
 }
 
-/// Whether this client has written the key since a load began. It is locked while the loaded value
-/// is stored, so that a write cannot overtake that.
-type VoidFlag = Arc<Mutex<bool>>;
+/// Set when this client writes the key during a load.
+type VoidFlag = Arc<SetOnce<()>>;
 
 impl Loads {
     pub(super) fn new() -> Self {
         Self { by_key: Shared::default(), returns: watch::channel(()).0 }
     }
 
-    /// Keeps the loads of a key, or of all, from being stored; waits for those that are.
-    pub(super) async fn void(&self, key: Option<&str>) {
-        let flags: Vec<VoidFlag> = match key {
-            Some(key) => self.by_key.lock().get(key).cloned().unwrap_or_default(),
-            None => self.by_key.lock().values().flatten().cloned().collect(),
-        };
-        for flag in flags {
-            *flag.lock().await = true;
+    /// Keeps the loads of a key, or of all, from being stored, and has their leases returned.
+    pub(super) fn void(&self, key: Option<&str>) {
+        let by_key = self.by_key.lock();
+        let void = |flag: &VoidFlag| flag.set(()).unwrap_or_default();
+        match key {
+            Some(key) => by_key.get(key).into_iter().flatten().for_each(void),
+            None => by_key.values().flatten().for_each(void),
         }
     }
 
@@ -51,16 +50,18 @@ impl Loads {
     }
 }
 
-/// The load of a key, with or without its lease. To drop it returns the lease.
+/// The load of a key, with or without its lease. To drop it returns guard and lease.
 pub(super) struct Load {
     pub(super) key: String,
-    pub(super) is_void: VoidFlag,
+    is_void: VoidFlag,
     connection: Arc<EngineConnection>,
     loads: Arc<Loads>,
     token: String,
     /// Whether the engine may have granted the lease, even if no answer has come.
     may_hold: bool,
     renewing: Option<JoinHandle<()>>,
+    /// The ticket of the guard, until the loaded value has used it.
+    ticket: Shared<Option<Vec<u8>>>,
 }
 
 impl Load {
@@ -75,6 +76,7 @@ impl Load {
             token: format!("{:016x}{:016x}", random(), random()),
             may_hold: false,
             renewing: None,
+            ticket: Shared::default(),
         }
     }
 
@@ -86,9 +88,32 @@ impl Load {
         self.may_hold = self.connection.call(limit, claim).await?;
         if self.may_hold {
             let (key, token) = (self.key.clone(), self.token.clone());
-            self.renewing = Some(tokio::spawn(renew(Arc::clone(&self.connection), key, token)));
+            let (connection, is_void) = (Arc::clone(&self.connection), Arc::clone(&self.is_void));
+            self.renewing = Some(tokio::spawn(renew(connection, key, token, is_void)));
         }
         Ok(self.may_hold)
+    }
+
+    /// Sets the guard. If that fails, what is loaded is not stored.
+    pub(super) async fn guard(&self, limit: Duration) {
+        let Ok(store) = self.connection.store() else { return };
+        let ticket = self.connection.call(limit, || store.guard(self.key.as_bytes())).await;
+        self.ticket.set(ticket.ok().flatten());
+    }
+
+    /// Stores what was loaded; returns `false` if the key was written or removed meanwhile.
+    pub(super) async fn fill(
+        &self,
+        stored: &[u8],
+        ttl_ms: Option<u64>,
+        limit: Duration,
+    ) -> Result<bool, ClientError> {
+        let store = self.connection.store()?;
+        let ticket = self.ticket.get().filter(|_| !self.is_void.initialized());
+        let Some(ticket) = ticket else { return Ok(false) };
+        let options = PutOptions { ttl_ms, condition: WriteCondition::IfGuarded(&ticket) };
+        let put = || store.put(self.key.as_bytes(), stored, options);
+        self.connection.call(limit, put).await.inspect(|_| self.ticket.set(None))
     }
 }
 
@@ -105,13 +130,18 @@ impl Drop for Load {
         if let Some(renewing) = &self.renewing {
             renewing.abort();
         }
-        // A lease that is not returned ends by itself.
-        if self.may_hold
+        // What is not returned ends by itself.
+        let ticket = self.ticket.get();
+        if (self.may_hold || ticket.is_some())
             && let Ok(store) = self.connection.store()
         {
             let (key, token) = (std::mem::take(&mut self.key), std::mem::take(&mut self.token));
             let returning = self.loads.returns.subscribe();
             tokio::spawn(async move {
+                // In this order, or the next load would share a guard that is about to go.
+                if let Some(ticket) = ticket {
+                    let _ = timeout(LEASE, store.unguard(key.as_bytes(), &ticket)).await;
+                }
                 let _ = timeout(LEASE, store.release(key.as_bytes(), token.as_bytes())).await;
                 drop(returning);
             });
@@ -119,12 +149,18 @@ impl Drop for Load {
     }
 }
 
-/// Renews a lease until it is lost, the client is closed, or [`LOAD_MAX`] has passed.
-async fn renew(connection: Arc<EngineConnection>, key: String, token: String) {
+/// Renews a lease until it is lost, the client is closed, or [`LOAD_MAX`] has passed. That of a
+/// void load is returned, so that the next load does not wait for it.
+async fn renew(connection: Arc<EngineConnection>, key: String, token: String, is_void: VoidFlag) {
     let start = Instant::now();
     while start.elapsed() + LEASE < LOAD_MAX {
-        sleep_until(Instant::now() + LEASE / 4).await;
+        let due = pin!(sleep_until(Instant::now() + LEASE / 4));
+        let is_void = matches!(select(pin!(is_void.wait()), due).await, Either::Left(_));
         let Ok(store) = connection.store() else { return };
+        if is_void {
+            let _ = timeout(LEASE, store.release(key.as_bytes(), token.as_bytes())).await;
+            return;
+        }
         let renew = || store.renew(key.as_bytes(), token.as_bytes(), LEASE_MS);
         if connection.call(LEASE / 2, renew).await == Ok(false) {
             return;

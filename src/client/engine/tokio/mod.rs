@@ -2,7 +2,7 @@
 //!
 //! - `backend.rs` turns the calls of a client into calls of the store;
 //! - `connection.rs` gives those deadlines and errors, and checks the servers in a task;
-//! - `lease.rs` holds the leases of loads, and `near.rs` the near copies.
+//! - `lease.rs` holds the leases and guards of loads, and `near.rs` the near copies.
 
 mod backend;
 mod connection;
