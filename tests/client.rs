@@ -8,6 +8,8 @@ mod calls;
 mod engines;
 #[path = "client/faults.rs"]
 mod faults;
+#[path = "client/guarantees.rs"]
+mod guarantees;
 #[path = "client/loads.rs"]
 mod loads;
 #[path = "client/options.rs"]

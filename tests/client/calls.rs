@@ -1,12 +1,10 @@
 //! Reads and writes on three nodes.
 
-use std::time::Duration;
-
 use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
 use tidecache::cluster::{Client, ClientError, Codec, Consistency, NodeState};
 
-use crate::support::{Node, connected, javascript, let_time_pass, options, three_nodes, until};
+use crate::support::{Node, connected, javascript, options, three_nodes, until};
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 struct User {
@@ -26,22 +24,6 @@ async fn a_client_reads_what_another_has_written_until_it_is_deleted() {
     assert_eq!(writer.delete("other").await, Ok(false));
     assert_eq!((reader.stats().hits, writer.stats().misses), (1, 1));
     assert!((reader.stats().hit_rate() - 1.0).abs() < f64::EPSILON);
-}
-
-#[tokio::test]
-async fn an_entry_ends_with_its_ttl_unless_it_is_touched() {
-    let nodes = three_nodes(&[]);
-    let cache = connected(options(&nodes)).await;
-    let life = Duration::from_secs(2);
-    until("a touch comes within the life of its entry", async || {
-        cache.with_ttl(life).set("touched", &1).await.unwrap();
-        cache.touch("touched", Duration::from_secs(600)).await.unwrap()
-    })
-    .await;
-    cache.set_with_ttl("left", &2, life).await.unwrap();
-    assert_eq!(cache.touch("missing", life).await, Ok(false));
-    let_time_pass(2100).await;
-    assert_eq!(cache.get_many(["touched", "left"]).await, Ok(vec![Some(1), None]));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

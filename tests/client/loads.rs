@@ -8,15 +8,13 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::channel::oneshot;
 use futures::future::{Either, join, join_all, select, try_join_all};
-use tidecache::cluster::{Client, ClientError, Codec, Consistency, LoadError};
+use tidecache::cluster::{Client, ClientError, LoadError};
 
 use crate::relay::Relay;
-use crate::support::{
-    Node, TIMEOUT, connected, javascript, let_time_pass, options, three_nodes, until,
-};
+use crate::support::{Node, TIMEOUT, connected, let_time_pass, options, three_nodes, until};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn many_calls_of_several_clients_load_once_also_for_longer_than_a_lease() {
+async fn many_calls_of_several_clients_load_once() {
     let nodes = three_nodes(&[]);
     let clients = join_all((0..3).map(|_| connected(options(&nodes)))).await;
     let loads = Arc::new(AtomicU32::new(0));
@@ -24,7 +22,7 @@ async fn many_calls_of_several_clients_load_once_also_for_longer_than_a_lease() 
         let (cache, loads) = (clients[call % 3].clone(), Arc::clone(&loads));
         tokio::spawn(async move {
             let load = async {
-                let_time_pass(2500).await;
+                let_time_pass(100).await;
                 loads.fetch_add(1, SeqCst) + 7
             };
             cache.get_with("k", load).await
@@ -35,34 +33,6 @@ async fn many_calls_of_several_clients_load_once_also_for_longer_than_a_lease() 
     // The calls of the other clients find the stored value.
     assert!(clients.iter().any(|cache| cache.stats().loads == 1 && cache.stats().coalesced > 0));
     assert_eq!(clients[0].get("k").await, Ok(Some(7)));
-}
-
-#[tokio::test]
-async fn javascript_waits_for_the_load_of_a_rust_client() {
-    let nodes = three_nodes(&[]);
-    let cache = connected(options(&nodes).codec(Codec::Json)).await;
-    cache.with_consistency(Consistency::All).get::<u8>("other").await.unwrap();
-    let load = async {
-        until("JavaScript waits", async || cache.get("waits").await == Ok(Some(true))).await;
-        "of Rust".to_string()
-    };
-    // Nodes answer in order: after one round the key has been missed, after two the lease refused.
-    let script = "const options = { nodes: urls, WebSocket, timeout: '1m', codec: jsonCodec };
-        const cache = new DistributedCache(options);
-        const round = () => cache.get('other', { consistency: 'all' });
-        await round();
-        const value = cache.getOrSet('k', () => 'of JavaScript');
-        await round();
-        await round();
-        await cache.set('waits', true);
-        console.log(await value);
-        await cache.close();";
-    let other = async {
-        until("Rust loads", async || cache.stats().loads == 1).await;
-        javascript(&nodes, script).await
-    };
-    let (ours, theirs) = join(cache.get_with("k", load), other).await;
-    assert_eq!((ours.unwrap().as_str(), theirs.trim()), ("of Rust", "of Rust"));
 }
 
 #[tokio::test]
@@ -103,28 +73,6 @@ async fn when_the_call_that_loads_is_dropped_another_one_loads() {
     cache.get::<u8>("other").await.unwrap();
     let load = tokio::time::timeout(Duration::from_secs(30), other.get_with("early", async { 3 }));
     assert_eq!(load.await, Ok(Ok(3)));
-}
-
-#[tokio::test]
-async fn a_write_or_a_delete_during_a_load_wins() {
-    let nodes = three_nodes(&[]);
-    let (cache, other) = (connected(options(&nodes)).await, connected(options(&nodes)).await);
-    let overtaken = async {
-        // Versions of two clients are ordered by their clocks.
-        let_time_pass(600).await;
-        other.set("written", &2).await.unwrap();
-        1
-    };
-    assert_eq!(cache.get_with("written", overtaken).await, Ok(1));
-    let overtaken = async {
-        cache.delete("deleted").await.unwrap();
-        // This call came after the delete, so it does not wait for the older load.
-        assert_eq!(cache.get_with("deleted", async { 3 }).await, Ok(3));
-        1
-    };
-    assert_eq!(cache.get_with("deleted", overtaken).await, Ok(1));
-    assert_eq!(cache.get_many(["written", "deleted"]).await, Ok(vec![Some(2), Some(3)]));
-    assert_eq!(cache.stats().unstored, 2);
 }
 
 #[tokio::test]

@@ -1,4 +1,4 @@
-/** `DistributedCache` through a gateway: the behaviour of every engine, and what is its own. */
+/** `DistributedCache` through a gateway: what is its own, beside guarantees.test.mjs. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 
@@ -11,7 +11,6 @@ import { redisEngine } from '../../pkg/redis.js';
 import { reservePorts } from '../lib/ports.mjs';
 import { until } from '../lib/wait.mjs';
 import { withNative } from '../node/lib/native.mjs';
-import { behaviour } from './lib/behaviour.mjs';
 import { letOthersAsk, newCache } from './lib/caches.mjs';
 import { PATIENCE, of, startGateway } from './lib/gateway.mjs';
 import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
@@ -26,13 +25,6 @@ after(async () => {
   await gateway.end();
   await servers.stop();
 });
-
-const openBehaviour = (way) => (place, options) => {
-  const engine = redisEngine({ url: gateway[way], prefix: `behaviour:${way}:${place}:` });
-  return newCache({ engine, ...options });
-};
-behaviour('gateway', openBehaviour('ws'), { hasToken: true });
-behaviour('gateway by requests', openBehaviour('http'), { hasToken: true, hasNear: false });
 
 /** Returns a cache that ends with the test. */
 function open(t, { url = gateway.ws, prefix, token, WebSocket: opener, ...options } = {}) {

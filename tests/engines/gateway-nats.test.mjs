@@ -8,26 +8,18 @@ import { after, before, test } from 'node:test';
 import { natsEngine } from '../../pkg/nats.js';
 import { redisEngine } from '../../pkg/redis.js';
 import { until } from '../lib/wait.mjs';
-import { Native } from '../node/lib/native.mjs';
-import { behaviour } from './lib/behaviour.mjs';
 import { letOthersAsk, newCache } from './lib/caches.mjs';
 import { freeze } from './lib/freeze.mjs';
 import { all, gateway, mapOf, one, open, pushed, reached, wrapped } from './lib/gateway-client.mjs';
-import { PATIENCE } from './lib/gateway.mjs';
 import { NatsServers, oldProgram } from './lib/nats-servers.mjs';
 
 const UNSUPPORTED = { code: 'ERR_CACHE_UNSUPPORTED' };
 
 let servers;
-let shared;
 before(async () => {
   servers = await NatsServers.start();
-  shared = await Native.start({ flags: ['--engine', engineOf(servers)], env: PATIENCE });
 });
-after(async () => {
-  await shared.end();
-  await servers.stop();
-});
+after(() => servers.stop());
 
 const engineOf = ({ servers: [{ port }] }, rest = '') => `nats://127.0.0.1:${port}${rest}`;
 
@@ -52,17 +44,6 @@ function behind(t, url, options = {}) {
   t.after(() => cache.close());
   return cache;
 }
-
-const openBehaviour = (way) => (place, options) => {
-  const engine = redisEngine({ url: shared[way], prefix: `${way}:${place}:` });
-  return newCache({ engine, ...options });
-};
-behaviour('gateway to NATS', openBehaviour('ws'), { minTtlMs: 1000, hasToken: true });
-behaviour('gateway to NATS by requests', openBehaviour('http'), {
-  minTtlMs: 1000,
-  hasToken: true,
-  hasNear: false,
-});
 
 test('a program on the bucket and a page behind the gateway share one cache', async (t) => {
   const { native } = await start(t, 'shared');

@@ -4,8 +4,7 @@ import { after, before, test } from 'node:test';
 
 import { natsEngine } from '../../pkg/nats.js';
 import { until } from '../lib/wait.mjs';
-import { assertUnreachable, behaviour } from './lib/behaviour.mjs';
-import { newCache } from './lib/caches.mjs';
+import { assertUnreachable, newCache } from './lib/caches.mjs';
 import { NatsServers } from './lib/nats-servers.mjs';
 
 let servers;
@@ -20,8 +19,6 @@ const open = (bucket, options) =>
     engine: natsEngine({ servers: servers.urls, bucket, client }),
     ...options,
   });
-
-behaviour('nats', open, { minTtlMs: 1000 });
 
 test('an engine is for one cache, and tells what it can do before it is used', (t) => {
   const engine = natsEngine({ servers: servers.urls, bucket: 'once' });

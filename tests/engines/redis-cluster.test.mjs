@@ -9,11 +9,10 @@
  * and so are calls about keys of other masters that failed while a library looked for the new one.
  */
 import assert from 'node:assert/strict';
-import { after, before, test } from 'node:test';
+import { after, test } from 'node:test';
 
 import { redisEngine } from '../../pkg/redis.js';
 import { until } from '../lib/wait.mjs';
-import { behaviour } from './lib/behaviour.mjs';
 import { newCache } from './lib/caches.mjs';
 import { LIBRARIES } from './lib/redis-clients.mjs';
 import { RedisLoad } from './lib/redis-load.mjs';
@@ -32,19 +31,9 @@ function open(servers, library, prefix, options) {
   });
 }
 
-let valkey;
-before(async () => {
-  valkey = await RedisServers.cluster(PROGRAMS.valkey);
-});
-after(() => valkey.stop());
-
-for (const library of names) {
-  behaviour(`${library} on a cluster`, (place, options) =>
-    open(valkey, library, `${library}:${place}:`, options),
-  );
-}
-
 test('writes by condition are each met once, whichever library sends them', async (t) => {
+  const valkey = await RedisServers.masters(PROGRAMS.valkey, 3);
+  t.after(() => valkey.stop());
   const caches = names.map((name) => open(valkey, name, 'counted:'));
   t.after(() => Promise.all(caches.map((cache) => cache.close())));
   await caches[0].set('count', 0);

@@ -8,8 +8,7 @@ import { CacheConnectionError } from '../../pkg/cluster.js';
 import { TTLCache } from '../../pkg/index.js';
 import { redisEngine } from '../../pkg/redis.js';
 import { letTimePass, until } from '../lib/wait.mjs';
-import { assertUnreachable } from './lib/behaviour.mjs';
-import { newCache } from './lib/caches.mjs';
+import { assertUnreachable, newCache } from './lib/caches.mjs';
 import { LIBRARIES } from './lib/redis-clients.mjs';
 import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 

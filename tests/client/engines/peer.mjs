@@ -64,21 +64,43 @@ const peer = {
     return [`rediss://127.0.0.1:${port}`, pem];
   },
 
-  /** Connects `peer.cache` to the engine, with the defaults of the npm package. */
-  async connect() {
+  /** Connects `peer.cache` to the engine, its gateway or nodes, with the defaults of the package. */
+  async connect({ gateway, nodes } = {}) {
     let engine;
-    if (this.kind === 'nats') {
+    if (gateway !== undefined) {
+      const { redisEngine } = await import('../../../pkg/redis.js');
+      engine = redisEngine({ url: gateway });
+    } else if (this.kind === 'nats') {
       const { natsEngine } = await import('../../../pkg/nats.js');
       engine = natsEngine({ servers: this.server.url, bucket: 'tidecache' });
-    } else {
+    } else if (nodes === undefined) {
       const { redisEngine } = await import('../../../pkg/redis.js');
       const { Cluster, Redis } = await import('ioredis');
       const at = { host: '127.0.0.1', port: this.server.port };
       const client = this.kind === 'cluster' ? new Cluster([at]) : new Redis(at);
       engine = redisEngine({ client: client.on('error', () => {}) });
     }
-    this.cache = new DistributedCache({ engine, timeout: LONG_TIMEOUT_MS });
+    this.cache = new DistributedCache({
+      ...(nodes ? { nodes } : { engine }),
+      timeout: LONG_TIMEOUT_MS,
+    });
     await this.cache.connect();
+  },
+
+  /**
+   * Puts lines before the servers at `ports`, and returns the ports of the lines. The members of a
+   * cluster announce them.
+   */
+  async openLines(ports) {
+    this.lines = await Promise.all(ports.map((port) => Line.before(port)));
+    const own = this.lines.map(({ port }) => port);
+    for (const [at, server] of (this.kind === 'cluster' ? this.all.servers : []).entries()) {
+      await server.ask('CONFIG', 'SET', 'cluster-announce-port', `${own[at]}`);
+    }
+    for (const server of this.kind === 'cluster' ? this.all.servers : []) {
+      await server.says('CLUSTER SLOTS', (text) => own.every((it) => text.includes(`:${it}\r`)));
+    }
+    return own;
   },
 
   async restart() {

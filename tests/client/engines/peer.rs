@@ -10,14 +10,14 @@ use tokio::task::block_in_place;
 use crate::support::TIMEOUT;
 
 /// Ends with its servers when it is dropped.
-pub(super) struct Peer {
+pub(crate) struct Peer {
     child: Child,
     answers: BufReader<ChildStdout>,
-    pub(super) url: String,
+    pub(crate) url: String,
 }
 
 impl Peer {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let mut node = Command::new("node");
         node.arg("tests/client/engines/peer.mjs").stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut child = node.spawn().expect("Node is installed");
@@ -26,7 +26,7 @@ impl Peer {
     }
 
     /// Starts `redis`, `valkey`, `cluster`, `sentinel` or `nats`, with more lines of configuration.
-    pub(super) fn start(kind: &str, more: &[&str]) -> Self {
+    pub(crate) fn start(kind: &str, more: &[&str]) -> Self {
         let mut peer = Self::new();
         let url = peer.run(&format!("return peer.start({kind:?}, {more:?})"));
         url.as_str().expect("an address").clone_into(&mut peer.url);
@@ -34,7 +34,7 @@ impl Peer {
     }
 
     /// Runs the body of an async function, and returns its result.
-    pub(super) fn run(&mut self, code: &str) -> Value {
+    pub(crate) fn run(&mut self, code: &str) -> Value {
         let mut line = String::new();
         writeln!(self.child.stdin.as_ref().expect("a pipe"), "{}", Value::from(code)).unwrap();
         block_in_place(|| self.answers.read_line(&mut line)).unwrap();
@@ -43,11 +43,11 @@ impl Peer {
         answer["value"].take()
     }
 
-    pub(super) fn builder(&self) -> ClientBuilder {
+    pub(crate) fn builder(&self) -> ClientBuilder {
         Client::builder().engine(&self.url).timeout(TIMEOUT)
     }
 
-    pub(super) fn client(&self) -> Client {
+    pub(crate) fn client(&self) -> Client {
         self.builder().build().unwrap()
     }
 }

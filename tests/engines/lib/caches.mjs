@@ -1,5 +1,7 @@
 /** Caches whose calls do not time out, however busy the machine is. */
-import { DistributedCache } from '../../../pkg/cluster.js';
+import assert from 'node:assert/strict';
+
+import { CacheConnectionError, DistributedCache } from '../../../pkg/cluster.js';
 import { redisNode } from '../../../pkg/redis-node.js';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 
@@ -19,4 +21,20 @@ export function newRedisNode(options) {
  */
 export async function letOthersAsk(caches, key) {
   for (let trip = 0; trip < 4; trip++) await Promise.all(caches.map((cache) => cache.has(key)));
+}
+
+/** An engine that cannot be reached: every call is an error of the same kind. */
+export async function assertUnreachable(cache) {
+  for (const call of [
+    () => cache.get('k'),
+    () => cache.set('k', 1),
+    () => cache.delete('k'),
+    () => cache.clear(),
+    () => cache.getOrSet('k', () => 1),
+    () => cache.connect(),
+  ]) {
+    const error = await call().then(assert.fail, (caught) => caught);
+    assert.ok(error instanceof CacheConnectionError, String(error));
+    assert.equal(error.code, 'ERR_CACHE_CONNECTION');
+  }
 }

@@ -16,14 +16,24 @@ const ofNodeRedis = (client) => ({
   },
 });
 
+/** Maps the addresses that the members of a cluster announce to those at `portOf(port)`. */
+const addressMap = (ports, portOf) =>
+  Object.fromEntries(ports.map((port) => [`${host}:${port}`, { host, port: portOf(port) }]));
+const same = (port) => port;
+
 function twin({ default: Redis, Cluster = Redis.Cluster }) {
   return {
     single: (port, options = {}) => ofIoredis(new Redis({ host, port, retryStrategy, ...options })),
-    cluster: (ports, options = {}) =>
+    cluster: (ports, options = {}, portOf = same) =>
       ofIoredis(
         new Cluster(
-          ports.map((port) => ({ host, port })),
-          { clusterRetryStrategy: retryStrategy, retryDelayOnFailover: 100, ...options },
+          ports.map((port) => ({ host, port: portOf(port) })),
+          {
+            clusterRetryStrategy: retryStrategy,
+            retryDelayOnFailover: 100,
+            ...(portOf !== same && { natMap: addressMap(ports, portOf) }),
+            ...options,
+          },
         ),
       ),
     sentinel: (ports, options = {}) =>
@@ -56,10 +66,11 @@ function nodeRedis(port, options) {
 export const LIBRARIES = {
   'node-redis': {
     single: (port, options = {}) => ofNodeRedis(nodeRedis(port, options)),
-    cluster: (ports) =>
+    cluster: (ports, _, portOf = same) =>
       ofNodeRedis(
         createCluster({
-          rootNodes: ports.map((port) => ({ socket: { host, port } })),
+          rootNodes: ports.map((port) => ({ socket: { host, port: portOf(port) } })),
+          ...(portOf !== same && { nodeAddressMap: addressMap(ports, portOf) }),
           defaults: { socket },
         }),
       ),

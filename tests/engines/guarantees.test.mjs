@@ -1,0 +1,397 @@
+/**
+ * What `DistributedCache` guarantees on every backend (docs/engines.md), and on every engine. Each
+ * rule runs on all backends at once. tests/client/guarantees.rs has the rules for the Rust client.
+ */
+import assert from 'node:assert/strict';
+import process from 'node:process';
+import { after, before, describe, test } from 'node:test';
+
+import { Line } from '../../benches/js/links-line.mjs';
+import { TTLCache } from '../../pkg/index.js';
+import { letTimePass, until } from '../lib/wait.mjs';
+import { BACKENDS, startServers, stopServers } from './lib/backends.mjs';
+import { letOthersAsk } from './lib/caches.mjs';
+
+before(startServers);
+after(stopServers);
+
+const ENGINES = BACKENDS.filter(({ isEngine }) => isEngine);
+
+/**
+ * Runs `check` for each backend, on a place of its own. It gets the traits of the backend, `open`,
+ * which returns a client, and `caches`, which resolves with several that are connected.
+ */
+function rule(sentence, check, backends = BACKENDS) {
+  describe(sentence, { concurrency: true }, () => {
+    for (const backend of backends) {
+      test(backend.name, async (t) => check({ t, ...backend, ...(await newPlace(t, backend)) }));
+    }
+  });
+}
+
+async function newPlace(t, backend) {
+  const place = await backend.place(t);
+  const open = (options = {}, portOf = (port) => port) => {
+    const cache = place.open(options, portOf);
+    t.after(() => cache.close());
+    return cache;
+  };
+  const caches = async (count) => {
+    const all = Array.from({ length: count }, () => open());
+    await Promise.all(all.map((cache) => cache.connect()));
+    return all;
+  };
+  return { ports: place.ports, open, caches };
+}
+
+/** Lets more time pass than the clocks of two clients of nodes may differ: their versions decide. */
+async function outlastClocks(isEngine) {
+  if (!isEngine) await letTimePass(600);
+}
+
+const HOUR_MS = 3_600_000;
+
+/** Numbers by chance that a seed repeats. */
+function randomBy(seed) {
+  let state = seed >>> 0;
+  return (below) => {
+    state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
+    return Math.floor((state / 2 ** 32) * below);
+  };
+}
+
+const VALUES = [
+  'text',
+  0,
+  -0,
+  null,
+  { a: [1, { b: undefined }] },
+  new Map([['k', new Set([1n])]]),
+  new Date(0),
+  new Uint8Array([1, 2, 3]),
+  new Float64Array([1.5]),
+  '',
+];
+
+/** The naive model: what is held, and nothing else. */
+class Model {
+  held = new Map();
+
+  apply(operation, key, value) {
+    const had = this.held.has(key);
+    if (operation === 'set' || (operation === 'add' && !had)) this.held.set(key, value);
+    if (operation === 'delete') this.held.delete(key);
+    if (operation === 'clear') this.held.clear();
+    return had;
+  }
+}
+
+/** One random operation on the cache and the model, and what both say. */
+async function step(cache, model, random, isEngine) {
+  const key = `k${random(8)}`;
+  const value = VALUES[random(VALUES.length)];
+  const chance = random(100);
+  if (chance < 30) {
+    assert.equal(await cache.set(key, value), true);
+    model.apply('set', key, value);
+  } else if (chance < 50) {
+    assert.deepEqual(await cache.get(key), model.held.get(key));
+  } else if (chance < 58) {
+    assert.equal(await cache.has(key), model.held.has(key));
+  } else if (chance < 68) {
+    assert.equal(await cache.delete(key), model.apply('delete', key));
+  } else if (chance < 76 && isEngine) {
+    assert.equal(await cache.set(key, value, { ifAbsent: true }), !model.apply('add', key, value));
+  } else if (chance < 84 && isEngine) {
+    const entry = await cache.getEntry(key);
+    assert.deepEqual(entry?.value, model.held.get(key));
+    if (entry !== undefined) {
+      assert.equal(await cache.compareAndSet(key, entry.version, value), true);
+      model.apply('set', key, value);
+      assert.equal(await cache.compareAndSet(key, entry.version, 'late'), false);
+    }
+  } else if (chance < 90) {
+    assert.equal(await cache.touch(key, '1h'), model.held.has(key));
+  } else if (chance < 96) {
+    const { unstored } = cache.getStats();
+    const loaded = await cache.getOrSet(key, () => value);
+    assert.deepEqual(loaded, model.held.has(key) ? model.held.get(key) : value);
+    // Nodes may refuse a load that begins just after a clear.
+    if (isEngine || cache.getStats().unstored === unstored) model.apply('add', key, value);
+  } else if (chance < 99) {
+    const keys = Array.from({ length: 8 }, (_, at) => `k${at}`);
+    const all = await cache.getMany(keys);
+    for (const one of keys) assert.deepEqual(all.get(one), model.held.get(one));
+  } else {
+    await cache.clear();
+    model.apply('clear');
+  }
+}
+
+rule(
+  'random operations of two clients do what a map does',
+  async ({ t, name, isEngine, caches }) => {
+    const seed = Number(process.env.SEED ?? 1);
+    t.diagnostic(`SEED=${seed}`);
+    // Each engine and library has operations of its own.
+    const random = randomBy(Buffer.from(name).reduce((sum, byte) => (31 * sum + byte) >>> 0, seed));
+    const [one, two] = await caches(2);
+    const model = new Model();
+    for (let at = 0; at < 300; at++) {
+      await step(random(2) === 0 ? one : two, model, random, isEngine).catch((error) => {
+        error.message += ` (SEED=${seed}, step ${at})`;
+        throw error;
+      });
+    }
+  },
+);
+
+rule('an entry tells its life, is touched, and ends', async ({ isEngine, minTtlMs, caches }) => {
+  const [cache, other] = await caches(2);
+  const before = Date.now();
+  await cache.set('k', { v: 1 }, HOUR_MS);
+  const entry = await cache.getEntry('k');
+  assert.deepEqual(entry.value, { v: 1 });
+  if (isEngine) assert.ok(entry.createdAt >= before && entry.createdAt <= Date.now());
+  // What a client knows of a server's clock is a round trip off at most.
+  const slackMs = 2 * (Date.now() - before) + 500;
+  assert.ok(Math.abs(entry.expiresAt - before - HOUR_MS) < slackMs, `${entry.expiresAt - before}`);
+  await cache.set('touched', 1, '10m');
+  assert.equal(await cache.touch('touched', '2h'), true);
+  assert.ok((await other.getEntry('touched')).expiresAt > before + HOUR_MS);
+  await cache.set('k', { v: 2 }, minTtlMs);
+  await until('it has ended', async () => (await other.get('k')) === undefined);
+  assert.equal(await cache.touch('k', '1h'), false);
+  assert.equal(await other.has('touched'), true);
+});
+
+rule('many keys are written, read and removed at once', async ({ caches }) => {
+  const [cache] = await caches(1);
+  const pairs = Array.from({ length: 200 }, (_, at) => [`m${at}`, at]);
+  await cache.setMany(pairs);
+  const found = await cache.getMany(['none', ...pairs.map(([key]) => key)]);
+  assert.equal(found.get('none'), undefined);
+  assert.deepEqual([...found].slice(1), pairs);
+  assert.equal(await cache.deleteMany(['none', 'm0', 'm199']), 2);
+  await cache.clear();
+  assert.equal(await cache.get('m1'), undefined);
+});
+
+rule('a loader runs once among several clients, and again after an error', async ({ caches }) => {
+  const all = await caches(4);
+  let runs = 0;
+  const loader = async ({ key }) => {
+    runs++;
+    await letOthersAsk(all, key);
+    return `loaded ${key}`;
+  };
+  const calls = all.flatMap((cache) => [cache.getOrSet('k', loader), cache.getOrSet('k', loader)]);
+  assert.deepEqual(new Set(await Promise.all(calls)), new Set(['loaded k']));
+  assert.equal(runs, 1);
+  const [one, two] = all;
+  const boom = new Error('boom');
+  await assert.rejects(
+    one.getOrSet('e', () => Promise.reject(boom)),
+    boom,
+  );
+  assert.equal(await two.getOrSet('e', () => 'after'), 'after');
+});
+
+rule('a load that takes longer than a lease is the only one', async ({ caches }) => {
+  const all = await caches(3);
+  let runs = 0;
+  const loader = async () => {
+    runs++;
+    await letTimePass(2500);
+    return 'report';
+  };
+  const values = await Promise.all(all.map((cache) => cache.getOrSet('k', loader)));
+  assert.deepEqual([runs, new Set(values)], [1, new Set(['report'])]);
+  assert.equal(await all[0].get('k'), 'report');
+});
+
+rule(
+  'a loaded value undoes nothing that any client did during the load',
+  async ({ isEngine, minTtlMs, caches }) => {
+    const [one, two] = await caches(2);
+    const changes = {
+      set: (cache, key) => cache.set(key, 'newer'),
+      delete: (cache, key) => cache.delete(key),
+      'set and delete': (cache, key) => cache.set(key, 'newer').then(() => cache.delete(key)),
+      async 'set and expiry'(cache, key) {
+        await cache.set(key, 'newer', minTtlMs);
+        await until('it has ended', async () => !(await cache.has(key)));
+      },
+    };
+    const during = async (key, change) => {
+      const loader = async () => {
+        await outlastClocks(isEngine);
+        await change();
+        return 'loaded';
+      };
+      assert.equal(await one.getOrSet(key, loader), 'loaded');
+      assert.equal(await two.get(key), key.endsWith(': set') ? 'newer' : undefined, key);
+    };
+    const loads = Object.entries({ one, two }).flatMap(([who, cache]) =>
+      Object.entries(changes).map(([what, change]) => {
+        const key = `${who}: ${what}`;
+        return during(key, () => change(cache, key));
+      }),
+    );
+    await Promise.all(loads);
+    await during('two: clear', () => two.clear());
+    await during('one: clear', () => one.clear());
+    assert.equal(one.getStats().unstored, 10);
+  },
+);
+
+rule(
+  'a call after a delete of its client does not wait for the older load',
+  async ({ isEngine, caches }) => {
+    const [cache] = await caches(1);
+    const older = async () => {
+      await outlastClocks(isEngine);
+      await cache.delete('k');
+      assert.equal(await cache.getOrSet('k', () => 'new'), 'new');
+      return 'old';
+    };
+    assert.equal(await cache.getOrSet('k', older), 'old');
+    assert.equal(await cache.get('k'), 'new');
+  },
+);
+
+rule(
+  'a write that is rejected without a connection is not sent later',
+  async ({ t, ports, open, caches }) => {
+    const [other] = await caches(1);
+    const lines = new Map();
+    for (const port of ports) lines.set(port, await Line.before(port));
+    t.after(() => lines.forEach((line) => line.close()));
+    const cutOff = open({}, (port) => lines.get(port).port);
+    await cutOff.connect();
+    await cutOff.set('k', 'first');
+    lines.forEach((line) => line.reset());
+    const soon = { timeout: 100 };
+    // By then the client has noticed the loss.
+    await assert.rejects(cutOff.get('k', undefined, soon));
+    await assert.rejects(cutOff.set('k', 'rejected', soon));
+    await assert.rejects(cutOff.delete('k', soon));
+    await other.set('k', 'newer');
+    lines.forEach((line) => line.mend());
+    const found = await until('it is connected again', () =>
+      cutOff.getMany(['k']).catch(() => false),
+    );
+    assert.deepEqual([found.get('k'), await other.get('k')], ['newer', 'newer']);
+  },
+);
+
+rule(
+  'clear leaves the entries and the loads of another cache alone',
+  async ({ t, place, caches }) => {
+    const [cache] = await caches(1);
+    const [stranger] = await (await newPlace(t, { place })).caches(1);
+    await cache.set('k', 'own');
+    await cache.getOrSet('loaded', () => stranger.clear().then(() => 'own'));
+    assert.deepEqual([await cache.get('k'), await cache.get('loaded')], ['own', 'own']);
+    assert.equal(await stranger.get('k'), undefined);
+  },
+);
+
+rule(
+  'near copies are used, and dropped when anybody changes them',
+  async ({ isEngine, hasNear, open }) => {
+    const near = new TTLCache({ maxSize: 100 });
+    if (!hasNear) {
+      assert.throws(() => open({ near }), { code: 'ERR_CACHE_UNSUPPORTED' });
+      return;
+    }
+    const [one, two] = [open({ near }), open()];
+    await two.connect();
+    await one.connect();
+    const read = () => one.get('k', undefined, { consistency: 'one' });
+    const sees = (wanted) => until(`it reads ${wanted}`, async () => (await read()) === wanted);
+    await two.set('k', 1);
+    await sees(1);
+    // The change that was just told may have voided the first copy.
+    await until('a copy answers', async () => {
+      const hits = one.getStats().nearHits;
+      assert.equal(await read(), 1);
+      return one.getStats().nearHits === hits + 1;
+    });
+    await two.set('k', 2);
+    await sees(2);
+    await two.delete('k');
+    await sees(undefined);
+    await two.set('k', 3);
+    await sees(3);
+    await two.clear();
+    await sees(undefined);
+    await one.set('k', 4);
+    if (isEngine) assert.equal(await read(), 4);
+    assert.equal(await one.get('k'), 4);
+  },
+);
+
+rule('keys, values and options are checked before anything is sent', async ({ open, caches }) => {
+  const [cache] = await caches(1);
+  const rejects = (work, code) => assert.rejects(work, { code });
+  await rejects(cache.get(1), 'ERR_CACHE_INVALID_KEY');
+  await rejects(cache.get('\ud800'), 'ERR_CACHE_INVALID_KEY');
+  await rejects(cache.set('x'.repeat(1025), 1), 'ERR_CACHE_TOO_LARGE');
+  await rejects(cache.set('k', 'x'.repeat(2 ** 20 + 1)), 'ERR_CACHE_TOO_LARGE');
+  await rejects(
+    cache.set('k', () => 1),
+    'ERR_CACHE_SERIALIZATION',
+  );
+  await rejects(cache.set('k', 1, { tags: ['t'] }), 'ERR_CACHE_UNSUPPORTED');
+  assert.throws(() => open({ unknown: 1 }), TypeError);
+  const aborted = AbortSignal.abort(new Error('given up'));
+  await assert.rejects(cache.get('k', 0, { signal: aborted }), /given up/);
+  assert.equal(await cache.get('k'), undefined);
+});
+
+rule('an aborted signal ends the waiting, and close ends the cache', async ({ caches }) => {
+  const [cache] = await caches(1);
+  const states = cache.nodes.map(({ state }) => state);
+  assert.ok(states.length > 0 && states.includes('up'), states.join());
+  const controller = new AbortController();
+  const started = new Set();
+  const endless = ({ key }) => new Promise(() => started.add(key));
+  const waiting = cache.getOrSet('k', endless, { signal: controller.signal });
+  const loading = cache.getOrSet('l', endless);
+  loading.catch(() => {});
+  await until('both loaders run', () => started.size === 2);
+  controller.abort(new Error('enough'));
+  await assert.rejects(waiting, /enough/);
+  await cache.close();
+  await assert.rejects(loading, { code: 'ERR_CACHE_CLOSED' });
+  await assert.rejects(cache.get('k'), { code: 'ERR_CACHE_CLOSED' });
+  assert.throws(() => cache.getStats(), { code: 'ERR_CACHE_CLOSED' });
+  assert.throws(() => cache.on('node', () => {}), { code: 'ERR_CACHE_CLOSED' });
+  await cache.close();
+});
+
+rule(
+  'an engine keeps entries without an end, and refuses the options of nodes',
+  async ({ hasToken, open, caches }) => {
+    const [cache] = await caches(1);
+    await cache.set('endless', 1, Infinity);
+    const { expiresAt, version } = await cache.getEntry('endless');
+    assert.deepEqual([expiresAt, typeof version], [Infinity, 'string']);
+    const rejects = (work, code) => assert.rejects(work, { code });
+    await rejects(cache.set('k', 'x'.repeat(2 ** 20)), 'ERR_CACHE_TOO_LARGE');
+    await rejects(cache.set('k', 1, { ifAbsent: 1 }), 'ERR_CACHE_INVALID_ARGUMENT');
+    await rejects(cache.get('k', 0, { consistency: 'all' }), 'ERR_CACHE_UNSUPPORTED');
+    await rejects(cache.reconfigure([], 2), 'ERR_CACHE_UNSUPPORTED');
+    await rejects(cache.replicas('k'), 'ERR_CACHE_UNSUPPORTED');
+    for (const options of [
+      { readQuorum: 2 },
+      { nodes: [] },
+      ...(hasToken ? [] : [{ token: 'secret' }]),
+      { hedge: true },
+    ]) {
+      assert.throws(() => open(options), { code: 'ERR_CACHE_UNSUPPORTED' });
+    }
+  },
+  ENGINES,
+);

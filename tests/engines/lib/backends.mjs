@@ -1,0 +1,121 @@
+/**
+ * Every backend of `DistributedCache`, on real servers.
+ *
+ * `place(t)` resolves with an empty place for entries: `open(options, portOf)` returns a new client
+ * of it, which reaches each of `ports` at `portOf(port)`.
+ */
+import { natsEngine } from '../../../pkg/nats.js';
+import { redisEngine } from '../../../pkg/redis.js';
+import { Native } from '../../node/lib/native.mjs';
+import { newCache } from './caches.mjs';
+import { PATIENCE, of, startGateway } from './gateway.mjs';
+import { NatsServers } from './nats-servers.mjs';
+import { LIBRARIES } from './redis-clients.mjs';
+import { PROGRAMS, RedisServers } from './redis-servers.mjs';
+
+const servers = {};
+const gateways = {};
+const clientEnds = [];
+let places = 0;
+
+/** Starts the servers that the backends share. */
+export async function startServers() {
+  [servers.redis, servers.valkey, servers.cluster, servers.nats] = await Promise.all([
+    RedisServers.start(PROGRAMS.redis),
+    RedisServers.start(PROGRAMS.valkey),
+    RedisServers.masters(PROGRAMS.valkey, 3),
+    NatsServers.start(),
+  ]);
+  [gateways.valkey, gateways.cluster, gateways.nats] = await Promise.all([
+    startGateway(of('redis', servers.valkey.ports)),
+    startGateway(of('redis+cluster', servers.cluster.ports)),
+    startGateway(of('nats', [servers.nats.servers[0].port]), { prefix: '' }),
+  ]);
+}
+
+/** Ends them, and the clients of libraries. */
+export async function stopServers() {
+  clientEnds.forEach((end) => end());
+  await Promise.all(Object.values(gateways).map((gateway) => gateway.end()));
+  await Promise.all(Object.values(servers).map((server) => server.stop()));
+}
+
+const webPort = (native) => Number(new URL(native.ws).port);
+
+const nodes = {
+  name: 'nodes',
+  isEngine: false,
+  hasNear: true,
+  minTtlMs: 1,
+  async place(t) {
+    const all = await Promise.all([0, 1, 2].map(() => Native.start({ env: PATIENCE })));
+    t.after(() => Promise.all(all.map((node) => node.end())));
+    const ports = all.map(webPort);
+    const open = (options, portOf) => {
+      const at = (port) => ({ id: `${port}`, address: `ws://127.0.0.1:${portOf(port)}` });
+      return newCache({ nodes: ports.map(at), ...options });
+    };
+    return { ports, open };
+  },
+};
+
+/** Returns the backend of an engine; `engineOf(id, portOf)` makes one for the place `id`. */
+function backend(name, ports, engineOf, traits = {}) {
+  const place = () => {
+    const id = `place-${places++}`;
+    const open = (options, portOf) => newCache({ engine: engineOf(id, portOf), ...options });
+    return { ports: ports(), open };
+  };
+  return { name, isEngine: true, hasNear: true, minTtlMs: 1, place, ...traits };
+}
+
+function byLibrary(library, kind, id, portOf) {
+  const { port, ports } = servers[kind];
+  const { client, end } =
+    kind === 'cluster'
+      ? LIBRARIES[library].cluster(ports, {}, portOf)
+      : LIBRARIES[library].single(portOf(port));
+  clientEnds.push(end);
+  return redisEngine({ client, prefix: `tidecache:${id}:` });
+}
+
+function byGateway(way, kind, id, portOf) {
+  const url = `${way}://127.0.0.1:${portOf(webPort(gateways[kind]))}`;
+  return redisEngine({ url, prefix: `${id}:` });
+}
+
+function redis(library, kind) {
+  const engineOf = (id, portOf) => byLibrary(library, kind, id, portOf);
+  return backend(`${library} on ${kind}`, () => servers[kind].ports, engineOf);
+}
+
+function gateway(way, kind) {
+  return backend(
+    `a gateway to ${kind} by ${way}`,
+    () => [webPort(gateways[kind])],
+    (id, portOf) => byGateway(way, kind, id, portOf),
+    { hasToken: true, hasNear: way === 'ws', minTtlMs: kind === 'nats' ? 1000 : 1 },
+  );
+}
+
+const nats = backend(
+  'nats',
+  () => [servers.nats.servers[0].webPort],
+  (bucket, portOf) =>
+    natsEngine({
+      servers: `ws://127.0.0.1:${portOf(servers.nats.servers[0].webPort)}`,
+      bucket,
+      client: { reconnectTimeWait: 50, reconnectJitter: 10 },
+    }),
+  { minTtlMs: 1000 },
+);
+
+export const BACKENDS = [
+  nodes,
+  ...Object.keys(LIBRARIES).flatMap((library) =>
+    ['redis', 'valkey', 'cluster'].map((kind) => redis(library, kind)),
+  ),
+  nats,
+  ...['valkey', 'cluster', 'nats'].map((kind) => gateway('ws', kind)),
+  ...['valkey', 'nats'].map((kind) => gateway('http', kind)),
+];
