@@ -143,6 +143,26 @@ rule('a version that need not wait reloads a tab without a controller only by ap
   await assertReloadedOnce([tab], 2);
 });
 
+rule(
+  'a tab whose user has cancelled the reload stays, and reloads at the next apply',
+  async (t) => {
+    const site = await startSite(t, CLAIM);
+    const tab = await site.open();
+    await waitIn(tab, () => navigator.serviceWorker.controller !== null);
+    await tab.evaluate(() => void (globalThis.onbeforeunload = (event) => event.preventDefault()));
+    await tab.click('html');
+    await site.deploy(tab);
+    await isAsked(tab, 1);
+    const [dialog] = await Promise.all([tab.waitForEvent('dialog'), apply(tab)]);
+    await dialog.dismiss();
+    await isSettled(tab);
+    assert.deepEqual(await stateOf(tab), { asked: 1, reloads: 1 });
+    await tab.evaluate(() => (globalThis.onbeforeunload = null));
+    await apply(tab);
+    await shows(tab, 2);
+  },
+);
+
 rule('a worker that the browser refuses goes to onError', async (t) => {
   const tab = await (await startSite(t)).open();
   const outcome = await tab.evaluate(async (entry) => {

@@ -8,6 +8,9 @@
  * A tab has no controller at the first visit and after a forced reload. It gets no
  * `controllerchange`, and a new version does not wait for it. So it reloads only when a new version
  * is active and some tab has called `apply`, which it hears on a `BroadcastChannel`.
+ *
+ * The user may cancel a reload, and no event says so. So a tab reloads by itself once for each
+ * version, and again whenever it calls `apply`.
  */
 
 import { say } from '../base/warning.js';
@@ -37,7 +40,8 @@ export type Registration = typeof globalThis extends {
   ? Instance
   : unknown;
 
-let isReloading = false;
+/** The version for which this tab has begun to reload. */
+let reloadedFor: ServiceWorker | null | undefined;
 
 /**
  * Registers the service worker at `url` and watches for new versions, as `watchUpdates` does.
@@ -104,9 +108,9 @@ function findContainer(): ServiceWorkerContainer | undefined {
   }
 }
 
-function reload(): void {
-  if (!isReloading) {
-    isReloading = true;
+function reloadOnceFor(version: ServiceWorker | null): void {
+  if (reloadedFor !== version) {
+    reloadedFor = version;
     location.reload();
   }
 }
@@ -116,7 +120,7 @@ function reloadWithController(container: ServiceWorkerContainer): void {
   let { controller } = container;
   container.addEventListener('controllerchange', () => {
     if (controller !== null) {
-      reload();
+      reloadOnceFor(container.controller);
     }
     ({ controller } = container);
   });
@@ -130,16 +134,16 @@ function watch(
 ): void {
   const channelName = `tidecache/register/${registration.scope}`;
   let update: ServiceWorker | undefined;
-  let isAccepted = false;
+  let accepted: ServiceWorker | undefined;
 
   const reloadIfDue = (): void => {
-    if (isAccepted && update?.state.startsWith('activ')) {
-      reload();
+    if (accepted?.state.startsWith('activ')) {
+      reloadOnceFor(accepted);
     }
   };
   const accept = (): void => {
     // Without an update this tab already is of the version that another one has accepted.
-    isAccepted = update !== undefined;
+    accepted = update;
     reloadIfDue();
   };
   const apply = (): void => {
@@ -147,6 +151,7 @@ function watch(
     channel.postMessage('apply');
     channel.close();
     registration.waiting?.postMessage({ type: 'SKIP_WAITING' });
+    reloadedFor = undefined;
     accept();
   };
   const follow = (worker: ServiceWorker | null): void => {
