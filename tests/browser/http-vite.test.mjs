@@ -1,12 +1,13 @@
 /** examples/service-worker, which is the app of the guide, built by Vite and run in Chromium. */
 import assert from 'node:assert/strict';
-import { cp, readFile } from 'node:fs/promises';
+import { cp, readFile, rm } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import path from 'node:path';
 import { after, test } from 'node:test';
 
 import * as vite from 'vite';
 
+import { untilInPage } from '../lib/page-waits.mjs';
 import { inRoot, makeProject, write } from '../package/lib/project.mjs';
 import { startChromium } from './lib/browsers.mjs';
 
@@ -49,9 +50,10 @@ async function startApp(t, name, files = {}, settings = {}) {
     handle === undefined ? request.socket.destroy() : handle(request, response),
   );
   await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const context = await browser.newContext();
   const errors = [];
-  context.on('weberror', (error) => errors.push(error.error()));
+  const newProfile = async () =>
+    (await browser.newContext()).on('weberror', (error) => errors.push(error.error()));
+  let context = await newProfile();
   let development;
   t.after(async () => {
     await context.close();
@@ -73,6 +75,10 @@ async function startApp(t, name, files = {}, settings = {}) {
       return development;
     },
     goOffline: () => (handle = undefined),
+    async forget() {
+      await context.close();
+      context = await newProfile();
+    },
     async open(pathname) {
       const tab = await context.newPage();
       await tab.goto(url + pathname);
@@ -81,11 +87,27 @@ async function startApp(t, name, files = {}, settings = {}) {
   };
 }
 
+/** The settings of the guide's first lines, with `options` for the plugin. */
+const configWith = (options = '') => `import { serviceWorker } from 'tidecache/vite';
+
+export default { plugins: [serviceWorker(${options})] };
+`;
+
+/** Returns the example without its worker and without the pages in `public`. */
+async function startPlainApp(t, name, settings) {
+  const app = await startApp(t, name, { 'vite.config.js': configWith() }, settings);
+  for (const gone of ['src/sw.js', 'public/harbours', 'public/offline.html']) {
+    await rm(path.join(app.root, gone), { recursive: true });
+  }
+  return app;
+}
+
 test('the guide shows the files of the example, and its worker has ten lines at most', async () => {
   const guide = await read(inRoot('docs/guides/service-worker.md'));
   for (const name of ['src/sw.js', 'src/main.js', 'vite.config.js']) {
     assert.ok(guide.includes(`\n${await read(EXAMPLE, name)}\`\`\``), name);
   }
+  assert.ok(guide.split('```')[1].endsWith(configWith()));
   assert.ok((await read(EXAMPLE, 'src/sw.js')).trimEnd().split('\n').length <= 10);
 });
 
@@ -142,6 +164,7 @@ test('below a relative base, files with unusual names are there offline', async 
     'größe/潮🌊.txt': 'größe/潮🌊.txt',
     '100%.txt': '100%25.txt',
     'icon@2x[1].txt': 'icon@2x[1].txt',
+    'c++@[2].txt': encodeURIComponent('c++@[2].txt'),
   };
   const files = Object.fromEntries(Object.keys(names).map((name) => [`public/${name}`, name]));
   const worker = await read(EXAMPLE, 'src/sw.js');
@@ -159,6 +182,57 @@ test('below a relative base, files with unusual names are there offline', async 
     Object.values(names),
   );
   assert.deepEqual(texts, Object.keys(names));
+});
+
+test('a generated worker has the shell and the offline page that build and options say', async (t) => {
+  const app = await startPlainApp(t, 'vite-generated', { base: '/app/' });
+  const offline = { 'public/offline.html': await read(EXAMPLE, 'public/offline.html') };
+  const both = `{
+    appShell: { url: '/app/index.html', except: ['/app/auth/*', /admin$/] },
+    offlinePage: '/offline.html',
+  }`;
+  const [shell, instead] = ['Harbours', 'You are offline'];
+  const cases = [
+    ['', {}, { 'a/b': shell }],
+    ['{ appShell: false }', {}, { '': shell, 'a/b': 'none' }],
+    ['', offline, { '': shell, 'a/b': 'none' }],
+    [both, {}, { 'a/b': shell, 'auth/in': instead, admin: instead }],
+  ];
+  for (const [options, files, titles] of cases) {
+    await write(app.root, { 'vite.config.js': configWith(options), ...files });
+    await app.build();
+    app.serve('/app/');
+    const tab = await app.open('/app/');
+    await waitIn(tab, () => navigator.serviceWorker.controller?.state === 'activated');
+    app.goOffline();
+    const found = {};
+    for (const address of Object.keys(titles)) {
+      const isShown = await tab.goto(`${app.url}/app/${address}`).then(Boolean, () => false);
+      found[address] = isShown ? await tab.title() : 'none';
+    }
+    assert.deepEqual(found, titles, options);
+    await app.forget();
+  }
+});
+
+test("remove: true takes the worker and its caches away, and leaves others' caches", async (t) => {
+  const app = await startApp(t, 'vite-remove');
+  await app.build();
+  app.serve();
+  const tab = await app.open('/');
+  await waitIn(tab, () => navigator.serviceWorker.controller?.state === 'activated');
+  await tab.evaluate(async () => void (await caches.open('of another app')));
+  const page = await read(app.root, 'index.html');
+  await write(app.root, {
+    'index.html': page.replace('<h1>Harbours', '<h1>Ports'),
+    'vite.config.js': configWith('{ remove: true }'),
+  });
+  await app.build();
+  assert.doesNotMatch(await read(app.root, 'dist/index.html'), /register-sw/);
+  await tab.evaluate(async () => void (await navigator.serviceWorker.ready).update());
+  await shows(tab, 'Ports');
+  await untilInPage(tab, async () => !(await navigator.serviceWorker.getRegistration()));
+  assert.deepEqual(await tab.evaluate(() => caches.keys()), ['of another app']);
 });
 
 test('development removes the worker of a build, and hot reloading works', async (t) => {

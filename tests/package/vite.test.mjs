@@ -1,7 +1,7 @@
 /** `tidecache/vite`: what a build leaves. tests/browser/http-vite.test.mjs runs it in Chromium. */
 import assert from 'node:assert/strict';
 import { existsSync, writeFileSync } from 'node:fs';
-import { readdir, readFile } from 'node:fs/promises';
+import { readdir, readFile, rm } from 'node:fs/promises';
 import { createRequire, SourceMap } from 'node:module';
 import path from 'node:path';
 import { test } from 'node:test';
@@ -10,6 +10,7 @@ import { runInNewContext } from 'node:vm';
 
 import { build, createBuilder, createLogger } from 'vite';
 
+import { until } from '../lib/wait.mjs';
 import { makeProject, write } from './lib/project.mjs';
 
 const project = await makeProject('vite-plugin');
@@ -112,7 +113,73 @@ test('include and exclude choose files, and a warning names one that is too larg
   assert.match(all.warnings[0], /big\.txt is not precached.+2000001.+maxFileBytes is 2000000/);
   const options = { include: [/\.html$/, '**/*.txt'], exclude: '/notes/**', maxFileBytes: '3MB' };
   const some = await buildApp(root, options);
-  assert.deepEqual([some.urls, some.warnings], [['big.txt', 'index.html', 'limit.txt'], []]);
+  assert.deepEqual(some.urls, ['big.txt', 'index.html', 'limit.txt']);
+  const missed = some.warnings.map((text) => /needs (\S+) to start/.exec(text)?.[1]);
+  assert.deepEqual(missed.map(path.extname).sort(), ['.css', '.js', '.js']);
+});
+
+test('what a page loads statically is precached at any size, and nothing else is', async () => {
+  const tags = '<script src="/plain.js"></script><link rel="prefetch" href="/later.js"></head>';
+  const root = await makeApp({
+    'index.html': PAGE.replace('</head>', tags),
+    'other.html': PAGE.replace('main', 'other'),
+    'public/plain.js': '// plain',
+    'public/later.js': '// later',
+    'src/main.js': "import './style.css';\nimport './shared.js';\nimport('./lazy.js');\n",
+    'src/other.js': "import './shared.js';\nconsole.log('other');\n",
+    'src/shared.js': "console.log('shared');\n",
+    'src/lazy.js': "console.log('lazy');\n",
+  });
+  const input = ['index.html', 'other.html'].map((name) => path.join(root, name));
+  const config = { build: { modulePreload: false, rollupOptions: { input } } };
+  const { urls } = await buildApp(root, { maxFileBytes: 1 }, config);
+  const assets = ['index-HASH.css', 'index-HASH.js', 'other-HASH.js', 'shared-HASH.js'];
+  const expected = [...assets.map((name) => `assets/${name}`), 'plain.js', 'register-sw.js'];
+  assert.deepEqual(urls.toSorted(), expected);
+});
+
+test('a page gets one stamp after its first tags, and keeps all other bytes', async () => {
+  const pages = {
+    'a.html': '<!DOCTYPE html>\n<html x="a>b"><!-- c --><head>\n<meta charset="utf-8">|<title>ä',
+    'b.html': '\ufeff<!doctype html>|<header></header><script>"<meta charset=x>"</script>',
+    'c.html': '<header>a fragment, which gets none: <html></header>',
+  };
+  const files = Object.entries(pages).map(([name, one]) => [
+    `public/${name}`,
+    one.replace('|', ''),
+  ]);
+  const root = await makeApp(Object.fromEntries(files));
+  const { found, read } = await buildApp(root);
+  for (const [name, page] of Object.entries(pages)) {
+    const { digest } = found.files.find(({ url }) => url === name);
+    assert.equal(
+      await read(name),
+      page.replace('|', `<meta name="tidecache" content="${digest}">`),
+    );
+    assert.equal(digest !== undefined, page.includes('|'));
+  }
+  const stamped = await read('a.html');
+  await write(root, { 'public/a.html': stamped });
+  assert.deepEqual((await buildApp(root)).found, found);
+  assert.equal(await read('a.html'), stamped);
+});
+
+test('--watch builds the worker again when a module of it changes, also after an error', async (t) => {
+  const root = await makeApp({
+    'src/sw.js': `import './part.js';\n${APP['src/sw.js']}`,
+    'src/part.js': "self.text = 'first';",
+  });
+  const options = { build: { watch: {} }, configFile: false, logLevel: 'silent', root };
+  const watcher = await build({ ...options, plugins: [serviceWorker()] });
+  t.after(() => watcher.close());
+  const events = [];
+  watcher.on('event', ({ code }) => events.push(code));
+  const worker = () => readFile(path.join(root, 'dist/sw.js'), 'utf8').catch(() => '');
+  await until('the first build has ended', () => events.includes('END'));
+  await write(root, { 'src/part.js': 'self.text = ;' });
+  await until('a build has failed', () => events.includes('ERROR') && events.at(-1) === 'END');
+  await write(root, { 'src/part.js': "self.text = 'second';" });
+  await until('the worker is new', async () => (await worker()).includes('second'));
 });
 
 test('each page finds the registering script, for each kind of base', async () => {
@@ -200,6 +267,31 @@ test('a worker that is missing, or lacks the placeholder, fails the build', asyn
   await assert.rejects(buildApp(root, { source: 'gone.js' }), /no service worker at .+gone\.js/);
 });
 
+test('the build fails if options or files do not fit the kind of worker', async () => {
+  const root = await makeApp();
+  await assert.rejects(buildApp(root, { appShell: '/index.html' }), /give them to cache\.handler/);
+  await rm(path.join(root, 'src/sw.js'));
+  await assert.rejects(buildApp(root, { offlinePage: '/gone.html' }), /offlinePage is .+gone/);
+  const excluded = { appShell: '/', exclude: '*.html' };
+  await assert.rejects(buildApp(root, excluded), /appShell is .+ a precached HTML file/);
+  await write(root, { 'public/sw.js': '// by hand' });
+  await assert.rejects(buildApp(root), /public has a sw\.js/);
+});
+
+test('the shell may come with the last of several outputs', async () => {
+  const root = await makeApp();
+  await rm(path.join(root, 'src/sw.js'));
+  // As @vitejs/plugin-legacy does it.
+  const handler = ({ name }, files) => void (name === 'old' && delete files['index.html']);
+  const plugins = [
+    serviceWorker({ appShell: '/index.html' }),
+    { name: 'old', generateBundle: { order: 'post', handler } },
+  ];
+  const options = { rollupOptions: { output: [{ name: 'old' }, {}] } };
+  await build({ build: options, configFile: false, logLevel: 'error', plugins, root });
+  assert.match(await readFile(path.join(root, 'dist/sw.js'), 'utf8'), /appShell:.index\.html/);
+});
+
 test('wrong options are refused at once, also by the entry for require', () => {
   const required = createRequire(path.join(project, 'a.js'))('tidecache/vite');
   for (const make of [serviceWorker, required.serviceWorker]) {
@@ -210,6 +302,11 @@ test('wrong options are refused at once, also by the entry for require', () => {
       { include: [1] },
       { maxFileBytes: 'much' },
       { register: 'no' },
+      { remove: 'yes' },
+      { offlinePage: true },
+      { appShell: true },
+      { appShell: { url: '/', except: ['api/*'] } },
+      { appShell: { url: '/', except: [() => true] } },
     ]) {
       const message = new RegExp(Object.keys(options)[0]);
       assert.throws(() => make(options), { code: 'ERR_CACHE_INVALID_ARGUMENT', message });

@@ -18,26 +18,27 @@ import type {
   UserConfig,
 } from 'vite';
 
-import { isHashed, listFiles, makeManifest, type Build } from './manifest.js';
+import { isHashed, listFiles, type Build } from './manifest.js';
 import { path } from './node.js';
-import { readSettings, type ServiceWorkerOptions, type Settings } from './options.js';
+import { readSettings, type ServiceWorkerOptions } from './options.js';
 import { registeringScript, REMOVING_WORKER } from './scripts.js';
-import { findSource, writeWorker } from './worker.js';
+import { writeWorker } from './worker.js';
 
 /**
- * Returns a plugin for Vite that builds a service worker and registers it.
+ * Returns a plugin for Vite that builds a service worker and registers it, so that the app works
+ * offline.
  *
  * ```ts
- * const config = defineConfig({ plugins: [serviceWorker({ source: 'src/sw.js' })] });
+ * const config = defineConfig({ plugins: [serviceWorker()] });
  * ```
  *
- * The worker becomes one file. In it `self.__WB_MANIFEST` is the list of the built files, for
- * `cache.precache`, and the message `{ type: 'SKIP_WAITING' }` lets it take over. In development
- * there is no worker, and one that is left from a build is removed. Builds for servers and of
- * libraries stay as they are.
+ * Without a source the plugin generates a worker that precaches the built files. In a source
+ * `self.__WB_MANIFEST` is their list, for `cache.precache`. The message `{ type: 'SKIP_WAITING' }`
+ * lets a new version take over. In development there is no worker, and one that is left from a
+ * build is removed. Builds for servers and of libraries stay as they are.
  *
- * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: a wrong option. The build fails if the source
- * is missing or does not use `self.__WB_MANIFEST`.
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: a wrong option. The build fails if `source` is
+ * missing or does not use `self.__WB_MANIFEST`, or if a page that an option names is not precached.
  */
 export function serviceWorker(options: ServiceWorkerOptions = {}): { readonly name: string } {
   const settings = readSettings(options);
@@ -59,7 +60,6 @@ export function serviceWorker(options: ServiceWorkerOptions = {}): { readonly na
     buildStart(this: PluginContext): void {
       const app = appBuildOf(this, config);
       if (app !== undefined) {
-        this.addWatchFile(findSource(config.root, settings.source));
         const outDir = path.resolve(config.root, app.outDir);
         build = { config, outDir, before: listFiles(outDir), bundled: new Map() };
       }
@@ -81,10 +81,13 @@ export function serviceWorker(options: ServiceWorkerOptions = {}): { readonly na
       async handler(this: PluginContext, output: OutputOptions, files: Record<string, OutputFile>) {
         if (appBuildOf(this, config) !== undefined) {
           for (const file of Object.values(files)) {
-            build.bundled.set(file.fileName, isHashed(file, output));
+            const { fileName, isEntry = false, viteMetadata } = file;
+            const imports = [...(file.imports ?? []), ...(viteMetadata?.importedCss ?? [])];
+            build.bundled.set(fileName, { isHashed: isHashed(file, output), isEntry, imports });
           }
           const outDir = path.resolve(config.root, output.dir ?? build.outDir);
-          await finish({ ...build, outDir }, settings, user.worker?.plugins?.() ?? []);
+          const plugins = [watching(this), user.worker?.plugins?.()];
+          await writeWorker({ ...build, outDir }, settings, plugins);
         }
       },
     },
@@ -101,15 +104,14 @@ function appBuildOf(context: PluginContext, config: ResolvedConfig): BuildOption
   return config.command !== 'build' || isForServer || build.lib ? undefined : build;
 }
 
-/** Writes the worker with the manifest of `build`, and logs what it precaches. */
-async function finish(build: Build, settings: Settings, plugins: unknown[]): Promise<void> {
-  const { config, outDir } = build;
-  const { fileName } = settings;
-  const { entries, bytes } = makeManifest(build, settings);
-  const source = findSource(config.root, settings.source);
-  await writeWorker(config, outDir, { source, fileName, entries, plugins });
-  const size = `${(bytes / 1000).toFixed(1)} kB`;
-  config.logger.info(`tidecache: ${fileName} precaches ${entries.length} files, ${size}`);
+/** Returns a plugin for the worker's build, by which `--watch` of the app sees its modules. */
+function watching(app: PluginContext): object {
+  const load = (id: string): void => {
+    if (!id.startsWith('\0')) {
+      app.addWatchFile(id.split('?')[0]!);
+    }
+  };
+  return { name: 'tidecache:watch', enforce: 'pre', load };
 }
 
 /** Returns the way from the page at `pagePath` to the top of `outDir`, with a slash at its end. */

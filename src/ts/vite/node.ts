@@ -5,9 +5,11 @@ import { nodeBuiltin } from '../base/platform.js';
 interface Files {
   existsSync(path: string): boolean;
   readdirSync(path: string): string[];
-  readFileSync(path: string): Uint8Array;
+  readFileSync(path: string): Uint8Array<ArrayBuffer>;
+  readFileSync(path: string, encoding: 'latin1'): string;
+  rmSync(path: string): void;
   statSync(path: string, options: { throwIfNoEntry: false }): FileStatus | undefined;
-  writeFileSync(path: string, text: string): void;
+  writeFileSync(path: string, text: string, encoding?: 'latin1'): void;
 }
 
 /** What `stat` says of a file. */

@@ -21,6 +21,10 @@ export interface OutputFile {
   readonly preliminaryFileName?: string;
   /** Of an asset whose file is named by `assetFileNames`. */
   readonly names?: readonly string[];
+  readonly isEntry?: boolean;
+  /** Of a chunk: the chunks and the style sheets that it imports statically. */
+  readonly imports?: readonly string[];
+  readonly viteMetadata?: { readonly importedCss: ReadonlySet<string> };
   readonly code?: string;
   readonly map?: { readonly mappings: string } | null;
 }
@@ -38,6 +42,7 @@ export interface BuildOptions {
   readonly outDir: string;
   readonly ssr: boolean | string;
   readonly lib: object | false;
+  readonly rollupOptions: { readonly output?: unknown };
   readonly target: unknown;
   readonly minify: unknown;
   readonly sourcemap: boolean | 'inline' | 'hidden';

@@ -4,6 +4,7 @@ import { serviceWorker } from 'tidecache/vite';
 
 export const plugins: { name: string }[] = [
   serviceWorker(),
+  serviceWorker({ appShell: { url: '/index.html', except: ['/auth/*', /admin/] }, remove: false }),
   serviceWorker({ include: '**/*.js', exclude: ['a/**', /\.mp4$/], maxFileBytes: '5MB' }),
 ];
 // @ts-expect-error: a size has a known unit.
