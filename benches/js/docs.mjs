@@ -26,6 +26,7 @@ const WRITERS = {
   'rust-client': ({ tables }) => tables.map(markdown),
   'client-cost': ({ tables }) => tables.map(markdown),
   startup: ({ tables }) => tables.map(markdown),
+  worker: ({ tables }) => tables.map(markdown),
   playground: ({ tables }) => tables.map(markdown),
   cluster: ({ text }) => [`\`\`\`text\n${text}\n\`\`\``],
   size: (report) => [sizes(report)],

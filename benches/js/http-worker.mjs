@@ -1,112 +1,239 @@
 /**
- * What a service worker with the cache costs beside one that passes everything through. Each is one
- * file, bundled as apps do it.
+ * Service workers beside those of vite-plugin-pwa, which are Workbox's. Vite builds the same app
+ * with each plugin, and one Chromium runs all of them, each on an origin of its own. They take
+ * turns, so that noise of the machine meets all.
  *
- *     node benches/js/http-worker.mjs [ROUNDS]
- *
- * All workers are in one browser and take turns, so that noise of the machine meets all. A start
- * is timed from a fetch of the page, after the workers were stopped, to its response; a hit is a
- * fetch that a running worker answers: from the cache, or passed through to the server. `idle` has
- * the cache in it and asks it nothing; `cached` finds what it has stored.
+ * A cold hit is one request of the page after the workers were stopped, until its body is read. A
+ * warm hit is the mean of some that follow. The run fails if one reaches the server.
  */
-import { build } from 'esbuild';
+import { cp, readdir, readFile, rm } from 'node:fs/promises';
+import path from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
+import { gzipSync } from 'node:zlib';
 
-import { startChromium } from '../../tests/browser/lib/browsers.mjs';
-import { makeProject } from '../../tests/package/lib/project.mjs';
+import { chromiumCommand } from '../../tests/browser/lib/browsers.mjs';
 import { serve } from '../../tests/browser/lib/server.mjs';
+import { inRoot, run, write } from '../../tests/package/lib/project.mjs';
+import { printHead, printTable } from './report.mjs';
+import { median } from './statistics.mjs';
 
-const ROUNDS = Number(process.argv[2] ?? 40);
-const HITS = 200;
+const PROJECT = inRoot('target/bench/worker');
+/** Numbers of files. Of the smallest app only the size of the worker is measured. */
+const SIZES = [10, 100, 1_000];
+/** The files of an app that are not lazy chunks: the page and two scripts. */
+const OTHER_FILES = 3;
+const TURNS_A_ROUND = 4;
+const WARM_HITS = 20;
+/** Time for a worker to end, or to finish what it does at its start. */
+const QUIET_MS = 60;
+const BODY = 'x'.repeat(2_000);
 
-const LISTEN =
-  'addEventListener("fetch", (event) => event.respondWith(handler(event.request, event)));\n' +
-  'addEventListener("activate", (event) => event.waitUntil(clients.claim()));\n';
-const WORKERS = {
-  through: 'const handler = (request) => fetch(request);\n',
-  idle:
-    "import { CacheFirst, createCache, route } from 'tidecache/http';\n" +
-    "const routes = [route('/never/*', new CacheFirst())];\n" +
-    "const handler = createCache({ name: 'idle' }).handler({ routes, fallback: fetch });\n",
-  cached:
-    "import { CacheFirst, createCache, route } from 'tidecache/http';\n" +
-    "const routes = [route('/cached/*', new CacheFirst())];\n" +
-    "const handler = createCache({ name: 'bench' }).handler({ routes });\n",
+const workerOf = (entry) => `import { CacheFirst, createCache, route } from '${entry}';
+const cache = createCache({ name: 'app' });
+const files = cache.precache(self.__WB_MANIFEST);
+const routes = [route('/data/*', new CacheFirst({ cacheName: 'data' }))];
+const handler = cache.handler({ routes, appShell: '/index.html' });
+addEventListener('install', (event) => event.waitUntil(files));
+addEventListener('activate', (event) => event.waitUntil(cache.prunePrecache()));
+addEventListener('fetch', (event) => event.respondWith(handler(event.request, event)));
+`;
+const ROUTE = { urlPattern: /\/data\//, handler: 'CacheFirst', options: { cacheName: 'data' } };
+
+/** The workers, each with its plugin, what it is asked for, and the peer of one of ours. */
+const contestants = ({ serviceWorker, VitePWA }) => [
+  { name: 'generated', peer: 'pwa', asked: ['script', 'page'], plugin: () => serviceWorker() },
+  { name: 'pwa', asked: ['script', 'page'], plugin: () => VitePWA({ manifest: false }) },
+  ...['http', 'http/lite'].map((entry) => ({
+    name: `tidecache/${entry}`,
+    peer: 'pwa with a route',
+    asked: ['file', 'route'],
+    plugin: () => serviceWorker({ source: `${path.basename(entry)}.js` }),
+  })),
+  {
+    name: 'pwa with a route',
+    asked: ['file', 'route'],
+    plugin: () => VitePWA({ manifest: false, workbox: { runtimeCaching: [ROUTE] } }),
+  },
+];
+const HITS = {
+  script: '`import()` of a precached script',
+  page: '`fetch` of the precached page',
+  file: '`fetch` of a precached script',
+  route: '`fetch` by `CacheFirst`',
 };
-const PAGE = '<!doctype html><link rel="icon" href="data:," />';
 
-/** Returns a worker as one file. */
-async function bundled(contents) {
-  const { outputFiles } = await build({
-    bundle: true,
-    format: 'iife',
-    minify: true,
-    platform: 'browser',
-    write: false,
-    stdin: { contents, resolveDir: empty },
-  });
-  return outputFiles[0].text;
-}
-
-const empty = await makeProject('http-worker-source');
-const files = {};
-for (const [name, source] of Object.entries(WORKERS)) {
-  files[`${name}/sw.js`] = await bundled(source + LISTEN);
-  files[`${name}/index.html`] = PAGE;
-}
-const project = await makeProject('http-worker-bench', files);
-const body = 'x'.repeat(2_000);
-const headers = { 'cache-control': 'max-age=600', 'content-type': 'text/plain' };
-const server = await serve(project, (pathname) =>
-  pathname.endsWith('/data') ? { body, headers } : undefined,
-);
-const browser = await startChromium();
-const context = await browser.newContext();
-
-/** Opens the page of one worker. */
-async function open(name) {
-  const page = await context.newPage();
-  await page.goto(`${server.url}/${name}/index.html`);
-  await page.evaluate(async (name) => {
-    await navigator.serviceWorker.register(`/${name}/sw.js`);
-    await navigator.serviceWorker.ready;
-    while (navigator.serviceWorker.controller === null) {
-      await new Promise((resolve) => setTimeout(resolve, 5));
+/** Builds, installs and measures the workers; prints and returns two tables. */
+export async function runWorker({ folder, rounds, onProgress }) {
+  printHead('worker', 'service workers in Chromium; ratios are ours by Workbox, lower is better');
+  const { tools, versions } = await install(folder);
+  const apps = [];
+  for (const size of SIZES) {
+    const root = await writeApp(size);
+    for (const contestant of contestants(tools)) {
+      onProgress(`building ${contestant.name}, ${size} files`);
+      apps.push({ ...contestant, size, ...(await buildApp(tools, root, contestant)) });
     }
-    // Past the browser's own cache, which would answer for the worker that has none.
-    await (await fetch(`/${name}/data`, { cache: 'reload' })).text();
-  }, name);
-  return page;
+  }
+  const timed = apps.filter(({ size }) => size !== SIZES[0]);
+  versions.Chromium = await measure(timed, rounds * TURNS_A_ROUND, onProgress);
+  onProgress('');
+  console.log(Object.entries(versions).flat().join(' '));
+  return { tables: [printSizes(apps), printTimes(timed)], versions };
 }
 
-/** Milliseconds of one fetch, or of many one after the other, each. */
-const time = (page, name, count) =>
-  page.evaluate(
-    async ([name, count]) => {
-      const began = performance.now();
-      for (let at = 0; at < count; at++) await (await fetch(`/${name}/data`)).text();
-      return (performance.now() - began) / count;
-    },
-    [name, count],
-  );
+/** Installs the newest vite-plugin-pwa, and the package in `folder`. */
+async function install(folder) {
+  const versionOf = async (root, name) =>
+    JSON.parse(await readFile(path.join(root, 'node_modules', name, 'package.json'))).version;
+  await write(PROJECT, {
+    'package.json': '{ "private": true, "type": "module" }',
+    'tools.js': `export { build } from 'vite';
+export { VitePWA } from 'vite-plugin-pwa';
+export { serviceWorker } from 'tidecache/vite';`,
+  });
+  const wanted = [`vite@${await versionOf(inRoot(), 'vite')}`, 'vite-plugin-pwa@latest'];
+  await run('npm', ['install', '--no-audit', '--ignore-scripts', ...wanted], { cwd: PROJECT });
+  await cp(folder, path.join(PROJECT, 'node_modules/tidecache'), { recursive: true });
+  const versions = {};
+  for (const name of ['vite', 'vite-plugin-pwa', 'workbox-core']) {
+    versions[name] = await versionOf(PROJECT, name);
+  }
+  return { tools: await import(pathToFileURL(path.join(PROJECT, 'tools.js'))), versions };
+}
 
-const median = (values) => values.sort((a, b) => a - b)[Math.floor(values.length / 2)];
-const names = ['through', 'idle', 'cached'];
-const pages = {};
-const starts = { through: [], idle: [], cached: [] };
-const hits = { through: [], idle: [], cached: [] };
-for (const name of names) pages[name] = await open(name);
-const client = await context.newCDPSession(pages.through);
-await client.send('ServiceWorker.enable');
-for (let round = 0; round < ROUNDS; round++) {
-  await client.send('ServiceWorker.stopAllWorkers');
-  for (const name of round % 2 === 0 ? names : names.toReversed()) {
-    starts[name].push(await time(pages[name], name, 1));
-    hits[name].push(await time(pages[name], name, HITS / 10));
+/** Writes the sources of an app whose build has `size` files; returns its folder. */
+async function writeApp(size) {
+  const root = path.join(PROJECT, `app-${size}`);
+  const parts = Array.from({ length: size - OTHER_FILES }, (_, at) => [
+    `parts/part${at}.js`,
+    `export default '${at}${BODY}';`,
+  ]);
+  await rm(root, { recursive: true, force: true });
+  await write(root, {
+    ...Object.fromEntries(parts),
+    'index.html':
+      '<!doctype html><html><head><link rel="icon" href="data:," />' +
+      '<script type="module" src="/main.js"></script></head></html>',
+    'main.js': "globalThis.parts = import.meta.glob('./parts/*.js');",
+    'http.js': workerOf('tidecache/http'),
+    'lite.js': workerOf('tidecache/http/lite'),
+  });
+  return root;
+}
+
+/** Returns the folder of the build, the bytes of its worker after gzip, and the URLs to ask for. */
+async function buildApp({ build }, root, { name, plugin }) {
+  const outDir = path.join(root, 'dist', name.replace(/\W/g, '-'));
+  const plugins = [plugin()];
+  await build({ root, plugins, configFile: false, logLevel: 'error', build: { outDir } });
+  let gzip = 0;
+  for (const file of (await readdir(outDir)).filter((one) => /^(sw|workbox-.*)\.js$/.test(one))) {
+    gzip += gzipSync(await readFile(path.join(outDir, file)), { level: 9 }).length;
+  }
+  const chunks = (await readdir(path.join(outDir, 'assets'))).filter((one) => /^part/.test(one));
+  const file = chunks.map((one) => `/assets/${one}`);
+  const route = Array.from({ length: WARM_HITS + 1 }, (_, at) => `/data/${at}`);
+  return { outDir, gzip, urls: { file, script: file, page: ['/index.html'], route } };
+}
+
+/** Gives each app its `times`, by what is asked for; returns the version of the browser. */
+async function measure(apps, turns, onProgress) {
+  // Puppeteer leaves workers alone. Playwright attaches to each, which slows its start.
+  const { default: puppeteer } = await import('puppeteer-core');
+  const browser = await puppeteer.launch({ ...chromiumCommand(), networkEnabled: false });
+  try {
+    for (const app of apps) {
+      onProgress(`installing ${app.name}, ${app.size} files`);
+      await open(browser, app);
+    }
+    const session = await apps[0].page.createCDPSession();
+    await session.send('ServiceWorker.enable');
+    const cells = apps.flatMap((app) => app.asked.map((what) => [app, what]));
+    for (let turn = 0; turn < turns; turn += 1) {
+      onProgress(`turn ${turn + 1} of ${turns}`);
+      for (const [app, what] of turn % 2 === 0 ? cells : cells.toReversed()) {
+        await session.send('ServiceWorker.stopAllWorkers');
+        await takeTurn(app, what, turn);
+      }
+    }
+    return (await browser.version()).split('/')[1];
+  } finally {
+    await browser.close();
+    for (const { server } of apps) await server?.close();
   }
 }
-for (const [what, times] of Object.entries({ start: starts, hit: hits })) {
-  const medians = names.map((name) => `${name} ${median(times[name]).toFixed(2)} ms`);
-  console.log(`${what.padEnd(6)} ${medians.join(', ')}`);
+
+/** Serves an app, and opens its page under its worker, with all that is asked for stored. */
+async function open(browser, app) {
+  app.times = Object.fromEntries(app.asked.map((what) => [what, { cold: [], warm: [] }]));
+  app.server = await serve(app.outDir, (pathname) => {
+    app.reached?.add(pathname);
+    const body = pathname.startsWith('/data/') ? BODY : undefined;
+    return { body, headers: { 'cache-control': 'no-cache' } };
+  });
+  app.page = await browser.newPage();
+  await app.page.goto(`${app.server.url}/index.html`);
+  await app.page.evaluate(async () => void (await navigator.serviceWorker.ready));
+  await app.page.reload();
+  if (app.asked.includes('route')) await app.page.evaluate(timeHits, 'route', app.urls.route);
+  await pause(10 * QUIET_MS);
+  app.reached = new Set();
 }
-await browser.close();
-await server.close();
+
+async function takeTurn({ name, page, reached, times, urls }, what, turn) {
+  const all = urls[what];
+  const urlAt = (_, at) => all[(turn * (WARM_HITS + 1) + at) % all.length];
+  const [first, ...rest] = Array.from({ length: WARM_HITS + 1 }, urlAt);
+  await pause(QUIET_MS);
+  times[what].cold.push(await page.evaluate(timeHits, what, [first]));
+  await pause(QUIET_MS);
+  times[what].warm.push(await page.evaluate(timeHits, what, rest));
+  const missed = all.find((url) => reached.has(url));
+  if (missed !== undefined) throw new Error(`${name} has asked the server for ${missed}`);
+}
+
+/** Runs in the page. Returns the milliseconds of a hit, as the mean of one after the other. */
+async function timeHits(what, urls) {
+  const began = performance.now();
+  for (const url of urls) {
+    // A page imports each URL only once, and a fragment makes it another.
+    await (what === 'script' ? import(`${url}#${began}`) : (await fetch(url)).arrayBuffer());
+  }
+  return (performance.now() - began) / urls.length;
+}
+
+/** Returns each of our workers with its peer. */
+const pairsOf = (apps) =>
+  apps
+    .filter(({ peer }) => peer !== undefined)
+    .map((ours) => [ours, apps.find(({ name, size }) => name === ours.peer && size === ours.size)]);
+
+function printSizes(apps) {
+  const rows = pairsOf(apps).map(([ours, peer]) => [
+    ours.name,
+    String(ours.size),
+    ...[ours, peer].map(({ gzip }) => (gzip / 1000).toFixed(1)),
+  ]);
+  console.log();
+  return printTable(['worker', 'files', 'kB after gzip', 'Workbox'], rows);
+}
+
+/** Times are medians; a ratio is the median of the ratios of the turns. */
+function printTimes(apps) {
+  const compare = (ours, peer) => [
+    ...[ours, peer].map((times) => median(times).toFixed(2)),
+    median(ours.map((ms, turn) => ms / peer[turn])).toFixed(2),
+  ];
+  const rows = pairsOf(apps).flatMap(([ours, peer]) =>
+    ours.asked.map((what) => [
+      ours.name,
+      String(ours.size),
+      HITS[what],
+      ...['cold', 'warm'].flatMap((how) => compare(ours.times[what][how], peer.times[what][how])),
+    ]),
+  );
+  const heads = ['cold, ms', 'Workbox', 'ratio', 'warm, ms', 'Workbox', 'ratio'];
+  console.log();
+  return printTable(['worker', 'files', 'hit', ...heads], rows);
+}

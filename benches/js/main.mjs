@@ -7,7 +7,7 @@
  *     node benches/js/main.mjs --only sync,size   some parts: sync, promise, memory, native, startup,
  *                                                 growth, size; and those that are left out
  *                                                 otherwise: cluster, node, http, client-cost,
- *                                                 rust-client, bytes, browser, playground
+ *                                                 rust-client, worker, bytes, browser, playground
  *         --browser           the synchronous cells in headless Chromium too
  *         --rounds N          5 by default; fewer give times and no ratios
  *         --cells REGEXP      cells by name, such as '100k|1M' or '^mix'
@@ -35,6 +35,7 @@ import { runCluster } from './cluster.mjs';
 import { writeDocs } from './docs.mjs';
 import { runGrowth } from './growth.mjs';
 import { runHttp } from './http.mjs';
+import { runWorker } from './http-worker.mjs';
 import { Journal } from './journal.mjs';
 import { describeMachine, printMachine } from './machine.mjs';
 import { runMemory } from './memory.mjs';
@@ -65,6 +66,7 @@ const PARTS = {
   'rust-client': runRustClient,
   'client-cost': runClientCost,
   http: runHttp,
+  worker: runWorker,
   bytes: runBytes,
   playground: runPlayground,
 };
@@ -76,6 +78,7 @@ const ASKED_FOR = [
   'rust-client',
   'client-cost',
   'http',
+  'worker',
   'bytes',
   'playground',
 ];

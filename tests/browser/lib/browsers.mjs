@@ -8,23 +8,27 @@ import { inRoot } from '../../package/lib/project.mjs';
 /** The switches that the WebAssembly tests start the same browsers with. */
 const SWITCHES = JSON.parse(readFileSync(inRoot('webdriver.json'), 'utf8'));
 
-/** Starts Chromium, with other switches if they are given; playwright-core drives it. */
-export async function startChromium(args = SWITCHES['goog:chromeOptions'].args) {
-  const { chromium } = await import('playwright-core');
+/** Returns the program of Chromium and its switches, as both drivers take them. */
+export function chromiumCommand(args = SWITCHES['goog:chromeOptions'].args) {
   const names = ['chromium', 'chromium-browser', 'google-chrome', 'google-chrome-stable'];
-  const executablePath = find('CHROME', names);
-  const options = { executablePath, args, chromiumSandbox: false, headless: true, timeout: 0 };
+  return { executablePath: find('CHROME', names), args, headless: true, timeout: 0 };
+}
+
+/** Starts Chromium, with other switches if they are given; playwright-core drives it. */
+export async function startChromium(args) {
+  const { chromium } = await import('playwright-core');
+  const options = { ...chromiumCommand(args), chromiumSandbox: false };
   // Its `newPage` makes a context, too.
   return patient(await chromium.launch(options), 'newContext');
 }
 
-/** Starts Firefox; puppeteer-core drives it by WebDriver BiDi. */
-export async function startFirefox() {
+/** Starts Firefox, with more preferences if given; puppeteer-core drives it by WebDriver BiDi. */
+export async function startFirefox(extraPrefsFirefox = {}) {
   const { default: puppeteer } = await import('puppeteer-core');
   const executablePath = find('FIREFOX', ['firefox-esr', 'firefox']);
   const limits = { timeout: PAGE_GIVE_UP_MS, protocolTimeout: PAGE_GIVE_UP_MS };
   const options = { browser: 'firefox', executablePath, headless: true, ...limits };
-  return patient(await puppeteer.launch(options), 'newPage');
+  return patient(await puppeteer.launch({ ...options, extraPrefsFirefox }), 'newPage');
 }
 
 /** Replaces the drivers' default of 30 s in all that a method of `browser` opens. */
