@@ -8,6 +8,7 @@
 //! needs no timer, except to probe connected nodes that do not answer.
 
 mod admission;
+mod links;
 mod maintenance;
 mod stalls;
 

@@ -55,6 +55,8 @@ pub(super) struct Exchange {
     refused: Vec<(u32, u64, Cause)>,
     /// The nodes to reconnect to, one bit each.
     dials: u32,
+    /// The nodes whose links need a check, one bit each.
+    checks: u32,
     agreement: NodeListAgreement,
     random: SeededRandom,
     wants_time: bool,
@@ -128,6 +130,7 @@ impl Exchange {
             outputs: VecDeque::new(),
             refused: Vec::new(),
             dials: 0,
+            checks: 0,
             agreement: NodeListAgreement::default(),
             random: SeededRandom::new(config.seed),
             wants_time: false,
@@ -169,7 +172,7 @@ impl Exchange {
         (state.in_flight, state.bytes) = (state.in_flight + 1, state.bytes + bytes);
         let (sent, in_flight, timeout) = (self.now, state.in_flight, self.current.timeout);
         self.pending.push(id, Pending { node, is_hello, to, sent, bytes, in_flight, timeout });
-        if state.link == LinkState::Up || is_hello {
+        if (state.link == LinkState::Up && !state.silence.is_silent) || is_hello {
             self.outputs.push_back(output);
         } else {
             state.queue.push((id, output));
@@ -185,6 +188,7 @@ impl Exchange {
         id: u64,
         result: Result<Reply, Cause>,
     ) -> Option<Completion> {
+        self.link_heard(node, result.as_ref().ok());
         let state = self.nodes.get_mut(node as usize)?;
         if self.pending.get(id).is_none_or(|pending| pending.node != node) {
             if result.is_ok() && state.link == LinkState::Up {

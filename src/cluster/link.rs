@@ -35,10 +35,12 @@ pub(crate) const NO_AUTH: u32 = 1;
 pub(crate) const NO_PERM: u32 = 2;
 /// The node is overloaded.
 pub(crate) const BUSY: u32 = 3;
-/// There was no answer in time.
+/// There is no valid answer.
 pub(crate) const FAILED: u32 = 4;
 /// The node cannot be reached.
 pub(crate) const LOST: u32 = 5;
+/// The answer was given up when no operation waited for it any more: the link may be silent.
+pub(crate) const LATE: u32 = 6;
 
 /// How long a node remembers the list of nodes of a client that sends single HTTP requests.
 pub(crate) const KEEP_MS: u64 = 10_000;
@@ -55,6 +57,8 @@ struct OutgoingFrame {
 pub(crate) struct NodeLink {
     is_up: bool,
     kind: u32,
+    /// The nodes with the same address, one bit each.
+    aliases: u32,
     batch: Batch,
     gathered: Vec<SentMessage>,
     full: VecDeque<OutgoingFrame>,
@@ -75,6 +79,7 @@ impl NodeLink {
         Self {
             is_up: false,
             kind: ORDERED,
+            aliases: 0,
             batch: Batch::new(),
             gathered: Vec::new(),
             full: VecDeque::new(),
@@ -90,8 +95,8 @@ impl NodeLink {
 
     /// Records that the connection is open. `greeting` is the start of every frame, if frames have
     /// their own answers.
-    pub(crate) fn connect(&mut self, kind: u32, greeting: Option<Request>) {
-        *self = Self { is_up: true, kind, greeting, ..Self::new() };
+    pub(crate) fn connect(&mut self, kind: u32, aliases: u32, greeting: Option<Request>) {
+        *self = Self { is_up: true, kind, aliases, greeting, ..Self::new() };
     }
 
     /// Whether the node sends pushes about changes.
@@ -111,6 +116,14 @@ impl NodeLink {
     ) -> Result<(), WireError> {
         if !self.is_up {
             return Err(WireError::Request);
+        }
+        // A silent link is sent nothing but greetings, and a port is never replaced.
+        let mut last = self.awaited.iter().rev().take(2 * GREETINGS_MAX);
+        if sent.is_hello
+            && last.len() == 2 * GREETINGS_MAX
+            && last.all(|sent| sent.is_hello || sent.id == NODES)
+        {
+            return Ok(());
         }
         let greeting = self.greeting.take();
         // With this kind of connection, pushes may be impossible even if the coordinator asks for
@@ -209,7 +222,8 @@ impl NodeLink {
 
     /// Processes the bytes of a connection with ordered replies.
     pub(crate) fn receive(&mut self, reader: &mut ReplyReader<'_>, bytes: &[u8]) -> LinkReport {
-        read_replies(reader, &mut self.decoder, (&mut self.awaited, &mut self.greeted), bytes)
+        let sent = (&mut self.awaited, &mut self.greeted);
+        read_replies(reader, &mut self.decoder, sent, self.aliases, bytes)
     }
 
     /// Processes the result of a frame with its own answer. Messages without a reply have failed.
@@ -227,12 +241,8 @@ impl NodeLink {
         let (mut report, mut greeted) = (LinkReport::default(), None);
         match status {
             ANSWERED => {
-                report = read_replies(
-                    reader,
-                    &mut Decoder::of_replies(),
-                    (&mut sent, &mut greeted),
-                    bytes,
-                );
+                let (decoder, awaited) = (&mut Decoder::of_replies(), (&mut sent, &mut greeted));
+                report = read_replies(reader, decoder, awaited, self.aliases, bytes);
                 sent.extend(greeted.map(|(hello, _)| hello));
             }
             NO_AUTH | NO_PERM | BUSY => {
@@ -246,7 +256,9 @@ impl NodeLink {
         // An incomplete answer says nothing about the next frame, but a node that does not answer
         // the greeting is not reachable.
         report.is_broken = status == LOST || sent.iter().any(|sent| sent.is_hello);
-        for sent in sent.into_iter().filter(|sent| sent.id > NODES) {
+        // If the link ends, they fail with it, and so their operations can ask for another.
+        let have_failed = status != LATE && !report.is_over();
+        for sent in sent.into_iter().filter(|sent| sent.id > NODES && have_failed) {
             reader.coordinator.handle(reader.now, Input::Failed { node: reader.node, id: sent.id });
         }
         report
@@ -265,6 +277,9 @@ fn refusal(status: u32) -> Reply {
 /// The maximum number of unanswered bytes, except for a single longer message. The coordinator has
 /// the same limit for values.
 const UNANSWERED_BYTES_MAX: usize = 1 << 20;
+
+/// After so many unanswered greetings in a row, further ones are not sent.
+const GREETINGS_MAX: usize = 32;
 
 /// Frames up to this length are sent regardless of that limit.
 const SHORT_BYTES: usize = 1 << 14;

@@ -33,6 +33,7 @@ mod event;
 mod exchange;
 mod health;
 mod hint;
+mod identity;
 mod lease;
 #[cfg(any(feature = "client", feature = "js-client"))]
 #[cfg_attr(
@@ -48,6 +49,7 @@ mod read;
 mod replica;
 mod rules;
 pub mod session;
+mod silence;
 mod stats;
 mod timers;
 mod touch;

@@ -9,6 +9,8 @@ use crate::wire::Request;
 use super::event::{Cause, Output};
 use super::health::Health;
 use super::hint::Hints;
+use super::identity::Identity;
+use super::silence::Silence;
 use super::window::Window;
 
 #[derive(Debug)]
@@ -30,8 +32,10 @@ pub(super) struct Node {
     /// Its limits, sent with its answer to the greeting.
     pub(super) allowed: Option<NodeLimits>,
     pub(super) health: Health,
+    pub(super) silence: Silence,
+    pub(super) identity: Identity,
     pub(super) hints: Hints,
-    /// Messages that wait for the answer to the greeting.
+    /// Messages that wait for the answer to the greeting, or for the end of a silence.
     pub(super) queue: Vec<(u64, Output)>,
 }
 
@@ -94,6 +98,8 @@ impl Node {
             greetings: 0,
             allowed: None,
             health: Health::new(),
+            silence: Silence::default(),
+            identity: Identity::default(),
             hints: Hints::default(),
             queue: Vec::new(),
         }
@@ -104,7 +110,8 @@ impl Node {
         let (is_open, mean_us) = self.health.order();
         let is_unreachable =
             matches!(self.link, LinkState::Down(_) | LinkState::Dialed | LinkState::Refused(_));
-        (is_unreachable, is_open, self.link != LinkState::Up, mean_us, !self.has_room_for(0))
+        let is_failing = is_open || self.silence.is_silent;
+        (is_unreachable, is_failing, self.link != LinkState::Up, mean_us, !self.has_room_for(0))
     }
 
     /// Whether a request with a value of `bytes` may start. The largest values are sent alone.

@@ -9,7 +9,7 @@
 //!    connections because the other clients have other nodes configured (4);
 //! 2. the time of the next call;
 //! 3. the longest timeout of an operation;
-//! 4. the nodes to connect to at once, one bit each;
+//! 4. the nodes to connect to at once, and those whose links need a check, one bit each;
 //! 5. for each node, the number of bytes to send.
 
 use alloc::vec::Vec;
@@ -111,10 +111,10 @@ impl ClientCore {
     }
 
     /// Reports an event of the connection to `node`. The values of `kind` are: 0 only time has
-    /// passed; 1 it is open, and `number` is its kind; 2 it was lost or failed, and is
-    /// restored on request if `number` is 1; 3 the node refuses the token; 4 the send buffer is
-    /// full (`number` 1) or no longer; 5 bytes arrived in order; 6 pushes arrived separately; 7 the
-    /// frame `number` has the result `status`.
+    /// passed; 1 it is open, `number` is its kind and `status` the nodes with its address, one bit
+    /// each; 2 it was lost or failed, and is restored on request if `number` is 1; 3 the node
+    /// refuses the token; 4 the send buffer is full (`number` 1) or no longer; 5 bytes arrived in
+    /// order; 6 pushes arrived separately; 7 the frame `number` has the result `status`.
     #[expect(clippy::too_many_arguments, reason = "numbers cost nothing in a call, objects do")]
     pub fn tell(
         &mut self,
@@ -135,7 +135,7 @@ impl ClientCore {
                 1 => {
                     let pushes = *is_near && number == ALONE_WITH_PUSHES;
                     let greeting = wire::Request::Hello { epoch: *epoch, pushes };
-                    link.connect(number, (number != ORDERED).then_some(greeting));
+                    link.connect(number, status, (number != ORDERED).then_some(greeting));
                     coordinator.handle(now, Input::Up { node });
                 }
                 2 => {
@@ -158,6 +158,17 @@ impl ClientCore {
     /// Returns the next frame for `node`; empty if there is none.
     pub fn take(&mut self, node: u32) -> Vec<u8> {
         self.links.get_mut(node as usize).and_then(NodeLink::take_frame).unwrap_or_default()
+    }
+
+    /// Whether the link to `node` has owed a reply for seconds.
+    #[wasm_bindgen(js_name = isSilent)]
+    pub fn is_silent(&self, node: u32) -> bool {
+        self.coordinator.is_silent(node)
+    }
+
+    /// Returns why `node` does not count although it answers; empty if it does.
+    pub fn conflict(&self, node: u32) -> Vec<u8> {
+        self.coordinator.conflict(node).unwrap_or_default()
     }
 
     /// Whether the near copy of `key` is valid now. If `version` is not empty, the copy must have
@@ -242,6 +253,7 @@ impl ClientCore {
         writer.number(self.coordinator.deadline().map_or(f64::INFINITY, to_ms));
         writer.span(self.coordinator.longest());
         writer.word(self.coordinator.take_dials());
+        writer.word(self.coordinator.take_checks());
         for link in &self.links {
             writer.word(link.pending_bytes() as u32);
         }

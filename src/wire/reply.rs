@@ -2,7 +2,7 @@
 //!
 //! | reply | bytes |
 //! |---|---|
-//! | [`Reply::Hello`] | `[hello protocol epoch wall ttl op drift floor key value frame]` |
+//! | [`Reply::Hello`] | `[hello protocol epoch wall ttl op drift floor key value frame identity]` |
 //! | [`Reply::Held`] | `[held version expires flags value]`, the value null if it was left out |
 //! | [`Reply::Gone`] | `[gone version expires]`, or `[dead version expires]` |
 //! | [`Reply::Forgot`] | `[forgot floor]` |
@@ -16,8 +16,9 @@
 //! | [`Reply::Epoch`] | `-EPOCH epoch` |
 //! | [`Reply::Refused`] | `-WORD sentence`, else `-ERR reason` |
 //!
-//! The last three of `hello` are the node's limits in bytes; further elements from later versions
-//! are ignored. Arrays take half the bytes of maps and are the same in both versions of RESP.
+//! In `hello`, `key value frame` are the node's limits in bytes. `identity` is a number that the
+//! node draws when it starts; older nodes have none. Further elements from later versions are
+//! ignored. Arrays take half the bytes of maps and are the same in both versions of RESP.
 //!
 //! A refusal is sent as an error line, so a gateway can pass on the errors of its engine. If the
 //! line could be mistaken for another reply, it gets the prefix `ERR`, which the client removes.
@@ -43,14 +44,19 @@ pub const NO_PERM: &[u8] = b"NOPERM this user has no permissions to access the k
 impl Reply {
     /// Writes the reply.
     pub fn encode(&self, encoder: &mut Encoder<'_>) {
+        self.encode_as(0, encoder);
+    }
+
+    /// Writes the reply of the node with this identity, which is 0 for none.
+    pub(crate) fn encode_as(&self, identity: u64, encoder: &mut Encoder<'_>) {
         match *self {
             Self::Hello { epoch, wall_ms, max_ttl_ms, max_op_ms, max_drift_ms, floor_ms } => {
-                start(encoder, b"hello", 10);
+                let identity = (identity != 0).then_some(identity);
+                start(encoder, b"hello", 10 + usize::from(identity.is_some()));
                 let limits = [KEY_BYTES_MAX, VALUE_BYTES_MAX, FRAME_BYTES_MAX].map(|it| it as u64);
                 let settings = [max_ttl_ms, max_op_ms, max_drift_ms, floor_ms];
-                for number in
-                    [WIRE_PROTOCOL, epoch, wall_ms].into_iter().chain(settings).chain(limits)
-                {
+                let numbers = [WIRE_PROTOCOL, epoch, wall_ms].into_iter().chain(settings);
+                for number in numbers.chain(limits).chain(identity) {
                     encoder.unsigned(number);
                 }
             }
@@ -96,6 +102,15 @@ impl Reply {
         };
         reader.end()?;
         Ok(reply)
+    }
+
+    /// Returns the identity in a [`Reply::Hello`]; 0 if it has none.
+    #[cfg(any(feature = "client", feature = "js-client"))]
+    pub(crate) fn identity(hello: Frame<'_>) -> u64 {
+        let mut reader = hello.reader();
+        // The header, the name and ten numbers come first.
+        (0..12).for_each(|_| _ = reader.token());
+        reader.unsigned().unwrap_or(0)
     }
 }
 

@@ -82,6 +82,27 @@ async fn a_call_to_a_silent_node_ends_with_its_timeout_or_when_it_is_dropped() {
 }
 
 #[tokio::test]
+async fn a_call_outlasts_a_connection_that_goes_silent() {
+    let node = Node::start(&[]);
+    let relay = Relay::to(&node).await;
+    let cache = connected(Client::builder().nodes([&relay.url]).timeout(TIMEOUT)).await;
+    cache.set("k", &1).await.unwrap();
+    relay.silence();
+    assert_eq!(cache.get("k").await, Ok(Some(1)));
+    assert!(relay.accepted() > 1);
+}
+
+#[tokio::test]
+async fn addresses_of_one_node_count_once_whichever_of_its_threads_they_reach() {
+    let node = Node::start(&["--threads", "3"]);
+    let relays = join_all([&node; 3].map(Relay::to)).await;
+    let urls = relays.iter().map(|relay| &relay.url);
+    let cache = Client::builder().nodes(urls).timeout(TIMEOUT).build().unwrap();
+    let error = cache.set("k", &1).await.unwrap_err().to_string();
+    assert!(error.contains("its address leads to the same node as 127.0.0.1:"), "{error}");
+}
+
+#[tokio::test]
 async fn beyond_ten_thousand_waiting_calls_the_next_fail_at_once() {
     let relay = Relay::silent().await;
     let cache = Client::builder().nodes([&relay.url]).timeout(TIMEOUT * 10).build().unwrap();

@@ -1,7 +1,9 @@
 //! A TCP relay before a node, so that the node can be silent, or come back at the same address.
 
+use std::future::poll_fn;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
+use std::task::Poll;
 
 use tokio::net::{TcpListener, TcpStream};
 
@@ -17,6 +19,8 @@ struct Shared {
     /// Without one, connections are accepted and never read.
     target: Mutex<Option<String>>,
     accepted: AtomicUsize,
+    /// So many of the first connections carry nothing any more.
+    silenced: AtomicUsize,
 }
 
 impl Relay {
@@ -28,8 +32,15 @@ impl Relay {
         let known = Arc::clone(&shared);
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                known.accepted.fetch_add(1, SeqCst);
-                tokio::spawn(pass(stream, known.target.lock().unwrap().clone()));
+                let target = known.target.lock().unwrap().clone();
+                let (number, known) = (known.accepted.fetch_add(1, SeqCst), Arc::clone(&known));
+                let mut passing = Box::pin(pass(stream, target));
+                tokio::spawn(poll_fn(move |context| {
+                    if number < known.silenced.load(SeqCst) {
+                        return Poll::Pending;
+                    }
+                    passing.as_mut().poll(context)
+                }));
             }
         });
         Self { url, shared }
@@ -44,6 +55,11 @@ impl Relay {
     /// Leads new connections to this node.
     pub(crate) fn lead_to(&self, node: &Node) {
         *self.shared.target.lock().unwrap() = Some(node.address.clone());
+    }
+
+    /// Has the connections that exist carry nothing any more, without closing them.
+    pub(crate) fn silence(&self) {
+        self.shared.silenced.store(self.accepted(), SeqCst);
     }
 
     /// Returns how many connections were made to it.

@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use tidecache::Instant;
-use tidecache::cluster::{Action, Consistency, Input, LoadLease, NodeState, Now, Outcome, Purpose};
+use tidecache::cluster::{
+    Action, ClientRequest, Consistency, Input, LoadLease, NodeState, Now, Outcome, Purpose,
+};
 use tidecache::wire::Reply;
 
-use super::alone::{Alone, TIMEOUT, WALL_MS, held, version};
+use super::alone::{Alone, TIMEOUT, WALL_MS, held, hello, hello_of, version};
 
 /// Returns the nodes that were last asked for a value.
 fn readers(alone: &Alone) -> Vec<u32> {
@@ -93,4 +95,76 @@ fn an_ack_that_is_handled_after_the_deadline_by_either_clock_does_not_count() {
         let is_stored = matches!(outcome, Outcome::Stored { .. });
         assert_eq!(is_stored, counts, "after {monotonic_ms} and {wall_ms} ms: {outcome:?}");
     }
+}
+
+/// Lets time pass until the link to node 0 needs a check, and returns how long that has taken.
+fn time_to_check(alone: &mut Alone) -> u64 {
+    let begun = alone.ms;
+    while alone.coordinator.take_checks() == 0 {
+        assert!(alone.ms < begun + 60_000, "it is never checked");
+        let deadline = alone.coordinator.deadline().expect("it has a timer");
+        alone.ms = deadline.as_nanos().div_ceil(1_000_000);
+        alone.handle(Input::Wake);
+    }
+    alone.ms - begun
+}
+
+#[test]
+fn a_silent_link_is_checked_and_sent_nothing_until_even_a_late_reply_comes() {
+    let mut alone = Alone::greeted(1, 0);
+    alone.get(1, Consistency::Quorum);
+    assert_eq!(time_to_check(&mut alone), 3_000);
+    assert_eq!(alone.states(), [NodeState::Suspect]);
+    assert_eq!(alone.coordinator.deadline(), None, "nobody waits for it");
+    alone.ms += 60_000;
+    alone.get(2, Consistency::Quorum);
+    assert_eq!(time_to_check(&mut alone), 0, "now somebody does");
+    assert_eq!(alone.count(Purpose::Read), 1);
+    alone.answer_last(0, held(0));
+    assert_eq!(alone.count(Purpose::Read), 2);
+    assert!(!alone.coordinator.is_silent(0));
+}
+
+#[test]
+fn the_time_in_which_the_client_was_blocked_does_not_make_a_link_silent() {
+    let mut alone = Alone::greeted(1, 0);
+    alone.get(1, Consistency::Quorum);
+    alone.ms += 60_000;
+    alone.handle(Input::Wake);
+    assert_eq!(time_to_check(&mut alone), 2_000);
+}
+
+#[test]
+fn a_long_value_gets_the_time_that_it_takes_on_a_slow_line_while_its_call_waits() {
+    for (timeout_s, check_ms) in [(1, 3_000), (60, 8_000)] {
+        let mut alone = Alone::new(1, 0);
+        alone.handle(Input::Up { node: 0 });
+        alone.answer_last(0, hello_of(WALL_MS, 86_400_000, 60_000));
+        let value = vec![0; 1 << 20];
+        let action = Action::Put { key: b"k".to_vec(), value, flags: 0, ttl: TIMEOUT };
+        let timeout = Duration::from_secs(timeout_s);
+        alone.handle(Input::Request(ClientRequest { id: 1, timeout, action }));
+        assert_eq!(time_to_check(&mut alone), check_ms);
+    }
+}
+
+#[test]
+fn a_node_that_moves_to_another_address_does_not_count_twice_for_one_write() {
+    let mut alone = Alone::new(3, 0);
+    let greet = |alone: &mut Alone, node| {
+        alone.handle(Input::Up { node });
+        let counts = alone.coordinator.identify(alone.now(), node, 0, 7);
+        if counts {
+            alone.answer_last(node, hello(WALL_MS + alone.ms));
+        }
+        counts
+    };
+    assert!(greet(&mut alone, 0));
+    alone.ask(1, Action::Put { key: b"k".to_vec(), value: vec![], flags: 0, ttl: TIMEOUT });
+    alone.answer_last(0, Reply::Applied);
+    alone.handle(Input::Down { node: 0 });
+    assert!(!greet(&mut alone, 1));
+    alone.ms += 1_000;
+    alone.handle(Input::Down { node: 1 });
+    assert!(greet(&mut alone, 1), "the write has ended");
 }

@@ -181,6 +181,10 @@ impl World {
                 let length = self.dice.below(3_000 * MS);
                 self.schedule(length, Event::Heal { link });
             }
+            if faults.dead_link_ppm > 0 && self.dice.chance(faults.dead_link_ppm / 10) {
+                let ways = self.dice.below(3);
+                self.wires[link].is_dead = (ways != 1, ways != 2);
+            }
         }
         for client in 0..self.plan.clients {
             if self.dice.chance(faults.client_pause_ppm / 10) {

@@ -29,6 +29,8 @@ pub(crate) enum Event {
     Start { node: u32 },
     /// A node of a crash loop crashes again.
     Crash { node: u32 },
+    /// A second connection beside a silent link has been answered.
+    Checked { link: Link },
     /// A partition ends.
     Heal { link: usize },
     /// A link that was closed is opened again.
@@ -58,6 +60,8 @@ pub(crate) struct Wire {
     pub(crate) cuts_requests: bool,
     /// Answers are lost.
     pub(crate) cuts_replies: bool,
+    /// This connection loses its requests, and its answers, for good; the next one does not.
+    pub(crate) is_dead: (bool, bool),
     /// Messages that a paused node has not taken.
     pub(crate) backlog: u32,
     /// Whether the node tells this client of every write.
@@ -77,9 +81,18 @@ impl Wire {
     pub(crate) fn renew(&mut self, is_up: bool) {
         self.generation += 1;
         self.is_up = is_up;
+        self.is_dead = (false, false);
         self.backlog = 0;
         self.is_subscribed = false;
         self.pushes = 0;
+    }
+
+    pub(crate) const fn loses_requests(&self) -> bool {
+        self.cuts_requests || self.is_dead.0
+    }
+
+    pub(crate) const fn loses_replies(&self) -> bool {
+        self.cuts_replies || self.is_dead.1
     }
 }
 

@@ -32,6 +32,11 @@ impl World {
                 }
             }
         }
+        // Nothing mends a dead link: a client has to notice it, and can only when it uses it.
+        let has_dead_links = self.plan.faults.dead_link_ppm > 0;
+        for client in (0..self.plan.clients).filter(|_| has_dead_links) {
+            self.request(client, Action::Clear { namespace: b"unused".to_vec() });
+        }
         // Back-offs, floors ahead of the clocks, and messages that are a hundred times late.
         self.run_for(6_000 + 4 * self.plan.max_drift_ms + 2 * self.plan.timeout_ms);
         // A clock that was set an hour ahead sees nothing alive until it is measured again, which

@@ -74,6 +74,8 @@ pub(crate) struct Faults {
     pub(crate) warm_restart_ppm: u64,
     pub(crate) pause_ppm: u64,
     pub(crate) partition_ppm: u64,
+    /// A connection carries nothing any more, in one direction or both, and nobody closes it.
+    pub(crate) dead_link_ppm: u64,
     /// A node's wall clock is set, forward or back.
     pub(crate) step_ppm: u64,
     /// Per second and client.
@@ -117,6 +119,7 @@ impl Plan {
         let mut plan = Self::shape(seed, rules, &mut dice);
         plan.faults = Faults::draw(&mut dice, [0, 0, 1, 2]);
         plan.draw_warm_restarts([0, 0, 20_000, 300_000]);
+        plan.draw_dead_links([0, 0, 10_000, 100_000]);
         plan.draw_near(&mut dice);
         plan.has_bytes = dice.below(8) == 0;
         plan.validates = dice.below(16) == 0;
@@ -134,6 +137,7 @@ impl Plan {
         let mut plan = Self::shape(seed, rules, &mut dice);
         plan.faults = Faults::draw(&mut dice, [0, 0, 2, 2]);
         plan.draw_warm_restarts([0, 0, 300_000, 300_000]);
+        plan.draw_dead_links([0, 0, 100_000, 100_000]);
         if dice.chance(HALF) {
             plan.draw_near(&mut dice);
         }
@@ -188,6 +192,10 @@ impl Plan {
     /// Has dice of its own: without this fault a seed is the run that once found a mistake.
     fn draw_warm_restarts(&mut self, rates: [u64; 4]) {
         self.faults.warm_restart_ppm = rates[Dice::new(self.seed ^ 0x5a_7ed).below(4) as usize];
+    }
+
+    fn draw_dead_links(&mut self, rates: [u64; 4]) {
+        self.faults.dead_link_ppm = rates[Dice::new(self.seed ^ 0xdead).below(4) as usize];
     }
 
     fn draw_near(&mut self, dice: &mut Dice) {
@@ -276,6 +284,7 @@ impl Faults {
             reject_ppm: level(5_000, 100_000),
             crash_ppm: level(20_000, 300_000),
             warm_restart_ppm: 0,
+            dead_link_ppm: 0,
             pause_ppm: level(20_000, 200_000),
             partition_ppm: level(30_000, 300_000),
             step_ppm: level(20_000, 200_000),

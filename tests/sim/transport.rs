@@ -15,7 +15,7 @@ impl World {
         *self.sent.entry(name_of(why)).or_default() += 1;
         let wire = *self.wire(client, node);
         let link = Link { client, node, generation: wire.generation };
-        if wire.cuts_requests || !wire.is_up || self.is_lost() {
+        if wire.loses_requests() || !wire.is_up || self.is_lost() {
             return self.lost(link, why == Purpose::Hello);
         }
         self.hold_up(link);
@@ -95,7 +95,7 @@ impl World {
         }
         self.push_to_others(link, &request, &reply);
         let is_strange = matches!(reply, Reply::Epoch { .. });
-        let is_cut = self.wire(link.client, link.node).cuts_replies || self.is_lost();
+        let is_cut = self.wire(link.client, link.node).loses_replies() || self.is_lost();
         if is_strange || is_cut {
             self.lost(link, why == Purpose::Hello);
         }
@@ -127,7 +127,7 @@ impl World {
             }
             wire.pushes = seq;
             let (wire, node) = (*wire, writer.node);
-            if wire.cuts_replies || !wire.is_up || self.is_lost() {
+            if wire.loses_replies() || !wire.is_up || self.is_lost() {
                 continue;
             }
             // Pushes of one connection do not overtake each other.
@@ -153,7 +153,37 @@ impl World {
             let Some(arrived) = bytes::reply(&reply, breaks) else { return self.close(link) };
             reply = arrived;
         }
+        if self.is_silent(link.client, link.node) {
+            self.trouble.note(link.client, link.node, self.now);
+        }
         self.feed_of(link.client, link.node, |node| Input::Reply { node, id, reply });
+    }
+
+    /// Whether a client holds its messages to a node back, as their link is silent.
+    pub(crate) fn is_silent(&self, client: u32, node: u32) -> bool {
+        let client = &self.clients[client as usize];
+        let number = client.nodes.iter().position(|&other| other == node);
+        number.is_some_and(|number| client.coordinator.is_silent(number as u32))
+    }
+
+    /// Opens a second connection beside a silent link. A handshake and a `PING` are six messages.
+    pub(crate) fn check(&mut self, client: u32, node: u32) {
+        let (wire, state) = (*self.wire(client, node), &self.nodes[node as usize]);
+        if state.replica.is_some() && !wire.cuts_requests && !wire.cuts_replies {
+            let link = Link { client, node, generation: wire.generation };
+            let paused = state.paused_until.saturating_sub(self.now);
+            let delay: u64 = (0..6).map(|_| self.delay(link)).sum();
+            self.schedule(paused + delay, Event::Checked { link });
+        }
+    }
+
+    /// Replaces a link that is still silent when its check is answered.
+    pub(crate) fn checked(&mut self, link: Link) {
+        if self.is_current(link) && self.is_silent(link.client, link.node) {
+            self.history.count_one("silent links replaced");
+            self.linked(link, false);
+            self.reconnect(link.client, link.node);
+        }
     }
 
     /// A push is at a client.

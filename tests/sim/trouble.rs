@@ -66,6 +66,7 @@ impl World {
         };
         let has_trouble = |&&node: &&u32| {
             !self.wires[(client * self.plan.nodes + node) as usize].is_up
+                || self.is_silent(client, node)
                 || self.trouble.was_there(client, node, op.begun)
         };
         let troubled = asked.iter().filter(has_trouble).count();

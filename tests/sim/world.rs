@@ -214,6 +214,10 @@ impl World {
                 }
             }
         }
+        let checks = self.clients[client as usize].coordinator.take_checks();
+        for number in (0..u32::BITS - checks.leading_zeros()).filter(|at| checks & 1 << at != 0) {
+            self.check(client, self.clients[client as usize].nodes[number as usize]);
+        }
         self.check_client(client);
         let state = &mut self.clients[client as usize];
         let deadline = state.coordinator.deadline().map_or(u64::MAX, Instant::as_nanos);
@@ -255,6 +259,7 @@ impl World {
             }
             Event::Linked { link, is_up } => self.linked(link, is_up),
             Event::Full { link, is_full } => self.filled(link, is_full),
+            Event::Checked { link } => self.checked(link),
             Event::Start { node } => self.start_again(node),
             Event::Crash { node } => self.crash(node),
             Event::Heal { link } => {

@@ -76,7 +76,7 @@ const FILES: [(&str, &[(&str, Source)]); 6] = [
     ("policies", &[("src/policy/mod.rs", Policies("ALL", "POLICIES"))]),
 ];
 
-const LINK_NUMBERS: [&str; 9] = [
+const LINK_NUMBERS: [&str; 10] = [
     "ORDERED",
     "ALONE",
     "ALONE_WITH_PUSHES",
@@ -86,6 +86,7 @@ const LINK_NUMBERS: [&str; 9] = [
     "BUSY",
     "FAILED",
     "LOST",
+    "LATE",
 ];
 
 /// Writes all files.

@@ -39,9 +39,12 @@ impl State {
     pub(super) fn link_up(&mut self, task: LinkTask, is_ordered: bool) {
         // Answers to single frames cannot have pushes.
         let greeting = Request::Hello { epoch: self.config.epoch, pushes: false };
-        let Some(peer) = self.peer_of(task) else { return };
+        let Some(endpoint) = self.peer_of(task).map(|peer| peer.endpoint.clone()) else { return };
+        let is_alias = |peer: &Peer| u32::from(peer.endpoint == endpoint);
+        let aliases = self.peers.iter().rev().fold(0, |bits, peer| bits << 1 | is_alias(peer));
+        let peer = &mut self.peers[task.node as usize];
         let kind = if is_ordered { ORDERED } else { ALONE };
-        peer.link.connect(kind, (!is_ordered).then_some(greeting));
+        peer.link.connect(kind, aliases, (!is_ordered).then_some(greeting));
         (peer.session, peer.is_full) = (Session::New, false);
         self.coordinator.handle(self.now, Input::Up { node: task.node });
     }
@@ -79,6 +82,9 @@ impl State {
         let (is_apart, peer) = (self.coordinator.is_apart(), &mut self.peers[node as usize]);
         if report.is_proven {
             (peer.session, peer.reason) = (Session::Accepted, None);
+        }
+        if let Some(conflict) = self.coordinator.conflict(node) {
+            peer.reason = Some(String::from_utf8_lossy(&conflict).into());
         }
         // A port that is closed is lost for good; it is greeted again instead.
         if report.is_over() && (peer.is_kept() || !is_apart) {
@@ -123,6 +129,23 @@ impl State {
         }
         self.forget_connection(task.node);
         (was_accepted, is_known)
+    }
+
+    /// Returns a warning if the node of a task does not count although it answers.
+    pub(super) fn warning(&mut self, task: LinkTask) -> Option<String> {
+        self.coordinator.conflict(task.node)?;
+        let Peer { id, reason, .. } = self.peer_of(task)?;
+        Some(format!("tidecache: node {id} does not count: {}", reason.as_ref()?))
+    }
+
+    /// Has the task of a link that is still silent replaced, after its check was answered.
+    pub(super) fn replace_if_silent(&mut self, task: LinkTask) {
+        if self.coordinator.is_silent(task.node)
+            && let Some(peer) = self.peer_of(task)
+        {
+            peer.task = 0;
+            self.forget_connection(task.node);
+        }
     }
 
     /// Fails the messages on the connection to `node`.

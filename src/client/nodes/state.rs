@@ -63,6 +63,8 @@ enum Phase {
 pub(super) struct Plan {
     /// The tasks of connections to start.
     pub(super) starts: Vec<(LinkTask, Endpoint)>,
+    /// The tasks whose connections need a check.
+    pub(super) checks: Vec<(LinkTask, Endpoint)>,
     /// The numbers of all those that are to run.
     pub(super) running: Vec<u64>,
     pub(super) wake_at: Instant,
@@ -205,7 +207,6 @@ impl State {
                 }
             }
         }
-        self.woken.extend(self.main_task.take());
         Ok(())
     }
 
@@ -248,10 +249,16 @@ impl State {
             peer.task = self.newest_task;
             starts.push((LinkTask { node, number: peer.task }, peer.endpoint.clone()));
         }
+        let silent = self.coordinator.take_checks();
+        let checks =
+            (0..).zip(&self.peers).filter(|(at, it)| silent & 1 << at != 0 && it.is_kept());
+        let checks = checks
+            .map(|(node, peer)| (LinkTask { node, number: peer.task }, peer.endpoint.clone()))
+            .collect();
         remember(&mut self.main_task, waker);
         self.armed = self.deadline();
         let running = self.peers.iter().map(|peer| peer.task).collect();
-        (!self.is_done()).then_some(Plan { starts, running, wake_at: self.armed })
+        (!self.is_done()).then_some(Plan { starts, checks, running, wake_at: self.armed })
     }
 
     /// Records the end of the main task. Unless the client is closed, its runtime has ended, and
@@ -274,7 +281,8 @@ impl State {
         for peer in self.peers.iter_mut().filter(|peer| peer.has_news()) {
             self.woken.extend(peer.waker.take());
         }
-        if self.deadline() < self.armed || self.is_done() {
+        let lacks_task = self.peers.iter().any(|peer| peer.task == 0);
+        if self.deadline() < self.armed || lacks_task || self.is_done() {
             self.woken.extend(self.main_task.take());
         }
         mem::take(&mut self.woken)

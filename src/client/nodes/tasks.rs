@@ -2,11 +2,13 @@
 //!
 //! A lost connection is opened again after a pause with full jitter [1]: a random part of 50 ms,
 //! doubled with each attempt up to 5 s, or 1 s for a node that was up before. A call that needs the
-//! node ends the pause.
+//! node ends the pause. A silent connection gets a task that checks it, and is replaced with its
+//! own task.
 //!
 //! [1] M. Brooker, "Exponential Backoff and Jitter", AWS Architecture Blog, 2015.
 
 use core::future::poll_fn;
+use core::mem;
 use core::panic::AssertUnwindSafe;
 use core::pin::pin;
 use core::task::{Context, Poll};
@@ -26,7 +28,7 @@ use super::calls::remember;
 use super::links::{Order, Readiness};
 use super::peer::LinkTask;
 use super::state::{Plan, State};
-use crate::cluster::link::FAILED;
+use crate::cluster::link::{FAILED, LATE};
 use crate::time::{Instant, Timer};
 
 /// Starts the main task, after [`State::take_start`]. Without `may_run` it only undoes that.
@@ -38,8 +40,8 @@ pub(super) fn start(shared: &Arc<Shared>, may_run: bool) -> Result<(), ClientErr
 /// Tells the state when it is dropped, also by a runtime that ends.
 struct MainTask {
     shared: Arc<Shared>,
-    /// The tasks of the connections, by their numbers.
-    links: Vec<(u64, AbortHandle)>,
+    /// The tasks of the connections and of their checks: their numbers, and when they are stopped.
+    links: Vec<(u64, Instant, AbortHandle)>,
 }
 
 impl MainTask {
@@ -49,36 +51,44 @@ impl MainTask {
             let Some(plan) = self.shared.change(|state| state.plan(context.waker())) else {
                 return Poll::Ready(());
             };
-            if poll_until(&mut alarm, plan.wake_at, context).is_ready() {
+            let Ok(wake_at) = self.follow(plan) else { return Poll::Ready(()) };
+            if poll_until(&mut alarm, wake_at, context).is_ready() {
                 context.waker().wake_by_ref();
             }
-            if self.follow(plan).is_ok() { Poll::Pending } else { Poll::Ready(()) }
+            Poll::Pending
         })
         .await;
     }
 
-    /// Stops and starts the tasks of connections.
-    fn follow(&mut self, Plan { starts, running, .. }: Plan) -> Result<(), ClientError> {
-        self.links.retain(|(number, task)| {
-            let runs = running.contains(number);
+    /// Stops and starts the tasks of connections, and returns when to plan again.
+    fn follow(&mut self, plan: Plan) -> Result<Instant, ClientError> {
+        let now = platform::now().instant;
+        self.links.retain(|(number, end, task)| {
+            let runs = plan.running.contains(number) && now < *end;
             if !runs {
                 task.abort();
             }
             runs
         });
-        for (task, endpoint) in starts {
+        for (task, endpoint) in plan.starts {
             let link = Link { shared: Arc::clone(&self.shared), task };
             let (future, handle) = abortable(link.keep(endpoint));
             platform::spawn(future.map(drop))?;
-            self.links.push((task.number, handle));
+            self.links.push((task.number, Instant::NEVER, handle));
         }
-        Ok(())
+        for (task, endpoint) in plan.checks {
+            let link = Link { shared: Arc::clone(&self.shared), task };
+            let (future, handle) = abortable(link.check(endpoint));
+            platform::spawn(future.map(drop))?;
+            self.links.push((task.number, now + HANDSHAKE, handle));
+        }
+        Ok(self.links.iter().map(|link| link.1).fold(plan.wake_at, Instant::min))
     }
 }
 
 impl Drop for MainTask {
     fn drop(&mut self) {
-        self.links.iter().for_each(|(_, task)| task.abort());
+        self.links.iter().for_each(|(_, _, task)| task.abort());
         self.shared.change(State::stop);
     }
 }
@@ -93,7 +103,7 @@ impl Link {
     /// Connects, and again whenever the connection is lost.
     async fn keep(self, endpoint: Endpoint) {
         let mut alarm = Alarm::default();
-        let mut attempt = 0;
+        let (mut attempt, mut has_warned) = (0, false);
         loop {
             let begun = platform::now().instant;
             let session = AssertUnwindSafe(async {
@@ -106,6 +116,10 @@ impl Link {
             let failure = session.catch_unwind().await.unwrap_or_else(panicked);
             let (was_accepted, is_known) =
                 self.shared.change(|state| state.link_down(self.task, failure));
+            let warning = lock(&self.shared.state).warning(self.task);
+            if let Some(warning) = warning.filter(|_| !mem::replace(&mut has_warned, true)) {
+                platform::warn(&warning);
+            }
             attempt = if was_accepted { 0 } else { DOUBLINGS_MAX.min(attempt + 1) };
             let longest = if is_known { PAUSE_MAX_KNOWN } else { PAUSE_MAX };
             if matches!(endpoint, Endpoint::Port(_)) {
@@ -118,6 +132,18 @@ impl Link {
                 poll_until(&mut alarm, end, context)
             })
             .await;
+        }
+    }
+
+    /// Opens a second connection, and has the link replaced if that is answered first.
+    async fn check(self, endpoint: Endpoint) {
+        let mut alarm = Alarm::default();
+        let is_answered = match self.open(&endpoint, &mut alarm).await {
+            Ok(connection) => ping(connection, &mut alarm).await,
+            Err(failure) => Err(failure),
+        };
+        if matches!(is_answered, Ok(()) | Err(LinkFailure::Auth)) {
+            self.shared.change(|state| state.replace_if_silent(self.task));
         }
     }
 
@@ -186,7 +212,7 @@ impl OpenLink<'_> {
             let is_late = poll_until(alarm, end, context).is_ready();
             if is_late {
                 self.connection.abandon(frame);
-                self.receive(&Received::Answer { frame, status: FAILED, bytes: Vec::new() });
+                self.receive(&Received::Answer { frame, status: LATE, bytes: Vec::new() });
             }
             // New requests begin when the connection is polled.
             if is_late || self.sent != sent {
@@ -234,6 +260,28 @@ impl OpenLink<'_> {
     }
 }
 
+/// Waits for the answer to a `PING`.
+async fn ping(mut connection: Box<dyn Connection>, alarm: &mut Alarm) -> Result<(), LinkFailure> {
+    let is_ordered = connection.is_ordered();
+    let end = if is_ordered { Instant::NEVER } else { platform::now().instant + CHECK_FETCH };
+    // `fetch` keeps a connection for each request under way, and all of them may be silent.
+    let mut pings = if is_ordered { 1 } else { 4 };
+    poll_fn(|context| {
+        while pings > 0 && connection.poll_ready(context)?.is_ready() {
+            connection.send(b"*1\r\n$4\r\nPING\r\n".into())?;
+            pings -= 1;
+        }
+        let _ = connection.poll_flush(context)?;
+        match connection.poll_receive(context)? {
+            Poll::Ready(Received::Answer { status: FAILED.., .. }) | Poll::Pending => {
+                poll_until(alarm, end, context).map(|()| Err(LinkFailure::Lost(None)))
+            }
+            Poll::Ready(_) => Poll::Ready(Ok(())),
+        }
+    })
+    .await
+}
+
 /// Is ready from `end` on. It is the clock that decides, since a timer may be early.
 fn poll_until(alarm: &mut Alarm, end: Instant, context: &mut Context<'_>) -> Poll<()> {
     if platform::now().instant >= end {
@@ -253,6 +301,9 @@ const DOUBLINGS_MAX: u32 = 7;
 
 /// The shortest time between two attempts, however many calls need the node.
 const DIAL_EVERY: Duration = Duration::from_millis(100);
+
+/// How long a check by HTTP may take: it must not hold a browser's connections from the next.
+const CHECK_FETCH: Duration = Duration::from_millis(1_900);
 
 /// How long connecting may take, with the function that returns the token.
 const HANDSHAKE: Duration = Duration::from_secs(5);

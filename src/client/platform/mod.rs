@@ -7,6 +7,7 @@
 //! | `spawn(task) -> Result<(), ClientError>` | runs a future to its end; polls it later, not now |
 //! | `now() -> Now` | both clocks |
 //! | `random() -> u64` | bits that no other client has |
+//! | `warn(text)` | writes a line where an operator looks |
 //! | `Alarm` | `Default`, and a [`Timer`](crate::Timer); `poll_due` is ready once for a deadline |
 //! | `Port` | a port of the application: `Clone`, `Debug`, `PartialEq`, `Send` and `Sync` |
 //! | `Connector` | `Send` and `Sync`; `open(&Endpoint, Option<&str>)` connects |
@@ -21,9 +22,9 @@ mod web;
 use core::task::{Context, Poll};
 
 #[cfg(not(all(target_arch = "wasm32", target_os = "unknown")))]
-pub(super) use self::tokio::{Alarm, Connector, Port, connector, now, random, spawn};
+pub(super) use self::tokio::{Alarm, Connector, Port, connector, now, random, spawn, warn};
 #[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
-pub(super) use self::web::{Alarm, Connector, Port, now, random, spawn};
+pub(super) use self::web::{Alarm, Connector, Port, now, random, spawn, warn};
 use crate::future::MaybeSend;
 
 /// Returns what opens connections. It trusts these certificates in PEM beside the system's.

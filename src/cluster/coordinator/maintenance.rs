@@ -51,6 +51,7 @@ impl Coordinator {
         for node in 0..self.exchange.config.nodes.len() as u32 {
             self.deliver_hints(node);
         }
+        self.exchange.watch_links(!self.parked.is_empty());
         self.exchange.output_drops();
         let operations = &self.operations;
         let wakes = |id| operations.get(id).map(|operation| operation.wake_at);

@@ -8,10 +8,12 @@ use crate::cluster::clock::Now;
 use crate::cluster::event::Cause;
 use crate::cluster::health::{NodeHealth, NodeState};
 use crate::cluster::hint::{Hint, MissedWrite};
+use crate::cluster::identity::Conflict;
 use crate::cluster::node::{LinkState, Node};
 use crate::cluster::window::Window;
 use crate::index::sort_few;
 use crate::time::Instant;
+use crate::wire::Reply;
 
 use super::Exchange;
 
@@ -35,6 +37,8 @@ impl Exchange {
         let state = &mut self.nodes[node as usize];
         state.link = LinkState::Greeted;
         (state.is_full, state.window) = (false, Window::new());
+        state.identity.conflict = None;
+        state.silence.end(None);
         self.near.relink(node);
     }
 
@@ -52,14 +56,99 @@ impl Exchange {
         state.has_dialer = has_dialer;
         let cause = match state.link {
             LinkState::Refused(cause @ (Cause::Auth | Cause::Nodes)) => cause,
+            LinkState::Refused(Cause::Refused) if state.identity.conflict.is_some() => {
+                Cause::Refused
+            }
             _ => Cause::Down,
         };
+        state.identity.unlink(self.now.instant);
+        state.identity.conflict.take_if(|_| cause != Cause::Refused);
+        if state.silence.is_silent {
+            // This attempt has not shown that the node is down: the calls get another.
+            state.dialed = None;
+            state.silence.give_up();
+        }
+        state.silence.end(None);
         state.link = LinkState::Down(cause);
         state.refuses_nodes &= cause == Cause::Nodes;
         state.queue.clear();
         self.near.relink(node);
         self.compare();
         self.of_node(node)
+    }
+
+    /// Records a reply, or the failure of a message, also if no operation waits for it any more.
+    pub(super) fn link_heard(&mut self, node: u32, reply: Option<&Reply>) {
+        let Some(state) = self.nodes.get_mut(node as usize) else { return };
+        let was_silent = state.silence.is_silent && state.link == LinkState::Up;
+        state.silence.end(reply);
+        if let Some(allowed) = state.allowed.filter(|_| was_silent) {
+            self.take_limits(node, allowed);
+        }
+    }
+
+    /// Counts how long each link has owed a reply. `are_awaited`: requests wait for any to open.
+    pub(in crate::cluster) fn watch_links(&mut self, are_awaited: bool) {
+        let now = self.now.instant;
+        for (node, state) in (0..).zip(&mut self.nodes) {
+            if state.silence.due.is_some_and(|due| due <= now) {
+                let since = state.silence.since.filter(|_| state.link == LinkState::Up);
+                let sent = self.pending.iter().filter_map(|(_, it)| {
+                    (it.node == node && Some(it.sent.instant) <= since).then_some(it.bytes)
+                });
+                let needs_check = state.silence.count(now, sent.reduce(|sum, bytes| sum + bytes));
+                self.checks |= u32::from(needs_check) << node;
+            }
+            let is_opening = matches!(state.link, LinkState::Opening | LinkState::Dialed);
+            let is_awaited = (are_awaited && is_opening) || state.in_flight > 0 || state.is_full;
+            state.silence.arm(now, is_awaited && !is_lost(state));
+        }
+    }
+
+    pub(in crate::cluster) fn take_checks(&mut self) -> u32 {
+        core::mem::take(&mut self.checks)
+    }
+
+    pub(in crate::cluster) fn is_silent(&self, node: u32) -> bool {
+        self.nodes.get(node as usize).is_some_and(|state| state.silence.is_silent)
+    }
+
+    /// See [`Coordinator::identify`](crate::cluster::Coordinator::identify). `oldest` is when the
+    /// oldest request began that may have counted answers.
+    pub(in crate::cluster) fn identify(
+        &mut self,
+        (node, aliases): (u32, u32),
+        identity: u64,
+        oldest: impl Copy + Fn() -> Option<Instant>,
+    ) -> bool {
+        let (now, state) = (self.now.instant, &mut self.nodes[node as usize]);
+        let is_up = state.link == LinkState::Up;
+        if is_up && identity == state.identity.current {
+            return true;
+        }
+        state.identity.unlink(now);
+        let mut conflict = state.identity.record(now, identity).then_some(Conflict::Shared);
+        for (at, Node { identity: other, .. }) in self.nodes.iter().enumerate() {
+            if identity == 0 || at == node as usize {
+                continue;
+            }
+            if other.has_counted(identity, oldest) {
+                conflict = conflict.or(Some(Conflict::SameAs(at)));
+            } else if other.is_linked && aliases & 1 << at != 0 {
+                conflict = Some(Conflict::Shared);
+            }
+        }
+        let state = &mut self.nodes[node as usize].identity;
+        (state.conflict, state.is_linked) = (conflict, conflict.is_none() && !is_up);
+        let is_linked = state.is_linked;
+        if conflict.is_some() {
+            self.link_refused(node, Cause::Refused);
+        }
+        is_linked
+    }
+
+    pub(in crate::cluster) fn conflict(&self, node: u32) -> Option<Conflict> {
+        self.nodes.get(node as usize)?.identity.conflict
     }
 
     /// Whether this client has other nodes configured than the other clients. Then it sends no
@@ -271,7 +360,7 @@ impl Exchange {
             state: match node.link {
                 _ if self.is_apart() => NodeState::Down,
                 LinkState::Down(_) | LinkState::Dialed | LinkState::Refused(_) => NodeState::Down,
-                LinkState::Up if !node.health.is_open() => NodeState::Up,
+                LinkState::Up if !node.health.is_open() && !node.silence.is_silent => NodeState::Up,
                 LinkState::Up | LinkState::Greeted | LinkState::Opening => NodeState::Suspect,
             },
             round_trip: node.health.round_trip(),
@@ -318,9 +407,11 @@ impl Exchange {
         Some(at as u32)
     }
 
+    /// Returns when a probe is due next, or [`watch_links`](Self::watch_links).
     pub(in crate::cluster) fn next_probe(&self) -> Option<Instant> {
         let linked = self.nodes.iter().filter(|node| node.link.is_there());
-        linked.filter_map(|node| node.health.probe_at()).min()
+        let probes = linked.filter_map(|node| node.health.probe_at());
+        probes.chain(self.nodes.iter().filter_map(|node| node.silence.due)).min()
     }
 }
 

@@ -29,7 +29,7 @@ pub(crate) const NODES: u64 = 1;
 pub(crate) struct LinkReport {
     /// Whether the data is invalid or incomplete, so that the connection has to be closed.
     pub(crate) is_broken: bool,
-    /// Whether the node refuses the greeting.
+    /// Whether the node refuses the greeting, or is not the one that may answer on this link.
     pub(crate) is_refused: bool,
     /// Whether the node has accepted the greeting.
     pub(crate) is_proven: bool,
@@ -109,6 +109,7 @@ pub(crate) fn read_replies(
     reader: &mut ReplyReader<'_>,
     decoder: &mut Decoder,
     (awaited, greeted): (&mut VecDeque<SentMessage>, &mut PendingGreeting),
+    aliases: u32,
     mut bytes: &[u8],
 ) -> LinkReport {
     let mut report = LinkReport::default();
@@ -120,6 +121,12 @@ pub(crate) fn read_replies(
                     report.is_broken = true;
                     return report;
                 };
+                let ReplyReader { node, now, .. } = *reader;
+                if matches!(reply, Reply::Hello { .. })
+                    && !reader.coordinator.identify(now, node, aliases, Reply::identity(frame))
+                {
+                    return LinkReport { is_refused: true, ..report };
+                }
                 awaited.pop_front();
                 reader.take(sent, reply, greeted, &mut report);
             }

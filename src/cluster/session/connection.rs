@@ -379,7 +379,7 @@ impl SessionState {
                 host.subscribe(self.id, self.has_greeted.then_some(self.trust));
             }
         }
-        reply.encode(out);
+        reply.encode_as(host.identity, out);
     }
 
     /// Ends the session, since the node has changed its epoch.

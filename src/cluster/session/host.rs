@@ -60,6 +60,9 @@ pub struct Host {
     stats: HostStats,
     started_ms: u64,
     pub(super) agreement: Agreement,
+    /// Tells clients whether two addresses lead to one node: below 2⁶³, random, and the same for
+    /// all hosts of a node. 0 for none.
+    pub(crate) identity: u64,
     #[cfg(feature = "node")]
     pub(super) shard: Shard,
 }
@@ -85,6 +88,7 @@ impl Host {
             stats: HostStats::default(),
             started_ms: wall_ms,
             agreement: Agreement::default(),
+            identity: config.writer >> 1,
             #[cfg(feature = "node")]
             shard: Shard::default(),
             config,

@@ -92,6 +92,7 @@ impl Worker {
             sessions_max: 2 * config.max_connections,
         };
         let mut host = Host::new(host, shared.started_ms);
+        host.identity = shared.writer(0) >> 1;
         host.share_agreement(Arc::clone(&shared.agreement));
         if let Some(place) = place {
             host.share_out(place);

@@ -46,7 +46,7 @@ class Node {
       maxDriftMs: 500,
       maxConnections: 100,
       tokens: [],
-      random: [1, 2, 3, 4, 5, 6],
+      random: [...crypto.getRandomValues(new Uint32Array(6))],
     };
     this.#core = new NodeCore(settings, this.#wall() - 1000);
     this.#connection = this.#core.open(this.#wall(), 1);

@@ -7,6 +7,7 @@ use core::hash::BuildHasher;
 use core::pin::Pin;
 use core::task::{Context, Poll, ready};
 use std::hash::RandomState;
+use std::io::Write;
 use std::sync::LazyLock;
 use std::time::SystemTime;
 
@@ -43,6 +44,11 @@ pub(in crate::client) fn now() -> Now {
 /// Returns random bits of the system, which differ also after a fork.
 pub(in crate::client) fn random() -> u64 {
     getrandom::u64().unwrap_or_else(|_| RandomState::new().hash_one(SystemTime::now()))
+}
+
+/// Writes a line to the standard error, if that is open.
+pub(in crate::client) fn warn(text: &str) {
+    let _ = writeln!(std::io::stderr(), "{text}");
 }
 
 /// A timer of tokio.

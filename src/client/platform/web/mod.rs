@@ -25,6 +25,10 @@ use crate::cluster::Now;
 extern "C" {
     #[wasm_bindgen(catch, js_namespace = crypto, js_name = getRandomValues)]
     fn fill_randomly(words: &Uint32Array) -> Result<(), JsValue>;
+
+    /// Writes a line to the console.
+    #[wasm_bindgen(js_namespace = console)]
+    pub(in crate::client) fn warn(text: &str);
 }
 
 impl NodeAddress {

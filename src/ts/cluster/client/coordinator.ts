@@ -232,7 +232,7 @@ export class Coordinator implements SessionListener, FrameSource {
 
   up({ node }: Session, kind: number): void {
     this.#sender.reset(node);
-    this.#turn(UP, node, kind);
+    this.#turn(UP, node, kind, this.links[node]?.aliasesAmong(this.links));
   }
 
   received(session: Session, bytes: Uint8Array): void {
@@ -254,6 +254,10 @@ export class Coordinator implements SessionListener, FrameSource {
   lost(node: number): void {
     this.#sender.reset(node);
     this.#turn(DOWN, node, Number(this.links[node]?.isKept === true));
+  }
+
+  isSilent(node: number): boolean {
+    return this.#core.isSilent(node);
   }
 
   longestMs(): number {
@@ -318,9 +322,12 @@ export class Coordinator implements SessionListener, FrameSource {
     if (this.#isClosed) {
       return undefined;
     }
-    this.links[node]?.hear(bytes, kind === ANSWERED);
     const [now, wall] = [performance.now(), Date.now()];
-    return this.#play(this.#core.tell(now, wall, kind, node, number, status, bytes));
+    const output = this.#core.tell(now, wall, kind, node, number, status, bytes);
+    if (this.links[node]?.hear(bytes, kind === ANSWERED) === true) {
+      this.links[node].noteConflict(this.#ids[node]!, this.#core.conflict(node));
+    }
+    return this.#play(output);
   }
 
   #play(bytes: Uint8Array): TurnOutput {
@@ -338,6 +345,9 @@ export class Coordinator implements SessionListener, FrameSource {
     this.links.forEach((link, node) => {
       if ((output.dials >>> node) & 1) {
         link.dial();
+      }
+      if ((output.checks >>> node) & 1) {
+        link.check();
       }
     });
     for (const key of output.drops) {

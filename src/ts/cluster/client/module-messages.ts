@@ -80,6 +80,8 @@ export interface TurnOutput {
   readonly longestMs: number;
   /** The nodes to reconnect to at once, a bit each. */
   readonly dials: number;
+  /** The nodes whose links need a check, a bit each. */
+  readonly checks: number;
   /** How many bytes are to be sent to each node. */
   readonly pending: number[];
 }
@@ -120,12 +122,13 @@ export function readTurn(bytes: Uint8Array, ids: readonly string[]): TurnOutput 
   const flags = reader.byte();
   const [wakeAt, longestMs] = [reader.number(), reader.number()];
   const dials = reader.word();
+  const checks = reader.word();
   const pending: number[] = [];
   while (pending.length < ids.length) {
     pending.push(reader.word());
   }
   const [isOver, isProven, isApart] = [(flags & 1) > 0, (flags & 2) > 0, (flags & 4) > 0];
-  return { drops, outcomes, isOver, isProven, isApart, wakeAt, longestMs, dials, pending };
+  return { drops, outcomes, isOver, isProven, isApart, wakeAt, longestMs, dials, checks, pending };
 }
 
 function readOutcome(

@@ -4,18 +4,26 @@
  * A connection that is lost is opened again after a pause with full jitter [1]: a random part of
  * 50 ms, doubled with each attempt up to 5 s, or 1 s for a node that was up before, and 50 ms again
  * once a node has accepted the greeting. An operation that needs the node ends the pause
- * ({@link NodeLink.dial}).
+ * ({@link NodeLink.dial}). One that is silent is replaced after a {@link NodeLink.check}.
  *
  * [1] M. Brooker, "Exponential Backoff and Jitter", AWS Architecture Blog, 2015.
  */
 
 import { unref } from '../../base/clock.js';
+import { warnOnce } from '../../base/warning.js';
 import type { Endpoint } from '../links/addresses.js';
 import { ttlTooLong, UNLIKE } from '../links/cluster-errors.js';
 import type { Failure } from '../links/cluster-errors.js';
 import { openPort } from '../links/link-port.js';
 import { listenToPushes, openFetch, openTransport } from '../links/link-requests.js';
-import { maxTtlOf, refusalOf, Session, type SessionListener } from '../links/link-session.js';
+import {
+  FAILED,
+  HANDSHAKE_MS,
+  maxTtlOf,
+  refusalOf,
+  Session,
+  type SessionListener,
+} from '../links/link-session.js';
 import { openSocket } from '../links/link-socket.js';
 
 const PAUSE_MS_MIN = 50;
@@ -24,6 +32,10 @@ const PAUSE_MS_MAX_KNOWN = 1_000;
 
 /** The shortest time between two attempts, however many operations need the node. */
 const DIAL_MS = 100;
+
+/** How long a check by HTTP may take: it must not hold a browser's connections from the next. */
+const CHECK_FETCH_MS = 1_900;
+const PING_MS = 200;
 
 /** A node whose connection has more bytes unsent than this is asked for nothing more. */
 const BUFFERED_BYTES_MAX = 5 * 2 ** 19;
@@ -42,6 +54,8 @@ export class NodeLink {
   readonly #endpoint: Endpoint;
   readonly #host: SessionListener;
   readonly #node: number;
+  /** What ends each check that is under way. */
+  readonly #checks = new Set<() => void>();
   #attempt = 0;
   #isKnown = false;
   #begunAt = 0;
@@ -59,6 +73,11 @@ export class NodeLink {
     return Object.entries(this.#endpoint).every(([name, value]) => fields[name] === value);
   }
 
+  /** Returns those of `links` that have its address, a bit each. */
+  aliasesAmong(links: readonly NodeLink[]): number {
+    return links.reduce((bits, link, at) => bits | (Number(link.leadsTo(this.#endpoint)) << at), 0);
+  }
+
   /** Connects. */
   start(): void {
     if (this.#endpoint.kind === 'transport') {
@@ -72,13 +91,79 @@ export class NodeLink {
     return this.#endpoint.kind !== 'port';
   }
 
-  /** Notes what `bytes` reply to the greeting; with `isAlone` each frame has a greeting. */
-  hear(bytes: Uint8Array, isAlone: boolean): void {
+  /**
+   * Notes what `bytes` reply to the greeting, and returns whether they do; with `isAlone` each
+   * frame has a greeting.
+   */
+  hear(bytes: Uint8Array, isAlone: boolean): boolean {
     const { session } = this;
-    if (bytes.length > 0 && session !== undefined && (isAlone || !session.isProven)) {
+    const isGreeting = bytes.length > 0 && session !== undefined && (isAlone || !session.isProven);
+    if (isGreeting) {
       session.refusal = refusalOf(bytes);
       this.maxTtlMs = maxTtlOf(bytes) || this.maxTtlMs;
     }
+    return isGreeting;
+  }
+
+  /** Notes why the node `id` does not count although it answers, unless `text` is empty. */
+  noteConflict(id: string, text: Uint8Array): void {
+    if (text.length > 0) {
+      const reason = new TextDecoder().decode(text);
+      this.session!.refusal = { reason };
+      warnOnce(`node ${id} does not count: ${reason}`);
+    }
+  }
+
+  /**
+   * Opens a second connection, and replaces the link if that is answered while it is still silent.
+   * The connections of ports and transports are the application's.
+   */
+  check(): void {
+    const { session } = this;
+    const { kind } = this.#endpoint;
+    if (session?.isOver !== false || (kind !== 'websocket' && kind !== 'fetch')) {
+      return;
+    }
+    let isAnswered = false;
+    let pings: ReturnType<typeof setInterval> | undefined;
+    const end = (): void => {
+      this.#checks.delete(end);
+      clearTimeout(timer);
+      clearInterval(pings);
+      check.stop();
+    };
+    const received = (): void => {
+      isAnswered = true;
+      end();
+      if (!session.isOver && this.#host.isSilent(this.#node)) {
+        session.end();
+        this.dial();
+      }
+    };
+    const timer = setTimeout(end, kind === 'fetch' ? CHECK_FETCH_MS : HANDSHAKE_MS);
+    const listener: SessionListener = {
+      token: this.#host.token,
+      up({ writer }) {
+        const ping = (): void => writer?.send(new TextEncoder().encode('*1\r\n$4\r\nPING\r\n'));
+        ping();
+        // `fetch` keeps idle connections, and all of them may be silent. Each request takes one.
+        pings = kind === 'fetch' ? setInterval(ping, PING_MS) : undefined;
+      },
+      received,
+      refused: received,
+      answered(_session, _frame, status) {
+        if (status < FAILED) {
+          received();
+        }
+      },
+      pushed: end,
+      lost: end,
+      isSilent: () => !isAnswered,
+      longestMs: () => Infinity,
+    };
+    const check = new Session(listener, this.#node, end);
+    this.#checks.add(end);
+    void this.#connect(check);
   }
 
   /** Closes the connection, so that the node forgets this client, and reconnects soon. */
@@ -131,6 +216,9 @@ export class NodeLink {
     this.#isStopped = true;
     clearTimeout(this.#pause);
     this.session?.stop();
+    for (const end of this.#checks) {
+      end();
+    }
   }
 
   async #connect(session: Session): Promise<void> {

@@ -108,7 +108,8 @@ function nodeError(cause: NodeCause): CacheConnectionError {
 /** Returns what a state means, and what to do. A page is not told why it got no connection. */
 function meaningOf({ state, reason }: NodeCause): string {
   if (reason !== undefined) {
-    return `${reason.startsWith(TLS) ? 'cannot be reached' : 'has refused this client'}: ${reason}`;
+    const what = reason.startsWith(TLS) ? 'cannot be reached' : 'has refused this client';
+    return `${reason.startsWith('its address') ? 'does not count' : what}: ${reason}`;
   }
   const origin = (globalThis as { location?: { origin?: string } }).location?.origin;
   const isPage = state === 'open' && origin !== undefined && origin !== 'null';

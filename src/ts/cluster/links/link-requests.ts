@@ -22,6 +22,7 @@ import {
   BUSY,
   bytesOf,
   FAILED,
+  LATE,
   lockedOut,
   LOST,
   NO_AUTH,
@@ -59,7 +60,7 @@ export async function openFetch(
   if (token !== undefined) {
     headers['authorization'] = `Bearer ${token}`;
   }
-  carry(session, ALONE, async (body, signal) => {
+  carry(session, ALONE, LATE, async (body, signal) => {
     const response = await fetch(`${url}/v1/frames`, {
       method: 'POST',
       headers,
@@ -85,7 +86,9 @@ export function openTransport(
   session: Session,
   { transport }: Extract<Endpoint, { kind: 'transport' }>,
 ): void {
-  carry(session, hasPushes(transport) ? ALONE_WITH_PUSHES : ALONE, async (frame, signal) => {
+  const kind = hasPushes(transport) ? ALONE_WITH_PUSHES : ALONE;
+  // No check replaces it, so it must not count as silent beyond its requests.
+  carry(session, kind, FAILED, async (frame, signal) => {
     const bytes = bytesOf(await transport.request(frame, { signal }));
     return bytes === undefined ? [FAILED] : [ANSWERED, bytes];
   });
@@ -124,10 +127,11 @@ export function hasPushes(transport: Transport): boolean {
   }
 }
 
-/** Opens a session on which `ask` sends a frame and resolves with its outcome. */
+/** Opens a session on which `ask` sends a frame and resolves with its outcome, else `late`. */
 function carry(
   session: Session,
   kind: number,
+  late: number,
   ask: (frame: Uint8Array, signal: AbortSignal) => Promise<FrameReply>,
 ): void {
   const underWay = new Set<AbortController>();
@@ -149,7 +153,7 @@ function carry(
     const [status, replies] = await new Promise<FrameReply>((resolve) => {
       const cancel = startTimeout(session.host.longestMs(), () => {
         controller.abort();
-        resolve([FAILED]);
+        resolve([late]);
       });
       void answer.then(resolve).finally(cancel);
     });

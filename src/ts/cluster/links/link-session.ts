@@ -14,6 +14,7 @@ export {
   ANSWERED,
   BUSY,
   FAILED,
+  LATE,
   LOST,
   NO_AUTH,
   NO_PERM,
@@ -54,6 +55,8 @@ export interface SessionListener {
   refused(node: number): void;
   /** The connection is lost, or could not be opened. */
   lost(node: number): void;
+  /** Whether the connection has owed a reply for seconds. */
+  isSilent(node: number): boolean;
   /** Returns after how many milliseconds no request waits for a response any more. */
   longestMs(): number;
 }

@@ -22,6 +22,8 @@ interface Socket {
   onerror: ((event: CloseReason) => void) | null;
   send(frame: Uint8Array): void;
   close(): void;
+  /** Closes it without a word: `ws` and Bun have that. */
+  terminate?(): void;
 }
 
 /** What an event of a closed socket may say. */
@@ -49,7 +51,8 @@ export async function openSocket(
   const socket = new WebSocket(url, ['tidecache.resp3.v1', ...bearer]) as Socket;
   const close = (): void => {
     clearTimeout(timer);
-    socket.close();
+    // `close` waits for the other side, with all that is unsent.
+    socket[socket.terminate !== undefined && host.isSilent(node) ? 'terminate' : 'close']?.();
   };
   const timer = setTimeout(() => {
     session.end();

@@ -41,7 +41,9 @@ export const NO_AUTH = 1;
 export const NO_PERM = 2;
 /** The node is overloaded. */
 export const BUSY = 3;
-/** There was no answer in time. */
+/** There is no valid answer. */
 export const FAILED = 4;
 /** The node cannot be reached. */
 export const LOST = 5;
+/** The answer was given up when no operation waited for it any more: the link may be silent. */
+export const LATE = 6;

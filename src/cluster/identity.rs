@@ -1,0 +1,67 @@
+//! Which node answers at an address, so that a quorum counts nodes and not addresses.
+//!
+//! A node draws its identity when it starts, and tells it with each greeting. So a new identity is
+//! a restart, but one that comes back was running while another answered at its address.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::config::NODES_MAX;
+use crate::time::Instant;
+
+/// The identities that have answered at one address. 0 stands for a node that tells none.
+#[derive(Debug, Default)]
+pub(super) struct Identity {
+    pub(super) current: u64,
+    /// Whether the current one counts on a link to this address, and so on no other.
+    pub(super) is_linked: bool,
+    pub(super) conflict: Option<Conflict>,
+    /// The one that counted before, and until when.
+    unlinked: Option<(u64, Instant)>,
+    former: Vec<u64>,
+    /// Until when the address counts as one of several nodes.
+    shared_until: Option<Instant>,
+}
+
+/// Why the node at an address does not count.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Conflict {
+    /// It is the same node as this one.
+    SameAs(usize),
+    /// Several nodes answer at the address.
+    Shared,
+}
+
+impl Identity {
+    /// Records who has answered, and returns whether several nodes share the address.
+    pub(super) fn record(&mut self, now: Instant, identity: u64) -> bool {
+        let is_shared = |until: Option<Instant>| until > Some(now);
+        if identity != self.current {
+            if self.former.contains(&identity) || is_shared(self.shared_until) {
+                self.shared_until = Some(now + SHARED_FOR);
+            }
+            self.former.truncate(NODES_MAX);
+            if self.current != 0 {
+                self.former.insert(0, self.current);
+            }
+            self.current = identity;
+        }
+        is_shared(self.shared_until)
+    }
+
+    /// Records that the current identity counts here no longer.
+    pub(super) const fn unlink(&mut self, now: Instant) {
+        if core::mem::replace(&mut self.is_linked, false) {
+            self.unlinked = Some((self.current, now));
+        }
+    }
+
+    /// Whether `identity` counts here, or did since the time that `since` returns.
+    pub(super) fn has_counted(&self, identity: u64, since: impl Fn() -> Option<Instant>) -> bool {
+        let did = |(former, until)| former == identity && since().is_some_and(|at| at <= until);
+        (self.is_linked && self.current == identity) || self.unlinked.is_some_and(did)
+    }
+}
+
+/// An address counts again when only one node has answered there for so long.
+const SHARED_FOR: Duration = Duration::from_secs(10);
