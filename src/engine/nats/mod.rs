@@ -23,7 +23,7 @@ mod update;
 
 use async_nats::HeaderMap;
 use bytes::Bytes;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::time::timeout;
 
 use super::changes::{ChangeFeed, OnChange};
@@ -222,7 +222,7 @@ impl EntryStore for Nats {
 
     async fn info(&self) -> EngineResult<EngineInfo> {
         let bucket = self.0.bucket().await?;
-        let found = bucket.load_info(&Value::Null).await?;
+        let found = bucket.load_info().await?;
         let info = bucket.jetstream.client().server_info();
         let cluster = &found["cluster"];
         let leader = cluster["leader"].as_str().unwrap_or(&info.server_name).to_owned();
@@ -237,7 +237,7 @@ impl EntryStore for Nats {
     }
 
     async fn is_reachable(&self) -> bool {
-        let request = async { self.0.bucket().await?.load_info(&Value::Null).await };
+        let request = async { self.0.bucket().await?.load_info().await };
         matches!(timeout(PING_TIMEOUT, request).await, Ok(Ok(_)))
     }
 

@@ -77,6 +77,8 @@ pub(crate) struct JetStreamRequest {
     pub(crate) payload: Bytes,
     /// Whether it can be repeated without harm.
     pub(crate) may_repeat: bool,
+    /// Whether the server may work on it for seconds, and answer probes meanwhile.
+    pub(crate) is_slow: bool,
     /// Whether replies come until one has a status. Otherwise there is one.
     pub(crate) is_batch: bool,
 }
@@ -249,7 +251,7 @@ impl JetStream {
     }
 
     async fn send_once(&self, request: &JetStreamRequest) -> Result<Vec<Message>, NoReply> {
-        let JetStreamRequest { subject, headers, payload, may_repeat, is_batch } = request;
+        let JetStreamRequest { subject, headers, payload, may_repeat, is_slow, is_batch } = request;
         let number = self.next_number();
         let (sender, answer) = oneshot::channel();
         let pending = Pending { is_batch: *is_batch, replies: Vec::new(), sender };
@@ -267,7 +269,7 @@ impl JetStream {
             sent.await.map_err(|error| NoReply::NotSent(error.to_string()))?;
             answer.await.map_err(|_| NoReply::Unknown(LOST))
         });
-        let delay = if *may_repeat { PROBE_INTERVAL } else { WRITE_PROBE_DELAY };
+        let delay = if *may_repeat && !is_slow { PROBE_INTERVAL } else { LATE_PROBE_DELAY };
         let (lost, overtaken) = (pin!(losses.changed()), pin!(self.overtaken(delay)));
         let replies = match select(answer, select(lost, overtaken)).await {
             Either::Left((replies, _)) => replies?,
@@ -370,8 +372,8 @@ fn url_of((host, port): &(String, u16)) -> String {
 const PING_INTERVAL: Duration = Duration::from_millis(1300);
 /// The time without a reply before a probe is sent, and between probes.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
-/// The time before the first probe for a write that cannot be repeated.
-const WRITE_PROBE_DELAY: Duration = Duration::from_secs(10);
+/// The time before the first probe for a write that cannot be repeated, and for a slow request.
+const LATE_PROBE_DELAY: Duration = Duration::from_secs(10);
 /// Stands before the number in the reply subject of a probe.
 const PROBE_MARK: char = 'p';
 /// The shortest delay before a request is repeated.

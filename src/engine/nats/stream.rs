@@ -45,14 +45,14 @@ impl OpenBucket {
         let jetstream = JetStream::open(address, &subjects).await?;
         let server = jetstream.client().server_info();
         check_server(&server)?;
-        let (mut found, mut clock) = load_info(&jetstream, &subjects, &Value::Null).await?;
+        let (mut found, mut clock) = load_info(&jetstream, &subjects).await?;
         jetstream.was_reached.set(true);
         if code_of(&found) == Some(NO_STREAM) {
             let name = format!("STREAM.CREATE.{}", subjects.stream);
             let made = jetstream.api(&name, &config_of(&subjects, settings)).await?;
             // Another client may have created it meanwhile, with other settings.
             check_answer(&made, "to create the bucket", &[NAME_IN_USE])?;
-            (found, clock) = load_info(&jetstream, &subjects, &Value::Null).await?;
+            (found, clock) = load_info(&jetstream, &subjects).await?;
         }
         check_answer(&found, "to describe the bucket", &[])?;
         let version = found["config"]["metadata"]["_nats.ver"].as_str();
@@ -78,8 +78,8 @@ impl OpenBucket {
     }
 
     /// Returns information about the bucket, and measures the server's clock.
-    pub(crate) async fn load_info(&self, body: &Value) -> EngineResult<Value> {
-        let (found, clock) = load_info(&self.jetstream, &self.subjects, body).await?;
+    pub(crate) async fn load_info(&self) -> EngineResult<Value> {
+        let (found, clock) = load_info(&self.jetstream, &self.subjects).await?;
         self.check(&found, "to describe the bucket")?;
         let last = self.clock.get();
         let is_old = last.at.elapsed() > CLOCK_MAX_AGE;
@@ -109,8 +109,16 @@ impl OpenBucket {
         let mut listing = Listing::default();
         loop {
             let filter = self.subjects.keys();
-            let request = json!({ "subjects_filter": filter, "offset": listing.offset });
-            let found = self.load_info(&request).await?;
+            let body = json!({ "subjects_filter": filter, "offset": listing.offset });
+            let request = JetStreamRequest {
+                subject: format!("$JS.API.STREAM.INFO.{}", self.subjects.stream),
+                payload: body.to_string().into(),
+                may_repeat: true,
+                is_slow: true,
+                ..JetStreamRequest::default()
+            };
+            let found = self.jetstream.send(&request).await?;
+            self.check(&found, "to list the keys")?;
             let page = found["state"]["subjects"].as_object().into_iter().flat_map(|it| it.keys());
             if listing.add(page.cloned().collect(), found["total"].as_u64().unwrap_or(0) as usize) {
                 let keys = listing.subjects.iter().filter_map(|it| self.subjects.key_of(it));
@@ -172,7 +180,7 @@ impl OpenBucket {
     /// Removes the oldest messages of a full bucket with `discard: new`, as the server does with
     /// `old`. Returns whether a message of `bytes` can fit at all.
     async fn make_room(&self, bytes: u64) -> EngineResult<bool> {
-        let found = self.load_info(&Value::Null).await?;
+        let found = self.load_info().await?;
         let number = |part: &str, name: &str| found[part][name].as_u64().unwrap_or(0);
         let (bytes_max, held_bytes) = (number("config", "max_bytes"), number("state", "bytes"));
         if bytes >= bytes_max {
@@ -195,10 +203,9 @@ impl OpenBucket {
 async fn load_info(
     jetstream: &JetStream,
     subjects: &Subjects,
-    body: &Value,
 ) -> EngineResult<(Value, Option<ServerClock>)> {
     let start = Instant::now();
-    let found = jetstream.api(&format!("STREAM.INFO.{}", subjects.stream), body).await?;
+    let found = jetstream.api(&format!("STREAM.INFO.{}", subjects.stream), &Value::Null).await?;
     let round_trip = start.elapsed();
     let clock = time_ms(&found["ts"]).map(|server_ms| ServerClock {
         server_ms,
