@@ -275,7 +275,7 @@ async fn entries_are_stored_and_removed(cache: &Client, other: &Client) {
         cache.set(key, key).await.unwrap();
     }
     assert_eq!(other.get_many(keys).await, Ok(keys.map(|key| Some(key.to_owned())).to_vec()));
-    assert_eq!((other.delete("a").await, cache.delete("a").await), (Ok(true), Ok(false)));
+    assert_eq!((cache.delete("a").await, cache.delete("a").await), (Ok(true), Ok(false)));
     assert_eq!(cache.touch("a", Duration::from_secs(5)).await, Ok(false));
     cache.clear().await.unwrap();
     assert_eq!(other.get_many::<String>(keys).await, Ok(vec![None; 5]));

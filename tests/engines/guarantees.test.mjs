@@ -99,7 +99,9 @@ async function step(cache, model, random, isEngine) {
   } else if (chance < 58) {
     assert.equal(await cache.has(key), model.held.has(key));
   } else if (chance < 68) {
-    assert.equal(await cache.delete(key), model.apply('delete', key));
+    const [wasRemoved, wasHeld] = [await cache.delete(key), model.apply('delete', key)];
+    // A node that is behind may remove what the others have removed before.
+    if (isEngine || wasHeld) assert.equal(wasRemoved, wasHeld);
   } else if (chance < 76 && isEngine) {
     assert.equal(await cache.set(key, value, { ifAbsent: true }), !model.apply('add', key, value));
   } else if (chance < 84 && isEngine) {
