@@ -150,8 +150,8 @@ e2e('a node survives clients that say garbage or too much', { ids: ['a'] }, asyn
       [noise(random, 1 + random.below(5_000)), [1000, 1003]],
       [Buffer.alloc(FRAME_BYTES_MAX + 1), [1009]],
       ['text', [1003]],
-      [Buffer.from('*1000000\r\n'), [1000]],
-      [Buffer.from('*2\r\n$3\r\nGET\r\n$2000000\r\n'), [1000]],
+      [Buffer.from('*1000000000\r\n'), [1000]],
+      [Buffer.from('*2\r\n$3\r\nGET\r\n$2000000000\r\n'), [1000]],
       [Buffer.from('*1\r\n'.repeat(10_000)), [1000]],
     ]) {
       const client = await Client.open(url);

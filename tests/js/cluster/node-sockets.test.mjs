@@ -110,7 +110,7 @@ test('what is no frame of commands ends its connection and no other', async (t) 
     [new Uint8Array(FRAME_BYTES_MAX + 1), 1009],
     [Buffer.from('*1\r\n:1\r\n'), 1000],
     [Buffer.from('"unbalanced\r\n'), 1000],
-    [Buffer.from('*1\r\n$99999999\r\n'), 1000],
+    [Buffer.from('*1\r\n$999999999\r\n'), 1000],
     [Buffer.from('GET / HTTP/1.1\r\nhost: a\r\n\r\n'), 1000],
     [command(['QUIT']), 1000],
   ]) {
