@@ -120,7 +120,8 @@ function twin(startMs, maxEntries = 4096) {
     maxDriftMs: DRIFT_MS,
     maxConnections: 8,
     tokens: [],
-    random: [1, 2, 3, 4, 5, 6],
+    // With zeros for its writer it tells no identity, as a server of Redis.
+    random: [1, 2, 3, 4, 0, 0],
   };
   const core = new NodeCore(settings, startMs);
   const connection = core.open(startMs, 1);
