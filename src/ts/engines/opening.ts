@@ -79,9 +79,14 @@ export class Opening<T extends object> {
     return this.#held.hold(signal, () => work(this.opened!));
   }
 
-  /** Refuses all later use. */
-  close(): void {
+  /** Refuses all later use. `end` gets the connection, also one that is still being opened. */
+  close(end?: (connection: T) => void): void {
     this.#isClosed = true;
+    if (this.opened === undefined) {
+      this.#opening?.then(end, () => undefined);
+    } else {
+      end?.(this.opened);
+    }
   }
 }
 

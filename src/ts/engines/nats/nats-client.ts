@@ -51,7 +51,11 @@ export interface NatsConnection {
     options?: NatsRequestOptions,
   ): Promise<NatsMessage>;
   /** Publishes. */
-  publish(subject: string, payload?: Uint8Array | string): void;
+  publish(
+    subject: string,
+    payload?: Uint8Array | string,
+    options?: { reply?: string; headers?: NatsHeaders },
+  ): void;
   /** Calls back with what is published; what it returns ends that. */
   subscribe(
     subject: string,

@@ -7,5 +7,5 @@ import type { NatsConnection, NatsHeaders } from './nats-client.js';
 
 export function wsconnect(options: object): Promise<NatsConnection>;
 export function headers(): NatsHeaders;
-export function createInbox(): string;
+export function createInbox(prefix?: string): string;
 export class NoRespondersError extends Error {}

@@ -216,11 +216,9 @@ class NatsSockets {
       [this.#socket, this.#dialledAt] = [new Socket(url) as Socket, performance.now()];
       return Promise.resolve({ socket: this.#socket, encrypted: url.startsWith('wss:') });
     };
-    // It reconnects without a limit, because the servers may return at any time. Its traces are two
-    // stacks for each request.
-    const defaults = { maxReconnectAttempts: -1, noAsyncTraces: true };
+    // It reconnects without a limit, because the servers may return at any time.
     try {
-      return await wsconnect({ ...defaults, ...options, wsFactory });
+      return await wsconnect({ maxReconnectAttempts: -1, ...options, wsFactory });
     } catch (error) {
       throw connectionError(`no connection to NATS at ${names.join(', ')}`, error);
     }

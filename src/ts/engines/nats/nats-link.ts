@@ -13,6 +13,7 @@ import { headers, NoRespondersError } from '@nats-io/nats-core';
 import { CacheConnectionError, connectionError } from '../../cluster/links/cluster-errors.js';
 import { meanOf, pause } from '../opening.js';
 import type { NatsConnection, NatsMessage, NatsRequestOptions } from './nats-client.js';
+import type { NatsInbox } from './nats-inbox.js';
 import type { NatsSubjects } from './nats-subjects.js';
 
 /** A reply of JetStream, which may be an error. */
@@ -62,6 +63,8 @@ export class NatsLink {
   #probe: { readonly atMs: number; readonly answered: Promise<void> } | undefined;
   /** Whether JetStream has been there. From then on requests wait for it when it is away. */
   hasJetStream = false;
+  /** What sends the requests while the bucket is open. */
+  inbox: NatsInbox | undefined;
   /** The smoothed round-trip time in milliseconds; 0 before the first reply. */
   rttMs = 0;
 
@@ -201,7 +204,7 @@ export class NatsLink {
     for (const [name, value] of request.headers ?? []) {
       (options.headers ??= headers()).set(name, value);
     }
-    return this.connection.request(subject, request.payload, options);
+    return (this.inbox ?? this.connection).request(subject, request.payload, options);
   }
 }
 

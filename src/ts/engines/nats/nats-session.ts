@@ -3,6 +3,7 @@
 import { makeRoom, openBucket, type Bucket, type BucketOptions } from './nats-bucket.js';
 import type { NatsConnection } from './nats-client.js';
 import { DirectReads, needsDirectReads } from './nats-direct.js';
+import { NatsInbox } from './nats-inbox.js';
 import {
   NO_MESSAGE,
   NO_STREAM,
@@ -43,6 +44,7 @@ export class NatsSession {
     this.#options = options;
     this.#direct = new DirectReads(link, subjects);
     this.#bucket = bucket;
+    link.inbox = new NatsInbox(link.connection);
     void this.#follow();
   }
 
@@ -125,8 +127,10 @@ export class NatsSession {
     };
   }
 
-  /** Ends the watches. */
+  /** Ends the subscriptions. */
   end(): void {
+    this.link.inbox?.close();
+    this.link.inbox = undefined;
     for (const watch of this.#watches) {
       watch.end();
     }
@@ -163,6 +167,7 @@ export class NatsSession {
         }
       } else if ('error' in status) {
         this.#direct.takeError(status.error);
+        this.link.inbox?.takeError(status.error as Error);
       }
     }
     this.link.isUp = false;

@@ -198,8 +198,9 @@ export class NatsStore implements EngineStore {
   }
 
   async close(): Promise<void> {
-    this.#opening.close();
-    this.#opening.opened?.end();
+    this.#opening.close((session) => {
+      session.end();
+    });
     await this.#source.close();
   }
 }
