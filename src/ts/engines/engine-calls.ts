@@ -56,6 +56,8 @@ export class EngineCalls {
   #queue: Call[] = [];
   #head = 0;
   #underWay = 0;
+  /** The calls that were sent in this turn. They leave when it ends, which a burst delays. */
+  #leaving: Call[] = [];
   #window = WINDOW_START;
   #roundTripMs = Infinity;
   /** The latency of calls from the queue. That of others includes the burst that filled it. */
@@ -133,11 +135,14 @@ export class EngineCalls {
   #send(call: Call, now: number, wasQueued: boolean): void {
     call.sentAt = now;
     call.ahead = ++this.#underWay;
+    if (this.#leaving.push(call) === 1) {
+      queueMicrotask(this.#leave);
+    }
     call.send(call.cohort.signal).then(
       (answer) => {
         if (this.#end(call)) {
           this.#heardAt = performance.now();
-          this.#measure(call, this.#heardAt - now, wasQueued);
+          this.#measure(call, this.#heardAt - call.sentAt, wasQueued);
           call.resolve(answer as never);
           this.#admit();
         }
@@ -152,6 +157,14 @@ export class EngineCalls {
       },
     );
   }
+
+  readonly #leave = (): void => {
+    const now = performance.now();
+    for (const call of this.#leaving) {
+      call.sentAt = now;
+    }
+    this.#leaving = [];
+  };
 
   /** Forgets a call; returns whether it had not ended before. */
   #end(call: Call): boolean {
@@ -199,9 +212,10 @@ export class EngineCalls {
 
   /** Whether a call from the queue would end too late, and a newer one would not. */
   #isPassedOver({ signal, timeoutMs }: Cohort, now: number): boolean {
-    const doneAt = now + Math.min(MARGIN * this.#queuedMs, NEEDED_SHARE_MAX * timeoutMs);
+    const neededMs = Math.min(MARGIN * this.#queuedMs, NEEDED_SHARE_MAX * timeoutMs);
     const newest = this.#queue.at(-1)!.cohort.signal;
-    return this.#queuedMs > 0 && signal.endsAt < doneAt && doneAt < newest.endsAt;
+    // A call far beyond its end has been given time back.
+    return Math.abs(signal.endsAt - now) < neededMs && now + neededMs < newest.endsAt;
   }
 
   #expire(cohort: Cohort): void {
