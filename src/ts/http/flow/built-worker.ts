@@ -1,6 +1,7 @@
 /** The workers that `tidecache/vite` writes itself. The plugin carries this file as text. */
 
 import { Pages } from './pages.js';
+import { isPage } from '../storage/digest.js';
 import { dropCopies } from '../storage/page-copies.js';
 import { emptyBucket } from '../storage/precache-buckets.js';
 import { folderOf, PrecacheList, type ListedFile } from '../storage/precache-list.js';
@@ -54,7 +55,8 @@ export function serveFiles(files: readonly ListedFile[], options: PageOptions = 
     serve(list.find(whole(url))!, event).catch(() => undefined);
   const pages = new Pages({ list, match }, offlinePage, appShell, except);
   addEventListener('install', (event) => {
-    event.waitUntil(store.fill().then(() => addRoutes(event, store, list)));
+    // The worker does without routes, of which browsers take only so many.
+    event.waitUntil(store.fill().then(() => addRoutes(event, store, list).catch(() => undefined)));
   });
   addEventListener('activate', (event) => {
     event.waitUntil(Promise.all([clients.claim(), store.prune(() => true)]));
@@ -75,7 +77,7 @@ export function serveFiles(files: readonly ListedFile[], options: PageOptions = 
 
 /**
  * Lets the browser serve the folders in which every file has a hash in its name, without the
- * worker. What is not in the cache goes to the network.
+ * worker, unless a file was redirected or has a doubt. What is not stored goes to the network.
  */
 async function addRoutes(event: WorkerEvent, store: PrecacheStore, list: PrecacheList) {
   const folders = new Map<string, boolean>();
@@ -94,8 +96,10 @@ async function addRoutes(event: WorkerEvent, store: PrecacheStore, list: Precach
     })),
   );
   const all = await (await caches.open(store.cacheName)).matchAll();
-  if (!all.some(({ redirected, headers }) => redirected || headers.has(DOUBT))) {
-    await event.addRoutes?.(routes).catch(() => undefined);
+  if (
+    !all.some(({ url, redirected, headers }) => (redirected && !isPage(url)) || headers.has(DOUBT))
+  ) {
+    await event.addRoutes?.(routes);
   }
 }
 

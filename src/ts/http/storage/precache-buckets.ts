@@ -36,7 +36,8 @@ export async function bucketReader(): Promise<(key: string) => Promise<Response 
 /**
  * Removes the files of one application from a cache, if that is a bucket, and resolves with their
  * keys. Buckets do not say whose a file is. It is the application's if it lies in one of its
- * `folders`, or below its `scope` in a bucket that has a file there and no page elsewhere.
+ * `folders`, or below its `scope` in a bucket that has a file there; but not in a folder with a
+ * page and scripts of its own, which is another application.
  */
 export async function emptyBucket(
   name: string,
@@ -51,8 +52,12 @@ export async function emptyBucket(
   const bodies = await Promise.all(requests.map((request) => cache.match(request)));
   const keys = bodies.map((body) => metaOf(body!)?.key.slice(1) ?? (body?.url || scope));
   const isNear = (key: string): boolean => folders.has(folderOf(key));
-  const isAlone = keys.some(isNear) && keys.every((key) => isNear(key) || !isPage(key));
-  const isOwn = (key: string): boolean => isNear(key) || (isAlone && key.startsWith(scope));
+  const hasScripts = (folder: string): boolean =>
+    keys.some((key) => key.startsWith(folder) && /\.js/.test(key));
+  const pages = keys.filter((key) => isPage(key) && !isNear(key) && key.startsWith(scope));
+  const others = keys.some(isNear) ? pages.map(folderOf).filter(hasScripts) : [scope];
+  const isOwn = (key: string): boolean =>
+    isNear(key) || (key.startsWith(scope) && !others.some((one) => key.startsWith(one)));
   const own = keys.filter(isOwn);
   if (own.length > 0 || keys.length === 0) {
     // An earlier release believes its records. Without them it looks which bodies are there, and

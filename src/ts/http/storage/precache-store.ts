@@ -135,7 +135,7 @@ export class PrecacheStore {
         }
       }
       await dropCopies(this.#name, (url) => old.some((key) => key.split('?')[0] === url));
-      await this.#copyPages(() => true);
+      await this.#copyPages(() => false);
       return old;
     });
   }

@@ -1,0 +1,292 @@
+/** The precache of a service worker: versions, neighbours, wrong content, earlier releases. */
+import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
+import { after, test } from 'node:test';
+
+import { build } from 'esbuild';
+
+import { reply, startOrigin } from '../js/lib/origin.mjs';
+import { packageFile } from '../js/lib/package.mjs';
+import { until } from '../lib/wait.mjs';
+import { releasedFile, RELEASES } from '../released/data/lib/releases.mjs';
+import { startChromium } from './lib/browsers.mjs';
+
+const browser = await startChromium();
+after(() => browser.close());
+
+/** Returns a worker for the constant `LIST`. A page calls its cache by `/call?METHOD`. */
+async function bundle(file) {
+  const contents = `import { createCache, NetworkFirst, route } from ${JSON.stringify(file)};
+    const cache = createCache({ name: 'app' });
+    const files = cache.precache(LIST);
+    const fresh = new NetworkFirst({ fetchOptions: { cache: 'no-cache' } });
+    const handler = cache.handler({ routes: [route('/*', fresh)] });
+    const call = async (request) => Response.json({
+      files: await files.catch(String),
+      result: await cache[request.url.split('?')[1]](await request.json()),
+    });
+    addEventListener('install', (event) => event.waitUntil(files));
+    addEventListener('activate', (event) => event.waitUntil(cache.prunePrecache()));
+    addEventListener('message', () => skipWaiting());
+    addEventListener('fetch', (event) => event.respondWith(
+      (event.request.url.includes('/call?') ? call : handler)(event.request, event)));`;
+  const stdin = { contents, resolveDir: '/' };
+  return (await build({ stdin, bundle: true, write: false })).outputFiles[0].text;
+}
+
+const TODAY = await bundle(packageFile('http-lite.js'));
+const TYPES = { js: 'text/javascript', json: 'application/json' };
+const sha256 = (text, encoding) => createHash('sha256').update(text).digest(encoding);
+const digestOf = (text) => sha256(text, 'hex').slice(0, 8);
+
+/** Returns the files of a version: a page that names its script, which has a hash in its name. */
+const version = (number, base = '/') => ({
+  [`${base}index.html`]: `<p>page${number}</p><link href="assets/app-${number}.js">`,
+  [`${base}assets/app-${number}.js`]: `script${number}`,
+  [`${base}data.json`]: `${number}`,
+});
+
+/** Starts a host and a visitor. What is in `site.wrong` is sent in place of a file. */
+async function visit(t) {
+  const site = { files: {}, wrong: {}, headers: {} };
+  const origin = await startOrigin(t, async (_, response, { pathname, search }) => {
+    const path = decodeURIComponent(pathname);
+    const type = TYPES[path.split('.').at(-1)] ?? 'text/html';
+    const body = path.endsWith('/blank') ? '' : site.files[path];
+    const [fields, text = body, status] = (await site.wrong[path]?.(search)) ?? [];
+    const headers = { 'content-type': type, ...site.headers, ...fields };
+    reply(response, headers, text ?? 'not found', status ?? (text === undefined ? 404 : 200));
+  });
+  const context = await browser.newContext();
+  t.after(() => context.close());
+  const page = await context.newPage();
+  await page.goto(`${origin.url}/blank`);
+  /** Replaces the files below `base` and the worker; resolves with the state that it reaches. */
+  const deploy = (files, { base = '/', worker = TODAY, entry = withDigest } = {}) => {
+    const list = Object.entries(files).map(([url, text]) => entry(url, text));
+    const others = Object.entries(site.files).filter(([url]) => !url.startsWith(base));
+    const script = { [`${base}sw.js`]: `const LIST = ${JSON.stringify(list)};${worker}` };
+    site.files = { ...Object.fromEntries(others), ...files, ...script };
+    return page.evaluate(installInPage, base);
+  };
+  const accept = async (base = '/') => {
+    await page.evaluate(activateInPage, base);
+    await page.goto(`${origin.url}${base}blank`).catch(() => undefined);
+  };
+  const get = (url) => page.evaluate(async (url) => (await fetch(url)).text(), url);
+  const call = (name, argument = {}) =>
+    page.evaluate(
+      async ([name, body]) => (await fetch(`call?${name}`, { method: 'POST', body })).json(),
+      [name, JSON.stringify(argument)],
+    );
+  const open = async (path) => {
+    await page.goto(origin.url + path);
+    return page.textContent('body');
+  };
+  const install = async (files, options) => {
+    assert.equal(await deploy(files, options), 'installed');
+    await accept(options?.base);
+  };
+  return Object.assign(site, { origin, page, deploy, accept, install, get, call, open });
+}
+
+const plain = (url, text) => ({ url, revision: url.includes('/assets/') ? null : digestOf(text) });
+const withDigest = (url, text) => ({ ...plain(url, text), digest: digestOf(text) });
+
+async function installInPage(base) {
+  const known = await navigator.serviceWorker.getRegistration(base);
+  const registration = await (known?.scope.endsWith(location.host + base)
+    ? known.update()
+    : navigator.serviceWorker.register(`${base}sw.js`));
+  const worker = registration.installing;
+  while (worker?.state === 'installing') {
+    await new Promise((resolve) => (worker.onstatechange = resolve));
+  }
+  return worker?.state === 'redundant' ? 'failed' : 'installed';
+}
+
+async function activateInPage(base) {
+  const { waiting, active } = await navigator.serviceWorker.getRegistration(base);
+  const worker = waiting ?? active;
+  worker.postMessage('');
+  while (worker.state !== 'activated') {
+    await new Promise((resolve) => (worker.onstatechange = resolve));
+  }
+}
+
+/** Resolves with the paths of the files in all precaches, old ones by the name of their cache. */
+const storedIn = (page) =>
+  page.evaluate(async () => {
+    const names = (await caches.keys()).filter((name) => name.includes('precache'));
+    const keys = await Promise.all(names.map(async (name) => (await caches.open(name)).keys()));
+    const paths = keys.flat().map(({ url }) => new URL(url).pathname);
+    return paths.filter((path) => path !== '/.tidecache/removals').sort();
+  });
+
+test('files answer any Vary, escape and range, and a purge removes them', async (t) => {
+  const site = await visit(t);
+  site.headers = { vary: '*', 'cache-tag': 'a, b' };
+  await site.install({ ...version(1), '/logo@2x+.js': 'logo' });
+  const asked = site.origin.asked.length;
+  const part = await site.page.evaluate(async () => {
+    const response = await fetch('/logo%402x%2B.js', { headers: { range: 'bytes=1-2' } });
+    const { status, headers } = response;
+    return [status, await response.text(), headers.get('cache-status')];
+  });
+  assert.deepEqual(part, [206, 'og', 'tidecache;hit;detail=CacheFirst']);
+  assert.ok(!site.origin.asked.slice(asked).join().includes('logo'));
+  const { hits, stored } = (await site.call('stats')).result;
+  assert.deepEqual([hits, stored], [1, 4]);
+  assert.equal((await site.call('purge', { url: '/data.json' })).result, 1);
+  assert.equal(await site.get('/data.json'), '1');
+  const hasCopy = () => site.page.evaluate(async () => Boolean(await caches.match('/index.html')));
+  assert.equal(await hasCopy(), true);
+  assert.equal((await site.call('purge', { tag: 'b' })).result, 4);
+  assert.deepEqual([await hasCopy(), await storedIn(site.page)], [false, []]);
+});
+
+test('apps of one origin, and versions that install, keep their files', async (t) => {
+  const site = await visit(t);
+  await site.install(version(1, '/shop/'), { base: '/shop/' });
+  await site.install(version(1));
+  assert.equal(await site.deploy(version(2)), 'installed');
+  let release;
+  site.wrong['/index.html'] = () => new Promise((resolve) => (release = resolve));
+  const third = site.deploy(version(3));
+  await until('the page of version 3 is requested', () => release);
+  await site.page.evaluate(activateInPage, '/');
+  release();
+  assert.equal(await third, 'installed');
+  await site.accept();
+  const files = Object.keys({ ...version(1, '/shop/'), ...version(3) });
+  assert.deepEqual(await storedIn(site.page), files.sort());
+});
+
+test('other content fails the installation, while the changes of hosts do not', async (t) => {
+  const site = await visit(t);
+  const [first, second] = [version(1), version(2)];
+  await site.install(first);
+  const script = '/assets/app-2.js';
+  const integrity = (url, text) => ({ url, integrity: `sha256-${sha256(text, 'base64')}` });
+  for (const [path, answer, entry] of [
+    [script, [{ 'content-type': 'text/html' }, first['/index.html']], plain],
+    [script, [{}, 'script1'], (url, text) => ({ ...plain(url, text), ...integrity(url, text) })],
+    [script, [{ 'content-type': 'text/plain' }, 'not found']],
+    [script, [{}, '']],
+    ['/index.html', [{}, first['/index.html']], plain],
+    ['/index.html', [{}, '<p>Sign in to the network']],
+  ]) {
+    site.wrong = { [path]: () => answer };
+    assert.equal(await site.deploy(second, { entry }), 'failed', `${path}: ${answer[1]}`);
+  }
+  site.wrong = { '/data.json': () => [{}, first['/data.json']] };
+  assert.equal(await site.deploy(version(3)), 'failed');
+  const page = second['/index.html'];
+  site.wrong = {
+    '/index.html': () => [
+      {},
+      `<meta name=tidecache content=${digestOf(page)}>${page}<script></script>`,
+    ],
+    [script]: () => [{}, '/* by the host */\nscript2\n'],
+  };
+  await site.install(second);
+  assert.equal(await site.open('/'), 'page2');
+});
+
+test('a CDN is passed by, and a changed file is used until the right one arrives', async (t) => {
+  const site = await visit(t);
+  site.wrong = {
+    '/index.html': (search) => (search === '' ? [{}, 'old'] : []),
+    '/assets/app-1.js': () => [{}, 'changed'],
+  };
+  await site.install(version(1));
+  assert.deepEqual(
+    [await site.open('/'), await site.get('/assets/app-1.js')],
+    ['page1', 'changed'],
+  );
+  site.wrong = {};
+  await until('it is replaced', async () => (await site.get('/assets/app-1.js')) === 'script1');
+});
+
+test('deleted files come back, but no page whose scripts are gone', async (t) => {
+  const site = await visit(t);
+  await site.install(version(1));
+  const reload = async () => {
+    await site.call('settled');
+    await site.page.evaluate(async () =>
+      Promise.all((await caches.keys()).map((name) => caches.delete(name))),
+    );
+    await site.open('/index.html');
+    await site.call('settled');
+    return storedIn(site.page);
+  };
+  assert.deepEqual(await reload(), Object.keys(version(1)).sort());
+  delete site.files['/assets/app-1.js'];
+  assert.ok(!(await reload()).includes('/index.html'));
+});
+
+test('an update removes the copies of its old pages that routes have stored', async (t) => {
+  const site = await visit(t);
+  await site.install(version(1));
+  site.files['/'] = site.files['/index.html'];
+  await site.open('/?source=pwa');
+  await site.call('settled');
+  await site.install(version(2));
+  await site.origin.stop();
+  assert.equal(await site.open('/?source=pwa'), 'page2');
+});
+
+for (const release of RELEASES) {
+  test(`the files of ${release} are taken over offline, and it can return`, async (t) => {
+    const site = await visit(t);
+    const old = { worker: await bundle(releasedFile(release, 'http.js')), entry: plain };
+    const files = version(1);
+    site.wrong['/data.json'] = () => [{ location: '/moved.json' }, '', 302];
+    site.wrong['/moved.json'] = () => [{}, '1'];
+    await site.install(files, old);
+    const moved = site.wrong;
+    site.wrong = Object.fromEntries(Object.keys(files).map((path) => [path, () => [{}, '', 500]]));
+    await site.install(files);
+    assert.deepEqual((await site.call('settled')).files, { updated: 0, kept: 3 });
+    assert.deepEqual([await site.open('/'), await site.get('/data.json')], ['page1', '1']);
+    assert.deepEqual(await storedIn(site.page), Object.keys(files).sort());
+    site.wrong = moved;
+    await site.install(files, old);
+    await site.origin.stop();
+    assert.equal(await site.get('/assets/app-1.js'), 'script1');
+  });
+}
+
+test('an app that is upgraded leaves the files of an app of an earlier release', async (t) => {
+  const site = await visit(t);
+  const worker = await bundle(releasedFile(RELEASES.at(-1), 'http.js'));
+  await site.install(version(1, '/shop/'), { base: '/shop/', worker, entry: plain });
+  await site.install(version(1));
+  await site.open('/shop/blank');
+  await site.origin.stop();
+  assert.equal(await site.get('/shop/assets/app-1.js'), 'script1');
+});
+
+test('the server sees where a request comes from, also with fetchOptions', async (t) => {
+  const site = await visit(t);
+  await site.install({});
+  site.files['/list'] = '<img src="/image">';
+  const link = `<a href="${site.origin.url}/list">list</a>`;
+  const other = await startOrigin(t, (_, response) =>
+    reply(response, { 'content-type': 'text/html' }, link),
+  );
+  await site.page.goto(other.url);
+  await Promise.all([site.page.waitForURL('**/list'), site.page.click('a')]);
+  const seen = (path) =>
+    site.origin.requests
+      .filter(({ url }) => url === path)
+      .map(({ headers }) => [headers.referer, headers['sec-fetch-site']]);
+  assert.deepEqual(seen('/list'), [[`${other.url}/`, 'same-site']]);
+  assert.deepEqual(seen('/image'), [[`${site.origin.url}/list`, 'same-origin']]);
+  site.headers = { 'cache-control': 'max-age=600' };
+  for (const text of ['first', 'second']) {
+    site.files['/news'] = text;
+    await site.open('/blank');
+    assert.equal(await site.open('/news'), text, "the browser's own cache does not answer");
+  }
+});
