@@ -18,6 +18,8 @@ import { isQuota, LATER_MS } from '../storage/response-store.js';
 const REMOVALS = '/.tidecache/removals';
 /** The field of a key with its {@link FileNote}. */
 const NOTE = 'tidecache-file';
+/** How often the look for missing files is put off for hits. */
+const PAUSES_MAX = 20;
 /** Extensions of files that are never HTML. */
 const ASSET =
   /^([cm]?js|css|json|webm.*|wasm|png|jpe?g|gif|webp|avif|svg|ico|woff2?|[to]tf|mp[34]|pdf|txt)$/;
@@ -47,11 +49,10 @@ export class WorkerFiles extends PrecacheStore {
     engine.precached = () => Array.from(this.held.values(), ({ bytes }) => bytes);
   }
 
-  /** Stores files after a delay: a worker that has just started has a request to answer. */
+  /** Stores the files that are missing. */
   async add(files: ListedFile[]): Promise<PrecacheResult> {
     this.#engine.checkOpen();
-    const later = new Promise((resolve) => setTimeout(resolve, LATER_MS));
-    const added = later.then(() => this.fill(files));
+    const added = this.#pause().then(() => this.fill(files));
     this.#adding = Promise.allSettled([this.#adding, added]);
     return added;
   }
@@ -150,6 +151,15 @@ export class WorkerFiles extends PrecacheStore {
       (isHtml && ASSET.test(extension)) ||
       (/js$|css/.test(extension) && /json|xml/.test(type))
     );
+  }
+
+  /** Resolves at a pause between hits: a worker that has just started has a page to serve. */
+  async #pause(): Promise<void> {
+    const { counts } = this.#engine;
+    for (let round = 0, hits = -1; round < PAUSES_MAX && hits !== counts.hits; round++) {
+      hits = counts.hits;
+      await new Promise((resolve) => setTimeout(resolve, LATER_MS));
+    }
   }
 
   /** Stores a missing file and answers with it. If the host has another, the request goes there. */

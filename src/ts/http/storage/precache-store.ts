@@ -67,12 +67,12 @@ export class PrecacheStore {
   async fill(files = this.#list.all()): Promise<PrecacheResult> {
     const missing = await this.missing(files);
     const updated: string[] = [];
-    const readOld = await bucketReader();
+    const readOld = missing[0] && (await bucketReader());
     for (const arePages of [false, true]) {
       const waiting = missing.filter(({ url }) => isPage(url) === arePages);
       const work = async (): Promise<void> => {
         for (let file; (file = waiting.shift());) {
-          const old = await readOld(keyUrl(file));
+          const old = await readOld!(keyUrl(file));
           let found = old && (await this.#judge(file, old, Date.now()));
           if (!found || found.isRight === false) {
             found = await this.#fetch(file, 'reload');
