@@ -208,6 +208,16 @@ test('a CDN is passed by, and a changed file is used until the right one arrives
   await until('it is replaced', async () => (await site.get('/assets/app-1.js')) === 'script1');
 });
 
+test('an installation replaces the doubted files of one that has failed', async (t) => {
+  const site = await visit(t);
+  site.wrong = { '/data.json': () => [{}, '0'], '/index.html': () => [{}, 'old'] };
+  assert.equal(await site.deploy(version(1)), 'failed');
+  site.wrong = {};
+  await site.install(version(1));
+  await site.origin.stop();
+  assert.equal(await site.get('/data.json'), '1');
+});
+
 test('deleted files come back, but no page whose scripts are gone', async (t) => {
   const site = await visit(t);
   await site.install(version(1));

@@ -68,10 +68,16 @@ export class PrecacheStore {
     const missing = await this.missing(files);
     const updated: string[] = [];
     const readOld = missing[0] && (await bucketReader());
-    for (const arePages of [false, true]) {
-      const waiting = missing.filter(({ url }) => isPage(url) === arePages);
+    for (const arePages of readOld ? [false, true] : []) {
+      const waiting = files.filter(({ url }) => isPage(url) === arePages);
       const work = async (): Promise<void> => {
         for (let file; (file = waiting.shift());) {
+          const stored = await this.#read(file);
+          if (stored) {
+            // An installation that has failed may have left it with a doubt.
+            await (hasDoubt(stored) && this.#checkAgain(file, stored).catch(() => undefined));
+            continue;
+          }
           const old = await readOld!(keyUrl(file));
           let found = old && (await this.#judge(file, old, Date.now()));
           if (!found || found.isRight === false) {
@@ -102,8 +108,8 @@ export class PrecacheStore {
   /** Resolves with a stored file, or the part that `request` names, if it is there. */
   async match(file: ListedFile, request?: Request): Promise<Response | undefined> {
     let stored = await this.#read(file);
-    if (Number(stored?.headers.get(DOUBT)) > 0) {
-      const checked = Promise.allSettled([this.#checkAgain(file, stored!)]);
+    if (stored && hasDoubt(stored)) {
+      const checked = Promise.allSettled([this.#checkAgain(file, stored)]);
       await Promise.race([checked, new Promise((resolve) => setTimeout(resolve, CHECK_MS))]);
       stored = await this.#read(file);
     }
@@ -263,6 +269,8 @@ export class PrecacheStore {
     await this.save(file, { ...found, response: isOriginal ? response : copy });
   }
 }
+
+const hasDoubt = ({ headers }: Response): boolean => Number(headers.get(DOUBT)) > 0;
 
 /** Returns the NAME in the name of a precache or bucket. */
 export const nameIn = (cache: string): string => cache.replace(PRECACHES, '/').split('/')[1]!;
