@@ -8,11 +8,10 @@ import { CacheState, cannotCache } from './cache-state.js';
 import { Exchange } from './exchange.js';
 import { readHttpOptions, readSeconds, readUrl } from '../storage/options.js';
 import { isOwn, type Network } from './network.js';
-import { matcherOf } from './matchers.js';
 import { Pages } from './pages.js';
 import { Precache } from './precache.js';
 import { inPlace, isRead } from './responses.js';
-import { findAnswer, registered, type AnyRoute } from './routes.js';
+import { findAnswer, readMatch, registered, type AnyRoute } from './routes.js';
 import { Rules } from '../rules/rules.js';
 import { HttpSemantics, planOf, type Strategy } from './strategies.js';
 import type {
@@ -302,7 +301,7 @@ export class HttpCache {
     };
     const offline = offlinePage === undefined ? undefined : read(offlinePage, 'offlinePage');
     const shellUrl = shell && read(shell.url, 'appShell');
-    return new Pages(this.#precache, offline, shellUrl, except.map(matcherOf));
+    return new Pages(this.#precache, offline, shellUrl, except.map(readMatch));
   }
 
   #claim(strategy: Strategy): void {

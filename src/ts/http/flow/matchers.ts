@@ -1,18 +1,15 @@
 /** Tells which requests a path, URL or `RegExp` names. */
 
-import { describe, wrongType } from '../../base/errors.js';
-import { isA } from '../../base/realm.js';
 import type { RouteCall, RouteMatch } from '../rules/types.js';
 
 /**
  * Returns a function that tells whether a request matches; with its parameters, if there are any.
- * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`
  */
 export function matcherOf(match: RouteMatch): (call: RouteCall) => unknown {
   if (typeof match === 'function') {
     return match;
   }
-  if (isA(match, 'RegExp')) {
+  if (typeof match !== 'string') {
     // Flags `g` and `y` would make the result depend on earlier calls.
     const pattern = new RegExp(match.source, match.flags.replace(/[gy]/g, ''));
     return ({ url, sameOrigin }) => {
@@ -20,12 +17,6 @@ export function matcherOf(match: RouteMatch): (call: RouteCall) => unknown {
       const isMatch = found !== null && (sameOrigin || found.index === 0);
       return isMatch && (found.length === 1 || Object.assign(found.slice(1), found.groups));
     };
-  }
-  if (typeof match !== 'string' || !/^(\/|https?:\/\/)/.test(match)) {
-    throw wrongType(
-      `a route matches ${describe(match)}; give a path such as '/api/*', a whole URL, a RegExp ` +
-        'or a function',
-    );
   }
   const names: string[] = [];
   const text = match

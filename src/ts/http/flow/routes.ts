@@ -1,5 +1,6 @@
 /** Assigns requests to strategies. */
 
+import { isA } from '../../base/realm.js';
 import { describe, wrongType } from '../../base/errors.js';
 import { matcherOf } from './matchers.js';
 import { planOf, Strategy } from './strategies.js';
@@ -49,7 +50,7 @@ function routeOf(match: RouteMatch, strategy: AnyRoute['strategy'], method?: str
   if (!isHandler && planOf(strategy) === undefined) {
     throw wrongType(`the strategy is ${describe(strategy)}; give one, such as new CacheFirst()`);
   }
-  const isMatch = matcherOf(match);
+  const isMatch = readMatch(match);
   const matches = (call: RouteCall): unknown => {
     const asked = call.request.method;
     const isMethod = method === undefined ? asked === 'GET' || asked === 'HEAD' : asked === method;
@@ -89,4 +90,19 @@ export function findAnswer(
     }
   }
   return undefined;
+}
+
+/**
+ * Checks a match, and returns a function that tells whether a request has it.
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`
+ */
+export function readMatch(match: RouteMatch): (call: RouteCall) => unknown {
+  const isPath = typeof match === 'string' && /^(\/|https?:\/\/)/.test(match);
+  if (!isPath && typeof match !== 'function' && !isA(match, 'RegExp')) {
+    throw wrongType(
+      `a route matches ${describe(match)}; give a path such as '/api/*', a whole URL, a RegExp ` +
+        'or a function',
+    );
+  }
+  return matcherOf(match);
 }

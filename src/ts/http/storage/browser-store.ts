@@ -9,7 +9,7 @@
 import { checkFormat } from '../../base/format.js';
 import type { BufferedBody } from './buffered-body.js';
 import { Journal } from './journal.js';
-import { bornAt, type StoredRecord } from './record.js';
+import { bornAt, META, metaOf, OURS, type StoredRecord } from './record.js';
 import type { Removal } from './removal.js';
 import {
   LATER_MS,
@@ -18,12 +18,8 @@ import {
   type ResponseStore,
 } from './response-store.js';
 
-/** Prefix of the names of caches and databases. */
-export const OURS = 'tidecache/';
 /** Prefix of the URLs of bodies. Nothing is fetched from them. */
 const BODIES = '/.tidecache/';
-/** The header field with the record. */
-const META = 'x-tidecache-meta';
 /** Bodies without a record may still be in use by another tab until they are this old. */
 const ORPHAN_AGE_MS = 60_000;
 /** Most bodies that are read at the same time. */
@@ -174,13 +170,4 @@ function urlOf(id: string): string {
 function wrapped(body: BodyInit, record: StoredRecord): Response {
   const headers = { [META]: encodeURIComponent(JSON.stringify(record)) };
   return new Response(body, { headers });
-}
-
-/** Returns the record that is stored with a body. */
-export function metaOf(held: Response): StoredRecord | undefined {
-  try {
-    return JSON.parse(decodeURIComponent(held.headers.get(META) ?? '')) as StoredRecord;
-  } catch {
-    return undefined;
-  }
 }

@@ -3,8 +3,8 @@
  * them. The cache itself never reads them. `name` is that of the cache, escaped.
  */
 
-import { OURS } from './browser-store.js';
 import type { ListedFile } from './precache-list.js';
+import { OURS } from './record.js';
 
 /** Copies the pages that have no copy, or have changed. */
 export async function copyPages(

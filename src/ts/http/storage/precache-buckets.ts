@@ -5,10 +5,9 @@
  */
 
 import { headPairs } from '../rules/blocks.js';
-import { metaOf } from './browser-store.js';
 import { isPage } from './digest.js';
 import { folderOf } from './precache-list.js';
-import { hashOfKey, keyOf, urlOf } from './record.js';
+import { hashOfKey, keyOf, metaOf, urlOf } from './record.js';
 
 const BUCKET = /^tidecache\/[^/]+\/precache$/;
 

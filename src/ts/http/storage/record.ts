@@ -2,6 +2,11 @@
 
 import type { StoredHead } from '../rules/rules.js';
 
+/** Prefix of the names of caches and databases in browsers. */
+export const OURS = 'tidecache/';
+/** The header field of a body in Cache Storage that has its record. */
+export const META = 'x-tidecache-meta';
+
 /** The metadata of a stored response: plain data that can be cloned and written as JSON. */
 export interface StoredRecord extends StoredHead {
   /** Set by newer formats, if the record is stored with its body. */
@@ -92,4 +97,13 @@ export function hashOfKey(key: string): string {
 /** Returns the time of the request for a body; NaN if its name has none. */
 export function bornAt({ id }: Pick<StoredRecord, 'id'>): number {
   return Number.parseInt(id.split('-')[1] ?? '', 36);
+}
+
+/** Returns the record that is stored with a body. */
+export function metaOf(held: Response): StoredRecord | undefined {
+  try {
+    return JSON.parse(decodeURIComponent(held.headers.get(META) ?? '')) as StoredRecord;
+  } catch {
+    return undefined;
+  }
 }

@@ -1,9 +1,10 @@
 /** Chooses the storage that the runtime supports. */
 
 import { CacheError } from '../../base/errors.js';
-import { BrowserStore, OURS } from './browser-store.js';
+import { BrowserStore } from './browser-store.js';
 import { MemoryStore } from './memory-store.js';
 import { fileStores } from './node-files.js';
+import { OURS } from './record.js';
 import type { ResponseStore } from './response-store.js';
 import type { StorageOption } from '../rules/types.js';
 
