@@ -2,19 +2,8 @@
 //!
 //! What does not fit may fail. All other promises hold, and in peace everything works again.
 
-use super::dice::Dice;
 use super::network::{Event, Link, MS};
-use super::plan::Plan;
 use super::world::World;
-
-impl Plan {
-    /// Has dice of its own, as warm restarts have.
-    pub(crate) fn draw_overload(&mut self) {
-        let mut dice = Dice::new(self.seed ^ 0xf1_00d);
-        self.faults.overload_ppm = [0, 0, 0, 30_000][dice.below(4) as usize];
-        self.excuses_stalls = dice.below(2) == 0;
-    }
-}
 
 impl World {
     /// Begins an overload of two or three timeouts, which is long enough for windows to shrink.

@@ -198,6 +198,13 @@ impl Plan {
         self.faults.dead_link_ppm = rates[Dice::new(self.seed ^ 0xdead).below(4) as usize];
     }
 
+    /// Has dice of its own, as warm restarts have.
+    fn draw_overload(&mut self) {
+        let mut dice = Dice::new(self.seed ^ 0xf1_00d);
+        self.faults.overload_ppm = [0, 0, 0, 30_000][dice.below(4) as usize];
+        self.excuses_stalls = dice.below(2) == 0;
+    }
+
     fn draw_near(&mut self, dice: &mut Dice) {
         self.near = [0, 0, 2, 64][dice.below(4) as usize];
         self.near_life_ms = [500, 5_000, 60_000][dice.below(3) as usize];
