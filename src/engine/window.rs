@@ -112,7 +112,7 @@ impl Drop for Place<'_> {
             let drained = state.size.unwrap_or(fits).min(fits / 2);
             Some(if self.is_answered { fits } else { drained }.max(SIZE_MIN))
         } else {
-            let is_wanted = state.full_at.is_some_and(|at| at.elapsed() < 2 * self.limit);
+            let is_wanted = state.full_at.is_some_and(|at| at.elapsed() / 2 < self.limit);
             is_wanted.then_some(fits.max(2 * self.number))
         };
         (state.under_way, state.last) = (state.under_way - 1, took);
