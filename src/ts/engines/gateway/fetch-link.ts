@@ -92,7 +92,7 @@ export class FetchLink implements GatewayTransport {
     }
     this.#leave(address);
     const again = this.ask(args, signal, repeats - 1);
-    return Promise.any([answer, again]).catch(() => again);
+    return Promise.race([answer.catch(() => again), again.catch(() => answer)]);
   }
 
   async #askOnce(args: readonly Argument[], signal: AbortSignal): Promise<Reply> {
