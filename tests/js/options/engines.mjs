@@ -32,7 +32,7 @@ function redisClient(sent) {
 const ofNode = (value) => (option) => {
   const sent = [];
   const node = redisNode({ client: redisClient(sent), ...option(value) });
-  return frameOf(/^EVALSHA/, sent, { nodes: [node] });
+  return frameOf(/^EVAL/, sent, { nodes: [node] });
 };
 const placed = (name, value) => (option) =>
   redisNode({ client: redisClient([]), ...option(value) })[name];

@@ -32,7 +32,7 @@ export interface NodeRedisClient extends Connectable {
     readonly disableOfflineQueue?: boolean;
   };
   sendCommand(args: readonly Argument[], options?: object): Promise<unknown>;
-  withCommandOptions(options: object): NodeRedisClient;
+  withCommandOptions?(options: object): NodeRedisClient;
   duplicate(options: object): NodeRedisClient;
   subscribe(channel: string, listener: (message: unknown) => void, raw: true): Promise<unknown>;
 }
@@ -69,7 +69,7 @@ export function clientLink(client: NodeRedisClient): RedisLink {
   const master = masterOf(serverName(client.options?.socket), client);
   const endOfAttempt = nextEvent(client, ['ready', 'error', 'end']);
   // The library merges a command's options into these, which is faster if it adds no name.
-  const sender = client.withCommandOptions(sending());
+  const sender = client.withCommandOptions?.(sending()) ?? client;
   return {
     canListen: true,
     open: () =>
