@@ -1,6 +1,7 @@
 //! `cargo xtask soak WHAT`: what the test run does a few times, many times. `http` and `persist`
 //! kill workers, pages and processes while they write; `loads` loads, and `node` keeps
 //! `tidecache-node` busy, and both look at the memory. `links` gives every link every fault.
+//! `deploy` deploys an app with a service worker while it is used.
 
 use crate::build::{self, Flavour};
 use crate::progress::at_once;
@@ -39,6 +40,15 @@ const SOAKS: &[Soak] = &[
         times: "200",
         has_package: true,
         files: &["tests/browser/persist.test.mjs", "tests/js/extend/persist-kills.test.mjs"],
+    },
+    // An app's deployments, in Chromium and Firefox.
+    Soak {
+        what: "deploy",
+        argument: "--sequences",
+        variable: "SEQUENCES",
+        times: "20",
+        has_package: true,
+        files: &["tests/browser/http-deployments.test.mjs"],
     },
     Soak {
         what: "loads",
