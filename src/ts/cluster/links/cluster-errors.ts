@@ -64,7 +64,9 @@ export class CacheQuorumError extends CacheConnectionError {
     const other = causes.find(isUnlike)?.reason;
     const code = other === undefined ? 'ERR_CACHE_QUORUM' : 'ERR_CACHE_NODES';
     super(code, other === undefined ? quorumMessage(failure) : nodesMessage(other), {
-      cause: new AggregateError(causes.map(nodeError), 'why nodes did not count'),
+      cause: withoutStacks(
+        () => new AggregateError(causes.map(nodeError), 'why nodes did not count'),
+      ),
       ...options,
     });
     this.operation = operation;
@@ -97,6 +99,19 @@ const STATES: Readonly<Record<NodeCause['state'], readonly [`ERR_CACHE_${string}
   epoch: ['ERR_CACHE_EPOCH', 'is in another epoch; reconfigure(nodes, epoch) with its epoch'],
   open: ['ERR_CACHE_CONNECTION', 'cannot be reached; see that it runs at this address'],
 };
+
+/** Stacks are most of what an error costs, and in an overload most calls end with one. */
+function withoutStacks<T>(make: () => T): T {
+  const limit: unknown = Reflect.get(Error, 'stackTraceLimit');
+  const isSet = limit !== undefined && Reflect.set(Error, 'stackTraceLimit', 0);
+  try {
+    return make();
+  } finally {
+    if (isSet) {
+      Reflect.set(Error, 'stackTraceLimit', limit);
+    }
+  }
+}
 
 function nodeError(cause: NodeCause): CacheConnectionError {
   const { node, state, ms } = cause;
