@@ -19,7 +19,7 @@ use core::time::Duration;
 use crate::index::Sequence;
 use crate::near::NearCache;
 use crate::time::Instant;
-use crate::wire::{ReplicaRecord, Reply, Request, Version};
+use crate::wire::{DIGEST_VALUE_BYTES_MAX, ReplicaRecord, Reply, Request, Version};
 
 use super::clock::{HybridClock, Now};
 use super::config::Config;
@@ -50,6 +50,10 @@ pub(super) struct Exchange {
     pub(super) stall: (Instant, Duration),
     nodes: Vec<Node>,
     pending: Sequence<Pending>,
+    /// The weight of all nodes.
+    weight: u64,
+    /// The mean length of the values that were read last.
+    read_bytes: usize,
     outputs: VecDeque<Output>,
     /// Messages that were dropped because the node refused the greeting.
     refused: Vec<(u32, u64, Cause)>,
@@ -92,8 +96,9 @@ struct Pending {
     to: Correlation,
     sent: Now,
     bytes: usize,
-    /// How many messages were in flight to the node with this one.
-    in_flight: usize,
+    weight: u64,
+    /// The load of the node with this message.
+    load: usize,
     timeout: Duration,
 }
 
@@ -127,6 +132,8 @@ impl Exchange {
             stall: (now.instant, Duration::ZERO),
             nodes: config.nodes.iter().map(|_| Node::new()).collect(),
             pending: Sequence::default(),
+            weight: 0,
+            read_bytes: 0,
             outputs: VecDeque::new(),
             refused: Vec::new(),
             dials: 0,
@@ -168,10 +175,15 @@ impl Exchange {
         self.current.sent += 1;
         debug_assert!(self.current.sent < MESSAGES_MAX, "an operation sends so many at most");
         let id = self.current.base + self.current.sent;
+        let is_short = self.read_bytes <= DIGEST_VALUE_BYTES_MAX;
+        let is_read = matches!(message, Request::Get { digest, .. } if !digest || is_short);
+        let weight = (MESSAGE_BYTES + if is_read { self.read_bytes } else { bytes }) as u64;
         let output = Output::Send { node, id, why, message };
         (state.in_flight, state.bytes) = (state.in_flight + 1, state.bytes + bytes);
-        let (sent, in_flight, timeout) = (self.now, state.in_flight, self.current.timeout);
-        self.pending.push(id, Pending { node, is_hello, to, sent, bytes, in_flight, timeout });
+        (state.weight, self.weight) = (state.weight + weight, self.weight + weight);
+        let load = state.load(self.pending.len() + 1, self.weight);
+        let (sent, timeout) = (self.now, self.current.timeout);
+        self.pending.push(id, Pending { node, is_hello, to, sent, bytes, weight, load, timeout });
         if (state.link == LinkState::Up && !state.silence.is_silent) || is_hello {
             self.outputs.push_back(output);
         } else {
@@ -192,14 +204,13 @@ impl Exchange {
         let state = self.nodes.get_mut(node as usize)?;
         if self.pending.get(id).is_none_or(|pending| pending.node != node) {
             if result.is_ok() && state.link == LinkState::Up {
-                state.window.answered_too_late(state.in_flight);
+                state.window.answered_too_late(state.load(self.pending.len(), self.weight));
             }
             return None;
         }
-        let Pending { to, sent, is_hello, bytes, in_flight, timeout, .. } =
-            self.pending.remove(id)?;
+        let Pending { to, sent, is_hello, load, timeout, .. } = self.take_pending(id)?;
         let (is_reply, round_trip) = (result.is_ok(), self.now.since(sent));
-        (state.in_flight, state.bytes) = (state.in_flight - 1, state.bytes - bytes);
+        let state = &mut self.nodes[node as usize];
         let (resumed, stall) = self.stall;
         match &result {
             Ok(Reply::Busy) => {}
@@ -210,7 +221,7 @@ impl Exchange {
             Ok(_) => {
                 state.health.answered(self.now.instant, round_trip);
                 if !is_hello {
-                    state.window.answered(in_flight, round_trip, timeout);
+                    state.window.answered(load, round_trip, timeout);
                 }
             }
             Err(_) => state.health.failed(self.now.instant, &mut self.random),
@@ -236,6 +247,9 @@ impl Exchange {
 
     /// Records what a reply says about its node.
     fn learn(&mut self, node: u32, reply: &Reply, round_trip: Duration) {
+        if let Reply::Held(ReplicaRecord { value: Some(value), .. }) = reply {
+            self.read_bytes = (7 * self.read_bytes + value.len()) / 8;
+        }
         match *reply {
             Reply::Hello { wall_ms, max_ttl_ms, max_op_ms, max_drift_ms, floor_ms, .. } => {
                 self.link_greeted(node);
@@ -313,15 +327,20 @@ impl Exchange {
         let ids: Vec<u64> = self.pending.numbers(base..base + MESSAGES_MAX).collect();
         let mut nodes = Vec::new();
         for id in ids {
-            if let Some(pending) = self.pending.remove(id) {
-                let state = &mut self.nodes[pending.node as usize];
-                state.in_flight -= 1;
-                state.bytes -= pending.bytes;
-                state.unqueue(id);
+            if let Some(pending) = self.take_pending(id) {
+                self.nodes[pending.node as usize].unqueue(id);
                 nodes.push(pending.node);
             }
         }
         nodes
+    }
+
+    fn take_pending(&mut self, id: u64) -> Option<Pending> {
+        let pending = self.pending.remove(id)?;
+        let state = &mut self.nodes[pending.node as usize];
+        (state.in_flight, state.bytes) = (state.in_flight - 1, state.bytes - pending.bytes);
+        (state.weight, self.weight) = (state.weight - pending.weight, self.weight - pending.weight);
+        Some(pending)
     }
 
     /// Whether an operation has unanswered messages.
@@ -382,16 +401,16 @@ impl Exchange {
     }
 
     /// Returns after how long a replica counts as late in the current operation: a quarter of the
-    /// timeout, or half as long again as the median node takes. Otherwise every read would ask one
-    /// more replica just when the connections are full.
+    /// timeout, two thirds while most nodes are loaded, or half as long again as the median node
+    /// takes. Otherwise reads would ask one more replica just when the connections are full.
     pub(super) fn replica_timeout(&self) -> Duration {
-        let quarter = self.share(1, 4);
-        let quarter_us = quarter.as_secs() * 1_000_000 + u64::from(quarter.subsec_micros());
+        let least = if self.is_crowded() { self.share(2, 3) } else { self.share(1, 4) };
+        let least_us = least.as_secs() * 1_000_000 + u64::from(least.subsec_micros());
         let times = self.nodes.iter().map(|node| u64::from(node.health.mean_us) * 3 / 2);
-        let slow = times.filter(|&us| us > quarter_us);
+        let slow = times.filter(|&us| us > least_us);
         let slower = |us: u64| slow.clone().filter(|&other| other >= us).count();
         let median = slow.clone().filter(|&us| 2 * slower(us) > self.nodes.len()).max();
-        median.map_or(quarter, Duration::from_micros)
+        median.map_or(least, Duration::from_micros)
     }
 
     pub(super) fn below(&mut self, limit: u64) -> u64 {
@@ -415,6 +434,9 @@ fn refusal(reply: &Reply) -> Option<Cause> {
         _ => None,
     }
 }
+
+/// About how long a message and its answer are without a value.
+const MESSAGE_BYTES: usize = 128;
 
 /// The range of message ids of one operation, which sends fewer messages.
 pub(super) const MESSAGES_MAX: u64 = 1 << 16;

@@ -24,6 +24,8 @@ pub(super) struct Node {
     pub(super) dialed: Option<Instant>,
     pub(super) is_full: bool,
     pub(super) in_flight: usize,
+    /// The expected length of those messages and their answers.
+    pub(super) weight: u64,
     pub(super) window: Window,
     /// The total length of the values in flight.
     pub(super) bytes: usize,
@@ -93,6 +95,7 @@ impl Node {
             dialed: None,
             is_full: false,
             in_flight: 0,
+            weight: 0,
             window: Window::new(),
             bytes: 0,
             greetings: 0,
@@ -106,23 +109,29 @@ impl Node {
     }
 
     /// Returns the sort key for the order in which a read asks its replicas.
-    pub(super) fn order(&self) -> (bool, bool, bool, u32, bool) {
+    pub(super) fn order(&self) -> (bool, bool, bool, u32) {
         let (is_open, mean_us) = self.health.order();
         let is_unreachable =
             matches!(self.link, LinkState::Down(_) | LinkState::Dialed | LinkState::Refused(_));
         let is_failing = is_open || self.silence.is_silent;
-        (is_unreachable, is_failing, self.link != LinkState::Up, mean_us, !self.has_room_for(0))
+        (is_unreachable, is_failing, self.link != LinkState::Up, mean_us)
     }
 
-    /// Whether a request with a value of `bytes` may start. The largest values are sent alone.
+    /// Returns how much of its window is in use: its share, by weight, of the `messages` to all
+    /// nodes, which have `weight`. A digest loads a connection far less than a long value.
+    pub(super) fn load(&self, messages: usize, weight: u64) -> usize {
+        let share = (self.weight * messages as u64 + weight / 2) / weight.max(1);
+        (share as usize).max(self.in_flight.div_ceil(4))
+    }
+
+    /// Whether a value may be sent. The largest ones are sent alone.
     pub(super) fn has_room_for(&self, bytes: usize) -> bool {
-        let fits = bytes == 0 || self.bytes == 0 || self.bytes + bytes <= self.window.bytes();
-        fits && !self.is_full && self.in_flight < self.window.size
+        bytes == 0 || self.bytes == 0 || self.bytes + bytes <= self.window.bytes()
     }
 
     /// Whether no message but a greeting may be sent, if the largest window of all nodes is
-    /// `widest`. The limits are higher than in [`Node::has_room_for`], for requests that have
-    /// started: when a connection is lost, all that waited there go to other nodes at once.
+    /// `widest`. The limits are higher than the window, for requests that have started: when a
+    /// connection is lost, all that waited there go to other nodes at once.
     pub(super) const fn is_busy(&self, bytes: usize, widest: usize) -> bool {
         let is_over = bytes > 0 && self.bytes > 0 && self.bytes + bytes > BEHIND_BYTES_MAX;
         self.is_full || self.in_flight >= 4 * widest + 256 || is_over

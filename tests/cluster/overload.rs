@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tidecache::cluster::{Action, Cause, Consistency, Error, Input, NodeState, Outcome, Purpose};
-use tidecache::wire::{Reply, Request as Message, Version};
+use tidecache::wire::{ReplicaRecord, Reply, Request as Message, Version};
 
-use super::alone::{Alone, TIMEOUT, WALL_MS, held, hello};
+use super::alone::{Alone, TIMEOUT, WALL_MS, held, hello, version};
 
 /// A client whose three nodes are behind lines that queue what they cannot carry.
 struct Lines {
@@ -18,6 +18,8 @@ struct Lines {
     free_us: [u64; 3],
     /// The answers on their way, by their time and their number.
     answers: BTreeMap<(u64, u64), Input>,
+    /// The length of values; with 0 all messages take equally long.
+    bytes: usize,
     requests: u64,
     /// The most operations that the coordinator had at a time.
     most: usize,
@@ -27,7 +29,8 @@ impl Lines {
     fn new(round_trip_ms: u64, message_us: u64) -> Self {
         let (mut alone, answers) = (Alone::greeted(3, 0), BTreeMap::new());
         alone.sent.clear();
-        Self { alone, round_trip_ms, message_us, free_us: [0; 3], answers, requests: 0, most: 0 }
+        let (free_us, bytes) = ([0; 3], 0);
+        Self { alone, round_trip_ms, message_us, free_us, answers, bytes, requests: 0, most: 0 }
     }
 
     /// Begins a request; one in five is a write.
@@ -35,7 +38,7 @@ impl Lines {
         let (id, key) = (self.requests, (self.requests % 97).to_string().into_bytes());
         self.requests += 1;
         let action = match id % 5 {
-            0 => Action::Put { key, value: vec![0; 8], flags: 0, ttl: 9 * TIMEOUT },
+            0 => Action::Put { key, value: vec![0; self.bytes], flags: 0, ttl: 9 * TIMEOUT },
             _ => Action::Get { key, consistency: Consistency::Quorum },
         };
         self.alone.ask(id, action);
@@ -55,10 +58,18 @@ impl Lines {
     fn pass_a_millisecond(&mut self) {
         for (node, id, _, message) in self.alone.sent.drain(..) {
             let free_us = &mut self.free_us[node as usize];
-            *free_us = (*free_us).max(self.alone.ms * 1_000) + self.message_us;
+            let is_short = self.bytes > 0 && matches!(message, Message::Get { digest: true, .. });
+            let takes_us = if is_short { self.message_us / 100 } else { self.message_us };
+            *free_us = (*free_us).max(self.alone.ms * 1_000) + takes_us;
             let at_us = *free_us + self.round_trip_ms * 1_000;
             let reply = match message {
                 Message::Hello { .. } => hello(WALL_MS + at_us / 1_000),
+                Message::Get { digest, .. } if self.bytes > 0 => Reply::Held(ReplicaRecord {
+                    version: version(0),
+                    expires_at_ms: WALL_MS + 60_000,
+                    flags: 0,
+                    value: (!digest).then(|| vec![0; self.bytes]),
+                }),
                 Message::Get { .. } => Reply::Forgot { floor: Version::ZERO },
                 _ => Reply::Applied,
             };
@@ -108,6 +119,17 @@ fn nine_tenths_of_what_fits_succeed_however_much_is_offered() {
             assert!(lines.most as u64 <= (times + 1) * fits + 200, "{what}: {}", lines.most);
         }
     }
+}
+
+/// A node that is asked for digests alone answers very many, until it is asked for values.
+#[test]
+fn nine_tenths_of_what_fits_succeed_when_digests_are_far_shorter_than_values() {
+    let mut lines = Lines { bytes: 10_000, ..Lines::new(100, 10_000) };
+    // Five requests are seven values, on three lines.
+    let fits = 3 * 5 * 100 / 7;
+    lines.offer(5 * fits, 6);
+    let rate = lines.offer(5 * fits, 6);
+    assert!(10 * rate >= 9 * fits, "{rate} of {fits} a second");
 }
 
 #[test]

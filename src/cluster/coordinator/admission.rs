@@ -20,6 +20,7 @@ use crate::cluster::exchange::{Exchange, OperationTime};
 use crate::cluster::operation::{Event, Operation, Task};
 use crate::cluster::write::{Subject, Write};
 use crate::index::Sequence;
+use crate::time::Instant;
 
 use super::Coordinator;
 
@@ -30,8 +31,8 @@ pub(super) struct AdmissionQueue {
     count: usize,
     bytes: usize,
     reads: usize,
-    /// How many wait because of the limit on values in flight.
-    held: usize,
+    /// When a write last had to wait because of the limit on values in flight.
+    held_at: Option<Instant>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -43,8 +44,6 @@ struct QueuedRequest {
     is_read: bool,
     /// The length of its value.
     bytes: usize,
-    /// Whether it waits because of the limit on values in flight.
-    is_held: bool,
 }
 
 impl AdmissionQueue {
@@ -60,16 +59,14 @@ impl AdmissionQueue {
     pub(super) fn leave(&mut self, id: u64, task: &Task) {
         self.count -= 1;
         self.bytes -= task.bytes();
-        if let Some(QueuedRequest { is_read, is_held, .. }) = self.queue.remove(id) {
-            self.reads -= usize::from(is_read);
-            self.held -= usize::from(is_held);
-        }
+        self.reads -= usize::from(self.queue.remove(id).is_some_and(|request| request.is_read));
     }
 
     /// Restarts the timeout of a write that waits because of other values, if its replicas have
     /// answered since.
     pub(super) fn renew(&self, exchange: &Exchange, id: u64, current: &mut OperationTime) {
-        if let Some(&QueuedRequest { nodes, needed, is_held: true, .. }) = self.queue.get(id)
+        if let Some(&QueuedRequest { nodes, needed, is_read: false, .. }) = self.queue.get(id)
+            && self.held_at >= Some(current.started.instant)
             && exchange.has_heard(nodes, needed, current.started.instant)
         {
             current.restart(exchange.now);
@@ -102,11 +99,8 @@ impl Coordinator {
         };
         let nodes = replicas.iter().fold(0, |nodes, node| nodes | 1 << node);
         let bytes = task.bytes();
-        // Writes keep their order: behind one that is held, all of them are.
-        let is_held = !is_read && self.admission.held > 0;
-        self.admission.queue.push(id, QueuedRequest { nodes, needed, is_read, bytes, is_held });
+        self.admission.queue.push(id, QueuedRequest { nodes, needed, is_read, bytes });
         self.admission.reads += usize::from(is_read);
-        self.admission.held += usize::from(is_held);
         // From now on, this client must not read its copy of the value that it overwrites.
         if let Task::Write(Write { subject, .. }) = task {
             let (now, version) = (self.exchange.now.instant, self.exchange.tick());
@@ -142,22 +136,24 @@ impl Coordinator {
                 return;
             }
             next = id + 1;
-            let Some(waiting) = self.admission.queue.get_mut(id) else { continue };
-            let QueuedRequest { nodes, needed, is_read, bytes, is_held } = *waiting;
+            let Some(waiting) = self.admission.queue.get(id) else { continue };
+            let QueuedRequest { nodes, needed, is_read, bytes } = *waiting;
             if !is_enough(nodes, with_room, needed) {
                 continue;
             }
             if !is_read && !is_enough(nodes, !taken & self.exchange.with_room(bytes), needed) {
-                self.admission.held += usize::from(!core::mem::replace(&mut waiting.is_held, true));
+                self.admission.held_at = Some(self.exchange.now.instant);
                 taken |= nodes;
                 continue;
             }
-            let is_too_late = !is_held && self.is_too_late(id, nodes) == Some(true);
+            if let Some(operation) = self.operations.get_mut(id) {
+                self.admission.renew(&self.exchange, id, &mut operation.current);
+            }
+            let is_too_late = self.is_too_late(id, nodes) == Some(true);
             let Some(operation) = self.operations.get_mut(id) else { continue };
             if is_too_late {
                 operation.current.timeout = Duration::ZERO;
             } else {
-                self.admission.renew(&self.exchange, id, &mut operation.current);
                 operation.is_parked = false;
                 self.admission.leave(id, &operation.task);
             }

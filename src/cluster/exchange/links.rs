@@ -231,10 +231,19 @@ impl Exchange {
         self.nodes[node as usize].health.failed(self.now.instant, &mut self.random);
     }
 
-    /// Sorts `replicas` for a read: fast nodes first, failing ones last; of equal ones those with
-    /// room, and otherwise as placed.
-    pub(in crate::cluster) fn order<T>(&self, replicas: &mut [T], node_of: fn(&T) -> u32) {
-        sort_few(replicas, |replica| self.nodes[node_of(replica) as usize].order());
+    /// Sorts `replicas` for a read: fast nodes first, failing ones last, and otherwise as placed.
+    /// Under load, room counts instead of speed: all reads would rush to the fastest.
+    pub(in crate::cluster) fn order<T>(&self, replicas: &mut [T], number: fn(&T) -> u32) {
+        let node = |replica: &T| &self.nodes[number(replica) as usize];
+        let is_full = replicas.iter().any(|replica| !self.has_room(node(replica)));
+        let late = (is_full || self.is_crowded()).then(|| self.replica_timeout());
+        sort_few(replicas, |replica| {
+            let (node, mut order) = (node(replica), node(replica).order());
+            if late.is_some_and(|late| node.health.round_trip() <= late) {
+                order.3 = u32::from(!self.has_room(node));
+            }
+            order
+        });
     }
 
     /// Whether `node`, which was asked `at`, takes longer than usual. If so, the next reads prefer
@@ -285,13 +294,27 @@ impl Exchange {
 
     /// Returns the nodes that have room for a value of `bytes`, or no connection; one bit each.
     pub(in crate::cluster) fn with_room(&self, bytes: usize) -> u32 {
-        self.those(|node| is_lost(node) || node.has_room_for(bytes))
+        self.those(|node| is_lost(node) || (self.has_room(node) && node.has_room_for(bytes)))
     }
 
-    /// Returns how long an answer takes at least and usually, of those of `nodes` that use half of
-    /// their window; `None` if none does.
+    fn has_room(&self, node: &Node) -> bool {
+        !node.is_full && node.load(self.pending.len(), self.weight) < node.window.size
+    }
+
+    /// Whether most nodes are loaded.
+    pub(super) fn is_crowded(&self) -> bool {
+        2 * self.nodes.iter().filter(|node| self.is_loaded(node)).count() > self.nodes.len()
+    }
+
+    /// Whether half of the window of `node` is in use.
+    fn is_loaded(&self, node: &Node) -> bool {
+        let messages = self.pending.len();
+        2 * messages >= node.window.size && 2 * node.load(messages, self.weight) >= node.window.size
+    }
+
+    /// Returns how long an answer takes at least and usually, of those of `nodes` that are loaded.
     pub(in crate::cluster) fn pace(&self, nodes: u32) -> Option<(Duration, Duration)> {
-        let loaded = nodes & self.those(|node| 2 * node.in_flight >= node.window.size);
+        let loaded = nodes & self.those(|node| self.is_loaded(node));
         let loaded = (0..).zip(&self.nodes).filter(|(at, _)| loaded & 1 << at != 0);
         loaded
             .filter_map(|(_, node)| Some((node.window.shortest?, node.health.round_trip())))
