@@ -11,8 +11,8 @@ import { readRequests } from '../requests/read.mjs';
 export async function readTrace(file, column) {
   const title = path.basename(file);
   const chunks = createReadStream(file, { highWaterMark: 1 << 20 });
-  const { ids, names, format, key } = await readRequests(chunks, { name: title, key: column });
-  console.log(`${title}: read as ${format}. The key: ${key}.`);
+  const { ids, names, summary } = await readRequests(chunks, { name: title, key: column });
+  console.log(`${title}: ${summary}`);
   return { title, ids, names };
 }
 

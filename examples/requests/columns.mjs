@@ -1,100 +1,189 @@
-/** Separated values: what separates them, which column has the key, and which the size. */
+/**
+ * What the columns of a log hold. Exports name them in many ways, so a column is judged by its
+ * values first and by its name second.
+ */
 
-/** What people call the column that says what was asked for, the surest first. */
-export const KEY_NAMES = [
-  ...['key', 'cache_key', 'cachekey', 'url', 'uri', 'request_uri', 'cs-uri-stem', 'path'],
-  ...['pathname', 'request', 'object', 'obj_id', 'object_id', 'resource', 'page', 'item', 'id'],
+/** @typedef {readonly string[]} Row */
+/** @typedef {'address' | 'method' | 'time' | 'number' | 'client' | 'text'} Kind */
+/**
+ * @typedef {object} Column
+ * @property {number} at its place, from 0
+ * @property {string} name empty if the log has no names
+ * @property {string} words the name in lower case, with `_` between its words
+ * @property {Kind} kind what nearly all its cells are
+ * @property {string[]} cells those that are not empty
+ * @property {number} distinct how many of them differ
+ */
+
+/** The methods whose requests a cache can answer. */
+export const READS = /^\s*(GET|HEAD)\b|^-?$/i;
+
+const METHODS = 'GET|HEAD|POST|PUT|DELETE|PATCH|OPTIONS|CONNECT|TRACE|PURGE';
+/** A request as servers quote it, and its status and size. Not that of a line of nginx's errors. */
+export const QUOTED_REQUEST =
+  /(?<!request: )"([A-Z]+) (\S+?)(?: HTTP\/[\d.]+)?"(?: \d{3} (\d+))?(?=[\s,;"]|$)/;
+/** A request as frameworks print it, perhaps in colours. */
+export const BARE_REQUEST = new RegExp(
+  `(?:^|\\s|\\[\\d+m)(${METHODS}) +"?((?:https?:/)?/[^\\s"]*)`,
+);
+
+/** @type {[Kind, RegExp][]} */
+const KINDS = [
+  ['address', /^(\/|https?:\/\/)/i],
+  ['address', QUOTED_REQUEST],
+  ['address', BARE_REQUEST],
+  ['method', new RegExp(`^(${METHODS})$`, 'i')],
+  ['client', /^\d{1,3}(\.\d{1,3}){3}(:\d+)?$|^[\da-f]*::[\da-f:.]*$|^([\da-f]+:){7}[\da-f]+$/i],
+  ['time', /^.{0,30}?(?<!\d)\d\d?:\d\d(:\d\d|$| ?[ap]m$).{0,20}$/i],
+  ['time', /^(\d{4}[-/.]\d\d?[-/.]\d\d?|\d\d?[-/. ](\d\d?|\p{L}{3,9})[-/. ](\d\d){1,2})$/u],
+  ['number', /^[-+]?\d[\d.,' \u00a0\u202f]*(e[-+]?\d+)?( ?(ms|s|[kmg]?i?b|%))?$/i],
 ];
-/** What they call its size. */
-export const SIZE_NAMES = [
-  ...['weight', 'size', 'bytes', 'obj_size', 'object_size', 'body_bytes_sent', 'bytes_sent'],
-  ...['sc-bytes', 'response_size', 'content_length', 'length'],
-];
-const SEPARATORS = ['\t', ';', ',', '|'];
-/** Rows that have more or fewer cells than the others: an address with a comma, a line cut off. */
-const ODD_PART = 0.1;
+
+/** Names that say that a column has the key, whatever it holds. */
+const KEY = /^(cache_?)?key$|^(obj|object)(_id)?$/;
+/** Names of what was asked for. */
+const ASKED = /(^|_)(url|uri|path|pathname|request|endpoint|resource|page|item|id)$|uri_stem$/;
+/** Names of columns that may look like keys, and are none. */
+const NO_KEY = /refer|agent|(^|_)(file_path|upstream|redirect|location|route|status|method)(_|$)/;
+const QUERY = /(^|_)(query|query_?string|query_params|args|qs)$/;
+const SIZE = new RegExp(
+  '^(weight|size|bytes|obj_size|object_size|body_bytes_sent|bytes_sent|sc_bytes|response_size|' +
+    'content_length|length)$',
+);
+
+/** @param {string} cell */
+export const isEmpty = (cell) => cell === '' || cell === '-';
 
 /**
- * Returns the cells of a line; one in quotes may hold the separator.
- * @param {string} line
- * @param {string} separator
+ * @param {string} cell
+ * @returns {Kind}
  */
-export function cellsOf(line, separator) {
-  if (separator === ' ') return line.trim().split(/\s+/);
-  if (!line.includes('"')) return line.split(separator).map((cell) => cell.trim());
-  const cells = [];
-  for (let at = 0; at <= line.length;) {
-    const quoted = /\s*"((?:[^"]|"")*)"\s*/y;
-    quoted.lastIndex = at;
-    const found = quoted.exec(line);
-    const end = found === null ? -1 : quoted.lastIndex;
-    if (found !== null && (end === line.length || line.startsWith(separator, end))) {
-      cells.push((found[1] ?? '').replaceAll('""', '"'));
-      at = end + 1;
-      continue;
-    }
-    const next = line.indexOf(separator, at);
-    cells.push(line.slice(at, next < 0 ? line.length : next).trim());
-    at = next < 0 ? line.length + 1 : next + 1;
-  }
-  return cells;
+export const kindOf = (cell) => KINDS.find(([, looks]) => looks.test(cell))?.[0] ?? 'text';
+
+/** @param {string} name */
+const wordsOf = (name) =>
+  name
+    .replace(/(\p{Ll})(\p{Lu})/gu, '$1_$2')
+    .toLowerCase()
+    .replace(/[^\p{L}\d]+/gu, '_')
+    .replace(/^_|_$/g, '');
+
+/**
+ * Returns the columns of some rows. Titles, names and totals may be among the rows.
+ * @param {readonly Row[]} rows
+ * @param {number} count
+ * @param {Row} names
+ * @returns {Column[]}
+ */
+export function columnsOf(rows, count, names = []) {
+  return Array.from({ length: count }, (_, at) => {
+    const cells = rows.map((row) => row[at] ?? '').filter((cell) => !isEmpty(cell));
+    const kinds = cells.map(kindOf);
+    const others = Math.max(cells.length / 10, Math.min(6, cells.length / 2));
+    const isUsual = (/** @type {Kind} */ one) =>
+      one !== 'text' && kinds.filter((kind) => kind !== one).length <= others;
+    const [name, kind] = [names[at] ?? '', [...new Set(kinds)].find(isUsual) ?? 'text'];
+    return { at, name, words: wordsOf(name), kind, cells, distinct: new Set(cells).size };
+  });
 }
 
 /**
- * Returns what separates the values of these lines; nothing where few have as many.
- * @param {readonly string[]} lines
+ * Returns the row with the names of the columns, if there is one, and how many rows are no values.
+ * @param {readonly Row[]} rows
+ * @param {number} count of the columns
+ * @returns {{ names: Row, above: number }}
  */
-export function separatorOf(lines) {
-  const found = SEPARATORS.find((separator) => {
-    const counts = lines.map((line) => cellsOf(line, separator).length).sort((a, b) => a - b);
-    const usual = counts[counts.length >> 1] ?? 1;
-    return (
-      usual > 1 && counts.filter((count) => count !== usual).length <= ODD_PART * counts.length
+export function headOf(rows, count) {
+  const columns = columnsOf(rows, count);
+  const typed = columns.filter(({ kind }) => kind !== 'text');
+  const fits = (/** @type {Row} */ row) =>
+    2 * typed.filter(({ at, kind }) => kindOf(row[at] ?? '') === kind).length > typed.length;
+  // A row with a gap or `n/a` among its numbers has words that other rows of values have, too.
+  const sharesWord = (/** @type {Row} */ row) =>
+    columns.some(
+      ({ at, kind }) =>
+        kind === 'text' && row[at] && rows.some((other) => other[at] === row[at] && fits(other)),
     );
-  });
-  // Traces are numbers between blanks.
-  const areNumbers =
-    lines.length > 0 && lines.every((line) => /^\s*-?[\d.]+(\s+-?[\d.]+)+\s*$/.test(line));
-  return found ?? (areNumbers ? ' ' : undefined);
+  const isValues = (/** @type {Row} */ row) => fits(row) || sharesWord(row);
+  const top = rows.slice(0, typed.length > 0 ? Math.max(rows.findIndex(isValues), 0) : 20);
+  const namesKey = (/** @type {Row} */ row, /** @type {number} */ place) =>
+    row.map(wordsOf).some((words, at) => {
+      // Among words a key may be called `page`, too.
+      const recurs = () => rows.some((other) => other !== row && other[at] === row[at]);
+      const isName =
+        KEY.test(words) || (ASKED.test(words) && /^\p{L}[\p{L} _-]*$/u.test(row[at] ?? ''));
+      return isName && (place === 0 || typed.length > 0 || !recurs());
+    });
+  const isFull = (/** @type {Row} */ row) => 2 * row.filter((cell) => cell !== '').length > count;
+  const full = count > 1 && typed.length > 0 ? top.filter(isFull).reverse() : [];
+  const names = full.find(namesKey) ?? full[0] ?? top.find(namesKey) ?? [];
+  return { names, above: typed.length > 0 ? top.length : top.indexOf(names) + 1 };
 }
 
 /**
- * Returns the place of the first name that is there, in any case; -1 for none.
- * @param {readonly string[]} cells
- * @param {readonly string[]} names
+ * Returns the column that has the keys, and whether others would do as well.
+ * @param {readonly Column[]} columns
+ * @returns {{ key: Column | undefined, isGuess: boolean }}
  */
-export function placeOf(cells, names) {
-  const known = cells.map((cell) => cell.toLowerCase().replaceAll(' ', '_'));
-  return known.indexOf(names.find((name) => known.includes(name)) ?? '\n');
+export function likelyKey(columns) {
+  const filled = Math.max(...columns.map(({ cells }) => cells.length));
+  const ranked = columns
+    .filter(({ cells }) => 4 * cells.length > filled)
+    .map((column) => ({ column, rank: rankOf(column) }))
+    .filter(({ rank }) => rank > 0)
+    // An address with its query has more values than its path.
+    .sort((a, b) => b.rank - a.rank || b.column.distinct - a.column.distinct);
+  const [first, second] = ranked;
+  return { key: first?.column, isGuess: second !== undefined && (first?.rank ?? 0) < 4 };
 }
 
 /**
- * Whether the first row names the columns: it has a name that is known, or words above numbers.
- * @param {readonly (readonly string[])[]} rows
+ * Returns how likely it is that a column has the keys; 0 if it has none.
+ * @param {Column} column
  */
-export function hasHeading([first = [], ...rows]) {
-  const isNumber = (/** @type {string} */ cell) => cell !== '' && !Number.isNaN(Number(cell));
-  const isWords = first.every((cell) => /^[a-z_][\w .()-]*$/i.test(cell));
-  const isAbove = first.some(
-    (_, at) => rows.length > 0 && rows.every((row) => isNumber(row[at] ?? '')),
+function rankOf({ words, kind, cells, distinct }) {
+  if (KEY.test(words)) return 8;
+  if (NO_KEY.test(words)) return 0;
+  const isMany = cells.length >= 20;
+  if (kind === 'address') {
+    // Without a name, whole addresses beside paths are where the visitors came from.
+    const isPath = words === '' && cells.every((cell) => !/^https?:/i.test(cell));
+    return isMany && distinct === 1 ? 1 : ASKED.test(words) || isPath ? 7 : 6;
+  }
+  const isRising = cells.every((cell, at) => at === 0 || Number(cell) >= Number(cells[at - 1]));
+  const isKeys =
+    kind === 'text' || (kind === 'number' && cells.every((one) => /^-?\d+$/.test(one)));
+  if (!isKeys || SIZE.test(words) || QUERY.test(words)) return 0;
+  if (ASKED.test(words) && !words.endsWith('id')) return 5;
+  if (isMany && (distinct === cells.length || isRising || distinct === 1)) return 0;
+  return words === 'id' ? 4 : kind === 'text' ? 3 : 2;
+}
+
+/**
+ * Returns the column with this name, in any case, or with this number from 1.
+ * @param {readonly Column[]} columns
+ * @param {string} wanted
+ */
+export function columnCalled(columns, wanted) {
+  if (/^\d+$/.test(wanted)) return columns[Number(wanted) - 1];
+  const words = wordsOf(wanted);
+  return (
+    columns.find(({ name }) => name === wanted) ??
+    columns.find((column) => column.name !== '' && column.words === words)
   );
-  return isWords && (placeOf(first, KEY_NAMES) >= 0 || isAbove);
 }
 
 /**
- * Returns the place of the column that looks most like keys: no time, and of the others the one with
- * most different values, text before numbers.
- * @param {readonly (readonly string[])[]} rows
+ * Returns the columns that say more about the requests.
+ * @param {readonly Column[]} columns
+ * @param {Column} key
  */
-export function likelyKey(rows) {
-  const columns = (rows[0] ?? []).map((_, at) => rows.map((row) => row[at] ?? ''));
-  const worth = columns.map((cells) => {
-    const isNumeric = cells.every((cell) => /^-?[\d.]+$/.test(cell));
-    const isRising = cells.every((cell, at) => at === 0 || Number(cell) >= Number(cells[at - 1]));
-    const isTime = cells.every((cell) => /^\W?\d{1,4}[-/:.][\w:/. +-]+\W?$/.test(cell));
-    const count = new Set(cells).size;
-    if (isTime || (isNumeric && isRising && count > 1)) return -1;
-    return count * (isNumeric ? 1 : 1_000);
-  });
-  return worth.indexOf(Math.max(...worth));
+export function detailsOf(columns, key) {
+  const others = columns.filter((column) => column !== key);
+  const lacksQuery = key.kind === 'address' && !key.cells.some((cell) => cell.includes('?'));
+  return {
+    method: others.find(({ kind }) => kind === 'method'),
+    query: lacksQuery ? others.find(({ words }) => QUERY.test(words)) : undefined,
+    size: others.find(({ name }) => SIZE.test(wordsOf(name.slice(name.lastIndexOf('.') + 1)))),
+  };
 }

@@ -3,7 +3,7 @@
  *
  *     node examples/requests/convert.mjs FILE [COLUMN]
  *
- * First a line for each: the format, the key, how many requests, how many keys, and `weighed` or
+ * First a line for each: what was read, how many requests, how many keys, and `weighed` or
  * `bare`. Then a number for each request, and if it is weighed a weight for each, in little-endian
  * words of 32 bits. Then the keys, a line each.
  */
@@ -19,7 +19,7 @@ try {
   // How much a server has sent is no weight of what it would have kept.
   const weights = log.format === 'separated values' ? log.sizes : undefined;
   const kind = weights === undefined ? 'bare' : 'weighed';
-  const head = [log.format, log.key, log.ids.length, log.names.length, kind];
+  const head = [log.summary, log.ids.length, log.names.length, kind];
   process.stdout.write(head.map((text) => `${text}\n`).join(''));
   process.stdout.write(new Uint8Array(log.ids.buffer));
   if (weights !== undefined) process.stdout.write(new Uint8Array(weights.buffer));

@@ -1,214 +1,209 @@
 /**
- * What a request log looks like: from some of its lines to a function that reads each.
+ * What a request log looks like: from its first lines to a function that reads all.
  *
- * Known are the access logs of nginx, Apache, HAProxy and load balancers, the W3C's format
- * (CloudFront, IIS), JSON lines, separated values with and without names, and a key a line.
+ * Known are the access logs of servers, load balancers and frameworks, the tables of tables.mjs,
+ * and a key a line. Anything else is refused: hit ratios of the wrong column look like any others.
  */
 import {
-  cellsOf,
-  hasHeading,
-  KEY_NAMES,
+  BARE_REQUEST,
+  columnCalled,
+  columnsOf,
+  detailsOf,
+  isEmpty,
+  kindOf,
   likelyKey,
-  placeOf,
-  separatorOf,
-  SIZE_NAMES,
+  QUOTED_REQUEST,
+  READS,
 } from './columns.mjs';
+import {
+  betweenBlanks,
+  extended,
+  fieldsOf,
+  jsonLines,
+  separated,
+  unquoted,
+  wholeLines,
+} from './tables.mjs';
 
-/** @typedef {{ key: string, size?: number | undefined }} Asked */
+/** @typedef {import('./columns.mjs').Column} Column */
+/** @typedef {import('./tables.mjs').Table} Table */
 /**
- * How a log is read; a line that is no request gives nothing.
+ * A request, or why a line is none.
+ * @typedef {{ key: string, size?: number | undefined } | 'writes' | 'others'} Asked
+ */
+/**
+ * A column that may be named as the key.
+ * @typedef {{ value: string, label: string }} Choice
+ */
+/**
+ * How a log is read.
  * @typedef {object} Format
  * @property {string} name what it is
  * @property {string} key what is taken for the key
- * @property {(line: string) => Asked | undefined} read
+ * @property {Choice[]} columns
+ * @property {boolean} [isGuess] whether other columns would do as well
+ * @property {(lines: readonly string[], isLast: boolean) => Asked[]} read
  */
 
-/** A request as servers quote it, its status, and how much was sent. */
-const REQUEST = /"(?:([A-Z]+) )(\S+)(?: HTTP\/[\d.]+)?"(?: (\d{3}) (\d+|-))?/;
-/** What else is asked for is kept by no cache. */
-const READS = ['GET', 'HEAD'];
+const TOTAL =
+  /^((grand |sub)?totals?|sum|summe|gesamt\p{L}*|totaal|totale|合計|合计)( \p{L}+)?:?$/iu;
+const PICK = 'Name the column with the key, or its number (--key on the command line)';
 
-/**
- * Returns the format of a log by its first lines. `wanted` is a column from 1, or a name, or `line`.
- * @param {readonly string[]} lines
- * @param {string | undefined} wanted
- * @returns {Format}
- */
-export function formatOf(lines, wanted) {
-  if (wanted === 'line') return wholeLines();
-  const texts = lines.filter((line) => !line.startsWith('#'));
-  const mostly = (/** @type {(line: string) => boolean} */ is) =>
-    texts.length > 0 && texts.filter(is).length > 0.8 * texts.length;
-  if (lines.some((line) => /^#fields:/i.test(line))) return extended(lines, wanted);
-  if (mostly((line) => /^\s*[[,]?\s*\{.*\}\s*[\],]?\s*$/.test(line)))
-    return jsonLines(texts, wanted);
-  if (wanted === undefined && mostly((line) => REQUEST.test(line))) return accessLog();
-  return separated(lines, wanted);
-}
-
-/** @returns {Format} */
-function wholeLines() {
-  return { name: 'a key a line', key: 'the whole line', read: (line) => ({ key: unquoted(line) }) };
-}
-
-/** @param {string} line */
-function unquoted(line) {
-  const text = line.trim();
-  return /^".*"$/.test(text) ? text.slice(1, -1).replaceAll('""', '"') : text;
-}
-
-/** @returns {Format} */
-function accessLog() {
-  return {
-    name: 'an access log',
-    key: 'the address of each GET and HEAD',
-    read(line) {
-      const [, method = '', key = '', , size] = REQUEST.exec(line) ?? [];
-      return READS.includes(method) ? { key, size: numberOf(size) } : undefined;
-    },
-  };
+/** The error for a log that is not read. `columns` are those that may be named as the key. */
+export class UnknownLog extends Error {
+  /**
+   * @param {string} message
+   * @param {Choice[]} columns
+   */
+  constructor(message, columns = []) {
+    super(message);
+    this.columns = columns;
+  }
 }
 
 /**
- * The W3C's format, which names its columns in a comment.
- * @param {readonly string[]} lines
+ * Resolves with the format of a log. `wanted` is a column from 1, or a name, or `line`.
+ * @param {readonly string[]} sample its first lines
  * @param {string | undefined} wanted
- * @returns {Format}
+ * @returns {Promise<Format>}
  */
-function extended(lines, wanted) {
-  const heading = lines.find((line) => /^#fields:/i.test(line)) ?? '';
-  const names = heading.split(/\s+/).slice(1);
-  const at = chosen(names, wanted, placeOf(names, KEY_NAMES));
-  const [query, method, size] = ['cs-uri-query', 'cs-method', 'sc-bytes'].map((name) =>
-    names.indexOf(name),
+export async function formatOf(sample, wanted) {
+  const shareOf = (/** @type {(line: string) => boolean} */ is) =>
+    sample.filter(is).length / sample.length;
+  if (wanted === 'line') {
+    const read = (/** @type {readonly string[]} */ lines) =>
+      lines.map((line) => ({ key: unquoted(line) }));
+    return { name: 'a key a line', key: 'the whole line', columns: [], read };
+  }
+  const heading = sample.find((line) => /^#fields:/i.test(line));
+  if (heading !== undefined) return ofTable(extended(heading), sample, wanted);
+  const quoted = shareOf((line) => QUOTED_REQUEST.test(line));
+  const objects = shareOf((line) => fieldsOf(line).size > 0);
+  if (objects > 0.25 && objects >= quoted) return ofTable(jsonLines(sample), sample, wanted);
+  if (/^\s*(\[\s*)?\{\s*("|$)|^\s*\[\s*$/.test(sample[0] ?? '')) {
+    throw new UnknownLog(
+      "it is one JSON document; give an object a line, as by `jq -c '.[]'`, or for a HAR file " +
+        "`jq -c '.log.entries[]'`",
+    );
+  }
+  const table = await separated(sample);
+  // Commas in user agents do not make an access log a table, unless it names its columns.
+  const isTable = table !== undefined && (wanted !== undefined || table.names.length > 0);
+  if (!isTable && wanted === undefined && quoted > 0.1) return accessLog(QUOTED_REQUEST);
+  if (table !== undefined) return ofTable(table, sample, wanted);
+  if (wanted === undefined && shareOf((line) => BARE_REQUEST.test(line)) > 0.1) {
+    return accessLog(BARE_REQUEST);
+  }
+  if (shareOf((line) => /^\s*-?[\d.]+(\s+-?[\d.]+)+\s*$/.test(line)) > 0.8) {
+    return ofTable(betweenBlanks(sample), sample, wanted);
+  }
+  // Keys may have blanks, but then they have no times, and some of them repeat.
+  const isText =
+    shareOf((line) => /\S\s+\S/.test(line)) > 0.5 &&
+    (shareOf((line) => /\d\d:\d\d:\d\d|\b1\d{9}/.test(line)) > 0.5 ||
+      (sample.length >= 100 && new Set(sample).size === sample.length));
+  if (!isText) return ofTable(wholeLines(sample), sample, wanted);
+  const words = betweenBlanks(sample);
+  if (wanted !== undefined) return ofTable({ ...words, names: [], above: 0 }, sample, wanted);
+  throw new UnknownLog(
+    'its lines are no access log, CSV or JSON, and no keys either. Give the number of the word ' +
+      'that is the key, or `line` for whole lines (--key on the command line)',
+    choicesOf(columnsOf(words.rowsOf(sample, true), words.count)),
   );
-  const isAddress = names[at] === 'cs-uri-stem';
-  return {
-    name: 'a log in the W3C format',
-    key: `column ${at + 1}, ${names[at]}${isAddress && query !== -1 ? ' with its query' : ''}`,
-    read(line) {
-      if (line.startsWith('#')) return undefined;
-      const cells = line.split(line.includes('\t') ? '\t' : ' ');
-      const of = (/** @type {number | undefined} */ place) => cells[place ?? -1] ?? '-';
-      if (of(at) === '-' || !['-', ...READS].includes(of(method))) return undefined;
-      const asked = isAddress && of(query) !== '-' ? `?${of(query)}` : '';
-      return { key: of(at) + asked, size: numberOf(of(size)) };
-    },
-  };
 }
 
 /**
- * @param {readonly string[]} lines
+ * @param {RegExp} request
+ * @returns {Format}
+ */
+function accessLog(request) {
+  /** @type {(line: string) => Asked} */
+  const askedBy = (line) => {
+    const [, method = '', key, size] = request.exec(line) ?? [];
+    if (key === undefined) return 'others';
+    return READS.test(method) ? { key, size: numberOf(size) } : 'writes';
+  };
+  const key = 'the address of each GET and HEAD';
+  return { name: 'an access log', key, columns: [], read: (lines) => lines.map(askedBy) };
+}
+
+/**
+ * @param {Table} table
+ * @param {readonly string[]} sample
  * @param {string | undefined} wanted
  * @returns {Format}
  */
-function jsonLines(lines, wanted) {
-  const names = [...new Set(lines.flatMap((line) => [...fieldsOf(line).keys()]))];
-  const last = names.map((name) => name.slice(name.lastIndexOf('.') + 1));
-  const name = names[chosen(names, wanted, placeOf(last, KEY_NAMES))] ?? '';
-  const size = names[placeOf(last, SIZE_NAMES)] ?? '\n';
-  const method = names[placeOf(last, ['method', 'request_method'])] ?? '\n';
-  return {
-    name: 'JSON lines',
-    key: `the field ${name}`,
-    read(line) {
-      const fields = fieldsOf(line);
-      const key = fields.get(name);
-      const [, said, address] = /^([A-Z]+) (\S+)(?: HTTP\/[\d.]+)?$/.exec(key ?? '') ?? [];
-      const isRead = READS.includes(said ?? fields.get(method)?.toUpperCase() ?? 'GET');
-      if (key === undefined || !isRead) return undefined;
-      return { key: address ?? key, size: numberOf(fields.get(size)) };
-    },
-  };
-}
-
-/**
- * Returns the texts and numbers of a JSON object, those of objects inside it as `a.b`.
- * @param {string} line
- * @returns {Map<string, string>}
- */
-function fieldsOf(line) {
-  const fields = new Map();
-  const add = (/** @type {unknown} */ value, /** @type {string} */ name) => {
-    if (typeof value === 'string' || typeof value === 'number') fields.set(name, String(value));
-    else if (typeof value === 'object' && value !== null && !Array.isArray(value)) {
-      for (const [inner, one] of Object.entries(value))
-        add(one, name === '' ? inner : `${name}.${inner}`);
-    }
-  };
-  try {
-    // A list with an object a line is read, too.
-    add(JSON.parse(line.replace(/^\s*[[,]\s*|[\],]\s*$/g, '')), '');
-  } catch {
-    // A line that was cut off.
+function ofTable(table, sample, wanted) {
+  const { format, names, count } = table;
+  const columns = columnsOf(table.rowsOf(sample, true).slice(table.above), count, names);
+  const choices = choicesOf(columns);
+  const isEmptyTable = columns.every(({ cells }) => cells.length === 0);
+  const likely =
+    count === 1 || isEmptyTable ? { key: columns[0], isGuess: false } : likelyKey(columns);
+  const key = wanted === undefined ? likely.key : columnCalled(columns, wanted);
+  if (key === undefined) {
+    const all = columns.map(({ at, name }) => name || at + 1).join(', ');
+    const cause = wanted === undefined ? 'looks like addresses or keys' : `is called ${wanted}`;
+    throw new UnknownLog(`no column ${cause}; there are ${all}. ${PICK}`, choices);
   }
-  return fields;
-}
-
-/**
- * @param {readonly string[]} lines
- * @param {string | undefined} wanted
- * @returns {Format}
- */
-function separated(lines, wanted) {
-  // A heading may name the first column alone.
-  const isBare = placeOf([unquoted(lines[0] ?? '')], KEY_NAMES) === 0;
-  const separator = separatorOf(isBare ? lines.slice(1) : lines);
-  if (separator === undefined) {
-    if (wanted !== undefined && wanted !== '1') throw new Error(unknown(wanted, []));
-    return {
-      ...wholeLines(),
-      read: skippingFirst(isBare ? lines[0] : undefined, wholeLines().read),
-    };
-  }
-  const rows = lines.map((line) => cellsOf(line, separator));
-  const isNamed = hasHeading(rows);
-  const [names = [], values] = isNamed ? [rows[0], rows.slice(1)] : [[], rows];
-  const known = placeOf(names, KEY_NAMES);
-  const at = chosen(names, wanted, known < 0 ? likelyKey(values) : known, rows[0]?.length);
-  const size = placeOf(names, SIZE_NAMES);
+  const details = detailsOf(columns, key);
+  // Who names a path gets the path; in the W3C's format the query is never part of a column.
+  const query = wanted === undefined || key.name === 'cs-uri-stem' ? details.query : undefined;
+  const askedBy = rowReader(table, key, { ...details, query });
+  const column = `column ${key.at + 1}${key.name === '' ? '' : `, ${key.name}`}`;
+  const taken = { 'JSON lines': `the field ${key.name}`, 'a key a line': 'the whole line' }[format];
+  let place = 0;
   return {
-    name: 'separated values',
-    key: `column ${at + 1}${isNamed ? `, ${names[at]}` : ''}`,
-    read: skippingFirst(isNamed ? lines[0] : undefined, (line) => {
-      const cells = cellsOf(line, separator);
-      const key = cells[at];
-      return key === undefined ? undefined : { key, size: numberOf(cells[size]) };
-    }),
+    name: format,
+    key: `${taken ?? column}${query === undefined ? '' : ' with its query'}`,
+    columns: count > 1 ? choices : [],
+    isGuess: wanted === undefined && likely.isGuess,
+    read: (lines, isLast) =>
+      table.rowsOf(lines, isLast).map((row) => (place++ < table.above ? 'others' : askedBy(row))),
   };
 }
 
 /**
- * Returns `read`, which gives nothing for the line of names.
- * @param {string | undefined} heading
- * @param {Format['read']} read
- * @returns {Format['read']}
+ * @param {Table} table
+ * @param {Column} key
+ * @param {Record<'method' | 'query' | 'size', Column | undefined>} details
+ * @returns {(row: import('./columns.mjs').Row) => Asked}
  */
-function skippingFirst(heading, read) {
-  return (line) => (line === heading ? undefined : read(line));
+function rowReader({ names, count }, key, { method, query, size }) {
+  const hasRequests = key.kind === 'address' && key.cells.some((cell) => requestIn(cell));
+  const mayBeTotal = count > 1 || key.kind !== 'text' || names.length > 0;
+  return (row) => {
+    const of = (/** @type {Column | undefined} */ column) => row[column?.at ?? -1] ?? '';
+    const cell = of(key);
+    // Files that were joined have their names again, and reports end with totals and notes.
+    const isNames = cell === key.name && names.every((name, at) => row[at] === name);
+    const isTotal = mayBeTotal && TOTAL.test(row.find((one) => one !== '') ?? '');
+    const isNote =
+      count > 1 && row.filter((one) => one !== '').length === 1 && row.length !== count;
+    const isOdd =
+      key.kind === 'address' &&
+      kindOf(cell) !== 'address' &&
+      (hasRequests || row.length !== count || /\s/.test(cell));
+    if (isEmpty(cell) || isNames || isTotal || isNote || isOdd) return 'others';
+    const [, said = of(method), address = cell, bytes] = (hasRequests && requestIn(cell)) || [];
+    if (!READS.test(said)) return 'writes';
+    const asked = isEmpty(of(query)) ? '' : `?${of(query).replace(/^\?/, '')}`;
+    return { key: address + asked, size: numberOf(of(size) || bytes) };
+  };
 }
 
-/**
- * Returns the place of the column that is wanted, or `likely`.
- * @param {readonly string[]} names
- * @param {string | undefined} wanted
- * @param {number} likely
- */
-function chosen(names, wanted, likely, count = names.length) {
-  const name = (wanted ?? '\n').toLowerCase().replaceAll(' ', '_');
-  const place = /^\d+$/.test(name) ? Number(name) - 1 : placeOf(names, [name]);
-  const at = wanted === undefined ? likely : place;
-  if (at < 0 || at >= count) throw new Error(unknown(wanted ?? 'key', names));
-  return at;
-}
+/** @param {string} cell */
+const requestIn = (cell) => QUOTED_REQUEST.exec(cell) ?? BARE_REQUEST.exec(cell);
 
 /**
- * @param {string} wanted
- * @param {readonly string[]} names
+ * @param {readonly Column[]} columns
+ * @returns {Choice[]}
  */
-function unknown(wanted, names) {
-  const known = names.length > 0 ? `; there are ${names.join(', ')}` : '';
-  return `no column is called ${wanted}${known}. Name the one with the key, its number, or line`;
+function choicesOf(columns) {
+  return columns.map(({ at, name, cells: [first = ''] }) => ({
+    value: String(at + 1),
+    label: `${name || at + 1}: ${first.slice(0, 40)}`,
+  }));
 }
 
 /** @param {string | undefined} text */

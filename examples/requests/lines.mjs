@@ -4,6 +4,8 @@
 
 /** A line that is longer is none: the file is no text, or one long JSON. */
 const LINE_CHARS_MAX = 1 << 20;
+/** The bytes that tell the encoding. */
+const HEAD_BYTES = 1 << 16;
 
 /**
  * Yields what a gzip or zstd stream holds, or the bytes as they are.
@@ -23,49 +25,54 @@ export async function* unpacked(chunks) {
 }
 
 /**
- * Yields the lines of a text in UTF-8 or UTF-16, without their ends; blank ones are left out.
+ * Yields the lines of a text, many at a time, without their ends; blank ones are left out.
  * @param {Chunks} chunks
- * @returns {AsyncGenerator<string>}
+ * @returns {AsyncGenerator<string[]>}
  */
 export async function* linesOf(chunks) {
-  const { head, all } = await peek(chunks);
-  const decoder = new TextDecoder(encodingOf(head));
+  const { head, all } = await peek(chunks, HEAD_BYTES);
+  const encoding = encodingOf(head);
+  const beginning = [...new TextDecoder(encoding).decode(head.subarray(0, 4096))];
+  if (beginning.filter((one) => one > '\0' && one < '\t').length > beginning.length / 100) {
+    throw new Error('it is no text. Save a spreadsheet as CSV, and unpack an archive');
+  }
+  const decoder = new TextDecoder(encoding);
+  const hasText = (/** @type {string} */ line) => line.trim() !== '';
   let rest = '';
   for await (const chunk of all) {
-    const lines = (rest + decoder.decode(chunk, { stream: true })).split('\n');
+    const lines = (rest + decoder.decode(chunk, { stream: true })).split(/[\r\n]+/);
     rest = lines.pop() ?? '';
     if (rest.length > LINE_CHARS_MAX) {
       throw new Error('a line is longer than a million characters; give one request a line');
     }
-    yield* withText(lines);
+    yield lines.filter(hasText);
   }
-  yield* withText([rest + decoder.decode()]);
-}
-
-/** @param {readonly string[]} lines */
-function* withText(lines) {
-  for (const line of lines) {
-    if (line.trim() !== '') yield line.endsWith('\r') ? line.slice(0, -1) : line;
-  }
+  yield [rest + decoder.decode()].filter(hasText);
 }
 
 /**
- * Returns the name of a text's encoding by its first bytes: spreadsheets and PowerShell write UTF-16.
+ * Returns the name of a text's encoding by its first bytes: spreadsheets and PowerShell write
+ * UTF-16 or the code page of Windows, too.
  * @param {Uint8Array} head
  */
-function encodingOf([first, second]) {
+function encodingOf(head) {
+  const [first, second] = head;
   if ((first === 0xff && second === 0xfe) || second === 0) return 'utf-16le';
-  return (first === 0xfe && second === 0xff) || first === 0 ? 'utf-16be' : 'utf-8';
+  if ((first === 0xfe && second === 0xff) || first === 0) return 'utf-16be';
+  const text = new TextDecoder().decode(head.subarray(0, HEAD_BYTES), { stream: true });
+  // A few damaged bytes among letters that are right do not make it another encoding.
+  const isOther = text.includes('\ufffd') && !/[\u0080-\ufffc]/.test(text);
+  return isOther ? 'windows-1252' : 'utf-8';
 }
 
 /**
- * Resolves with the first bytes, four if there are so many, and all of them to be read.
+ * Resolves with the first bytes, `least` if there are so many, and all of them to be read.
  * @param {Chunks} chunks
  */
-async function peek(chunks) {
+async function peek(chunks, least = 4) {
   const iterator = chunks[Symbol.asyncIterator]();
   let head = new Uint8Array(0);
-  while (head.length < 4) {
+  while (head.length < least) {
     const { done, value } = await iterator.next();
     if (done) break;
     const joined = new Uint8Array(head.length + value.length);

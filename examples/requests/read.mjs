@@ -1,19 +1,23 @@
 /**
- * Request logs as people have them, to numbers: the demo, the playground and `cargo xtask hit-ratio`
- * read them here. A log of gigabytes is read piece by piece; what is kept is a number a request, and
- * each key once.
+ * Request logs as people have them, to numbers: the demo, the playground and
+ * `cargo xtask hit-ratio` read them here. A log of gigabytes is read piece by piece; what is kept
+ * is a number a request, and each key once.
  */
 import { formatOf } from './formats.mjs';
 import { linesOf, unpacked } from './lines.mjs';
 
 /**
  * @typedef {object} Requests
- * @property {Uint32Array<ArrayBuffer>} ids a number for each request, in the order in which keys appear
+ * @property {Uint32Array<ArrayBuffer>} ids the number of each request's key, by first appearance
  * @property {string[]} names the key of each number
  * @property {Uint32Array<ArrayBuffer> | undefined} sizes of each request, where the log has them
  * @property {string} format what the log was taken for
  * @property {string} key what was taken for the key
  * @property {boolean} isCut whether there are more requests than were read
+ * @property {import('./formats.mjs').Choice[]} columns those that may be named as the key
+ * @property {{ writes: number, others: number }} skipped requests that are no reads; other lines
+ * @property {string[]} warnings why the key may be the wrong one
+ * @property {string} summary all of this in sentences, with the first keys
  */
 
 /** Lines that tell the format. */
@@ -32,8 +36,33 @@ export async function readRequests(chunks, { name, key, most = Infinity }) {
   const format = isWords
     ? await readWords(unpacked(chunks), gathered)
     : await readText(linesOf(unpacked(chunks)), key, gathered);
-  if (gathered.count === 0) throw new Error(`${name} holds no requests`);
-  return { ...gathered.all(), ...format };
+  if (gathered.count === 0)
+    throw new Error(
+      gathered.skipped.writes > 0 ? `${name} has no GET or HEAD` : `${name} holds no requests`,
+    );
+  const { isGuess, ...log } = { columns: [], isGuess: false, ...gathered.all(), ...format };
+  const pick = 'Name another column if it is not the key.';
+  const warnings = [
+    ...(log.names.length === log.ids.length
+      ? [`No key repeats, so no cache can hit. ${pick}`]
+      : []),
+    ...(log.names.length === 1 && log.ids.length > 1 ? [`All keys are the same. ${pick}`] : []),
+    ...(isGuess ? [`The column is a guess. ${pick}`] : []),
+  ];
+  return { ...log, warnings, summary: [summaryOf(log), ...warnings].join(' ') };
+}
+
+/** @param {Pick<Requests, 'format' | 'key' | 'names' | 'skipped'>} log */
+function summaryOf({ format, key, names, skipped: { writes, others } }) {
+  // As JSON, so that what a log holds does not steer a terminal.
+  const first = names.slice(0, 3).map((name) => JSON.stringify(name.slice(0, 80)));
+  const counted = (/** @type {number} */ count, /** @type {string} */ what) =>
+    count === 0 ? [] : [`${count.toLocaleString('en')} ${what}${count === 1 ? '' : 's'}`];
+  const skipped = [...counted(writes, 'write'), ...counted(others, 'other line')];
+  return (
+    `Read as ${format}. The key: ${key}. The first keys: ${first.join(', ')}. ` +
+    `Skipped: ${skipped.join(' and ') || 'nothing'}.`
+  );
 }
 
 /**
@@ -59,34 +88,37 @@ async function readWords(chunks, gathered) {
 }
 
 /**
- * @param {AsyncIterable<string>} lines
+ * @param {AsyncIterable<string[]>} batches
  * @param {string | undefined} key
  * @param {Gathered} gathered
  */
-async function readText(lines, key, gathered) {
+async function readText(batches, key, gathered) {
   /** @type {string[]} */
-  const sample = [];
+  let waiting = [];
   /** @type {import('./formats.mjs').Format | undefined} */
   let format;
-  const begin = () => {
-    const found = formatOf(sample, key);
-    sample.forEach((line) => void gathered.add(found.read(line)));
-    return found;
-  };
-  for await (const line of lines) {
-    if (format !== undefined) gathered.add(format.read(line));
+  const readWaiting = async (/** @type {boolean} */ isLast) => {
     // Spreadsheets may begin with what separates their columns.
-    else if (!/^sep=.$/i.test(line) && sample.push(line) === SAMPLE) format = begin();
+    if (format === undefined && /^"?sep=.?"?$/i.test(waiting[0] ?? '')) waiting.shift();
+    format ??= await formatOf(waiting.slice(0, SAMPLE), key);
+    for (const asked of format.read(waiting, isLast)) gathered.add(asked);
+    waiting = [];
+    return format;
+  };
+  for await (const lines of batches) {
+    waiting = waiting.concat(lines);
+    if (waiting.length >= SAMPLE) await readWaiting(false);
     if (gathered.isCut) break;
   }
-  format ??= begin();
-  return { format: format.name, key: format.key };
+  const { name, key: taken, columns, isGuess = false } = await readWaiting(true);
+  return { format: name, key: taken, columns, isGuess };
 }
 
 /** Requests by numbers, as many as there may be. */
 class Gathered {
   count = 0;
   isCut = false;
+  skipped = { writes: 0, others: 0 };
   #ids = new Uint32Array(1 << 16);
   #sizes = new Uint32Array(1 << 16);
   #hasSizes = true;
@@ -99,9 +131,13 @@ class Gathered {
     this.#most = most;
   }
 
-  /** @param {import('./formats.mjs').Asked | undefined} asked */
+  /** @param {import('./formats.mjs').Asked} asked */
   add(asked) {
-    if (asked === undefined) return;
+    if (this.isCut) return;
+    if (typeof asked === 'string') {
+      this.skipped[asked] += 1;
+      return;
+    }
     if (this.count === this.#most) {
       this.isCut = true;
       return;
@@ -128,6 +164,7 @@ class Gathered {
       names: [...this.#numbers.keys()],
       sizes: this.#hasSizes ? this.#sizes.slice(0, this.count) : undefined,
       isCut: this.isCut,
+      skipped: this.skipped,
     };
   }
 }

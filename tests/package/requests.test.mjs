@@ -15,6 +15,8 @@ const address = (place) => `203.0.113.${place % 200}`;
 const COMMON = (key, place) =>
   `${address(place)} - - [22/Nov/2026:09:00:00 +0000] "GET ${key} HTTP/1.1" 200 ${place}`;
 
+const AGENT = 'Mozilla/5.0 (X11; Linux; x86_64; rv:1) (KHTML, like Gecko)';
+
 /** By file name: what it holds, and what is taken for the key. */
 const FORMS = {
   'plain.txt': [plain, 'the whole line'],
@@ -66,6 +68,49 @@ const FORMS = {
     'the field request',
   ],
   'list.json': [`[\n${lines((key) => `{"url":${JSON.stringify(key)}}`, ',\n')}]`, 'the field url'],
+  'report.csv': [
+    'Requests of today,,\r,,\rPage,Größe,When\r' +
+      lines((key, place) => `${quoted(key)},7,${at(place)}`, '\r') +
+      'Total,2100,\r',
+    'column 1, Page',
+  ],
+  'windows.csv': [
+    Buffer.from(`Größe;Ziel;Dauer\n${lines((key, place) => `${place};${key};0,5`)}`, 'latin1'),
+    'column 2, Ziel',
+  ],
+  'agents.csv': [
+    'id,referrer,target,agent\n' +
+      lines((key, place) => `${place},https://a.example/${place},${quoted(key)},"${AGENT}"`),
+    'column 3, target',
+  ],
+  'notes.csv': [
+    `url,note\n${lines((key) => `${quoted(key)},"one\n""two"", three\n/four,5"`)}`,
+    'column 1, url',
+  ],
+  'methods.csv': [
+    'verb, path, query\n' +
+      lines((key) => `POST, /cart, -\nGET, ${key.split('?')[0]}, "${key.split('?')[1] ?? ''}"`),
+    'column 2, path with its query',
+  ],
+  'joined.csv': [lines((key, at) => `${at % 99 ? '' : 'n|uri\n'}${at}|${key}`), 'column 2, uri'],
+  'errors.log': [
+    lines(
+      (key, place) =>
+        `2026/11/22 [warn] slow, request: "GET /slow HTTP/1.1", host: "a"\n${COMMON(key, place)}`,
+    ),
+    'the address of each GET and HEAD',
+  ],
+  'express.log': [lines((key) => `GET ${key} 200 7 - 1.5 ms`), 'the address of each GET and HEAD'],
+  'docker.json': [
+    lines((key, place) => JSON.stringify({ log: `${COMMON(key, place)}\n`, time: at(place) })),
+    'the field log',
+  ],
+  'shipped.ndjson': [
+    lines((key, place) =>
+      JSON.stringify({ id: place, file: { path: '/var/log/a' }, ClientRequestURI: key }),
+    ),
+    'the field ClientRequestURI',
+  ],
 };
 
 /** Yields a file as streams do, in pieces that end anywhere. */
@@ -131,6 +176,49 @@ test('writes are no reads, and a log without requests is refused', async () => {
     ],
   );
   await assert.rejects(readRequests(pieces(' \n'), { name: 'a.log' }), /a\.log holds no requests/);
+});
+
+test('a cell in quotes may go on in the next piece, and a stray quote costs one line', async () => {
+  const rows = `${lines((key) => `${quoted(key)},"a\nb"`)}`.repeat(20);
+  const whole = await readRequests(pieces(`url,note\n${rows}`, 101), { name: 'a.csv' });
+  assert.deepEqual([whole.ids.length, whole.skipped], [6_000, { writes: 0, others: 1 }]);
+  const flat = lines((key) => `${quoted(key)},a`);
+  const stray = await readRequests(pieces(`url,note\n${flat}/x,"cut\n${flat}`), { name: 'a.csv' });
+  assert.deepEqual([stray.ids.length, stray.skipped], [600, { writes: 0, others: 2 }]);
+});
+
+test('it says the column, the first keys and what it has skipped', async () => {
+  const { summary } = await readRequests(pieces(FORMS['methods.csv'][0]), { name: 'a.csv' });
+  assert.equal(
+    summary,
+    'Read as separated values. The key: column 2, path with its query. The first keys: ' +
+      '"/search?q=red,blue&p=0", "/products/1", "/products/4". ' +
+      'Skipped: 300 writes and 1 other line.',
+  );
+});
+
+test('it warns if no key repeats, and if other columns would do as well', async () => {
+  const warningsOf = async (content, key) =>
+    (await readRequests(pieces(content), { name: 'a.csv', key })).warnings.join();
+  assert.match(await warningsOf(FORMS['timed.csv'][0], 'time'), /^No key repeats/);
+  assert.equal(await warningsOf(FORMS['timed.csv'][0]), '');
+  const two = `n,user,product\n${lines((_, at) => `${at},u${at % 7},p${at % 11}`)}`;
+  assert.match(await warningsOf(two), /^The column is a guess/);
+  assert.equal(await warningsOf(two, 'user'), '');
+});
+
+test('what has no keys is refused with the cause and the remedy', async () => {
+  const monitor = lines((key, place) => `17${place}00000000.5 [0 ::1] "get" "page:${key}"`);
+  for (const [content, says] of [
+    [monitor, /no access log, CSV or JSON.*number of the word/],
+    [JSON.stringify({ log: { entries: keys.map((url) => ({ url })) } }, null, 2), /one JSON doc/],
+    [`time,id\n${lines((_, place) => `${at(place)},${place}`)}`, /no column looks like.*time, id/],
+    [Buffer.from('PK\x03\x04\x14\0\x06\0\x08'), /no text.*as CSV/],
+  ]) {
+    await assert.rejects(readRequests(pieces(content), { name: 'a' }), says);
+  }
+  const { names } = await readRequests(pieces(monitor), { name: 'a', key: '5' });
+  assert.equal(names[1], '"page:/products/1"');
 });
 
 test('no more is read than is wanted', async () => {

@@ -61,6 +61,17 @@ test('a loop of ten keys has the misses that can be counted by hand', async () =
   });
 });
 
+test('the page says which column of a log it took, and takes another', async () => {
+  await visit('policies', async (page) => {
+    const rows = Array.from({ length: 200 }, (_, at) => `<b>u${at % 5}</b>;/p/${at % 20}`);
+    const buffer = Buffer.from(['Visits', 'User;URL', ...rows].join('\n'));
+    await page.getByLabel('A file').setInputFiles({ name: 'a.csv', mimeType: 'text/csv', buffer });
+    await waitForText(page, '.taken', /column 2, URL\. The first keys: "\/p\/0".*2 other lines/);
+    await page.getByLabel('Column with the key').selectOption({ label: 'User: <b>u0</b>' });
+    await waitForText(page, '.told', /^a\.csv: 200 requests, 5 keys\.$/);
+  });
+});
+
 test('a trace that is dragged over the panel and dropped there runs', async () => {
   const folder = await mkdtemp(inRoot('target/www-trace-'));
   const file = path.join(folder, 'dropped.csv');

@@ -2,6 +2,7 @@
 
 import { EvictionPolicy } from 'tidecache';
 
+import { UnknownLog, type Choice } from '../../../examples/requests/formats.mjs';
 import { CODE_BOX, callWith, copyOnClick } from '../shell/code';
 import { onTheme } from '../shell/palette';
 import { Panel } from '../shell/panel';
@@ -67,8 +68,8 @@ export class PoliciesPanel extends Panel {
           </div>
           <p class="note">Or drop it anywhere on this panel. A million requests at most.</p>
           <div class="field">
-            <label for="column">Column with the key, if it is not found</label>
-            <input id="column" name="column" type="text" />
+            <label for="column">Column with the key</label>
+            <select id="column" name="column" disabled><option value="">Automatic</option></select>
           </div>
           <p class="note taken" role="status"></p>
         </fieldset>
@@ -112,7 +113,7 @@ export class PoliciesPanel extends Panel {
       this.#runFile(this.field('file').files?.[0]);
     });
     this.listen('[name=column]', 'change', () => {
-      this.#runFile(this.#file);
+      this.#runFile(this.#file, this.field('column').value);
     });
     this.listen('.cancel', 'click', () => {
       this.#stop();
@@ -151,21 +152,41 @@ export class PoliciesPanel extends Panel {
     this.#run(generate(this.#workload()));
   }
 
-  #runFile(file: File | undefined): void {
+  #runFile(file: File | undefined, column = ''): void {
     if (file === undefined) {
       return;
     }
     this.#isGenerated = false;
     this.#file = file;
-    read(file, this.field('column').value.trim()).then(
+    const show = (summary: string, columns: readonly Choice[]): void => {
+      write(this.find('.taken'), summary);
+      if (column === '') {
+        this.#offer(columns);
+      }
+    };
+    read(file, column).then(
       (trace) => {
-        write(this.find('.taken'), `Read as ${trace.format}. The key: ${trace.key}.`);
+        show(trace.summary, trace.columns);
         this.#run(trace);
       },
       (error: unknown) => {
-        write(this.find('.told'), describe(error));
+        this.#stop();
+        show('', error instanceof UnknownLog ? error.columns : []);
+        write(this.find('.told'), `${file.name} is not read: ${describe(error)}`);
       },
     );
+  }
+
+  /** Lets the user pick the key among these columns. */
+  #offer(columns: readonly Choice[]): void {
+    const select = this.find<HTMLSelectElement>('[name=column]');
+    const choices = [
+      { value: '', label: 'Automatic' },
+      ...columns,
+      { value: 'line', label: 'The whole line' },
+    ];
+    select.replaceChildren(...choices.map(({ value, label }) => new Option(label, value)));
+    select.disabled = false;
   }
 
   #run({ name, ids, keys, isCut }: Trace): void {

@@ -1,5 +1,6 @@
 /** Traces: which key was asked for, one request after the other, as dense numbers. */
 
+import type { Choice } from '../../../examples/requests/formats.mjs';
 import { readRequests } from '../../../examples/requests/read.mjs';
 import { seeded, zipf } from '../work/random';
 
@@ -15,10 +16,10 @@ export interface Trace {
 
 /** The trace of a file. */
 export interface FileTrace extends Trace {
-  /** What the file was taken for. */
-  readonly format: string;
-  /** What was taken for the key. */
-  readonly key: string;
+  /** What was read and what was skipped, in sentences. */
+  readonly summary: string;
+  /** The columns that may be taken for the key. */
+  readonly columns: readonly Choice[];
 }
 
 /** Longer traces are cut here: all policies at all sizes have to end while somebody waits. */

@@ -26,20 +26,21 @@ pub(crate) fn read(name: &str, path: &Path, key: Option<&str>) -> Result<Trace, 
     if !output.status.success() {
         return Err(bad(String::from_utf8_lossy(&output.stderr).trim()));
     }
-    let (head, trace) = parse(name, &output.stdout).ok_or_else(|| bad("the reader broke off"))?;
-    eprintln!("{name}: read as {}. The key: {}.", head[0], head[1]);
+    let (summary, trace) =
+        parse(name, &output.stdout).ok_or_else(|| bad("the reader broke off"))?;
+    eprintln!("{name}: {summary}");
     Ok(trace)
 }
 
-/// Returns the format and the key, and the trace that `convert.mjs` has written.
-fn parse(name: &str, mut bytes: &[u8]) -> Option<([String; 2], Trace)> {
+/// Returns what was read in sentences, and the trace that `convert.mjs` has written.
+fn parse(name: &str, mut bytes: &[u8]) -> Option<(String, Trace)> {
     let mut line = || {
         let at = bytes.iter().position(|&byte| byte == b'\n')?;
         let text = String::from_utf8_lossy(&bytes[..at]).into_owned();
         bytes = &bytes[at + 1..];
         Some(text)
     };
-    let head = [line()?, line()?];
+    let summary = line()?;
     let (requests, keys): (usize, usize) = (line()?.parse().ok()?, line()?.parse().ok()?);
     let is_weighed = line()? == "weighed";
     let mut words = || {
@@ -51,7 +52,7 @@ fn parse(name: &str, mut bytes: &[u8]) -> Option<([String; 2], Trace)> {
     let weights = if is_weighed { Some(words()?) } else { None };
     let names = String::from_utf8_lossy(bytes);
     let keys: Vec<String> = names.split('\n').take(keys).map(str::to_string).collect();
-    Some((head, Trace { name: name.to_string(), requests, keys, weights }))
+    Some((summary, Trace { name: name.to_string(), requests, keys, weights }))
 }
 
 #[cfg(test)]
@@ -60,15 +61,15 @@ mod tests {
 
     #[test]
     fn what_the_reader_writes_is_a_trace() {
-        let mut written = b"JSON lines\nthe field key\n3\n2\nweighed\n".to_vec();
+        let mut written = b"Read as JSON lines.\n3\n2\nweighed\n".to_vec();
         for word in [0_u32, 1, 0, 7, 8, 7] {
             written.extend(word.to_le_bytes());
         }
         written.extend(b"/a\n/b\n");
-        let ([format, key], trace) = parse("log", &written).expect("it is whole");
-        assert_eq!((format.as_str(), key.as_str()), ("JSON lines", "the field key"));
+        let (summary, trace) = parse("log", &written).expect("it is whole");
+        assert_eq!(summary, "Read as JSON lines.");
         assert_eq!((trace.requests, trace.weights), (vec![0, 1, 0], Some(vec![7, 8, 7])));
         assert_eq!(trace.keys, ["/a", "/b"]);
-        assert!(parse("cut", &written[..60]).is_none());
+        assert!(parse("cut", &written[..50]).is_none());
     }
 }

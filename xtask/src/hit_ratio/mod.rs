@@ -8,7 +8,7 @@ use std::process::ExitCode;
 
 use crate::build::{self, Flavour};
 use crate::project::Project;
-use crate::setup::Packages;
+use crate::setup::{self, Packages};
 use crate::shell::{Failure, Tool};
 
 /// Runs the replay with `arguments` as they are and returns its exit code: 0, 1 if a policy that
@@ -17,6 +17,11 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<ExitCode, F
     let through_npm = arguments.windows(2).any(|pair| pair == ["--through", "npm"]);
     if through_npm {
         build::package(project, Flavour::Release, Packages::Basic)?;
+    } else if arguments.iter().any(|one| one == "--traces")
+        && !project.path("node_modules/papaparse").exists()
+    {
+        // For logs in CSV. Traces of numbers need no Node, so they go on without it.
+        let _ = setup::node_packages(project, Packages::Basic);
     }
     let built = ["build", "--quiet", "--release", "--package=xtask", "--features=replay"];
     Tool::new(project, "cargo").args(built).arg("--bin=hit-ratio").inherited()?;

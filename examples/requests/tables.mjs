@@ -1,0 +1,158 @@
+/** The lines of a log as rows of cells: the W3C's format, JSON lines, and separated values. */
+import { headOf } from './columns.mjs';
+
+/** @typedef {import('./columns.mjs').Row} Row */
+/**
+ * @typedef {object} Table
+ * @property {string} format what the log is taken for
+ * @property {Row} names of the columns; empty if it has none
+ * @property {number} count of the columns
+ * @property {number} above rows before the first values: titles and the names
+ * @property {(lines: readonly string[], isLast: boolean) => Row[]} rowsOf a line that is no row
+ *   gives an empty one; a row that goes on in the next lines comes with those
+ */
+
+const SEPARATORS = ['\t', ';', ',', '|'];
+/** Rows that have more or fewer cells than the others: an address with a comma, a line cut off. */
+const ODD_PART = 0.1;
+/** A cell in quotes that has more lines has lost its end. */
+const CELL_LINES_MAX = 1_000;
+
+/**
+ * The W3C's format (CloudFront, IIS), which names its columns in a comment.
+ * @param {string} heading
+ * @returns {Table}
+ */
+export function extended(heading) {
+  const names = heading.trim().split(/\s+/).slice(1);
+  const rowsOf = (/** @type {readonly string[]} */ lines) =>
+    lines.map((line) => (line.startsWith('#') ? [] : line.split(line.includes('\t') ? '\t' : ' ')));
+  return { format: 'a log in the W3C format', names, count: names.length, above: 0, rowsOf };
+}
+
+/**
+ * @param {readonly string[]} sample
+ * @returns {Table}
+ */
+export function jsonLines(sample) {
+  const names = [...new Set(sample.flatMap((line) => [...fieldsOf(line).keys()]))];
+  const rowsOf = (/** @type {readonly string[]} */ lines) =>
+    lines.map(fieldsOf).map((fields) => names.map((name) => fields.get(name) ?? ''));
+  return { format: 'JSON lines', names, count: names.length, above: 0, rowsOf };
+}
+
+/**
+ * Returns the texts and numbers of a JSON object, those of objects inside it as `a.b`.
+ * @param {string} line
+ * @returns {Map<string, string>}
+ */
+export function fieldsOf(line) {
+  const fields = new Map();
+  const add = (/** @type {unknown} */ value, /** @type {string} */ name) => {
+    if (typeof value === 'object' && value !== null && !Array.isArray(value)) {
+      for (const [inner, one] of Object.entries(value))
+        add(one, name === '' ? inner : `${name}.${inner}`);
+    } else if (name !== '' && (typeof value === 'string' || typeof value === 'number')) {
+      fields.set(name, String(value).trim());
+    }
+  };
+  try {
+    // A list with an object a line is read, too.
+    if (line.includes('{')) add(JSON.parse(line.replace(/^\s*[[,]\s*|[\],]\s*$/g, '')), '');
+  } catch {
+    // A line that was cut off, or is no JSON.
+  }
+  return fields;
+}
+
+/**
+ * Resolves with the table of a CSV file; with nothing if no separator gives rows of one length.
+ * @param {readonly string[]} sample
+ * @returns {Promise<Table | undefined>}
+ */
+export async function separated(sample) {
+  const possible = SEPARATORS.filter((one) => sample.some((line) => line.includes(one)));
+  if (possible.length === 0) return undefined;
+  const { default: papa } = await import('papaparse');
+  const tries = possible.map((separator) => {
+    const rows = csvRows(papa, separator)(sample, true);
+    const count = rows.map(({ length }) => length).sort((a, b) => a - b)[rows.length >> 1] ?? 1;
+    // A wrong separator cuts through cells in quotes.
+    const isCut = (/** @type {string} */ cell) => cell.split('"').length % 2 === 0;
+    const odd = rows.filter((row) => row.length !== count || row.some(isCut)).length;
+    return { separator, rows, count, odd };
+  });
+  const [best] = tries
+    .filter(
+      ({ rows, count, odd }) =>
+        count > 1 && odd <= Math.max(ODD_PART * rows.length, Math.min(5, rows.length / 2)),
+    )
+    .sort((a, b) => a.odd - b.odd || b.count - a.count);
+  if (best === undefined) return undefined;
+  const { separator, rows, count } = best;
+  const rowsOf = csvRows(papa, separator);
+  return { format: 'separated values', ...headOf(rows, count), count, rowsOf };
+}
+
+/**
+ * @param {typeof import('papaparse')} papa
+ * @param {string} delimiter
+ * @returns {Table['rowsOf']}
+ */
+function csvRows(papa, delimiter) {
+  // People type a blank after the separator, also before a quote.
+  const beforeQuote = new RegExp(`(?<=^|[${delimiter}]) +(?=")`, 'gm');
+  const parse = (/** @type {readonly string[]} */ lines) =>
+    /** @type {import('papaparse').ParseResult<string[]>} */ (
+      papa.parse(lines.join('\n').replace(beforeQuote, ''), { delimiter, newline: '\n' })
+    );
+  /** @type {readonly string[]} */
+  let open = [];
+  return (more, isLast) => {
+    const lines = [...open, ...more];
+    const { data, errors } = parse(lines);
+    const rows = data.slice(0, errors[0]?.row);
+    const used =
+      errors.length === 0 ? lines.length : rows.flatMap((row) => row.join().split('\n')).length;
+    const rest = lines.slice(used);
+    const mayGoOn = errors[0]?.code === 'MissingQuotes' && !isLast && rest.length < CELL_LINES_MAX;
+    open = mayGoOn ? rest : [];
+    // A quote that is not closed would swallow the lines after it.
+    for (const line of mayGoOn ? [] : rest) {
+      const alone = parse([line]);
+      rows.push(alone.errors.length > 0 ? [] : (alone.data[0] ?? []));
+    }
+    return rows.map((row) => row.map((cell) => cell.trim()));
+  };
+}
+
+/**
+ * Values between blanks, as traces have them.
+ * @param {readonly string[]} sample
+ */
+export const betweenBlanks = (sample) =>
+  split('separated values', sample, (line) => line.trim().split(/\s+/));
+
+/**
+ * One column.
+ * @param {readonly string[]} sample
+ */
+export const wholeLines = (sample) => split('a key a line', sample, (line) => [unquoted(line)]);
+
+/**
+ * @param {string} format
+ * @param {readonly string[]} sample
+ * @param {(line: string) => Row} cellsOf
+ * @returns {Table}
+ */
+function split(format, sample, cellsOf) {
+  const rows = sample.map(cellsOf);
+  const count = rows[rows.length >> 1]?.length ?? 1;
+  return { format, ...headOf(rows, count), count, rowsOf: (lines) => lines.map(cellsOf) };
+}
+
+/** @param {string} line */
+export function unquoted(line) {
+  const text = line.trim();
+  return /^".*"$/.test(text) ? text.slice(1, -1).replaceAll('""', '"') : text;
+}
