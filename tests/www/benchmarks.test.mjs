@@ -1,6 +1,5 @@
-/** Benchmarks: a run in this browser has its numbers and their spread; the record is all there. */
+/** Benchmarks: a run in this browser has its numbers and their spread. */
 import assert from 'node:assert/strict';
-import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';
 
 import { visit, waitForText } from './visit.mjs';
@@ -23,15 +22,5 @@ test('a run can be cancelled', async () => {
     await page.getByRole('button', { name: 'Run' }).click();
     await page.getByRole('button', { name: 'Cancel' }).click();
     await waitForText(page, '.told', /^Cancelled\.$/);
-  });
-});
-
-test('every table of docs/benchmarks.md is there', async () => {
-  const text = await readFile(new URL('../../docs/benchmarks.md', import.meta.url), 'utf8');
-  const tables = text.match(/^\| ?-{2}/gm).length;
-  await visit('benchmarks', async (page) => {
-    assert.equal(await page.locator('.document table').count(), tables);
-    const rows = text.match(/^\|/gm).length - 2 * tables;
-    assert.equal(await page.locator('.document tbody tr').count(), rows);
   });
 });

@@ -68,10 +68,17 @@ test('when the page marks itself as interactive, the first screen stands', async
   await visit('', work, { prepare });
 });
 
-test('the first screen shows a hit rate that rises from nothing', async () => {
+test('the first screen shows that adaptive hits more often than LRU, and the code', async () => {
   await visit('', async (page) => {
     await page.waitForFunction(() => Number(document.querySelector('.rate').textContent) > 30);
-    assert.match(await page.getAttribute('.surface', 'd'), /^M[\d.]+ [\d.]+/);
+    await page.waitForFunction(() => {
+      const [ours, lru] = Array.from(document.querySelectorAll('.rate'), (one) => one.textContent);
+      return ours - lru > 5;
+    });
+    for (const line of ['.surface', '.below']) {
+      assert.match(await page.getAttribute(line, 'd'), /^M[\d.]+ [\d.]+/);
+    }
+    assert.match(await page.textContent('.code pre'), /evictionPolicy: 'adaptive'/);
     await page.getByText('Show as a table').click();
     await page.waitForFunction(() => document.querySelectorAll('.numbers tbody tr').length > 0);
     await page.getByRole('button', { name: 'Pause' }).click();
@@ -142,6 +149,10 @@ test('the documentation is a link away, from below its site and from the demonst
     const address = await link.getAttribute('href');
     for (const place of ['https://site.example/play/index.html', 'https://site.example/']) {
       assert.equal(new URL(address, place).href, 'https://site.example/start.html');
+    }
+    for (const name of ['start.html', 'benchmarks.html', 'guides/server.md']) {
+      const response = await fetch(new URL(name, page.url()));
+      assert.match(await response.text(), /<h1/, name);
     }
   });
 });

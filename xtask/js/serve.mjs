@@ -1,6 +1,7 @@
 /**
  * Serves the playground: www/dist, and the built package below /pkg/ and the examples below /examples/.
- * Beside the playground are the pages of the documentation, if `cargo xtask docs` has built them.
+ * Beside the playground are the pages of the documentation: those that `cargo xtask docs` has built,
+ * or else docs/ as plain pages.
  * Loopback only.
  *
  *     node xtask/js/serve.mjs [PORT [PATH]]  0 takes any free port; 8080 is the default
@@ -20,6 +21,7 @@ const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..')
 
 const playground = path.join(root, 'www/dist');
 const documentation = path.join(root, 'target/docs');
+const manual = path.join(root, 'docs');
 
 const TYPES = {
   '.cjs': 'text/javascript; charset=utf-8',
@@ -27,6 +29,7 @@ const TYPES = {
   '.html': 'text/html; charset=utf-8',
   '.js': 'text/javascript; charset=utf-8',
   '.json': 'application/json',
+  '.md': 'text/html; charset=utf-8',
   '.mjs': 'text/javascript; charset=utf-8',
   '.png': 'image/png',
   '.svg': 'image/svg+xml',
@@ -40,7 +43,7 @@ export function fileOf(pathname) {
   const wanted = path.posix.normalize(decodeURIComponent(pathname));
   if (wanted.includes('\0')) return undefined;
   const name = wanted.endsWith('/') ? `${wanted}index.html` : wanted;
-  const folders = /^\/(?:pkg|examples)\//.test(name) ? [root] : [playground, documentation];
+  const folders = /^\/(?:pkg|examples)\//.test(name) ? [root] : [playground, documentation, manual];
   const folder = folders.find((one) => existsSync(path.join(one, name))) ?? folders[0];
   const file = path.join(folder, name);
   // `..` cannot climb out of a normalised absolute path; this holds if that ever changes.
@@ -50,12 +53,34 @@ export function fileOf(pathname) {
 /** What the almanac may keep, and for how long: its own worker is the lesson. */
 const KEPT = 'max-age=10, stale-while-revalidate=600';
 
+/** Resolves with a page of the manual as HTML. Its links to other pages work as they are. */
+async function pageOf(markdown) {
+  const { marked } = await import('marked');
+  const palette = await readFile(path.join(root, 'www/style/palette.css'), 'utf8');
+  return `<!doctype html><html lang="en"><title>The manual of Tidecache</title>
+<meta name="viewport" content="width=device-width, initial-scale=1"><script src="/theme.js"></script>
+<style>${palette}
+body { max-width: 52rem; margin: auto; padding: 1rem; font: 1rem/1.55 var(--sans) }
+body { color: var(--ink); background: var(--paper) } a { color: var(--sea) } img { max-width: 100% }
+pre, table { display: block; overflow: auto } pre { padding: 1rem; background: var(--card) }
+td, th { padding: .3rem .6rem; border-bottom: 1px solid var(--line); text-align: left }
+</style><nav><a href="/index.md">All pages</a> · <a href="/">Playground</a></nav>
+<main>${marked.parse(markdown).replace(/<(h[2-4])>(.*)<\/\1>/g, withAnchor)}</main>`;
+}
+
+function withAnchor(_, tag, title) {
+  const words = title.toLowerCase().replace(/<[^>]*>|&[#\w]+;|[^\w -]/g, '');
+  return `<${tag} id="${words.replaceAll(' ', '-')}">${title}</${tag}>`;
+}
+
 /** Answers one request. */
 async function answer(request, response) {
   try {
-    const file = fileOf(new URL(request.url, 'http://localhost').pathname);
-    if (file === undefined) throw new Error('outside');
-    const content = await readFile(file);
+    const { pathname } = new URL(request.url, 'http://localhost');
+    const file = [pathname, pathname.replace(/\.html$/, '.md')].map(fileOf).find(existsSync);
+    if (file === undefined) throw new Error('it is not there');
+    const bytes = await readFile(file);
+    const content = file.endsWith('.md') ? await pageOf(String(bytes)) : bytes;
     const type = TYPES[path.extname(file)] ?? 'application/octet-stream';
     const isKept = file.includes(path.join('almanac', 'harbours'));
     const headers = { 'content-type': type, 'cache-control': isKept ? KEPT : 'no-store' };
@@ -63,7 +88,7 @@ async function answer(request, response) {
     response.end(content);
   } catch {
     response.writeHead(404, { 'content-type': TYPES['.txt'] });
-    response.end('not found; `cargo xtask docs` builds the documentation\n');
+    response.end('not found\n');
   }
 }
 

@@ -250,7 +250,6 @@ const PLAYGROUND_INPUTS: &[&str] = &[
     "www/source",
     "www/style",
     "examples/requests",
-    "docs/benchmarks.md",
     "xtask/js/www.mjs",
     "xtask/npm/package-lock.json",
 ];

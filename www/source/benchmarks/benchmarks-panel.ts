@@ -1,11 +1,9 @@
-/** Benchmarks: here and now against lru-cache, and the tables of the last runs as they stand. */
+/** Benchmarks: here and now against lru-cache. */
 
-import benchmarks from '../../../docs/benchmarks.md?raw';
 import { Panel } from '../shell/panel';
 import { shape, widthFor } from '../shell/svg';
 import { fillTable, write } from '../shell/table';
 import { CELLS, CONTESTANTS, type BenchJob, type Measured } from './bench-worker-types';
-import { elementsOf } from './document';
 
 const ROUNDS = 7;
 const WHAT = {
@@ -23,7 +21,8 @@ export class BenchmarksPanel extends Panel {
     <header>
       <h1>Benchmarks</h1>
       <p class="lead">The synchronous calls compared with <code>lru-cache</code>, both with a TTL,
-        in your browser. Other programs and tabs slow both down; the spread says how much.</p>
+        in your browser. Other programs and tabs slow both down; the spread says how much.
+        The manual has <a href="../benchmarks.html" target="_top">the project's figures</a>.</p>
     </header>
     <section class="card" aria-labelledby="run-title">
       <h2 id="run-title">Your browser</h2>
@@ -40,19 +39,12 @@ export class BenchmarksPanel extends Panel {
       <div class="scroll" tabindex="0" role="region" aria-label="What was measured">
         <table class="numbers"><caption class="unseen">Nanoseconds an operation</caption></table>
       </div>
-    </section>
-    <section class="card written" aria-labelledby="written-title">
-      <h2 id="written-title">What the project measured</h2>
-      <p class="note">From docs/benchmarks.md, with the machine, the date and the command of each
-        table.</p>
-      <div class="document"></div>
     </section>`;
 
   #worker: Worker | undefined;
   #measured: Measured[] = [];
 
   protected start(signal: AbortSignal): void {
-    this.find('.document').append(...elementsOf(benchmarks.replace(/^#\s.*\n/, '')));
     this.listen('form', 'submit', (event) => {
       event.preventDefault();
       this.#run(Number(this.field('entries').value));

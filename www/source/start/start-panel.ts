@@ -1,9 +1,9 @@
-/** The first screen: what it is, how to have it, and a cache at work. */
+/** The first screen: `adaptive` beside LRU on the same requests, and the code for it. */
 
 import { TTLCache } from 'tidecache';
 
-import { copyOnClick } from '../shell/code';
-import { drawingMs, every, onFrames } from '../shell/frames';
+import { CODE_BOX, copyOnClick } from '../shell/code';
+import { drawingMs, every } from '../shell/frames';
 import { Panel } from '../shell/panel';
 import { pathThrough } from '../shell/svg';
 import { fillTable, write } from '../shell/table';
@@ -11,9 +11,21 @@ import { showTrouble } from '../shell/trouble';
 import { seeded, zipf } from '../work/random';
 
 const SAMPLES = 120;
-const REQUESTS_A_FRAME = 12;
+const REQUESTS_A_SAMPLE = 200;
 const PAGES = 600;
 const CAPACITY = 120;
+/** Every so manieth request is a crawler's, for a page that nobody asks for again. */
+const CRAWLER_EVERY = 5;
+const POLICIES = ['adaptive', 'lru'] as const;
+
+const CODE = `import { TTLCache } from 'tidecache';
+
+const pages = new TTLCache({ maxSize: ${CAPACITY}, evictionPolicy: 'adaptive' });
+const page = await pages.getOrSet(url, () => render(url));
+console.log(pages.getStats().hitRate);`;
+
+/** The hit rates of one moment in percent, in the order of the policies. */
+type Rates = readonly number[];
 
 /** The panel at the address `#/`. */
 export class StartPanel extends Panel {
@@ -22,36 +34,43 @@ export class StartPanel extends Panel {
 
   protected readonly markup = `
     <section class="promise">
-      <h1>One cache for every JavaScript runtime, from one page to a cluster.</h1>
-      <div class="install">
-        <code>npm install tidecache</code>
-        <button type="button" class="copy">Copy</button>
-        <span class="note" role="status"></span>
-      </div>
+      <h1>More hits from a cache of the same size.</h1>
+      <p class="lead">Tidecache is one cache for pages, servers and clusters. Its policy
+        <code>adaptive</code> keeps what is asked for often, where LRU keeps what came last.</p>
     </section>
     <section class="card tide" aria-labelledby="tide-title">
       <div class="reading">
         <h2 id="tide-title">Hit rate, now</h2>
-        <p class="figure"><span class="rate">0.0</span><span class="unit">%</span></p>
+        <div class="pair">
+          <p><span class="figure"><span class="rate">0.0</span><span class="unit">%</span></span>
+            <span class="key">adaptive</span></p>
+          <p class="rival"><span class="figure"><span class="rate">0.0</span><span
+            class="unit">%</span></span> <span class="key">LRU</span></p>
+        </div>
       </div>
       <figure>
         <div class="plot">
           <svg class="line" viewBox="0 0 ${SAMPLES - 1} 100" preserveAspectRatio="none" role="img"
-          aria-label="The hit rate over the last half minute">
+          aria-label="The hit rates of adaptive and LRU over the last requests">
           <path class="grid" d="M0 25H${SAMPLES}M0 50H${SAMPLES}M0 75H${SAMPLES}" />
-          <path class="area" /><path class="surface" />
+          <path class="area" /><path class="surface" /><path class="below" />
         </svg><span aria-hidden="true">75 %</span><span aria-hidden="true">50 %</span>
           <span aria-hidden="true">25 %</span></div>
-        <figcaption><span>30 s ago</span><span>now</span></figcaption>
+        <figcaption><span>${ago(SAMPLES)}</span><span>now</span></figcaption>
         <details><summary>Show as a table</summary>
-          <table class="numbers"><caption class="unseen">Hit rate by time</caption></table>
+          <table class="numbers"><caption class="unseen">Hit rates</caption></table>
         </details>
       </figure>
       <div class="reading">
-        <p class="note">A <code>TTLCache</code> in this page with a capacity of ${CAPACITY} entries.
-          Requests ask for ${PAGES} pages, some much more often than others (Zipf's law).</p>
+        <p class="note">Two caches of ${CAPACITY} entries in this page get the same requests:
+          for ${PAGES} pages, some far more popular than others (Zipf 0.9), and one in
+          ${CRAWLER_EVERY} from a crawler, for a page that nobody asks for again.</p>
         <button type="button" class="pause" aria-pressed="false">Pause</button>
       </div>
+    </section>
+    <section class="card" aria-labelledby="code-title">
+      <h2 id="code-title">The code</h2>
+      ${CODE_BOX}
     </section>
     <ul class="ways">
       <li><a href="#/live">Tune a live cache</a>
@@ -62,70 +81,85 @@ export class StartPanel extends Panel {
         <span>Kill, pause and disconnect nodes while reads and writes go on.</span></li>
     </ul>`;
 
-  #samples: number[] = [];
+  #samples: Rates[] = [];
   #paused = false;
 
   protected start(signal: AbortSignal): void {
-    const cache = new TTLCache<string>({ maxSize: CAPACITY, evictionPolicy: 'adaptive' });
+    const caches = POLICIES.map(
+      (evictionPolicy) => new TTLCache<string>({ maxSize: CAPACITY, evictionPolicy }),
+    );
     const draw = zipf(PAGES, 0.9, seeded(7));
-    const { sync } = cache;
-    let counted = { hits: 0, misses: 0 };
-    // What goes wrong, such as a page that may not compile WebAssembly, is said once.
-    const work = (): void => {
-      for (let made = 0; made < REQUESTS_A_FRAME && !this.#paused; made++) {
-        const key = `page/${draw()}`;
-        if (sync.get(key) === undefined) {
-          sync.set(key, key);
+    let requests = 0;
+    const sample = (): Rates => {
+      const keys = Array.from({ length: REQUESTS_A_SAMPLE }, () =>
+        ++requests % CRAWLER_EVERY === 0 ? `old/${requests}` : `page/${draw()}`,
+      );
+      return caches.map(({ sync }) => {
+        let hits = 0;
+        for (const key of keys) {
+          if (sync.get(key) === undefined) {
+            sync.set(key, key);
+          } else {
+            hits++;
+          }
         }
-      }
+        return (100 * hits) / keys.length;
+      });
     };
     const life = new AbortController();
-    signal.addEventListener('abort', () => {
-      life.abort();
-    });
-    onFrames(life.signal, () => {
+    every(drawingMs(), life.signal, () => {
+      if (this.#paused) {
+        return;
+      }
       try {
-        work();
+        // The first drawing fills the picture.
+        const more = Array.from({ length: requests === 0 ? SAMPLES : 1 }, sample);
+        this.#samples = [...this.#samples, ...more].slice(-SAMPLES);
+        this.#draw();
       } catch (error) {
+        // What goes wrong, such as a page that may not compile WebAssembly, is said once.
         life.abort();
         showTrouble(error);
       }
     });
-    every(drawingMs(), life.signal, () => {
-      const { hits, misses } = cache.getStats();
-      const reads = hits + misses - counted.hits - counted.misses;
-      if (reads > 0) {
-        this.#samples.push((100 * (hits - counted.hits)) / reads);
-        this.#samples = this.#samples.slice(-SAMPLES);
-        counted = { hits, misses };
-        this.#draw();
-      }
+    signal.addEventListener('abort', () => {
+      life.abort();
+      caches.forEach((cache) => void cache.close());
     });
-    signal.addEventListener('abort', () => void cache.close());
     this.listen('.pause', 'click', () => {
       this.#paused = !this.#paused;
       this.find('.pause').setAttribute('aria-pressed', String(this.#paused));
     });
-    copyOnClick(this.find('.copy'), () => 'npm install tidecache', signal);
+    write(this.find('.code pre'), CODE);
+    copyOnClick(this.find('.copy'), () => CODE, signal);
   }
 
   #draw(): void {
     const samples = this.#samples;
-    const first = SAMPLES - samples.length;
-    const smooth = samples.map((_, at) => mean(samples.slice(Math.max(0, at - 7), at + 1)));
-    const points = smooth.map((rate, at) => [first + at, 100 - rate] as const);
-    const line = pathThrough(points);
-    this.find('.surface').setAttribute('d', line);
-    this.find('.area').setAttribute('d', `${line}V100H${first}Z`);
-    write(this.find('.rate'), smooth.at(-1)!.toFixed(1));
+    const smooth = samples.map((_, at): Rates => {
+      const recent = samples.slice(Math.max(0, at - 7), at + 1);
+      return POLICIES.map((_, policy) => mean(recent.map((rates) => rates[policy]!)));
+    });
+    const [ours = [], rival = []] = POLICIES.map((_, policy) =>
+      smooth.map((rates, at) => [at, 100 - rates[policy]!] as const),
+    );
+    this.find('.surface').setAttribute('d', pathThrough(ours));
+    this.find('.below').setAttribute('d', pathThrough(rival));
+    this.find('.area').setAttribute('d', `${pathThrough([...ours, ...rival.reverse()])}Z`);
+    this.querySelectorAll('.rate').forEach((place, policy) => {
+      write(place, smooth.at(-1)![policy]!.toFixed(1));
+    });
     if (this.find<HTMLDetailsElement>('details').open) {
-      const back = (at: number): string =>
-        `${(((smooth.length - 1 - at) * drawingMs()) / 1000).toFixed(0)} s ago`;
-      const rows = smooth.map((rate, at) => [back(at), `${rate.toFixed(1)} %`]);
+      const back = (at: number): string => ago(smooth.length - 1 - at);
+      const rows = smooth.map((rates, at) => [back(at), ...rates.map((r) => `${r.toFixed(1)} %`)]);
       const few = rows.filter((_, at) => (smooth.length - 1 - at) % 12 === 0).reverse();
-      fillTable(this.find<HTMLTableElement>('table'), ['time', 'hit rate'], few);
+      fillTable(this.find<HTMLTableElement>('table'), ['when', 'adaptive', 'LRU'], few);
     }
   }
+}
+
+function ago(samples: number): string {
+  return `${(samples * REQUESTS_A_SAMPLE).toLocaleString('en')} requests ago`;
 }
 
 function mean(numbers: readonly number[]): number {

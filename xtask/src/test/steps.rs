@@ -243,7 +243,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "www", about: "the playground in Chromium: figures, keyboard, light and dark",
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, BROWSERS],
-        from: &[PACKAGE, RUST, &["tests/www", "www", "xtask/js", "docs/benchmarks.md"]],
+        from: &[PACKAGE, RUST, &["tests/www", "www", "xtask/js"]],
         commands: &["{node-test} --test-concurrency=2 {tests:tests/www}"],
     },
     Step {
