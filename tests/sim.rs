@@ -20,9 +20,11 @@ use search::amount;
 use sim::cost::{Cost, Load, at_capacity};
 use sim::life::{Report, run};
 use sim::mutants::scenario;
+use sim::network::MS;
 use sim::plan::Plan;
+use sim::world::World;
 use tidecache::PolicyKind;
-use tidecache::cluster::{ReplicaConfig, Rule, Rules};
+use tidecache::cluster::{Action, Quorum, ReplicaConfig, Rule, Rules};
 
 #[test]
 fn no_seed_breaks_a_promise() {
@@ -93,6 +95,19 @@ fn seeds_that_broke_a_promise_once_do_not_any_more() {
         let violations = run(Plan::of_swarm(seed, Rules::ALL)).violations;
         assert!(violations.is_empty(), "cargo xtask sim --swarm --seed {seed}: {violations:#?}");
     }
+}
+
+#[test]
+fn a_dead_link_is_replaced_although_an_older_reply_comes_after_its_last_call_has_ended() {
+    let quorum = Quorum { replicas: 1, read: 1, write: 1 };
+    let mut world = World::settled(Plan::calm(1, 1, quorum, Rules::ALL));
+    let clear = || Action::Clear { namespace: Vec::new() };
+    world.nodes[0].paused_until = world.now + 2_000 * MS;
+    world.request(0, clear());
+    world.wire(0, 0).is_dead = (true, false);
+    world.request(0, clear());
+    world.run_for(2_000 + 3_100);
+    assert!(!world.wire(0, 0).loses_requests(), "it is still the dead link");
 }
 
 /// A rule that no scenario misses when it is left out would be superstition.

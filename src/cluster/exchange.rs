@@ -200,7 +200,7 @@ impl Exchange {
         id: u64,
         result: Result<Reply, Cause>,
     ) -> Option<Completion> {
-        self.link_heard(node, result.as_ref().ok());
+        self.link_heard(node, id, result.as_ref().ok());
         let state = self.nodes.get_mut(node as usize)?;
         if self.pending.get(id).is_none_or(|pending| pending.node != node) {
             if result.is_ok() && state.link == LinkState::Up {
@@ -350,7 +350,11 @@ impl Exchange {
     }
 
     pub(super) fn pop(&mut self) -> Option<Output> {
-        self.outputs.pop_front()
+        let output = self.outputs.pop_front()?;
+        if let Output::Send { node, id, .. } = output {
+            self.nodes[node as usize].silence.last_sent = Some(id);
+        }
+        Some(output)
     }
 
     pub(super) fn push(&mut self, output: Output) {

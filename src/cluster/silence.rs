@@ -28,6 +28,8 @@ pub(super) struct Silence {
     pub(super) is_silent: bool,
     /// How long the next reply may be: as long as the last one.
     reply_bytes: usize,
+    /// The message that was sent last, until it is answered.
+    pub(super) last_sent: Option<u64>,
 }
 
 impl Silence {
@@ -39,6 +41,14 @@ impl Silence {
             Some(_) => 0,
         };
         *self = Self { reply_bytes, ..Self::default() };
+    }
+
+    /// Records the end of message `id`. If a later one is unanswered, the link owes a reply from
+    /// now on, also if no call waits for it any more.
+    pub(super) fn hear(&mut self, now: Instant, id: u64, reply: Option<&Reply>) {
+        let owed = self.last_sent.filter(|&last| last != id);
+        self.end(reply);
+        (self.last_sent, self.since) = (owed, owed.map(|_| now));
     }
 
     /// Records that a silent link is given up. It may have been busy with a long value, which must

@@ -78,10 +78,10 @@ impl Exchange {
     }
 
     /// Records a reply, or the failure of a message, also if no operation waits for it any more.
-    pub(super) fn link_heard(&mut self, node: u32, reply: Option<&Reply>) {
+    pub(super) fn link_heard(&mut self, node: u32, id: u64, reply: Option<&Reply>) {
         let Some(state) = self.nodes.get_mut(node as usize) else { return };
         let was_silent = state.silence.is_silent && state.link == LinkState::Up;
-        state.silence.end(reply);
+        state.silence.hear(self.now.instant, id, reply);
         if let Some(allowed) = state.allowed.filter(|_| was_silent) {
             self.take_limits(node, allowed);
         }
