@@ -189,7 +189,7 @@ impl World {
         for client in 0..self.plan.clients {
             if self.dice.chance(faults.client_pause_ppm / 10) {
                 let pause = self.dice.below(2 * self.plan.timeout_ms * MS);
-                self.clients[client as usize].paused_until = self.now + pause;
+                self.pause_client(client, pause);
                 self.trouble.note_client(client, self.now + pause);
             }
             if self.dice.chance(faults.client_step_ppm / 10) {
@@ -199,6 +199,13 @@ impl World {
                 self.overload(client);
             }
         }
+    }
+
+    /// Lets a client run again in `pause` nanoseconds, which may cut a longer pause short. Its
+    /// timer fires then: a client whose timer stays overdue is still stalled.
+    pub(crate) fn pause_client(&mut self, client: u32, pause: u64) {
+        self.clients[client as usize].paused_until = self.now + pause;
+        self.schedule(pause, Event::Wake { client });
     }
 
     /// A node's clock is set while it runs, forward or back, as far as clocks may be off.

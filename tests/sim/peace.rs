@@ -25,7 +25,7 @@ impl World {
             }
         }
         for client in 0..self.plan.clients {
-            self.clients[client as usize].paused_until = self.now;
+            self.pause_client(client, 0);
             for node in 0..self.plan.nodes {
                 if !self.wire(client, node).is_up {
                     self.reconnect(client, node);
