@@ -57,6 +57,8 @@ struct WindowState {
     last: Duration,
     /// When a command last found no room.
     full_at: Option<Instant>,
+    /// When the call began whose command was sent last.
+    last_call: Option<Instant>,
 }
 
 /// A command under way.
@@ -79,11 +81,13 @@ impl Window {
             {
                 let (start, mut state) = (Instant::now(), self.state.lock());
                 let needed = (state.last * 5 / 4).min(limit / 10 * 9);
-                if is_limited && limit.saturating_sub(start - began) < needed {
+                // A call that is refused in part has used the line for nothing.
+                let may_refuse = is_limited && state.last_call != Some(began);
+                if may_refuse && limit.saturating_sub(start - began) < needed {
                     return None;
                 }
                 if !is_limited || state.size.is_none_or(|size| state.under_way < size) {
-                    state.under_way += 1;
+                    (state.under_way, state.last_call) = (state.under_way + 1, Some(began));
                     let number = state.under_way;
                     break Place { window: self, start, limit, number, is_answered: false };
                 }
@@ -111,9 +115,11 @@ impl Drop for Place<'_> {
             // What was given up is still on the line, and has to drain.
             let drained = state.size.unwrap_or(fits).min(fits / 2);
             Some(if self.is_answered { fits } else { drained }.max(SIZE_MIN))
-        } else {
+        } else if self.is_answered {
             let is_wanted = state.full_at.is_some_and(|at| at.elapsed() / 2 < self.limit);
             is_wanted.then_some(fits.max(2 * self.number))
+        } else {
+            state.size
         };
         (state.under_way, state.last) = (state.under_way - 1, took);
         self.window.room.notify_one();
@@ -135,9 +141,9 @@ mod tests {
 
     use super::*;
 
-    /// Begins a call each `gap_us` on a line that takes `work_us` for each and is 200 ms long.
-    /// Returns how many of the second half succeed.
-    async fn succeeding(calls: u64, gap_us: u64, work_us: u64) -> usize {
+    /// Begins a call of some `commands` each `gap_us`, on a line that takes `work_us` for each
+    /// command and is 200 ms long. Returns how many calls of the second half succeed.
+    async fn succeeding(calls: u64, commands: u64, gap_us: u64, work_us: u64) -> usize {
         let (window, free_at) = (&Window::default(), &Shared::new(Instant::now()));
         let (start, us) = (Instant::now(), Duration::from_micros);
         let send = || {
@@ -146,16 +152,18 @@ mod tests {
         };
         let call = async |number: u64| {
             sleep_until(start + us(number * gap_us)).await;
-            let answer = within(Duration::from_secs(1), window.run(send)).await;
-            number >= calls / 2 && answer == Ok(Some(()))
+            let all = join_all((0..commands).map(|_| window.run(send)));
+            let answers = within(Duration::from_secs(1), all).await;
+            number >= calls / 2 && answers.is_ok_and(|all| all.iter().all(Option::is_some))
         };
         join_all((0..calls).map(call)).await.into_iter().filter(|it| *it).count()
     }
 
     #[tokio::test(start_paused = true)]
     async fn what_fits_succeeds_and_overload_keeps_the_rate() {
-        assert_eq!(succeeding(2000, 0, 300).await, 1000, "a burst");
-        assert_eq!(succeeding(1000, 10_000, 10_000).await, 500, "what just fits");
-        assert!(succeeding(10_000, 1000, 10_000).await >= 450, "ten times as much");
+        assert_eq!(succeeding(2000, 1, 0, 300).await, 1000, "a burst");
+        assert_eq!(succeeding(1000, 1, 10_000, 10_000).await, 500, "what just fits");
+        assert!(succeeding(10_000, 1, 1000, 10_000).await >= 450, "ten times as much");
+        assert!(succeeding(3000, 2, 3300, 5000).await >= 400, "with two commands in each call");
     }
 }
