@@ -91,7 +91,7 @@ async fn run(all: EditQueues, subject: String, mut edits: mpsc::UnboundedReceive
             (Arc::clone(&newest.bucket), newest.call)
         };
         let start = Instant::now();
-        match for_call(call, attempt(&bucket, &subject, &mut batch)).await {
+        match attempt(&bucket, &subject, &mut batch, call).await {
             // Without a random pause, two processes could stay in step and the same always lose.
             Ok(false) => {
                 let part = f64::from(getrandom::u32().unwrap_or(0)) / f64::from(u32::MAX);
@@ -107,8 +107,16 @@ async fn run(all: EditQueues, subject: String, mut edits: mpsc::UnboundedReceive
 }
 
 /// Reads, applies and publishes; returns `false` if another write came between.
-async fn attempt(bucket: &OpenBucket, subject: &str, batch: &mut Vec<Edit>) -> EngineResult<bool> {
-    let message = while_awaited(batch, bucket.last_message(subject)).await?;
+async fn attempt(
+    bucket: &OpenBucket,
+    subject: &str,
+    batch: &mut Vec<Edit>,
+    call: Option<(Instant, Duration)>,
+) -> EngineResult<bool> {
+    // Each request gets half of the time, or a full window would leave none for the second.
+    let first = call.map(|(began, limit)| (began, limit / 2));
+    let second = first.and_then(|(began, half)| Some((began.checked_add(half)?, half)));
+    let message = while_awaited(batch, for_call(first, bucket.last_message(subject))).await?;
     let (now_ms, after) = (bucket.now_ms(), message.as_ref().map_or(0, |it| it.sequence));
     let is_guard = message.as_ref().is_some_and(|it| it.is_guard);
     let live = message.filter(|it| it.is_entry && it.deadline_ms.is_none_or(|end| end > now_ms));
@@ -130,7 +138,7 @@ async fn attempt(bucket: &OpenBucket, subject: &str, batch: &mut Vec<Edit>) -> E
             (stored, headers)
         }
     };
-    let publish = bucket.publish(subject, payload, headers, Some(after));
+    let publish = for_call(second, bucket.publish(subject, payload, headers, Some(after)));
     Ok(while_awaited(batch, publish).await?.is_some())
 }
 
