@@ -263,9 +263,7 @@ impl From<RedisFailure> for EngineError {
 fn guard_prefix(prefix: &[u8]) -> Vec<u8> {
     let mut head = [prefix, b"\xffload:"].concat();
     loop {
-        let sum = head.iter().fold(0_u16, |sum, byte| {
-            (0..8).fold(sum ^ (u16::from(*byte) << 8), |sum, _| (sum << 1) ^ ((sum >> 15) * 0x1021))
-        });
+        let sum = routes::crc16(&head);
         // Braces would choose another slot.
         if !sum.to_be_bytes().iter().any(|byte| b"{}".contains(byte)) {
             return [&head, &sum.to_be_bytes()[..], prefix].concat();
