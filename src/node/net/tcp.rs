@@ -237,7 +237,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> TcpConnection<S> {
     fn poll_timeout(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         let waits = [
             (!self.unsent.is_empty()).then(|| self.progressed_at + STUCK),
-            self.partial_since.map(|since| since + COMMAND),
+            self.partial_since.filter(|_| self.backlog.is_empty()).map(|since| since + COMMAND),
             (!self.session.is_admitted()).then(|| self.opened + HANDSHAKE),
         ];
         let Some(until) = waits.into_iter().flatten().min() else {
