@@ -134,15 +134,17 @@ describe(
   },
 );
 
-test('calls that find no room are not sent, and a burst keeps its order', async (t) => {
+test('a burst is sent at once; later calls that find no room are not, and keep their order', async (t) => {
   const { cache, lines } = await open(t, 'ioredis');
   const [line] = lines;
   line.hold(true);
-  const burst = Array.from({ length: 2000 }, (_, at) => cache.set('k', at));
+  const burst = Array.from({ length: 1000 }, (_, at) => cache.set(`burst${at}`, at));
+  await until('its last call is sent', () => line.sent.includes('burst999'));
+  burst.push(...Array.from({ length: 1000 }, (_, at) => cache.set('k', at)));
   await assert.rejects(cache.set('late', 1, BRIEF), /no room .* it was not sent/);
   line.hold(false);
   await Promise.all(burst);
-  assert.equal(await cache.get('k'), 1999);
+  assert.equal(await cache.get('k'), 999);
   assert.doesNotMatch(line.sent, /late/);
 });
 

@@ -7,7 +7,8 @@
  * **Window.** What was sent cannot be taken back, and delays all that follows. So only as many
  * calls are under way as the engine answers in time. A call that was the n-th under way and took
  * t shows that it answers n / t; the window is what that rate gives in the middle between a round
- * trip and the timeout. It grows on a long empty line and shrinks on a full one.
+ * trip and the timeout. It grows on a long empty line and shrinks on a full one. The calls of
+ * one turn count once it is over: a burst has no time to find out how much a long line carries.
  *
  * **Queue.** Other calls wait in their order, which keeps that of writes. Those that have too
  * little time left are passed over, or under overload each would start when it is too late.
@@ -42,6 +43,9 @@ interface Call {
 const COHORT_SHARE = 1 / 128;
 const WINDOW_START = 512;
 const WINDOW_MIN = 8;
+/** How many calls of one turn may go beyond the window; none for a while after a timeout. */
+const BURST_MAX = 32_768;
+const WARY_MS = 10_000;
 /** A call from the queue needs so many times the last latency, up to this share of its time. */
 const MARGIN = 2;
 const NEEDED_SHARE_MAX = 7 / 8;
@@ -59,6 +63,7 @@ export class EngineCalls {
   /** The calls that were sent in this turn. They leave when it ends, which a burst delays. */
   #leaving: Call[] = [];
   #window = WINDOW_START;
+  #waryUntil = -1;
   #roundTripMs = Infinity;
   /** The latency of calls from the queue. That of others includes the burst that filled it. */
   #queuedMs = 0;
@@ -84,7 +89,9 @@ export class EngineCalls {
       const cohort = this.#cohortOf(timeoutMs, now);
       const call = { cohort, send, resolve, reject, sentAt: 0, ahead: 0 };
       cohort.calls.add(call);
-      if (this.#store.isAtEdge || (this.#queue.length === 0 && this.#underWay < this.#window)) {
+      const burstMax = now > this.#waryUntil ? BURST_MAX : 0;
+      const counted = this.#underWay - Math.min(this.#leaving.length, burstMax);
+      if (this.#store.isAtEdge || (this.#queue.length === 0 && counted < this.#window)) {
         this.#send(call, now, false);
       } else {
         this.#queue.push(call);
@@ -235,6 +242,7 @@ export class EngineCalls {
       }
       sentAt = call.ahead > 0 ? call.sentAt : sentAt;
     }
+    this.#waryUntil = performance.now() + WARY_MS;
     cohort.controller.abort(cause);
     if (sentAt >= 0) {
       this.#store.check?.(this.#heardAt < sentAt);
