@@ -25,7 +25,7 @@ export interface IoredisClient extends Emitter {
     readonly enableAutoPipelining?: boolean;
     readonly enableOfflineQueue?: boolean;
   };
-  readonly stream?: { destroy(): void };
+  readonly stream?: { destroy(): void; once(event: 'data', listener: () => void): unknown };
   on(event: string, listener: (...values: unknown[]) => void): unknown;
   connect(): Promise<unknown>;
   callBuffer(...args: readonly Argument[]): Promise<unknown>;
@@ -103,6 +103,7 @@ function masterOf(node: IoredisClient, client: IoredisClient): RedisMaster {
     id: serverName(node.options),
     send: (args) => send(node, args),
     duplicate: (onLost) => duplicate(node, onLost),
+    onData: (listener) => node.stream?.once('data', listener),
     reconnect: async () => {
       if (node.status === 'reconnecting') {
         await node.connect();

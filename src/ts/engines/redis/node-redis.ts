@@ -32,6 +32,8 @@ export interface NodeRedisClient extends Connectable {
     readonly disableOfflineQueue?: boolean;
   };
   sendCommand(args: readonly Argument[], options?: object): Promise<unknown>;
+  /** No part of its documented interface, which does not tell whether anything arrives. */
+  _getQueue?(): { readonly decoder?: { write: (chunk: unknown) => void } };
   withCommandOptions?(options: object): NodeRedisClient;
   duplicate(options: object): NodeRedisClient;
   subscribe(channel: string, listener: (message: unknown) => void, raw: true): Promise<unknown>;
@@ -61,6 +63,8 @@ export interface NodeRedisCluster extends Connectable {
 export interface NodeRedisSentinel extends Connectable {
   sendCommand(isReadonly: boolean, args: readonly Argument[], options: object): Promise<unknown>;
   duplicate(): NodeRedisSentinel;
+  /** No part of its documented interface, which does not give the client of the master. */
+  _execute?(isReadonly: boolean, use: (client: NodeRedisClient) => void): Promise<unknown>;
 }
 
 /** Returns the link of a client of one server. */
@@ -120,6 +124,8 @@ export function sentinelLink(sentinel: NodeRedisSentinel): RedisLink {
   ignoreErrors(sentinel);
   const send = (args: readonly Argument[], signal?: AbortSignal): Promise<unknown> =>
     sentinel.sendCommand(false, toArguments(args), sending(signal));
+  const withMaster = async (use: (client: NodeRedisClient) => void): Promise<unknown> =>
+    sentinel._execute?.(false, use).catch(() => undefined);
   const master: RedisMaster = {
     id: 'master',
     send,
@@ -128,6 +134,10 @@ export function sentinelLink(sentinel: NodeRedisSentinel): RedisLink {
       ignoreErrors(own);
       return ownConnection(own, (args) => own.sendCommand(false, args, {}));
     },
+    onData: (listener) =>
+      void withMaster((client) => {
+        onData(client, listener);
+      }),
     reconnect: () => reconnect(sentinel),
   };
   return {
@@ -221,8 +231,23 @@ function masterOf(id: string, client: NodeRedisClient): RedisMaster {
         subscribe: (onMessage) => own.subscribe(CHANGES, onMessage, true),
       };
     },
+    onData: (listener) => {
+      onData(client, listener);
+    },
     reconnect: () => reconnect(client),
   };
+}
+
+function onData(client: NodeRedisClient, listener: () => void): void {
+  const decoder = client._getQueue?.().decoder;
+  if (decoder !== undefined) {
+    const { write } = decoder;
+    decoder.write = (chunk) => {
+      decoder.write = write;
+      listener();
+      decoder.write(chunk);
+    };
+  }
 }
 
 function ownConnection(own: Connectable, call: OwnConnection['call']): OwnConnection {

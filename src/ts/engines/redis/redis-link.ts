@@ -15,6 +15,8 @@ export interface RedisMaster {
   send(args: readonly Argument[]): Promise<unknown>;
   /** Makes another connection to it, which does not reconnect but calls `onLost`. */
   duplicate(onLost: () => void): OwnConnection;
+  /** Calls `listener` when the next bytes arrive on the client's connection, if that is known. */
+  onData(listener: () => void): void;
   /** Has the client give its connection to this server up, and open a new one at once. */
   reconnect(): Promise<unknown>;
   /** Has the client of a cluster ask which masters have the slots. */

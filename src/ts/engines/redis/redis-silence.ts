@@ -57,10 +57,12 @@ export class SilenceCheck {
     await Promise.all(masters.filter(isSilent).map(replace));
   }
 
-  #ask({ id, send }: RedisMaster): Promise<unknown> {
+  #ask({ id, send, onData }: RedisMaster): Promise<unknown> {
     const end = (): unknown => this.#unanswered.get(id) === asked && this.#unanswered.delete(id);
     const asked: Promise<unknown> = within(SILENT_MS, send(ASK).then(end, end));
     this.#unanswered.set(id, asked);
+    // The request may wait behind a long pipeline of the program's, or behind a large value.
+    onData(end);
     return asked;
   }
 }
