@@ -40,8 +40,8 @@ async function lineTo(t, to) {
   const line = {
     port,
     sent: '',
-    /** The connections that exist carry nothing any more, and are not closed. */
-    silence: () => pairs.forEach((pair) => (pair.isSilent = true)),
+    /** The connections that exist, or the first ones, carry nothing any more and stay open. */
+    silence: (count) => pairs.slice(0, count).forEach((pair) => (pair.isSilent = true)),
     /** Holds the answers back, or lets them pass again. */
     hold: (isHeld) => pairs.forEach(({ far }) => (isHeld ? far.pause() : far.resume())),
   };
@@ -62,10 +62,12 @@ async function lineTo(t, to) {
 }
 
 let places = 0;
+const clients = new WeakMap();
 /** Returns a cache on a client of Redis; both end with the test. */
 function onRedis(t, { client, end = () => client.destroy() }) {
   const cache = newCache({ engine: redisEngine({ client, prefix: `${places++}:` }) });
   t.after(() => cache.close().then(end));
+  clients.set(cache, client);
   return cache;
 }
 
@@ -133,6 +135,16 @@ describe(
     }
   },
 );
+
+test("the program's subscriptions under Sentinel outlast a silent connection", async (t) => {
+  const { cache, lines } = await open(t, 'node-redis under Sentinel');
+  const heard = [];
+  await clients.get(cache).subscribe('news', (message) => heard.push(message));
+  lines[0].silence(1);
+  await until('a write succeeds', () => cache.set('k', 1, BRIEF).catch(() => false));
+  await clients.get(cache).publish('news', 'after');
+  await until('the message is heard', () => heard.includes('after'));
+});
 
 test('a burst is sent at once; later calls that find no room are not, and keep their order', async (t) => {
   const { cache, lines } = await open(t, 'ioredis');

@@ -138,7 +138,12 @@ export function sentinelLink(sentinel: NodeRedisSentinel): RedisLink {
       void withMaster((client) => {
         onData(client, listener);
       }),
-    reconnect: () => reconnect(sentinel),
+    // Only this connection: `destroy` of the whole client would end the program's subscriptions.
+    reconnect: () =>
+      withMaster((client) => {
+        client.destroy();
+        client.connect().catch(() => undefined);
+      }),
   };
   return {
     canListen: false,
