@@ -10,9 +10,9 @@
  */
 
 import { outOfRange } from '../../base/errors.js';
-import { within } from '../../base/waiting.js';
 import type { FoundEntry } from '../../cluster/client/backend.js';
 import { toHex } from '../../cluster/links/bytes.js';
+import { startTimeout } from '../../cluster/links/timeout.js';
 import {
   GUARD_MS,
   type EngineServer,
@@ -169,14 +169,21 @@ export class NatsStore implements EngineStore {
       this.#source.reconnect(false);
     } else if (isSilent && !this.#isChecking) {
       this.#isChecking = true;
-      // The server answers a ping also while the stream has no leader.
-      const answered = (): boolean => true;
-      void within(SILENT_MS, link.connection.flush!().then(answered, answered)).then((isUp) => {
+      // The ping may wait behind messages for the program, which another connection would lose.
+      const heard = () => (link.connection as { stats?(): { inMsgs: number } }).stats?.().inMsgs;
+      const before = heard();
+      const cancel = startTimeout(SILENT_MS, () => {
         this.#isChecking = false;
-        if (isUp === undefined) {
+        if (heard() === before) {
           this.#source.reconnect(true);
         }
       });
+      const answered = (): void => {
+        cancel();
+        this.#isChecking = false;
+      };
+      // The server answers a ping also while the stream has no leader.
+      link.connection.flush!().then(answered, answered);
     }
   }
 
