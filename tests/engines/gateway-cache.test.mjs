@@ -39,12 +39,13 @@ function open(t, { url = gateway.ws, prefix, token, WebSocket: opener, ...option
   return cache;
 }
 
-test('twenty thousand calls at once wait for room on the connection', async (t) => {
+test('twenty thousand calls at once are answered', async (t) => {
   const cache = open(t);
   const keys = Array.from({ length: 1000 }, (_, at) => `burst${at}`);
   await Promise.all(keys.map((key) => cache.set(key, key)));
-  const many = Array.from({ length: 20 }, () => keys).flat();
-  assert.deepEqual(await Promise.all(many.map((key) => cache.get(key))), many);
+  // Reads of one key in one turn would be one call.
+  const reads = Array.from({ length: 20_000 }, (_, at) => cache.get(`burst${at}`));
+  assert.deepEqual((await Promise.all(reads)).filter(Boolean), keys);
 });
 
 /** Resolves with a cache that reaches the gateway over several lines, of which it uses the first. */
