@@ -44,6 +44,8 @@ async function lineTo(t, to) {
     silence: (count) => pairs.slice(0, count).forEach((pair) => (pair.isSilent = true)),
     /** Holds the answers back, or lets them pass again. */
     hold: (isHeld) => pairs.forEach(({ far }) => (isHeld ? far.pause() : far.resume())),
+    /** Lets one byte of the first connection's held answers pass. */
+    drip: () => pairs[0].far.read(1),
   };
   const server = net.createServer((near) => {
     const far = net.connect(to, host);
@@ -136,6 +138,22 @@ describe(
   },
 );
 
+test('a connection that carries a slow answer for the program is kept', async (t) => {
+  const check = async (name) => {
+    const { cache, lines } = await open(t, name);
+    const [[line], text] = [lines, 'x'.repeat(10_000)];
+    line.hold(true);
+    const echoed = clients.get(cache).echo(text);
+    await assert.rejects(cache.get('k', undefined, BRIEF));
+    const end = performance.now() + 2500;
+    await until('a silent one would be replaced', () => (line.drip(), performance.now() > end));
+    line.hold(false);
+    assert.equal(await echoed, text);
+    assert.equal(line.sent.split(text).length, 2);
+  };
+  await Promise.all(Object.keys(LIBRARIES).map(check));
+});
+
 test("the program's subscriptions under Sentinel outlast a silent connection", async (t) => {
   const { cache, lines } = await open(t, 'node-redis under Sentinel');
   const heard = [];
@@ -146,7 +164,7 @@ test("the program's subscriptions under Sentinel outlast a silent connection", a
   await until('the message is heard', () => heard.includes('after'));
 });
 
-test('a burst is sent at once; later calls that find no room are not, and keep their order', async (t) => {
+test('a burst is sent at once; calls that find no room wait in their order', async (t) => {
   const { cache, lines } = await open(t, 'ioredis');
   const [line] = lines;
   line.hold(true);
