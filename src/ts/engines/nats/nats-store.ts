@@ -183,7 +183,7 @@ export class NatsStore implements EngineStore {
         this.#isChecking = false;
       };
       // The server answers a ping also while the stream has no leader.
-      link.connection.flush!().then(answered, answered);
+      Promise.resolve(link.connection.flush?.()).then(answered, answered);
     }
   }
 
