@@ -61,13 +61,18 @@ async function visit(t) {
   t.after(() => context.close());
   const page = await context.newPage();
   await page.goto(`${origin.url}/blank`);
-  /** Replaces the files below `base` and the worker; resolves with the state that it reaches. */
+  const scripts = {};
+  /**
+   * Replaces the files below `base` and the worker; resolves with the state that it reaches. Each
+   * worker has a URL of its own, so that the browser's own checks for updates find nothing.
+   */
   const deploy = (files, { base = '/', worker = TODAY, entry = withDigest } = {}) => {
     const list = Object.entries(files).map(([url, text]) => entry(url, text));
     const others = Object.entries(site.files).filter(([url]) => !url.startsWith(base));
-    const script = { [`${base}sw.js`]: `const LIST = ${JSON.stringify(list)};${worker}` };
-    site.files = { ...Object.fromEntries(others), ...files, ...script };
-    return page.evaluate(installInPage, base);
+    const script = `${base}sw-${Object.keys(scripts).length}.js`;
+    scripts[script] = `const LIST = ${JSON.stringify(list)};${worker}`;
+    site.files = { ...Object.fromEntries(others), ...files, ...scripts };
+    return page.evaluate(installInPage, script);
   };
   const accept = async (base = '/') => {
     await page.evaluate(activateInPage, base);
@@ -93,12 +98,8 @@ async function visit(t) {
 const plain = (url, text) => ({ url, revision: url.includes('/assets/') ? null : digestOf(text) });
 const withDigest = (url, text) => ({ ...plain(url, text), digest: digestOf(text) });
 
-async function installInPage(base) {
-  const known = await navigator.serviceWorker.getRegistration(base);
-  const registration = await (known?.scope.endsWith(location.host + base)
-    ? known.update()
-    : navigator.serviceWorker.register(`${base}sw.js`));
-  const worker = registration.installing;
+async function installInPage(script) {
+  const { installing: worker } = await navigator.serviceWorker.register(script);
   while (worker?.state === 'installing') {
     await new Promise((resolve) => (worker.onstatechange = resolve));
   }
