@@ -12,7 +12,10 @@ import type { Settings } from './options.js';
  * Source maps, and what hosts do not serve: hidden files and their own configuration. One file that
  * cannot be fetched fails the installation of the worker.
  */
-const NEVER = /\.map$|(^|\/)\.|^_(headers|redirects|routes\.json|worker\.js)($|\/)/;
+const NEVER = [
+  /\.map$|(^|\/)\.|^_(headers|redirects|routes\.json|worker\.js)($|\/)/,
+  /^(CNAME|netlify\.toml|web\.config|(staticwebapp\.config|wrangler)\.json)$/,
+];
 /** The ending of a compressed copy, which a server sends under the name of the original. */
 const COMPRESSED = /\.(br|gz|zst)$/;
 /** Hexadecimal digits of a revision. */
@@ -146,7 +149,7 @@ export function listFiles(root: string): Map<string, FileStatus> {
   const files = new Map<string, FileStatus>();
   const visit = (folder: string): void => {
     const names = fs.readdirSync(path.resolve(root, folder)).map((name) => folder + name);
-    for (const name of names.filter((one) => !NEVER.test(one)).sort()) {
+    for (const name of names.filter((one) => !NEVER.some((never) => never.test(one))).sort()) {
       const status = fs.statSync(path.resolve(root, name), { throwIfNoEntry: false });
       if (status?.isDirectory()) {
         visit(`${name}/`);
