@@ -92,6 +92,14 @@ test('the worker, maps, compressed copies and what hosts do not serve are not li
   assert.deepEqual(added(urls), ['a', 'data.gz']);
 });
 
+test('files that hosts unpack, run or rewrite without a stamp have no digest', async () => {
+  const names = ['a.htm', 'a.json.gz', 'a.php'];
+  const root = await makeApp(Object.fromEntries(names.map((name) => [`public/${name}`, 'x'])));
+  const { files } = (await buildApp(root)).found;
+  const unchecked = files.filter(({ digest }) => digest === undefined).map(({ url }) => url);
+  assert.deepEqual(unchecked, names);
+});
+
 test('an outDir that is not emptied adds no file of an earlier build', async () => {
   const root = await makeApp({ 'public/a.txt': 'a' });
   const config = { build: { emptyOutDir: false, outDir: `${root}-out` } };

@@ -18,6 +18,8 @@ const NEVER = [
 ];
 /** The ending of a compressed copy, which a server sends under the name of the original. */
 const COMPRESSED = /\.(br|gz|zst)$/;
+/** What may arrive unpacked, or as a page that the host has made of it. It gets no digest. */
+const CONVERTED = /\.(br|gz|zst|php|htm|[sx]html)$/;
 /** Hexadecimal digits of a revision. */
 const REVISION_LENGTH = 16;
 /** Those of the digest of a file that is no page. More would enlarge the worker. */
@@ -133,7 +135,7 @@ async function identify(file: string): Promise<{ revision: string; digest?: stri
   const hash = hashes.createHash('sha256').update(bytes).digest('hex');
   const [revision, digest] = [hash.slice(0, REVISION_LENGTH), await digestOf(file, bytes)];
   if (!page) {
-    return { revision, digest: digest.slice(0, DIGEST_LENGTH) };
+    return { revision, ...(!CONVERTED.test(file) && { digest: digest.slice(0, DIGEST_LENGTH) }) };
   }
   const stamped = page.replace(PAGE_START, `$&<meta name="tidecache" content="${digest}">`);
   // The copy of a file in `public/` may be read-only.
