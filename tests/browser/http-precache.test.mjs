@@ -198,7 +198,8 @@ test('a CDN is passed by, and a changed file is used until the right one arrives
   const site = await visit(t);
   site.wrong = {
     '/index.html': (search) => (search === '' ? [{}, 'old'] : []),
-    '/assets/app-1.js': () => [{}, 'changed'],
+    '/assets/app-1.js': () => [{ location: '/moved.js' }, '', 302],
+    '/moved.js': () => [{}, 'changed'],
   };
   await site.install(version(1));
   assert.deepEqual(

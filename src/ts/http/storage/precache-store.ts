@@ -255,8 +255,9 @@ export class PrecacheStore {
     }
     const copy = new Response(bytes, response);
     const { headers } = copy;
-    // Only the browser's own response keeps the URL to which relative imports refer.
-    const isOriginal = response.redirected && headers.get('vary') !== '*';
+    // Only the browser's own response keeps the URL to which relative imports refer. It cannot
+    // carry a doubt.
+    const isOriginal = isRight && response.redirected && headers.get('vary') !== '*';
     headers.delete('vary');
     if (headers.has(DOUBT)) {
       headers.set(DOUBT, '0');
