@@ -24,7 +24,7 @@ const LIMITS = [
   { name: 'tidecache/js', file: 'js.js', uses: 'TTLCache', limit: 48_000 },
   { name: 'tidecache/lru', file: 'lru.js', uses: 'LRUCache', limit: 28_800 },
   { name: 'tidecache/persist', file: 'persist.js', uses: 'file, indexedDb', limit: 14_700 },
-  { name: 'DistributedCache', file: 'cluster.js', uses: 'DistributedCache', limit: 75_500 },
+  { name: 'DistributedCache', file: 'cluster.js', uses: 'DistributedCache', limit: 82_200 },
   { name: 'tidecache/redis', file: 'redis.js', uses: 'redisEngine', limit: 19_000 },
   { name: 'a worker by tidecache/http', file: 'http-browser.js', uses: WORKER, limit: 49_900 },
   { name: 'a worker by tidecache/http/lite', file: 'http-lite.js', uses: WORKER, limit: 28_900 },

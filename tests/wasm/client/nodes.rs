@@ -79,7 +79,8 @@ impl Node {
         let settings = format!(
             r#"{{"id": "{id}", "epoch": 1, "maxEntries": 1000, "maxWeightBytes": 1e7, "policy": 0,
             "maxTtlMs": 864e5, "maxOpMs": 60000, "maxDriftMs": 500, "maxConnections": 100,
-            "tokens": [], "random": [1, 2, 3, 4, 5, 6]}}"#
+            "tokens": [], "random": [1, 2, 3, 4, {}, 6]}}"#,
+            id.as_bytes()[0]
         );
         let settings = JSON::parse(&settings).expect("it is JSON");
         // It has run for a minute, so it takes part in every call.

@@ -61,7 +61,7 @@ impl Cluster {
         let client = ClientCore::open(&plan, b"abc").expect("2 + 2 is more than 3");
         let mut cluster = Self {
             client,
-            nodes: (0..NODES).map(|_| (node(), 0.0)).collect(),
+            nodes: (0..NODES).map(|at| (node(at), 0.0)).collect(),
             silent: [false; NODES as usize],
             frames: 0,
             now_ms: 10_000.0,
@@ -209,7 +209,7 @@ fn with_bytes(rest: &[u8], at: usize) -> usize {
     at + 4 + u32::from_le_bytes(len) as usize
 }
 
-fn node() -> NodeCore {
+fn node(at: u32) -> NodeCore {
     let settings = Object::new();
     let set = |name: &str, value: &JsValue| {
         Reflect::set(&settings, &JsValue::from_str(name), value).expect("a plain object");
@@ -228,7 +228,7 @@ fn node() -> NodeCore {
         set(name, &number.into());
     }
     set("tokens", &Array::new());
-    set("random", &(1..=6).map(JsValue::from).collect::<Array>());
+    set("random", &(1..=6).map(|word| JsValue::from(word + 8 * at)).collect::<Array>());
     let Ok(node) = NodeCore::new(settings.unchecked_ref(), WALL) else {
         panic!("the settings are good")
     };
