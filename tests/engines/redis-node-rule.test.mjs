@@ -183,7 +183,7 @@ test('a namespace more than there is room for raises the floor of all keys', asy
     const { frame, bytes } = await ask(...clears, ['TC.GET', 'else'], ['TC.GET', 's3:a']);
     const expected = replies(answer(told(bytes).wall, frame)).slice(1);
     // A node sweeps its records instead, and so gets by with a lower floor.
-    const floor = ['forgot', version(first.floor + 1, 1024, 1).toString('latin1')];
+    const floor = ['forgot', new TextDecoder().decode(version(first.floor + 1, 1024, 1))];
     if (at === 1000) expected.splice(-2, 2, floor, floor);
     assert.deepEqual(replies(bytes).slice(1), expected);
   }
