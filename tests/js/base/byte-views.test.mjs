@@ -201,7 +201,8 @@ test("an entry of an engine is read from a library's buffer", async () => {
   const stored = Uint8Array.from({ length: 24 }, (_, at) => [0xff, 1, 22][at] ?? at);
   const { decode } = await loadSource('base/codec.ts');
   for (const name of ['a Buffer', 'a view', 'a shared view']) {
-    const found = decode('k', unwrapValue(FORMS[name](stored), 'k'), undefined);
+    const { value, flags } = unwrapValue(FORMS[name](stored), 'k', -1);
+    const found = decode('k', { bytes: value, flags }, undefined);
     assert.deepEqual(found, new Float32Array(stored.slice(20).buffer), name);
   }
 });

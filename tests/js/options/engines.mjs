@@ -176,6 +176,10 @@ const NATS = {
     storage: ofBucket('memory'),
     maxBytes: ofBucket(1_000_000),
   },
+  'NatsConnection.publish': {
+    headers: 'it is what the program gives',
+    reply: 'it is what the program gives',
+  },
   'NatsConnection.request': { headers: 'it is what the program gives' },
 };
 

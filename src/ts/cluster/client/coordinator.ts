@@ -11,6 +11,7 @@
  */
 
 import { ClientCore } from '../../../../target/wasm/client/client.js';
+import { unref } from '../../base/clock.js';
 import { DELAY_MAX_MS } from '../../base/waiting.js';
 import { rejected, type Failure } from '../links/cluster-errors.js';
 import type { SessionListener, Session } from '../links/link-session.js';
@@ -81,6 +82,8 @@ export class Coordinator implements SessionListener, FrameSource {
   #ids: string[];
   #timer: ReturnType<typeof setTimeout> | undefined;
   #timerAt = Infinity;
+  /** Whether the timer is for requests. Only then does it keep the process alive. */
+  #isTimerAwaited = false;
   /** The longest that any request may take so far, and what the nodes allow now. */
   #longestMs: number;
   #allowedMs = 0;
@@ -341,7 +344,7 @@ export class Coordinator implements SessionListener, FrameSource {
       wakeAt = Math.min(wakeAt, health.warmAt || Infinity);
     }
     this.#sender.schedule(output.pending, this.#requests.size > 1);
-    this.#setTimer(wakeAt);
+    this.#setTimer(wakeAt, this.#requests.size > output.outcomes.length);
     this.links.forEach((link, node) => {
       if ((output.dials >>> node) & 1) {
         link.dial();
@@ -385,12 +388,13 @@ export class Coordinator implements SessionListener, FrameSource {
    * Has the module called at `wakeAt`, or earlier: a timer that is due too early finds nothing to
    * do, which is cheaper than to clear and set it with every request.
    */
-  #setTimer(wakeAt: number): void {
+  #setTimer(wakeAt: number, hasRequests = false): void {
     const { isBlocked } = this.#sender;
     const at = isBlocked ? Math.min(wakeAt, performance.now() + BUFFER_CHECK_MS) : wakeAt;
-    if (at < this.#timerAt || at === Infinity) {
+    const isAwaited = isBlocked || hasRequests;
+    if (at < this.#timerAt || at === Infinity || isAwaited !== this.#isTimerAwaited) {
       clearTimeout(this.#timer);
-      this.#timerAt = at;
+      [this.#timerAt, this.#isTimerAwaited] = [at, isAwaited];
       const wake = (): void => {
         this.#timerAt = Infinity;
         this.#sender.checkBuffers();
@@ -399,6 +403,9 @@ export class Coordinator implements SessionListener, FrameSource {
       if (at < Infinity) {
         const ms = Math.max(0, Math.ceil(at - performance.now()));
         this.#timer = setTimeout(wake, Math.min(ms, DELAY_MAX_MS));
+        if (!isAwaited) {
+          unref(this.#timer);
+        }
       }
     }
   }

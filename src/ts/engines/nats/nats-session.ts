@@ -44,7 +44,8 @@ export class NatsSession {
     this.#options = options;
     this.#direct = new DirectReads(link, subjects);
     this.#bucket = bucket;
-    link.inbox = new NatsInbox(link.connection);
+    // A program's own wrapper of a connection may not pass the options of `publish` on.
+    link.inbox = link.connection.publish.length > 2 ? new NatsInbox(link.connection) : undefined;
     void this.#follow();
   }
 
