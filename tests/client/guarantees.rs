@@ -101,7 +101,7 @@ async fn keeps_the_guarantees(mut backend: Backend) {
     let are_up = || cache.nodes().iter().filter(|it| it.state == NodeState::Up).count();
     until("all servers are up", async || are_up() == backend.servers).await;
     both_languages_read_each_other(&mut backend.peer, &cache).await;
-    both_languages_share_one_load(&mut backend.peer, &cache).await;
+    both_languages_share_one_load(&mut backend, &cache).await;
     // These wait for clocks.
     join3(
         entries_expire(&cache),
@@ -130,12 +130,20 @@ async fn both_languages_read_each_other(peer: &mut Peer, cache: &Client) {
     assert_eq!(text(cache, "text").await.as_deref(), Some("ä"));
 }
 
-async fn both_languages_share_one_load(peer: &mut Peer, cache: &Client) {
+async fn both_languages_share_one_load(backend: &mut Backend, cache: &Client) {
+    // Nodes answer in order: after one round the key has been missed, after two the lease refused.
+    // A load that ends between these two is repeated. On engines the second client reads again.
+    let (consistency, name) =
+        if backend.is_engine { (Consistency::Quorum, "quorum") } else { (Consistency::All, "all") };
+    let (peer, all) = (&mut backend.peer, cache.with_consistency(consistency));
+    let round = async || all.get::<String>("other").await.unwrap();
+    let js_round = format!("await peer.cache.get('other', {{ consistency: '{name}' }});");
+    // Nodes that have just started refuse loaded values.
+    round().await;
+    peer.run(&js_round);
     let loads = AtomicU32::new(0);
     let load = async || {
         loads.fetch_add(1, SeqCst);
-        // The other client asks meanwhile; if it comes later, it finds the value.
-        let_time_pass(100).await;
         "Rust".to_owned()
     };
     peer.run(
@@ -144,7 +152,8 @@ async fn both_languages_share_one_load(peer: &mut Peer, cache: &Client) {
          })",
     );
     let end = async {
-        cache.get::<String>("other").await.unwrap();
+        round().await;
+        round().await;
         peer.run("peer.end('JS')");
     };
     assert_eq!(join(cache.get_with("by js", load()), end).await.0.as_deref(), Ok("JS"));
@@ -152,6 +161,7 @@ async fn both_languages_share_one_load(peer: &mut Peer, cache: &Client) {
 
     let loader = async {
         peer.run("peer.waiting = peer.cache.getOrSet('by rust', () => 'JS')");
+        peer.run(&js_round.repeat(2));
         load().await
     };
     cache.get_with("by rust", loader).await.unwrap();
