@@ -6,7 +6,5 @@ const pages = route(({ request }) => request.mode === 'navigate', new NetworkFir
 const images = route('/images/*', new CacheFirst({ ...fresh, cacheName: 'img', maxBytes: '20MB' }));
 const handler = cache.handler({ routes: [pages, images], offlinePage: '/offline.html' });
 addEventListener('install', (event) => event.waitUntil(files));
-addEventListener('activate', (event) =>
-  event.waitUntil(Promise.all([cache.prunePrecache(), clients.claim()])),
-);
+addEventListener('activate', (event) => event.waitUntil(Promise.all([cache.prunePrecache(), clients.claim()])));
 addEventListener('fetch', (event) => event.respondWith(handler(event.request, event)));
