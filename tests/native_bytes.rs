@@ -1,4 +1,4 @@
-//! What an entry costs beside its key and value: the figures of docs/benchmarks.md.
+//! What an entry costs beside its key and value: the range in docs/benchmarks.md.
 #![cfg(not(target_arch = "wasm32"))]
 
 #[path = "lib/search.rs"]

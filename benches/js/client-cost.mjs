@@ -2,35 +2,33 @@
 import { fileURLToPath } from 'node:url';
 
 import { NatsServers } from '../../tests/engines/lib/nats-servers.mjs';
-import { buildServer, redisVersion, Server } from './node-servers.mjs';
-import { interval, printHead, printTable } from './report.mjs';
+import { versionsOf } from './machine.mjs';
+import { buildServer, Server } from './node-servers.mjs';
+import { casesOf, figureOf, printHead, printTable } from './report.mjs';
 import { runRounds } from './rounds.mjs';
-import { median, spread } from './statistics.mjs';
 
 const script = fileURLToPath(new URL('client-cost-cell.mjs', import.meta.url));
 
-const ABOUT = `10,000 keys with values of 100 characters; 64 calls under way. 'CPU': microseconds of the client's process,
-all its threads, a call. Ratios are of CPU against the rival in the same round: below 1 is cheaper. 'NATS client'
-sends the requests of a key-value get and put through @nats-io/nats-core.`;
+const ABOUT = `10,000 keys with values of 100 characters; 64 calls at once. Microseconds of CPU time of the client's
+process, all its threads. 'NATS client' sends the requests of a key-value get and put through
+@nats-io/nats-core.`;
 
-/** By client: its rival, and how many times the rival's CPU it may cost. */
-const CLIENTS = {
-  ioredis: [],
-  'node-redis': ['ioredis'],
-  'redisEngine, ioredis': ['ioredis', 2],
-  'redisEngine, node-redis': ['ioredis', 2],
-  'three nodes': ['ioredis', 2.5],
-  'NATS client': [],
-  'natsEngine, connection': ['NATS client', 2],
-  'natsEngine, servers': ['NATS client', 2],
-};
-const HEADS = ['client', 'rival', 'get CPU', 'ratio', 'set CPU', 'ratio', 'goal'];
+const CLIENTS = [
+  'ioredis',
+  'redisEngine, ioredis',
+  'node-redis',
+  'redisEngine, node-redis',
+  'NATS client',
+  'natsEngine, connection',
+  'natsEngine, servers',
+  'three nodes',
+];
+const CALLS = ['get', 'set'];
 
-/** Measures the clients that `--cells` names, and their rivals. */
+/** Measures the clients that `--cells` names, and returns the report. */
 export async function runClientCost(options) {
-  const { rounds, quick, onProgress, pattern } = options;
-  const named = Object.keys(CLIENTS).filter((who) => pattern.test(who));
-  const contestants = [...new Set(named.flatMap((who) => [CLIENTS[who][0] ?? who, who]))];
+  const { rounds, extent, onProgress, pattern } = options;
+  const contestants = CLIENTS.filter((who) => pattern.test(who));
   const program = await buildServer(onProgress);
   const servers = [];
   try {
@@ -44,25 +42,24 @@ export async function runClientCost(options) {
       redis: `redis://127.0.0.1:${redis.respPort}`,
       nodes: nodes.map(({ ws }) => ws),
     };
-    const parameters = { urls, tasks: 64, ms: quick ? 500 : 1200 };
+    const parameters = { urls, tasks: 64, ms: extent === 'full' ? 1200 : 600 };
     const [part, cells] = ['client-cost', [{ name: 'get and set', parameters, contestants }]];
     const [results] = await runRounds({ ...options, part, script, cells, count: rounds });
     printHead(part, ABOUT);
-    const rows = contestants.map((who) => rowOf(who, results));
-    const versions = { 'redis-server': await redisVersion() };
-    return { about: ABOUT, versions, tables: [printTable(HEADS, rows)], results };
+    const byCall = CALLS.map((call) =>
+      results.map((round) => Object.fromEntries(contestants.map((who) => [who, round[who][call]]))),
+    );
+    const rows = contestants.map((who) => [
+      who,
+      ...byCall.map((measured) => figureOf(measured, who, 'cpuNs', 1e3)),
+    ]);
+    const calls = CALLS.map((name) => ({ name, contestants }));
+    return {
+      tables: [printTable(['µs of CPU', ...CALLS], rows)],
+      cases: casesOf(calls, byCall),
+      versions: versionsOf(['ioredis', 'redis', '@nats-io/nats-core']),
+    };
   } finally {
     await Promise.all(servers.map((server) => server.stop()));
   }
-}
-
-function rowOf(who, rounds) {
-  const [rival = '', goal = ''] = CLIENTS[who];
-  const figures = ['get', 'set'].flatMap((op) => {
-    const cpu = (median(rounds.map((round) => round[who][op].cpuNs)) / 1e3).toFixed(1);
-    if (rival === '') return [cpu, ''];
-    const ratios = rounds.map((round) => round[who][op].cpuNs / round[rival][op].cpuNs);
-    return [cpu, `${median(ratios).toFixed(2)} (${interval(spread(ratios))})`];
-  });
-  return [who, rival, ...figures, `${goal}`];
 }

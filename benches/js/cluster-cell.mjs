@@ -1,7 +1,7 @@
 /** One contestant, one load, one client process, nodes of its own; prints a line of JSON. */
 import { kill, late, restart } from './cluster-faults.mjs';
 import { DistributedCache, Nodes, up } from './cluster-host.mjs';
-import { freshKey, seeded, zipf } from './keys.mjs';
+import { freshKey, seeded } from './keys.mjs';
 
 const KEYS = 1_000;
 const VALUE = 'x'.repeat(100);
@@ -15,7 +15,6 @@ const CLIENTS = {
   /** One node alone, whose writes are guarded by versions all the same. */
   single: { nodes: 1 },
   near: { nodes: 3, consistency: 'one', hasNear: true },
-  ws: { nodes: 3, transport: 'ws' },
   fetch: { nodes: 3, transport: 'fetch' },
   port: { nodes: 3, transport: 'port' },
 };
@@ -79,41 +78,9 @@ async function speed({ who, kind, loops, ms }) {
   };
 }
 
-const HELD = 1_000;
-const CAPACITIES = {
-  three: { nodes: 3, maxEntries: HELD },
-  'as many keys': { nodes: 1, maxEntries: HELD },
-  'as much memory': { nodes: 1, maxEntries: 3 * HELD },
-};
-
-/** The hit ratio of a cluster that is full: a read, and after a miss a write, by Zipf's law. */
-async function hits({ who, quick }) {
-  const { nodes: count, maxEntries } = CAPACITIES[who];
-  const nodes = await Nodes.start(count, { maxEntries, evictionPolicy: 'lru' });
-  const cache = new DistributedCache({ nodes: nodes.addresses });
-  await up(cache);
-  const draw = zipf(10 * HELD, 0.9, seeded(20261122));
-  const requests = quick ? 20_000 : 60_000;
-  const counts = { asked: 0, hits: 0 };
-  const loop = async () => {
-    while (counts.asked < requests) {
-      const counted = counts.asked++ >= requests / 2;
-      const key = freshKey(draw());
-      if ((await cache.get(key)) === undefined) await cache.set(key, VALUE);
-      else if (counted) counts.hits++;
-    }
-  };
-  await Promise.all(Array.from({ length: 16 }, loop));
-  const { repairs } = cache.getStats();
-  await cache.close();
-  await nodes.stop();
-  return { hitRatio: counts.hits / (requests / 2), repairs: repairs / requests };
-}
-
 const LOADS = {
   speed,
-  hits,
-  late: ({ who, ...rest }) => late({ hedge: who === 'hedging', ...rest }),
+  late: ({ who }) => late({ hedge: who === 'hedging' }),
   kill,
   restart,
 };

@@ -11,23 +11,21 @@ const LATE_MS = 200;
 const RATE = 200;
 /** How long a node is late, and how many turns there are. */
 const TURN_MS = 1_000;
-const TURNS = 6;
+const TURNS = 3;
 /** Loops of the loads with nodes that are killed. */
 const LOOPS = 16;
 /** How long is looked at before and after a node is killed. */
 const WATCH_MS = 1_000;
 
 /**
- * One node of three answers 200 ms late: always the same (`turns: false`, late before the client
- * comes), or each in turn for a second, with a second in between in which none is. Returns what the
- * reads took that began while one was late.
+ * Each node of three in turn answers 200 ms late for a second, with a second in between in which none
+ * does. Returns what the reads took that began while one was late.
  */
-export async function late({ hedge, turns, quick }) {
+export async function late({ hedge }) {
   const nodes = await Nodes.start(3);
   await nodes.hideBehindProxies();
   const lateNode = (turn) => [0, 1, 2].map((at) => (at === turn % 3 ? LATE_MS : 0));
   const none = [0, 0, 0];
-  if (!turns) nodes.delay(lateNode(0));
   const cache = new DistributedCache({ nodes: nodes.addresses, hedge });
   await up(cache);
   await cache.setMany(keys.map((key) => [key, 'x'.repeat(100)]));
@@ -53,12 +51,12 @@ export async function late({ hedge, turns, quick }) {
   };
   const counts = { hedges: 0, failovers: 0 };
   const taken = [];
-  for (let turn = 0; turn < (quick ? TURNS / 2 : TURNS); turn++) {
-    if (turns) nodes.delay(none);
+  for (let turn = 0; turn < TURNS; turn++) {
+    nodes.delay(none);
     await run(TURN_MS);
     latencies.length = 0;
     const before = cache.getStats();
-    if (turns) nodes.delay(lateNode(turn));
+    nodes.delay(lateNode(turn));
     await run(TURN_MS);
     const after = cache.getStats();
     for (const name of Object.keys(counts)) counts[name] += after[name] - before[name];

@@ -1,106 +1,79 @@
 /**
- * Writes what was measured into docs/benchmarks.md, between `<!-- bench:PART -->` and
- * `<!-- bench:end -->`, and the picture beside it. What stands outside the markers stays.
+ * Writes what was measured into the documents, between `<!-- bench:PART -->` and
+ * `<!-- bench:end -->`. What stands outside the markers stays.
+ *
+ * Of a part's report, `tables` and the `versions` of what was compared go into a page of docs/,
+ * `cases` into docs/data/PART.csv, and `headline` into the README.
  */
-import { readFile, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-import { growthSvg } from './growth-svg.mjs';
-import { interval, nanoseconds, TOTAL_HEADS, totalRow } from './report.mjs';
+const root = fileURLToPath(new URL('../..', import.meta.url));
+const BLOCK = /(<!-- bench:([\w-]+) -->)[^]*?(<!-- bench:end -->)/g;
+/** The block that names the machine once for its whole page. */
+const MACHINE = 'machine';
 
-const docs = fileURLToPath(new URL('../../docs/', import.meta.url));
-const FILE = path.join(docs, 'benchmarks.md');
-const PICTURE = 'benchmarks-growth.svg';
-/** The peer whose cells are all shown; of the others the docs have the means. */
-const MAIN_PEER = 'lru-cache';
+/** Resolves with the parts for which a page has a block. */
+export async function documentedParts(folder = root) {
+  const texts = await Promise.all((await pagesOf(folder)).map((file) => readFile(file, 'utf8')));
+  return [...new Set(texts.flatMap(partsOf))];
+}
 
-const WRITERS = {
-  sync: (report) => [totals(report), ...details(report)],
-  browser: (report) => [totals(report), ...details(report)],
-  promise: (report) => [totals(report), ...report.map(cells)],
-  native: ({ reports, sweep }) => [totals(reports), markdown(sweep)],
-  memory: ({ tables }) => tables.map(markdown),
-  bytes: (report) => report.map(({ table }) => markdown(table)),
-  node: ({ tables }) => tables.map(markdown),
-  'rust-client': ({ tables }) => tables.map(markdown),
-  'client-cost': ({ tables }) => tables.map(markdown),
-  startup: ({ tables }) => tables.map(markdown),
-  worker: ({ tables }) => tables.map(markdown),
-  playground: ({ tables }) => tables.map(markdown),
-  cluster: ({ text }) => [`\`\`\`text\n${text}\n\`\`\``],
-  size: (report) => [sizes(report)],
-  growth: ({ tables }) => [...tables.map(markdown), `![cost against entries](${PICTURE})`],
-};
-
-/** Writes the parts that the journal has and the file has a place for. */
-export async function writeDocs({ reports, machine }) {
-  let text = await readFile(FILE, 'utf8');
-  for (const [part, report] of Object.entries(reports)) {
-    const place = new RegExp(`<!-- bench:${part} -->\\n[^]*?<!-- bench:end -->`);
-    if (!(part in WRITERS) || !place.test(text)) continue;
-    const written = [headOf(machine, report), ...WRITERS[part](report)].join('\n\n');
-    const block = `<!-- bench:${part} -->\n${written}\n<!-- bench:end -->`;
-    text = text.replace(place, () => block);
+/** Writes the parts that the journal has and a page has a block for. */
+export async function writeDocs({ reports, machine }, folder = root) {
+  const measuredOn = `${machine.cpu}, ${machine.cores} cores, Node ${machine.node}`;
+  for (const file of await pagesOf(folder)) {
+    await rewrite(file, (part, text) => {
+      // After a run of some parts the page keeps its machine, and their tables name another.
+      const isWhole = partsOf(text).every((one) => one in reports);
+      if (part === MACHINE) return isWhole ? measuredOn : undefined;
+      if (reports[part]?.tables === undefined) return undefined;
+      const isNamed = text.includes(`<!-- bench:${MACHINE} -->${isWhole ? '' : `${measuredOn}<`}`);
+      const source = sourceOf(part, reports[part], machine, isNamed ? [] : [measuredOn]);
+      return `\n\n${[...reports[part].tables.map(markdown), source].join('\n\n')}\n\n`;
+    });
   }
-  await writeFile(FILE, text);
-  if (reports.growth === undefined) return;
-  const { cpu, cores, node, date, packages } = machine;
-  const versions = `tidecache ${packages.tidecache}, lru-cache ${packages['lru-cache']}`;
-  const made = `${date.slice(0, 10)}; ${cpu}, ${cores} cores; Node ${node}; ${versions}`;
-  const captions = [made, machine.command].map(escape);
-  await writeFile(path.join(docs, PICTURE), growthSvg(reports.growth.lines, captions));
+  await rewrite(path.join(folder, 'README.md'), (part) => reports[part]?.headline);
+  await mkdir(path.join(folder, 'docs/data'), { recursive: true });
+  for (const part of await documentedParts(folder)) {
+    const cases = reports[part]?.cases;
+    if (cases) await writeFile(path.join(folder, `docs/data/${part}.csv`), csv(cases));
+  }
 }
 
-/** What a figure has to carry along, in lines of a hundred columns. */
-function headOf(machine, report) {
-  const { cpu, cores, node, packages, build, date, command, loadAtStart, loadAtEnd } = machine;
-  const named = Object.entries({ ...packages, ...report.versions });
-  const versions = named.map(([name, version]) => `${name} ${version}`).join(', ');
-  const words =
-    `\`${command}\`, ${date.slice(0, 10)}, build \`${build}\`; ${cpu}, ${cores} cores, load ` +
-    `${loadAtStart.toFixed(1)} at the start and ${loadAtEnd.toFixed(1)} at the end; Node ${node}; ` +
-    `${versions}.`;
-  return wrap(words);
+async function pagesOf(folder) {
+  const names = (await readdir(path.join(folder, 'docs'))).filter((name) => name.endsWith('.md'));
+  return names.map((name) => path.join(folder, 'docs', name));
 }
 
-function totals(reports) {
-  const rows = reports.filter(({ total }) => total !== undefined).map(totalRow);
-  return markdown({ heads: TOTAL_HEADS, rows });
+const partsOf = (text) =>
+  [...text.matchAll(BLOCK)].map((match) => match[2]).filter((part) => part !== MACHINE);
+
+/** Replaces each block of a file for which `contentOf` returns a text. */
+async function rewrite(file, contentOf) {
+  const text = await readFile(file, 'utf8');
+  const written = text.replace(BLOCK, (block, begin, part, end) => {
+    const content = contentOf(part, text);
+    return content === undefined ? block : `${begin}${content}${end}`;
+  });
+  if (written !== text) await writeFile(file, written);
 }
 
-function details(reports) {
-  const shown = reports.filter(({ peer, total }) => peer === MAIN_PEER && total !== undefined);
-  return shown.map(cells);
+/** Returns the line below a table: the arguments, the date, the build and what was compared. */
+function sourceOf(part, { versions = {} }, { settings, date, build }, machine) {
+  const words = ['--only', part, ...settings].join(' ');
+  const compared = Object.entries(versions).map((pair) => pair.join(' '));
+  const facts = [`\`${words}\``, date.slice(0, 10), `build ${build}`, ...machine, ...compared];
+  return `${facts.join(', ')}.`.replace(/(.{1,119})(?: |$)/g, '$1\n').trim();
 }
-
-/** One comparison, a row for each cell. */
-function cells({ title, ours, peer, cells: rows }) {
-  const heads = ['cell', ours, peer, 'ratio', 'least–greatest'];
-  const lines = rows.map(({ name, oursNs, peerNs, cpu }) => [
-    name,
-    nanoseconds(oursNs),
-    nanoseconds(peerNs),
-    cpu?.median.toFixed(2) ?? '–',
-    cpu === undefined ? '–' : interval(cpu),
-  ]);
-  return `${title}; nanoseconds an operation:\n\n${markdown({ heads, rows: lines })}`;
-}
-
-function sizes(report) {
-  const rows = report.map(({ file, bytes, gzip }) => [file, ...[bytes, gzip].map(grouped)]);
-  return markdown({ heads: ['file', 'raw', 'gzip -9'], rows });
-}
-
-const grouped = (number) => number.toLocaleString('en');
 
 function markdown({ heads, rows }) {
-  const rule = heads.map(() => '---');
-  return [heads, rule, ...rows].map((row) => `| ${row.join(' | ')} |`).join('\n');
+  const [head, ...lines] = [heads, ...rows].map((row) => `| ${row.join(' | ')} |`);
+  return [head, `|${'---|'.repeat(heads.length)}`, ...lines].join('\n');
 }
 
-function wrap(words) {
-  return words.replace(/(.{1,98})(?: |$)/g, '$1\n').trim();
+function csv({ heads, rows }) {
+  const field = (text) => (/[",\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text);
+  return [heads, ...rows].map((row) => `${row.map(String).map(field).join()}\n`).join('');
 }
-
-const escape = (text) => text.replace(/&/g, '&amp;').replace(/</g, '&lt;');

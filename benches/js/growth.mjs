@@ -32,7 +32,7 @@ const QUICK_ROUNDS = 1;
  */
 const LARGE = 1_000_000;
 
-/** Measures the lines of the picture and returns them. */
+/** Measures each line at each size and returns the report. */
 export async function runGrowth({ quick, ms, environment, onProgress, journal }) {
   const native = await buildNative(onProgress);
   const script = fileURLToPath(new URL('sync-cell.mjs', import.meta.url));

@@ -12,6 +12,7 @@
  * Caches hold 1, 3 and 10 % of the bytes of all responses that are asked for.
  */
 import { readFile } from 'node:fs/promises';
+import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 
 import { decompress } from 'fzstd';
@@ -102,27 +103,26 @@ function twin(maxBytes) {
   };
 }
 
-const options = readArguments(process.argv.slice(2));
-const { openIndex } = await loadInsides();
-const names = [...options.policies, 'lru-cache'];
-console.log(['seed', 'share', ...names].map((cell) => cell.padStart(11)).join(''));
-const sums = new Map(names.map((name) => [name, 0]));
-let cells = 0;
-for (const seed of options.seeds) {
-  const keys = await requestsOf(options, seed);
+/** Resolves with the per cent of bytes hit, by policy, in caches of `share` of all bytes. */
+export async function byteHitRatios({ trace, seed, policies }, share) {
+  const { openIndex } = await loadInsides();
+  const keys = await requestsOf({ trace }, seed);
   const sizeOf = sizesOf(seed);
   const total = [...new Set(keys)].reduce((sum, key) => sum + sizeOf(key), 0);
-  for (const share of SHARES) {
-    const maxBytes = Math.floor(total * share);
-    const rates = options.policies.map((policy) =>
-      replay(ours(openIndex, policy, maxBytes), keys, sizeOf),
-    );
-    rates.push(replay(twin(maxBytes), keys, sizeOf));
-    names.forEach((name, at) => sums.set(name, sums.get(name) + rates[at]));
-    cells++;
-    const shown = rates.map((rate) => (100 * rate).toFixed(2).padStart(11));
-    console.log([String(seed).padStart(11), String(share).padStart(11), ...shown].join(''));
+  const maxBytes = Math.floor(total * share);
+  const open = (name) => (name === 'lru-cache' ? twin(maxBytes) : ours(openIndex, name, maxBytes));
+  const names = [...policies, 'lru-cache'];
+  return Object.fromEntries(names.map((name) => [name, 100 * replay(open(name), keys, sizeOf)]));
+}
+
+if (process.argv[1] === fileURLToPath(import.meta.url)) {
+  const options = readArguments(process.argv.slice(2));
+  const print = (...cells) => console.log(cells.map((cell) => `${cell}`.padStart(11)).join(''));
+  print('seed', 'share', ...options.policies, 'lru-cache');
+  for (const seed of options.seeds) {
+    for (const share of SHARES) {
+      const ratios = await byteHitRatios({ ...options, seed }, share);
+      print(seed, share, ...Object.values(ratios).map((ratio) => ratio.toFixed(2)));
+    }
   }
 }
-const means = names.map((name) => ((100 * sums.get(name)) / cells).toFixed(2).padStart(11));
-console.log(['mean'.padStart(11), ''.padStart(11), ...means].join(''));

@@ -1,25 +1,22 @@
 /**
- * What one decision of the response cache costs, and one hit through `cache.fetch`.
- *
- *     node benches/js/http-decision.mjs [--rounds 5]
+ * What one decision of the response cache costs, and one hit through `cache.fetch`; prints a line of
+ * JSON with microseconds of CPU time.
  *
  * A decision: `Rules.plan` for a stored response and a request as Chromium sends it, and the touch
- * of the index. Beside it http-cache-semantics for the same: a kept policy object, and one made from
- * its stored form, which is what a cache does that keeps its records as data. A hit: the URL is
- * asked for, its body is read; beside it undici's `interceptors.cache`. CPU time of the process.
+ * of the index. Beside it a policy object of http-cache-semantics that is kept in memory. A hit: the
+ * URL is asked for, its body is read; beside it undici's `interceptors.cache`.
  */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import { parseArgs } from 'node:util';
 
 import CachePolicy from 'http-cache-semantics';
 import { Agent, fetch as undiciFetch, interceptors } from 'undici';
 
 import { loadInsides, loadPackage } from './http-source.mjs';
-import { median, spread } from './statistics.mjs';
+import { median } from './statistics.mjs';
 
-const DECISIONS = 200_000;
-const HITS = 5_000;
+const DECISIONS = 100_000;
+const HITS = 3_000;
 const BODY = 'x'.repeat(10_000);
 
 const REQUEST = {
@@ -78,23 +75,17 @@ function decisions({ openIndex, Rules }) {
   index.put(url, 10_000);
   const plain = { method: 'GET', url, headers: REQUEST };
   const policy = new CachePolicy(plain, { status: 200, headers: RESPONSE }, { shared: false });
-  const kept = policy.toObject();
   let fresh = 0;
   return {
-    'tidecache: plan and touch': (count) => {
+    decision: (count) => {
       for (let at = 0; at < count; at++) {
         if (rules.plan(request, stored, now + at).verdict === 'fresh') fresh++;
         index.touch(url, 10_000);
       }
       if (fresh === 0) throw new Error('nothing was fresh');
     },
-    'http-cache-semantics: a kept policy': (count) => {
+    keptPolicy: (count) => {
       for (let at = 0; at < count; at++) if (!policy.satisfiesWithoutRevalidation(plain)) fresh--;
-    },
-    'http-cache-semantics: from its stored form': (count) => {
-      for (let at = 0; at < count; at++) {
-        if (!CachePolicy.fromObject(kept).satisfiesWithoutRevalidation(plain)) fresh--;
-      }
     },
   };
 }
@@ -110,18 +101,14 @@ function hits(createCache, url) {
     }
   };
   return {
-    'tidecache: a hit through cache.fetch': repeat(() => cached(url)),
-    'undici: a hit through interceptors.cache': repeat(() => undiciFetch(url, { dispatcher })),
-    'no cache: a Response made and read': repeat(async () => new Response(BODY)),
+    hit: repeat(() => cached(url)),
+    undiciHit: repeat(() => undiciFetch(url, { dispatcher })),
   };
 }
 
 async function main() {
-  const options = { rounds: { type: 'string', default: '5' } };
-  const rounds = Number(parseArgs({ options }).values.rounds);
-  let asked = 0;
+  const { rounds } = JSON.parse(process.argv[2]);
   const server = createServer((_, response) => {
-    asked++;
     response.writeHead(200, RESPONSE).end(BODY);
   });
   server.listen(0, '127.0.0.1');
@@ -142,14 +129,8 @@ async function main() {
   }
   server.closeAllConnections();
   server.close();
-  console.log(
-    `microseconds of CPU time, median of ${rounds} rounds (least–greatest); ${asked} fetches`,
-  );
-  for (const [name, all] of costs) {
-    const { least, greatest } = spread(all);
-    const range = `(${least.toFixed(2)}–${greatest.toFixed(2)})`;
-    console.log(`${name.padEnd(46)}${median(all).toFixed(2).padStart(9)} ${range}`);
-  }
+  const medians = [...costs].map(([name, all]) => [name, median(all)]);
+  console.log(JSON.stringify(Object.fromEntries(medians)));
   process.exit(0);
 }
 

@@ -15,12 +15,13 @@ import { gzipSync } from 'node:zlib';
 import { chromiumCommand } from '../../tests/browser/lib/browsers.mjs';
 import { serve } from '../../tests/browser/lib/server.mjs';
 import { inRoot, run, write } from '../../tests/package/lib/project.mjs';
-import { printHead, printTable } from './report.mjs';
+import { figure, printHead, printTable } from './report.mjs';
 import { median } from './statistics.mjs';
 
 const PROJECT = inRoot('target/bench/worker');
-/** Numbers of files. Of the smallest app only the size of the worker is measured. */
-const SIZES = [10, 100, 1_000];
+/** The number of files of the app in the table, and those that a full run has too. */
+const SIZE = 100;
+const FULL_SIZES = [SIZE, 1_000];
 /** The files of an app that are not lazy chunks: the page and two scripts. */
 const OTHER_FILES = 3;
 const TURNS_A_ROUND = 4;
@@ -57,29 +58,28 @@ const contestants = ({ serviceWorker, VitePWA }) => [
   },
 ];
 const HITS = {
-  script: '`import()` of a precached script',
-  page: '`fetch` of the precached page',
-  file: '`fetch` of a precached script',
-  route: '`fetch` by `CacheFirst`',
+  script: 'imported script',
+  page: 'page',
+  file: 'precached file',
+  route: 'route',
 };
 
-/** Builds, installs and measures the workers; prints and returns two tables. */
-export async function runWorker({ folder, rounds, onProgress }) {
-  printHead('worker', 'service workers in Chromium; ratios are ours by Workbox, lower is better');
+/** Builds, installs and measures the workers, and returns the report. */
+export async function runWorker({ folder, rounds, extent, onProgress }) {
+  printHead('worker', "Service workers in Chromium; Workbox's figures are in parentheses.");
   const { tools, versions } = await install(folder);
   const apps = [];
-  for (const size of SIZES) {
+  for (const size of extent === 'full' ? FULL_SIZES : [SIZE]) {
     const root = await writeApp(size);
     for (const contestant of contestants(tools)) {
       onProgress(`building ${contestant.name}, ${size} files`);
       apps.push({ ...contestant, size, ...(await buildApp(tools, root, contestant)) });
     }
   }
-  const timed = apps.filter(({ size }) => size !== SIZES[0]);
-  versions.Chromium = await measure(timed, rounds * TURNS_A_ROUND, onProgress);
+  versions.Chromium = await measure(apps, rounds * TURNS_A_ROUND, onProgress);
   onProgress('');
   console.log(Object.entries(versions).flat().join(' '));
-  return { tables: [printSizes(apps), printTimes(timed)], versions };
+  return { tables: [printFigures(apps)], versions };
 }
 
 /** Installs the newest vite-plugin-pwa, and the package in `folder`. */
@@ -96,7 +96,7 @@ export { serviceWorker } from 'tidecache/vite';`,
   await run('npm', ['install', '--no-audit', '--ignore-scripts', ...wanted], { cwd: PROJECT });
   await cp(folder, path.join(PROJECT, 'node_modules/tidecache'), { recursive: true });
   const versions = {};
-  for (const name of ['vite', 'vite-plugin-pwa', 'workbox-core']) {
+  for (const name of ['vite-plugin-pwa', 'workbox-core']) {
     versions[name] = await versionOf(PROJECT, name);
   }
   return { tools: await import(pathToFileURL(path.join(PROJECT, 'tools.js'))), versions };
@@ -209,31 +209,15 @@ const pairsOf = (apps) =>
     .filter(({ peer }) => peer !== undefined)
     .map((ours) => [ours, apps.find(({ name, size }) => name === ours.peer && size === ours.size)]);
 
-function printSizes(apps) {
-  const rows = pairsOf(apps).map(([ours, peer]) => [
-    ours.name,
-    String(ours.size),
-    ...[ours, peer].map(({ gzip }) => (gzip / 1000).toFixed(1)),
-  ]);
-  console.log();
-  return printTable(['worker', 'files', 'kB after gzip', 'Workbox'], rows);
-}
-
-/** Times are medians; a ratio is the median of the ratios of the turns. */
-function printTimes(apps) {
-  const compare = (ours, peer) => [
-    ...[ours, peer].map((times) => median(times).toFixed(2)),
-    median(ours.map((ms, turn) => ms / peer[turn])).toFixed(2),
-  ];
-  const rows = pairsOf(apps).flatMap(([ours, peer]) =>
-    ours.asked.map((what) => [
-      ours.name,
-      String(ours.size),
-      HITS[what],
-      ...['cold', 'warm'].flatMap((how) => compare(ours.times[what][how], peer.times[what][how])),
-    ]),
-  );
-  const heads = ['cold, ms', 'Workbox', 'ratio', 'warm, ms', 'Workbox', 'ratio'];
-  console.log();
-  return printTable(['worker', 'files', 'hit', ...heads], rows);
+function printFigures(apps) {
+  const rows = pairsOf(apps).flatMap((pair) => {
+    const [{ name, size, asked }] = pair;
+    const both = (of) => `${figure(of(pair[0]))} (${figure(of(pair[1]))})`;
+    return asked.map((what, at) => [
+      `${name}, ${HITS[what]}${size === SIZE ? '' : `, ${size} files`}`,
+      at === 0 ? both(({ gzip }) => gzip / 1000) : '',
+      ...['cold', 'warm'].map((how) => both(({ times }) => median(times[what][how]))),
+    ]);
+  });
+  return printTable(['Worker, hit', 'kB after gzip', 'cold, ms', 'warm, ms'], rows);
 }

@@ -1,16 +1,28 @@
-/** The response cache's own benchmarks, which print for themselves. */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
+/** The response cache in Node: what a hit and a decision cost, and how many bytes are hit. */
 import { fileURLToPath } from 'node:url';
 
-const SCRIPTS = ['http-decision.mjs', 'http-bytes.mjs'];
+import { byteHitRatios } from './http-bytes.mjs';
+import { versionsOf } from './machine.mjs';
+import { figure, printHead, printTable } from './report.mjs';
+import { runNode } from './rounds.mjs';
 
-/** Runs them one after the other. */
-export async function runHttp() {
-  for (const script of SCRIPTS) {
-    const file = fileURLToPath(new URL(script, import.meta.url));
-    const [code] = await once(spawn(process.execPath, [file], { stdio: 'inherit' }), 'exit');
-    if (code !== 0) throw new Error(`${script} ended with ${code}`);
-  }
-  return { scripts: SCRIPTS };
+const ABOUT = `Microseconds of CPU time (http-decision.mjs), and the requested bytes that a cache of 3 % of all bytes
+had (http-bytes.mjs).`;
+
+/** Measures the response cache and returns the report. */
+export async function runHttp({ rounds, environment }) {
+  const script = fileURLToPath(new URL('http-decision.mjs', import.meta.url));
+  const us = await runNode(script, { rounds }, environment);
+  const bytes = await byteHitRatios({ seed: 1, policies: ['frecency'] }, 0.03);
+  printHead('http', ABOUT);
+  const row = (what, own, name, other) => [what, figure(own), `${name}: ${figure(other)}`];
+  const rows = [
+    row('a hit of 10 kB from memory, µs', us.hit, 'undici', us.undiciHit),
+    row('deciding whether it is fresh, µs', us.decision, 'http-cache-semantics', us.keptPolicy),
+    row('requested bytes that are hit, %', bytes.frecency, 'lru-cache', bytes['lru-cache']),
+  ];
+  return {
+    tables: [printTable(['', 'Tidecache', 'Other'], rows)],
+    versions: versionsOf(['undici', 'http-cache-semantics', 'lru-cache']),
+  };
 }

@@ -8,20 +8,11 @@ import { fileURLToPath } from 'node:url';
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..');
 const readJson = (file) => JSON.parse(readFileSync(path.join(root, file), 'utf8'));
 
-const PEERS = [
-  'lru-cache',
-  'mnemonist',
-  '@neophi/sieve-cache',
-  'quick-lru',
-  'lru.min',
-  'tiny-lru',
-  'toad-cache',
-  'transitory',
-  'keyv',
-  'cache-manager',
-  'cacheable',
-  'ws',
-];
+/** Returns the versions of installed packages, by name. */
+export const versionsOf = (names) =>
+  Object.fromEntries(
+    names.map((name) => [name, readJson(`node_modules/${name}/package.json`).version]),
+  );
 
 /** Returns the description that goes to the head of a report and into the JSON file. */
 export function describeMachine(packageFolder, args) {
@@ -30,23 +21,21 @@ export function describeMachine(packageFolder, args) {
   for (const file of ['index.js', 'core.wasm', 'cluster.js']) {
     build.update(readFileSync(path.join(packageFolder, file)));
   }
-  const versions = PEERS.map((name) => [
-    name,
-    readJson(`node_modules/${name}/package.json`).version,
-  ]);
   return {
     date: new Date().toISOString(),
     command: ['node benches/js/main.mjs', ...args].join(' '),
+    // The arguments that change a figure.
+    settings: args.filter(
+      (word, at) =>
+        /^--(quick|full|rounds|cells)/.test(word) || /^--(rounds|cells)$/.test(args[at - 1]),
+    ),
     cpu: cpu?.model.trim() ?? 'unknown',
     cores: os.cpus().length,
     memoryGb: Math.round(os.totalmem() / 2 ** 30),
     system: `${os.platform()} ${os.release()} ${os.arch()}`,
     node: process.versions.node,
     v8: process.versions.v8,
-    packages: {
-      tidecache: JSON.parse(readFileSync(path.join(packageFolder, 'package.json'))).version,
-      ...Object.fromEntries(versions),
-    },
+    version: JSON.parse(readFileSync(path.join(packageFolder, 'package.json'))).version,
     build: build.digest('hex').slice(0, 12),
     loadAtStart: os.loadavg()[0],
   };
@@ -54,9 +43,8 @@ export function describeMachine(packageFolder, args) {
 
 /** Prints the description. */
 export function printMachine(machine) {
-  const { cpu, cores, memoryGb, node, packages, build, date, command, loadAtStart } = machine;
-  const names = Object.entries(packages).map(([name, version]) => `${name} ${version}`);
-  console.log(`${command}\n${date}, Node ${node}, ${names.join(', ')}, build ${build}`);
+  const { cpu, cores, memoryGb, node, version, build, date, command, loadAtStart } = machine;
+  console.log(`${command}\n${date}, Node ${node}, tidecache ${version}, build ${build}`);
   console.log(
     `${cpu}, ${cores} cores, ${memoryGb} GB, load ${loadAtStart.toFixed(1)} at the start`,
   );

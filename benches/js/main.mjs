@@ -1,9 +1,10 @@
 /**
  * The benchmarks. `cargo xtask bench ARGUMENTS` builds the package and runs this.
  *
- *     node benches/js/main.mjs                    within 45 minutes on two quiet cores
- *     node benches/js/main.mjs --quick            within ten: sizes 1k and 100k, one skew, shorter
- *     node benches/js/main.mjs --full             every size and skew against every peer; hours
+ *     node benches/js/main.mjs                    the parts that need no server
+ *     node benches/js/main.mjs --docs             all parts of the documents, and writes their tables
+ *     node benches/js/main.mjs --quick            fewer sizes, and shorter
+ *     node benches/js/main.mjs --full             also the cases that no page shows; hours
  *     node benches/js/main.mjs --only sync,size   some parts: sync, promise, memory, native, startup,
  *                                                 growth, size; and those that are left out
  *                                                 otherwise: cluster, node, http, client-cost,
@@ -15,7 +16,7 @@
  *         --policies A,B      ours in `sync`: lru, sieve and adaptive unless given
  *         --against A,B       peers in `sync`: all unless given
  *         --json FILE         keeps every single measurement; an interrupted run goes on from there
- *         --docs              writes the tables of docs/benchmarks.md and its picture
+ *         --docs              with the other options: writes the tables of the parts that ran
  *
  * With `TIDECACHE_BENCH_KEYS=random` in the environment keys are not numbered one after the other;
  * with `path`, `url` or `json` they are long.
@@ -32,7 +33,7 @@ import { parseArgs } from 'node:util';
 import { runBytes } from './bytes.mjs';
 import { runClientCost } from './client-cost.mjs';
 import { runCluster } from './cluster.mjs';
-import { writeDocs } from './docs.mjs';
+import { documentedParts, writeDocs } from './docs.mjs';
 import { runGrowth } from './growth.mjs';
 import { runHttp } from './http.mjs';
 import { runWorker } from './http-worker.mjs';
@@ -87,7 +88,7 @@ const OURS = 'tidecache:';
 const CELL_MS = 300;
 const QUICK_CELL_MS = 150;
 
-function readArguments(args) {
+async function readArguments(args) {
   const text = { type: 'string' };
   const flag = { type: 'boolean', default: false };
   const options = {
@@ -109,8 +110,9 @@ function readArguments(args) {
     json: text,
   };
   const { values } = parseArgs({ args, options });
-  const parts =
-    values.only?.split(',') ?? Object.keys(PARTS).filter((part) => !ASKED_FOR.includes(part));
+  const usual = Object.keys(PARTS).filter((part) => !ASKED_FOR.includes(part));
+  const isForPages = values.docs && !values.quick && !values.full;
+  const parts = values.only?.split(',') ?? (isForPages ? await documentedParts() : usual);
   if (values.browser && !parts.includes('browser')) parts.push('browser');
   for (const part of parts) {
     if (!(part in PARTS)) {
@@ -158,7 +160,7 @@ function onProgress(text) {
 }
 
 async function main(args) {
-  const { parts, json, docs, ...options } = readArguments(args);
+  const { parts, json, docs, ...options } = await readArguments(args);
   const folder = await copyPackage();
   try {
     const machine = describeMachine(folder, args);
@@ -170,12 +172,15 @@ async function main(args) {
       TIDECACHE_BENCH_CLUSTER: url('cluster.js'),
     };
     for (const part of parts) {
+      const began = performance.now();
       const report = await PARTS[part]({ ...options, folder, environment, onProgress, journal });
       journal.report(part, report, os.loadavg()[0]);
+      console.log(`\n${part} took ${Math.round((performance.now() - began) / 1000)} s`);
+      // After each part, so that a later one that fails loses nothing.
+      if (docs) await writeDocs(journal);
     }
     const load = os.loadavg()[0].toFixed(1);
     console.log(`\nload ${load} at the end; what runs here counts as one`);
-    if (docs) await writeDocs(journal);
   } finally {
     await rm(folder, { recursive: true, force: true });
   }

@@ -1,81 +1,64 @@
 /** The native server beside redis-server: what a command costs it, how late, and how much memory. */
-import { printHead, printTable } from './report.mjs';
-import { runRounds } from './rounds.mjs';
+import { casesOf, figureOf, printHead, printTable } from './report.mjs';
+import { chosen, runRounds } from './rounds.mjs';
 import { benchmark, fill, readBySockets } from './node-load.mjs';
 import { buildServer, redisVersion, Server } from './node-servers.mjs';
-import { compare, median, ROUNDS_MIN } from './statistics.mjs';
 
-const ABOUT = `redis-benchmark with 50 connections, 100,000 keys, values of 64 bytes; P commands in a pipeline.
-Microseconds of CPU time of the server a command, the kernel's for its sockets included; 'ratio' by
-that, 'by wall' by commands a second, for which the client works on the same cores. p99: the client's,
-as busy as it goes. '2 threads': ours with two, beside ours with one, for a client of two threads; each
-thread that is added makes a command dearer and the node able to do more. WebSocket: 20 connections, frames of 16 GETs, beside a bridge of Node and ws that
-passes bytes on to a redis-server, both counted. Memory: what a million entries of 64 bytes with a
-life add to the process, keys of 16 bytes included, divided by a million. Ratios are the peer's
-divided by ours: above 1 ours costs less.`;
+const ABOUT = `redis-benchmark with 50 connections, 100,000 keys, values of 64 bytes. Microseconds of the server's CPU
+time for a command, the kernel's for its sockets included. WebSocket: 20 connections, frames of 16 GETs,
+beside a bridge of Node and ws that passes bytes on to a redis-server, both counted. Memory: what a
+million entries of 64 bytes with a TTL add to the process, keys of 16 bytes included.`;
 
 const OURS = 'tidecache-node';
 const THREADED = 'tidecache-node of 2 threads';
 const PEER = 'redis-server';
 const BRIDGE = 'redis-server by a bridge';
 const KEYS = 100_000;
+/** Commands of a full run, by the length of a pipeline. */
+const COUNTS = { 1: 400_000, 16: 4_000_000 };
 
-/** Measures the servers and returns what to write into the JSON file. */
-export async function runServer(options) {
-  const { rounds, quick, onProgress, pattern } = options;
-  const program = await buildServer(onProgress);
-  const part = quick ? 4 : 1;
-  const commands = (op, pipeline, count, goal) => ({
-    name: `${op.toUpperCase()} P=${pipeline}`,
-    goal,
-    parameters: { kind: 'benchmark', op, pipeline, count: count / part },
-    contestants: [OURS, PEER],
+/** Returns all cells, with their numbers of commands divided by `part`. */
+function cellsOf(part) {
+  const commands = (op, pipeline, threads) => ({
+    name: [op.toUpperCase(), pipeline > 1 && `pipelines of ${pipeline}`, threads && '2 threads']
+      .filter(Boolean)
+      .join(', '),
+    parameters: { kind: 'benchmark', op, pipeline, threads, count: COUNTS[pipeline] / part },
+    contestants: [threads ? THREADED : OURS, PEER],
+    isExtra: threads !== undefined || (op === 'set' && pipeline === 1),
   });
-  const threaded = (op, pipeline, count) => {
-    const { name, parameters } = commands(op, pipeline, count);
-    return {
-      name: `${name}, 2 threads`,
-      goal: '',
-      parameters: { ...parameters, threads: 2 },
-      contestants: [THREADED, OURS],
-    };
-  };
-  const cells = [
-    commands('get', 1, 400_000, '1.0'),
-    commands('set', 1, 400_000, '1.0'),
-    commands('get', 16, 4_000_000, '1.5'),
-    commands('set', 16, 4_000_000, '1.5'),
-    threaded('get', 1, 400_000),
-    threaded('set', 1, 400_000),
-    threaded('get', 16, 4_000_000),
-    threaded('set', 16, 4_000_000),
+  return [
+    ...[undefined, 2].flatMap((threads) =>
+      [1, 16].flatMap((pipeline) => ['get', 'set'].map((op) => commands(op, pipeline, threads))),
+    ),
     {
       name: 'GET by WebSocket',
-      goal: '2',
       parameters: { kind: 'sockets', count: 1_600_000 / part },
       contestants: [OURS, BRIDGE],
+      isExtra: true,
     },
-    {
-      name: 'memory 1M',
-      goal: '1.25',
-      parameters: { kind: 'memory', count: 1_000_000 },
-      contestants: [OURS, PEER],
-    },
-  ].filter(({ name }) => pattern.test(name));
+    { name: 'memory', parameters: { kind: 'memory', count: 1_000_000 }, contestants: [OURS, PEER] },
+  ];
+}
+
+/** Measures the servers and returns the report. */
+export async function runServer(options) {
+  const program = await buildServer(options.onProgress);
+  const cells = chosen(cellsOf(options.extent === 'full' ? 1 : 4), options);
   const measure = ({ who, kind, ...parameters }) =>
     withServer(who, program, (server) => KINDS[kind](server, parameters));
-  const results = await runRounds({ ...options, part: 'node', measure, cells, count: rounds });
+  const count = options.rounds;
+  const results = await runRounds({ ...options, part: 'node', measure, cells, count });
   printHead('node', ABOUT);
-  const table = printTable(
-    HEADS,
-    cells.flatMap((cell, at) => rowsOf(cell, results[at])),
-  );
-  if (rounds < ROUNDS_MIN) console.log(`no ratio from fewer than ${ROUNDS_MIN} rounds`);
+  const rows = cells.map(({ name, contestants }, at) => {
+    const [title, ...field] =
+      name === 'memory' ? ['bytes per entry', 'bytes'] : [`${name}, µs`, 'cpuNs', 1e3];
+    return [title, ...contestants.map((who) => figureOf(results[at], who, ...field))];
+  });
   return {
-    about: ABOUT,
+    tables: [printTable(['', OURS, PEER], rows)],
+    cases: casesOf(cells, results),
     versions: { 'redis-server': await redisVersion() },
-    tables: [table],
-    results,
   };
 }
 
@@ -120,28 +103,3 @@ const KINDS = {
     return { bytes: ((await server.memory()) - before) / count };
   },
 };
-
-const HEADS = ['what', 'ours', 'peer', 'ratio', 'least-most', 'by wall', 'goal'];
-
-function rowsOf({ name, parameters, contestants, goal }, rounds) {
-  const [ours, peer] = contestants;
-  const row = (what, field, unit, target) => {
-    const of = (who) => (median(rounds.map((round) => round[who][field])) / unit).toFixed(2);
-    const ratio = compare(rounds, ours, peer, field);
-    const wall = field === 'cpuNs' ? compare(rounds, ours, peer, 'wallNs') : undefined;
-    return [
-      what,
-      of(ours),
-      of(peer),
-      ratio?.median.toFixed(2) ?? '-',
-      ratio === undefined ? '' : `${ratio.least.toFixed(2)}-${ratio.greatest.toFixed(2)}`,
-      wall?.median.toFixed(2) ?? '',
-      target,
-    ];
-  };
-  if (parameters.kind === 'memory') return [row('bytes an entry, 1M', 'bytes', 1, goal)];
-  const cpu = row(`${name}, µs`, 'cpuNs', 1000, goal);
-  // A client of one pipeline measures how late its last answer is, not each.
-  if (parameters.pipeline !== 1) return [cpu];
-  return [cpu, row(`${name}, p99 ms`, 'p99Ms', 1, parameters.threads ? '' : '0.83')];
-}

@@ -9,11 +9,11 @@ import { median, spread } from './statistics.mjs';
 const ABOUT = `Milliseconds that the threads of Chromium ran, by its tracing, in pages that have nothing kept;
 the median of the rounds, and the least and greatest.`;
 
-/** What is measured, with its name in the table and its goal. */
+/** What is measured, with its name in the table. */
 const FIGURES = {
-  interactive: ['all threads, until the first panel answers', 300],
-  task: ['a million entries: the longest task of the page', 50],
-  frame: ['a million entries: 95 % of the frames', 20],
+  interactive: 'all threads, until the first panel answers',
+  task: 'a million entries: the longest task of the page',
+  frame: 'a million entries: 95 % of the frames',
 };
 /** Frames that are looked at once all entries are there. */
 const FRAMES = 300;
@@ -42,13 +42,13 @@ export async function runPlayground({ rounds, onProgress, journal }) {
 }
 
 function printFigures(measured) {
-  const rows = Object.entries(FIGURES).map(([figure, [name, goal]]) => {
+  const rows = Object.entries(FIGURES).map(([figure, name]) => {
     const times = measured.map((round) => round[figure]);
     const { least, greatest } = spread(times);
     const range = `${least.toFixed(1)}-${greatest.toFixed(1)}`;
-    return [name, median(times).toFixed(1), range, String(goal)];
+    return [name, median(times).toFixed(1), range];
   });
-  return printTable(['work', 'ms', 'least-most', 'goal, at most'], rows);
+  return printTable(['work', 'ms', 'least-most'], rows);
 }
 
 /** A page of its own has a context of its own: no cache, no service worker. */

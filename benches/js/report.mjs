@@ -15,6 +15,28 @@ export function printTable(heads, rows) {
   return { heads, rows };
 }
 
+/** Returns a number as tables show it: with three significant digits. */
+export const figure = (value) => value.toLocaleString('en', { maximumSignificantDigits: 3 });
+
+/** Returns the median of a contestant's `field` over the rounds of a cell, divided by `unit`. */
+export const figureOf = (rounds, who, field, unit = 1) =>
+  figure(median(rounds.map((round) => round[who][field])) / unit);
+
+/** Returns every number that the rounds of the cells have measured, as the rows of a CSV file. */
+export function casesOf(cells, results) {
+  const rows = cells.flatMap(({ name, contestants }, at) =>
+    contestants.flatMap((who) =>
+      Object.keys(results[at][0][who]).flatMap((field) => {
+        const values = results[at].map((round) => round[who][field]);
+        if (!values.every(Number.isFinite)) return [];
+        const numbers = [median(values), ...Object.values(spread(values))];
+        return [[name, who, field, ...numbers.map((value) => Number(value.toPrecision(4)))]];
+      }),
+    ),
+  );
+  return { heads: ['case', 'subject', 'measure', 'median', 'least', 'greatest'], rows };
+}
+
 /** Prints a line for each comparison that came to something. */
 export function printTotals(reports) {
   const rows = reports.filter(({ total }) => total !== undefined).map(totalRow);

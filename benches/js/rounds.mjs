@@ -10,6 +10,15 @@ import { promisify } from 'node:util';
 const run = promisify(execFile);
 
 /**
+ * Returns the cells that a run has: those that `--cells` names, or else those of the documents, and
+ * with `--full` also those with `isExtra`.
+ */
+export function chosen(cells, { pattern, extent }) {
+  const hasExtras = extent === 'full' || !pattern.test('');
+  return cells.filter(({ name, isExtra }) => pattern.test(name) && (hasExtras || !isExtra));
+}
+
+/**
  * Runs `cells` in `count` rounds by the program `script`, or by `measure`; returns for each cell an
  * array of rounds, each of which has the measurements by contestant. A round of a cell that is in
  * the journal under `part` is not run again.

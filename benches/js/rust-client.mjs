@@ -5,52 +5,54 @@ import { promisify } from 'node:util';
 
 import { crateVersions } from './native-program.mjs';
 import { redisVersion, Server } from './node-servers.mjs';
-import { printHead, printTable } from './report.mjs';
-import { runNode, runRounds } from './rounds.mjs';
-import { compare, median } from './statistics.mjs';
+import { casesOf, figure, printHead, printTable } from './report.mjs';
+import { chosen, runNode, runRounds } from './rounds.mjs';
+import { median } from './statistics.mjs';
 
 const run = promisify(execFile);
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const script = fileURLToPath(new URL('rust-client-cell.mjs', import.meta.url));
 
-const ABOUT = `1,000 keys with values of 100 characters and a TTL; 1 or 64 calls under way. Client and servers share the
-machine's cores. 'k/s': thousands of calls a second. 'CPU': microseconds of the client's process a call.
-Ratios are of calls a second, in the same round: above 1 the Rust client makes more.`;
+const ABOUT = `1,000 keys with values of 100 characters and a TTL. Client and servers share the machine's cores.`;
 
-const CRATE = 'crate redis';
-/** `twin` is the JavaScript client of the same servers. */
 const CONTESTANTS = {
-  '3 nodes': { kind: 'nodes', nodes: 3, twin: 'JS, 3 nodes' },
-  '3 nodes, 2 threads': { kind: 'nodes', nodes: 3, threads: 2, twin: 'JS, 3 nodes' },
-  '1 node': { kind: 'nodes', nodes: 1, twin: 'JS, 1 node' },
-  Redis: { kind: 'engine', twin: 'JS, Redis' },
-  [CRATE]: { kind: 'redis' },
-  'JS, 3 nodes': { kind: 'nodes', nodes: 3, isJs: true },
-  'JS, 1 node': { kind: 'nodes', nodes: 1, isJs: true },
-  'JS, Redis': { kind: 'engine', isJs: true },
+  'Rust, 3 nodes': { kind: 'nodes', nodes: 3 },
+  'JavaScript, 3 nodes': { kind: 'nodes', nodes: 3, isJs: true },
+  'Rust, Redis': { kind: 'engine' },
+  'crate redis': { kind: 'redis' },
+  'Rust, 3 nodes, 2 threads': { kind: 'nodes', nodes: 3, threads: 2, isExtra: true },
+  'Rust, 1 node': { kind: 'nodes', nodes: 1, isExtra: true },
+  'JavaScript, 1 node': { kind: 'nodes', nodes: 1, isJs: true, isExtra: true },
+  'JavaScript, Redis': { kind: 'engine', isJs: true, isExtra: true },
 };
-const HEADS = ['Rust client', 'k/s', 'CPU', 'JS k/s', 'JS CPU', 'against JS', 'against the crate'];
 
-/** Measures the clients and returns what to write into the JSON file. */
+/** Measures the clients and returns the report. */
 export async function runRustClient(options) {
-  const { rounds, quick, onProgress, pattern } = options;
-  const programs = await build(onProgress);
-  const cells = ['get', 'set']
-    .flatMap((op) => [1, 64].map((tasks) => ({ op, tasks, ms: quick ? 500 : 2000 })))
-    .map((parameters) => ({
-      name: `${parameters.op} × ${parameters.tasks}`,
-      parameters,
-      contestants: Object.keys(CONTESTANTS),
-    }))
-    .filter(({ name }) => pattern.test(name));
+  const programs = await build(options.onProgress);
+  const isFull = options.extent === 'full';
+  const contestants = Object.keys(CONTESTANTS).filter((who) => isFull || !CONTESTANTS[who].isExtra);
+  const all = [64, 1].flatMap((tasks) =>
+    ['get', 'set'].map((op) => ({
+      name: `${op}, ${tasks === 1 ? 'one by one' : `${tasks} at once`}`,
+      parameters: { op, tasks, ms: isFull ? 2000 : 500 },
+      contestants,
+      isExtra: tasks === 1,
+    })),
+  );
+  const [part, cells] = ['rust-client', chosen(all, options)];
   const measure = (parameters, environment) => measureOne(programs, parameters, environment);
-  const part = 'rust-client';
-  const results = await runRounds({ ...options, part, measure, cells, count: rounds });
+  const results = await runRounds({ ...options, part, measure, cells, count: options.rounds });
   printHead(part, ABOUT);
-  const rows = cells.flatMap(({ name }, at) => rowsOf(name, results[at]));
+  const rows = cells.map(({ name }, at) => [
+    name,
+    ...contestants.map((who) => figure(1e6 / median(results[at].map((one) => one[who].wallNs)))),
+  ]);
   const { redis } = await crateVersions(['redis']);
-  const versions = { 'redis-server': await redisVersion(), [CRATE]: redis };
-  return { about: ABOUT, versions, tables: [printTable(HEADS, rows)], results };
+  return {
+    tables: [printTable(['1,000 calls a second', ...contestants], rows)],
+    cases: casesOf(cells, results),
+    versions: { 'redis-server': await redisVersion(), 'crate redis': redis },
+  };
 }
 
 /** Returns the paths of the benchmark and of the server, by their names. */
@@ -80,26 +82,4 @@ async function measureOne(programs, { who, op, tasks, ms }, environment) {
   } finally {
     await Promise.all(servers.map((server) => server.stop()));
   }
-}
-
-function rowsOf(name, rounds) {
-  const middle = (who, field) => median(rounds.map((round) => round[who][field]));
-  const figures = (who) =>
-    who === undefined
-      ? ['', '']
-      : [1e6 / middle(who, 'wallNs'), middle(who, 'cpuNs') / 1e3].map((one) => one.toFixed(1));
-  const ratio = (who, peer) => {
-    const found = peer && peer !== who && compare(rounds, who, peer, 'wallNs');
-    if (!found) return '';
-    return `${found.median.toFixed(2)} (${found.least.toFixed(2)}-${found.greatest.toFixed(2)})`;
-  };
-  return Object.entries(CONTESTANTS)
-    .filter(([, { isJs }]) => !isJs)
-    .map(([who, { twin }]) => [
-      `${name}, ${who}`,
-      ...figures(who),
-      ...figures(twin),
-      ratio(who, twin),
-      ratio(who, CRATE),
-    ]);
 }

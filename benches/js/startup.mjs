@@ -2,12 +2,12 @@
 import { fileURLToPath } from 'node:url';
 
 import { openChromium } from './chromium.mjs';
-import { printHead, printTable } from './report.mjs';
+import { figure, printHead, printTable } from './report.mjs';
 import { runNode } from './rounds.mjs';
-import { median, spread } from './statistics.mjs';
+import { median } from './statistics.mjs';
 
 const ABOUT = `Milliseconds by the clock from the end of the import to the answer of the first awaited get, a
-process of Node or a page of Chromium for each; the median, and the least and greatest.`;
+process of Node or a page of Chromium for each; the median.`;
 
 /** Starts the package in Node and in Chromium and returns how long that took. */
 export async function runStartup({ rounds, environment, folder, onProgress, journal, quick }) {
@@ -15,29 +15,23 @@ export async function runStartup({ rounds, environment, folder, onProgress, jour
   const script = fileURLToPath(new URL('startup-cell.mjs', import.meta.url));
   const count = quick ? rounds : 4 * rounds;
   const rows = [];
-  const measure = async (name, goal, start) => {
+  const measure = async (name, start) => {
     const times = journal.find(['startup', name]) ?? [];
     while (times.length < count) {
       onProgress(`start ${times.length + 1} of ${count} in ${name}`);
       times.push(await start());
     }
     journal.add(['startup', name], times);
-    rows.push({ name, ms: median(times), ...spread(times), goal });
+    rows.push([name, figure(median(times))]);
   };
-  await measure('Node', 5, () => runNode(script, {}, environment));
+  await measure('Node', () => runNode(script, {}, environment));
   const chromium = await openChromium(folder);
   try {
-    await measure(`Chromium ${chromium.version}`, 15, chromium.start);
+    await measure('Chromium', chromium.start);
   } finally {
     await chromium.close();
   }
   onProgress('');
-  const heads = ['where', 'ms', 'least-most', 'goal, at most'];
-  const shown = rows.map(({ name, ms, least, greatest, goal }) => [
-    name,
-    ms.toFixed(1),
-    `${least.toFixed(1)}-${greatest.toFixed(1)}`,
-    String(goal),
-  ]);
-  return { about: ABOUT, tables: [printTable(heads, shown)], rows };
+  const tables = [printTable(['First `get` in', 'ms'], rows)];
+  return { tables, versions: { Chromium: chromium.version } };
 }

@@ -1,0 +1,59 @@
+/** How `cargo xtask bench --docs` writes its results into the documents. */
+import assert from 'node:assert/strict';
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import os from 'node:os';
+import path from 'node:path';
+import { test } from 'node:test';
+
+import { documentedParts, writeDocs } from '../../benches/js/docs.mjs';
+import { write } from './lib/project.mjs';
+
+const block = (part, text) => `<!-- bench:${part} -->${text}<!-- bench:end -->`;
+const pageOf = (machine, a, b) =>
+  `On ${block('machine', machine)}.\n${block('a', a)}\n${block('b', b)}\n`;
+const tableOf = (source) => `\n\n| call | ns |\n|---|---|\n| get | $1 |\n\n${source}\n\n`;
+
+const machine = {
+  cpu: 'Z80',
+  cores: 2,
+  node: '20',
+  date: '2026-01-02T03',
+  build: 'f0',
+  settings: [],
+};
+const report = {
+  tables: [{ heads: ['call', 'ns'], rows: [['get', '$1']] }],
+  cases: { heads: ['case', 'ns'], rows: [['get, "hot"', 1]] },
+  versions: { other: '1.0' },
+  headline: 'Fast.',
+};
+
+/** Writes the reports into documents of the test's own; resolves with a function that reads one. */
+async function written(context, reports) {
+  const folder = await mkdtemp(path.join(os.tmpdir(), 'tidecache-bench-'));
+  context.after(() => rm(folder, { recursive: true }));
+  await write(folder, {
+    'README.md': `Speed: ${block('a', 'old')}`,
+    'docs/page.md': pageOf('another', 'old', 'old'),
+  });
+  assert.deepEqual(await documentedParts(folder), ['a', 'b']);
+  await writeDocs({ reports, machine }, folder);
+  return (name) => readFile(path.join(folder, name), 'utf8');
+}
+
+test('a whole run writes the machine once, tables, cases and README', async (context) => {
+  const read = await written(context, { a: report, b: report });
+  const tables = ['a', 'b'].map((part) =>
+    tableOf(`\`--only ${part}\`, 2026-01-02, build f0, other 1.0.`),
+  );
+  assert.equal(await read('docs/page.md'), pageOf('Z80, 2 cores, Node 20', ...tables));
+  assert.equal(await read('docs/data/a.csv'), 'case,ns\n"get, ""hot""",1\n');
+  assert.equal(await read('README.md'), `Speed: ${block('a', 'Fast.')}`);
+});
+
+test('a run of one part names its other machine, and leaves the rest', async (context) => {
+  const read = await written(context, { b: report });
+  const table = tableOf('`--only b`, 2026-01-02, build f0, Z80, 2 cores, Node 20, other 1.0.');
+  assert.equal(await read('docs/page.md'), pageOf('another', 'old', table));
+  assert.equal(await read('README.md'), `Speed: ${block('a', 'old')}`);
+});
