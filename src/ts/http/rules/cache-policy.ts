@@ -1,7 +1,7 @@
 /**
  * A class with the interface of npm's `http-cache-semantics` that uses this package's rules.
  *
- * docs/http-disagreements.md lists the differences and the sections of the RFCs behind them. A test
+ * docs/conformance.md has the main differences and the sections of the RFCs behind them. A test
  * gives both classes the same headers and knows every difference by name.
  */
 
