@@ -1,7 +1,7 @@
 //! Entries in Redis, Valkey or NATS, for the gateway and for the Rust client.
 //!
 //! The format of entries is that of the npm package, so that all three share one cache
-//! (docs/engines.md). [`store::EntryStore`] is what an engine offers; `redis/` and `nats/`
+//! (docs/redis.md). [`store::EntryStore`] is what an engine offers; `redis/` and `nats/`
 //! implement it. Calls run in the caller's task, on any thread of a tokio runtime.
 #![cfg_attr(
     not(all(feature = "node", any(feature = "redis", feature = "nats"))),

@@ -100,7 +100,7 @@ pub(crate) struct Faults {
     pub(crate) silent: u32,
 }
 
-/// The shapes of cluster.md: nodes, N, R, W.
+/// The shapes of clusters: nodes, N, R, W.
 pub(crate) const SHAPES: [(u32, u32, u32, u32); 8] = [
     (1, 1, 1, 1),
     (2, 2, 1, 2),

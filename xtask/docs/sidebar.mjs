@@ -6,13 +6,12 @@
  */
 const GROUPS = {
   'Get started': 'start overview runtimes playground',
-  Guides:
-    'guides/server guides/memoize guides/stale guides/* guides/cluster-of-three guides/production',
+  Guides: 'guides/server guides/memoize guides/stale guides/* guides/production',
   Reference:
-    'semantics loading transactions persistence policies bytes http cluster engines node ' +
+    'semantics loading transactions persistence policies bytes http cluster redis nats node ' +
     'rust rust-cluster *',
   'Coming from': 'from-*',
-  'Guarantees and figures': 'compatibility conformance http-disagreements benchmarks',
+  'Guarantees and figures': 'compatibility conformance benchmarks',
   'The project': 'changelog design decisions contributing security',
 };
 

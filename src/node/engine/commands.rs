@@ -362,7 +362,7 @@ const NO_NODE: &[u8] = b"UNSUPPORTED this is a gateway to an engine, not a node 
     use redisEngine({ url })";
 const NO_COUNT: &[u8] = b"UNSUPPORTED engines cannot count the keys below a prefix";
 const NO_HEADER: &[u8] =
-    b"ERR a stored value must begin with a header of 20 bytes, see docs/engines.md";
+    b"ERR a stored value must begin with a header of 20 bytes, see docs/redis.md";
 const TOO_LONG: &[u8] = b"ERR the values are longer than 1 MiB together, get fewer of them";
 
 const _: () = assert!(HEADER_BYTES == 20, "as the texts say");

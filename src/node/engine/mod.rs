@@ -4,7 +4,7 @@
 //! The [`Session`](crate::cluster::session::Session) passes on commands on entries. Each runs in a
 //! task of its own, and `replies.rs` puts the replies in order. The format of
 //! entries is that of the npm package, so that servers with `tidecache/redis` or `tidecache/nats`
-//! and clients of this gateway share one cache (docs/engines.md).
+//! and clients of this gateway share one cache (docs/node.md).
 //!
 //! `commands.rs` runs the commands on any [`EntryStore`]. A gateway keeps no copies of entries, and
 //! no writes that wait.

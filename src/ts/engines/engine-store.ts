@@ -2,7 +2,7 @@
  * The commands that each engine offers; `engine-backend.ts` turns them into a backend.
  *
  * A value is stored behind a header of 20 bytes, the same in every engine and written by the native
- * gateway too (`docs/engines.md` has it as a table): 0xFF, the format (1), the codec's flags, 0,
+ * gateway too (`docs/redis.md` has it as a table): 0xFF, the format (1), the codec's flags, 0,
  * and the version: 48 bits of milliseconds, 16 bits of counter and 64 of chance, big-endian. 0xFF
  * begins no text, so that what others wrote under the same key is told from ours.
  */
