@@ -11,12 +11,15 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, test } from 'node:test';
 
+import * as esbuild from 'esbuild';
 import { build } from 'vite';
 
 import { startChromium } from '../browser/lib/browsers.mjs';
 import { serve } from '../browser/lib/server.mjs';
+import { untilInPage } from '../lib/page-waits.mjs';
 import { examplesOf, withChecks } from './lib/examples.mjs';
-import { inRoot, run, tarball, write } from './lib/project.mjs';
+import { unrunExamples } from './lib/manual.mjs';
+import { inRoot, makeProject, run, tarball, write } from './lib/project.mjs';
 
 /** So many of README's examples, from the first on, are typed in Node. */
 const FIRST = 5;
@@ -25,6 +28,8 @@ const [readme, http] = await Promise.all(
   ['README.md', 'docs/http.md'].map((paper) => readFile(inRoot(paper), 'utf8')),
 );
 const folder = await mkdtemp(path.join(tmpdir(), 'stranger-'));
+/** A project that also finds Workbox, for the workers of the manual. */
+const project = await makeProject('manual-workers');
 const browser = await startChromium();
 after(async () => {
   await browser.close();
@@ -140,4 +145,99 @@ document.title = asked.map((it) => it.headers.get('cache-status')).join();\n`;
     await shown(shownPage, 'high water and a map');
     assert.match(await shownPage.title(), /^tidecache; ?hit.*,tidecache; ?hit/);
   });
+});
+
+/** Bundles the parts as one worker; each has its own scope. */
+async function bundle(parts) {
+  const plugin = (bundler) => {
+    bundler.onResolve({ filter: /^part:/ }, ({ path: name }) => ({
+      namespace: 'part',
+      path: name.slice('part:'.length),
+    }));
+    bundler.onLoad({ filter: /./, namespace: 'part' }, ({ path: at }) => ({
+      contents: parts[at],
+      resolveDir: project,
+    }));
+  };
+  const { outputFiles } = await esbuild.build({
+    bundle: true,
+    define: { 'process.env.NODE_ENV': '"production"' },
+    logLevel: 'silent',
+    plugins: [{ name: 'parts', setup: plugin }],
+    stdin: { contents: parts.map((_, at) => `import 'part:${at}';`).join('\n') },
+    write: false,
+  });
+  return outputFiles[0].text;
+}
+
+/** Opens a page of a site with these `files`, which a test may change. */
+async function openSite(t, files) {
+  files['/'] = { body: '<p>tides', headers: { 'content-type': 'text/html' } };
+  const site = await serve(project, (name) => files[name]);
+  const context = await browser.newContext();
+  t.after(async () => {
+    await context.close();
+    await site.close();
+  });
+  const page = await context.newPage();
+  await page.goto(site.url);
+  return page;
+}
+
+/** Registers the worker, and reloads the page once that is active. */
+async function install(page) {
+  await page.evaluate(async () => void (await navigator.serviceWorker.register('/sw.js')));
+  await untilInPage(
+    page,
+    async () => (await navigator.serviceWorker.ready).active.state === 'activated',
+  );
+  await page.reload();
+}
+
+test('the worker with the module as a separate file keeps the module, and caches', async (t) => {
+  const [, { code }] = await unrunExamples('http.md');
+  const page = await openSite(t, {
+    '/sw.js': { body: await bundle([code]) },
+    '/http.wasm': { body: await readFile(path.join(project, 'node_modules/tidecache/http.wasm')) },
+    '/tides': { body: 'ebb', headers: { 'cache-control': 'max-age=86400' } },
+  });
+  await install(page);
+  assert.ok(await page.evaluate(async () => (await caches.match('/http.wasm')).ok));
+  await untilInPage(page, async () => {
+    const response = await fetch('/tides');
+    return (await response.text()) === 'ebb' && /;hit/.test(response.headers.get('cache-status'));
+  });
+});
+
+test("the worker of From Workbox routes requests and deletes only Workbox's caches", async (t) => {
+  const parts = (await unrunExamples('from-workbox.md')).map(({ code }) => code);
+  const page = await openSite(t, {
+    '/sw.js': { body: await bundle(parts) },
+    '/api/notes': { body: '' },
+  });
+  const foreign = ['module', 'workbox-precache-v2-/other/'];
+  const old = ['img', `workbox-precache-v2-${page.url()}`];
+  await page.evaluate(
+    async (names) => void (await Promise.all(names.map((name) => caches.open(name)))),
+    [...foreign, ...old],
+  );
+  await install(page);
+  const left = await page.evaluate(() => caches.keys());
+  assert.deepEqual(left.filter((name) => !name.startsWith('tidecache/')).sort(), foreign);
+  const status = await page.evaluate(async () =>
+    (await fetch('/api/notes', { method: 'POST' })).headers.get('cache-status'),
+  );
+  assert.match(status, /^tidecache;fwd=/);
+});
+
+test('the line for other bundlers lets a waiting worker take over', async (t) => {
+  const { code } = (await unrunExamples('guides/service-worker.md')).at(-1);
+  const page = await openSite(t, { '/sw.js': { body: '// old' }, '/next.js': { body: code } });
+  await install(page);
+  await page.evaluate(async () => void (await navigator.serviceWorker.register('/next.js')));
+  await untilInPage(page, async () => (await navigator.serviceWorker.ready).waiting !== null);
+  await page.evaluate(async () => {
+    (await navigator.serviceWorker.ready).waiting.postMessage({ type: 'SKIP_WAITING' });
+  });
+  await untilInPage(page, () => navigator.serviceWorker.controller.scriptURL.endsWith('/next.js'));
 });
