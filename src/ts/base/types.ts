@@ -38,7 +38,7 @@ export interface CacheOptions<V> {
   /**
    * Whether the cache stores anything. With `false` every read is a miss, so that a program needs
    * no second code path. Concurrent loads are still shared, and data that `persist` has stored
-   * stays. @defaultValue true
+   * stays. @defaultValue `true`
    */
   enabled?: boolean;
   /**

@@ -25,11 +25,11 @@ export type UpdateCallback = (apply: () => void) => void;
 export interface RegisterOptions {
   /** Called when a new version is ready. Without it, a new version waits until all tabs close. */
   readonly onUpdate?: UpdateCallback | undefined;
-  /** Called if the browser refuses the worker. Default: a warning on the console. */
+  /** Called if the browser refuses the worker. @defaultValue a warning on the console */
   readonly onError?: ((error: unknown) => void) | undefined;
-  /** The pages that the worker controls. Default: the folder of its URL. */
+  /** The pages that the worker controls. @defaultValue the folder of its URL */
   readonly scope?: string;
-  /** `'module'` for a worker with `import` statements. Default: `'classic'`. */
+  /** `'module'` for a worker with `import` statements. @defaultValue `'classic'` */
   readonly type?: 'classic' | 'module';
 }
 

@@ -17,28 +17,30 @@ type Matches = readonly (string | RegExp)[];
 /** The options of `serviceWorker`. */
 export interface ServiceWorkerOptions {
   /**
-   * The worker's source, relative to Vite's `root`. Default: sw.ts, else sw.js in `src`. If neither
-   * exists, the plugin generates the worker.
+   * The worker's source, relative to Vite's `root`. Without one, the plugin generates the worker.
+   * @defaultValue `src/sw.ts`, else `src/sw.js`
    */
   readonly source?: string | undefined;
   /**
-   * For a generated worker: the page that answers all navigations but those in `except`. Default:
-   * the page of a build that has exactly one. With `false` there is none.
+   * For a generated worker: the page that answers all navigations but those in `except`. With
+   * `false` there is none. @defaultValue the page of a build that has exactly one
    */
   readonly appShell?: string | false | { url: string; except?: Matches } | undefined;
   /** For a generated worker: the page that is shown when a navigation fails. */
   readonly offlinePage?: string | undefined;
-  /** Builds a worker that removes itself and its caches, and registers none. Default: `false`. */
+  /**
+   * Builds a worker that removes itself and its caches, and registers none. @defaultValue `false`
+   */
   readonly remove?: boolean | undefined;
-  /** The name of the built worker in `outDir`, without a folder. Default: `'sw.js'`. */
+  /** The name of the built worker in `outDir`, without a folder. @defaultValue `'sw.js'` */
   readonly fileName?: string | undefined;
-  /** The files to precache. Default: all files of the build. */
+  /** The files to precache. @defaultValue all files of the build */
   readonly include?: FilePattern | readonly FilePattern[] | undefined;
   /** Files not to precache, even if `include` names them. */
   readonly exclude?: FilePattern | readonly FilePattern[] | undefined;
-  /** A larger file is precached only if a page needs it to start. Default: `'2MB'`. */
+  /** A larger file is precached only if a page needs it to start. @defaultValue `'2MB'` */
   readonly maxFileBytes?: ByteSize | undefined;
-  /** Whether each HTML page gets a script that registers the worker. Default: `true`. */
+  /** Whether each HTML page gets a script that registers the worker. @defaultValue `true` */
   readonly register?: boolean | undefined;
 }
 

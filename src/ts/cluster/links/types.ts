@@ -131,9 +131,9 @@ export interface ReadOptions extends CallOptions {
 export interface WriteOptions extends CallOptions {
   /** TTL of the entry. @defaultValue the cache's `defaultTtl` */
   ttl?: Duration;
-  /** Stores only if no entry is held under the key; engines only. */
+  /** On engines only, stores only if no entry is held under the key. */
   ifAbsent?: boolean;
-  /** Stores only if the entry has this version, from `getEntry`; engines only. */
+  /** On engines only, stores only if the entry has this version, from `getEntry`. */
   ifVersion?: Version;
 }
 

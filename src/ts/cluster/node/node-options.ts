@@ -47,8 +47,8 @@ export interface CacheNodeOptions {
   /**
    * Tokens that give access to the node, each of printable ASCII characters without spaces. A
    * client sends one of them as its `token`; with several, tokens can be changed without an
-   * interruption. Ports that the program has attached need none. @defaultValue none: everybody who
-   * can reach the node may read and write
+   * interruption. Ports that the program has attached need none. @defaultValue none, so everybody
+   * who can reach the node may read and write
    */
   tokens?: readonly string[];
   /**

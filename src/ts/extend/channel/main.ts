@@ -15,8 +15,8 @@ export type { Duration } from '../../base/types.js';
 export type { CacheChannel, ChannelOptions } from './types.js';
 
 /**
- * Returns the value for a cache's option `channel`. Caches with the same `name`, in all tabs and
- * workers of an origin or in all threads of a process, receive each other's changes.
+ * Returns a `channel` option for tabs, workers and threads. Caches with the same `name` in an
+ * origin or a process receive each other's changes.
  */
 export function broadcast(name: string, options?: ChannelOptions): Attachable {
   readString(name, 'name');
@@ -24,7 +24,7 @@ export function broadcast(name: string, options?: ChannelOptions): Attachable {
 }
 
 /**
- * Returns the value for a cache's option `channel`, over a channel that the program provides.
+ * Returns a `channel` option for a transport that the program provides.
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: `post` or `onMessage` is missing, or an option
  * is unknown.
  */

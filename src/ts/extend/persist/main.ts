@@ -50,7 +50,7 @@ export async function load(cache: DumpedCache, snapshot: Uint8Array): Promise<nu
 }
 
 /**
- * Returns the value for a cache's option `persist`, over a store that the program provides.
+ * Returns a `persist` option for a store that the program provides.
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: `read` or `write` is missing, or an option is
  * unknown.
  */
@@ -69,17 +69,17 @@ function persistTo(target: Target, options: PersistOptions = {}): Attachable {
 }
 
 /**
- * Returns the value for a cache's option `persist` that keeps the entries in the browser's
- * IndexedDB under `name`, which several tabs may share. If IndexedDB is forbidden, the cache emits
- * `error`. If there is none, as on a server that renders the page, the entries are in memory only.
+ * Returns a `persist` option for the browser's IndexedDB. Several tabs may share one `name`. If
+ * IndexedDB is forbidden, the cache emits `error`. If there is none, as on a server that renders
+ * the page, the entries are in memory only.
  */
 export function indexedDb(name: string, options?: PersistOptions): Attachable {
   return persistTo(new IndexedDbStore(readString(name, 'name')), options);
 }
 
 /**
- * Returns the value for a cache's option `persist` that keeps the entries in this file (Node, Deno,
- * Bun). Until the cache is closed, recent changes may be in `PATH.tidecache-journal`.
+ * Returns a `persist` option for a file (Node, Deno, Bun). Until the cache is closed, recent
+ * changes may be in `PATH.tidecache-journal`.
  * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: this runtime has no files.
  */
 export function file(path: string, options?: PersistOptions): Attachable {

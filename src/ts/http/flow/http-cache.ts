@@ -35,11 +35,14 @@ export interface HandlerOptions {
    */
   routes?: readonly AnyRoute[];
   /**
-   * Answers requests that no route matches: a strategy or a function like `fetch`. Default
-   * `new HttpSemantics()`.
+   * Answers requests that no route matches: a strategy or a function like `fetch`.
+   * @defaultValue `new HttpSemantics()`
    */
   fallback?: Strategy | FetchFunction;
-  /** Timeout of the network for all strategies; a strategy's own applies if it is shorter. */
+  /**
+   * Timeout of the network for all strategies; a strategy's own applies if it is shorter.
+   * @defaultValue no limit
+   */
   networkTimeoutSeconds?: number;
   /** A precached page that is shown when a navigation fails. */
   offlinePage?: string;

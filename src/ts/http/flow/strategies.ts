@@ -109,8 +109,8 @@ export class HttpSemantics extends Strategy {
 }
 
 /**
- * Asks the network. If it fails or sends no first byte within `networkTimeoutSeconds`, serves the
- * stored response.
+ * Asks the network, and serves the stored response if that fails. A network that sends no first
+ * byte within `networkTimeoutSeconds` has failed.
  */
 export class NetworkFirst extends Strategy {
   constructor(options: StrategyOptions = {}) {

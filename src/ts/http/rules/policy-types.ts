@@ -26,11 +26,13 @@ export interface PolicyResponse<Value = string> {
 
 /** Options with the names of `http-cache-semantics`. */
 export interface PolicyOptions {
-  /** Whether several users share the cache. Default true. */
+  /** Whether several users share the cache. @defaultValue `true` */
   readonly shared?: boolean | undefined;
-  /** The heuristic lifetime, as a part of the time since the last modification. Default 0.1. */
+  /**
+   * The heuristic lifetime, as a part of the time since the last modification. @defaultValue `0.1`
+   */
   readonly cacheHeuristic?: number | undefined;
-  /** Lifetime of `immutable` responses without one, in milliseconds. Default one day. */
+  /** Lifetime of `immutable` responses without one, in milliseconds. @defaultValue one day */
   readonly immutableMinTimeToLive?: number | undefined;
   /** Whether the meaningless pair `pre-check=, post-check=` cancels the restrictions beside it. */
   readonly ignoreCargoCult?: boolean | undefined;

@@ -100,17 +100,23 @@ export interface OpaqueOptions {
 
 /** Options of every strategy. Names that Workbox also has mean the same. */
 export interface StrategyOptions {
-  /** Name of the cache. Strategies with the same name share it. Default `'default'`. */
+  /** Name of the cache. Strategies with the same name share it. @defaultValue `'default'` */
   cacheName?: string;
   /** The hooks, in order. */
   plugins?: readonly Plugin[];
-  /** Most entries in this cache. */
+  /** Most entries in this cache. @defaultValue that of `createCache` */
   maxEntries?: number;
-  /** Most bytes in this cache, bodies and heads. Default: that of `createCache`. */
+  /** Most bytes in this cache, bodies and heads. @defaultValue that of `createCache` */
   maxBytes?: ByteSize;
-  /** Entries that are older are not served by any strategy; they are fetched again if it may. */
+  /**
+   * Entries that are older are not served by any strategy; they are fetched again if it may.
+   * @defaultValue no limit
+   */
   maxAgeSeconds?: number;
-  /** How long to wait for the first byte of the body before the cache answers instead. */
+  /**
+   * How long to wait for the first byte of the body before the cache answers instead.
+   * @defaultValue no limit
+   */
   networkTimeoutSeconds?: number;
   /** Options for `fetch`. */
   fetchOptions?: RequestInit;
@@ -126,15 +132,19 @@ export interface StrategyOptions {
 export interface HttpSemanticsOptions extends StrategyOptions {
   /**
    * How long a stale response may be served when the origin fails; the response may allow longer.
+   * @defaultValue what the response allows
    */
   staleIfError?: Duration;
-  /** How long a stale response is served while a new one is fetched. */
+  /**
+   * How long a stale response is served while a new one is fetched.
+   * @defaultValue what the response allows
+   */
   staleWhileRevalidate?: Duration;
   /** TTL of responses that have neither a lifetime nor a `Last-Modified`. */
   defaultTtl?: Duration;
   /**
    * Heuristic TTL of a response without one, as a part of the time between its last modification
-   * and its arrival. Default 0.1.
+   * and its arrival. @defaultValue `0.1`
    */
   heuristicFraction?: number;
 }
@@ -221,42 +231,44 @@ export type StorageOption =
 
 /** Options of {@link createCache}. */
 export interface HttpCacheOptions {
-  /** Name of the storage. Caches with the same name share it. Default `'tidecache'`. */
+  /** Name of the storage. Caches with the same name share it. @defaultValue `'tidecache'` */
   name?: string;
-  /** Most bytes of each `cacheName`. Default `'50MB'`. */
+  /** Most bytes of each `cacheName`. @defaultValue `'50MB'` */
   maxBytes?: ByteSize;
-  /** Most entries of each `cacheName`. Default: no limit. */
+  /** Most entries of each `cacheName`. @defaultValue no limit */
   maxEntries?: number;
-  /** Which responses are evicted when a cache is full. Default `'frecency'`. */
+  /** Which responses are evicted when a cache is full. @defaultValue `'frecency'` */
   evictionPolicy?: HttpEvictionPolicy;
   /**
    * Whether several users share it, as in a proxy. Then `private` responses are not stored.
    * Responses that set a cookie, and those without a lifetime to requests with `Cookie` or
-   * `Authorization`, are stored only if they are `public`. Default false.
+   * `Authorization`, are stored only if they are `public`. @defaultValue `false`
    */
   shared?: boolean;
   /**
    * Whether a shared cache stores everything that RFC 9111 allows. Then one user's cookies may
-   * reach the next, and so may their pages when the origin fails. Default false.
+   * reach the next, and so may their pages when the origin fails. @defaultValue `false`
    */
   permissive?: boolean;
   /**
    * Returns the user to whom the response belongs; other users never get it. Without it, or where
    * it returns nothing, requests with the same `Authorization` and `Cookie` belong to one user,
-   * unless `shared`.
+   * unless `shared`. @defaultValue by `Authorization` and `Cookie`
    */
   partition?: (request: Request) => string | undefined | Promise<string | undefined>;
-  /** The name in the `Cache-Status` field of responses; false: no field. */
+  /**
+   * The name in the `Cache-Status` field of responses; false: no field. @defaultValue `'tidecache'`
+   */
   cacheStatus?: string | false;
   /** Called for each event. Its errors are ignored. */
   on?: (event: HttpCacheEvent) => void;
-  /** Where responses are stored. Default `'auto'`. */
+  /** Where responses are stored. @defaultValue `'auto'` */
   storage?: StorageOption;
   /** Fields of RFC 9213, such as `CDN-Cache-Control`. The first one that a response has applies. */
   targets?: readonly string[];
-  /** The function that asks the network. Default: the platform's `fetch`. */
+  /** The function that asks the network. @defaultValue the platform's `fetch` */
   fetch?: FetchFunction;
-  /** Milliseconds since 1970. Default `Date.now`. */
+  /** Milliseconds since 1970. @defaultValue `Date.now` */
   clock?: { now(): number };
 }
 

@@ -56,15 +56,15 @@ export interface UndiciResult extends UndiciValue {
 
 /** Options of {@link UndiciStore}. */
 export interface UndiciStoreOptions {
-  /** Most bytes, bodies and heads. Default `'50MB'`. */
+  /** Most bytes, bodies and heads. @defaultValue `'50MB'` */
   maxBytes?: ByteSize;
-  /** Most responses. Default: no limit. */
+  /** Most responses. @defaultValue no limit */
   maxEntries?: number;
-  /** Most bytes of one body; longer ones are not stored. Default: a twentieth of `maxBytes`. */
+  /** Most bytes of one body; longer ones are not stored. @defaultValue a twentieth of `maxBytes` */
   maxEntryBytes?: ByteSize;
-  /** Which responses are evicted when the store is full. Default `'frecency'`. */
+  /** Which responses are evicted when the store is full. @defaultValue `'frecency'` */
   evictionPolicy?: HttpEvictionPolicy;
-  /** Clock in milliseconds since the epoch. Default `Date`. */
+  /** Clock in milliseconds since the epoch. @defaultValue `Date` */
   clock?: { now(): number };
 }
 
