@@ -185,7 +185,7 @@ test('its search has guides first, and the API where no guide fits', async () =>
     const [first] = await search(page, words);
     assert.match(first, /^\/(?:guides\/|start)/, words);
   }
-  assert.match((await search(page, 'UndiciStoreOptions'))[0], /^\/api\//);
+  assert.match((await search(page, 'UndiciStoreOptions'))[0], /^\/api[./]/);
   await close();
 });
 

@@ -144,8 +144,10 @@ function indexOf(modules) {
   });
   const imports = ['## By import', '', 'Types are on the page of each import.', ''];
   imports.push('| import | classes and functions |', '|---|---|', ...all);
-  const lead = 'What the package exports. Methods without an import are those of `TTLCache`.';
-  return `${['# API', lead, ...tables, imports.join('\n')].join('\n\n')}\n`;
+  const lead =
+    'These pages have the full types and comments of [the API](../api.md). ' +
+    'Methods without an import are those of `TTLCache`.';
+  return `${['# Types and comments', lead, ...tables, imports.join('\n')].join('\n\n')}\n`;
 }
 
 /** Returns the first sentence of a comment, fit for a cell of a table. */

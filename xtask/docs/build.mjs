@@ -1,8 +1,9 @@
 /**
  * Makes the site of the documentation, target/docs, which any static server can serve:
  *
- * 1. docs/ and the README become pages (pages.mjs), listed beside each page (sidebar.mjs); TypeDoc
- *    writes those of the API from the declarations in pkg/, with an index by task (api.mjs).
+ * 1. docs/api.md is written anew (reference.mjs). docs/ and the README become pages (pages.mjs),
+ *    listed beside each page (sidebar.mjs); TypeDoc writes one for each export from the
+ *    declarations in pkg/, with an index by task (api.mjs).
  * 2. VitePress makes HTML of them, with a search that runs in the page.
  * 3. rustdoc's pages go below rust/, the playground below play/.
  * 4. Every link is checked (links.mjs); a broken one fails.
@@ -16,6 +17,7 @@ import { fileURLToPath } from 'node:url';
 import { writeApi } from './api.mjs';
 import { brokenLinks } from './links.mjs';
 import { firstExample, writePages } from './pages.mjs';
+import { writeReference } from './reference.mjs';
 import { sidebar } from './sidebar.mjs';
 import { inRoot, run, tools } from './tools.mjs';
 
@@ -51,6 +53,7 @@ export async function build() {
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
+  writeReference();
   const { checked, count } = await build();
   console.log(`target/docs: ${count} files, ${checked} links and none of them broken`);
 }

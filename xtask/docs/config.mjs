@@ -20,7 +20,7 @@ function slugify(text) {
 function boostDocument(address) {
   if (/\/(?:guides\/|start\.)/.test(address)) return 4;
   if (/\/rust[.-]/.test(address)) return 0.5;
-  const last = /\/(?:api\/|from-|benchmarks|changelog|contributing|decisions|design|security)/;
+  const last = /\/(?:api[./]|from-|benchmarks|changelog|contributing|design|security)/;
   return last.test(address) ? 0.2 : 1;
 }
 
@@ -28,7 +28,7 @@ const page = (text, link) => ({ text, link });
 
 export default defineConfig({
   title: 'tidecache',
-  description: 'One cache for every JavaScript runtime, and for Rust',
+  description: 'A cache for one process, for a cluster and for HTTP responses',
   base: process.env.DOCS_BASE ?? '/',
   outDir: process.env.DOCS_OUT,
   head: [['link', { rel: 'icon', href: 'data:,' }]],
@@ -48,7 +48,9 @@ export default defineConfig({
     },
     nav: [
       page('Start', '/start'),
-      page('API', '/api/index'),
+      page('Why', '/why'),
+      page('API', '/api.html'),
+      page('Types', '/api/index'),
       { ...page('Rust', '/rust/tidecache/index.html'), target: '_self' },
       page('Playground', '/playground'),
     ],

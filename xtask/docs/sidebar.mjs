@@ -5,14 +5,15 @@
  * place of their own; a page that is named and not there is left out.
  */
 const GROUPS = {
-  'Get started': 'start overview runtimes playground',
-  Guides: 'guides/server guides/memoize guides/stale guides/* guides/production',
-  Reference:
-    'semantics loading transactions persistence policies bytes http cluster redis nats node ' +
-    'rust rust-cluster *',
-  'Coming from': 'from-*',
-  'Guarantees and figures': 'compatibility conformance benchmarks',
-  'The project': 'changelog design decisions contributing security',
+  Start: 'start why api playground overview',
+  Guides: 'guides/server guides/memoize guides/browser guides/service-worker guides/*',
+  'One process': 'semantics loading policies persistence bytes monitoring errors',
+  HTTP: 'http conformance adapters',
+  'Shared caches': 'cluster redis nats node',
+  Rust: 'rust rust-cluster',
+  'Moving from': 'from-lru-cache from-keyv from-workbox from-*',
+  Facts: 'runtimes benchmarks compatibility design *',
+  'The project': 'changelog contributing security',
 };
 
 /** Returns the groups for VitePress. `titles` has the title of each page by its name. */

@@ -57,6 +57,7 @@ const KEPT = 'max-age=10, stale-while-revalidate=600';
 async function pageOf(markdown) {
   const { marked } = await import('marked');
   const palette = await readFile(path.join(root, 'www/style/palette.css'), 'utf8');
+  const text = markdown.replace(/^---\n[^]*?\n---\n/, ''); // settings for the built site
   return `<!doctype html><html lang="en"><title>The manual of Tidecache</title>
 <meta name="viewport" content="width=device-width, initial-scale=1"><script src="/theme.js"></script>
 <style>${palette}
@@ -65,7 +66,7 @@ body { color: var(--ink); background: var(--paper) } a { color: var(--sea) } img
 pre, table { display: block; overflow: auto } pre { padding: 1rem; background: var(--card) }
 td, th { padding: .3rem .6rem; border-bottom: 1px solid var(--line); text-align: left }
 </style><nav><a href="/index.md">All pages</a> · <a href="/">Playground</a></nav>
-<main>${marked.parse(markdown).replace(/<(h[2-4])>(.*)<\/\1>/g, withAnchor)}</main>`;
+<main>${marked.parse(text).replace(/<(h[2-4])>(.*)<\/\1>/g, withAnchor)}</main>`;
 }
 
 function withAnchor(_, tag, title) {
