@@ -5,7 +5,7 @@ import { NatsServers } from '../../tests/engines/lib/nats-servers.mjs';
 import { versionsOf } from './machine.mjs';
 import { buildServer, Server } from './node-servers.mjs';
 import { casesOf, figureOf, printHead, printTable } from './report.mjs';
-import { runRounds } from './rounds.mjs';
+import { chosen, runRounds } from './rounds.mjs';
 
 const script = fileURLToPath(new URL('client-cost-cell.mjs', import.meta.url));
 
@@ -14,21 +14,21 @@ process, all its threads. 'NATS client' sends the requests of a key-value get an
 @nats-io/nats-core.`;
 
 const CLIENTS = [
-  'ioredis',
-  'redisEngine, ioredis',
-  'node-redis',
-  'redisEngine, node-redis',
-  'NATS client',
-  'natsEngine, connection',
-  'natsEngine, servers',
-  'three nodes',
+  { name: 'ioredis' },
+  { name: 'redisEngine, ioredis' },
+  { name: 'node-redis', isExtra: true },
+  { name: 'redisEngine, node-redis', isExtra: true },
+  { name: 'NATS client' },
+  { name: 'natsEngine, connection' },
+  { name: 'natsEngine, servers', isExtra: true },
+  { name: 'three nodes' },
 ];
 const CALLS = ['get', 'set'];
 
 /** Measures the clients that `--cells` names, and returns the report. */
 export async function runClientCost(options) {
-  const { rounds, extent, onProgress, pattern } = options;
-  const contestants = CLIENTS.filter((who) => pattern.test(who));
+  const { rounds, quick, onProgress } = options;
+  const contestants = chosen(CLIENTS, options).map(({ name }) => name);
   const program = await buildServer(onProgress);
   const servers = [];
   try {
@@ -42,7 +42,7 @@ export async function runClientCost(options) {
       redis: `redis://127.0.0.1:${redis.respPort}`,
       nodes: nodes.map(({ ws }) => ws),
     };
-    const parameters = { urls, tasks: 64, ms: extent === 'full' ? 1200 : 600 };
+    const parameters = { urls, tasks: 64, ms: quick ? 500 : 1200 };
     const [part, cells] = ['client-cost', [{ name: 'get and set', parameters, contestants }]];
     const [results] = await runRounds({ ...options, part, script, cells, count: rounds });
     printHead(part, ABOUT);
@@ -57,7 +57,7 @@ export async function runClientCost(options) {
     return {
       tables: [printTable(['µs of CPU', ...CALLS], rows)],
       cases: casesOf(calls, byCall),
-      versions: versionsOf(['ioredis', 'redis', '@nats-io/nats-core']),
+      versions: versionsOf(['ioredis', '@nats-io/nats-core']),
     };
   } finally {
     await Promise.all(servers.map((server) => server.stop()));

@@ -48,21 +48,16 @@ const contestants = ({ serviceWorker, VitePWA }) => [
   ...['http', 'http/lite'].map((entry) => ({
     name: `tidecache/${entry}`,
     peer: 'pwa with a route',
-    asked: ['file', 'route'],
+    asked: ['route'],
     plugin: () => serviceWorker({ source: `${path.basename(entry)}.js` }),
   })),
   {
     name: 'pwa with a route',
-    asked: ['file', 'route'],
+    asked: ['route'],
     plugin: () => VitePWA({ manifest: false, workbox: { runtimeCaching: [ROUTE] } }),
   },
 ];
-const HITS = {
-  script: 'imported script',
-  page: 'page',
-  file: 'precached file',
-  route: 'route',
-};
+const HITS = { script: 'imported script', page: 'page', route: 'route' };
 
 /** Builds, installs and measures the workers, and returns the report. */
 export async function runWorker({ folder, rounds, extent, onProgress }) {
@@ -132,9 +127,9 @@ async function buildApp({ build }, root, { name, plugin }) {
     gzip += gzipSync(await readFile(path.join(outDir, file)), { level: 9 }).length;
   }
   const chunks = (await readdir(path.join(outDir, 'assets'))).filter((one) => /^part/.test(one));
-  const file = chunks.map((one) => `/assets/${one}`);
+  const script = chunks.map((one) => `/assets/${one}`);
   const route = Array.from({ length: WARM_HITS + 1 }, (_, at) => `/data/${at}`);
-  return { outDir, gzip, urls: { file, script: file, page: ['/index.html'], route } };
+  return { outDir, gzip, urls: { script, page: ['/index.html'], route } };
 }
 
 /** Gives each app its `times`, by what is asked for; returns the version of the browser. */
