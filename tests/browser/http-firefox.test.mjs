@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
+import { matrix } from '../package/lib/matrix.mjs';
 import { startFirefox } from './lib/browsers.mjs';
 import { startHttpSite } from './lib/http-site.mjs';
 
@@ -12,6 +13,7 @@ after(async () => {
   await site.close();
 });
 
+const version = (await browser.version()).split('/').at(-1);
 const page = await browser.newPage();
 await page.goto(site.url);
 await page.evaluate(() => globalThis.started);
@@ -37,7 +39,9 @@ test('Firefox: a response is stored, and a part is cut from it', async () => {
   assert.deepEqual([part.status, part.body], [206, 'first']);
 });
 
-test('Firefox: without a network the page loads again', async () => {
+const row = matrix('http-firefox');
+const name = 'Firefox: without a network the page loads again';
+row({ runtime: 'Firefox', version, by: 'a service worker, offline', name }, async () => {
   const seen = await get('/data/a');
   await page.evaluate(() => globalThis.ask('stats'));
   site.isDown = true;

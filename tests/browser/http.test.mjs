@@ -4,6 +4,7 @@ import { after, test } from 'node:test';
 
 import { untilInPage } from '../lib/page-waits.mjs';
 import { until } from '../lib/wait.mjs';
+import { matrix } from '../package/lib/matrix.mjs';
 import { startChromium } from './lib/browsers.mjs';
 import { startHttpSite } from './lib/http-site.mjs';
 
@@ -55,7 +56,13 @@ async function killWorkers(page) {
   await client.detach();
 }
 
-test('without a network the page loads again, and what it has seen', () =>
+const row = matrix('http-chromium');
+const inChromium = {
+  runtime: 'Chromium',
+  version: browser.version(),
+  by: 'a service worker, offline',
+};
+row({ ...inChromium, name: 'without a network the page loads again, and what it has seen' }, () =>
   visit(async (page) => {
     const seen = await get(page, '/data/a');
     await ask(page);
@@ -69,7 +76,8 @@ test('without a network the page loads again, and what it has seen', () =>
     assert.match(again.said, /^tidecache;hit;ttl=/);
     await assert.rejects(get(page, '/data/never'), /Failed to fetch/);
     assert.deepEqual(site.asked, ['/data/a']);
-  }));
+  }),
+);
 
 test('a new version of the worker brings its files and removes the old ones', () =>
   visit(async (page) => {

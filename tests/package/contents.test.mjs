@@ -22,7 +22,7 @@ import {
   REGISTER_NAMES,
   VITE_NAMES,
 } from './lib/contract.mjs';
-import { checkBlock, table } from './lib/matrix.mjs';
+import { checkData } from './lib/matrix.mjs';
 import { inRoot, makeProject, run, tarball, write } from './lib/project.mjs';
 import { parseFile, walk } from './lib/syntax.mjs';
 
@@ -135,9 +135,9 @@ test('every condition of the exports map has a reason, and each entry has the sa
   const rows = [native, ...conditions].map((condition) => {
     assert.ok(condition in REASONS, condition);
     const file = main[condition].default ?? main[condition];
-    return [`\`${condition}\``, `\`${file.slice(2)}\``, REASONS[condition]];
+    return [condition, file.slice(2), REASONS[condition]];
   });
-  checkBlock('conditions', table(['Condition', 'File', 'Why it stands there'], rows));
+  checkData('conditions', ['condition', 'file', 'reason'], rows);
 });
 
 test('the package needs no other and runs nothing when it is installed', () => {

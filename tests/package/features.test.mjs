@@ -10,7 +10,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { test } from 'node:test';
 
-import { checkBlock, table } from './lib/matrix.mjs';
+import { checkBlock, checkData } from './lib/matrix.mjs';
 import { makeProject } from './lib/project.mjs';
 import { parseFile, walk } from './lib/syntax.mjs';
 
@@ -116,8 +116,9 @@ test('the oldest browsers are those that have all that the package uses', async 
   ];
   const together = PROMISED.map((_, at) => Math.max(...lines.map(([, , since]) => since[at])));
   const rows = lines.map(([name, kind, since]) => [name, kind, ...since.map(String)]);
-  rows.push(['**all of it**', '', ...together.map((version) => `**${version}**`)]);
-  checkBlock('features', table(['Used', 'Of', 'Chrome, Edge', 'Firefox', 'Safari'], rows));
+  checkData('features', ['feature', 'of', 'Chrome', 'Firefox', 'Safari'], rows);
+  const [chrome, firefox, safari] = together;
+  checkBlock('oldest', () => `Chrome and Edge ${chrome}, Firefox ${firefox} and Safari ${safari}`);
   together.forEach((version, at) => assert.ok(version <= PROMISED[at], `${together}`));
 });
 

@@ -1,9 +1,9 @@
 /**
- * Tests that are also the rows of docs/runtimes.md.
+ * Tests that are also the rows of docs/data/runtimes.csv, which docs/runtimes.md sums up.
  *
- * Each test file owns one block of that file, between markers, and compares it with what ran, so
- * the table cannot say more than that. Versions are not compared: machines have other browsers.
- * `BLESS=1` writes the blocks; two files may end at once, so a lock keeps their changes apart.
+ * Each test file owns the rows of one suite and compares them with what ran, so the documents
+ * cannot say more than that. Versions are not compared: machines have other browsers. `BLESS=1`
+ * writes the documents; two files may end at once, so a lock keeps their changes apart.
  */
 import assert from 'node:assert/strict';
 import { closeSync, openSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -11,75 +11,111 @@ import { after, test } from 'node:test';
 
 import { inRoot } from './project.mjs';
 
-const FILE = inRoot('docs/runtimes.md');
+const PAGE = inRoot('docs/runtimes.md');
 const LOCK = inRoot('target/package-tests.lock');
-const COLUMNS = ['Runtime', 'Version', 'The package comes by', 'Result'];
+const COLUMNS = ['suite', 'runtime', 'version', 'loaded by'];
+/** The columns of the page's matrix, and the order of its first rows. Bundlers follow. */
+const ENTRIES = ['tidecache', 'persist, channel', 'http', 'cluster'];
+const RUNTIMES = ['Node', 'Deno', 'Bun', 'Chromium', 'Firefox', 'workerd', 'miniflare'];
 
 /**
- * Returns a function that registers one row: `{ runtime, version, by }` and the test behind it.
- * Rows stand in the order of their registration.
+ * Returns a function that registers one row: `{ runtime, version, by }` and the test behind it,
+ * which has the `name` if one is given.
  */
-export function matrix(block) {
+export function matrix(suite) {
   const rows = [];
+  let passed = 0;
   after(() => {
     // A row that failed has said so, and one that did not run (--test-name-pattern) says nothing.
-    if (rows.every(({ result }) => result !== undefined))
-      checkBlock(block, table(COLUMNS, cells()));
+    if (passed === rows.length) checkSuite(suite, rows);
   });
-  const cells = () =>
-    rows.map(({ runtime, version, by, result }) => [runtime, version, by, result]);
-  return ({ runtime, version, by }, check) => {
-    const row = { runtime, version, by, result: undefined };
-    rows.push(row);
-    test(`${runtime} ${version} runs the package by ${by.replaceAll('`', '')}`, async (context) => {
+  return ({ runtime, version, by, name }, check) => {
+    rows.push([suite, runtime, version, plain(by)]);
+    test(name ?? `${runtime} ${version} runs the package by ${plain(by)}`, async (context) => {
       await check(context);
-      row.result = 'passes';
+      passed++;
     });
   };
 }
 
-/** Returns a Markdown table, its columns padded as prettier does. */
-export function table(columns, rows) {
-  const lines = [columns, ...rows];
-  const widths = columns.map((_, at) => Math.max(3, ...lines.map((cells) => cells[at].length)));
-  const line = (cells) => `| ${cells.map((cell, at) => cell.padEnd(widths[at])).join(' | ')} |`;
-  const rule = `| ${widths.map((width) => '-'.repeat(width)).join(' | ')} |`;
-  return [line(columns), rule, ...rows.map(line)].join('\n');
+/** Compares the rows of a suite with those that are listed, and the matrix with all of these. */
+export function checkSuite(suite, rows) {
+  const listed = () => readData('runtimes').slice(1);
+  const withoutVersion = (all) => all.map((row) => row.toSpliced(2, 1).join(' | ')).sort();
+  keep(
+    'docs/data/runtimes.csv',
+    () => [listed().filter(([name]) => name === suite), rows].map(withoutVersion),
+    () => {
+      const all = [...listed().filter(([name]) => name !== suite), ...rows];
+      writeData('runtimes', [COLUMNS, ...all.sort(([a], [b]) => a.localeCompare(b, 'en'))]);
+    },
+  );
+  checkBlock('matrix', () => `\n\n${matrixOf(listed())}\n\n`);
 }
 
-/** Compares a table with that of `block` in docs/runtimes.md, which is about our own build. */
-export function checkBlock(block, text) {
+/** Compares a table with docs/data/NAME.csv. */
+export function checkData(name, columns, rows) {
+  const all = [columns, ...rows].map((row) => row.map(plain));
+  keep(
+    `docs/data/${name}.csv`,
+    () => [readData(name), all],
+    () => writeData(name, all),
+  );
+}
+
+/** Compares what `textOf` returns with the text between the markers of `block` in the page. */
+export function checkBlock(block, textOf) {
+  const place = new RegExp(
+    `(?<=<!-- ${block}: written by the tests -->)[^]*(?=<!-- /${block} -->)`,
+  );
+  const page = () => readFileSync(PAGE, 'utf8');
+  keep(
+    `the block ${block} of docs/runtimes.md`,
+    () => [place.exec(page())?.[0], textOf()],
+    () => writeFileSync(PAGE, page().replace(place, textOf)),
+  );
+}
+
+/** Asserts that the two values of `pair()` are equal, or with `BLESS` calls `write`. */
+function keep(what, pair, write) {
+  // The documents are about our own build.
   if (process.env.TIDECACHE_TARBALL !== undefined) return;
-  if (process.env.BLESS !== undefined) {
-    locked(() => {
-      const [before, , behind] = around(block);
-      writeFileSync(FILE, `${before}\n\n${text}\n\n${behind}`);
-    });
-    return;
-  }
-  const remedy = `the block ${block} of docs/runtimes.md differs; BLESS=1 writes it`;
-  const [listed, found] = [around(block)[1], text].map(rowsOf);
-  const differing = [
-    ...listed.filter((row) => !found.includes(row)).map((row) => `- ${row}`),
-    ...found.filter((row) => !listed.includes(row)).map((row) => `+ ${row}`),
-  ];
-  assert.ok(differing.length === 0, `${remedy}\n${differing.join('\n')}`);
+  if (process.env.BLESS !== undefined) return locked(write);
+  const [listed, found] = pair();
+  const both = JSON.stringify({ listed, found }, null, 1);
+  assert.deepEqual(listed, found, `${what} differs; BLESS=1 writes it\n${both}`);
 }
 
-/** Returns what stands before a block, in it, and behind it. */
-function around(block) {
-  const [begin, end] = [`<!-- ${block}: written by the tests -->`, `<!-- /${block} -->`];
-  const text = readFileSync(FILE, 'utf8');
-  const [from, to] = [text.indexOf(begin) + begin.length, text.indexOf(end)];
-  if (!text.includes(begin) || to < from) throw new Error(`docs/runtimes.md has no block ${block}`);
-  return [text.slice(0, from), text.slice(from, to), text.slice(to)];
+function matrixOf(rows) {
+  const entryOf = ([suite, , , by]) =>
+    suite === 'outlive' || by.includes('persist')
+      ? ENTRIES[1]
+      : (ENTRIES.find((entry) => suite.startsWith(entry)) ?? ENTRIES[0]);
+  const runtimes = new Set([...RUNTIMES, ...rows.map(([, runtime]) => runtime)]);
+  const lines = [...runtimes].map((runtime) => {
+    const own = rows.filter((row) => row[1] === runtime);
+    const versions = [...new Set(own.map((row) => row[2]))].join(', ');
+    const tested = own.map(entryOf);
+    return [runtime, versions, ...ENTRIES.map((entry) => (tested.includes(entry) ? 'yes' : ''))];
+  });
+  const line = (cells) => `| ${cells.join(' | ')} |`;
+  const head = ['Runtime or bundler', 'Versions', ...ENTRIES];
+  return [line(head), `|${'---|'.repeat(head.length)}`, ...lines.map(line)].join('\n');
 }
 
-/** Returns the rows of a table without its padding and its column of versions. */
-function rowsOf(text) {
-  const lines = text.trim().split('\n');
-  const [head, , ...rows] = lines.map((line) => line.split('|').map((cell) => cell.trim()));
-  return [head, ...rows].map((cells) => cells.filter((_, at) => head[at] !== 'Version').join('|'));
+const plain = (text) => text.replaceAll('`', '');
+const dataFile = (name) => inRoot(`docs/data/${name}.csv`);
+
+/** No field has a quotation mark or a line end. */
+function readData(name) {
+  const lines = readFileSync(dataFile(name), 'utf8').trim().split('\n');
+  const fieldsOf = (line) => [...`${line},`.matchAll(/(?:"([^"]*)"|([^,]*)),/g)];
+  return lines.map((line) => fieldsOf(line).map(([, quoted, bare]) => quoted ?? bare));
+}
+
+function writeData(name, rows) {
+  const field = (text) => (text.includes(',') ? `"${text}"` : text);
+  writeFileSync(dataFile(name), rows.map((row) => `${row.map(field).join()}\n`).join(''));
 }
 
 /** Runs `change` while no other process does. A lock that was left behind counts for nothing. */
