@@ -9,7 +9,7 @@
 //! so no estimate falls.
 //!
 //! The doorkeeper of [2], a Bloom filter that keeps keys with one use out of the sketch, and
-//! minimal increments were measured and left out: docs/design.md.
+//! minimal increments are left out: each lowers the mean hit ratio by more than half a point.
 //!
 //! Cost: O(1); reset and growth visit the whole sketch, which is amortised O(1). 11 bytes for each
 //! entry that was ever held at once, up to a sixteenth more for small limits; 6 to 12 bytes without

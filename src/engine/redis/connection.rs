@@ -53,7 +53,8 @@ impl RedisClient {
         Err(RedisFailure::of("the servers of the cluster disagree on the master of the key"))
     }
 
-    /// Like [`query`](Self::query), but repeats the command if the connection was lost.
+    /// Like [`query`](Self::query), but repeats the command if the connection was lost. The crate
+    /// `redis` notices that only at the next use, so the first call after a restart would fail.
     pub(crate) async fn query_with_retry(&self, request: &Cmd) -> RedisResult<Value> {
         match self.query(request).await {
             Err(failure) if failure.is_lost => self.query(request).await,

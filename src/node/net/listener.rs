@@ -1,4 +1,7 @@
 //! Accepting connections.
+//!
+//! The first thread hands them to all threads in turn. With `SO_REUSEPORT` they would be spread
+//! unevenly, and a second node could be started at the same address unnoticed.
 
 use std::io;
 use std::net::SocketAddr;

@@ -97,7 +97,8 @@ function choosePages(build: Build, names: string[], settings: Settings): Manifes
     }
     return url;
   };
-  // A single page from `public/`, such as 404.html, is not the app.
+  // A single page from `public/`, such as 404.html, is not the app. In doubt there is no shell: a
+  // wrong one hides the server's pages from returning visitors, a missing one only fails offline.
   const { offlinePage, appShell = pages.length === 1 && isBuilt && !offlinePage && urls[0] } =
     settings;
   return {

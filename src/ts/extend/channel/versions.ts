@@ -1,4 +1,7 @@
-/** Versions of changes: a hybrid logical clock, and the last version of recently changed keys. */
+/**
+ * Versions of changes: a hybrid logical clock, and the last version of recently changed keys. They
+ * need no tie-breaker: equal versions of two tabs remove the key in both.
+ */
 
 /** Versions per millisecond. */
 const PER_MS = 1024;

@@ -1,6 +1,6 @@
 /**
- * An index that evicts the response with the lowest rank. On web traffic this hits more bytes than
- * the policies of `TTLCache` (docs/benchmarks.md) and needs a twentieth of their code.
+ * An index that evicts the response with the lowest rank. On web traffic it hits about as many
+ * bytes as the best policy of `TTLCache` (benches/js/http-bytes.mjs), with far less code.
  */
 
 /** The limits of an index. */
