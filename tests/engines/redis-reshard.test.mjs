@@ -93,8 +93,10 @@ test('commands go to the master of their key at once, whatever the settings', as
       assert.equal(await cache.getOrSet(`without a tag ${TAGS.indexOf(tag)}`, () => 1), 1);
     }
   });
+  // The gateway checks its masters by an EXISTS now and then, to which MOVED is an answer too.
   for (const master of masters) {
-    assert.doesNotMatch(await master.info('errorstats'), /MOVED|CROSSSLOT/);
+    const rejected = /^cmdstat_(?!exists:).*rejected_calls=[1-9]/m;
+    assert.doesNotMatch(await master.info('commandstats'), rejected);
   }
 });
 
