@@ -77,6 +77,9 @@ fn run(command: &str, arguments: &[String]) -> Result<bool, Failure> {
         }
         "numbers" => numbers::run(&project)?,
         "sim" => sim::run(&project, arguments)?,
+        "soak" if arguments == ["matrix"] => {
+            return test::run(&project, &["--only".into(), test::matrix()]);
+        }
         "soak" => soak::run(&project, arguments)?,
         "help" | "--help" | "-h" => println!("{USAGE}"),
         unknown => return Err(Failure::new(format!("no command `{unknown}`\n{USAGE}"))),
@@ -103,7 +106,7 @@ package        the same for npm's `prepare`, without the playground
 bench [ARGUMENTS OF benches/js/main.mjs]
 sim [--seeds N] [--seed S] [--without RULE] [--swarm] | --states
 soak http|persist [--kills N] [--seed S] | loads [--loads N] | node [--minutes N] [--seed S]
-soak links [--only PATTERN] | deploy [--sequences N] [--seed S]
+soak links [--only PATTERN] | deploy [--sequences N] [--seed S] | calls [--seeds N] | matrix
 hit-ratio --traces DIR | --generate all | --help
 numbers        writes the constants of Rust that TypeScript needs
 docs           builds the site of the documentation in target/docs

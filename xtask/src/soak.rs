@@ -1,7 +1,8 @@
 //! `cargo xtask soak WHAT`: what the test run does a few times, many times. `http` and `persist`
 //! kill workers, pages and processes while they write; `loads` loads, and `node` keeps
 //! `tidecache-node` busy, and both look at the memory. `links` gives every link every fault.
-//! `deploy` deploys an app with a service worker while it is used.
+//! `deploy` deploys an app with a service worker while it is used. `calls` draws calls on persisted
+//! caches. `matrix` is a tier of the test steps.
 
 use crate::build::{self, Flavour};
 use crate::progress::at_once;
@@ -49,6 +50,18 @@ const SOAKS: &[Soak] = &[
         times: "20",
         has_package: true,
         files: &["tests/browser/http-deployments.test.mjs"],
+    },
+    Soak {
+        what: "calls",
+        argument: "--seeds",
+        variable: "SEEDS",
+        times: "40",
+        has_package: true,
+        files: &[
+            "tests/js/extend/persist-writes.test.mjs",
+            "tests/browser/persist-writes.test.mjs",
+            "tests/released/data/writes.test.mjs",
+        ],
     },
     Soak {
         what: "loads",
@@ -107,7 +120,7 @@ fn parse(arguments: &[String]) -> Result<Options<'_>, Failure> {
     let what = rest.next();
     let Some(soak) = SOAKS.iter().find(|soak| Some(soak.what) == what) else {
         let all: Vec<&str> = SOAKS.iter().map(|soak| soak.what).collect();
-        return Err(Failure::new(format!("soak: say what: {}", all.join(", "))));
+        return Err(Failure::new(format!("soak: say what: {}, matrix", all.join(", "))));
     };
     let mut options = Options { soak, times: soak.times, seed: "1" };
     while let Some(argument) = rest.next() {

@@ -36,7 +36,7 @@ use crate::stamp::Stamp;
 pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<bool, Failure> {
     if arguments == ["--list"] {
         for Step { name, tier, about, .. } in STEPS {
-            let command = ["test", "npm test", "test --all"][*tier as usize];
+            let command = ["test", "npm test", "test --all", "soak matrix"][*tier as usize];
             println!("{name:<28}{command:<12}{about}");
         }
         return Ok(true);
@@ -44,8 +44,8 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<bool, Failu
     let started = Instant::now();
     let request = Request::parse(project, arguments)?;
     let run = Run { project, request, outcome: Mutex::default() };
-    // One more than there are cores: many steps wait for servers and browsers.
-    let most = available_parallelism().map_or(1, NonZero::get) + 1;
+    // More than there are cores: many steps wait for servers, browsers and cargo's lock.
+    let most = available_parallelism().map_or(1, NonZero::get) + 2;
     let left =
         schedule::run(&run.request.steps, most, |wait| run.bring(wait), |step| run.step(step));
     if !left.is_empty() {
@@ -57,6 +57,9 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<bool, Failu
     for line in &failures {
         say(line);
     }
+    if run.request.is_whole && run.request.is_all {
+        say(&format!("not run here, but by `cargo xtask soak matrix`: {}", matrix()));
+    }
     say(&format!("all of it took {:.1} minutes", started.elapsed().as_secs_f64() / 60.0));
     say(&format!("{} passed, {} failed", total.passed, total.failed));
     if run.request.is_whole && !run.request.is_all {
@@ -65,6 +68,11 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<bool, Failu
         say(&wide);
     }
     Ok(total.failed == 0)
+}
+
+/// Returns the steps of `cargo xtask soak matrix`, as `--only` takes them.
+pub(crate) fn matrix() -> String {
+    names(STEPS.iter().filter(|step| step.tier == Tier::Matrix)).replace(' ', "")
 }
 
 fn names<'a>(steps: impl Iterator<Item = &'a Step>) -> String {

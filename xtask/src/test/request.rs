@@ -33,7 +33,7 @@ impl Request {
         let all = STEPS.iter();
         let steps = match words[..] {
             [] | ["--only", _] if !files.is_empty() => of_files(project, &files)?,
-            [] if is_all => all.filter(|step| step.name != "npm").collect(),
+            [] if is_all => all.filter(|it| it.name != "npm" && it.tier != Tier::Matrix).collect(),
             [] => all.filter(|step| step.tier == Tier::Quick).collect(),
             ["--changed"] => changed::steps(project, "HEAD")?,
             ["--changed", base] => changed::steps(project, base)?,
@@ -142,12 +142,15 @@ mod tests {
     }
 
     #[test]
-    fn the_plain_command_needs_rust_and_node_only_and_all_leaves_nothing_out() {
+    fn the_plain_command_needs_rust_and_node_only_and_all_leaves_out_the_matrix() {
         assert_eq!(names(""), Some(vec!["npm", "rust"]));
-        let quick = STEPS.iter().filter(|step| step.tier != Tier::Wide);
+        let quick = STEPS.iter().filter(|step| matches!(step.tier, Tier::Quick | Tier::Npm));
         let mut needs = quick.flat_map(|step| step.needs);
         assert!(needs.all(|need| matches!(need, Wait::Package | Wait::Cargo)));
-        assert_eq!(names("--all").map(|names| names.len()), Some(STEPS.len() - 1));
+        assert_eq!(
+            names("--all").map(|names| names.len()),
+            Some(STEPS.len() - 1 - super::super::matrix().split(',').count())
+        );
     }
 
     #[test]

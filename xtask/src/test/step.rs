@@ -32,6 +32,9 @@ pub(super) enum Tier {
     Npm,
     /// `cargo xtask test --all` alone.
     Wide,
+    /// `cargo xtask soak matrix`: sets of features and profiles that compile the crate and its
+    /// dependencies once more each.
+    Matrix,
 }
 
 /// What a step waits for.

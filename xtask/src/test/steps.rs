@@ -4,7 +4,7 @@
 use super::count::Counting::{ExitCode, Libtest, NodeTest, Xtask};
 use super::sources::{PACKAGE, RUST};
 use super::step::Step;
-use super::step::Tier::{Npm, Quick, Wide};
+use super::step::Tier::{Matrix, Npm, Quick, Wide};
 use super::step::Wait::{self, Cargo, Package, Programs};
 use crate::setup::Need;
 
@@ -37,7 +37,8 @@ pub(super) const STEPS: &[Step] = &[
         from: &[RUST, &["*.rs", "tests/golden"]],
         commands: &[
             // The dependencies stay those of `cargo test`.
-            "cargo test --quiet --no-fail-fast --config profile.test.package.tidecache.opt-level=1 \
+            "nice cargo test --quiet --no-fail-fast \
+             --config profile.test.package.tidecache.opt-level=1 \
              --test sim --test cluster_model --test store_model --test bytes_model --test wire \
              --test policies_twins --test policies_adaptive --test http_oracle --test expiry \
              --test native_bytes --test panics --test cluster",
@@ -50,9 +51,6 @@ pub(super) const STEPS: &[Step] = &[
         commands: &[
             // It is the compiler of the native programs; these are the rest.
             "{linted} cargo build --quiet {programs} --test client --test policies_adaptive",
-            // Each engine compiles without the other, and without the server.
-            "cargo clippy --quiet --lib --features redis -- -D warnings",
-            "cargo clippy --quiet --lib --features nats -- -D warnings",
         ],
     },
     Step {
@@ -115,15 +113,6 @@ pub(super) const STEPS: &[Step] = &[
         ],
     },
     Step {
-        name: "client-size", about: "a page with the Rust client is within its limit",
-        tier: Wide, counting: ExitCode, needs: &[Cargo, RUNNER, NPM],
-        from: &[RUST, &["xtask/client-size"]],
-        commands: &[
-            "cargo build --quiet --package tidecache-client-size --profile page {wasm}",
-            "node xtask/client-size/measure.mjs",
-        ],
-    },
-    Step {
         name: "docs", about: "the site of the documentation builds, links and reads well",
         tier: Wide, counting: NodeTest, needs: &[Package, Cargo, BROWSERS, Wait::Setup(Need::Site)],
         from: &[PACKAGE, &["*.md", "xtask/docs", "tests/docs"]],
@@ -178,10 +167,7 @@ pub(super) const STEPS: &[Step] = &[
         name: "rustdoc", about: "the crate's documentation has no broken link",
         tier: Wide, counting: ExitCode, needs: &[Cargo],
         from: &[RUST],
-        commands: &[
-            // With the client; clippy has checked the dependencies of just these features.
-            "RUSTDOCFLAGS=-Dwarnings cargo doc --quiet --no-deps --lib --features redis",
-        ],
+        commands: &["RUSTDOCFLAGS=-Dwarnings cargo doc --quiet --no-deps --lib --features redis"],
     },
     Step {
         name: "no-std", about: "the crate links without std (xtask/no-std)",
@@ -196,7 +182,7 @@ pub(super) const STEPS: &[Step] = &[
         name: "package", about: "the packed package in each runtime and bundler",
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, BROWSERS],
         from: &[PACKAGE, &["tests/package", "examples", "xtask/src/hit_ratio"]],
-        commands: &["{node-test} --test-concurrency=2 {tests:tests/package}"],
+        commands: &["{node-test} --test-concurrency=2 {tests:tests/package!git-features}"],
     },
     Step {
         name: "engines", about: "engines behind the cache: real servers, ended by kill -9",
@@ -327,13 +313,13 @@ pub(super) const STEPS: &[Step] = &[
         name: "lint-ts", about: "eslint with the strict, type-aware rules",
         tier: Wide, counting: ExitCode, needs: &[Package],
         from: &[PACKAGE, &["*.mjs", "*.ts", "*.js"]],
-        commands: &["eslint --config xtask/js/eslint.config.mjs --max-warnings 0 ."],
+        commands: &["nice eslint --config xtask/js/eslint.config.mjs --max-warnings 0 ."],
     },
     Step {
         name: "types", about: "the published types under each module resolution; the playground's",
         tier: Wide, counting: ExitCode, needs: &[Package],
         from: &[PACKAGE, &["tests/package", "www"]],
-        commands: &["node tests/package/types.mjs", "tsc --project www/tsconfig.json"],
+        commands: &["nice node tests/package/types.mjs", "nice tsc --project www/tsconfig.json"],
     },
     Step {
         name: "readme", about: "the README's examples run",
@@ -359,7 +345,7 @@ pub(super) const STEPS: &[Step] = &[
             "cargo fmt --all --check",
             "cargo fmt --check --manifest-path xtask/no-std/Cargo.toml",
             "cargo fmt --check --manifest-path xtask/bindgen/Cargo.toml",
-            "prettier --check **/*.{ts,mts,cts,js,mjs,cjs} package.json webdriver.json",
+            "nice prettier --check **/*.{ts,mts,cts,js,mjs,cjs} package.json webdriver.json",
         ],
     },
     Step {
@@ -373,6 +359,30 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: ExitCode, needs: &[Package],
         from: &[PACKAGE, &["xtask/js/size.mjs"]],
         commands: &["node xtask/js/size.mjs"],
+    },
+    Step {
+        name: "client-size", about: "a page with the Rust client is within its limit",
+        tier: Matrix, counting: ExitCode, needs: &[Cargo, RUNNER, NPM],
+        from: &[RUST, &["xtask/client-size"]],
+        commands: &[
+            "cargo build --quiet --package tidecache-client-size --profile page {wasm}",
+            "node xtask/client-size/measure.mjs",
+        ],
+    },
+    Step {
+        name: "features", about: "each engine compiles without the other, and without the server",
+        tier: Matrix, counting: ExitCode, needs: &[Cargo],
+        from: &[RUST],
+        commands: &[
+            "cargo clippy --quiet --lib --features redis -- -D warnings",
+            "cargo clippy --quiet --lib --features nats -- -D warnings",
+        ],
+    },
+    Step {
+        name: "git-features", about: "from git: the crate with tokio and without std, the server",
+        tier: Matrix, counting: NodeTest, needs: &[Package, Programs],
+        from: &[RUST, &["tests/package"]],
+        commands: &["{node-test} {tests:tests/package/git-features}"],
     },
 ];
 

@@ -1,0 +1,61 @@
+/** The crate from git with other features than the default ones, each of which compiles it anew. */
+import assert from 'node:assert/strict';
+import path from 'node:path';
+import { test } from 'node:test';
+
+import { run, write } from './lib/project.mjs';
+import { useRepository } from './lib/repository.mjs';
+
+const { folder, url, env } = useRepository('features');
+
+/** Programs for other places than a thread: the dependencies of each, and its source. */
+const PROGRAMS = {
+  tasks: {
+    add: [
+      ['--git', url, 'tidecache'],
+      ['tokio', '--features', 'macros,rt-multi-thread'],
+    ],
+    'src/main.rs': `use tidecache::future::Cache;
+
+#[tokio::main]
+async fn main() {
+    let cache = Cache::<String, usize>::new(10_000);
+    let load = |key: &'static str| {
+        let cache = cache.clone();
+        tokio::spawn(async move { cache.get_or_load(key, async { key.len() }).await })
+    };
+    assert_eq!(load("tide").await.unwrap(), 4);
+}
+`,
+  },
+  device: {
+    add: [['--git', url, 'tidecache', '--no-default-features']],
+    'src/lib.rs': `#![no_std]
+use tidecache::{Cache, CacheBuilder, Clock, ConfigError};
+
+pub fn squares<C: Clock>(clock: C) -> Result<Cache<u32, u32, C>, ConfigError> {
+    let mut cache = CacheBuilder::new().max_entries(64).build_with_clock(clock)?;
+    cache.get_or_insert_with(12, || 12 * 12);
+    Ok(cache)
+}
+`,
+  },
+};
+
+for (const [name, { add, ...files }] of Object.entries(PROGRAMS))
+  test(`the crate from git serves a program for ${name}`, async () => {
+    const app = path.join(folder, name);
+    const manifest = `[package]\nname = "${name}"\nedition = "2024"\n\n[workspace]\n`;
+    await write(app, { 'Cargo.toml': manifest, ...files });
+    for (const words of add) await run('cargo', ['add', '--quiet', ...words], { cwd: app, env });
+    const does = files['src/main.rs'] ? 'run' : 'check';
+    await run('cargo', [does, '--quiet'], { cwd: app, env });
+  });
+
+test('cargo install makes the server from git', async () => {
+  const words = ['install', '--quiet', '--git', url, 'tidecache', '--features', 'node'];
+  const quick = ['--debug', '--locked', '--root', folder];
+  await run('cargo', [...words, ...quick], { env });
+  const said = await run(path.join(folder, 'bin/tidecache-node'), ['--version']);
+  assert.match(said, /^tidecache-node \d/);
+});
