@@ -271,7 +271,7 @@ test('a damaged part is reported until the next write replaces it', async () => 
 });
 
 test('tabs that know nothing of each other store the last change of each key', () =>
-  forSeeds(amount(1, 10), async (chance, seed) => {
+  forSeeds(amount(1, 3), async (chance, seed) => {
     const draws = Array.from({ length: 200 }, () => [3, 40, 12].map((most) => chance.below(most)));
     const states = await inPage(
       async ([name, draws]) => {

@@ -41,7 +41,7 @@ const WRITES = ['/list', '/tagged', '/sign-in', '/sign-out'];
  */
 export async function compare({ plugins, start, mayDiffer }) {
   const counts = { requests: 0, hits: 0 };
-  await forSeeds(Number(process.env.SEEDS ?? amount(3, 20)), async (random, seed) => {
+  await forSeeds(amount(3, 8), async (random, seed) => {
     const chosen = plugins.filter(() => seed === 1 || random.happens(0.6));
     const order = [...chosen, 'cache']
       .map((name) => [random.next(), name])

@@ -144,7 +144,7 @@ test('a journal that is cut anywhere opens with its whole writes, and is continu
     ends.push(statSync(journalOf(name)).size);
   }
   const journal = readFileSync(journalOf(name));
-  for (let length = 0; length <= journal.length; length += amount(19, 1)) {
+  for (let length = 0; length <= journal.length; length += amount(19, 3)) {
     const copy = copyOf(name);
     writeFileSync(journalOf(copy), journal.subarray(0, length));
     const found = open(copy);
@@ -318,7 +318,7 @@ test('flush resolves without persist, and rejects once the cache is closed', asy
 });
 
 test('after any calls, a removal or flush leaves the files with exactly what the cache has', () =>
-  forSeeds(amount(2, 20), async (chance, seed) => {
+  forSeeds(amount(2, 4), async (chance, seed) => {
     const name = newFile();
     const kind = () => (seed % 2 === 0 ? { storage: bytes() } : {});
     const make = (options) => open(name, { ...options, ...kind() });

@@ -5,10 +5,10 @@ export function amount(few, all) {
   return process.env.ALL_SEEDS === '1' ? all : few;
 }
 
-/** Returns the seeds to run: the one that `SEED=` names, or the first `count`. */
+/** Returns the seeds to run: the first `count`, the one that `SEED=` names, or `SEEDS=` from it on. */
 export function seeds(count) {
-  const { SEED } = process.env;
-  return SEED === undefined ? Array.from({ length: count }, (_, at) => at + 1) : [Number(SEED)];
+  const { SEED, SEEDS = SEED === undefined ? count : 1 } = process.env;
+  return Array.from({ length: Number(SEEDS) }, (_, at) => at + Number(SEED ?? 1));
 }
 
 /** Runs `body` for each seed; an error says which one it was. */

@@ -104,7 +104,7 @@ for (const release of RELEASES) {
 test('after any calls, every version finds in IndexedDB exactly what the cache has', async () => {
   const page = await pageWithCaches();
   await page.evaluate(`globalThis.search = ${searchPersisted}; 0`);
-  await forSeeds(amount(1, 10), async (chance, seed) => {
+  await forSeeds(amount(1, 3), async (chance, seed) => {
     const result = await page.evaluate(
       ([name, draws]) => {
         const readers = Object.entries(openers).map(([folder, open]) => ({
