@@ -1,84 +1,127 @@
-/**
- * `tidecache/lru` beside lru-cache: CPU time of reads and of reads that store what they miss.
- *
- *     node benches/js/lru.mjs        (cargo xtask build first)
- *
- * Each contestant has a process of its own for each cell, and the median of its rounds counts.
- */
-import { execFileSync } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
+/** What each call of `tidecache/lru` costs beside lru-cache's, in a small and a large cache. */
+import path from 'node:path';
+import { pathToFileURL } from 'node:url';
 
 import { LRUCache as Original } from 'lru-cache';
 
-import { load } from '../../tests/js/lib/package.mjs';
+import { versionsOf } from './machine.mjs';
+import { figure, printHead, printTable } from './report.mjs';
+import { median } from './statistics.mjs';
 
-const { LRUCache } = await load('tidecache/lru');
-const ROUNDS = 15;
-const STEPS = 400_000;
-const CONTESTANTS = [
-  { name: 'lru-cache', Class: Original, own: {} },
-  { name: 'tidecache/lru', Class: LRUCache, own: {} },
-  { name: 'tidecache/lru, adaptive', Class: LRUCache, own: { evictionPolicy: 'adaptive' } },
-];
+const ABOUT = `Nanoseconds of CPU time in a full cache with a TTL: for a call, or for an entry if
+the call visits all. Both classes run in turn in one process.`;
+const SIZES = [10_000, 100_000];
+/** Calls in one measurement. */
+const CALLS = 20_000;
 
-/** Returns which key each step asks for: few of them often, as by Zipf's law. */
-function asks(keys) {
-  const picked = new Int32Array(STEPS);
-  let state = 12_345;
-  for (let at = 0; at < STEPS; at++) {
-    state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0;
-    picked[at] = Math.floor(keys ** (state / 2 ** 32)) - 1;
-  }
-  return picked;
-}
+const noop = () => {};
+const sized = (size) => ({ max: 0, maxSize: size, sizeCalculation: () => 1 });
+const loading = () => ({ fetchMethod: async () => 1, memoMethod: () => 1 });
+const disposing = () => ({ dispose: noop });
 
-/** Runs the steps and returns nanoseconds of CPU for each, and the share of hits. */
-function run({ Class, own }, max, options, names, picked) {
-  const cache = new Class({ max, ...options, ...own });
-  for (let at = 0; at < max; at++) cache.set(names[at], at);
-  let hits = 0;
+/** A call for each of some keys: `call(cache, held, absent)`. `options` depend on the size. */
+const each = (call, options) => ({
+  options,
+  run(cache, held, absent) {
+    const results = [];
+    for (let at = 0; at < held.length; at++) results[at & 63] = call(cache, held[at], absent[at]);
+    return held.length;
+  },
+});
+
+/** The same, awaited. */
+const awaited = (call) => ({
+  options: loading,
+  async run(cache, held, absent) {
+    for (let at = 0; at < held.length; at++) await call(cache, held[at], absent[at]);
+    return held.length;
+  },
+});
+
+/** One call that visits all entries; it gets the result of `prepare`. */
+const whole = (call, options, prepare) => ({
+  options,
+  prepare,
+  run(cache, _held, _absent, prepared) {
+    const { size } = cache;
+    call(cache, prepared);
+    return size;
+  },
+});
+
+const WORK = {
+  get: each((cache, held) => cache.get(held)),
+  'get, miss': each((cache, _, absent) => cache.get(absent)),
+  'get, status': each((cache, held) => cache.get(held, { status: {} })),
+  has: each((cache, held) => cache.has(held)),
+  peek: each((cache, held) => cache.peek(held)),
+  info: each((cache, held) => cache.info(held)),
+  getRemainingTTL: each((cache, held) => cache.getRemainingTTL(held)),
+  'set, replaces': each((cache, held) => cache.set(held, 2)),
+  'set, evicts': each((cache, _, absent) => cache.set(absent, 2)),
+  'set, evicts, dispose': each((cache, _, absent) => cache.set(absent, 2), disposing),
+  'set, evicts, maxSize': each((cache, _, absent) => cache.set(absent, 2), sized),
+  'delete and set': each((cache, held) => cache.delete(held) && cache.set(held, 2)),
+  'pop and set': each((cache, _, absent) => cache.pop() && cache.set(absent, 2)),
+  'oldest key and set': each((cache, _, absent) => cache.rkeys().next() && cache.set(absent, 2)),
+  'get and newest key': each((cache, held) => cache.get(held) && cache.keys().next()),
+  'find, first': each((cache) => cache.find(() => true)),
+  memo: each((cache, held) => cache.memo(held), loading),
+  'memo, miss': each((cache, _, absent) => cache.memo(absent), loading),
+  fetch: awaited((cache, held) => cache.fetch(held)),
+  'fetch, miss': awaited((cache, _, absent) => cache.fetch(absent)),
+  entries: whole((cache) => [...cache.entries()]),
+  forEach: whole((cache) => cache.forEach(noop)),
+  purgeStale: whole((cache) => cache.purgeStale()),
+  dump: whole((cache) => cache.dump()),
+  load: whole(
+    (cache, dumped) => cache.load(dumped),
+    undefined,
+    (keys) => keys.map((key) => [key, { value: 1, ttl: 300_000, start: Date.now() }]),
+  ),
+  clear: whole((cache) => cache.clear()),
+  'clear, dispose': whole((cache) => cache.clear(), disposing),
+};
+
+const keysOf = (prefix, count) =>
+  JSON.parse(JSON.stringify(Array.from({ length: count }, (_, at) => `${prefix}:profile:${at}`)));
+
+/** Resolves with the nanoseconds of one unit of `work`, in a cache that has `keys` and was used. */
+async function measure(Class, work, keys, absent) {
+  const cache = new Class({ max: keys.length, ttl: 300_000, ...work.options?.(keys.length) });
+  const held = absent.map((_, at) => keys[(at * 7_919) % keys.length]);
+  for (const key of keys) cache.set(key, 1);
+  for (const key of held) cache.get(key);
+  const prepared = work.prepare?.(keys);
   const before = process.cpuUsage();
-  for (let at = 0; at < STEPS; at++) {
-    const name = names[picked[at]];
-    if (cache.get(name) === undefined) {
-      cache.set(name, at);
-    } else {
-      hits++;
-    }
-  }
+  const units = await work.run(cache, held, absent, prepared);
   const { user, system } = process.cpuUsage(before);
-  return { time: ((user + system) * 1_000) / STEPS, hits: hits / STEPS };
+  return ((user + system) * 1_000) / units;
 }
 
-const median = (numbers) => [...numbers].sort((one, other) => one - other)[numbers.length >> 1];
-
-/** Returns the median time of a contestant in one cell, and its hits. */
-function measure(at, max, factor, options) {
-  const names = Array.from({ length: max * factor }, (_, key) => `user:${key}:profile`);
-  const picked = asks(max * factor);
-  const rounds = Array.from({ length: ROUNDS }, () =>
-    run(CONTESTANTS[at], max, options, names, picked),
-  );
-  return { time: median(rounds.map((round) => round.time)), hits: rounds[0].hits };
-}
-
-const [cell] = process.argv.slice(2);
-if (cell === undefined) {
-  const program = fileURLToPath(import.meta.url);
-  console.log('entries  keys  ttl     contestant                  ns a step   hits');
-  for (const max of [1_000, 100_000]) {
-    for (const factor of [1, 10]) {
-      for (const ttl of [0, 300_000]) {
-        CONTESTANTS.forEach(({ name }, at) => {
-          const argument = JSON.stringify([at, max, factor, { ttl }]);
-          const { time, hits } = JSON.parse(execFileSync(process.execPath, [program, argument]));
-          const row = [String(max).padStart(7), `${factor}x`.padStart(4), String(ttl).padStart(6)];
-          const figures = `${time.toFixed(0).padStart(9)}  ${(100 * hits).toFixed(1).padStart(5)} %`;
-          console.log(`${row.join('  ')}  ${name.padEnd(26)}  ${figures}`);
-        });
+/** Measures the calls whose names match `pattern`. */
+export async function runLru({ folder, rounds, pattern, onProgress }) {
+  printHead('lru', ABOUT);
+  const { LRUCache } = await import(pathToFileURL(path.join(folder, 'lru.js')).href);
+  const absent = keysOf('absent', CALLS);
+  const keySets = SIZES.map((size) => keysOf('user', size));
+  const rows = [];
+  for (const [name, work] of Object.entries(WORK).filter(([name]) => pattern.test(name))) {
+    onProgress(name);
+    const row = [name];
+    for (const keys of keySets) {
+      const [theirs, ours] = [[], []];
+      for (let round = 0; round < rounds; round++) {
+        theirs.push(await measure(Original, work, keys, absent));
+        ours.push(await measure(LRUCache, work, keys, absent));
       }
+      row.push(figure(median(theirs)), figure(median(ours)));
     }
+    rows.push(row);
   }
-} else {
-  console.log(JSON.stringify(measure(...JSON.parse(cell))));
+  onProgress('');
+  const heads = SIZES.flatMap((size) =>
+    ['lru-cache', 'tidecache/lru'].map((who) => `${who}, ${figure(size)}`),
+  );
+  return { cases: printTable(['call', ...heads], rows), versions: versionsOf(['lru-cache']) };
 }

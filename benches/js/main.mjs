@@ -8,7 +8,7 @@
  *     node benches/js/main.mjs --only sync,size   some parts: sync, promise, memory, native, startup,
  *                                                 growth, size; and those that are left out
  *                                                 otherwise: cluster, node, http, client-cost,
- *                                                 rust-client, worker, bytes, browser, playground
+ *                                                 rust-client, worker, bytes, lru, browser, playground
  *         --browser           the synchronous cells in headless Chromium too
  *         --rounds N          5 by default; fewer give times and no ratios
  *         --cells REGEXP      cells by name, such as '100k|1M' or '^mix'
@@ -38,6 +38,7 @@ import { runGrowth } from './growth.mjs';
 import { runHttp } from './http.mjs';
 import { runWorker } from './http-worker.mjs';
 import { Journal } from './journal.mjs';
+import { runLru } from './lru.mjs';
 import { describeMachine, printMachine } from './machine.mjs';
 import { runMemory } from './memory.mjs';
 import { runNative } from './native.mjs';
@@ -69,6 +70,7 @@ const PARTS = {
   http: runHttp,
   worker: runWorker,
   bytes: runBytes,
+  lru: runLru,
   playground: runPlayground,
 };
 /** What only runs when it is asked for. */
@@ -81,6 +83,7 @@ const ASKED_FOR = [
   'http',
   'worker',
   'bytes',
+  'lru',
   'playground',
 ];
 const OURS = 'tidecache:';

@@ -251,7 +251,8 @@ function readLogger<L extends CacheOptions<unknown>['logger']>(logger: L): L {
   return logger;
 }
 
-function readPolicy(policy: EvictionPolicy): EvictionPolicy {
+/** Returns `policy`; throws a `TypeError` unless it is the name of one. */
+export function readPolicy(policy: EvictionPolicy): EvictionPolicy {
   const known = Object.values(EvictionPolicy);
   if (!known.includes(policy)) {
     throw wrongType(`evictionPolicy is ${describe(policy)}; give one of ${known.join(', ')}`);

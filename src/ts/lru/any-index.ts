@@ -8,10 +8,10 @@ import { HashIndex } from '../slots/hash-index.js';
 
 /** An index of keys of any type. */
 export class AnyIndex extends HashIndex {
-  others = new Map<unknown, number>();
+  others: Map<unknown, number> | undefined;
 
   override find(key: string): number | undefined {
-    return typeof key === 'string' ? super.find(key) : this.others.get(key);
+    return typeof key === 'string' ? super.find(key) : this.others?.get(key);
   }
 
   override hash(key: string): number {
@@ -26,7 +26,7 @@ export class AnyIndex extends HashIndex {
     if (typeof key === 'string') {
       super.put(key, slot, hash);
     } else {
-      this.others.set(key, slot);
+      (this.others ??= new Map()).set(key, slot);
     }
   }
 
@@ -34,13 +34,13 @@ export class AnyIndex extends HashIndex {
     if (typeof key === 'string') {
       super.delete(key, slot, hash);
     } else {
-      this.others.delete(key);
+      this.others?.delete(key);
     }
   }
 
   override clear(): void {
     super.clear();
-    this.others = new Map();
+    this.others = undefined;
   }
 }
 

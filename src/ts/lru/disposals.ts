@@ -1,7 +1,35 @@
 /** The callbacks of `LRUCache` for removed and stored values. */
 
-import type { Pending } from './pending.js';
-import type { Disposer, DisposeReason, Inserter, InsertReason } from './types.js';
+import type { DisposeReason, InsertReason, LRUOptions } from './types.js';
+
+/** A call that is due. */
+interface Call {
+  readonly callback: (value: never, key: never, reason: never) => void;
+  readonly value: unknown;
+  readonly key: unknown;
+  readonly reason: string;
+  next: Call | undefined;
+}
+
+/** Calls in their order, as a linked list: `shift` of a long array moves all of it. */
+class Queue {
+  #first: Call | undefined;
+  #last: Call | undefined;
+
+  add(callback: Call['callback'] | undefined, value: unknown, key: unknown, reason: string): void {
+    if (callback !== undefined) {
+      const call = { callback, value, key, reason, next: undefined };
+      this.#last = this.#last === undefined ? (this.#first = call) : (this.#last.next = call);
+    }
+  }
+
+  take(): Call | undefined {
+    const call = this.#first;
+    this.#first = call?.next;
+    this.#last = this.#first && this.#last;
+    return call;
+  }
+}
 
 /**
  * The callbacks of one cache, and the calls that are due.
@@ -12,74 +40,48 @@ import type { Disposer, DisposeReason, Inserter, InsertReason } from './types.js
  * cache.
  */
 export class Disposals<K, V> {
-  readonly dispose: Disposer<K, V> | undefined;
-  readonly disposeAfter: Disposer<K, V> | undefined;
-  readonly onInsert: Inserter<K, V> | undefined;
-  readonly #first: (() => void)[] = [];
-  readonly #soon: (() => void)[] = [];
-  readonly #later: (() => void)[] = [];
+  readonly dispose: LRUOptions<K, V>['dispose'];
+  readonly disposeAfter: LRUOptions<K, V>['disposeAfter'];
+  readonly onInsert: LRUOptions<K, V>['onInsert'];
+  readonly #first = new Queue();
+  readonly #soon = new Queue();
+  readonly #later = new Queue();
 
-  constructor(
-    dispose: Disposer<K, V> | undefined,
-    disposeAfter: Disposer<K, V> | undefined,
-    onInsert: Inserter<K, V> | undefined,
-  ) {
-    this.dispose = readFunction(dispose);
-    this.disposeAfter = readFunction(disposeAfter);
-    this.onInsert = readFunction(onInsert);
-  }
-
-  /** Whether there is a callback for removed values. */
-  get wantsLeft(): boolean {
-    return this.dispose !== undefined || this.disposeAfter !== undefined;
+  constructor(options: Pick<LRUOptions<K, V>, 'dispose' | 'disposeAfter' | 'onInsert'>) {
+    this.dispose = readFunction(options.dispose);
+    this.disposeAfter = readFunction(options.disposeAfter);
+    this.onInsert = readFunction(options.onInsert);
   }
 
   /** Queues the callbacks for a removed value. */
   left(value: V | undefined, key: K, reason: DisposeReason): void {
-    const { dispose, disposeAfter } = this;
-    if (value === undefined) {
-      return;
-    }
-    if (dispose !== undefined) {
-      this.#soon.push(() => {
-        dispose(value, key, reason);
-      });
-    }
-    if (disposeAfter !== undefined) {
-      this.#later.push(() => {
-        disposeAfter(value, key, reason);
-      });
+    if (value !== undefined) {
+      this.#soon.add(this.dispose, value, key, reason);
+      this.#later.add(this.disposeAfter, value, key, reason);
     }
   }
 
   /** Queues the callback for a stored value. */
   came(value: V, key: K, reason: InsertReason): void {
-    const { onInsert } = this;
-    if (onInsert !== undefined) {
-      this.#soon.push(() => {
-        onInsert(value, key, reason);
-      });
-    }
+    this.#soon.add(this.onInsert, value, key, reason);
   }
 
   /** Queues the end of a fetch that nobody waits for. */
-  ended({ controller }: Pending<V>, why: string): void {
-    this.#first.push(() => {
-      controller.abort(new Error(why));
-    });
+  ended(controller: AbortController, why: string): void {
+    this.#first.add(abort, controller, undefined, why);
   }
 
-  /** Makes the queued calls. */
-  tell(): void {
-    if (this.#first.length + this.#soon.length + this.#later.length === 0) {
-      return;
-    }
-    const next = (): (() => void) | undefined =>
-      this.#first.shift() ?? this.#soon.shift() ?? this.#later.shift();
-    for (let call = next(); call !== undefined; call = next()) {
-      call();
+  /** Makes the queued calls, with `cache` as their `this`. */
+  tell(cache: object): void {
+    let call;
+    while ((call = this.#first.take() ?? this.#soon.take() ?? this.#later.take())) {
+      call.callback.call(cache, call.value as never, call.key as never, call.reason as never);
     }
   }
+}
+
+function abort(controller: AbortController, _: unknown, why: string): void {
+  controller.abort(new Error(why));
 }
 
 /** Ignores a value that is not a function, as lru-cache does. */

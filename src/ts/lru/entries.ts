@@ -1,59 +1,82 @@
 /**
  * The entries of `LRUCache`: keeps slots, TTLs and sizes consistent.
  *
- * A slot holds a value or a {@link Pending} fetch, which has the previous value. All options are
- * complete here; `src/ts/lru/lru-cache.ts` adds the defaults.
+ * A slot holds a value or a {@link Pending} fetch, which has the previous value. A cache pays only
+ * for what it uses: TTLs, sizes and callbacks each have a part that is missing otherwise.
  */
 
 import { wrongType } from '../base/errors.js';
-import type { EvictionPolicy } from '../base/types.js';
+import { nodeBuiltin } from '../base/platform.js';
+import { warnOnce } from '../base/warning.js';
 import { core } from '../wasm/core.js';
 import { Ages } from './ages.js';
-import { LruSlots } from './lru-slots.js';
-import { Pending } from './pending.js';
+import { isPositive } from './check-options.js';
 import { Disposals } from './disposals.js';
-import type { DisposeReason, LRUOptions, SizeCalculator } from './types.js';
+import { LruSlots } from './lru-slots.js';
+import { platformPerf } from './platform-perf.js';
+import type { DisposeReason, GetOptions, LRUOptions, LRUStatus, Perf } from './types.js';
+import type { SetOptions, SizeCalculator } from './types.js';
 
-/** The options of a `set`, with all defaults. */
-export interface AnySetOptions<K, V> {
-  ttl: number;
-  noDisposeOnSet: boolean;
-  noUpdateTTL: boolean;
+type Callbacks = 'dispose' | 'disposeAfter' | 'onInsert';
+type Functions = Callbacks | 'fetchMethod' | 'memoMethod' | 'sizeCalculation' | 'perf';
+
+/** The properties of the cache, which are the defaults of its calls. Programs may assign them. */
+export interface Settings<K, V> extends Required<Omit<LRUOptions<K, V>, Functions>> {
   sizeCalculation: SizeCalculator<K, V> | undefined;
-  start?: number | undefined;
-  size?: number | undefined;
 }
+
+/** A fetch in progress. It is in the slot of its key until it ends. */
+export class Pending<V> {
+  readonly controller = new AbortController();
+  /** The previous value of the key, until that is purged. */
+  stale: V | undefined;
+  promise!: Promise<V | undefined>;
+}
+
+/** Node's diagnostics channels, on which lru-cache publishes its operations. */
+const channels = /* @__PURE__ */ nodeBuiltin('diagnostics_channel') as
+  Record<'channel' | 'tracingChannel', (name: string) => { hasSubscribers: boolean }> | undefined;
+const metrics = /* @__PURE__ */ channels?.channel('lru-cache:metrics');
+const tracing = /* @__PURE__ */ channels?.tracingChannel?.('lru-cache');
 
 /** The entries of one cache. */
 export class Entries<K, V> {
+  readonly cache: Settings<K, V>;
   readonly slots: LruSlots;
-  readonly ages: Ages;
-  readonly told: Disposals<K, V>;
+  readonly perf: Perf;
+  ages: Ages | undefined;
+  told: Disposals<K, V> | undefined;
+  readonly sizes: number[] | undefined;
   /** Total size of the entries. */
   weight = 0;
-  readonly isSized: boolean;
-  /** The last key that was not found, which is often stored next. */
-  missed: K | undefined;
-  readonly #sizes: number[] = [];
+  /** Whether a slot may hold a fetch. Until then a hit does not read its value's memory. */
+  #hasFetched = false;
+  /** The last key that was not found, which is often stored next; `undefined`: none. */
+  #missed: K | undefined;
 
-  constructor(
-    options: Omit<LRUOptions<K, V>, 'fetchMethod' | 'memoMethod'>,
-    policy: EvictionPolicy,
-    perf: { now(): number },
-    isSized: boolean,
-  ) {
-    const { max = 0, maxSize = 0, ttl, ttlAutopurge } = options;
+  constructor(cache: Settings<K, V>, options: Pick<LRUOptions<K, V>, Callbacks | 'perf'>) {
     core.compileSync();
-    this.isSized = isSized;
-    const weighed = maxSize === 0 ? undefined : maxSize;
-    this.slots = new LruSlots(max, weighed, policy, (slot) => {
-      this.#evicted(slot);
+    this.cache = cache;
+    this.slots = new LruSlots(cache.max, cache.maxSize, cache.evictionPolicy, (slot) => {
+      this.#leave(slot, 'evict');
     });
-    const purge = (slot: number): void => {
-      this.delete(this.keyAt(slot), 'expire');
-    };
-    this.ages = new Ages(!!ttl, perf, ttlAutopurge === true ? purge : undefined);
-    this.told = new Disposals(options.dispose, options.disposeAfter, options.onInsert);
+    this.perf = options.perf ?? platformPerf;
+    this.sizes = cache.maxEntrySize === 0 ? undefined : [];
+    if (options.dispose || options.disposeAfter || options.onInsert) {
+      this.told = new Disposals(options);
+    }
+    if (cache.ttl !== 0) {
+      this.#trackAges();
+    }
+  }
+
+  /** Returns the slot of `key`. */
+  find(key: K): number | undefined {
+    const slot = this.slots.find(key);
+    if (slot === undefined) {
+      this.#missed = key;
+    }
+    return slot;
   }
 
   keyAt(slot: number): K {
@@ -62,83 +85,92 @@ export class Entries<K, V> {
 
   /** Returns the value in `slot`; during a fetch the previous one. */
   valueAt(slot: number): V | undefined {
-    return valueOf(this.keptAt(slot));
+    const kept = this.slots.valueAt(slot);
+    return this.#isPending(kept) ? kept.stale : (kept as V);
   }
 
-  /** Returns the value or fetch in `slot`. */
-  keptAt(slot: number): V | Pending<V> {
-    return this.slots.valueAt(slot) as V | Pending<V>;
+  /** Returns the fetch in `slot`, if there is one. */
+  pendingAt(slot: number): Pending<V> | undefined {
+    const kept = this.slots.valueAt(slot);
+    return this.#isPending(kept) ? kept : undefined;
   }
 
-  sizeAt(slot: number): number {
-    return this.#sizes[slot] ?? 0;
+  isStale(slot: number): boolean {
+    return this.ages !== undefined && this.ages.isStale(slot);
   }
 
-  /** Returns the size of a value, 0 if the cache has no sizes. */
-  sizeOf(
-    key: K,
-    kept: V | Pending<V>,
-    size: number | undefined,
-    calculate: SizeCalculator<K, V> | undefined,
-    pendingSize: number,
-  ): number {
-    if (!this.isSized) {
-      if (size || calculate) {
-        throw wrongType('cannot set size without setting maxSize or maxEntrySize on cache');
-      }
-      return 0;
-    }
-    if (isPositive(size)) {
-      return size;
-    }
-    if (kept instanceof Pending) {
-      return pendingSize;
-    }
-    if (typeof calculate !== 'function') {
-      throw wrongType(
-        calculate
-          ? 'sizeCalculation must be a function'
-          : 'give size or sizeCalculation, a positive integer, beside maxSize or maxEntrySize',
-      );
-    }
-    const calculated = calculate(kept, key);
-    if (!isPositive(calculated)) {
-      throw wrongType(`sizeCalculation gave ${String(calculated)}; give a positive integer`);
-    }
-    return calculated;
-  }
-
-  /** Stores a value or fetch. `ended` is the fetch whose value is stored. */
-  put(
-    key: K,
-    kept: V | Pending<V>,
-    size: number,
-    options: AnySetOptions<K, V>,
-    ended?: Pending<V>,
-  ): void {
-    const { ages } = this;
-    if (key === undefined) {
-      throw wrongType('undefined is no key');
-    }
-    let slot = key === this.missed ? undefined : this.slots.find(key);
-    this.missed = undefined;
-    let { noUpdateTTL } = options;
+  /** Returns the value of `key` and records the use, or removes it if it is stale. */
+  get(key: K, options: GetOptions<K, V> | undefined): V | undefined {
+    const status = options?.status;
+    const slot = this.find(key);
     if (slot === undefined) {
-      noUpdateTTL = false;
-      slot = this.slots.add(key, kept, size);
-      if (slot === undefined) {
-        return;
-      }
-      this.#weigh(slot, size);
-      if (!(kept instanceof Pending)) {
-        this.told.came(kept, key, 'add');
-      }
-    } else if (!this.#exchange(slot, key, kept, size, options.noDisposeOnSet, ended)) {
+      if (status) status.get = 'miss';
+      return undefined;
+    }
+    if (status) {
+      this.ages?.report(slot, status);
+      status.get = this.pendingAt(slot) ? 'fetching' : 'hit';
+    }
+    if (this.isStale(slot)) {
+      return this.#getStale(slot, options);
+    }
+    this.use(slot, options);
+    return this.valueAt(slot);
+  }
+
+  /** Records a read of a fresh entry. */
+  use(slot: number, options: GetOptions<K, V> | undefined): void {
+    this.slots.useSlot(slot);
+    if (this.ages !== undefined && (options?.updateAgeOnGet ?? this.cache.updateAgeOnGet)) {
+      this.ages.renew(slot);
+    }
+  }
+
+  /** Stores a value or fetch, unless it is too large. `ended` is the fetch whose value it is. */
+  set(key: K, kept: V | Pending<V>, options?: SetOptions<K, V>, ended?: Pending<V>): void {
+    const { cache } = this;
+    if (metrics?.hasSubscribers || (ended && tracing?.hasSubscribers)) {
+      warnOnce("LRUCache does not publish on lru-cache's diagnostics channels; use status");
+    }
+    const size = this.#sizeOf(key, kept, options);
+    if (size !== 0 && cache.maxEntrySize !== 0 && size > cache.maxEntrySize) {
+      this.delete(key, 'set');
+      Object.assign(options?.status ?? {}, { set: 'miss', maxEntrySizeExceeded: true });
       return;
     }
-    ages.isTracking ||= options.ttl !== 0;
-    if (ages.isTracking && !noUpdateTTL) {
-      ages.begin(slot, options.ttl, options.start);
+    let slot = key !== undefined && key === this.#missed ? undefined : this.slots.find(key);
+    this.#missed = undefined;
+    const before = slot === undefined ? undefined : this.valueAt(slot);
+    if (slot === undefined) {
+      slot = this.slots.add(key, kept, size);
+    } else if (!this.#exchange(slot, kept, size, options, ended)) {
+      this.ages?.arm(slot, 0);
+      slot = undefined;
+    }
+    if (slot !== undefined) {
+      this.#weigh(slot, size);
+      const ttl = options?.ttl ?? cache.ttl;
+      const ages = this.ages ?? (ttl === 0 ? undefined : this.#trackAges());
+      if (before === undefined || !(options?.noUpdateTTL ?? cache.noUpdateTTL)) {
+        ages?.begin(slot, ttl, options?.start);
+      }
+      if (options?.status ?? this.told) {
+        this.#report(slot, before, options?.status);
+      }
+    }
+    this.told?.tell(cache);
+  }
+
+  /** Puts a fetch in the place of the value of `key`, which is no use of it. */
+  setPending(key: K, pending: Pending<V>, size: number): void {
+    this.#hasFetched = true;
+    this.told ??= new Disposals({});
+    const slot = pending.stale === undefined ? undefined : this.slots.find(key);
+    if (slot === undefined) {
+      // The TTL starts with the value.
+      this.set(key, pending, { size, ttl: 0 });
+    } else {
+      this.slots.setValueAt(slot, pending);
     }
   }
 
@@ -146,94 +178,149 @@ export class Entries<K, V> {
   delete(key: K, reason: DisposeReason): boolean {
     const slot = this.slots.find(key);
     if (slot !== undefined) {
-      this.#leave(slot, key, reason, 'deleted');
+      this.#leave(slot, reason);
       this.slots.free(slot);
     }
-    this.told.tell();
+    this.told?.tell(this.cache);
     return slot !== undefined;
+  }
+
+  /** Removes the stale value in `slot`. A fetch for its key continues. */
+  expire(slot: number): void {
+    const pending = this.pendingAt(slot);
+    if (pending === undefined) {
+      this.delete(this.keyAt(slot), 'expire');
+    } else {
+      this.told?.left(pending.stale, this.keyAt(slot), 'expire');
+      pending.stale = undefined;
+      this.ages?.begin(slot, 0);
+      this.told?.tell(this.cache);
+    }
   }
 
   /** Removes all entries. */
   clear(): void {
-    this.missed = undefined;
-    for (const slot of this.slots.inOrder()) {
-      this.#leave(slot, this.keyAt(slot), 'delete', 'deleted');
+    if (this.told !== undefined || this.ages?.purge) {
+      for (const slot of this.slots.inOrder()) {
+        this.#leave(slot, 'delete');
+      }
     }
     this.slots.freeAll();
-    this.told.tell();
+    this.sizes?.splice(0);
+    this.weight = 0;
+    this.told?.tell(this.cache);
   }
 
   /** Evicts entries until one had a value, and returns that value. */
   pop(): V | undefined {
     let value: V | undefined;
     while (value === undefined && this.slots.held !== 0) {
-      value = valueOf(this.slots.evict() as V | Pending<V>);
+      const kept = this.slots.evict();
+      value = this.#isPending(kept) ? kept.stale : (kept as V);
     }
-    this.told.tell();
+    this.told?.tell(this.cache);
     return value;
   }
 
-  /** Replaces the value of a key. Returns whether the key is still held. */
+  #isPending(kept: unknown): kept is Pending<V> {
+    return this.#hasFetched && kept instanceof Pending;
+  }
+
+  #trackAges(): Ages {
+    const purge = this.cache.ttlAutopurge ? this.expire.bind(this) : undefined;
+    return (this.ages = new Ages(this.cache, this.perf, purge));
+  }
+
+  #getStale(slot: number, options: GetOptions<K, V> | undefined): V | undefined {
+    const status = options?.status;
+    const value = (options?.allowStale ?? this.cache.allowStale) ? this.valueAt(slot) : undefined;
+    const pending = this.pendingAt(slot);
+    if (status) {
+      status.get = pending ? 'stale-fetching' : 'stale';
+      if (value !== undefined) status.returnedStale = true;
+    }
+    if (!pending && !(options?.noDeleteOnStaleGet ?? this.cache.noDeleteOnStaleGet)) {
+      this.expire(slot);
+    }
+    return value;
+  }
+
+  /** Returns the size of a value, 0 if the cache has no sizes. */
+  #sizeOf(key: K, kept: V | Pending<V>, options: SetOptions<K, V> | undefined): number {
+    const calculate = options?.sizeCalculation ?? this.cache.sizeCalculation;
+    if (this.sizes === undefined) {
+      if (options?.size || calculate) {
+        throw wrongType('cannot set size without setting maxSize or maxEntrySize on cache');
+      }
+      return 0;
+    }
+    const given = options?.size;
+    if (isPositive(given) || this.#isPending(kept)) {
+      return isPositive(given) ? given : this.cache.backgroundFetchSize;
+    }
+    if (typeof calculate !== 'function') {
+      throw wrongType('beside maxSize or maxEntrySize give size, or a function sizeCalculation');
+    }
+    const size = calculate(kept, key);
+    if (!isPositive(size)) {
+      throw wrongType(`sizeCalculation gave ${String(size)}; give a positive integer`);
+    }
+    return size;
+  }
+
+  /** Replaces the value in `slot`. Returns whether its key is still held. */
   #exchange(
     slot: number,
-    key: K,
     kept: V | Pending<V>,
     size: number,
-    isSilent: boolean,
+    options: SetOptions<K, V> | undefined,
     ended: Pending<V> | undefined,
   ): boolean {
-    const before = this.keptAt(slot);
     const value = this.valueAt(slot);
-    if (before instanceof Pending && before !== ended) {
-      this.told.ended(before, 'replaced');
+    const pending = this.pendingAt(slot);
+    if (pending !== undefined && pending !== ended) {
+      this.told?.ended(pending.controller, 'replaced');
     }
-    if (!isSilent && value !== kept) {
-      this.told.left(value, key, 'set');
+    if (this.told && value !== kept && !(options?.noDisposeOnSet ?? this.cache.noDisposeOnSet)) {
+      this.told.left(value, this.keyAt(slot), 'set');
     }
-    this.weight -= this.sizeAt(slot);
-    this.#sizes[slot] = 0;
-    if (!this.slots.exchange(slot, kept, size)) {
-      return false;
+    if (options?.status && value !== undefined && (pending || value !== kept)) {
+      options.status.oldValue = value;
     }
-    this.#weigh(slot, size);
-    if (!(kept instanceof Pending)) {
-      const how = value === undefined ? 'add' : value === kept ? 'update' : 'replace';
-      this.told.came(kept, key, how);
+    this.#weigh(slot, 0);
+    return this.slots.exchange(slot, kept, size);
+  }
+
+  /** Tells `onInsert` and the status of a value that was stored in the place of `before`. */
+  #report(slot: number, before: V | undefined, status: LRUStatus<K, V> | undefined): void {
+    const value = this.valueAt(slot) as V;
+    const set = before === undefined ? 'add' : before === value ? 'update' : 'replace';
+    if (this.pendingAt(slot) === undefined) {
+      this.told?.came(value, this.keyAt(slot), set);
     }
-    return true;
+    if (status) {
+      const sizes = this.sizes && { entrySize: this.sizes[slot], totalCalculatedSize: this.weight };
+      Object.assign(status, { set }, sizes);
+      this.ages?.report(slot, status);
+    }
   }
 
   #weigh(slot: number, size: number): void {
-    if (this.isSized) {
-      this.#sizes[slot] = size;
-      this.weight += size;
+    if (this.sizes !== undefined) {
+      this.weight += size - (this.sizes[slot] ?? 0);
+      this.sizes[slot] = size;
     }
   }
 
-  #evicted(slot: number): void {
-    this.#leave(slot, this.keyAt(slot), 'evict', 'evicted');
-  }
-
-  #leave(slot: number, key: K, reason: DisposeReason, why: string): void {
-    const kept = this.keptAt(slot);
-    if (kept instanceof Pending) {
-      this.told.ended(kept, why);
+  #leave(slot: number, reason: DisposeReason): void {
+    if (this.told !== undefined) {
+      const pending = this.pendingAt(slot);
+      if (pending !== undefined) {
+        this.told.ended(pending.controller, reason === 'evict' ? 'evicted' : 'deleted');
+      }
+      this.told.left(this.valueAt(slot), this.keyAt(slot), reason);
     }
-    this.told.left(this.valueAt(slot), key, reason);
-    this.weight -= this.sizeAt(slot);
-    if (this.isSized) {
-      this.#sizes[slot] = 0;
-    }
-    this.ages.end(slot);
+    this.#weigh(slot, 0);
+    this.ages?.arm(slot, 0);
   }
-}
-
-/** Returns the value in a slot; during a fetch the previous one. */
-function valueOf<V>(kept: V | Pending<V>): V | undefined {
-  return kept instanceof Pending ? kept.stale : kept;
-}
-
-/** Whether `number` is a whole number of at least 1. */
-export function isPositive(number: unknown): number is number {
-  return Number.isInteger(number) && (number as number) > 0;
 }

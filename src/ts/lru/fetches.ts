@@ -8,228 +8,212 @@
 
 import { DELAY_MAX_MS, onAbort } from '../base/waiting.js';
 import { unref } from '../base/clock.js';
-import type { AnySetOptions, Entries } from './entries.js';
-import { Pending } from './pending.js';
-import type { Fetcher, FetcherFetchOptions, FetcherOptions } from './types.js';
+import { Pending, type Entries } from './entries.js';
+import type { Fetcher, FetchOptions, LRUStatus } from './types.js';
 
-type Flags =
-  | 'allowStale'
-  | 'updateAgeOnGet'
-  | 'noDeleteOnStaleGet'
-  | 'noDeleteOnFetchRejection'
-  | 'allowStaleOnFetchRejection'
-  | 'ignoreFetchAbort'
-  | 'allowStaleOnFetchAbort'
-  | 'staleFetchTimeout';
-
-/** The options of a fetch that have defaults. */
-export type FullFetchOptions<K, V, FC> = AnySetOptions<K, V> &
-  Required<Pick<FetcherFetchOptions<K, V, FC>, Flags>>;
-
-/** Options of a cache that are the defaults of a fetch. */
-export type FetchDefaults<K, V, FC> = Omit<FullFetchOptions<K, V, FC>, 'start' | 'size'>;
-
-/** Returns the options of a fetch with all defaults. The fetch method may change them. */
-export function fullFetchOptions<K, V, FC>(
-  cache: FetchDefaults<K, V, FC>,
-  options: FetcherFetchOptions<K, V, FC>,
-): FullFetchOptions<K, V, FC> {
-  return {
-    allowStale: options.allowStale ?? cache.allowStale,
-    updateAgeOnGet: options.updateAgeOnGet ?? cache.updateAgeOnGet,
-    noDeleteOnStaleGet: options.noDeleteOnStaleGet ?? cache.noDeleteOnStaleGet,
-    ttl: options.ttl ?? cache.ttl,
-    noDisposeOnSet: options.noDisposeOnSet ?? cache.noDisposeOnSet,
-    size: options.size,
-    start: options.start,
-    sizeCalculation: options.sizeCalculation ?? cache.sizeCalculation,
-    noUpdateTTL: options.noUpdateTTL ?? cache.noUpdateTTL,
-    noDeleteOnFetchRejection: options.noDeleteOnFetchRejection ?? cache.noDeleteOnFetchRejection,
-    allowStaleOnFetchRejection:
-      options.allowStaleOnFetchRejection ?? cache.allowStaleOnFetchRejection,
-    ignoreFetchAbort: options.ignoreFetchAbort ?? cache.ignoreFetchAbort,
-    allowStaleOnFetchAbort: options.allowStaleOnFetchAbort ?? cache.allowStaleOnFetchAbort,
-    staleFetchTimeout: options.staleFetchTimeout ?? cache.staleFetchTimeout,
-  };
-}
-
-/** The entries of a cache, and the method that stores the result of a fetch. */
-export interface FetchHost<K, V> {
-  readonly entries: Entries<K, V>;
-  store(key: K, kept: V | Pending<V>, options: AnySetOptions<K, V>, ended?: Pending<V>): void;
-}
-
-/** Starts to load `key`, or returns the load in progress. */
-export function beginFetch<K, V, FC>(
-  host: FetchHost<K, V>,
+/** Returns the value of `key` if it is fresh or may be stale, else the Promise of its fetch. */
+export function fetchValue<K, V, FC>(
+  entries: Entries<K, V>,
   method: Fetcher<K, V, FC>,
   key: K,
-  options: FullFetchOptions<K, V, FC>,
-  context: FC,
-  signal: AbortSignal | undefined,
-): Pending<V> {
-  const { entries } = host;
-  const before = entries.slots.find(key);
-  const kept = before === undefined ? undefined : entries.keptAt(before);
-  if (kept instanceof Pending) {
-    return kept;
+  options: FetchOptions<K, V, FC>,
+): V | Promise<V | undefined> {
+  const { status } = options;
+  const slot = entries.find(key);
+  const held = slot === undefined ? undefined : entries.valueAt(slot);
+  const running = slot === undefined ? undefined : entries.pendingAt(slot);
+  const isStale = slot !== undefined && !running && entries.isStale(slot);
+  if (slot !== undefined && !running && !isStale && !options.forceRefresh) {
+    entries.use(slot, options);
+    if (status) entries.ages?.report(slot, status);
+    if (status) status.fetch = 'hit';
+    return held as V;
   }
-  const pending = new Pending<V>(kept);
-  const { controller } = pending;
-  const abort = (): void => {
-    controller.abort(signal?.reason);
-  };
-  const stopListening = signal && onAbort(signal, abort);
-  if (stopListening !== undefined) {
-    // The signal may be used for many more fetches.
-    controller.signal.addEventListener('abort', stopListening);
+  const givesStale = held !== undefined && (options.allowStale ?? entries.cache.allowStale);
+  if (status) {
+    const fetch = slot === undefined ? 'miss' : isStale ? 'stale' : 'refresh';
+    Object.assign(status, running ? { fetch: 'inflight' } : { fetch, fetchDispatched: true });
+    if (givesStale && (running ?? isStale)) status.returnedStale = true;
   }
-  if (signal?.aborted === true) {
-    abort();
-  }
-  const own = { signal: controller.signal, options, context } as FetcherOptions<K, V, FC>;
-  const call = async (): Promise<V | undefined | void> => {
-    try {
-      return await method(key, kept, own);
-    } finally {
-      stopListening?.();
-    }
-  };
-  pending.promise = load(host, key, options, pending, call);
-  // A caller that got a stale value instead does not handle the error.
-  pending.promise.catch(() => undefined);
-  // The method has started and may have used the cache.
-  const slot = before === undefined ? undefined : entries.slots.find(key);
-  if (slot === undefined) {
-    host.store(key, pending, options);
-  } else {
-    entries.slots.setValueAt(slot, pending);
-  }
-  return pending;
+  const pending = running ?? new Fetch(entries, key, held, options).begin(method, options.context!);
+  return givesStale ? held : pending.promise;
 }
 
-async function load<K, V, FC>(
-  host: FetchHost<K, V>,
-  key: K,
-  options: FullFetchOptions<K, V, FC>,
-  pending: Pending<V>,
-  call: () => Promise<V | undefined | void>,
-): Promise<V | undefined> {
-  const { signal } = pending.controller;
-  let value: V | undefined;
-  try {
-    value = await outcome(host, key, options, pending, call);
-  } catch (error) {
-    return failed(host.entries, key, options, pending, error);
-  }
-  if (pending.isLate) {
-    if (pending.stale === undefined && !options.ignoreFetchAbort) {
-      withdraw(host.entries, key, pending, false);
-    }
-    return pending.stale;
-  }
-  const isIgnored = options.ignoreFetchAbort && value !== undefined;
-  if (signal.aborted && !isIgnored) {
-    return failed(host.entries, key, options, pending, signal.reason);
-  }
-  settle(host, key, options, pending, value);
-  return value;
-}
+/** The load of one key. */
+class Fetch<K, V, FC> extends Pending<V> {
+  readonly #entries: Entries<K, V>;
+  readonly #key: K;
+  /** With all defaults. The method may change them. */
+  readonly #options: FetchOptions<K, V, FC>;
+  /** Why the callers no longer wait, so that the result is only stored. */
+  #late: 'timeout' | 'abort' | undefined;
 
-/** Resolves with the result of the method, or with `undefined` as soon as callers need not wait. */
-function outcome<K, V, FC>(
-  host: FetchHost<K, V>,
-  key: K,
-  options: FullFetchOptions<K, V, FC>,
-  pending: Pending<V>,
-  call: () => Promise<V | undefined | void>,
-): Promise<V | undefined> {
-  const { signal } = pending.controller;
-  return new Promise((resolve, reject) => {
-    let timer: ReturnType<typeof setTimeout> | undefined;
-    const leave = (isLate: boolean): void => {
-      clearTimeout(timer);
-      pending.isLate = isLate;
-      resolve(undefined);
-    };
+  constructor(entries: Entries<K, V>, key: K, stale: V | undefined, own: FetchOptions<K, V, FC>) {
+    super();
+    const { cache } = entries;
+    this.stale = stale;
+    this.#entries = entries;
+    this.#key = key;
+    this.#options = {
+      allowStale: own.allowStale ?? cache.allowStale,
+      updateAgeOnGet: own.updateAgeOnGet ?? cache.updateAgeOnGet,
+      noDeleteOnStaleGet: own.noDeleteOnStaleGet ?? cache.noDeleteOnStaleGet,
+      ttl: own.ttl ?? cache.ttl,
+      noDisposeOnSet: own.noDisposeOnSet ?? cache.noDisposeOnSet,
+      size: own.size ?? 0,
+      start: own.start,
+      sizeCalculation: own.sizeCalculation ?? cache.sizeCalculation,
+      noUpdateTTL: own.noUpdateTTL ?? cache.noUpdateTTL,
+      noDeleteOnFetchRejection: own.noDeleteOnFetchRejection ?? cache.noDeleteOnFetchRejection,
+      allowStaleOnFetchRejection:
+        own.allowStaleOnFetchRejection ?? cache.allowStaleOnFetchRejection,
+      ignoreFetchAbort: own.ignoreFetchAbort ?? cache.ignoreFetchAbort,
+      allowStaleOnFetchAbort: own.allowStaleOnFetchAbort ?? cache.allowStaleOnFetchAbort,
+      staleFetchTimeout: own.staleFetchTimeout ?? cache.staleFetchTimeout,
+      signal: own.signal,
+      status: own.status,
+    } as FetchOptions<K, V, FC>;
+  }
+
+  /** Calls the method, and puts the fetch into the slot of its key. */
+  begin(method: Fetcher<K, V, FC>, context: FC): this {
+    const { controller } = this;
+    const { signal } = this.#options;
     const abort = (): void => {
-      if (!pending.isLate && (!options.ignoreFetchAbort || options.allowStaleOnFetchAbort)) {
-        leave(options.allowStaleOnFetchAbort);
-      }
+      controller.abort(signal?.reason);
     };
-    const given = call();
-    // Now, because the method has started and may have changed its options.
-    if (options.staleFetchTimeout && pending.stale !== undefined) {
-      timer = setTimeout(leave, Math.min(options.staleFetchTimeout, DELAY_MAX_MS), true);
-      unref(timer);
+    const stopListening = signal && onAbort(signal, abort);
+    if (stopListening !== undefined) {
+      // The signal may be used for many more fetches.
+      controller.signal.addEventListener('abort', stopListening);
     }
-    signal.addEventListener('abort', abort);
-    if (signal.aborted) {
+    if (signal?.aborted === true) {
       abort();
     }
-    given.then((value) => {
-      clearTimeout(timer);
-      if (pending.isLate) {
-        settle(host, key, options, pending, value as V | undefined);
-      }
-      resolve(value as V | undefined);
-    }, reject);
-    given.catch(() => {
-      clearTimeout(timer);
-      if (pending.isLate) {
-        withdraw(host.entries, key, pending, keepsStale(options));
+    const own = { signal: controller.signal, options: this.#options, context };
+    this.promise = this.#load(async () => {
+      try {
+        return (await method.call(this.#entries.cache, this.#key, this.stale, own)) as V;
+      } finally {
+        stopListening?.();
       }
     });
-  });
-}
-
-/** Stores the result of a fetch, if the fetch still has its slot. */
-function settle<K, V>(
-  { entries, store }: FetchHost<K, V>,
-  key: K,
-  options: AnySetOptions<K, V>,
-  pending: Pending<V>,
-  value: V | undefined,
-): void {
-  if (value === undefined) {
-    withdraw(entries, key, pending, true);
-  } else if (slotOf(entries, key, pending) !== undefined) {
-    store(key, value, options, pending);
+    // A caller that got a stale value instead does not handle the error.
+    this.promise.catch(() => undefined);
+    this.#entries.setPending(this.#key, this, this.#options.size ?? 0);
+    return this;
   }
-}
 
-/** Ends a failed fetch. Returns the stale value if the options allow it, else throws. */
-function failed<K, V, FC>(
-  entries: Entries<K, V>,
-  key: K,
-  options: FullFetchOptions<K, V, FC>,
-  pending: Pending<V>,
-  error: unknown,
-): V | undefined {
-  withdraw(entries, key, pending, keepsStale(options));
-  if (!options.allowStaleOnFetchRejection) {
-    throw error;
+  async #load(call: () => Promise<V | undefined>): Promise<V | undefined> {
+    const { signal } = this.controller;
+    let value: V | undefined;
+    try {
+      value = await this.#outcome(call);
+    } catch (error) {
+      this.#note({ fetchRejected: true, fetchError: error as Error });
+      return this.#fail(error);
+    }
+    if (this.#late === 'timeout') {
+      this.#note({ fetchTimedOut: true, returnedStale: true });
+      return this.stale;
+    }
+    if (signal.aborted) {
+      this.#note({ fetchAborted: true, fetchError: signal.reason as Error });
+      if (!this.#options.ignoreFetchAbort || value === undefined) {
+        return this.#fail(signal.reason);
+      }
+    }
+    this.#note(signal.aborted ? { fetchAbortIgnored: true } : { fetchResolved: true });
+    this.#settle(value);
+    return value;
   }
-  return pending.stale;
-}
 
-/** Whether the previous value stays in the cache if the fetch fails. */
-function keepsStale<K, V, FC>(options: FullFetchOptions<K, V, FC>): boolean {
-  return options.allowStaleOnFetchRejection || options.noDeleteOnFetchRejection;
-}
-
-/** Removes a fetch without a result from its slot. `keeps`: restores the previous value. */
-function withdraw<K, V>(entries: Entries<K, V>, key: K, pending: Pending<V>, keeps: boolean): void {
-  const slot = slotOf(entries, key, pending);
-  if (slot !== undefined && keeps && pending.stale !== undefined) {
-    entries.slots.setValueAt(slot, pending.stale);
-  } else if (slot !== undefined) {
-    entries.delete(key, 'fetch');
+  /** Resolves with the result of the method, or with `undefined` once callers need not wait. */
+  #outcome(call: () => Promise<V | undefined>): Promise<V | undefined> {
+    const options = this.#options;
+    const { signal } = this.controller;
+    return new Promise((resolve, reject) => {
+      let timer: ReturnType<typeof setTimeout> | undefined;
+      const leave = (late: 'timeout' | 'abort' | undefined): void => {
+        clearTimeout(timer);
+        this.#late = late;
+        resolve(undefined);
+      };
+      const abort = (): void => {
+        if (!this.#late && (!options.ignoreFetchAbort || options.allowStaleOnFetchAbort)) {
+          leave(options.allowStaleOnFetchAbort ? 'abort' : undefined);
+        }
+      };
+      const given = call();
+      // Now, because the method has started and may have changed its options.
+      if (options.staleFetchTimeout && this.stale !== undefined) {
+        timer = setTimeout(leave, Math.min(options.staleFetchTimeout, DELAY_MAX_MS), 'timeout');
+        unref(timer);
+      }
+      signal.addEventListener('abort', abort);
+      if (signal.aborted) {
+        abort();
+      }
+      given.then((value) => {
+        clearTimeout(timer);
+        if (this.#late) {
+          this.#note({ fetchResolved: true });
+          this.#settle(value);
+        }
+        resolve(value);
+      }, reject);
+      given.catch(() => {
+        clearTimeout(timer);
+        if (this.#late) {
+          this.#withdraw();
+        }
+      });
+    });
   }
-}
 
-/** Returns the slot of `key` if it holds `pending`. */
-function slotOf<K, V>(entries: Entries<K, V>, key: K, pending: Pending<V>): number | undefined {
-  const slot = entries.slots.find(key);
-  return slot !== undefined && entries.keptAt(slot) === pending ? slot : undefined;
+  /** Stores the result, if the fetch still has its slot. */
+  #settle(value: V | undefined): void {
+    if (value === undefined) {
+      this.#withdraw(true);
+    } else if (this.#slot() !== undefined) {
+      this.#note({ fetchUpdated: true, value });
+      this.#entries.set(this.#key, value, this.#options, this);
+    }
+  }
+
+  /** Ends the wait without a result. Returns the stale value if the options allow it, or throws. */
+  #fail(error: unknown): V | undefined {
+    // Read first, because the removal aborts the fetch.
+    const late = this.#late;
+    if (!late || (this.stale === undefined && !this.#options.ignoreFetchAbort)) {
+      this.#withdraw();
+    }
+    if (!late && !this.#options.allowStaleOnFetchRejection) {
+      throw error;
+    }
+    this.#note(this.stale === undefined ? {} : { returnedStale: true });
+    return this.stale;
+  }
+
+  /** Removes the fetch from its slot. `keeps`: restores the previous value. */
+  #withdraw(
+    keeps = this.#options.allowStaleOnFetchRejection || this.#options.noDeleteOnFetchRejection,
+  ): void {
+    const slot = this.#slot();
+    if (slot !== undefined && keeps && this.stale !== undefined) {
+      this.#entries.slots.setValueAt(slot, this.stale);
+    } else if (slot !== undefined) {
+      this.#entries.delete(this.#key, 'fetch');
+    }
+  }
+
+  /** Returns the slot of the key if it holds this fetch. */
+  #slot(): number | undefined {
+    const slot = this.#entries.find(this.#key);
+    return slot !== undefined && this.#entries.pendingAt(slot) === this ? slot : undefined;
+  }
+
+  #note(facts: LRUStatus<K, V>): void {
+    Object.assign(this.#options.status ?? {}, facts);
+  }
 }

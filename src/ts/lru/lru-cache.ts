@@ -5,30 +5,17 @@
  * compares them. docs/from-lru-cache.md lists the differences.
  */
 
-import { named } from '../base/errors.js';
+import { CacheError, named } from '../base/errors.js';
 import { checkFormat } from '../base/format.js';
 import { EvictionPolicy } from '../base/types.js';
-import { checkOptions } from './check-options.js';
-import { dumpOf, infoOf } from './dump.js';
-import { Entries, isPositive, type AnySetOptions } from './entries.js';
-import { beginFetch, fullFetchOptions, type FetchHost } from './fetches.js';
-import { Pending } from './pending.js';
-import { platformPerf } from './platform-perf.js';
-import type {
-  Fetcher,
-  FetchOptions,
-  GetOptions,
-  HasOptions,
-  LRUEntry,
-  LRUOptions,
-  MemoOptions,
-  Memoizer,
-  PeekOptions,
-  Perf,
-  SetOptions,
-  SizeCalculator,
-} from './types.js';
-import { freshPairs, freshSlots } from './iteration.js';
+import { checkOptions, isPositive } from './check-options.js';
+import { Entries } from './entries.js';
+import { fetchValue } from './fetches.js';
+import type { Disposer, DisposeReason, Inserter, InsertReason, SizeCalculator } from './types.js';
+import type { Fetcher, FetcherFetchOptions, FetcherOptions, FetchOptions } from './types.js';
+import type { GetOptions, HasOptions, PeekOptions, SetOptions } from './types.js';
+import type { LRUEntry, LRUOptions, LRUStatus, Perf } from './types.js';
+import type { Memoizer, MemoizerOptions, MemoOptions } from './types.js';
 
 /**
  * A synchronous cache that evicts the least recently used entry.
@@ -48,7 +35,7 @@ export class LRUCache<K, V, FC = unknown> {
   readonly evictionPolicy: EvictionPolicy;
   ttl: number;
   ttlResolution: number;
-  readonly ttlAutopurge: boolean;
+  ttlAutopurge: boolean;
   updateAgeOnGet: boolean;
   updateAgeOnHas: boolean;
   allowStale: boolean;
@@ -65,22 +52,22 @@ export class LRUCache<K, V, FC = unknown> {
   backgroundFetchSize: number;
   readonly [Symbol.toStringTag] = 'LRUCache';
   readonly #entries: Entries<K, V>;
-  readonly #host: FetchHost<K, V>;
 
   static {
     named(this, 'LRUCache');
   }
 
   /**
-   * Creates a cache. The first one of a process compiles the WebAssembly module.
+   * Creates a cache with these options, or with those of another cache. The first one of a process
+   * compiles the WebAssembly module.
    * @throws {TypeError} An option has the wrong type, or `max`, `maxSize` and `ttl` are all
    * missing.
    */
+  constructor(options: LRUOptions<K, V, FC> | LRUCache<K, V, FC>);
   constructor(options: LRUOptions<K, V, FC>) {
     checkOptions(options);
     const { max = 0, maxSize = 0, maxEntrySize = 0, ttl = 0, ttlResolution = 1 } = options;
-    const { staleFetchTimeout = 0 } = options;
-    const { perf = platformPerf, evictionPolicy = EvictionPolicy.LRU } = options;
+    const { staleFetchTimeout = 0, evictionPolicy = EvictionPolicy.LRU } = options;
     this.max = max;
     this.maxSize = maxSize;
     this.maxEntrySize = maxEntrySize || maxSize;
@@ -103,13 +90,14 @@ export class LRUCache<K, V, FC = unknown> {
     this.allowStaleOnFetchAbort = !!options.allowStaleOnFetchAbort;
     this.ignoreFetchAbort = !!options.ignoreFetchAbort;
     this.staleFetchTimeout = staleFetchTimeout || 0;
-    this.#entries = new Entries(options, evictionPolicy, perf, this.maxEntrySize !== 0);
-    this.#host = {
-      entries: this.#entries,
-      store: (key, kept, full, ended) => {
-        this.#store(key, kept, full, ended);
-      },
-    };
+    this.#entries = new Entries(this, options);
+  }
+
+  /** @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: this class has other internals. */
+  // eslint-disable-next-line @typescript-eslint/no-unused-vars -- lru-cache's signature
+  static unsafeExposeInternals(_cache: object): never {
+    const message = 'tidecache/lru has no internals to expose; use info(), dump() or status';
+    throw new CacheError('ERR_CACHE_UNSUPPORTED', message);
   }
 
   /** Number of entries, including stale ones. */
@@ -124,84 +112,67 @@ export class LRUCache<K, V, FC = unknown> {
 
   /** The clock. Not a field, because `JSON.stringify` would then include all of `performance`. */
   get perf(): Perf {
-    return this.#entries.ages.perf;
+    return this.#entries.perf;
   }
 
   get dispose(): LRUOptions<K, V>['dispose'] {
-    return this.#entries.told.dispose;
+    return this.#entries.told?.dispose;
   }
 
   get disposeAfter(): LRUOptions<K, V>['disposeAfter'] {
-    return this.#entries.told.disposeAfter;
+    return this.#entries.told?.disposeAfter;
   }
 
   get onInsert(): LRUOptions<K, V>['onInsert'] {
-    return this.#entries.told.onInsert;
+    return this.#entries.told?.onInsert;
   }
 
   /**
    * Returns the value of `key`; `undefined` if there is none or it is stale. A use of the entry.
    */
-  get(key: K, options?: GetOptions): V | undefined {
-    const entries = this.#entries;
-    const slot = entries.slots.find(key);
-    if (slot === undefined) {
-      entries.missed = key;
-      return undefined;
-    }
-    if (!entries.ages.isStale(slot, this.ttlResolution)) {
-      entries.slots.useSlot(slot);
-      if (options?.updateAgeOnGet ?? this.updateAgeOnGet) {
-        entries.ages.renew(slot);
-      }
-      return entries.valueAt(slot);
-    }
-    const value = (options?.allowStale ?? this.allowStale) ? entries.valueAt(slot) : undefined;
-    const isFetching = entries.keptAt(slot) instanceof Pending;
-    if (!isFetching && !(options?.noDeleteOnStaleGet ?? this.noDeleteOnStaleGet)) {
-      entries.delete(key, 'expire');
-    }
+  get(key: K, options?: GetOptions<K, V, FC>): V | undefined {
+    const value = this.#entries.get(key, options);
+    if (options?.status) this.#report('get', key, options, value);
     return value;
   }
 
   /** Stores a value, which is a use of the entry. `undefined` removes the entry. */
-  set(key: K, value: V | undefined, options?: SetOptions<K, V>): this {
-    if (value === undefined) {
-      this.delete(key);
-      return this;
-    }
-    this.#store(key, value, {
-      ttl: options?.ttl ?? this.ttl,
-      start: options?.start,
-      size: options?.size,
-      sizeCalculation: options?.sizeCalculation ?? this.sizeCalculation,
-      noDisposeOnSet: options?.noDisposeOnSet ?? this.noDisposeOnSet,
-      noUpdateTTL: options?.noUpdateTTL ?? this.noUpdateTTL,
-    });
+  set(key: K, value: V | undefined, options?: SetOptions<K, V, FC>): this {
+    if (options?.status) this.#report('set', key, options, value);
+    this.#set(key, value, options);
     return this;
   }
 
   /** Whether `key` is held and not stale. Not a use. */
-  has(key: K, { updateAgeOnHas = this.updateAgeOnHas }: HasOptions = {}): boolean {
+  has(key: K, options?: HasOptions<K, V, FC>): boolean {
     const entries = this.#entries;
-    const slot = entries.slots.find(key);
-    const isHeld =
-      slot !== undefined &&
-      entries.valueAt(slot) !== undefined &&
-      !entries.ages.isStale(slot, this.ttlResolution);
-    if (isHeld && updateAgeOnHas) {
-      entries.ages.renew(slot);
+    const slot = entries.find(key);
+    const hasValue = slot !== undefined && entries.valueAt(slot) !== undefined;
+    const isFresh = hasValue && !entries.isStale(slot);
+    if (isFresh && (options?.updateAgeOnHas ?? this.updateAgeOnHas)) {
+      entries.ages?.renew(slot);
     }
-    return isHeld;
+    if (options?.status) {
+      const status = this.#report('has', key, options);
+      if (slot === undefined || hasValue)
+        status.has = isFresh ? 'hit' : hasValue ? 'stale' : 'miss';
+      if (hasValue) entries.ages?.report(slot, status);
+    }
+    return isFresh;
   }
 
   /** Returns the value of `key`. Not a use. */
-  peek(key: K, { allowStale = this.allowStale }: PeekOptions = {}): V | undefined {
+  peek(key: K, options?: PeekOptions<K, V, FC>): V | undefined {
     const entries = this.#entries;
-    const slot = entries.slots.find(key);
-    return slot === undefined || (!allowStale && entries.ages.isStale(slot, this.ttlResolution))
-      ? undefined
-      : entries.valueAt(slot);
+    const slot = entries.find(key);
+    const isStale =
+      slot !== undefined && !(options?.allowStale ?? this.allowStale) && entries.isStale(slot);
+    const value = slot === undefined || isStale ? undefined : entries.valueAt(slot);
+    if (options?.status) {
+      const status = this.#report('peek', key, options, value);
+      status.peek = isStale ? 'stale' : value === undefined ? 'miss' : 'hit';
+    }
+    return value;
   }
 
   /** Removes `key`. Returns whether it was held. */
@@ -219,31 +190,47 @@ export class LRUCache<K, V, FC = unknown> {
     return this.#entries.pop();
   }
 
-  /** Removes all stale entries. Returns whether there were any. */
+  /** Removes all stale values. Returns whether there were any. Their fetches continue. */
   purgeStale(): boolean {
-    const { slots, ages } = this.#entries;
-    const stale = slots.inOrder().filter((slot) => ages.isStale(slot, this.ttlResolution));
-    const keys = stale.map((slot) => this.#entries.keyAt(slot));
-    keys.forEach((key) => this.#entries.delete(key, 'expire'));
-    return keys.length !== 0;
+    const entries = this.#entries;
+    const stale = entries.ages ? entries.slots.inOrder((slot) => entries.isStale(slot)) : [];
+    for (const slot of stale) {
+      // A callback may have removed or replaced the entry.
+      if (entries.slots.valueAt(slot) !== undefined && entries.isStale(slot)) {
+        entries.expire(slot);
+      }
+    }
+    return stale.length !== 0;
   }
 
   /**
    * Returns the rest of the TTL in milliseconds, `Infinity` without one, 0 if `key` is not held.
    */
   getRemainingTTL(key: K): number {
-    const slot = this.#entries.slots.find(key);
-    return slot === undefined ? 0 : this.#entries.ages.left(slot, this.ttlResolution);
+    const slot = this.#entries.find(key);
+    return slot === undefined ? 0 : (this.#entries.ages?.left(slot) ?? Infinity);
   }
 
   /** Returns the entry of `key`, even if it is stale. */
   info(key: K): LRUEntry<V> | undefined {
-    return infoOf(this.#entries, key);
+    const { ages } = this.#entries;
+    const slot = this.#entries.find(key);
+    if (slot === undefined || !ages?.ttlOf(slot)) {
+      return slot === undefined ? undefined : this.#entryAt(slot);
+    }
+    const age = this.perf.now() - ages.startOf(slot);
+    return this.#entryAt(slot, ages.ttlOf(slot) - age, Date.now());
   }
 
   /** Returns all entries for {@link load}, the least recently used first. */
   dump(): [K, LRUEntry<V>][] {
-    return dumpOf(this.#entries);
+    const { ages, slots } = this.#entries;
+    const [date, now] = [Date.now(), ages ? this.perf.now() : 0];
+    const pairs = slots.inOrder().map((slot) => {
+      const start = ages && Math.floor(date - (now - ages.startOf(slot)));
+      return pairOf(this.#entries.keyAt(slot), this.#entryAt(slot, ages?.ttlOf(slot), start));
+    });
+    return pairs.filter((pair) => pair !== undefined);
   }
 
   /**
@@ -253,60 +240,55 @@ export class LRUCache<K, V, FC = unknown> {
   load(dumped: Iterable<[K, LRUEntry<V>]>): void {
     checkFormat((dumped as { version?: number }).version);
     this.clear();
-    for (const [key, { value, start, ...rest }] of dumped) {
-      const age = start ? Date.now() - start : 0;
-      this.set(key, value, { ...rest, ...(start && { start: this.perf.now() - age }) });
+    for (const [key, entry] of dumped) {
+      const start = entry.start ? this.perf.now() - (Date.now() - entry.start) : undefined;
+      this.#set(key, entry.value, { ...entry, start } as SetOptions<K, V>);
     }
   }
 
   /**
    * Returns the first value for which `is` returns true, the most recently used first. A use of it.
    */
-  find(is: (value: V, key: K, self: this) => boolean, options?: GetOptions): V | undefined {
-    for (const slot of freshSlots(this.#entries, true, this)) {
-      const value = this.#entries.valueAt(slot);
-      const key = this.#entries.keyAt(slot);
-      if (value !== undefined && is(value, key, this)) {
-        return this.get(key, options);
-      }
-    }
-    return undefined;
+  find(is: (value: V, key: K, self: this) => boolean, options?: GetOptions<K, V>): V | undefined {
+    const pick = (key: K, value: V): [K] | undefined => (is(value, key, this) ? [key] : undefined);
+    const [found] = this.#iterate(true, pick, true);
+    return found && this.#entries.get(found[0], options);
   }
 
   /** Calls `visit` for each value, the most recently used first. */
   forEach(visit: (value: V, key: K, self: this) => unknown, self: unknown = this): void {
-    this.#visit(true, visit, self);
+    this.#iterate(true, (key, value) => void visit.call(self, value, key, this), true).next();
   }
 
   /** Calls `visit` for each value, the least recently used first. */
   rforEach(visit: (value: V, key: K, self: this) => unknown, self: unknown = this): void {
-    this.#visit(false, visit, self);
+    this.#iterate(false, (key, value) => void visit.call(self, value, key, this), true).next();
   }
 
   /** Iterates over keys and values, the most recently used first. */
   entries(): Generator<[K, V], void, unknown> {
-    return freshPairs(this.#entries, true, this);
+    return this.#iterate(true, pairOf<K, V>);
   }
 
   /** The same, the least recently used first. */
   rentries(): Generator<[K, V], void, unknown> {
-    return freshPairs(this.#entries, false, this);
+    return this.#iterate(false, pairOf<K, V>);
   }
 
-  *keys(): Generator<K, void, unknown> {
-    for (const [key] of this.entries()) yield key;
+  keys(): Generator<K, void, unknown> {
+    return this.#iterate(true, (key) => key);
   }
 
-  *rkeys(): Generator<K, void, unknown> {
-    for (const [key] of this.rentries()) yield key;
+  rkeys(): Generator<K, void, unknown> {
+    return this.#iterate(false, (key) => key);
   }
 
-  *values(): Generator<V, void, unknown> {
-    for (const [, value] of this.entries()) yield value;
+  values(): Generator<V, void, unknown> {
+    return this.#iterate(true, (_, value) => value);
   }
 
-  *rvalues(): Generator<V, void, unknown> {
-    for (const [, value] of this.rentries()) yield value;
+  rvalues(): Generator<V, void, unknown> {
+    return this.#iterate(false, (_, value) => value);
   }
 
   [Symbol.iterator](): Generator<[K, V], void, unknown> {
@@ -315,30 +297,12 @@ export class LRUCache<K, V, FC = unknown> {
 
   /** Resolves with the value of `key`. `fetchMethod` loads it unless a fresh one is held. */
   async fetch(key: K, options: FetchOptions<K, V, FC> = {}): Promise<V | undefined> {
-    const { fetchMethod } = this;
-    if (fetchMethod === undefined) {
-      return this.get(key, options);
+    if (options.status) this.#report('fetch', key, options);
+    if (this.fetchMethod !== undefined) {
+      return fetchValue(this.#entries, this.fetchMethod, key, options);
     }
-    const { allowStale = this.allowStale, updateAgeOnGet = this.updateAgeOnGet } = options;
-    const { slots, ages } = this.#entries;
-    const slot = slots.find(key);
-    const kept = slot === undefined ? undefined : this.#entries.keptAt(slot);
-    if (slot !== undefined && !(kept instanceof Pending)) {
-      if (options.forceRefresh !== true && !ages.isStale(slot, this.ttlResolution)) {
-        slots.useSlot(slot);
-        if (updateAgeOnGet) {
-          ages.renew(slot);
-        }
-        return kept;
-      }
-    }
-    const full = fullFetchOptions(this, options);
-    const { context, signal } = options;
-    const pending =
-      kept instanceof Pending
-        ? kept
-        : beginFetch(this.#host, fetchMethod, key, full, context as FC, signal);
-    return allowStale && pending.stale !== undefined ? pending.stale : pending.promise;
+    if (options.status) options.status.fetch = 'get';
+    return this.#entries.get(key, options);
   }
 
   /** The same as {@link fetch}, but rejects if there is no value. */
@@ -355,40 +319,90 @@ export class LRUCache<K, V, FC = unknown> {
     if (this.memoMethod === undefined) {
       throw new Error('no memoMethod provided to constructor');
     }
-    const { context, forceRefresh = false, ...rest } = options;
-    const held = this.get(key, rest);
-    if (held !== undefined && !forceRefresh) {
-      return held;
+    // A status tells nothing of the get and the set.
+    const { context, forceRefresh, status, ...rest } = options;
+    let value = this.#entries.get(key, rest);
+    if (status) status.memo = value === undefined || forceRefresh ? 'miss' : 'hit';
+    if (value === undefined || forceRefresh) {
+      value = this.memoMethod(key, value, { options: rest, context: context as FC });
+      this.#set(key, value, rest);
     }
-    const value = this.memoMethod(key, held, { options: rest, context: context as FC });
-    this.set(key, value, rest);
+    if (status) this.#report('memo', key, options, value);
     return value;
   }
 
-  /** Stores a value or a fetch, unless it is too large. */
-  #store(key: K, kept: V | Pending<V>, options: AnySetOptions<K, V>, ended?: Pending<V>): void {
-    const entries = this.#entries;
-    const { sizeCalculation } = options;
-    const size = entries.sizeOf(key, kept, options.size, sizeCalculation, this.backgroundFetchSize);
-    if (this.maxEntrySize !== 0 && size > this.maxEntrySize) {
-      entries.delete(key, 'set');
+  #set(key: K, value: V | undefined, options?: SetOptions<K, V>): void {
+    if (value === undefined) {
+      if (options?.status) options.status.set = 'deleted';
+      this.delete(key);
     } else {
-      entries.put(key, kept, size, options, ended);
-      entries.told.tell();
+      this.#entries.set(key, value, options);
     }
   }
 
-  /** Calls `visit` for each visible value. */
-  #visit(
+  /** Writes what all calls tell into the status of `options`, and returns that. */
+  #report(op: string, key: K, options: MemoOptions<K, V>, value?: V): LRUStatus<K, V> {
+    const { status = {}, context, forceRefresh } = options;
+    if (value !== undefined) status.value = value;
+    if (context !== undefined) status.context = context;
+    if (forceRefresh) status.forceRefresh = true;
+    return Object.assign(status, { op, key, cache: this });
+  }
+
+  /** Returns the entry in `slot` in lru-cache's format. */
+  #entryAt(slot: number, ttl?: number, start = 0): LRUEntry<V> | undefined {
+    const value = this.#entries.valueAt(slot) as V;
+    const entry: LRUEntry<V> = ttl === undefined ? { value } : { value, ttl, start };
+    if (this.#entries.sizes) entry.size = this.#entries.sizes[slot]!;
+    return value === undefined ? undefined : entry;
+  }
+
+  /**
+   * Yields what `pick` makes of each visible entry, unless that is `undefined`. `withFetches`: also
+   * of the previous value of a key that is being fetched.
+   */
+  *#iterate<T>(
     isNewestFirst: boolean,
-    visit: (value: V, key: K, self: this) => unknown,
-    self: unknown,
-  ): void {
-    for (const slot of freshSlots(this.#entries, isNewestFirst, this)) {
-      const value = this.#entries.valueAt(slot);
-      if (value !== undefined) {
-        visit.call(self, value, this.#entries.keyAt(slot), this);
+    pick: (key: K, value: V) => T | undefined,
+    withFetches = false,
+  ): Generator<T, void> {
+    const entries = this.#entries;
+    const { allowStale } = this;
+    const walk = entries.slots.walk(isNewestFirst);
+    for (let slot = walk(); slot !== undefined; slot = walk()) {
+      const value = withFetches || !entries.pendingAt(slot) ? entries.valueAt(slot) : undefined;
+      if (value !== undefined && (allowStale || !entries.isStale(slot))) {
+        const item = pick(entries.keyAt(slot), value);
+        if (item !== undefined) yield item;
       }
     }
   }
+}
+
+/** The types of lru-cache, under the names that they have there. */
+// eslint-disable-next-line @typescript-eslint/no-namespace -- programs write `LRUCache.Options`
+export declare namespace LRUCache {
+  export type { Disposer, DisposeReason, Inserter, InsertReason, SizeCalculator };
+  export type { GetOptions, HasOptions, PeekOptions, SetOptions, LRUEntry as Entry };
+  export type { Fetcher, FetcherFetchOptions, FetcherOptions, FetchOptions };
+  export type { Memoizer, MemoizerOptions, MemoOptions, LRUOptions as OptionsBase };
+  export type Count = number;
+  export type Milliseconds = number;
+  export type Size = number;
+  export type Status<K, V, FC = unknown> = LRUStatus<K, V> & { cache?: LRUCache<K, V, FC> };
+  export type Options<K, V, FC = unknown> =
+    OptionsMaxLimit<K, V, FC> | OptionsSizeLimit<K, V, FC> | OptionsTTLLimit<K, V, FC>;
+  export type OptionsMaxLimit<K, V, FC> = LRUOptions<K, V, FC> & { max: number };
+  export type OptionsSizeLimit<K, V, FC> = LRUOptions<K, V, FC> & { maxSize: number };
+  export type OptionsTTLLimit<K, V, FC> = LRUOptions<K, V, FC> & { ttl: number };
+  export type FetchOptionsWithContext<K, V, FC> = FetchOptions<K, V, FC> & { context: FC };
+  export type FetchOptionsNoContext<K, V, FC = undefined> = FetchOptions<K, V, FC>;
+  export type MemoOptionsWithContext<K, V, FC> = MemoOptions<K, V, FC> & { context: FC };
+  export type MemoOptionsNoContext<K, V, FC = undefined> = MemoOptions<K, V, FC>;
+  export type MemoizerMemoOptions<K, V, FC = unknown> = MemoizerOptions<K, V, FC>['options'];
+}
+
+/** Returns a pair if both parts are there: lru-cache lists no key `undefined`, only its value. */
+function pairOf<K, V>(key: K, value: V | undefined): [K, V] | undefined {
+  return key === undefined || value === undefined ? undefined : [key, value];
 }

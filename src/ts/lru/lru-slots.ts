@@ -5,45 +5,38 @@
  * `src/ts/lru/ages.ts` has the TTLs, and the entries in the slots never expire.
  */
 
-import { EVICT, NO_SLOT, REMOVALS, REMOVE } from '../slots/board.js';
+import { EVICT, LRU, NO_SLOT, REMOVALS, REMOVE } from '../slots/board.js';
 import type { KeyIndex } from '../base/key-index.js';
 import { refreshViews, words } from '../wasm/memory.js';
-import { readOptions } from '../base/options.js';
+import type { Config } from '../base/options.js';
 import { SlotTable } from '../slots/slot-table.js';
-import { EvictionPolicy } from '../base/types.js';
+import type { EvictionPolicy } from '../base/types.js';
 import { AnyIndex } from './any-index.js';
+import { Order } from './order.js';
 
-/** Called when the policy evicts the entry of a slot, before its key and value are dropped. */
-export type OnEviction = (slot: number) => void;
-
-/** Keys and values in slots, in the order of their use. */
+/** Keys and values in slots. A slot is free if it has no value; its key may be `undefined`. */
 export class LruSlots extends SlotTable<unknown> {
   /** Number of entries. */
   held = 0;
-  readonly #isOrdered: boolean;
-  readonly #marksOnly: boolean;
+  /** Exists from an iteration on, until its log is full. */
+  #order: Order | undefined;
 
-  constructor(
-    max: number,
-    maxWeight: number | undefined,
-    policy: EvictionPolicy,
-    leaving: OnEviction,
-  ) {
-    const config = readOptions({
-      ...(max !== 0 && { maxSize: max }),
-      ...(maxWeight !== undefined && { maxWeight, weigh: () => 1 }),
-      defaultTtl: Infinity,
-      evictionPolicy: policy,
-    });
-    super(config);
+  /** `evicted` is called for each victim of the policy, before its key and value are dropped. */
+  constructor(max: number, maxSize: number, policy: EvictionPolicy, evicted: (at: number) => void) {
+    super({
+      policy,
+      maxSize: max || Infinity,
+      maxWeight: maxSize || Infinity,
+      // The table only asks whether there is one.
+      weigh: maxSize === 0 ? undefined : Number,
+      random: Math.random,
+    } as unknown as Config<unknown>);
     this.onRemoval = (slot, reason) => {
       if (reason !== 'replaced') {
-        this.held--;
-        leaving(slot);
+        this.#noteRemoval(slot);
+        evicted(slot);
       }
     };
-    this.#isOrdered = policy === EvictionPolicy.LRU || policy === EvictionPolicy.FIFO;
-    this.#marksOnly = policy === EvictionPolicy.LRU && maxWeight === undefined;
   }
 
   /** Returns the slot of `key`, which may be of any type. */
@@ -59,6 +52,9 @@ export class LruSlots extends SlotTable<unknown> {
   /** Records a use. */
   useSlot(slot: number): void {
     this.use(slot);
+    if (this.#order !== undefined && this.policy === LRU) {
+      this.#noteNewest(slot);
+    }
   }
 
   /** Stores a new entry. Returns its slot, `undefined` if the policy refuses it. */
@@ -68,54 +64,65 @@ export class LruSlots extends SlotTable<unknown> {
       return undefined;
     }
     this.held++;
+    this.#noteNewest(slot);
     return slot;
   }
 
   /** Replaces the value and weight of an entry. Returns whether the policy keeps it. */
   exchange(slot: number, value: unknown, weight: number): boolean {
-    if (this.#marksOnly) {
+    if (this.policy === LRU && this.config.weigh === undefined) {
       this.use(slot);
       this.setValueAt(slot, value);
-      return true;
+    } else if (this.replace(this.keyAt(slot), value, slot, 0, Infinity, weight) === NO_SLOT) {
+      this.#noteRemoval(slot);
+      return false;
     }
-    const key = this.keyAt(slot);
-    const kept = this.replace(key, value, slot, 0, Infinity, weight) !== NO_SLOT;
-    if (!kept) {
-      this.held--;
+    if (this.policy === LRU) {
+      this.#noteNewest(slot);
     }
-    return kept;
+    return true;
   }
 
   /** Frees `slot` without a callback. */
   free(slot: number): void {
-    const key = this.keyAt(slot);
     this.core.act(REMOVE, slot, 0);
-    this.index.delete(key, slot);
+    this.index.delete(this.keyAt(slot), slot);
     this.forgetPair(slot);
-    this.held--;
+    this.#noteRemoval(slot);
   }
 
   /** Frees all slots without callbacks. */
   freeAll(): void {
     this.clear();
+    this.#dropOrder();
     this.held = 0;
   }
 
   /**
-   * Returns the used slots, the least recently used first. Only LRU and FIFO have an order. O(n log
-   * n).
+   * Returns the used slots that `isWanted` accepts, the least recently used first. Only LRU and
+   * FIFO have an order. O(n log n).
    */
-  inOrder(): number[] {
+  inOrder(isWanted?: (slot: number) => boolean): number[] {
     const slots: number[] = [];
     for (let slot = 0; 2 * slot < this.pairs.length; slot++) {
-      if (this.pairs[2 * slot] !== undefined) {
+      if (this.valueAt(slot) !== undefined && (isWanted === undefined || isWanted(slot))) {
         slots.push(slot);
       }
     }
-    if (this.#isOrdered) {
-      slots.sort((one, other) => this.markOf(one)! - this.markOf(other)!);
-    }
-    return slots;
+    // Slot and mark as one number: a sort without a callback is several times as fast.
+    const halves = new Uint32Array(2 * slots.length);
+    slots.forEach((slot, at) => {
+      halves[2 * at] = slot;
+      halves[2 * at + 1] = this.markOf(slot)!;
+    });
+    new BigUint64Array(halves.buffer).sort();
+    return slots.map((_, at) => halves[2 * at]!);
+  }
+
+  /** Starts an iteration: see {@link Order.walk}. */
+  walk(isNewestFirst: boolean): () => number | undefined {
+    this.#order ??= new Order(this.inOrder(), this.pairs);
+    return this.#order.walk(isNewestFirst);
   }
 
   /** Evicts the policy's victim and returns its value. The cache must not be empty. */
@@ -130,5 +137,21 @@ export class LruSlots extends SlotTable<unknown> {
 
   protected override makeIndex(maxSize: number): KeyIndex {
     return new AnyIndex(maxSize, this.pairs, this.seed, this);
+  }
+
+  #noteNewest(slot: number): void {
+    if (this.#order?.append(slot) === false) {
+      this.#dropOrder();
+    }
+  }
+
+  #noteRemoval(slot: number): void {
+    this.held--;
+    this.#order?.remove(slot);
+  }
+
+  #dropOrder(): void {
+    this.#order?.close();
+    this.#order = undefined;
   }
 }

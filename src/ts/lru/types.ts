@@ -18,8 +18,43 @@ export type Inserter<K, V> = (value: V, key: K, reason: InsertReason) => void;
 /** Returns the size of an entry: a whole number, at least 1. */
 export type SizeCalculator<K, V> = (value: V, key: K) => number;
 
+/** What a call has done. It fills in the object that it gets as the option `status`. */
+// eslint-disable-next-line @typescript-eslint/no-unused-vars -- lru-cache's parameters
+export interface LRUStatus<K, V, _FC = unknown> {
+  op?: 'get' | 'set' | 'memo' | 'fetch' | 'delete' | 'has' | 'peek';
+  key?: K;
+  value?: V;
+  oldValue?: V;
+  context?: unknown;
+  get?: 'stale' | 'hit' | 'miss' | 'fetching' | 'stale-fetching';
+  set?: InsertReason | 'miss' | 'deleted';
+  has?: 'hit' | 'stale' | 'miss';
+  peek?: 'hit' | 'stale' | 'miss';
+  memo?: 'hit' | 'miss';
+  fetch?: 'get' | 'inflight' | 'miss' | 'hit' | 'stale' | 'refresh';
+  delete?: DisposeReason;
+  ttl?: number;
+  start?: number;
+  now?: number;
+  remainingTTL?: number;
+  entrySize?: number;
+  totalCalculatedSize?: number;
+  maxEntrySizeExceeded?: true;
+  returnedStale?: true;
+  forceRefresh?: boolean;
+  fetchDispatched?: true;
+  fetchResolved?: true;
+  fetchUpdated?: true;
+  fetchRejected?: true;
+  fetchAborted?: true;
+  fetchAbortIgnored?: true;
+  fetchTimedOut?: true;
+  fetchError?: Error;
+  trace?: boolean;
+}
+
 /** Third argument of `fetchMethod`. */
-export interface FetcherOptions<K, V, FC> {
+export interface FetcherOptions<K, V, FC = unknown> {
   signal: AbortSignal;
   /** The options with which the value will be stored; the method may change them. */
   options: FetcherFetchOptions<K, V, FC>;
@@ -34,9 +69,9 @@ export type Fetcher<K, V, FC = unknown> = (
 ) => Promise<V | undefined | void> | V | undefined | void;
 
 /** Third argument of `memoMethod`. */
-export interface MemoizerOptions<K, V, FC> {
+export interface MemoizerOptions<K, V, FC = unknown> {
   /** The options with which the value will be stored; the method may change them. */
-  options: SetOptions<K, V>;
+  options: GetOptions<K, V, FC> & SetOptions<K, V, FC>;
   context: FC;
 }
 
@@ -48,25 +83,28 @@ export type Memoizer<K, V, FC = unknown> = (
 ) => V;
 
 /** Options of `get`. */
-export interface GetOptions {
+export interface GetOptions<K = never, V = never, FC = unknown> {
   /** Returns a stale value, once. */
   allowStale?: boolean;
   updateAgeOnGet?: boolean;
   noDeleteOnStaleGet?: boolean;
+  status?: LRUStatus<K, V, FC>;
 }
 
 /** Options of `has`. */
-export interface HasOptions {
+export interface HasOptions<K = never, V = never, FC = unknown> {
   updateAgeOnHas?: boolean;
+  status?: LRUStatus<K, V, FC>;
 }
 
 /** Options of `peek`. */
-export interface PeekOptions {
+export interface PeekOptions<K = never, V = never, FC = unknown> {
   allowStale?: boolean;
+  status?: LRUStatus<K, V, FC>;
 }
 
 /** Options of `set`. */
-export interface SetOptions<K, V> {
+export interface SetOptions<K, V, FC = unknown> {
   /** Milliseconds; 0: no limit. */
   ttl?: number;
   /** Start of the TTL, on the cache's clock. */
@@ -75,14 +113,17 @@ export interface SetOptions<K, V> {
   sizeCalculation?: SizeCalculator<K, V>;
   noDisposeOnSet?: boolean;
   noUpdateTTL?: boolean;
+  status?: LRUStatus<K, V, FC>;
 }
 
 /** Options of a fetch, and of storing its value. */
-export interface FetcherFetchOptions<K, V, FC> extends GetOptions, SetOptions<K, V> {
+export interface FetcherFetchOptions<K, V, FC = unknown>
+  extends GetOptions<K, V>, SetOptions<K, V> {
   noDeleteOnFetchRejection?: boolean;
   allowStaleOnFetchRejection?: boolean;
   ignoreFetchAbort?: boolean;
   allowStaleOnFetchAbort?: boolean;
+  /** After so many milliseconds a fetch returns the stale value, if there is one, and continues. */
   staleFetchTimeout?: number;
   /** Only for the type. */
   readonly context?: FC;
@@ -96,28 +137,26 @@ export interface FetchOptions<K, V, FC> extends FetcherFetchOptions<K, V, FC> {
 }
 
 /** Options of `memo`. */
-export interface MemoOptions<K, V, FC> extends GetOptions, SetOptions<K, V> {
+export interface MemoOptions<K, V, FC = unknown> extends GetOptions<K, V>, SetOptions<K, V> {
   context?: FC;
   /** Computes even if a value is held. */
   forceRefresh?: boolean;
 }
 
 /** Options of a cache. One of `max`, `maxSize` and `ttl` is required. */
-export interface LRUOptions<K, V, FC = unknown> extends GetOptions, HasOptions {
+export interface LRUOptions<K, V, FC = unknown> extends Omit<
+  FetcherFetchOptions<K, V> & HasOptions,
+  'context' | 'size' | 'start' | 'status'
+> {
   /** Most entries. */
   max?: number;
   /** Greatest total size of all entries. */
   maxSize?: number;
   maxEntrySize?: number;
-  sizeCalculation?: SizeCalculator<K, V>;
-  /** Milliseconds; 0: no limit. */
-  ttl?: number;
   /** How many milliseconds a reading of the clock is used. */
   ttlResolution?: number;
   /** Whether each stale entry is removed by a timer of its own. */
   ttlAutopurge?: boolean;
-  noUpdateTTL?: boolean;
-  noDisposeOnSet?: boolean;
   /** Called for each removed value, after the operation that removed it. */
   dispose?: Disposer<K, V>;
   /** Called after `dispose`, likewise. */
@@ -125,12 +164,6 @@ export interface LRUOptions<K, V, FC = unknown> extends GetOptions, HasOptions {
   onInsert?: Inserter<K, V>;
   fetchMethod?: Fetcher<K, V, FC>;
   memoMethod?: Memoizer<K, V, FC>;
-  noDeleteOnFetchRejection?: boolean;
-  allowStaleOnFetchRejection?: boolean;
-  allowStaleOnFetchAbort?: boolean;
-  ignoreFetchAbort?: boolean;
-  /** After so many milliseconds a fetch returns the stale value, if there is one, and continues. */
-  staleFetchTimeout?: number;
   /** Size of a fetch that has no value yet. */
   backgroundFetchSize?: number;
   perf?: Perf;

@@ -5,17 +5,14 @@ import test from 'node:test';
 
 import fc from 'fast-check';
 import { LRUCache as Original } from 'lru-cache';
-import sinon from 'sinon';
 
 import { load } from '../lib/package.mjs';
 import { amount } from '../lib/random.mjs';
 import { deferred, turn } from '../lib/tools.mjs';
+import { statusOf, timers } from './twins.mjs';
 
 const { LRUCache } = await load('tidecache/lru');
 const SEEDED = { seed: Number(process.env.SEED ?? 1) };
-
-/** What `staleFetchTimeout` waits by; `turn` does not. */
-const timers = sinon.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
 
 /** Does the same to both classes and compares what `work` returns. */
 async function both(work) {
@@ -30,6 +27,7 @@ class Fetching {
     timers.reset();
     this.loads = [];
     this.told = [];
+    this.statuses = [];
     this.cache = new Class({
       ttlResolution: 0,
       perf: { now: () => 1_000 + timers.now },
@@ -55,6 +53,7 @@ class Fetching {
     const { allowStaleOnFetchAbort, staleFetchTimeout } = { ...this.cache, ...given };
     const mayComeLate = allowStaleOnFetchAbort || staleFetchTimeout > 0;
     const options = { ...given, ...(mayComeLate && { ignoreFetchAbort: false }) };
+    this.statuses.push((options.status = {}));
     this.cache.fetch(key, options).then(
       (value) => void this.told.push(['got', key, value]),
       (error) => void this.told.push(['failed', key, String(error)]),
@@ -66,6 +65,7 @@ class Fetching {
     const { cache } = this;
     const keys = ['a', 'b', 'c', 'd'];
     return {
+      statuses: this.statuses.map((status) => statusOf(cache, status)),
       size: cache.size,
       calculatedSize: cache.calculatedSize,
       entries: [...cache.entries()],
@@ -143,6 +143,9 @@ async function run(Class, [options, limit], script) {
       loads[words[0] % loads.length].reject(new Error('no'));
     } else if (name === 'advance') {
       timers.tick(words[0]);
+    } else if (name === 'get' && cache.peek(words[0], { allowStale: true }) === undefined) {
+      // Before 11.6.6 a fetch of theirs became stale before it had a value.
+      continue;
     } else if (name in cache) {
       seen.push(String(cache[name](...words)));
     }
@@ -250,6 +253,26 @@ test('memo computes what is not held', () =>
     assert.throws(() => new Class({ max: 1 }).memo('a'));
     return [answers, calls];
   }));
+
+test('a fetch has no TTL before its value, and outlasts a purge of the stale one', async () => {
+  const fetching = new Fetching(LRUCache, { max: 3, ttl: 10, noUpdateTTL: true });
+  const { cache, loads, told } = fetching;
+  cache.set('a', 'old');
+  timers.tick(20);
+  fetching.ask('a');
+  fetching.ask('b');
+  timers.tick(20);
+  assert.equal(cache.purgeStale(), true);
+  assert.deepEqual([cache.size, cache.peek('a', { allowStale: true })], [2, undefined]);
+  loads.forEach(({ resolve }) => resolve('new'));
+  await turn();
+  assert.deepEqual(told.slice(2), [
+    ['left', 'old', 'a', 'expire'],
+    ['got', 'a', 'new'],
+    ['got', 'b', 'new'],
+  ]);
+  assert.deepEqual([cache.getRemainingTTL('a'), cache.getRemainingTTL('b')], [10, 10]);
+});
 
 test('a fetch that hears of its end may use the cache, which goes on', async () => {
   for (const evictionPolicy of ['lru', 'adaptive']) {

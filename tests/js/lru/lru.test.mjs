@@ -1,10 +1,12 @@
 /** What of `tidecache/lru` is not lru-cache's, and what needs real time. */
 import assert from 'node:assert/strict';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import test from 'node:test';
 
 import sinon from 'sinon';
 
 import { load } from '../lib/package.mjs';
+import { amount, forSeeds } from '../lib/random.mjs';
 
 const { EvictionPolicy, LRUCache } = await load('tidecache/lru');
 
@@ -62,26 +64,56 @@ test('a callback may use the cache, and one that throws leaves it whole', () => 
   assert.deepEqual([...cache.keys()], ['d', 'c']);
 });
 
-test('undefined is no key', () => {
-  const cache = new LRUCache({ max: 2 });
-  assert.throws(() => cache.set(undefined, 1), TypeError);
-  assert.equal(cache.get(undefined), undefined);
-  assert.equal(cache.size, 0);
-});
+test('an iteration keeps the order of its start, and leaves out what is removed meanwhile', () =>
+  forSeeds(amount(20, 200), (random) => {
+    const below = (limit) => random.below(limit);
+    const evictionPolicy = ['lru', 'fifo', 'adaptive'][below(3)];
+    const removed = new Set();
+    const dispose = (_, key) => removed.add(key);
+    const cache = new LRUCache({ max: 12, evictionPolicy, dispose, noDisposeOnSet: true });
+    const open = [];
+    let keys = 0;
+    for (let step = 0; step < 600; step++) {
+      const held = cache.dump().map(([key]) => key);
+      const key = held[below(held.length)] ?? ++keys;
+      const choice = below(100);
+      if (choice < 25) cache.set(++keys, step);
+      else if (choice < 60) cache.get(key);
+      else if (choice < 70) cache.set(key, step);
+      else if (choice < 75) cache.delete(key);
+      else if (choice === 75) cache.clear();
+      else if (choice < 82) {
+        const name = below(2) === 0 ? 'keys' : 'rkeys';
+        const due = [...cache[name]()];
+        const expected = name === 'keys' ? held.reverse() : held;
+        const inOrder = (list) => (evictionPolicy === 'adaptive' ? [...list].sort() : list);
+        assert.deepEqual(inOrder(due), inOrder(expected));
+        const iterator = cache[name]();
+        assert.equal(iterator.next().value, due.shift());
+        open.push({ iterator, due });
+      } else if (open.length !== 0) {
+        const { iterator, due } = open.at(-1 - below(Math.min(open.length, 4)));
+        while (removed.has(due[0])) due.shift();
+        assert.equal(iterator.next().value, due.shift());
+      }
+    }
+  }));
 
-test('what comes and goes while one iterates is met at most once', () => {
-  const cache = new LRUCache({ max: 5 });
-  for (const key of 'abcde') cache.set(key, key);
-  const met = [];
-  for (const key of cache.keys()) {
-    met.push(key);
-    if (key === 'e') cache.delete('c');
-    if (key === 'd') cache.get('a');
-    cache.set(`new ${key}`, 1);
-    cache.delete(`new ${key}`);
+test('what lru-cache has and this class lacks is said, once', (t) => {
+  const warn = t.mock.method(console, 'warn', () => {});
+  const listener = () => {};
+  subscribe('lru-cache:metrics', listener);
+  try {
+    for (const ttl of [5, 6]) new LRUCache({ ttl, ttlResolution: 0 }).set('a', 1);
+  } finally {
+    unsubscribe('lru-cache:metrics', listener);
   }
-  assert.equal(new Set(met).size, met.length);
-  assert.ok(!met.includes('c'));
+  const [unbounded, channels, ...more] = warn.mock.calls.map((call) => call.arguments[0]);
+  assert.match(unbounded, /grows without limit/);
+  assert.match(channels, /diagnostics channels/);
+  assert.deepEqual(more, []);
+  const cache = new LRUCache({ max: 1 });
+  assert.throws(() => LRUCache.unsafeExposeInternals(cache), { code: 'ERR_CACHE_UNSUPPORTED' });
 });
 
 test('with ttlAutopurge what is stale is removed by a timer', () => {

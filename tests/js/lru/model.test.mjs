@@ -35,6 +35,8 @@ const plain = some({
   noUpdateTTL: flag,
   noDisposeOnSet: flag,
   isTold: flag,
+  isCopy: flag,
+  memoMethod: fc.constant((_, stale, { context }) => context ?? stale ?? 'new'),
 });
 const byCount = fc.tuple(plain, fc.integer({ min: 1, max: 9 })).map(([rest, max]) => ({
   ...rest,
@@ -56,17 +58,23 @@ const bySize = fc
     ...(isSmall && { maxEntrySize: Math.min(5, maxSize) }),
   }));
 
-const get = some({ allowStale: flag, updateAgeOnGet: flag, noDeleteOnStaleGet: flag });
+const status = fc.constant(true);
+const reading = { allowStale: flag, updateAgeOnGet: flag, noDeleteOnStaleGet: flag, status };
+const get = some(reading);
+const memo = some({ ...reading, ttl, forceRefresh: flag, context: fc.constant('x') });
+const FLAGS = ['allowStale', 'updateAgeOnGet', 'noUpdateTTL', 'noDisposeOnSet', 'ttlAutopurge'];
 const start = fc.oneof(fc.constant(0), fc.integer({ min: 900, max: 1_200 }));
-const put = some({ ttl, start, noUpdateTTL: flag, noDisposeOnSet: flag });
+const put = some({ ttl, start, noUpdateTTL: flag, noDisposeOnSet: flag, status });
 const call = (name, ...words) => fc.tuple(fc.constant(name), ...words);
 const operations = (setOptions) =>
   fc.oneof(
     { weight: 8, arbitrary: call('set', key, value, setOptions) },
     { weight: 8, arbitrary: call('get', key, get) },
-    { weight: 2, arbitrary: call('has', key, some({ updateAgeOnHas: flag })) },
-    { weight: 2, arbitrary: call('peek', key, some({ allowStale: flag })) },
+    { weight: 2, arbitrary: call('has', key, some({ updateAgeOnHas: flag, status })) },
+    { weight: 2, arbitrary: call('peek', key, some({ allowStale: flag, status })) },
+    { weight: 2, arbitrary: call('memo', key, memo) },
     { weight: 2, arbitrary: call('delete', key) },
+    { weight: 1, arbitrary: call('assign', fc.constantFrom(...FLAGS), flag) },
     { weight: 1, arbitrary: call('pop') },
     { weight: 1, arbitrary: call('purgeStale') },
     { weight: 1, arbitrary: call('getRemainingTTL', key) },
@@ -77,6 +85,7 @@ const operations = (setOptions) =>
       arbitrary: call(
         'find',
         fc.constantFrom((held) => held === 'x'),
+        get,
       ),
     },
     { weight: 4, arbitrary: call('advance', fc.integer({ min: 0, max: 30 })) },
@@ -91,6 +100,8 @@ function run(options, script) {
   for (const [name, ...words] of script) {
     if (name === 'advance') {
       twins.advance(...words);
+    } else if (name === 'assign') {
+      twins.ours[words[0]] = twins.theirs[words[0]] = words[1];
     } else if (name === 'grow') {
       growing.length = words[0];
     } else if (name === 'reload') {
@@ -124,7 +135,7 @@ test('a cache limited by sizes does as lru-cache', () =>
   check(
     amount(50, 500),
     bySize,
-    some({ ttl, size: fc.constantFrom(1, 3, 0, -1, 1.5, 30), noUpdateTTL: flag }),
+    some({ ttl, size: fc.constantFrom(1, 3, 0, -1, 1.5, 30), noUpdateTTL: flag, status }),
   ));
 
 test('a cache large enough for a table of its own does as lru-cache', () => {
@@ -149,6 +160,39 @@ test('JSON.stringify writes what it does of lru-cache, and no clock', () => {
   const { ours, theirs } = new Twins({ max: 2, ttl: 5 });
   const [written, expected] = [ours, theirs].map((cache) => JSON.parse(JSON.stringify(cache)));
   assert.deepEqual(written, { max: 2, maxSize: 0, evictionPolicy: 'lru', ...expected });
+});
+
+test('the class has every member of lru-cache', () => {
+  const { ours, theirs } = new Twins({ max: 2 });
+  const namesOf = (cache) =>
+    [cache, cache.constructor.prototype].flatMap((owner) => Reflect.ownKeys(owner));
+  const missing = [
+    ...namesOf(theirs).filter((name) => typeof ours[name] !== typeof theirs[name]),
+    ...Reflect.ownKeys(theirs.constructor).filter((name) => !(name in ours.constructor)),
+  ];
+  assert.deepEqual(missing, []);
+});
+
+test('methods call the same methods of a subclass as those of lru-cache', () => {
+  const { ours, theirs } = new Twins({ max: 2 });
+  const callsOf = ({ constructor: Base }) => {
+    const calls = [];
+    class Watched extends Base {}
+    for (const name of ['get', 'set', 'delete', 'clear', 'entries', 'rentries']) {
+      Watched.prototype[name] = function (...words) {
+        calls.push(name);
+        return Base.prototype[name].apply(this, words);
+      };
+    }
+    const cache = new Watched({ max: 2, memoMethod: () => 1 });
+    cache.memo('a');
+    cache.load(cache.dump());
+    cache.find(() => true);
+    void [...cache, ...cache.keys(), ...cache.rvalues(), cache.fetch('a')];
+    cache.set('a', undefined);
+    return calls;
+  };
+  assert.deepEqual(callsOf(ours), callsOf(theirs));
 });
 
 test('what lru-cache takes for no option is none', () => {

@@ -11,15 +11,34 @@ import { load } from '../lib/package.mjs';
 
 const { LRUCache } = await load('tidecache/lru');
 
-/** What `ttlAutopurge` waits by, and all time there is. */
-const timers = sinon.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+/** What `ttlAutopurge` and `staleFetchTimeout` wait by, and all time there is. */
+export const timers = sinon.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
 
 /** Keys of every kind, some of which a careless index would take for one another. */
 export const KEYS = [
   ...['', 'a', 'b', '1', '__proto__', 'constructor', '\ud800', 'null'],
-  ...[0, 1, 1.5, NaN, -1, 2n, 1n, true, false, null],
+  ...[0, 1, 1.5, NaN, -1, 2n, 1n, true, false, null, undefined],
   ...[Symbol('a'), Symbol.iterator, {}, [], () => 1, new Map(), Object.freeze({ a: 1 })],
 ];
+
+/** Where the options of a method are among the arguments after the first. */
+const OPTIONS_AT = { set: 1, get: 0, has: 0, peek: 0, find: 0, memo: 0 };
+
+/** Returns what a call of `cache` has written into `status`, in a form that can be compared. */
+export function statusOf(cache, status = {}) {
+  const { ttl, start, now, remainingTTL, ...rest } = status;
+  const times = start ? { ttl, start, now, remainingTTL } : {};
+  return { ...rest, ...times, cache: rest.cache === cache, fetchError: String(rest.fetchError) };
+}
+
+/** Returns what a method such as `forEach` gives to its callback. */
+function visitsOf(cache, name) {
+  const visits = [];
+  cache[name](function (value, key, self) {
+    return visits.push([value, key, self === cache, this === cache]);
+  });
+  return visits;
+}
 
 /** Returns what lru-cache's iterators and their names in lru-cache see, in order. */
 function seenOf(cache) {
@@ -33,6 +52,8 @@ function seenOf(cache) {
     values: [...cache.values()],
     rvalues: [...cache.rvalues()],
     itself: [...cache],
+    forEach: visitsOf(cache, 'forEach'),
+    rforEach: visitsOf(cache, 'rforEach'),
     dump: cache.dump().map(withTimes),
   };
 }
@@ -51,12 +72,13 @@ export class Twins {
     this.told = [[], []];
     const perf = { now: () => start + timers.now };
     [this.ours, this.theirs] = [LRUCache, Original].map((Class, at) => {
-      const note =
-        (name) =>
-        (...told) =>
-          void this.told[at].push([name, ...told]);
-      const { isTold = true, ...rest } = options;
-      return new Class({
+      const note = (name) =>
+        function (...told) {
+          log.push([name, ...told, this === cache]);
+        };
+      const log = this.told[at];
+      const { isTold = true, isCopy = false, ...rest } = options;
+      let cache = new Class({
         ttlResolution: 0,
         perf,
         ...rest,
@@ -66,6 +88,8 @@ export class Twins {
           onInsert: note('insert'),
         }),
       });
+      if (isCopy) cache = new Class(cache);
+      return cache;
     });
   }
 
@@ -76,13 +100,20 @@ export class Twins {
 
   /** Does one thing to both and compares what came of it. */
   apply(name, ...words) {
+    // Before 11.6.6 theirs tells nothing of a TTL that began at 0.
+    const { keyMap, starts, ttls } = Original.unsafeExposeInternals(this.theirs);
+    const at = keyMap.get(words[0]);
+    if (name === 'info' && ttls?.[at] && starts[at] === 0) return;
     const came = [this.ours, this.theirs].map((cache) => {
       // Theirs writes into the options.
       const [first, ...rest] = words;
-      const own = rest.map((word) => (typeof word === 'object' && word ? { ...word } : word));
+      const own = rest.map((word, at) => (at === OPTIONS_AT[name] ? { ...word } : word));
+      const options = own[OPTIONS_AT[name]];
+      if (options?.status) options.status = {};
       try {
         const answer = cache[name](...(words.length === 0 ? [] : [first, ...own]));
-        return name === 'set' ? { isItself: answer === cache } : { answer };
+        const status = statusOf(cache, options?.status);
+        return { answer: answer === cache ? 'itself' : answer, status };
       } catch (error) {
         return { error: error.constructor };
       }

@@ -70,6 +70,14 @@ const CACHE = {
   },
 };
 
+/** The story of `status`: what `call(cache, options)` writes into it. */
+const reported = (call) => async (option) => {
+  const status = {};
+  const { cache } = open({ memoMethod: () => 'new' });
+  await call(cache.set('a', 'old'), option(status));
+  return Object.keys(status);
+};
+
 /** The story of a method that fetches: with what is read, and with what is stored. */
 const fetching = (method) => {
   const fetch = (cache, options) => cache[method]('a', options);
@@ -85,6 +93,7 @@ const fetching = (method) => {
     ...writes(withMethod(renew)),
     ...places(withMethod(renew)),
     ...fetches(fetch),
+    status: reported(fetch),
     signal: (option) => fetch(open(own).cache, option(AbortSignal.abort(new Error('enough')))),
     forceRefresh: (option) => {
       const { cache } = open(own);
@@ -102,12 +111,17 @@ const compute = (cache, options) => {
 };
 
 const METHODS = {
-  'LRUCache.get': reads((cache, options) => cache.get('a', options)),
+  'LRUCache.get': {
+    ...reads((cache, options) => cache.get('a', options)),
+    status: reported((cache, options) => cache.get('a', options)),
+  },
   'LRUCache.set': {
+    status: reported((cache, options) => cache.set('a', 'new', options)),
     ...writes((cache, options) => cache.set('a', 'new', options)),
     ...places((cache, options) => cache.set('a', 'new', options)),
   },
   'LRUCache.has': {
+    status: reported((cache, options) => cache.has('a', options)),
     updateAgeOnHas: (option) => {
       const { cache, clock } = open();
       cache.set('a', 1);
@@ -117,9 +131,11 @@ const METHODS = {
     },
   },
   'LRUCache.peek': {
+    status: reported((cache, options) => cache.peek('a', options)),
     allowStale: (option) => stale().cache.peek('a', option(true)),
   },
   'LRUCache.find': {
+    status: reported((cache, options) => cache.find(() => true, options)),
     ...reads((cache, options) => cache.find(() => true, options)),
     allowStale: (option) => stale({ allowStale: true }).cache.find(() => true, option(false)),
   },
@@ -130,6 +146,7 @@ const METHODS = {
       cache.memoMethod = (_, old) => old ?? 'new';
       return memo(cache, options);
     }),
+    status: reported(memo),
     ...writes(compute),
     ...places(compute),
     context: (option) => {

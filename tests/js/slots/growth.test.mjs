@@ -115,6 +115,15 @@ for (const evictionPolicy of ['lru', 'sieve', 'adaptive']) {
   grows(`dump and load of an LRUCache, ${evictionPolicy}`, make, (cache) => {
     cache.load(cache.dump());
   });
+  grows(`first steps of iterations of an LRUCache, ${evictionPolicy}`, make, (cache, count) => {
+    for (const pair of pairsFrom(count, count)) {
+      const [[oldest], [newest, next]] = [cache.rkeys(), cache.keys()];
+      cache.get(oldest);
+      cache.delete(next);
+      cache.set(...pair).set(next, newest);
+      cache.find(() => true);
+    }
+  });
 }
 
 test('removals that are remembered for other tabs are seldom looked through', async () => {

@@ -30,3 +30,34 @@ export const memoized: number = new LRUCache({
 loading.get(1);
 // @ts-expect-error: there is no such policy
 export const wrong = new LRUCache({ max: 1, evictionPolicy: 'mru' });
+
+// The types of lru-cache's namespace
+type Tenant = { tenant: string };
+const status: LRUCache.Status<string, User, Tenant> = {};
+const limits: LRUCache.Options<string, User, Tenant> = { max: 5, ttl: 5, fetchMethod: load };
+const copy = new LRUCache(new LRUCache(limits));
+const getting: LRUCache.GetOptions<string, User, Tenant> = { allowStale: true, status };
+const setting: LRUCache.SetOptions<string, User, Tenant> = { ttl: 1, status };
+const having: LRUCache.HasOptions<string, User, Tenant> = { status };
+const peeking: LRUCache.PeekOptions<string, User, Tenant> = { status };
+const context = { tenant: 'a' };
+const fetching: LRUCache.FetchOptionsWithContext<string, User, Tenant> = { context, status };
+copy.set('a', { name: 'Ada' }, setting).get('a', getting);
+void [copy.has('a', having), copy.peek('a', peeking), copy.fetch('a', fetching)];
+copy.ttlAutopurge = true;
+export const hit: boolean = status.get === 'hit' && status.cache === copy;
+export const entry: LRUCache.Entry<User> | undefined = copy.info('a');
+export interface Own extends LRUCache.OptionsMaxLimit<string, User, unknown> {
+  numbers: [LRUCache.Count, LRUCache.Milliseconds, LRUCache.Size];
+  reasons: [LRUCache.DisposeReason, LRUCache.InsertReason];
+  callbacks: [LRUCache.Disposer<1, 2>, LRUCache.Inserter<1, 2>, LRUCache.SizeCalculator<1, 2>];
+  fetcher: [LRUCache.Fetcher<1, 2>, LRUCache.FetcherOptions<1, 2>];
+  fetch: [LRUCache.FetchOptions<1, 2, 3>, LRUCache.FetchOptionsNoContext<1, 2>];
+  inner: [LRUCache.FetcherFetchOptions<1, 2>, LRUCache.MemoizerMemoOptions<1, 2>];
+  memoizer: [LRUCache.Memoizer<1, 2>, LRUCache.MemoizerOptions<1, 2>, LRUCache.MemoOptions<1, 2>];
+  memo: [LRUCache.MemoOptionsNoContext<1, 2>, LRUCache.MemoOptionsWithContext<1, 2, 3>];
+  limits: [LRUCache.OptionsSizeLimit<1, 2, 3>, LRUCache.OptionsTTLLimit<1, 2, 3>];
+  base: LRUCache.OptionsBase<1, 2, 3>;
+}
+// @ts-expect-error: a cache needs a limit
+export const unlimited: LRUCache.Options<string, User, unknown> = { allowStale: true };

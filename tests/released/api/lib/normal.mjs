@@ -86,6 +86,10 @@ function declarationsOf(source) {
 
 function otherStatement(statement, named) {
   const name = statement.name?.text;
+  if (ts.isModuleDeclaration(statement)) {
+    // `LRUCache` has a namespace of types, whose names tests/package/types/lru.ts keeps.
+    return [];
+  }
   if (ts.isInterfaceDeclaration(statement)) {
     if (OPAQUE.has(name)) {
       return [brand(statement)];
