@@ -18,7 +18,7 @@ type Matches = readonly (string | RegExp)[];
 export interface ServiceWorkerOptions {
   /**
    * The worker's source, relative to Vite's `root`. Without one, the plugin generates the worker.
-   * @defaultValue `src/sw.ts`, else `src/sw.js`
+   * @defaultValue sw.ts, else sw.js in `src`
    */
   readonly source?: string | undefined;
   /**
