@@ -28,13 +28,15 @@ const TASKS = {
     ['index', 'TTLCache.compareAndSet TTLCache.delete TTLCache.deleteMany TTLCache.take'],
     ['index', 'TTLCache.clear TTLCache.transaction'],
   ],
-  'Load what is missing': [['index', 'TTLCache.getOrSet TTLCache.getOrSetEntry withCache cached']],
+  'Load what is missing': [
+    ['index', 'TTLCache.getOrSet TTLCache.getOrSetEntry TTLCache.getOrSetMany withCache cached'],
+  ],
   'Control lifetimes, groups and limits': [
     ['index', 'TTLCache.touch TTLCache.expire TTLCache.invalidateTags TTLCache.namespace'],
     ['index', 'TTLCache.maxSize duration'],
   ],
   'Watch a cache': [
-    ['index', 'TTLCache.on TTLCache.getStats TTLCache.resetStats'],
+    ['index', 'TTLCache.on TTLCache.subscribe TTLCache.getStats TTLCache.resetStats'],
     ['metrics', 'metricsText instrument publish'],
   ],
   'Keep entries after a restart, and in step with other threads': [

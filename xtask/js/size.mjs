@@ -19,9 +19,9 @@ const WORKER = 'createCache, registerRoute, route, CacheFirst, NetworkFirst, Sta
 
 /** Bytes after gzip of what a bundler keeps of a file of pkg/ for a program that `uses` these. */
 const LIMITS = [
-  { name: 'TTLCache', file: 'index.js', uses: 'TTLCache', limit: 39_200 },
+  { name: 'TTLCache', file: 'index.js', uses: 'TTLCache', limit: 41_100 },
   { name: 'core.wasm', file: 'core.wasm', limit: 15_500 },
-  { name: 'tidecache/js', file: 'js.js', uses: 'TTLCache', limit: 48_000 },
+  { name: 'tidecache/js', file: 'js.js', uses: 'TTLCache', limit: 50_000 },
   { name: 'tidecache/lru', file: 'lru.js', uses: 'LRUCache', limit: 28_800 },
   { name: 'tidecache/persist', file: 'persist.js', uses: 'file, indexedDb', limit: 14_700 },
   { name: 'DistributedCache', file: 'cluster.js', uses: 'DistributedCache', limit: 82_200 },

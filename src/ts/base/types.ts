@@ -194,7 +194,7 @@ export interface CacheStats {
   readonly misses: number;
   /** Stale entries that `getOrSet` served, at once (these are hits too) or instead of an error. */
   readonly staleHits: number;
-  /** Calls of loaders. */
+  /** Calls of loaders, also of those for several keys. */
   readonly loads: number;
   /** Loads that failed, timed out, or were aborted by all their callers. */
   readonly loadErrors: number;
@@ -258,6 +258,8 @@ export interface SyncCache<V> {
   has(key: Key): boolean;
   /** Returns the value. Neither counted nor a use. */
   peek(key: Key): V | undefined;
+  /** Returns what `getEntry` of the cache resolves with. */
+  getEntry(key: Key, options?: { touch?: boolean; allowStale?: boolean }): Entry<V> | undefined;
   /** Removes an entry; returns whether a valid one was held. */
   delete(key: Key): boolean;
   /** Removes all entries. Counters stay. */

@@ -6,7 +6,7 @@
 import { Callbacks } from '../store/callbacks.js';
 import { copyOf } from '../base/clone.js';
 import { NO_COUNTS, snapshot, type Metrics } from '../store/counts.js';
-import { CacheError, wrongType } from '../base/errors.js';
+import { CacheError, wrongKey, wrongType } from '../base/errors.js';
 import { HOST, type ExtensionHost } from '../base/extension.js';
 import { Hooks, type Host } from './hooks.js';
 import { hostOf } from '../store/extension-host.js';
@@ -14,9 +14,10 @@ import { LazyNamespace, type Lazy } from './lazy-namespace.js';
 import { LazyStore } from '../store/lazy-store.js';
 import { readTags } from '../store/lifetime.js';
 import { stackOf } from '../base/mapped-calls.js';
-import { readOptions, type Config } from '../base/options.js';
+import { needFunction, readOptions, type Config } from '../base/options.js';
 import type { Namespace } from '../store/namespace.js';
 import type { StoreView } from './namespace-store.js';
+import { Subscriptions } from '../store/subscriptions.js';
 import type { CacheEvents, CacheOptions, CacheStats, Key, SyncCache } from '../base/types.js';
 import { warnOnce } from '../base/warning.js';
 
@@ -220,6 +221,26 @@ export abstract class CacheBase<V> implements AsyncDisposable {
     listener: (payload: CacheEvents<V>[E]) => void,
   ): () => void {
     return this.#inside.callbacks.on(event, listener, this.#inside.prefix);
+  }
+
+  /**
+   * Calls `listener` after the value of `key` has come, changed or gone, for whatever reason, also
+   * when its TTL ends. Returns a function that ends this. It fits React's `useSyncExternalStore`.
+   *
+   * ```ts
+   * const end = users.subscribe('ada', () => show(users.sync.peek('ada')));
+   * ```
+   */
+  subscribe(key: Key, listener: () => void): () => void {
+    if (typeof key !== 'string') {
+      throw wrongKey(key);
+    }
+    needFunction(listener, 'the listener');
+    const { callbacks, prefix, root } = this.#inside;
+    return (callbacks.subscriptions ??= new Subscriptions(root, callbacks)).add(
+      prefix + key,
+      listener,
+    );
   }
 
   /** Removes all entries in one step. Counters stay. */

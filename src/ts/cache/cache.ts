@@ -9,9 +9,10 @@ import { CacheBase, insideOf, plainPostGet, plainPreSet, View } from './cache-ba
 import { CacheKeyError, describe, named, wrongNumber } from '../base/errors.js';
 import { asOptions, checkPair, readKeys, readPairs } from '../base/inputs.js';
 import { defaultsOf, lifetimeOf, readLifetime, unconditional } from '../store/lifetime.js';
-import type { IfUnknown, Loaded, Loader, LoaderOf, LoadHow, LoadOptions } from './load-types.js';
+import type { BatchLoader, IfUnknown, Loaded, Loader } from './load-types.js';
+import type { LoaderOf, LoadHow, LoadOptions } from './load-types.js';
 import { Loads } from './loads.js';
-import { checkNames, needFunction, readFlag, readString } from '../base/options.js';
+import { checkNames, needFunction, readString } from '../base/options.js';
 import type { StoreView } from './namespace-store.js';
 import { namespacesOf } from '../store/namespaces.js';
 import { runTransaction, StoreTransaction } from './transaction.js';
@@ -102,10 +103,7 @@ export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V>
     key: Key,
     options: { touch?: boolean; allowStale?: boolean } = {},
   ): Promise<Entry<V> | undefined> {
-    checkNames(options, ['touch', 'allowStale']);
-    const { touch = false, allowStale = false } = options;
-    const store = this.#atOnce() ?? (await this.#ready());
-    return store.entry(key, readFlag(touch, 'touch'), readFlag(allowStale, 'allowStale'));
+    return (this.#atOnce() ?? (await this.#ready())).getEntry(key, options);
   }
 
   /**
@@ -258,6 +256,33 @@ export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V>
   getOrSetEntry(key: Key, loader: Loader<V>, options?: LoadOptions<V>): Promise<Loaded<V>>;
   async getOrSetEntry(key: Key, loader: Loader<V>, options?: LoadHow<V>): Promise<Loaded<V>> {
     return this.#load(key, loader, options);
+  }
+
+  /**
+   * {@link getOrSet} for several keys, with one call of `loader` for those that are neither held
+   * nor being loaded. Resolves with a value or `undefined` for each key, in the order of the keys.
+   *
+   * ```ts
+   * const found = await users.getOrSetMany(['ada', 'alan'], (missing) => db.usersById(missing));
+   * ```
+   */
+  getOrSetMany<R extends V>(
+    this: IfUnknown<V>,
+    keys: Iterable<Key>,
+    loader: BatchLoader<V, R>,
+    options?: LoadHow<R & {}>,
+  ): Promise<Map<Key, R | undefined>>;
+  getOrSetMany(
+    keys: Iterable<Key>,
+    loader: BatchLoader<V>,
+    options?: LoadHow<V>,
+  ): Promise<Map<Key, V | undefined>>;
+  async getOrSetMany(
+    keys: Iterable<Key>,
+    loader: BatchLoader<V>,
+    options?: LoadHow<V>,
+  ): Promise<Map<Key, V | undefined>> {
+    return (this.#loads ??= new Loads(this.#inside)).runMany(readKeys(keys), loader, options);
   }
 
   /**

@@ -1,5 +1,6 @@
 /** The public types of loading. docs/loading.md says which option takes precedence. */
 
+import type { BatchLoaderOf } from '../base/batch.js';
 import type { Duration, Entry, Key, SetOptions } from '../base/types.js';
 
 /** Result of `getOrSetEntry`. */
@@ -43,6 +44,9 @@ export type Loader<V> = (context: LoaderContext<V>) => V | PromiseLike<V>;
 
 /** A loader with a result type of its own; `undefined` if there is no value. */
 export type LoaderOf<V, R> = (context: LoaderContext<V>) => R | PromiseLike<R>;
+
+/** Loads the values of several keys, for `getOrSetMany`. */
+export type BatchLoader<V, R = V> = BatchLoaderOf<R, LoaderContext<V>>;
 
 /** Options of a load, and of the `set` that follows. */
 export interface LoadOptions<V> extends SetOptions {

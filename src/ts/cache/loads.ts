@@ -4,6 +4,7 @@
  * same key share a load. docs/loading.md has this as a table.
  */
 
+import { Batch } from '../base/batch.js';
 import { checkAborted, reasonOf } from '../base/waiting.js';
 import { milliseconds, readWindow } from '../base/duration.js';
 import type { FoundEntry } from '../store/extras.js';
@@ -21,7 +22,7 @@ import {
   type Lifetime,
   unconditional,
 } from '../store/lifetime.js';
-import type { Loaded, Loader, LoadHow, LoadingOptions } from './load-types.js';
+import type { BatchLoader, Loaded, Loader, LoadHow, LoadingOptions } from './load-types.js';
 import {
   checkFunction,
   checkNames,
@@ -42,6 +43,8 @@ interface Load<V> extends Patience {
   /** Limits for the stale windows of an entry. */
   readonly whileRevalidate: number;
   readonly ifError: number;
+  /** Of `getOrSetMany`. */
+  readonly batch?: Pick<Batch<V, never>, 'pass' | 'isFirst'>;
 }
 
 const NAMES = [
@@ -67,10 +70,30 @@ export class Loads<V> {
     this.#plain = readLoad(host.config, {});
   }
 
-  /** Resolves with a value and its source. */
-  async run(key: string, loader: Loader<V>, options?: LoadHow<V>): Promise<Loaded<V>> {
+  /** Resolves with the values of several keys. */
+  async runMany(
+    keys: string[],
+    loader: BatchLoader<V>,
+    options: LoadHow<V> = {},
+  ): Promise<Map<string, V | undefined>> {
     needFunction(loader, 'the loader');
-    const load = options === undefined ? this.#plain : readLoad(this.#host.config, options);
+    const batch = new Batch(keys, loader);
+    const load = { ...readLoad(this.#host.config, options), batch };
+    checkAborted(load.signal);
+    // A closed cache rejects also without keys.
+    this.#host.atOnce();
+    return batch.run(async (key, one) => (await this.run(key, one, undefined, load)).value);
+  }
+
+  /** Resolves with a value and its source. `plain` applies if there are no options. */
+  async run(
+    key: string,
+    loader: Loader<V>,
+    options?: LoadHow<V>,
+    plain = this.#plain,
+  ): Promise<Loaded<V>> {
+    needFunction(loader, 'the loader');
+    const load = options === undefined ? plain : readLoad(this.#host.config, options);
     checkAborted(load.signal);
     const store = this.#host.atOnce() ?? (await this.#host.ready());
     const { gets, sets } = this.#host.shared;
@@ -86,6 +109,7 @@ export class Loads<V> {
           ? await gets.run(key, async () => this.#host.postGet(key, store.table.copy(held.value!)))
           : store.table.copy(held.value!);
         if (value !== undefined) {
+          load.batch?.pass(key);
           return { value, status: served };
         }
       }
@@ -102,6 +126,7 @@ export class Loads<V> {
     } else {
       store.count('coalesced');
     }
+    load.batch?.pass(key);
     return this.#wait(store, key, held, load, flight);
   }
 
@@ -212,7 +237,9 @@ export class Loads<V> {
     const stale = held === undefined ? undefined : store.entry(key, false, true);
     const run: Run<V> = { store, key, stale, loader, load, background, flight, isEnded: false };
     this.#flights.set(key, flight);
-    store.count('loads');
+    if (load.batch?.isFirst('loads') !== false) {
+      store.count('loads');
+    }
     flight.onEnd = (reason) => {
       if (reason instanceof CacheLoadError) {
         keepError(run, reason);
@@ -230,7 +257,7 @@ export class Loads<V> {
     if (!run.isEnded) {
       run.isEnded = true;
       store.unwatch(key);
-      if (hasFailed) {
+      if (hasFailed && run.load.batch?.isFirst('loadErrors') !== false) {
         store.count('loadErrors');
       }
       endFlight(this.#flights, key, run.flight);

@@ -34,6 +34,7 @@ export type {
   Version,
 } from '../base/types.js';
 export type {
+  BatchLoader,
   Loader,
   LoaderContext,
   LoadOptions,

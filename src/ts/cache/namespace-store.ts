@@ -72,6 +72,11 @@ export class NamespaceStore<V> {
     return this.store.peek(this.inside(key));
   }
 
+  getEntry(...given: Parameters<Store<V>['getEntry']>): Entry<V> | undefined {
+    // That method checks the options and calls `entry`.
+    return this.store.getEntry.apply(this, given);
+  }
+
   delete(key: string): boolean {
     return this.store.delete(this.inside(key));
   }

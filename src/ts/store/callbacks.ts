@@ -24,10 +24,17 @@ interface Listener {
   readonly call: (payload: never) => unknown;
 }
 
+/** What a store uses of its `Subscriptions`. */
+interface Subscribed {
+  add(key: string, listener: () => unknown): () => void;
+  note(key: string | undefined): void;
+  tell(): void;
+}
+
 /** The queue of events of a cache, and their listeners. */
 export class Callbacks<V> {
-  /** Events that were not delivered yet. */
-  readonly waiting: [event: EventName, payload: Payload][] = [];
+  /** Events that were not delivered yet; `change` is for the {@link subscriptions}. */
+  readonly waiting: [event: EventName | 'change', payload: Payload][] = [];
   /** Whether there are listeners for hits, misses or sets. */
   heard = false;
   /** Called when {@link heard} may have changed. */
@@ -38,6 +45,8 @@ export class Callbacks<V> {
   readonly region = new Namespace('');
   /** The namespaces, if there are any. */
   spaces: Namespaces | undefined;
+  /** The subscribed keys, if there are any. */
+  subscriptions: Subscribed | undefined;
   /** The reasons for which removals are reported. */
   #told: Pick<ReadonlySet<RemovalReason>, 'has'> | undefined;
   readonly #config: Config<V>;
@@ -102,6 +111,10 @@ export class Callbacks<V> {
     try {
       while (calls < this.waiting.length && calls < callsMax) {
         const [event, payload] = this.waiting[calls++]!;
+        if (event === 'change') {
+          this.subscriptions?.tell();
+          continue;
+        }
         if (event === 'remove') {
           this.#tellOwner(payload as CacheEvents<V>['remove']);
         }
@@ -141,6 +154,13 @@ export class Callbacks<V> {
     };
   }
 
+  /** Calls a function of the program, and reports it as `what` if that throws or rejects. */
+  call(callback: () => unknown, what: string, key: string): void {
+    this.#call(callback, (cause) => {
+      this.report(what, cause, key);
+    });
+  }
+
   /** Emits `error`; without listeners, the error goes to the logger. */
   report(what: string, cause: unknown, key?: string): void {
     this.#report(what, cause, key, this.#warn);
@@ -171,12 +191,7 @@ export class Callbacks<V> {
   #tellOwner({ key, value, reason }: CacheEvents<V>['remove']): void {
     const { onEvicted, notifyOn } = this.#config;
     if (onEvicted !== undefined && notifyOn.has(reason)) {
-      this.#call(
-        () => onEvicted(this.shown(key), value, reason),
-        (cause) => {
-          this.report('onEvicted failed', cause, key);
-        },
-      );
+      this.call(() => onEvicted(this.shown(key), value, reason), 'onEvicted failed', key);
     }
   }
 

@@ -59,6 +59,7 @@ export class EntryTable<V> implements Swept {
         const left = reason === 'replaced' && !slots.isFree(slot) ? undefined : slot;
         callbacks.note(slots.keyAt(slot), this.stored(slot), reason, left);
       }
+      callbacks.subscriptions?.note(slots.keyAt(slot));
       this.onChange?.(slot, reason);
       this.extras.drop(slot);
     };
@@ -328,6 +329,7 @@ export class EntryTable<V> implements Swept {
       extra.fresh = deadline;
     }
     this.#hold(slot, deadline + windowOf(extra));
+    this.callbacks.subscriptions?.note(this.slots.keyAt(slot));
     this.onChange?.(slot);
   }
 

@@ -107,6 +107,9 @@ export class LazyStore<V> {
       store.table.resize();
       if (!this.closed) {
         this.#show(store);
+        // Only now can subscribers read what was restored.
+        this.#callbacks.subscriptions?.note(undefined);
+        this.#callbacks.run();
       }
       return store;
     } finally {

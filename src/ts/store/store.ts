@@ -18,7 +18,7 @@ import { checkPair } from '../base/inputs.js';
 import type { KeyWatch, KeyWatches } from './key-watches.js';
 import { jittered, lifetimeOf, readLifetime, type Lifetime, type Prepared } from './lifetime.js';
 import { doubles } from '../wasm/memory.js';
-import type { Config } from '../base/options.js';
+import { checkNames, readFlag, type Config } from '../base/options.js';
 import { SlotTable } from '../slots/slot-table.js';
 import type { PairStore } from '../base/storage.js';
 import type { Entry, RemovalReason, SetHow, SyncCache } from '../base/types.js';
@@ -131,6 +131,15 @@ export class Store<V> implements SyncCache<V> {
   peek(key: string): V | undefined {
     const slot = this.table.findFresh(key);
     return this.finish(slot === undefined ? undefined : this.table.valueOf(slot));
+  }
+
+  getEntry(
+    key: string,
+    options: Parameters<SyncCache<V>['getEntry']>[1] = {},
+  ): Entry<V> | undefined {
+    checkNames(options, ['touch', 'allowStale']);
+    const { touch = false, allowStale = false } = options;
+    return this.entry(key, readFlag(touch, 'touch'), readFlag(allowStale, 'allowStale'));
   }
 
   delete(key: string): boolean {

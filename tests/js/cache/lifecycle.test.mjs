@@ -24,6 +24,8 @@ const CALLS = {
   take: (cache) => cache.take('a'),
   getMany: (cache) => cache.getMany(['a']),
   'getMany of nothing': (cache) => cache.getMany([]),
+  getOrSetMany: (cache) => cache.getOrSetMany(['a'], () => []),
+  'getOrSetMany of nothing': (cache) => cache.getOrSetMany([], () => []),
   setMany: (cache) => cache.setMany({ a: 1 }),
   'setMany of nothing': (cache) => cache.setMany({}),
   deleteMany: (cache) => cache.deleteMany(['a']),
@@ -43,6 +45,7 @@ const CALLS = {
 
 const SYNC_CALLS = {
   get: (sync) => sync.get('a'),
+  getEntry: (sync) => sync.getEntry('a'),
   set: (sync) => sync.set('a', 1),
   'set of the key that was missed last': (sync) => sync.set('missed', 1),
   has: (sync) => sync.has('a'),

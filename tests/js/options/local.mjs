@@ -14,20 +14,23 @@ const CLASSES = {
   TTLLRUCache: caches(TTLLRUCache),
 };
 
-const METHODS = {
-  'TTLCache.getEntry': {
-    touch: async (option, make) => {
-      const { cache } = make();
-      await cache.getEntry('a', option(true));
-      return cache.getStats().misses;
-    },
-    allowStale: async (option, make) => {
-      const { cache, clock } = make({ staleIfError: '1h' });
-      await cache.set('a', '1', '1s');
-      clock.advance(1_000);
-      return (await cache.getEntry('a', option(true)))?.state;
-    },
+/** What `getEntry` takes, of the object that `sideOf` returns for a cache. */
+const entries = (sideOf) => ({
+  touch: async (option, make) => {
+    const { cache } = make();
+    await sideOf(cache).getEntry('a', option(true));
+    return cache.getStats().misses;
   },
+  allowStale: async (option, make) => {
+    const { cache, clock } = make({ staleIfError: '1h' });
+    await cache.set('a', '1', '1s');
+    clock.advance(1_000);
+    return (await sideOf(cache).getEntry('a', option(true)))?.state;
+  },
+});
+
+const METHODS = {
+  'TTLCache.getEntry': entries((cache) => cache),
   'TTLCache.set': lives((cache, options) => cache.set('a', '1', options)),
   'TTLCache.setMany': lives((cache, options) => cache.setMany({ a: '1' }, options)),
   'TTLCache.touch': {
@@ -56,6 +59,10 @@ const METHODS = {
   'TTLCache.getOrSetEntry': loads(async (cache, loader, options) => {
     const { value } = await cache.getOrSetEntry('a', loader, options);
     return value;
+  }),
+  'TTLCache.getOrSetMany': loads(async (cache, loader, options) => {
+    const found = await cache.getOrSetMany(['a'], async () => ({ a: await loader() }), options);
+    return found.get('a');
   }),
   'TTLCache.transaction': {
     retries: async (option, make) => {
@@ -104,6 +111,7 @@ const NUMBERS = {
 
 /** Of a class without hooks. */
 const SYNC = {
+  'SyncCache.getEntry': entries((cache) => cache.sync),
   'SyncCache.set': lives(async (cache, options) => cache.sync.set('a', '1', options)),
 };
 

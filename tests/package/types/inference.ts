@@ -326,6 +326,18 @@ export function loadsAreTyped(users: TTLCache<User>, counts: TTLCache<number>): 
   void users.compareAndSet('ada', 7, { name: 'Ada' });
 }
 
+export async function batchesKeepTheirTypes(users: TTLCache<User>, untyped: TTLCache) {
+  const byId = async (ids: string[]) => new Map(ids.map((id) => [id, { name: id }]));
+  is<Map<string, User | undefined>>()(await users.getOrSetMany(['ada'], byId, '1h'));
+  is<Map<string, { name: string } | undefined>>()(await untyped.getOrSetMany(['ada'], byId));
+  is<Map<string, number | undefined>>()(await untyped.getOrSetMany(['a'], () => ({ a: 1 })));
+  await users.getOrSetMany(['ada'], (ids, { of }) => ids.map((id) => [id, of(id).stale?.value]));
+  // @ts-expect-error the cache holds users
+  void users.getOrSetMany(['ada'], () => ({ ada: 7 }));
+  is<User | undefined>()(users.sync.getEntry('ada', { allowStale: true })?.value);
+  is<() => void>()(users.subscribe('ada', () => undefined));
+}
+
 export function errorsHaveCodes(users: TTLCache<User>, error: unknown): string | undefined {
   users.on('error', (payload) => is<CacheError>()(payload.error));
   // @ts-expect-error no such event

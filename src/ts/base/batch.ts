@@ -1,0 +1,118 @@
+/**
+ * `getOrSetMany`. Each key takes the way of `getOrSet`, with a load of its own that others may
+ * join. The loads that one call starts share one call of its loader.
+ */
+
+import { describe, wrongKey, wrongType } from './errors.js';
+import { readPairs } from './inputs.js';
+import type { Key } from './types.js';
+import { onAbort, reasonOf } from './waiting.js';
+
+/** Second argument of the loader of `getOrSetMany`. */
+export interface BatchContext<C> {
+  /** Aborts when no caller waits for any of the keys any more. */
+  readonly signal: AbortSignal;
+  /** Returns what the loader of `getOrSet` gets for this key: `setOptions`, `skip`, `stale`. */
+  of(key: Key): C;
+}
+
+/** Values by key: a Map, pairs or an object. */
+type Found<V> = Iterable<readonly [Key, V | undefined]> | Readonly<Record<Key, V | undefined>>;
+
+/** Loads several values. A key that it leaves out is a miss; one that it adds is ignored. */
+export type BatchLoaderOf<V, C> = (
+  keys: Key[],
+  context: BatchContext<C>,
+) => Found<V> | PromiseLike<Found<V>>;
+
+/** One call of a loader, for those of some keys whose loads need it. */
+export class Batch<V, C extends { readonly key: Key; readonly signal: AbortSignal }> {
+  #open!: () => void;
+  /** Resolves when all keys have passed. Then the loader is called. */
+  readonly ready = new Promise<void>((resolve) => (this.#open = resolve));
+  readonly #keys: readonly Key[];
+  readonly #loader: BatchLoaderOf<V, C>;
+  readonly #undecided: Set<Key>;
+  readonly #contexts = new Map<Key, C>();
+  readonly #counted = new Set<string>();
+  #found: Promise<Map<Key, V | undefined>> | undefined;
+
+  constructor(keys: readonly Key[], loader: BatchLoaderOf<V, C>) {
+    this.#undecided = new Set(keys);
+    this.#keys = [...this.#undecided];
+    this.#loader = loader;
+  }
+
+  /** Calls `getOrSet` for each key, with the loader of that key; resolves with the results. */
+  async run(
+    getOrSet: (key: Key, loader: (context: C) => Promise<V>) => Promise<V>,
+  ): Promise<Map<Key, V | undefined>> {
+    const loader = async (context: C): Promise<V> => {
+      this.#contexts.set(context.key, context);
+      return (await (this.#found ??= this.#load())).get(context.key) as V;
+    };
+    const each = async (key: Key): Promise<[Key, V]> => {
+      try {
+        return [key, await getOrSet(key, loader)];
+      } finally {
+        this.pass(key);
+      }
+    };
+    return new Map(await Promise.all(this.#keys.map(each)));
+  }
+
+  /** Notes that a key has its result or its load, so that the loader need not wait for it. */
+  pass(key: Key): void {
+    if (this.#undecided.delete(key) && this.#undecided.size === 0) {
+      this.#open();
+    }
+  }
+
+  /** Whether a counter is named for the first time: the loads of all keys count as one. */
+  isFirst(counter: 'loads' | 'loadErrors'): boolean {
+    return this.#counted.size < this.#counted.add(counter).size;
+  }
+
+  async #load(): Promise<Map<Key, V | undefined>> {
+    await this.ready;
+    const contexts = this.#contexts;
+    let signal: AbortSignal | undefined;
+    const keys = this.#keys.filter((key) => contexts.has(key));
+    const given = await this.#loader.call(undefined, keys, {
+      get signal() {
+        return (signal ??= allAborted([...contexts.values()].map((one) => one.signal)));
+      },
+      of(key) {
+        if (!contexts.has(key)) {
+          throw wrongType(`${describe(key)} is not being loaded; give one of the loader's keys`);
+        }
+        return contexts.get(key)!;
+      },
+    });
+    const found = new Map(readPairs(given, "the loader's results"));
+    for (const key of found.keys()) {
+      // Numeric ids would be misses for ever.
+      if (typeof key !== 'string') {
+        throw wrongKey(key);
+      }
+    }
+    return found;
+  }
+}
+
+/** Returns a signal that aborts with the last of `signals`. */
+function allAborted(signals: AbortSignal[]): AbortSignal {
+  const all = new AbortController();
+  const watch = (): void => {
+    while (signals.at(-1)!.aborted) {
+      const last = signals.pop()!;
+      if (signals.length === 0) {
+        all.abort(reasonOf(last));
+        return;
+      }
+    }
+    onAbort(signals.at(-1)!, watch);
+  };
+  watch();
+  return all.signal;
+}
