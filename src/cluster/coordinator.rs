@@ -75,6 +75,11 @@ impl Coordinator {
 
     /// Handles one event. O(log n), except for a lost connection, which is O(messages in flight).
     pub fn handle(&mut self, now: Now, input: Input) {
+        self.handle_as(now, input, true);
+    }
+
+    /// The same; unless it `waits`, a load ends with a miss if another client has the lease.
+    pub(crate) fn handle_as(&mut self, now: Now, input: Input, waits: bool) {
         self.exchange.now = now;
         let is_lost = matches!(input, Input::Lost { .. });
         // A program that blocks its event loop can still make requests.
@@ -83,7 +88,7 @@ impl Coordinator {
             self.notice_stall();
         }
         match input {
-            Input::Request(request) => self.open(request),
+            Input::Request(request) => self.open(request, waits),
             Input::Reply { node, id, reply } => self.settle(node, id, Ok(reply)),
             Input::Failed { node, id } => self.settle(node, id, Err(Cause::Down)),
             Input::Push { node, push } => self.exchange.take_push(node, &push),
@@ -135,9 +140,10 @@ impl Coordinator {
             else {
                 continue;
             };
-            let Some(task) = task.into_action().map(|action| self.task(action)) else { continue };
+            let waits = !matches!(&task, Task::Load(load) if !load.waits);
+            let Some(action) = task.into_action() else { continue };
             let left = current.timeout.saturating_sub(now.since(current.started));
-            self.spawn(Some(request), left, task);
+            self.spawn(Some(request), left, self.task(action, waits));
         }
         self.run_maintenance(true);
         Ok(())
@@ -239,7 +245,7 @@ impl Coordinator {
         [self.operations.len(), self.exchange.in_flight(), hints]
     }
 
-    fn open(&mut self, request: ClientRequest) {
+    fn open(&mut self, request: ClientRequest, waits: bool) {
         let ClientRequest { id, timeout, action } = request;
         if let Some(error) = self.refusal(&action, timeout) {
             self.exchange.push(Output::Done { id, outcome: Outcome::Failed(error) });
@@ -252,7 +258,7 @@ impl Coordinator {
         }
         self.exchange.look_at_clock();
         self.greet_refusing();
-        let task = self.task(action);
+        let task = self.task(action, waits);
         self.spawn(Some(id), timeout, task);
     }
 
@@ -275,7 +281,7 @@ impl Coordinator {
         }
     }
 
-    fn task(&self, action: Action) -> Task {
+    fn task(&self, action: Action, waits: bool) -> Task {
         let exchange = &self.exchange;
         let replicas = |key: &[u8]| self.placement.replicas(key);
         let write = |key: Vec<u8>, value, flags, ttl| {
@@ -297,7 +303,7 @@ impl Coordinator {
                 let nodes = (0..exchange.config.nodes.len() as u32).collect();
                 Task::Write(Write::new(exchange, nodes, Subject::Floor { namespace }))
             }
-            Action::Load { key } => Task::Load(Load::new(exchange, replicas(&key), key)),
+            Action::Load { key } => Task::Load(Load::new(exchange, replicas(&key), key, waits)),
             Action::Release { key } => Task::Release(Release::new(replicas(&key), key, 0)),
             Action::Renew { key } => Task::Release(Release::new(replicas(&key), key, LEASE_MS)),
             Action::Fill { ticket, value, flags, ttl } => {

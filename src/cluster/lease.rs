@@ -16,6 +16,9 @@
 //!
 //! A client that gets the lease after another had it reads once more before the load: the value may
 //! have been stored, and the lease returned, since the last read.
+//!
+//! A client that loads several keys together must not wait for one lease while it holds others. Its
+//! loads end with a miss if the lease is denied, and it tries again; so they always read once more.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -31,6 +34,8 @@ use super::read::Read;
 #[derive(Debug)]
 pub(super) struct Load {
     pub(super) key: Vec<u8>,
+    /// Whether it waits while another client has the lease.
+    pub(super) waits: bool,
     /// The replicas in the order of placement, so that all clients ask the same one first.
     replicas: Vec<u32>,
     phase: LoadPhase,
@@ -55,11 +60,11 @@ enum LoadPhase {
 }
 
 impl Load {
-    pub(super) fn new(exchange: &Exchange, replicas: Vec<u32>, key: Vec<u8>) -> Self {
+    pub(super) fn new(exchange: &Exchange, replicas: Vec<u32>, key: Vec<u8>, waits: bool) -> Self {
         let read = Read::new(exchange, replicas.clone(), key.clone(), Consistency::Quorum);
         let phase = LoadPhase::Reading(read);
         let known = Version::ZERO;
-        Self { key, replicas, phase, asked: 0, denied: None, is_granted: false, known }
+        Self { key, waits, replicas, phase, asked: 0, denied: None, is_granted: false, known }
     }
 
     pub(super) fn start(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
@@ -88,11 +93,15 @@ impl Load {
             LoadPhase::Leasing(replica, _) if to.tag == TAG_LEASE + self.asked % TAGS => {
                 let replica = *replica;
                 match result {
-                    Ok(Reply::Granted) if self.denied.is_some() => {
+                    Ok(Reply::Granted) if self.denied.is_some() || !self.waits => {
                         self.is_granted = true;
                         self.read_again(exchange)
                     }
                     Ok(Reply::Granted) => Some(self.grant(exchange)),
+                    Ok(Reply::Denied { .. }) if !self.waits => {
+                        self.phase = LoadPhase::Done;
+                        Some(Outcome::Miss)
+                    }
                     Ok(Reply::Denied { until_ms }) => {
                         // The timeout runs again: the other client is still loading.
                         exchange.current.restart(exchange.now);

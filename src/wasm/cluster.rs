@@ -76,7 +76,7 @@ impl ClientCore {
     /// Starts a request. The values of `kind` are: 0 to 2 read from one replica, a quorum or all; 3
     /// store; 4 delete; 5 touch; 6 clear a namespace; 7 read or get the lease to load; 8 store a
     /// loaded value; 9 return the lease; 10 renew it. For 8 to 10, `key` starts with the version of
-    /// the lease.
+    /// the lease. With `flags`, 7 ends with a miss if another client has the lease.
     #[expect(clippy::too_many_arguments, reason = "numbers cost nothing in a call, objects do")]
     pub fn ask(
         &mut self,
@@ -106,7 +106,7 @@ impl ClientCore {
             _ => Action::Renew { key: ticket(&key).key },
         };
         let request = ClientRequest { id: id as u64, timeout: millis(timeout_ms), action };
-        self.coordinator.handle(now, Input::Request(request));
+        self.coordinator.handle_as(now, Input::Request(request), flags == 0);
         self.turn(now, LinkReport::default())
     }
 

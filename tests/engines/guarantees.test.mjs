@@ -199,6 +199,21 @@ rule('a loader runs once among several clients, and again after an error', async
   assert.equal(await two.getOrSet('e', () => 'after'), 'after');
 });
 
+rule('a batch loads its free keys while another client loads the rest', async ({ caches }) => {
+  const [one, two] = await caches(2);
+  const valuesOf = (name) => (keys) => keys.map((key) => [key, name]);
+  let second;
+  const first = await one.getOrSetMany(['a', 'b'], async (keys) => {
+    // This loader ends only after that of the other client has begun.
+    await new Promise((begun) => {
+      second = two.getOrSetMany(['c', 'b'], (free) => (begun(), valuesOf('two')(free)));
+    });
+    return valuesOf('one')(keys);
+  });
+  assert.deepEqual([...first.values(), ...(await second).values()], ['one', 'one', 'two', 'one']);
+  assert.deepEqual([await two.get('a'), await one.get('c')], ['one', 'two']);
+});
+
 rule('a load that takes longer than a lease is the only one', async ({ caches }) => {
   const all = await caches(3);
   let runs = 0;

@@ -17,6 +17,7 @@ export { jsonCodec } from './client/json-codec.js';
 export type { ListenOptions, NodeAddressInfo } from './node/node-listen.js';
 export type { CacheNodeOptions } from './node/node-options.js';
 export type {
+  BatchLoader,
   CallOptions,
   Consistency,
   DistributedEvents,

@@ -16,6 +16,7 @@ import type {
   EncodedKey,
   FoundEntry,
   Lease,
+  Lookup,
 } from '../cluster/client/backend.js';
 import type { Reading, Writing } from '../cluster/client/calls.js';
 import { NodeEvents } from '../cluster/client/node-events.js';
@@ -149,7 +150,7 @@ export class EngineBackend implements Backend {
     await this.#write(undefined, timeoutMs, (signal) => this.#store.clear(signal));
   }
 
-  async load({ key }: EncodedKey, timeoutMs: number): Promise<FoundEntry | Lease> {
+  async load({ key }: EncodedKey, timeoutMs: number, waits: boolean): Promise<Lookup> {
     const start = performance.now();
     for (;;) {
       const found = await this.#read(key, timeoutMs);
@@ -169,6 +170,9 @@ export class EngineBackend implements Backend {
       const waitedMs = performance.now() - start;
       if (held !== undefined || waitedMs > LOAD_MS_MAX) {
         return this.#beginLoad({ key, held: Promise.resolve(held) }, timeoutMs);
+      }
+      if (!waits) {
+        return 'taken';
       }
       const pauseMs = Math.min(Math.max(waitedMs / 8, POLL_MS_MIN), POLL_MS_MAX);
       await pause(pauseMs * (0.5 + Math.random()));

@@ -138,6 +138,7 @@ test(
       (signal) => cache.setMany({ k: 0 }, { signal }),
       (signal) => cache.deleteMany(['k'], { signal }),
       (signal) => cache.getOrSet('k', () => 0, { signal }),
+      (signal) => cache.getOrSetMany(['k', 'l'], () => [], { signal }),
       (signal) => cache.connect({ signal }),
     ];
     for (const call of calls) {

@@ -111,6 +111,7 @@ test('wrong keys are told before anything is sent', async () => {
     (key) => cache.setMany([[key, 1]]),
     (key) => cache.deleteMany([key]),
     (key) => cache.getOrSet(key, () => 1),
+    (key) => cache.getOrSetMany(['a', key], () => []),
   ];
   for (const call of calls) {
     for (const key of [undefined, null, 7, {}, Symbol('a')]) {

@@ -155,7 +155,26 @@ const writes = (use) => ({
   ifVersion: among((cluster, option) => use(cluster.client(), option('1'))),
 });
 
-const ask = (cache, options) => cache.getOrSet('k', () => 'v', options);
+/** What a load takes: `ask(cache, options, loader)` asks for the key `k`. */
+const loads = (ask) => ({
+  ttl: writes(ask).ttl,
+  signal: calls(ask).signal,
+  timeout: among((cluster, option) => {
+    const slow = () => elapse(200);
+    return ask(cluster.client(), option(10), slow);
+  }),
+  shouldCache: among(async (cluster, option) => {
+    await cluster.warm();
+    const cache = cluster.client();
+    const options = option(() => false);
+    await ask(cache, options);
+    return cache.has('k');
+  }),
+  whenUnavailable: among((cluster, option) => {
+    const nodes = [cluster.silent('a').node];
+    return ask(cluster.client({ nodes, timeout: '100ms' }), option('load'));
+  }),
+});
 
 const METHODS = {
   'DistributedCache.get': reads((cache, options) => cache.get('k', 'none', options)),
@@ -171,25 +190,13 @@ const METHODS = {
   'DistributedCache.connect': {
     signal: among((cluster, option) => cluster.client().connect(option(enough()))),
   },
-  'DistributedCache.getOrSet': {
-    ttl: writes(ask).ttl,
-    signal: calls(ask).signal,
-    timeout: among((cluster, option) => {
-      const slow = () => elapse(200);
-      return cluster.client().getOrSet('k', slow, option(10));
-    }),
-    shouldCache: among(async (cluster, option) => {
-      await cluster.warm();
-      const cache = cluster.client();
-      const options = option(() => false);
-      await ask(cache, options);
-      return cache.has('k');
-    }),
-    whenUnavailable: among((cluster, option) => {
-      const nodes = [cluster.silent('a').node];
-      return ask(cluster.client({ nodes, timeout: '100ms' }), option('load'));
-    }),
-  },
+  'DistributedCache.getOrSet': loads((cache, options, loader = () => 'v') =>
+    cache.getOrSet('k', loader, options),
+  ),
+  'DistributedCache.getOrSetMany': loads(async (cache, options, loader = () => 'v') => {
+    const found = await cache.getOrSetMany(['k'], async () => ({ k: await loader() }), options);
+    return found.get('k');
+  }),
   'LoaderContext.setOptions': {
     ttl: writes((cache, options) =>
       cache.getOrSet('k', ({ setOptions }) => {

@@ -39,6 +39,9 @@ export interface Lease {
   readonly key: Key | Uint8Array;
 }
 
+/** An entry, the right to load it, or that another client has this right. */
+export type Lookup = FoundEntry | Lease | 'taken';
+
 /**
  * Holds the entries. Each method settles within its timeout, and rejects with an error for users:
  * a failure never reads as a miss.
@@ -67,14 +70,14 @@ export interface Backend {
   /** Resolves with whether a live entry is held. */
   touch(key: EncodedKey, ttlMs: number, timeoutMs: number): Promise<boolean>;
   clear(timeoutMs: number): Promise<void>;
-  /** Resolves with the entry, or with the right to load it. */
-  load(key: EncodedKey, timeoutMs: number): Promise<FoundEntry | Lease>;
+  /** Resolves with the entry, or with the right to load it; with `'taken'` unless it `waits`. */
+  load(key: EncodedKey, timeoutMs: number, waits: boolean): Promise<Lookup>;
   /** Stores what was loaded; resolves with whether nothing newer was there. */
   fill(lease: Lease, entry: EncodedEntry, ttlMs: number, timeoutMs: number): Promise<boolean>;
   /** Has a lease go on while the loader runs, until what this returns is called. */
   keep?(lease: Lease): () => void;
-  /** Gives a lease back, whether or not it was used. */
-  release(lease: Lease): void;
+  /** Gives a lease back, whether or not it was used. One that `mayLapse` may be left to end. */
+  release(lease: Lease, mayLapse?: boolean): void;
   /** Has `listener` called with keys whose near copies are no longer valid; `undefined`: all. */
   onChange(listener: (key: Key | undefined) => void): void;
   /** Whether the near copy of a key is valid now. */

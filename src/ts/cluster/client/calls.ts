@@ -7,6 +7,7 @@ import { checkFunction, checkNames, readFlag } from '../../base/options.js';
 import type { Duration } from '../../base/types.js';
 import { finite, readTtl, unsupported, type ClusterConfig } from './cluster-options.js';
 import type { CallOptions, LoadOptions, ReadOptions, WriteOptions } from '../links/types.js';
+import type { Round } from './round.js';
 
 /** A checked call; spans in milliseconds. */
 export interface Call {
@@ -35,6 +36,8 @@ export interface Loading<V> {
   readonly shouldCache: ((value: V) => boolean) | undefined;
   /** Whether to load without a lease if the nodes or the engine cannot be reached. */
   readonly isAlone: boolean;
+  /** Of `getOrSetMany`. */
+  readonly round?: Round<V>;
 }
 
 /** The defaults for calls without options. */

@@ -139,10 +139,10 @@ export class Coordinator implements SessionListener, FrameSource {
     this.#setTimer(Infinity);
   }
 
-  /** Gives a lease back, without waiting for an answer. */
-  release(lease: Uint8Array): void {
+  /** Gives a lease back, without waiting for an answer; `undefined` for one that is left to end. */
+  release(lease: Uint8Array | undefined): void {
     this.leases--;
-    if (!this.#isClosed) {
+    if (!this.#isClosed && lease !== undefined) {
       this.#send({ kind: RELEASE, key: lease, timeoutMs: this.#config.timeout });
     }
   }

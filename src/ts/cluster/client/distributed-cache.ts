@@ -19,6 +19,7 @@ import { BACKEND, type BackendEngine, type EngineOptions } from './engine.js';
 import { CacheOperations, encodedKey, mapLimited } from './operations.js';
 import { Quorum } from './quorum.js';
 import type {
+  BatchLoader,
   CallOptions,
   DistributedEvents,
   DistributedOptions,
@@ -30,6 +31,9 @@ import type {
   ReadOptions,
   WriteOptions,
 } from '../links/types.js';
+
+/** Last argument of a load: options, a TTL, or the `Date` of the deadline. */
+type LoadHow<V> = Duration | Date | LoadOptions<V>;
 
 /**
  * A cache that several nodes hold together: replicated, read and written by quorums.
@@ -266,13 +270,34 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   // Of several signatures `ReturnType` and its like see the last, which so is the oldest.
   // eslint-disable-next-line @typescript-eslint/unified-signatures
   getOrSet(key: Key, loader: Loader<V>, options?: LoadOptions<V>): Promise<V>;
-  async getOrSet(
-    key: Key,
-    loader: Loader<V>,
-    options?: Duration | Date | LoadOptions<V>,
-  ): Promise<V> {
+  async getOrSet(key: Key, loader: Loader<V>, options?: LoadHow<V>): Promise<V> {
     needFunction(loader, 'the loader');
     return this.#operations.load(key, loader, readLoading(this.#config, options));
+  }
+
+  /**
+   * {@link getOrSet} for several keys, with one call of `loader` for those that are neither held
+   * nor being loaded; with a further one for keys that another client was loading and did not
+   * store. Resolves with a value or `undefined` for each key, in the order of the keys.
+   */
+  getOrSetMany<R extends V>(
+    this: IfUnknown<V>,
+    keys: Iterable<Key>,
+    loader: BatchLoader<V, R>,
+    options?: LoadHow<R & {}>,
+  ): Promise<Map<Key, R | undefined>>;
+  getOrSetMany(
+    keys: Iterable<Key>,
+    loader: BatchLoader<V>,
+    options?: LoadHow<V>,
+  ): Promise<Map<Key, V | undefined>>;
+  async getOrSetMany(
+    keys: Iterable<Key>,
+    loader: BatchLoader<V>,
+    options?: LoadHow<V>,
+  ): Promise<Map<Key, V | undefined>> {
+    needFunction(loader, 'the loader');
+    return this.#operations.loadMany(readKeys(keys), loader, readLoading(this.#config, options));
   }
 
   /**

@@ -7,7 +7,7 @@
 
 import { endFlight, Flight, lateLoad } from '../../base/single-flight.js';
 import { WeakMembers } from '../../base/weak-reference.js';
-import { within } from '../../base/waiting.js';
+import { checkAborted, within } from '../../base/waiting.js';
 import type { Duration, Key } from '../../base/types.js';
 import type { Loading } from './calls.js';
 import { openPool } from './client-source.js';
@@ -71,7 +71,6 @@ export class LoaderRuns<V> {
     host: LoadHost<V>,
   ): Flight<V> {
     const flight = new Flight<V>();
-    this.loads++;
     let fail!: (reason: unknown) => void;
     const given = new Promise<never>((_, reject) => {
       fail = reject;
@@ -121,6 +120,13 @@ export class LoaderRuns<V> {
         isSkipped = true;
       },
     };
+    const { round } = loading;
+    if (round !== undefined) {
+      // The timeout is for the loader, not for the lookups of the other keys.
+      await round.ready;
+      checkAborted(flight.signal);
+    }
+    this.loads += Number(round?.isFirst('loads') ?? true);
     let late: Error | undefined;
     let value: V;
     try {
@@ -130,7 +136,7 @@ export class LoaderRuns<V> {
         throw late;
       });
     } catch (error) {
-      this.errors++;
+      this.errors += Number(round?.isFirst('loadErrors') ?? true);
       if (late !== undefined) {
         flight.abort(late);
       }

@@ -7,14 +7,14 @@
  */
 
 import { Flight } from '../../base/single-flight.js';
-import { abortable } from '../../base/waiting.js';
+import { abortable, within } from '../../base/waiting.js';
 import { decode, encode, STRUCTURED, TEXT } from '../../base/codec.js';
 import { encodeKey } from '../../base/encoded-key.js';
 import { checkPair } from '../../base/inputs.js';
 import type { Key } from '../../base/types.js';
 import { CacheConnectionError } from '../links/cluster-errors.js';
 import { closedError, tooLarge } from '../links/cluster-errors.js';
-import type { DistributedStats, Loader, NearStore } from '../links/types.js';
+import type { BatchLoader, DistributedStats, Loader, NearStore } from '../links/types.js';
 import type {
   Backend,
   CacheConfig,
@@ -22,15 +22,19 @@ import type {
   EncodedKey,
   FoundEntry,
   Lease,
+  Lookup,
 } from './backend.js';
 import { Breaker, isAway } from './breaker.js';
 import { readLoaderTtl, readReading } from './calls.js';
 import type { Call, Loading, Reading, Writing } from './calls.js';
 import { openPool } from './client-source.js';
 import { LoaderRuns } from './loader-runs.js';
+import { CALLS_MAX, Round } from './round.js';
 
 /** The longest time for which a near copy is used without asking, in milliseconds. */
 const COPY_MS_MAX = 60_000;
+/** The pauses between the rounds of `getOrSetMany` double from the one to the other. */
+const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [20, 250];
 
 /** The operations of one cache, on checked arguments. */
 export class CacheOperations<V> {
@@ -39,7 +43,7 @@ export class CacheOperations<V> {
   readonly #near: NearCopies<V> | undefined;
   readonly #loads: LoaderRuns<V>;
   readonly #reads = new SharedCalls<FoundEntry | undefined>(true);
-  readonly #lookups: SharedCalls<FoundEntry | Lease>;
+  readonly #lookups: SharedCalls<Lookup>;
   readonly #breaker = new Breaker();
   readonly #counts = { hits: 0, misses: 0, nearHits: 0, coalesced: 0, unstored: 0 };
 
@@ -144,24 +148,47 @@ export class CacheOperations<V> {
 
   /** Resolves with what is held, or with what the one loader of all clients makes. */
   async load(key: Key, loader: Loader<V>, loading: Loading<V>): Promise<V> {
-    const encoded = encodedKey(key);
+    return (await this.#begin(key, loader, loading))!.value;
+  }
+
+  /** The same for several keys, in rounds. When one of them fails, the call gives all up. */
+  async loadMany(
+    keys: Key[],
+    loader: BatchLoader<V>,
+    given: Loading<V>,
+  ): Promise<Map<Key, V | undefined>> {
+    keys.forEach(encodedKey);
     this.backend.checkOpen();
-    let running = this.#loads.find(key);
-    if (running === undefined) {
-      const found = await (loading.isAlone
-        ? this.#findIfAvailable(encoded, loading.signal)
-        : this.#findOrLease(encoded, loading.signal));
-      if (found !== undefined && isEntry(found)) {
-        this.#counts.hits++;
-        return this.decode(key, found);
-      }
-      const name = this.#runOf(key, found);
-      running = this.#loads.find(name) ?? this.#start(name, key, found, loader, loading);
-    } else {
-      this.#counts.coalesced++;
-    }
-    this.#counts.misses++;
-    return running.join(loading.signal);
+    const stop = new AbortController();
+    const fail = (error: unknown): never => {
+      stop.abort(error);
+      throw error;
+    };
+    const run = async (left: Key[], pauseMs: number): Promise<Map<Key, V | undefined>> => {
+      const round = new Round(left, loader);
+      const loading = { ...given, signal: stop.signal, round };
+      const taken = new Set<Key>();
+      const own = round.run(async (key, one) => {
+        const begun = await round
+          .inTurn(() => this.#begin(key, one, loading), stop.signal)
+          .catch(fail);
+        if (begun === undefined) {
+          taken.add(key);
+        }
+        round.pass(key);
+        return begun?.value as V;
+      });
+      const later = round.ready.then(async () => {
+        if (taken.size === 0) {
+          return [];
+        }
+        await within(pauseMs, abortable(new Promise(() => undefined), stop.signal));
+        const rest = left.filter((key) => taken.has(key));
+        return run(rest, Math.min(2 * pauseMs, PAUSE_MS_MAX));
+      });
+      return new Map((await Promise.all([own, later])).flatMap((found) => [...found]));
+    };
+    return abortable(run(keys, PAUSE_MS_MIN), given.signal).catch(fail);
   }
 
   /** Returns what was counted, frozen. */
@@ -196,16 +223,47 @@ export class CacheOperations<V> {
     return call.join(reading.signal);
   }
 
+  /** Finds a value, or joins or starts its load; `undefined` if a round finds the lease taken. */
+  async #begin(
+    key: Key,
+    loader: Loader<V>,
+    loading: Loading<V>,
+  ): Promise<{ value: V | Promise<V> } | undefined> {
+    const encoded = encodedKey(key);
+    this.backend.checkOpen();
+    let running = this.#loads.find(key);
+    if (running === undefined) {
+      const found = await (loading.isAlone
+        ? this.#findIfAvailable(encoded, loading)
+        : this.#findOrLease(encoded, loading));
+      if (found === 'taken') {
+        return undefined;
+      }
+      if (found !== undefined && isEntry(found)) {
+        this.#counts.hits++;
+        return { value: this.decode(key, found) };
+      }
+      const name = this.#runOf(key, found);
+      running = this.#loads.find(name) ?? this.#start(name, key, found, loader, loading);
+    } else {
+      this.#counts.coalesced++;
+    }
+    this.#counts.misses++;
+    return { value: running.join(loading.signal) };
+  }
+
   /**
    * Resolves with the entry, or with the right to load it. A lease that nobody waits for any more
    * is given back: it would keep all other clients waiting until it expires.
    */
-  async #findOrLease(
-    key: EncodedKey,
-    signal: AbortSignal | undefined,
-  ): Promise<FoundEntry | Lease> {
-    const { call, isFirst } = this.#lookups.join(key.key, () =>
-      this.backend.load(key, this.#config.timeout),
+  async #findOrLease(key: EncodedKey, loading: Loading<V>): Promise<Lookup> {
+    // A round never joins a lookup that may wait for another client; the reverse does no harm.
+    if (loading.round !== undefined && this.#lookups.has(`true ${key.key}`)) {
+      return 'taken';
+    }
+    const waits = loading.round === undefined && !this.#lookups.has(`false ${key.key}`);
+    const { call, isFirst } = this.#lookups.join(`${waits} ${key.key}`, () =>
+      this.backend.load(key, this.#config.timeout, waits),
     );
     if (isFirst) {
       this.#breaker.watch(call.result, this.#config.timeout);
@@ -214,6 +272,7 @@ export class CacheOperations<V> {
           // A loader of this client that runs by now uses the same lease.
           if (
             call.waiting === 0 &&
+            found !== 'taken' &&
             !isEntry(found) &&
             this.#loads.find(this.#runOf(key.key, found)) === undefined
           ) {
@@ -224,19 +283,21 @@ export class CacheOperations<V> {
       );
     }
     this.#counts.coalesced += isFirst ? 0 : 1;
-    return call.join(signal);
+    const found = await call.join(loading.signal);
+    if (waits || loading.round !== undefined) {
+      return found;
+    }
+    // The Promise lets the round, which has asked first, start the load.
+    return found === 'taken' ? this.#findOrLease(key, loading) : Promise.resolve(found);
   }
 
   /** The same, but resolves with `undefined` if the backend is away. */
-  async #findIfAvailable(
-    key: EncodedKey,
-    signal: AbortSignal | undefined,
-  ): Promise<FoundEntry | Lease | undefined> {
+  async #findIfAvailable(key: EncodedKey, loading: Loading<V>): Promise<Lookup | undefined> {
     const probe = (): void => {
       this.#breaker.watch(this.backend.get(key, readReading(this.#config)), this.#config.timeout);
     };
     try {
-      return this.#breaker.isOpen(probe) ? undefined : await this.#findOrLease(key, signal);
+      return this.#breaker.isOpen(probe) ? undefined : await this.#findOrLease(key, loading);
     } catch (error) {
       if (isAway(error)) {
         return undefined;
@@ -258,12 +319,14 @@ export class CacheOperations<V> {
     loader: Loader<V>,
     loading: Loading<V>,
   ): ReturnType<LoaderRuns<V>['start']> {
-    const endKeeping = lease && this.backend.keep?.(lease);
+    const { round } = loading;
+    const mayLapse = round !== undefined && round.leasesLeft-- <= 0;
+    const endKeeping = lease && !mayLapse ? this.backend.keep?.(lease) : undefined;
     return this.#loads.start(name, key, loader, loading, {
       release: () => {
         endKeeping?.();
         if (lease !== undefined) {
-          this.backend.release(lease);
+          this.backend.release(lease, mayLapse);
         }
       },
       readTtl: (options) => readLoaderTtl(this.#config, options),
@@ -271,9 +334,8 @@ export class CacheOperations<V> {
         let isStored = false;
         try {
           const entry = this.encode(key, value);
-          isStored =
-            lease !== undefined &&
-            (await this.backend.fill(lease, entry, ttl, this.#config.timeout));
+          const fill = () => this.backend.fill(lease!, entry, ttl, this.#config.timeout);
+          isStored = lease !== undefined && (await (round?.inTurn(fill) ?? fill()));
         } catch (error) {
           // The callers get what was loaded even if it cannot be stored.
           if (!(error instanceof CacheConnectionError)) {
@@ -299,6 +361,10 @@ class SharedCalls<T> {
 
   constructor(endsWithTurn: boolean) {
     this.#endsWithTurn = endsWithTurn;
+  }
+
+  has(name: string): boolean {
+    return this.#open.has(name);
   }
 
   /** Returns the call of this name, begun by `begin` if there is none to join. */
@@ -382,9 +448,6 @@ export function encodedKey(key: Key): EncodedKey {
 function isEntry(found: FoundEntry | Lease): found is FoundEntry {
   return 'value' in found;
 }
-
-/** How many calls of `getMany` and its like run at once: fewer than a node takes. */
-const CALLS_MAX = 64;
 
 /**
  * Resolves with the results of `call` for all items, in their order. The first {@link CALLS_MAX}

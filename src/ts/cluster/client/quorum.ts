@@ -6,7 +6,7 @@ import { unref } from '../../base/clock.js';
 import type { Key } from '../../base/types.js';
 import { closedError, errorOf } from '../links/cluster-errors.js';
 import type { DistributedStats, NodeHealth, Transport } from '../links/types.js';
-import type { Backend, EncodedEntry, EncodedKey, FoundEntry } from './backend.js';
+import type { Backend, EncodedEntry, EncodedKey, FoundEntry, Lookup } from './backend.js';
 import type { Reading, Writing } from './calls.js';
 import { clientModule } from './client-module.js';
 import { openPool } from './client-source.js';
@@ -125,12 +125,12 @@ export class Quorum implements Backend {
     await this.#request({ kind: CLEAR, key: new Uint8Array(0), timeoutMs });
   }
 
-  load({ key, keyBytes }: EncodedKey, timeoutMs: number): Promise<NodeEntry | HeldLease> {
-    const request = { kind: LOAD, key: keyBytes, timeoutMs };
+  load({ key, keyBytes }: EncodedKey, timeoutMs: number, waits: boolean): Promise<Lookup> {
+    const request = { kind: LOAD, key: keyBytes, flags: Number(!waits), timeoutMs };
     return this.#use(async (holder) => {
-      const found = (await holder.request(request)) as NodeEntry | NodeLease;
-      if ('value' in found) {
-        return found;
+      const found = (await holder.request(request)) as NodeEntry | NodeLease | undefined;
+      if (found === undefined || 'value' in found) {
+        return found ?? 'taken';
       }
       holder.leases++;
       return { ...found, holder };
@@ -164,8 +164,8 @@ export class Quorum implements Backend {
     };
   }
 
-  release(lease: HeldLease): void {
-    lease.holder.release(encodeLease(lease));
+  release(lease: HeldLease, mayLapse = false): void {
+    lease.holder.release(mayLapse ? undefined : encodeLease(lease));
   }
 
   /** Resolves with the ids of the nodes that hold a key. */

@@ -1,6 +1,7 @@
 /** The public types of the distributed cache. docs/cluster.md has its guarantees. */
 
 import type { Duration, Entry, Key, Version } from '../../base/types.js';
+import type { BatchLoaderOf } from '../../base/batch.js';
 import type { Codec } from '../../base/codec.js';
 import type { WebSocketConstructor } from '../../base/web-socket.js';
 
@@ -158,6 +159,9 @@ export type Loader<V> = (context: LoaderContext<V>) => V | PromiseLike<V>;
 
 /** A loader with a result type of its own; `undefined` if there is no value. */
 export type LoaderOf<V, R> = (context: LoaderContext<V>) => R | PromiseLike<R>;
+
+/** Loads the values of several keys, for `getOrSetMany`. */
+export type BatchLoader<V, R = V> = BatchLoaderOf<R, LoaderContext<V>>;
 
 /** Options of a load. */
 export interface LoadOptions<V> {
