@@ -10,19 +10,14 @@ import { startChromium } from '../../tests/browser/lib/browsers.mjs';
 
 const PACKAGE = '/package/index.js';
 
-/** Serves the package in `folder` and the page, and starts a browser. */
-export async function openChromium(folder) {
-  const { outputFiles } = await build({
-    entryPoints: [fileURLToPath(new URL('sync-page.mjs', import.meta.url))],
-    bundle: true,
-    format: 'esm',
-    write: false,
-    external: [PACKAGE],
-    define: { 'process.env.TIDECACHE_BENCH_ENTRY': JSON.stringify(PACKAGE) },
-    logLevel: 'error',
-  });
+/** Serves the package in `folder`, another in `before`, and the page, and starts a browser. */
+export async function openChromium(folder, before) {
+  const scripts = {
+    '/cell.js': await bundle(fileURLToPath(new URL('programs-page.mjs', import.meta.url))),
+    '/lru-cache.js': await bundle('lru-cache'),
+  };
   const server = createServer((request, response) => {
-    answer(request.url, outputFiles[0].text, folder)
+    answer(request.url, scripts, request.url.startsWith('/before/') ? before : folder)
       .then(([type, body]) => response.writeHead(200, headers(type)).end(body))
       .catch(() => response.writeHead(404).end());
   });
@@ -43,6 +38,12 @@ export async function openChromium(folder) {
       await new Promise((resolve) => server.close(resolve));
     },
   };
+}
+
+async function bundle(entry) {
+  const absWorkingDir = fileURLToPath(new URL('.', import.meta.url));
+  const options = { absWorkingDir, bundle: true, format: 'esm', write: false, logLevel: 'error' };
+  return (await build({ ...options, entryPoints: [entry] })).outputFiles[0].text;
 }
 
 /** A context of its own is a process of its own. */
@@ -67,12 +68,12 @@ async function firstGet(url) {
   return performance.now() - imported;
 }
 
-async function answer(url, script, folder) {
+async function answer(url, scripts, folder) {
   if (url === '/' || url === '/empty') {
     const tag = url === '/' ? '<script type="module" src="/cell.js"></script>' : '';
     return ['text/html', `<!doctype html><title>cell</title>${tag}`];
   }
-  if (url === '/cell.js') return ['text/javascript', script];
+  if (url in scripts) return ['text/javascript', scripts[url]];
   // The names of files in the package, and nothing outside.
   const file = path.join(folder, path.basename(url));
   return ['text/javascript', await readFile(file)];

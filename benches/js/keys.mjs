@@ -40,41 +40,11 @@ export function zipf(count, s, random) {
 }
 
 const KEY_LENGTH = 32;
-/** `random`: keys are not numbered one after the other. Or one of {@link LONG_KEYS}. */
-const shape = typeof process === 'undefined' ? undefined : process.env.TIDECACHE_BENCH_KEYS;
-const isRandom = shape === 'random';
-
-/** Keys of about 80 characters that differ in one, two and three places. */
-const LONG_KEYS = {
-  path: (number) =>
-    `https://api.example.com/v2/users/${number}/repositories?sort=updated&direction=desc`,
-  url: (number) =>
-    `https://shop.example.com/api/products/${number >> 4}/reviews?page=${number & 15}&sort=newest&currency=EUR`,
-  json: (number) => {
-    const [category, page, shop] = [number % 50, (number / 50) % 20, number / 1000].map(Math.floor);
-    return JSON.stringify({ query: 'products', variables: { category, page, shop, locale: 'en' } });
-  },
-};
-const longKey = LONG_KEYS[shape];
-
-/** Returns 32 bits that differ for each number of 32 bits, as by chance. */
-function scatter(number) {
-  let bits = Math.imul(number ^ (number >>> 16), 0x21f0aaad);
-  bits = Math.imul(bits ^ (bits >>> 15), 0x735a2d97);
-  return (bits ^ (bits >>> 15)) >>> 0;
-}
 const bytes = typeof Buffer === 'undefined' ? undefined : Buffer.alloc(KEY_LENGTH);
 
-/**
- * Returns the key of a number: 32 characters, a flat string that nobody has hashed yet. What servers
- * cut out of a request is such a string, and what pages join. Chromium's decoder is no way to make
- * one: for the same bytes it gives out the same string again, whose hash is known.
- */
+/** Returns the key of a number: 32 characters, a flat string that nobody has hashed yet. */
 export function freshKey(number) {
-  if (longKey !== undefined) return Buffer.from(longKey(number)).latin1Slice();
-  const digits = String(isRandom ? scatter(number) : number).padStart(11, '0');
-  if (bytes === undefined) return ['user:profile:session', digits].join(':');
-  bytes.latin1Write(`user:profile:session:${digits}`, 0);
+  bytes.latin1Write(`user:profile:session:${String(number).padStart(11, '0')}`, 0);
   return bytes.latin1Slice(0, KEY_LENGTH);
 }
 

@@ -7,19 +7,19 @@
  *     node benches/js/main.mjs --full             also the cases that no page shows; hours
  *     node benches/js/main.mjs --only sync,size   some parts: sync, promise, memory, native, startup,
  *                                                 growth, size; and those that are left out
- *                                                 otherwise: cluster, node, http, client-cost,
+ *                                                 otherwise: peers, cluster, node, http, client-cost,
  *                                                 rust-client, worker, bytes, lru, browser, playground
- *         --browser           the synchronous cells in headless Chromium too
+ *         --browser           the programs of `sync` in headless Chromium too
  *         --rounds N          5 by default; fewer give times and no ratios
- *         --cells REGEXP      cells by name, such as '100k|1M' or '^mix'
- *         --sizes A,B         other numbers of entries in `sync`
- *         --policies A,B      ours in `sync`: lru, sieve and adaptive unless given
- *         --against A,B       peers in `sync`: all unless given
+ *         --cells REGEXP      cells by name, such as '^id|start' or '^mix'
+ *         --sizes A,B         other numbers of entries in `peers`
+ *         --policies A,B      ours in `peers`: lru, sieve and adaptive unless given
+ *         --against A,B       libraries in `peers`: all unless given
  *         --json FILE         keeps every single measurement; an interrupted run goes on from there
  *         --docs              with the other options: writes the tables of the parts that ran
  *
- * With `TIDECACHE_BENCH_KEYS=random` in the environment keys are not numbered one after the other;
- * with `path`, `url` or `json` they are long.
+ * With `TIDECACHE_BENCH_BEFORE=FOLDER` in the environment, `sync` and `browser` also measure the
+ * build in that folder.
  *
  * How it measures, and what it does not show, is in docs/benchmarks.md. The package is copied first,
  * so that a build meanwhile changes nothing.
@@ -43,13 +43,14 @@ import { describeMachine, printMachine } from './machine.mjs';
 import { runMemory } from './memory.mjs';
 import { runNative } from './native.mjs';
 import { runServer } from './node.mjs';
+import { runPeers } from './peers.mjs';
 import { runPlayground } from './playground.mjs';
+import { runBrowser, runSync } from './programs.mjs';
 import { runPromise } from './promise.mjs';
 import { runRustClient } from './rust-client.mjs';
 import { runSize } from './size.mjs';
 import { runStartup } from './startup.mjs';
 import { ROUNDS_MIN } from './statistics.mjs';
-import { runBrowser, runSync } from './sync.mjs';
 import { SYNC } from './sync-contestants.mjs';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..');
@@ -60,6 +61,7 @@ const PARTS = {
   native: runNative,
   promise: runPromise,
   sync: runSync,
+  peers: runPeers,
   memory: runMemory,
   growth: runGrowth,
   browser: runBrowser,
@@ -75,6 +77,7 @@ const PARTS = {
 };
 /** What only runs when it is asked for. */
 const ASKED_FOR = [
+  'peers',
   'browser',
   'cluster',
   'node',

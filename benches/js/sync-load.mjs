@@ -1,5 +1,5 @@
 /**
- * The work of the synchronous cells, for Node and for pages. Keys are drawn and made outside the
+ * The work of the synchronous cells against other libraries. Keys are drawn and made outside the
  * timed parts, in batches; the event loop turns between batches, so every contestant's own coarse
  * clock works as in a server.
  */

@@ -1,7 +1,6 @@
-/** The synchronous cells against every peer, in Node or in Chromium. */
+/** Tight loops over one cache with numbered keys, against every other library. */
 import { fileURLToPath } from 'node:url';
 
-import { openChromium } from './chromium.mjs';
 import { printComparison, printHead, printTotals } from './report.mjs';
 import { runRounds } from './rounds.mjs';
 import { SYNC } from './sync-contestants.mjs';
@@ -18,26 +17,11 @@ same string objects again. fresh: strings made for the call (outside the timed p
 The ratio is the peer's time divided by ours in the same round, above 1 ours is faster; the median
 of the rounds, and the least and greatest of them. '~': the interval holds 1.`;
 
-const IN_A_PAGE = `The same in pages of headless Chromium, a page and a process for each contestant and round,
-by the clock: pages have no CPU time.`;
-
-/** Runs the synchronous cells in Node and returns what to write into the JSON file. */
-export async function runSync(options) {
+/** Runs the cells and returns what to write into the JSON file. */
+export async function runPeers(options) {
   const script = fileURLToPath(new URL('sync-cell.mjs', import.meta.url));
-  printHead('sync', ABOUT);
-  return runCells({ ...options, script, part: 'sync' });
-}
-
-/** Runs the synchronous cells in Chromium. */
-export async function runBrowser(options) {
-  printHead('browser', `${ABOUT}\n${IN_A_PAGE}`);
-  const chromium = await openChromium(options.folder);
-  try {
-    const measure = (parameters) => chromium.measure(parameters);
-    return await runCells({ ...options, measure, part: 'browser' });
-  } finally {
-    await chromium.close();
-  }
+  printHead('peers', ABOUT);
+  return runCells({ ...options, script, part: 'peers' });
 }
 
 async function runCells(options) {

@@ -1,5 +1,5 @@
-/** One contestant and one cell in a page, which calls `measureCell`. Pages have no CPU time. */
-import { measureSync } from './sync-load.mjs';
+/** One program with one cache in a page, which calls `measureCell`. Pages have no CPU time. */
+import { runProgram } from './programs-load.mjs';
 
 const channel = new MessageChannel();
 
@@ -13,4 +13,4 @@ const clocks = {
     }),
 };
 
-globalThis.measureCell = (cell) => measureSync(cell, clocks);
+globalThis.measureCell = (cell) => runProgram(cell, clocks);
