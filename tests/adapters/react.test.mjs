@@ -3,26 +3,23 @@ import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import path from 'node:path';
 import test from 'node:test';
+import { pathToFileURL } from 'node:url';
 
 import { load, project } from './lib/apps.mjs';
+import { unrunExamples } from '../package/lib/manual.mjs';
+import { write } from '../package/lib/project.mjs';
 
 const require = createRequire(path.join(project, 'package.json'));
 const { TTLCache } = await load('tidecache');
 const { window } = new (require('jsdom').JSDOM)();
 Object.assign(globalThis, { window, document: window.document, IS_REACT_ACT_ENVIRONMENT: true });
 globalThis.navigator ??= window.navigator;
-const { act, createElement, useMemo, useSyncExternalStore } = require('react');
+const { act, createElement } = require('react');
 const { createRoot } = require('react-dom/client');
 
-function useCached(cache, key) {
-  const [subscribe, read] = useMemo(() => {
-    let last; // React needs the same object until the entry changes, also with `clone`.
-    const keep = (entry) => (entry?.version === last?.version ? last : (last = entry));
-    const read = () => keep(cache.sync.getEntry(key))?.value;
-    return [(changed) => cache.subscribe(key, changed), read];
-  }, [cache, key]);
-  return useSyncExternalStore(subscribe, read, read);
-}
+const [{ code }] = await unrunExamples('guides/browser.md');
+await write(project, { 'use-cached.mjs': code });
+const { useCached } = await import(pathToFileURL(path.join(project, 'use-cached.mjs')).href);
 
 for (const clone of [false, true]) {
   test(`a component renders once for each change of its key, with clone: ${clone}`, async () => {

@@ -56,7 +56,7 @@ const LEAD = `# API
 <!-- Written by \`node xtask/docs/reference.mjs\`. -->
 
 This page lists every export and option. Defaults are in parentheses; an option without one is off.
-Each import links to the page that explains it. Your editor shows the full comments and types.`;
+Your editor shows the full comments and types.`;
 
 const COLUMNS = 120;
 
