@@ -1,6 +1,11 @@
 //! The cache that threads share, call by call and under load.
 #![cfg(all(feature = "std", not(target_arch = "wasm32")))]
 
+#[path = "sync_cache/compute.rs"]
+mod compute;
+#[path = "sync_cache/housekeeping.rs"]
+mod housekeeping;
+
 use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::SeqCst};
@@ -9,7 +14,7 @@ use std::thread;
 use std::time::Duration;
 
 use tidecache::sync::Cache;
-use tidecache::{Clock, ConfigError, Instant, RemovalReason};
+use tidecache::{Clock, Instant, RemovalReason};
 
 /// A clock that all threads may move.
 #[derive(Clone, Default)]
@@ -75,8 +80,6 @@ fn memory_for_many_entries_changes_no_limit() {
         cache.insert(key, key);
     }
     assert_eq!(cache.len(), 100);
-    let builder = Cache::<u32, u32>::builder();
-    assert_eq!(builder.with_capacity(0).build().err(), Some(ConfigError::MaxEntries(0)));
 }
 
 #[test]
@@ -257,7 +260,6 @@ fn a_cache_may_shrink_and_grow() {
         cache.insert(key, key);
     }
     assert_eq!(cache.len(), 5_000);
-    assert_eq!(cache.resize(0), Err(ConfigError::MaxEntries(0)));
 }
 
 #[test]

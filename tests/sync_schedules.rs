@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 
 use shuttle::rand::{Rng, thread_rng};
 use shuttle::thread;
-use tidecache::sync::Cache;
+use tidecache::sync::{Cache, Op};
 
 /// What a call did to its key, or what it saw.
 #[derive(Debug, Clone, Copy)]
@@ -19,6 +19,8 @@ enum Did {
     Put(u32),
     Remove,
     Saw(Option<u32>),
+    /// Saw the first and left the second, at one moment.
+    Swap(Option<u32>, Option<u32>),
 }
 
 /// A call between two ticks of a clock that all threads move.
@@ -52,7 +54,8 @@ fn is_linear(calls: &[Call]) -> bool {
                 Did::Put(new) => Some(new),
                 Did::Remove => None,
                 Did::Saw(found) if found == value => value,
-                Did::Saw(_) => return false,
+                Did::Swap(found, new) if found == value => new,
+                Did::Saw(_) | Did::Swap(..) => return false,
             };
             go(calls, done | 1 << at, next, seen)
         })
@@ -60,7 +63,7 @@ fn is_linear(calls: &[Call]) -> bool {
     go(calls, 0, None, &mut HashSet::new())
 }
 
-/// Three threads put, remove, load and read a few keys.
+/// Three threads put, remove, take, compute and read a few keys.
 fn crowd(cache: &Cache<u32, u32>, keys: u32, steps: u32) {
     let clock = Arc::new(AtomicUsize::new(0));
     let threads: Vec<_> = (1..=3)
@@ -70,7 +73,7 @@ fn crowd(cache: &Cache<u32, u32>, keys: u32, steps: u32) {
                 let call = |step: u32| {
                     let (key, version) = (thread_rng().gen_range(0..keys), me * 1_000 + step);
                     let begun = clock.fetch_add(1, SeqCst);
-                    let did = match thread_rng().gen_range(0..5) {
+                    let did = match thread_rng().gen_range(0..8) {
                         0 | 1 => {
                             cache.insert(key, version);
                             Did::Put(version)
@@ -78,6 +81,15 @@ fn crowd(cache: &Cache<u32, u32>, keys: u32, steps: u32) {
                         2 => {
                             cache.remove(&key);
                             Did::Remove
+                        }
+                        3 => Did::Swap(cache.take(&key), None),
+                        4 | 5 => {
+                            let mut found = None;
+                            let new = cache.compute(key, |old| {
+                                found = old;
+                                if step % 3 == 0 { Op::Remove } else { Op::Put(version) }
+                            });
+                            Did::Swap(found, new)
                         }
                         _ => Did::Saw(cache.get(&key)),
                     };
@@ -163,6 +175,100 @@ fn of_all_who_miss_a_key_one_loads_it() {
         assert_eq!(readers.map(|reader| reader.join().unwrap()), [0; 3]);
     };
     shuttle::check_random(loads, 1_000);
+}
+
+/// Runs `call` in three threads, each with its number.
+fn three<T: Send + 'static>(call: impl Fn(u32) -> T + Clone + Send + 'static) -> [T; 3] {
+    let spawn = |number| {
+        let call = call.clone();
+        thread::spawn(move || call(number))
+    };
+    [0, 1, 2].map(spawn).map(|thread| thread.join().unwrap())
+}
+
+fn weighed(max_weight: u64) -> Cache<u32, u32> {
+    let builder = Cache::builder().max_weight(max_weight);
+    builder.weigher(|_, weight: &u32| u64::from(*weight)).build().unwrap()
+}
+
+#[test]
+fn a_key_is_loaded_once_though_its_store_has_to_evict() {
+    let loads = || {
+        let (cache, runs) = (weighed(10), Arc::new(AtomicUsize::new(0)));
+        (0..3).for_each(|key| _ = cache.insert(key, 3));
+        let load = move |_| cache.get_or_insert_with(7, || 8 + runs.fetch_add(1, SeqCst) as u32);
+        assert_eq!(three(load), [8; 3]);
+    };
+    shuttle::check_random(loads, 200);
+}
+
+#[test]
+fn waiters_get_the_value_or_the_error_also_of_a_cache_that_holds_nothing() {
+    for outcome in [Ok(1), Err("down")] {
+        let shared = Arc::new(AtomicUsize::new(0));
+        let count = shared.clone();
+        let loads = move || {
+            let (cache, runs) = (Cache::<u32, u32>::new(0), Arc::new(AtomicUsize::new(0)));
+            let counted = runs.clone();
+            let got = three(move |_| {
+                cache.try_get_or_insert_with(7, || {
+                    counted.fetch_add(1, SeqCst);
+                    (0..30).for_each(|_| thread::yield_now());
+                    outcome
+                })
+            });
+            assert!(got.iter().all(|got| *got == outcome.map_err(Arc::new)));
+            count.fetch_add(usize::from(runs.load(SeqCst) == 1), SeqCst);
+        };
+        shuttle::check_random(loads, 100);
+        assert!(shared.load(SeqCst) > 0, "in some schedule all three overlap");
+    }
+}
+
+#[test]
+fn computes_and_loads_of_a_key_lose_no_update() {
+    let counts = || {
+        let cache = weighed(100);
+        let same = cache.clone();
+        three(move |_| {
+            same.get_or_insert_with(7, || 0);
+            same.compute(7, |old| Op::Put(old.unwrap_or(0) + 1));
+        });
+        assert_eq!(cache.get(&7), Some(3));
+    };
+    shuttle::check_random(counts, 300);
+}
+
+#[test]
+fn heavy_inserts_that_compete_for_room_all_end_within_the_limit() {
+    let inserts = || {
+        let cache = weighed(10);
+        (10..15).for_each(|key| _ = cache.insert(key, 2));
+        let same = cache.clone();
+        three(move |key| assert!(same.insert(key, 6 + key) && same.weight() <= 10));
+        let held: u32 = cache.iter().map(|(_, weight)| weight).sum();
+        assert_eq!(cache.weight(), u64::from(held), "no weight stays reserved");
+    };
+    shuttle::check_random(inserts, 200);
+}
+
+#[test]
+fn a_heavy_insert_ends_while_others_keep_inserting() {
+    let inserts = || {
+        let (cache, is_done) = (weighed(40), Arc::new(AtomicUsize::new(0)));
+        (10..50).for_each(|key| _ = cache.insert(key, 1));
+        three(move |number| {
+            if number == 0 {
+                cache.insert(0, 30);
+                is_done.store(1, SeqCst);
+            }
+            for key in (0..).take_while(|_| is_done.load(SeqCst) == 0) {
+                assert!(key < 2_000, "the heavy insert starves");
+                cache.insert(number << 16 | key, 1);
+            }
+        });
+    };
+    shuttle::check_random(inserts, 10);
 }
 
 #[test]

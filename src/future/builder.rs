@@ -4,6 +4,7 @@ use alloc::boxed::Box;
 use alloc::sync::Arc;
 use core::fmt;
 use core::hash::{BuildHasher, Hash};
+use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use core::time::Duration;
 
 use hashbrown::DefaultHashBuilder;
@@ -13,7 +14,7 @@ use crate::sync;
 use crate::time::Clock;
 
 use super::cache::{Cache, SoftTimeout, Spawner, Windows};
-use super::platform::{BoxFuture, Common, MaybeSend};
+use super::platform::{BoxFuture, MaybeSend};
 
 /// The options of a [`Cache`]. Without any it has no limits, and its entries do not expire.
 ///
@@ -59,9 +60,10 @@ impl<K, V> Cache<K, V> {
 }
 
 impl<K: Hash + Eq, V: Clone> Cache<K, V> {
-    /// Returns a cache for at most `max_entries`, at least one, that do not expire by themselves.
+    /// Returns a cache for at most `max_entries` that do not expire by themselves. With zero it
+    /// holds nothing, and callers still share their loads.
     pub fn new(max_entries: usize) -> Self {
-        match Self::builder().max_entries(max_entries.max(1)).build() {
+        match Self::builder().max_entries(max_entries).build() {
             Ok(cache) => cache,
             Err(error) => unreachable!("{error}"),
         }
@@ -100,6 +102,16 @@ impl<K, V, S> CacheBuilder<K, V, S> {
         self.map(|builder| builder.default_ttl(ttl))
     }
 
+    /// As [`sync::CacheBuilder::time_to_idle`].
+    pub fn time_to_idle(self, idle: Duration) -> Self {
+        self.map(|builder| builder.time_to_idle(idle))
+    }
+
+    /// As [`sync::CacheBuilder::expire_after`].
+    pub fn expire_after(self, ttl: impl Fn(&K, &V) -> Duration + Send + Sync + 'static) -> Self {
+        self.map(|builder| builder.expire_after(ttl))
+    }
+
     /// As [`sync::CacheBuilder::sliding`].
     pub fn sliding(self, sliding: bool) -> Self {
         self.map(|builder| builder.sliding(sliding))
@@ -135,7 +147,8 @@ impl<K, V, S> CacheBuilder<K, V, S> {
     /// while it is loaded in the background. Needs a [`CacheBuilder::spawner`].
     ///
     /// Such entries take room. Other calls than those that load and [`Cache::peek_stale`] treat
-    /// them as absent; `len` has to count the others, in O(n).
+    /// them as absent; `len` has to count the others, in O(n). The calls of [`Cache::entry`] load
+    /// in the foreground instead.
     pub fn stale_while_revalidate(mut self, window: Duration) -> Self {
         self.windows.while_revalidate = window;
         self
@@ -150,7 +163,7 @@ impl<K, V, S> CacheBuilder<K, V, S> {
 
     /// Lets callers wait no longer than `timeout` for a load if there is an old value that
     /// [`CacheBuilder::stale_if_error`] allows: they get that, and the load goes on in the
-    /// background. Needs a [`CacheBuilder::spawner`].
+    /// background. Needs a [`CacheBuilder::spawner`]; not for the calls of [`Cache::entry`].
     ///
     /// `wait` is what the runtime has for that: `tokio::time::sleep`, in browsers
     /// `gloo_timers::future::sleep`.
@@ -193,6 +206,7 @@ impl<K, V, S> CacheBuilder<K, V, S> {
         V: Clone,
         S: BuildHasher,
     {
+        static NEXT_ID: AtomicUsize = AtomicUsize::new(0);
         let Self { mut entries, windows, spawner, soft_timeout } = self;
         if (windows.need_spawner() || soft_timeout.is_some()) && spawner.is_none() {
             return Err(ConfigError::NoSpawner);
@@ -201,7 +215,7 @@ impl<K, V, S> CacheBuilder<K, V, S> {
             entries = entries.keep_ttls();
         }
         let entries = entries.grace(windows.while_revalidate.max(windows.if_error)).build()?;
-        Ok(Cache { entries, loads: Common::default(), windows, spawner, soft_timeout })
+        Ok(Cache { entries, id: NEXT_ID.fetch_add(1, Relaxed), windows, spawner, soft_timeout })
     }
 }
 

@@ -8,24 +8,25 @@ use core::fmt;
 use core::future::poll_fn;
 use core::hash::{BuildHasher, Hash};
 use core::ops::Deref;
-use core::pin::Pin;
 use core::task::Poll;
 use core::time::Duration;
-use std::panic::resume_unwind;
 
 use hashbrown::DefaultHashBuilder;
 
-use crate::sync::{self, Aged, Loaded, unfailing};
+use crate::sync::{self, Aged, Kind, Loaded, unfailing};
 
-use super::loads::{Loads, Outcome, Part, Waiter};
-use super::platform::{AnyError, BoxFuture, Common, MaybeSend, MaybeSync};
-use super::shared::End;
+use super::loads::{Caller, Outcome, Output, Subject};
+use super::platform::{AnyError, BoxFuture, MaybeSend, MaybeSync};
 
 /// A cache that async tasks share: clones are handles of one cache, and every call takes `&self`.
 ///
-/// All calls of [`sync::Cache`] that need no waiting are here, too, by [`Deref`]; of those that
-/// load, use the ones below, which do not block a thread. It needs no runtime, and works in
-/// browsers, where futures are not `Send`.
+/// It needs no runtime, and works in browsers, where futures are not `Send`.
+///
+/// Load by [`entry`](Self::entry) if the load borrows, or should end with its caller. Load by
+/// [`get_with`](Self::get_with) if it should outlive its caller, or run in the background.
+///
+/// The calls of [`sync::Cache`] are here, too, by [`Deref`]. Of those, `get_or_insert_with`,
+/// `try_get_or_insert_with` and `compute` **block the thread** while they wait.
 ///
 /// ```
 /// # futures::executor::block_on(async {
@@ -41,7 +42,8 @@ use super::shared::End;
 /// ```
 pub struct Cache<K, V, S = DefaultHashBuilder> {
     pub(super) entries: sync::Cache<K, V, S>,
-    pub(super) loads: Common<Loads<K, V>>,
+    /// Tells its loads from those of other caches.
+    pub(super) id: usize,
     pub(super) windows: Windows,
     pub(super) spawner: Option<Spawner>,
     pub(super) soft_timeout: Option<SoftTimeout>,
@@ -80,7 +82,7 @@ impl<K, V, S> Clone for Cache<K, V, S> {
     fn clone(&self) -> Self {
         Self {
             entries: self.entries.clone(),
-            loads: self.loads.clone(),
+            id: self.id,
             windows: self.windows,
             spawner: self.spawner.clone(),
             soft_timeout: self.soft_timeout.clone(),
@@ -111,11 +113,12 @@ where
     /// Returns the value of `key`, or loads it by `load` and holds it for the default lifetime. Of
     /// tasks that miss a key at once one begins its load and the others wait for it.
     ///
-    /// All who wait drive the load. A task that is cancelled does not affect the others; when all
-    /// are, the load is dropped. So `load` may go on in another task than the one that began it.
+    /// Only its caller polls `load`, so it sees that task's locals; a call that is kept but not
+    /// polled delays those who wait. If the call is dropped, one of them goes on with `load`. It is
+    /// dropped with the last, so give a load that may hang a timeout of its own.
     ///
     /// What is inserted or removed for the key meanwhile holds: the loaded value is returned then,
-    /// not stored. If `load` panics, its own caller panics, and the others load anew.
+    /// not stored. If `load` panics, its own caller panics, and another loads anew.
     ///
     /// ```
     /// # futures::executor::block_on(async {
@@ -233,123 +236,117 @@ where
         E: MaybeSend + MaybeSync + 'static,
         F: Future + MaybeSend + 'static,
     {
-        // The error's type is forgotten: others may load the key with another one.
-        let split =
-            move |output| split(output).map_err(|error| Arc::new(Arc::new(error)) as AnyError);
         let mut load = Some(load);
+        let mut own = move || {
+            let load = load.take()?;
+            Some(Box::pin(async move { split(load.await).map_err(erase) }) as BoxFuture<Output<V>>)
+        };
         async move {
-            if let Some((value, is_due)) = self.look(key) {
-                if is_due {
-                    self.load_in_background(key, &mut load, split);
-                }
-                return Ok(value);
-            }
+            let subject = (self.id, self.entries.hash(key), Kind::AsyncLoad);
+            let mut joined = if self.windows.need_spawner() {
+                self.look_and_refresh(subject, key, &mut own)
+            } else {
+                Caller::join(&self.entries, subject, key, true)
+            };
             loop {
-                let loads = self.loads.get();
-                let part = loads.join(&self.entries, key, || self.peek(key), &mut load, split);
-                let end = match part {
-                    Part::Found(value) => return Ok(value),
-                    Part::Began(waiter) | Part::Joined(waiter) => self.wait(waiter, key).await,
-                };
-                let loaded = match end {
-                    End::Output(loaded) => loaded,
-                    End::Panicked(Some(panic)) => resume_unwind(panic),
-                    End::Panicked(None) => continue,
-                    End::Circular => match load.take() {
-                        Some(load) => split(Box::pin(load).await).map(|loaded| loaded.value),
-                        None => unreachable!("no load waits for the caller who began it"),
-                    },
-                };
-                let error = match loaded {
+                let mut caller = match joined {
                     Ok(value) => return Ok(value),
-                    Err(error) => error,
+                    Err(caller) => caller,
                 };
-                if let Some(error) = error.downcast_ref::<Arc<E>>() {
-                    return self.stale(key).ok_or_else(|| error.clone());
+                let soft_timeout = self.soft_timeout.as_ref().filter(|_| self.stale(key).is_some());
+                let mut pause = soft_timeout.map(|start| start());
+                let outcome = poll_fn(|context| {
+                    let outcome = caller.poll_outcome(context, &mut own);
+                    if outcome.is_pending()
+                        && pause.take_if(|pause| pause.as_mut().poll(context).is_ready()).is_some()
+                        && let Some(value) = self.stale(key)
+                    {
+                        self.spawn(caller.detach(None));
+                        return Poll::Ready(Some(Ok(value)));
+                    }
+                    outcome
+                });
+                if let Some(result) = outcome.await.and_then(typed) {
+                    return result.or_else(|error| self.stale(key).ok_or(error));
                 }
+                drop(caller);
+                joined = self.join_unless(subject, key, || self.peek(key));
             }
         }
     }
 
-    /// Returns the value that may be served, and whether it has to be loaded anew.
-    fn look<Q>(&self, key: &Q) -> Option<(V, bool)>
-    where
-        K: Borrow<Q>,
-        Q: Hash + Eq + ?Sized,
-    {
-        if !self.windows.need_spawner() {
-            return self.get(key).map(|value| (value, false));
-        }
-        let aged = self
-            .entries
-            .get_aged(key, self.windows.while_revalidate, |aged| self.windows.is_due(aged))?;
-        let is_due = self.windows.is_due(&aged);
-        Some((aged.value, is_due))
-    }
-
-    /// Loads a key in the background, unless somebody loads it or has just done so.
-    fn load_in_background<Q, F>(
+    /// Returns the value that may be served, and loads it in the background if that is due. If
+    /// there is none, joins the load of `key` or begins one.
+    fn look_and_refresh<Q>(
         &self,
+        subject: Subject,
         key: &Q,
-        load: &mut Option<F>,
-        split: impl FnOnce(F::Output) -> Result<Loaded<V>, AnyError> + MaybeSend + 'static,
-    ) where
+        own: impl FnOnce() -> Option<BoxFuture<Output<V>>>,
+    ) -> Result<V, Caller<'_, K, V, S>>
+    where
         K: Borrow<Q>,
         Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
-        F: Future + MaybeSend + 'static,
     {
-        let find = || {
-            let aged = self.entries.peek_aged(key, Duration::ZERO)?;
-            (!self.windows.is_due(&aged)).then_some(aged.value)
+        let is_due = |aged: &Aged<V>| self.windows.is_due(aged);
+        let Some(aged) = self.entries.get_aged(key, self.windows.while_revalidate, is_due) else {
+            return self.join_unless(subject, key, || self.peek(key));
         };
-        if let Part::Began(waiter) = self.loads.get().join(&self.entries, key, find, load, split) {
-            self.drive_in_background(waiter);
+        let renewed = || self.entries.peek_aged(key, Duration::ZERO).filter(|aged| !is_due(aged));
+        if is_due(&aged)
+            && let Err(mut caller) = self.join_unless(subject, key, || Some(renewed()?.value))
+            && caller.ticket().is_some()
+        {
+            self.spawn(caller.detach(own()));
         }
+        Ok(aged.value)
     }
 
-    /// Waits for a load; if there is a stale value, until the soft timeout at most.
-    async fn wait<Q>(&self, mut waiter: Waiter<K, V>, key: &Q) -> End<Outcome<V>>
+    /// Lets a caller go on in the background.
+    fn spawn(&self, mut caller: Caller<'static, K, V, S>) {
+        let Some(spawn) = &self.spawner else { return };
+        spawn(Box::pin(async move {
+            poll_fn(|context| caller.poll_outcome(context, || None)).await;
+        }));
+    }
+}
+
+impl<K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Cache<K, V, S> {
+    /// Joins the load of `key`, or begins one unless `find` says that another has just ended.
+    pub(super) fn join_unless<Q>(
+        &self,
+        subject: Subject,
+        key: &Q,
+        find: impl FnOnce() -> Option<V>,
+    ) -> Result<V, Caller<'_, K, V, S>>
     where
         K: Borrow<Q>,
-        Q: Hash + Eq + ?Sized,
+        Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
     {
-        if let Some(soft_timeout) = &self.soft_timeout
-            && self.stale(key).is_some()
-        {
-            let mut pause = soft_timeout();
-            let first = poll_fn(|context| match Pin::new(&mut waiter).poll(context) {
-                Poll::Ready(end) => Poll::Ready(Some(end)),
-                Poll::Pending => pause.as_mut().poll(context).map(|()| None),
-            });
-            if let Some(end) = first.await {
-                return end;
-            }
-            if let Some(value) = self.stale(key) {
-                self.drive_in_background(waiter);
-                return End::Output(Ok(value));
-            }
-        }
-        waiter.await
+        Caller::join(&self.entries, subject, key, false).or_else(|mut caller| {
+            let Some(value) = caller.ticket().and_then(|_| find()) else { return Err(caller) };
+            caller.end(Some(&Ok(value.clone())));
+            Ok(value)
+        })
     }
 
     /// Returns what is served if a load fails.
-    fn stale<Q>(&self, key: &Q) -> Option<V>
+    pub(super) fn stale<Q>(&self, key: &Q) -> Option<V>
     where
         K: Borrow<Q>,
         Q: Hash + Eq + ?Sized,
     {
         self.entries.peek_aged(key, self.windows.if_error).map(|aged| aged.value)
     }
+}
 
-    /// Drives a load in the background.
-    fn drive_in_background(&self, waiter: Waiter<K, V>) {
-        let Some(spawn) = &self.spawner else { return };
-        spawn(Box::pin(async {
-            if let End::Panicked(Some(panic)) = waiter.await {
-                resume_unwind(panic);
-            }
-        }));
-    }
+/// Forgets the type of an error.
+pub(super) fn erase<E: MaybeSend + MaybeSync + 'static>(error: E) -> AnyError {
+    Arc::new(Arc::new(error))
+}
+
+/// Returns an outcome, unless its error has another type than `E`.
+pub(super) fn typed<V, E: 'static>(outcome: Outcome<V>) -> Option<Result<V, Arc<E>>> {
+    outcome.map_or_else(|error| error.downcast_ref().cloned().map(Err), |value| Some(Ok(value)))
 }
 
 impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {

@@ -29,9 +29,3 @@ impl<T> Common<T> {
         self.0.clone()
     }
 }
-
-impl<T> Clone for Common<T> {
-    fn clone(&self) -> Self {
-        Self(self.0.clone())
-    }
-}

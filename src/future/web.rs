@@ -26,7 +26,7 @@ pub(super) type AnyError = Arc<dyn Any>;
 /// What all tasks share that can drive each other's futures: here those of one thread. So a cache
 /// can be sent to another, and be in a `static`, though its loads cannot.
 pub(super) struct Common<T> {
-    id: Arc<Id>,
+    id: Id,
     value: PhantomData<fn() -> T>,
 }
 
@@ -40,7 +40,7 @@ thread_local! {
 impl<T> Default for Common<T> {
     fn default() -> Self {
         static NEXT: AtomicUsize = AtomicUsize::new(0);
-        Self { id: Arc::new(Id(NEXT.fetch_add(1, Relaxed))), value: PhantomData }
+        Self { id: Id(NEXT.fetch_add(1, Relaxed)), value: PhantomData }
     }
 }
 
@@ -54,15 +54,9 @@ impl<T: Default + 'static> Common<T> {
     }
 }
 
-impl<T> Clone for Common<T> {
-    fn clone(&self) -> Self {
-        Self { id: self.id.clone(), value: PhantomData }
-    }
-}
-
 impl Drop for Id {
     fn drop(&mut self) {
-        // While a thread ends its values may be gone before its caches.
+        // While a thread ends its values may be gone before its loads.
         drop(VALUES.try_with(|values| values.borrow_mut().remove(&self.0)));
     }
 }

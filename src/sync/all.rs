@@ -8,29 +8,28 @@ use crate::store::{ConfigError, RemovalReason, Stats};
 use crate::time::Instant;
 
 use super::cache::Cache;
-use super::inner::{Inner, print};
-use super::passing::{Left, Newcomer};
+use super::inner::{Inner, fingerprint};
+use super::insert::SAMPLE_MIN;
 use super::primitives::atomic::Ordering::Relaxed;
+use super::primitives::thread;
+use super::removals::Removals;
 use super::set::Counts;
-use super::slot::Slot;
 use super::table::Walk;
 
 impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
     /// Keeps the entries for which `keep` returns true. It runs while a few entries are locked, and
     /// must not use the cache. O(n).
     pub fn retain(&self, mut keep: impl FnMut(&K, &V) -> bool) {
-        self.0.loads.void_all();
-        self.0.sift(RemovalReason::Deleted, |key, value| !keep(key, value));
+        self.0.remove_all(Some(RemovalReason::Deleted), |key, value| !keep(key, value));
     }
 
     /// Removes all entries. O(n).
     pub fn clear(&self) {
-        self.0.loads.void_all();
-        self.0.sift(RemovalReason::Cleared, |_, _| true);
+        self.0.remove_all(Some(RemovalReason::Cleared), |_, _| true);
     }
 
-    /// Frees the memory of all dead entries. Inserts do so step by step; a cache that nobody uses
-    /// needs this call for it. O(1) until a deadline has come, then O(n).
+    /// Frees the memory of all dead entries. Gets and inserts do so step by step; a cache that
+    /// nobody uses needs this call. O(1) until a deadline has come, then O(n).
     ///
     /// Returns for how long there will be nothing to free, [`Duration::MAX`] if nothing can die.
     pub fn sweep(&self) -> Duration {
@@ -38,7 +37,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         let cutoff = inner.cutoff(inner.time.now());
         if inner.sweeper.earliest() <= cutoff {
             let pass = inner.sweeper.begin_pass();
-            let earliest = inner.sift(RemovalReason::Deleted, |_, _| false);
+            let earliest = inner.remove_all(None, |_, _| false);
             if let Some(pass) = pass {
                 pass.end(earliest);
             }
@@ -61,44 +60,18 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
     /// assert_eq!(cache.get("/users/1"), None);
     /// ```
     pub fn insert_tagged(&self, key: K, value: V, ttl: Duration, tags: &[&str]) -> bool {
-        let (hash, is_tagged) = (self.0.hash(&key), !tags.is_empty());
-        let newcomer = Newcomer { hash, key, value, ttl, is_tagged, is_valid: None };
-        self.put_tagged(newcomer, tags, None)
-    }
-
-    /// Holds a newcomer with tags; not if it comes from a load that began at `turn` and one of them
-    /// was invalidated since.
-    pub(super) fn put_tagged(
-        &self,
-        newcomer: Newcomer<'_, K, V>,
-        tags: &[&str],
-        turn: Option<u64>,
-    ) -> bool {
-        let (inner, hash) = (&*self.0, newcomer.hash);
-        let mut left = Left::new();
-        let mut index = inner.tags.lock();
-        if turn.is_some_and(|turn| !index.is_newer(turn, tags)) {
-            return false;
-        }
-        index.prune(|hash| inner.has_tagged(hash));
-        let held = inner.put(newcomer, &mut left);
-        if held {
-            index.set(hash, tags, || inner.count_tagged(hash) > 1);
-        }
-        drop(index);
-        inner.tell(left);
-        held
+        self.0.insert(key, value, Some(ttl), tags)
     }
 
     /// Removes the entries that have this tag, and returns how many there were. O(their number).
     pub fn invalidate_tag(&self, tag: &str) -> usize {
         let inner = &*self.0;
-        let mut left = Left::new();
+        let mut removals = Removals::new();
         let mut index = inner.tags.lock();
         let hashes = inner.tags.invalidate(&mut index, tag);
-        let removed = hashes.iter().map(|&hash| inner.remove_tagged(hash, &mut left)).sum();
+        let removed = hashes.iter().map(|&hash| inner.remove_tagged(hash, &mut removals)).sum();
         drop(index);
-        inner.tell(left);
+        inner.notify(removals);
         removed
     }
 
@@ -112,15 +85,13 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         Iter { inner: &self.0, walk: self.0.table.walk(), batch: Vec::new().into_iter() }
     }
 
-    /// Changes how many entries may be held; others leave until that fits.
+    /// Changes how many entries may be held; others leave until that fits. With zero the cache
+    /// holds nothing.
     ///
     /// # Errors
     ///
-    /// [`ConfigError::MaxEntries`] for zero.
+    /// None: every number is accepted.
     pub fn resize(&self, max_entries: usize) -> Result<(), ConfigError> {
-        if max_entries == 0 {
-            return Err(ConfigError::MaxEntries(0));
-        }
         self.0.limits.set_entries_max(max_entries);
         self.0.shrink();
         Ok(())
@@ -130,11 +101,8 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
     ///
     /// # Errors
     ///
-    /// [`ConfigError::MaxWeight`] for zero, [`ConfigError::NoWeigher`] in a cache without one.
+    /// [`ConfigError::NoWeigher`] in a cache without a weigher.
     pub fn resize_weight(&self, max_weight: u64) -> Result<(), ConfigError> {
-        if max_weight == 0 {
-            return Err(ConfigError::MaxWeight);
-        }
         if self.0.weigher.is_none() {
             return Err(ConfigError::NoWeigher);
         }
@@ -173,57 +141,61 @@ impl<K, V, S> Cache<K, V, S> {
 }
 
 impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
-    /// Removes what is dead, and what `is_gone` says, for `reason`. Returns a moment not later than
-    /// the first deadline of those that stay.
-    fn sift(&self, reason: RemovalReason, mut is_gone: impl FnMut(&K, &V) -> bool) -> Instant {
+    /// Removes the expired entries. With a `reason` it also removes those that `is_gone` names, and
+    /// voids the loads. Returns a moment not later than the first deadline of those that stay.
+    fn remove_all(
+        &self,
+        reason: Option<RemovalReason>,
+        mut is_gone: impl FnMut(&K, &V) -> bool,
+    ) -> Instant {
         let (cutoff, mut earliest) = (self.cutoff(self.time.now()), Instant::NEVER);
         let mut walk = self.table.walk();
         while let Some(mut set) = walk.next(&|key| self.hash(key)) {
-            let mut left = Left::new();
-            self.sift_set(&mut set, &mut left, |slot| {
+            let mut removals = Removals::new();
+            self.remove_where(&mut set, &mut removals, |slot| {
                 if slot.deadline() <= cutoff {
                     return Some(RemovalReason::Expired);
                 }
-                is_gone(&slot.key, &slot.value).then_some(reason)
+                reason.filter(|_| is_gone(&slot.key, &slot.value))
             });
+            if reason.is_some() {
+                let removed = || removals.iter().filter(|(_, why)| Some(*why) == reason);
+                set.loads.void_all(|key| {
+                    removed().any(|(slot, _)| key.is_none_or(|key| *key == slot.key))
+                });
+            }
             earliest = earliest.min(set.earliest);
             drop(set);
-            self.tell(left);
+            self.notify(removals);
         }
         earliest
     }
 
     /// Evicts until what is held fits.
     fn shrink(&self) {
-        let mut next = 0;
-        while self.limits.is_exceeded() {
-            let mut left = Left::new();
-            next = self.evict_from(next, &mut left);
-            self.tell(left);
+        let mut cursor = 0;
+        loop {
+            let by_weight = self.limits.weight() > self.limits.weight_max();
+            if !by_weight && !self.limits.has_excess_entries() {
+                return;
+            }
+            let mut removals = Removals::new();
+            match self.evict_from(&mut cursor, by_weight, SAMPLE_MIN, &mut removals) {
+                Some(weight) => self.limits.give_weight(weight),
+                // The rest is reserved by inserts that are under way.
+                None => thread::yield_now(),
+            }
+            self.notify(removals);
         }
     }
 
-    /// Whether there is an entry with tags whose key has this `hash`.
-    fn has_tagged(&self, hash: u64) -> bool {
-        let set = self.lock(hash);
-        set.find_by(print(hash), |slot| self.is_tagged(slot, hash)).is_some()
-    }
-
-    fn is_tagged(&self, slot: &Slot<K, V>, hash: u64) -> bool {
-        slot.is_tagged() && self.hash(&slot.key) == hash
-    }
-
-    fn count_tagged(&self, hash: u64) -> usize {
-        self.lock(hash).slots().filter(|slot| self.is_tagged(slot, hash)).count()
-    }
-
     /// Removes the entries with tags whose keys have this `hash`; returns how many lived.
-    fn remove_tagged(&self, hash: u64, left: &mut Left<K, V>) -> usize {
+    fn remove_tagged(&self, hash: u64, removals: &mut Removals<K, V>) -> usize {
         let (mut set, mut removed) = (self.lock(hash), 0);
-        self.loads.void(hash);
-        while let Some(way) = set.find_by(print(hash), |slot| self.is_tagged(slot, hash)) {
+        set.loads.void(hash, |_| true);
+        while let Some(way) = set.find_by(fingerprint(hash), |slot| self.is_tagged(slot, hash)) {
             removed +=
-                usize::from(self.release_for(&mut set, way, RemovalReason::Invalidated, left));
+                usize::from(self.remove_at(&mut set, way, RemovalReason::Invalidated, removals));
         }
         removed
     }

@@ -1,28 +1,26 @@
 //! How a shared cache is asked for.
 
 use alloc::boxed::Box;
-use alloc::sync::Arc;
 use core::fmt;
 use core::hash::{BuildHasher, Hash};
 use core::time::Duration;
 
 use hashbrown::DefaultHashBuilder;
 
-use crate::native::SystemClock;
 use crate::store::{ConfigError, RemovalReason};
 use crate::time::{Clock, SteadyClock};
 
 use super::cache::Cache;
-use super::clock::Time;
-use super::inner::{Inner, Listener, Weigher};
+use super::clock::{FOREVER, Time, nanos};
+use super::inner::{Inner, Listener, Rule};
 use super::limits::Limits;
-use super::loads::Loads;
 use super::primitives::atomic::{AtomicBool, AtomicU64};
 use super::sweeper::Sweeper;
 use super::table::Table;
 use super::tags::Tags;
 
 /// The options of a [`Cache`]. Without any it has no limits, and its entries do not expire.
+/// With a size or a lifetime of zero the cache holds nothing, and callers still share their loads.
 ///
 /// ```
 /// use std::time::Duration;
@@ -42,13 +40,15 @@ pub struct CacheBuilder<K, V, S = DefaultHashBuilder> {
     max_entries: Option<usize>,
     max_weight: Option<u64>,
     capacity: Option<usize>,
-    weigher: Option<Weigher<K, V>>,
+    weigher: Option<Rule<K, V, u64>>,
+    expire_after: Option<Rule<K, V, Duration>>,
     listener: Option<Listener<K, V>>,
     default_ttl: Duration,
+    time_to_idle: Duration,
     sliding: bool,
     grace: Duration,
     keeps_ttls: bool,
-    clock: Time,
+    clock: Option<Box<dyn Clock + Send + Sync>>,
     hasher: S,
 }
 
@@ -60,12 +60,14 @@ impl<K, V> CacheBuilder<K, V> {
             max_weight: None,
             capacity: None,
             weigher: None,
+            expire_after: None,
             listener: None,
             default_ttl: Duration::MAX,
+            time_to_idle: Duration::MAX,
             sliding: false,
             grace: Duration::ZERO,
             keeps_ttls: false,
-            clock: Time::System(SystemClock::new()),
+            clock: None,
             hasher: DefaultHashBuilder::default(),
         }
     }
@@ -79,9 +81,9 @@ impl<K, V> Cache<K, V> {
 }
 
 impl<K: Hash + Eq, V: Clone> Cache<K, V> {
-    /// Returns a cache for at most `max_entries`, at least one, that do not expire by themselves.
+    /// Returns a cache for at most `max_entries` that do not expire by themselves.
     pub fn new(max_entries: usize) -> Self {
-        match Self::builder().max_entries(max_entries.max(1)).build() {
+        match Self::builder().max_entries(max_entries).build() {
             Ok(cache) => cache,
             Err(error) => unreachable!("{error}"),
         }
@@ -89,7 +91,7 @@ impl<K: Hash + Eq, V: Clone> Cache<K, V> {
 
     /// Returns the same as [`Cache::new`], and takes the memory for all entries at once.
     pub fn with_capacity(max_entries: usize) -> Self {
-        match Self::builder().with_capacity(max_entries.max(1)).build() {
+        match Self::builder().with_capacity(max_entries).build() {
             Ok(cache) => cache,
             Err(error) => unreachable!("{error}"),
         }
@@ -123,7 +125,8 @@ impl<K, V, S> CacheBuilder<K, V, S> {
         self
     }
 
-    /// Weighs each entry once, when it is inserted, in a unit of yours.
+    /// Weighs each entry once, when it is inserted, in a unit of yours. Of two entries that are
+    /// used equally often, the heavier is evicted first.
     pub fn weigher(mut self, weigh: impl Fn(&K, &V) -> u64 + Send + Sync + 'static) -> Self {
         self.weigher = Some(Box::new(weigh));
         self
@@ -135,6 +138,36 @@ impl<K, V, S> CacheBuilder<K, V, S> {
         self
     }
 
+    /// Lets each entry live for the time that `rule` returns when it is inserted or loaded, at most
+    /// for [`CacheBuilder::default_ttl`]. A call that names a lifetime overrides both.
+    ///
+    /// ```
+    /// use std::time::Duration;
+    ///
+    /// let ttl = |_: &u32, user: &Option<String>| match user {
+    ///     Some(_) => Duration::from_secs(600),
+    ///     None => Duration::from_secs(5),
+    /// };
+    /// let users = tidecache::sync::Cache::builder().expire_after(ttl).build()?;
+    /// users.insert(7, None);
+    /// assert!(users.time_to_live(&7) <= Some(Duration::from_secs(5)));
+    /// # Ok::<(), tidecache::ConfigError>(())
+    /// ```
+    pub fn expire_after(
+        mut self,
+        rule: impl Fn(&K, &V) -> Duration + Send + Sync + 'static,
+    ) -> Self {
+        self.expire_after = Some(Box::new(rule));
+        self
+    }
+
+    /// Lets an entry expire when it was neither read nor written for `idle`, or at the end of its
+    /// lifetime if that comes first. [`Cache::peek`] and [`Cache::contains`] do not count as reads.
+    pub fn time_to_idle(mut self, idle: Duration) -> Self {
+        self.time_to_idle = idle;
+        self
+    }
+
     /// Starts an entry's lifetime anew with each use.
     pub fn sliding(mut self, sliding: bool) -> Self {
         self.sliding = sliding;
@@ -142,8 +175,8 @@ impl<K, V, S> CacheBuilder<K, V, S> {
     }
 
     /// Gives `listener` every pair that leaves, with the reason, on the thread whose call caused
-    /// it. The cache is not locked then: the listener may use it. Pairs that a call returns, such
-    /// as [`Cache::take`], are not given to it.
+    /// it; any get or write may report expired ones. The cache is not locked then: the listener may
+    /// use it. Pairs that a call returns, such as [`Cache::take`], are not given to it.
     pub fn on_removal(
         mut self,
         listener: impl Fn(K, V, RemovalReason) + Send + Sync + 'static,
@@ -154,7 +187,7 @@ impl<K, V, S> CacheBuilder<K, V, S> {
 
     /// Asks `clock` for the time instead of the system: for tests, or for the clock of a runtime.
     pub fn clock(mut self, clock: impl Clock + Send + Sync + 'static) -> Self {
-        self.clock = Time::Given(Arc::new(SteadyClock::new(clock)));
+        self.clock = Some(Box::new(SteadyClock::new(clock)));
         self
     }
 
@@ -166,8 +199,10 @@ impl<K, V, S> CacheBuilder<K, V, S> {
             max_weight: self.max_weight,
             capacity: self.capacity,
             weigher: self.weigher,
+            expire_after: self.expire_after,
             listener: self.listener,
             default_ttl: self.default_ttl,
+            time_to_idle: self.time_to_idle,
             sliding: self.sliding,
             grace: self.grace,
             keeps_ttls: self.keeps_ttls,
@@ -192,7 +227,7 @@ impl<K, V, S> CacheBuilder<K, V, S> {
     ///
     /// # Errors
     ///
-    /// Says which option cannot be fulfilled.
+    /// [`ConfigError::NoWeigher`] for a greatest weight without a weigher.
     pub fn build(self) -> Result<Cache<K, V, S>, ConfigError>
     where
         K: Hash + Eq,
@@ -200,35 +235,30 @@ impl<K, V, S> CacheBuilder<K, V, S> {
         S: BuildHasher,
     {
         let max_entries = self.max_entries.or(self.capacity);
-        if max_entries == Some(0) {
-            return Err(ConfigError::MaxEntries(0));
-        }
-        if self.max_weight == Some(0) {
-            return Err(ConfigError::MaxWeight);
-        }
         if self.max_weight.is_some() && self.weigher.is_none() {
             return Err(ConfigError::NoWeigher);
         }
-        if self.default_ttl.is_zero() {
-            return Err(ConfigError::DefaultTtl);
-        }
+        let (default_ttl, time_to_idle) = (nanos(self.default_ttl), nanos(self.time_to_idle));
+        let expires = default_ttl.min(time_to_idle) != FOREVER || self.expire_after.is_some();
+        let keeps_ttls = self.keeps_ttls || self.sliding || time_to_idle != FOREVER;
         // How many entries a weight allows is not known: such a table begins small.
         let limit = max_entries.filter(|_| self.max_weight.is_none());
         Ok(Cache::from(Inner {
             table: Table::new(self.capacity.unwrap_or(0), limit),
             hasher: self.hasher,
-            time: self.clock,
-            default_ttl: self.default_ttl,
+            time: Time::new(self.clock),
+            default_ttl,
+            time_to_idle,
             sliding: self.sliding,
-            grace: self.grace.as_nanos().try_into().unwrap_or(u64::MAX),
-            keeps_ttls: self.keeps_ttls,
+            grace: nanos(self.grace),
+            keeps_extras: keeps_ttls || self.weigher.is_some(),
             weigher: self.weigher,
+            expire_after: self.expire_after,
             listener: self.listener,
             limits: Limits::new(max_entries, self.max_weight),
-            expires: AtomicBool::new(false),
+            expires: AtomicBool::new(expires),
             sweeper: Sweeper::new(),
             expirations: AtomicU64::new(0),
-            loads: Loads::new(),
             tags: Tags::default(),
         }))
     }
@@ -240,6 +270,7 @@ impl<K, V, S> fmt::Debug for CacheBuilder<K, V, S> {
             .field("max_entries", &self.max_entries)
             .field("max_weight", &self.max_weight)
             .field("default_ttl", &self.default_ttl)
+            .field("time_to_idle", &self.time_to_idle)
             .field("sliding", &self.sliding)
             .finish_non_exhaustive()
     }

@@ -1,4 +1,4 @@
-//! Sixteen bytes at once, without instructions of one processor.
+//! Compares 16 hash bytes at once in a `u128` (SWAR), without intrinsics.
 
 /// How many entries a set finds by a byte of their hashes.
 pub(super) const WAYS: usize = 16;

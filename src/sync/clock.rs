@@ -1,74 +1,61 @@
 //! The time of a cache: the system's, or that of a clock that its builder was given.
 
-use alloc::sync::Arc;
-use core::fmt;
+use alloc::boxed::Box;
 use core::time::Duration;
 
 use crate::native::SystemClock;
 use crate::time::{Clock, Instant};
 
-/// Says what time it is.
-#[derive(Clone)]
-pub(super) enum Time {
-    System(SystemClock),
-    Given(Arc<dyn Clock + Send + Sync>),
+/// The clock of a cache.
+pub(super) struct Time {
+    system: SystemClock,
+    given: Option<Box<dyn Clock + Send + Sync>>,
+    /// How many nanoseconds earlier than now a recent moment may be.
+    lag: u64,
 }
 
-/// Lifetimes of at least this may begin at a moment that is a little old: it costs less.
-const LONG: Duration = Duration::from_secs(10);
+/// The lifetime of an entry that does not expire, in nanoseconds.
+pub(super) const FOREVER: u64 = u64::MAX;
+
+/// Lifetimes of 10 s and more may begin at the recent moment, which is cheaper to read.
+const LONG: u64 = 10_000_000_000;
+
+/// Returns a span in nanoseconds, [`FOREVER`] if they do not fit.
+#[inline]
+pub(super) fn nanos(span: Duration) -> u64 {
+    (Instant::ORIGIN + span).as_nanos()
+}
 
 impl Time {
+    pub(super) fn new(given: Option<Box<dyn Clock + Send + Sync>>) -> Self {
+        let system = SystemClock::new();
+        Self { system, lag: nanos(given.as_ref().map_or(system.lag(), Clock::lag)), given }
+    }
+
     /// Returns a moment that is not later than now and hardly earlier.
     #[inline]
     pub(super) fn recent(&self) -> Instant {
-        match self {
-            Self::System(clock) => clock.recent(),
-            Self::Given(clock) => clock.recent(),
-        }
+        self.given.as_ref().map_or_else(|| self.system.recent(), Clock::recent)
     }
 
     /// Returns now.
     #[cold]
     pub(super) fn now(&self) -> Instant {
-        match self {
-            Self::System(clock) => clock.now(),
-            Self::Given(clock) => clock.now(),
-        }
-    }
-
-    /// Returns how much earlier than now a recent moment may be.
-    #[inline]
-    fn lag(&self) -> Duration {
-        match self {
-            Self::System(clock) => clock.lag(),
-            Self::Given(clock) => clock.lag(),
-        }
+        self.given.as_ref().map_or_else(|| self.system.now(), Clock::now)
     }
 
     /// Whether `deadline` has come. Reads the clock exactly only where `recent` cannot tell.
     #[inline]
     pub(super) fn is_past(&self, deadline: Instant, recent: Instant) -> bool {
-        if deadline == Instant::NEVER {
-            return false;
-        }
-        deadline <= recent || (deadline <= recent + self.lag() && deadline <= self.now())
+        deadline.as_nanos().saturating_sub(self.lag) <= recent.as_nanos()
+            && deadline != Instant::NEVER
+            && (deadline <= recent || deadline <= self.now())
     }
 
-    /// Returns when what lives for `ttl` from now on dies; `recent` is what the clock showed.
+    /// Returns the end of a lifetime that begins now; `recent` is what the clock showed.
     #[inline]
-    pub(super) fn deadline(&self, ttl: Duration, recent: Instant) -> Instant {
-        if ttl == Duration::MAX {
-            return Instant::NEVER;
-        }
-        (if ttl >= LONG { recent } else { self.now() }) + ttl
-    }
-}
-
-impl fmt::Debug for Time {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str(match self {
-            Self::System(_) => "System",
-            Self::Given(_) => "Given",
-        })
+    pub(super) fn deadline(&self, ttl: u64, recent: Instant) -> Instant {
+        let start = if ttl >= LONG { recent } else { self.now() };
+        Instant::from_nanos(start.as_nanos().saturating_add(ttl))
     }
 }

@@ -1,8 +1,7 @@
-//! What the handles of one cache share, and the ways in which entries come and go.
+//! What the handles of one cache share, and how entries are read, expire and are removed.
 //!
-//! The capacity holds at every moment: a newcomer first gets room, by the count of entries and by
-//! the weight, and only then a slot. What leaves is handed out of all locks before the listener
-//! hears of it or it is dropped, so both may use the cache.
+//! Locks are taken in this order: the tags, then a set. The listener and `Drop` of removed entries
+//! run when no lock is held, so both may use the cache.
 
 use alloc::boxed::Box;
 use core::borrow::Borrow;
@@ -12,44 +11,42 @@ use core::time::Duration;
 use crate::store::RemovalReason;
 use crate::time::Instant;
 
-use super::clock::Time;
+use super::clock::{FOREVER, Time, nanos};
 use super::limits::Limits;
-use super::loads::Loads;
-use super::passing::{Left, Newcomer};
 use super::primitives::atomic::Ordering::Relaxed;
 use super::primitives::atomic::{AtomicBool, AtomicU64};
-use super::ranks::Victim;
-use super::room::Way;
+use super::removals::Removals;
 use super::slot::{Extra, Slot};
-use super::sweeper::{self, Sweeper};
-use super::table::{Held, Table};
+use super::sweeper::Sweeper;
+use super::table::{SetGuard, Table};
 use super::tags::Tags;
 
-/// Says what an entry weighs.
-pub(super) type Weigher<K, V> = Box<dyn Fn(&K, &V) -> u64 + Send + Sync>;
+/// Says what an entry weighs, or how long it lives.
+pub(super) type Rule<K, V, T> = Box<dyn Fn(&K, &V) -> T + Send + Sync>;
 
 /// Is given every pair that leaves.
 pub(super) type Listener<K, V> = Box<dyn Fn(K, V, RemovalReason) + Send + Sync>;
 
-/// What one cache is.
+/// The state of a cache. Spans of time are in nanoseconds.
 pub(super) struct Inner<K, V, S> {
     pub(super) table: Table<K, V>,
     pub(super) hasher: S,
     pub(super) time: Time,
-    pub(super) default_ttl: Duration,
+    pub(super) default_ttl: u64,
+    pub(super) time_to_idle: u64,
     pub(super) sliding: bool,
-    /// For how many nanoseconds dead entries stay, to be served stale.
+    /// For how long expired entries stay, to be served stale.
     pub(super) grace: u64,
-    /// Whether the lifetime of each entry is kept beside its deadline.
-    pub(super) keeps_ttls: bool,
-    pub(super) weigher: Option<Weigher<K, V>>,
+    /// Whether each entry has an [`Extra`].
+    pub(super) keeps_extras: bool,
+    pub(super) weigher: Option<Rule<K, V, u64>>,
+    pub(super) expire_after: Option<Rule<K, V, Duration>>,
     pub(super) listener: Option<Listener<K, V>>,
     pub(super) limits: Limits,
-    /// Whether any entry has ever had a deadline: until then no clock is read.
+    /// Whether entries can have deadlines: until then no clock is read.
     pub(super) expires: AtomicBool,
     pub(super) sweeper: Sweeper,
     pub(super) expirations: AtomicU64,
-    pub(super) loads: Loads<K, V>,
     pub(super) tags: Tags,
 }
 
@@ -63,7 +60,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
 
     /// Locks the set of `hash`.
     #[inline]
-    pub(super) fn lock(&self, hash: u64) -> Held<'_, K, V> {
+    pub(super) fn lock(&self, hash: u64) -> SetGuard<'_, K, V> {
         self.table.lock(hash, |key| self.hash(key))
     }
 
@@ -73,46 +70,95 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         if self.expires.load(Relaxed) { self.time.recent() } else { Instant::ORIGIN }
     }
 
-    /// Returns the moment up to which deadlines say that an entry leaves at `now`.
+    /// As [`Inner::recent`], for a call that gives an entry this lifetime.
+    #[inline]
+    pub(super) fn recent_for(&self, ttl: Option<Duration>) -> Instant {
+        if ttl.is_some_and(|ttl| ttl != Duration::MAX) && !self.expires.load(Relaxed) {
+            self.expires.store(true, Relaxed);
+        }
+        self.recent()
+    }
+
+    /// Returns the latest deadline of the entries that are to be removed at `now`.
     #[inline]
     pub(super) fn cutoff(&self, now: Instant) -> Instant {
         Instant::from_nanos(now.as_nanos().saturating_sub(self.grace))
     }
 
-    /// Finds the living entry of `key` and notes its use.
+    /// Returns the end of a `ttl` that begins now, and the deadline of an entry that has it.
     #[inline]
-    pub(super) fn find_used<Q>(
-        &self,
-        hash: u64,
-        key: &Q,
-        now: Instant,
-    ) -> Option<(Held<'_, K, V>, usize)>
-    where
-        K: Borrow<Q>,
-        Q: Eq + ?Sized,
-    {
-        let mut set = self.lock(hash);
-        let Some(way) = set.find(print(hash), key) else {
-            set.counts().misses += 1;
-            return None;
-        };
-        if self.is_dead(&set, way, now) {
-            set.counts().misses += 1;
-            self.expire(set, way);
-            return None;
-        }
-        let way = set.hit(way, &self.table.ranks);
-        if self.sliding {
-            self.slide(&mut set, way);
-        }
-        Some((set, way))
+    pub(super) fn deadlines(&self, ttl: u64, recent: Instant) -> (Instant, Instant) {
+        let ttl_end = self.time.deadline(ttl, recent);
+        (ttl_end, ttl_end.min(self.time.deadline(self.time_to_idle, recent)))
     }
 
-    #[cold]
-    pub(super) fn slide(&self, set: &mut Held<'_, K, V>, way: usize) {
-        let deadline = self.deadline(set.extra(way).ttl);
+    /// Returns the value of `key` and counts a hit, or counts a miss and returns the locked set.
+    #[inline]
+    pub(super) fn get<Q>(&self, hash: u64, key: &Q) -> Result<V, SetGuard<'_, K, V>>
+    where
+        K: Borrow<Q>,
+        V: Clone,
+        Q: Eq + ?Sized,
+    {
+        // Before the lock, which is a barrier: the clock is read while the set is on its way.
+        let recent = self.recent();
+        self.sweep_if_due(recent);
+        let mut set = self.lock(hash);
+        loop {
+            if let Some(way) = set.find(fingerprint(hash), key) {
+                if !self.is_expired(&set, way, recent) {
+                    return self.hit(&mut set, way, recent).ok_or(set);
+                }
+                if self.is_past_grace(&set, way) {
+                    set = self.expire(set, hash, way);
+                    continue;
+                }
+            }
+            set.counts().misses += 1;
+            return Err(set);
+        }
+    }
+
+    /// Counts a hit of the entry at `way`, and returns its value.
+    #[inline]
+    pub(super) fn hit(&self, set: &mut SetGuard<'_, K, V>, way: usize, recent: Instant) -> Option<V>
+    where
+        V: Clone,
+    {
+        let way = set.hit(way, &self.table.ranks);
+        if self.keeps_extras {
+            self.renew(set, way, self.sliding, recent);
+        }
+        set.slot(way).map(|slot| slot.value.clone())
+    }
+
+    /// Restarts the time to idle of an entry that was used, and its time to live if it `slides`.
+    #[inline(never)]
+    pub(super) fn renew(
+        &self,
+        set: &mut SetGuard<'_, K, V>,
+        way: usize,
+        slides: bool,
+        recent: Instant,
+    ) {
+        if slides {
+            let ttl = set.extra(way).ttl;
+            self.set_ttl(set, way, ttl, recent);
+        } else if self.time_to_idle != FOREVER {
+            let idle_end = self.time.deadline(self.time_to_idle, recent);
+            let ttl_end = set.extra(way).ttl_end;
+            set.set_deadline(way, idle_end.min(ttl_end));
+        }
+    }
+
+    fn set_ttl(&self, set: &mut SetGuard<'_, K, V>, way: usize, ttl: u64, recent: Instant) {
+        let (ttl_end, deadline) = self.deadlines(ttl, recent);
         set.set_deadline(way, deadline);
         self.sweeper.note(deadline);
+        if self.keeps_extras {
+            let weight = set.extra(way).weight;
+            set.set_extra(way, Extra { weight, ttl, ttl_end });
+        }
     }
 
     /// Lets the entry of `key` live for `ttl` from now on; false if there is none.
@@ -121,258 +167,144 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         K: Borrow<Q>,
         Q: Eq + ?Sized,
     {
-        let deadline = self.deadline(ttl);
-        let mut set = self.lock(hash);
-        let Some(way) = set.find(print(hash), key) else { return false };
-        if self.is_dead(&set, way, self.recent()) {
-            self.expire(set, way);
-            return false;
+        let (recent, mut set) = (self.recent_for(Some(ttl)), self.lock(hash));
+        let Some(way) = set.find(fingerprint(hash), key) else { return false };
+        let is_fresh = !self.is_expired(&set, way, recent);
+        if is_fresh && !ttl.is_zero() {
+            self.set_ttl(&mut set, way, nanos(ttl), recent);
+        } else if is_fresh || self.is_past_grace(&set, way) {
+            self.expire(set, hash, way);
         }
-        set.set_deadline(way, deadline);
-        self.sweeper.note(deadline);
-        if self.keeps_extras() {
-            let weight = set.extra(way).weight;
-            set.set_extra(way, Extra { weight, ttl });
-        }
-        true
-    }
-
-    /// Takes out the entry of `key`; false if there was none that lived.
-    pub(super) fn remove<Q>(&self, hash: u64, key: &Q, left: &mut Left<K, V>) -> bool
-    where
-        K: Borrow<Q>,
-        Q: Eq + ?Sized,
-    {
-        let mut set = self.lock(hash);
-        self.loads.void(hash);
-        let Some(way) = set.find(print(hash), key) else { return false };
-        self.release_for(&mut set, way, RemovalReason::Deleted, left)
-    }
-
-    /// Takes out an entry for `reason`; false if it was dead, which is the reason then.
-    pub(super) fn release_for(
-        &self,
-        set: &mut Held<'_, K, V>,
-        way: usize,
-        reason: RemovalReason,
-        left: &mut Left<K, V>,
-    ) -> bool {
-        let is_dead = self.is_dead(set, way, self.recent());
-        self.release(set, way, if is_dead { RemovalReason::Expired } else { reason }, left);
-        !is_dead
+        is_fresh
     }
 
     /// Whether the deadline of the entry at `way` has come; `recent` is what the clock showed.
     #[inline]
-    fn is_dead(&self, set: &Held<'_, K, V>, way: usize, recent: Instant) -> bool {
+    pub(super) fn is_expired(&self, set: &SetGuard<'_, K, V>, way: usize, recent: Instant) -> bool {
         set.slot(way).is_some_and(|slot| self.time.is_past(slot.deadline(), recent))
     }
 
-    /// Whether entries have a weight, or a lifetime of their own that begins anew.
-    fn keeps_extras(&self) -> bool {
-        self.weigher.is_some() || self.sliding || self.keeps_ttls
-    }
-
-    /// Removes a dead entry, unless it may still be served stale.
+    /// Whether an expired entry may no longer be served stale.
     #[cold]
-    pub(super) fn expire(&self, mut set: Held<'_, K, V>, way: usize) {
-        let cutoff = self.cutoff(self.time.now());
-        if self.grace != 0 && set.slot(way).is_some_and(|slot| slot.deadline() > cutoff) {
-            return;
-        }
-        let mut left = Left::new();
-        self.release(&mut set, way, RemovalReason::Expired, &mut left);
-        drop(set);
-        self.tell(left);
+    fn is_past_grace(&self, set: &SetGuard<'_, K, V>, way: usize) -> bool {
+        let is_past = |slot: &Slot<K, V>| slot.deadline() <= self.cutoff(self.time.now());
+        self.grace == 0 || set.slot(way).is_some_and(is_past)
     }
 
-    /// Takes out an entry, whose room is free then.
-    pub(super) fn release(
+    /// Removes an expired entry, notifies the listener, and locks the set of `hash` again.
+    #[cold]
+    fn expire(&self, mut set: SetGuard<'_, K, V>, hash: u64, way: usize) -> SetGuard<'_, K, V> {
+        let mut removals = Removals::new();
+        self.release(set.extra(way).weight, RemovalReason::Expired);
+        removals.push(set.take(way), RemovalReason::Expired);
+        drop(set);
+        self.notify(removals);
+        self.lock(hash)
+    }
+
+    /// Voids the loads of `key` and removes its entry; false if it had no fresh one.
+    pub(super) fn remove<Q>(
         &self,
-        set: &mut Held<'_, K, V>,
+        set: &mut SetGuard<'_, K, V>,
+        (hash, key): (u64, &Q),
+        reason: RemovalReason,
+        removals: &mut Removals<K, V>,
+    ) -> bool
+    where
+        K: Borrow<Q>,
+        Q: Eq + ?Sized,
+    {
+        set.loads.void(hash, |other| other.borrow() == key);
+        set.find(fingerprint(hash), key)
+            .is_some_and(|way| self.remove_at(set, way, reason, removals))
+    }
+
+    /// Removes an entry for `reason`; false if it had expired, which is the reason then.
+    pub(super) fn remove_at(
+        &self,
+        set: &mut SetGuard<'_, K, V>,
         way: usize,
         reason: RemovalReason,
-        left: &mut Left<K, V>,
-    ) {
-        self.limits.give_weight(set.extra(way).weight);
-        self.note_released(reason);
-        left.push(set.take(way), reason);
+        removals: &mut Removals<K, V>,
+    ) -> bool {
+        let is_expired = self.is_expired(set, way, self.recent());
+        let reason = if is_expired { RemovalReason::Expired } else { reason };
+        self.release(set.extra(way).weight, reason);
+        removals.push(set.take(way), reason);
+        !is_expired
     }
 
-    /// Counts that an entry has left.
-    fn note_released(&self, reason: RemovalReason) {
+    /// Removes the entries of a set for which there is a reason.
+    #[inline(never)]
+    pub(super) fn remove_where(
+        &self,
+        set: &mut SetGuard<'_, K, V>,
+        removals: &mut Removals<K, V>,
+        reason: impl FnMut(&Slot<K, V>) -> Option<RemovalReason>,
+    ) {
+        set.remove_where(reason, |slot, weight, reason| {
+            self.release(weight, reason);
+            removals.push(Some(slot), reason);
+        });
+    }
+
+    /// Gives back the room of a removed entry.
+    fn release(&self, weight: u64, reason: RemovalReason) {
+        self.limits.give_weight(weight);
         self.limits.give_entry();
+        self.count_expiration(reason);
+    }
+
+    #[inline]
+    pub(super) fn count_expiration(&self, reason: RemovalReason) {
         if reason == RemovalReason::Expired {
             self.expirations.fetch_add(1, Relaxed);
         }
     }
 
     /// Removes the entries of a set whose deadlines are not after `cutoff`.
-    pub(super) fn purge(&self, set: &mut Held<'_, K, V>, cutoff: Instant, left: &mut Left<K, V>) {
+    #[inline]
+    pub(super) fn purge(
+        &self,
+        set: &mut SetGuard<'_, K, V>,
+        cutoff: Instant,
+        removals: &mut Removals<K, V>,
+    ) {
         if set.earliest <= cutoff {
-            self.sift_set(set, left, |slot| {
+            self.remove_where(set, removals, |slot| {
                 (slot.deadline() <= cutoff).then_some(RemovalReason::Expired)
             });
         }
     }
 
-    /// Takes out the entries of a set for which there is a reason.
-    pub(super) fn sift_set(
-        &self,
-        set: &mut Held<'_, K, V>,
-        left: &mut Left<K, V>,
-        reason: impl FnMut(&Slot<K, V>) -> Option<RemovalReason>,
-    ) {
-        set.sift(reason, |slot, weight, reason| {
-            self.limits.give_weight(weight);
-            self.note_released(reason);
-            left.push(slot, reason);
-        });
-    }
-
-    /// Holds a newcomer, and does what is due now and then; false if it is heavier than the cache
-    /// may be, or dead already.
-    pub(super) fn put(&self, newcomer: Newcomer<'_, K, V>, left: &mut Left<K, V>) -> bool {
-        self.note_ttl(newcomer.ttl);
-        let recent = self.recent();
-        let held = self.hold(newcomer, recent, left);
-        self.maintain(recent, left);
-        held
-    }
-
+    /// Removes the expired entries of a few sets if it is time to. No lock is held.
     #[inline]
-    fn hold(&self, newcomer: Newcomer<'_, K, V>, recent: Instant, left: &mut Left<K, V>) -> bool {
-        let Newcomer { hash, key, value, ttl, is_tagged, is_valid } = newcomer;
-        let weight = self.weigher.as_ref().map_or(0, |weigh| weigh(&key, &value));
-        let extra = self.keeps_extras().then_some(Extra { weight, ttl });
-        let deadline = self.time.deadline(ttl, recent);
-        let slot = Slot::new(print(hash), deadline, is_tagged, key, value);
-        let mut next = None;
-        loop {
-            let mut set = self.lock(hash);
-            match is_valid {
-                Some(is_valid) if !is_valid() => {
-                    left.drop_later(slot);
-                    return false;
-                }
-                Some(_) => {}
-                None => self.loads.void(hash),
-            }
-            // Each time: the limit may have been lowered.
-            if weight > self.limits.weight_max() || ttl.is_zero() {
-                self.refuse(&mut set, slot, ttl, left);
-                return false;
-            }
-            self.sweeper.note(slot.deadline());
-            self.purge(&mut set, self.cutoff(recent), left);
-            let old = set.find(slot.print(), &slot.key);
-            let before = old.map_or(0, |way| set.extra(way).weight);
-            if self.limits.take_weight(before, weight) {
-                if let Some(way) = old {
-                    left.push(set.replace(way, slot, extra), RemovalReason::Replaced);
-                    return true;
-                }
-                let ranks = &self.table.ranks;
-                let mark = set.welcome(slot.print(), ranks);
-                if self.limits.take_entry() {
-                    set.add(slot, extra, mark, ranks);
-                    drop(set);
-                    self.table.make_room(self.limits.entries());
-                    return true;
-                }
-                match self.limits.make_way(&self.table, &mut set, left) {
-                    Way::Free => {
-                        set.add(slot, extra, mark, ranks);
-                        return true;
-                    }
-                    Way::Of(way) => {
-                        self.limits.give_weight(set.extra(way).weight);
-                        let old = set.evict_for(way, slot, extra, mark, ranks);
-                        left.push(old, RemovalReason::Evicted);
-                        return true;
-                    }
-                    Way::None => self.limits.give_weight(weight),
-                }
-            }
-            drop(set);
-            let own = || self.table.number(self.lock(hash).place);
-            next = Some(self.evict_from(next.unwrap_or_else(own), left));
-        }
-    }
-
-    /// Does what is due now and then, when no lock is held: learns who had better stay, and frees
-    /// the dead of a few sets.
-    #[inline]
-    fn maintain(&self, recent: Instant, left: &mut Left<K, V>) {
-        if self.table.ranks.is_due() {
-            self.table.ranks.learn(self.limits.entries());
-        }
-        let cutoff = self.cutoff(recent);
-        if let Some(first) = self.sweeper.step(cutoff) {
-            self.sweep_some(first, cutoff, left);
+    pub(super) fn sweep_if_due(&self, recent: Instant) {
+        if self.sweeper.is_due(self.cutoff(recent)) {
+            self.sweep_step(self.cutoff(recent));
         }
     }
 
     #[cold]
-    fn sweep_some(&self, first: usize, cutoff: Instant, left: &mut Left<K, V>) {
-        for step in 0..sweeper::SETS.min(self.table.sets()) {
-            if let Some(mut set) = self.table.hold_numbered(first.wrapping_add(step)) {
-                self.purge(&mut set, cutoff, left);
-            }
+    fn sweep_step(&self, cutoff: Instant) {
+        let Some(step) = self.sweeper.begin_step(cutoff, self.table.sets()) else { return };
+        let mut removals = Removals::new();
+        for mut set in step.sets.clone().filter_map(|number| self.table.lock_nth(number)) {
+            self.purge(&mut set, cutoff, &mut removals);
         }
+        self.notify(removals);
     }
 
-    /// Returns when what lives for `ttl` from now on dies.
-    fn deadline(&self, ttl: Duration) -> Instant {
-        self.note_ttl(ttl);
-        self.time.deadline(ttl, self.recent())
+    /// Whether an entry has tags, and its key this hash.
+    pub(super) fn is_tagged(&self, slot: &Slot<K, V>, hash: u64) -> bool {
+        slot.is_tagged() && slot.fingerprint() == fingerprint(hash) && self.hash(&slot.key) == hash
     }
 
-    /// Lets clocks be read from the first lifetime on that ends.
+    /// Gives removed entries to the listener, or drops them. No lock is held.
     #[inline]
-    fn note_ttl(&self, ttl: Duration) {
-        if ttl != Duration::MAX && !self.expires.load(Relaxed) {
-            self.expires.store(true, Relaxed);
-        }
-    }
-
-    /// Gives a newcomer back; what its key had leaves.
-    #[cold]
-    fn refuse(
-        &self,
-        set: &mut Held<'_, K, V>,
-        slot: Slot<K, V>,
-        ttl: Duration,
-        left: &mut Left<K, V>,
-    ) {
-        if let Some(way) = set.find(slot.print(), &slot.key) {
-            self.release_for(set, way, RemovalReason::Replaced, left);
-        }
-        let reason = if ttl.is_zero() { RemovalReason::Expired } else { RemovalReason::Refused };
-        left.push(slot, reason);
-    }
-
-    /// Evicts one entry of the first set that has any, from the one of number `start` on. Returns
-    /// the number of the set after it.
-    #[cold]
-    pub(super) fn evict_from(&self, start: usize, left: &mut Left<K, V>) -> usize {
-        for number in start..start + self.table.sets() {
-            let Some(mut set) = self.table.hold_numbered(number) else { continue };
-            if let Some(Victim { way, .. }) = set.victim(&self.table.ranks) {
-                self.limits.give_weight(set.extra(way).weight);
-                self.limits.give_entry();
-                left.push(set.evict(way), RemovalReason::Evicted);
-                return number + 1;
-            }
-        }
-        start
-    }
-
-    /// Tells the listener what left, or drops it. No lock is held: both may use the cache.
-    #[inline]
-    pub(super) fn tell(&self, left: Left<K, V>) {
+    pub(super) fn notify(&self, removals: Removals<K, V>) {
         if let Some(listener) = &self.listener {
-            for (slot, reason) in left.into_all() {
+            for (slot, reason) in removals.into_all() {
                 listener(slot.key, slot.value, reason);
             }
         }
@@ -381,6 +313,6 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
 
 /// Returns the bits of a hash that are kept with its key: others than those that choose the set.
 #[inline]
-pub(super) const fn print(hash: u64) -> u16 {
+pub(super) const fn fingerprint(hash: u64) -> u16 {
     (hash >> 32) as u16
 }

@@ -1,6 +1,5 @@
 //! How much a cache may hold, and how much it holds.
 
-use super::padded::Padded;
 use super::primitives::atomic::Ordering::Relaxed;
 use super::primitives::atomic::{AtomicU64, AtomicUsize};
 
@@ -10,7 +9,14 @@ use super::primitives::atomic::{AtomicU64, AtomicUsize};
 pub(super) struct Limits {
     entries_max: AtomicUsize,
     weight_max: AtomicU64,
-    entries: Padded<AtomicUsize>,
+    used: Used,
+}
+
+/// What writers change, in cache lines of its own.
+#[derive(Debug)]
+#[repr(align(128))]
+struct Used {
+    entries: AtomicUsize,
     weight: AtomicU64,
 }
 
@@ -19,8 +25,7 @@ impl Limits {
         Self {
             entries_max: AtomicUsize::new(entries_max.unwrap_or(usize::MAX)),
             weight_max: AtomicU64::new(weight_max.unwrap_or(u64::MAX)),
-            entries: Padded::default(),
-            weight: AtomicU64::new(0),
+            used: Used { entries: AtomicUsize::new(0), weight: AtomicU64::new(0) },
         }
     }
 
@@ -35,19 +40,24 @@ impl Limits {
     /// Returns how many entries are held.
     #[inline]
     pub(super) fn entries(&self) -> usize {
-        self.entries.0.load(Relaxed)
+        self.used.entries.load(Relaxed)
     }
 
-    /// Returns how much weight is held.
+    /// Returns how much weight is held or reserved.
     #[inline]
     pub(super) fn weight(&self) -> u64 {
-        self.weight.load(Relaxed)
+        self.used.weight.load(Relaxed)
     }
 
-    /// Whether more is held than may be since a limit was lowered.
+    /// Whether an entry of this weight fits an empty cache. A limit of zero admits nothing.
     #[inline]
-    pub(super) fn is_exceeded(&self) -> bool {
-        self.entries() > self.entries_max.load(Relaxed) || self.weight() > self.weight_max()
+    pub(super) fn admits(&self, weight: u64) -> bool {
+        weight.max(1) <= self.weight_max() && self.entries_max.load(Relaxed) != 0
+    }
+
+    /// Whether more entries are held than may be since a limit was lowered.
+    pub(super) fn has_excess_entries(&self) -> bool {
+        self.entries() > if self.admits(0) { self.entries_max.load(Relaxed) } else { 0 }
     }
 
     #[inline]
@@ -60,31 +70,64 @@ impl Limits {
     pub(super) fn take_entry(&self) -> bool {
         let max = self.entries_max.load(Relaxed);
         let add = |held| if held < max { Some(held + 1) } else { None };
-        self.entries.0.fetch_update(Relaxed, Relaxed, add).is_ok()
+        self.used.entries.fetch_update(Relaxed, Relaxed, add).is_ok()
     }
 
     /// Gives back the room of an entry.
     #[inline]
     pub(super) fn give_entry(&self) {
-        self.entries.0.fetch_sub(1, Relaxed);
-    }
-
-    /// Takes room for the weight of an entry in place of `before`.
-    #[inline]
-    pub(super) fn take_weight(&self, before: u64, weight: u64) -> bool {
-        if weight <= before {
-            self.give_weight(before - weight);
-            return true;
-        }
-        let (more, max) = (weight - before, self.weight_max());
-        let add = |held: u64| held.checked_add(more).filter(|&sum| sum <= max);
-        self.weight.fetch_update(Relaxed, Relaxed, add).is_ok()
+        self.used.entries.fetch_sub(1, Relaxed);
     }
 
     #[inline]
     pub(super) fn give_weight(&self, weight: u64) {
         if weight != 0 {
-            self.weight.fetch_sub(weight, Relaxed);
+            self.used.weight.fetch_sub(weight, Relaxed);
         }
+    }
+}
+
+/// The weight that an insert has freed by evictions, and that no other can take.
+pub(super) struct Reservation<'a> {
+    limits: &'a Limits,
+    pub(super) weight: u64,
+    /// The number of the set that it evicts from next.
+    pub(super) cursor: Option<usize>,
+}
+
+impl<'a> Reservation<'a> {
+    #[inline]
+    pub(super) const fn new(limits: &'a Limits) -> Self {
+        Self { limits, weight: 0, cursor: None }
+    }
+
+    /// Takes room for `weight` in place of `old`: what is reserved, and what is free in the cache.
+    #[inline]
+    pub(super) fn spend(&mut self, old: u64, weight: u64) -> bool {
+        let (own, limits) = (old + self.weight, self.limits);
+        if weight <= own {
+            limits.give_weight(own - weight);
+        } else {
+            let max = limits.weight_max();
+            let add = |used: u64| used.checked_add(weight - own).filter(|&sum| sum <= max);
+            if limits.used.weight.fetch_update(Relaxed, Relaxed, add).is_err() {
+                return false;
+            }
+        }
+        self.weight = 0;
+        true
+    }
+
+    /// Gives the weight back.
+    #[inline]
+    pub(super) fn release(&mut self) {
+        self.limits.give_weight(core::mem::take(&mut self.weight));
+    }
+}
+
+impl Drop for Reservation<'_> {
+    #[inline]
+    fn drop(&mut self) {
+        self.release();
     }
 }

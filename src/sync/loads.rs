@@ -1,285 +1,256 @@
-//! One run a key: who misses a key while somebody loads it waits for that value.
+//! The loads in flight of one set. The set's lock guards them, so they need no lock of their own.
 //!
-//! A change of the key voids its load: those who wait already get the value, but it is not stored,
-//! and who asks later loads anew. So what a load read before a change never comes after it.
+//! A write to a key voids its loads: callers who wait already get the value, but it is not stored,
+//! and later callers load anew. So what a load read before a write never comes after it.
 
+use alloc::boxed::Box;
 use alloc::sync::Arc;
-use alloc::vec::Vec;
 use core::any::Any;
-use std::collections::HashMap;
-use std::sync::PoisonError;
 
-use super::padded::Padded;
-use super::primitives::atomic::AtomicUsize;
-use super::primitives::atomic::Ordering::SeqCst;
-use super::primitives::thread::{self, ThreadId};
-use super::primitives::{Condvar, Mutex, MutexGuard};
+use hashbrown::HashTable;
 
-/// The loads under way, by the hashes of their keys.
-#[derive(Debug)]
-pub(super) struct Loads<K, V> {
-    /// How many there are: most changes find none and look no further.
-    count: Padded<AtomicUsize>,
-    by_hash: Mutex<HashMap<u64, Arc<Load<K, V>>>>,
-    /// The loads that tasks drive: of each only whether its key has changed.
-    watches: Mutex<HashMap<u64, Vec<Watch>>>,
+use super::primitives::{Condvar, Mutex, thread_local};
+
+/// What runs for a key. A caller joins only its own kind: a thread that blocked for a task might
+/// keep it from running.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Load,
+    Compute,
+    AsyncLoad,
+    AsyncCompute,
+    /// The place at which the async computes of a key wait in turn. It stores nothing.
+    AsyncQueue,
 }
 
-/// Stands for a key that has not changed since its load began.
-pub(crate) type Watch = Arc<()>;
-
-/// One load.
-#[derive(Debug)]
-struct Load<K, V> {
-    thread: ThreadId,
-    state: Mutex<State<K, V>>,
-    bell: Condvar,
+impl Kind {
+    /// Whether the result is a write to the key, made from its old value.
+    #[inline]
+    pub(super) const fn is_compute(self) -> bool {
+        matches!(self, Self::Compute | Self::AsyncCompute)
+    }
 }
 
-/// How far a load is.
-#[derive(Debug)]
-enum State<K, V> {
-    /// The loader runs; the key is here meanwhile.
-    Running(K),
-    /// The value is being stored.
-    Storing,
-    /// The loader has ended.
-    Ended(Outcome<V>),
+/// What the tasks that wait for a load share. Its type belongs to the cache for async code.
+pub(crate) type Waiters = Arc<dyn Any + Send + Sync>;
+
+/// What the threads that wait for a load share.
+pub(super) struct Signal<V> {
+    pub(super) outcome: Mutex<Outcome<V>>,
+    pub(super) ended: Condvar,
 }
 
-/// What became of a load.
-#[derive(Debug)]
-enum Outcome<V> {
+/// How far a load is for which threads wait.
+#[derive(Clone)]
+pub(super) enum Outcome<V> {
+    Pending,
     Value(V),
-    /// The loader's error, of whatever type.
     Failed(Arc<dyn Any + Send + Sync>),
-    /// The loader panicked, or there was nothing to load.
-    Nothing,
+    /// There is nothing to share: the loader panicked, or it was a compute.
+    Retry,
 }
 
-/// How a caller takes part.
-pub(super) enum Part<'a, K, V> {
-    /// It runs its loader.
-    Lead(Lead<'a, K, V>),
-    /// It has waited for another's value.
-    Waited(V),
-    /// It has waited for another, whose loader failed. The key is for a load of its own.
-    Failed(Arc<dyn Any + Send + Sync>, K),
-    /// It runs its loader alone: the load under way waits for this very call, or is for another key
-    /// of the same hash.
-    Alone(K),
+/// Who waits for a load. The first waiter allocates it.
+pub(super) enum Waiting<V> {
+    Threads(Arc<Signal<V>>),
+    Tasks(Waiters),
+}
+
+/// One load or compute.
+pub(super) struct Load<K, V> {
+    hash: u64,
+    /// Tells it from others of the same hash.
+    id: u32,
+    pub(super) kind: Kind,
+    pub(super) is_void: bool,
+    thread: usize,
+    /// `None` while the value is being stored.
+    pub(super) key: Option<K>,
+    pub(super) waiting: Option<Waiting<V>>,
+}
+
+/// What the caller who runs a load knows it by.
+pub(crate) struct Ticket<V> {
+    pub(super) hash: u64,
+    id: u32,
+    pub(super) kind: Kind,
+    /// The count of tag invalidations when the load began.
+    pub(super) epoch: u64,
+    pub(super) is_registered: bool,
+    /// Who has to be woken, once the load is unregistered.
+    pub(super) waiting: Option<Waiting<V>>,
+}
+
+/// The loads of a set. Most sets have none, and the others one.
+pub(super) struct Loads<K, V>(Option<Box<List<K, V>>>);
+
+struct List<K, V> {
+    first: Option<Load<K, V>>,
+    others: HashTable<Load<K, V>>,
 }
 
 impl<K, V> Loads<K, V> {
-    pub(super) fn new() -> Self {
-        Self {
-            count: Padded(AtomicUsize::new(0)),
-            by_hash: Mutex::new(HashMap::new()),
-            watches: Mutex::new(HashMap::new()),
-        }
+    pub(super) const fn new() -> Self {
+        Self(None)
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<u64, Arc<Load<K, V>>>> {
-        self.by_hash.lock().unwrap_or_else(PoisonError::into_inner)
+    fn with_hash(&mut self, hash: u64) -> impl Iterator<Item = &mut Load<K, V>> {
+        let lists = self.0.iter_mut();
+        lists
+            .flat_map(move |list| list.first.iter_mut().chain(list.others.iter_hash_mut(mix(hash))))
+            .filter(move |load| load.hash == hash)
     }
 
-    /// Voids the load of a key that changes now. Its set is locked: who begins a load after this
-    /// looks for the key only when the change is done.
+    /// Returns the load that a caller of this kind waits for. It may be for another key of the same
+    /// hash if its key is `None`.
     #[inline]
-    pub(super) fn void(&self, hash: u64) {
-        order();
-        if self.count.0.load(SeqCst) != 0 {
-            self.lock().remove(&hash);
-            self.watches().remove(&hash);
+    pub(super) fn joinable(
+        &mut self,
+        hash: u64,
+        kind: Kind,
+        is_key: impl Fn(&K) -> bool,
+    ) -> Option<&mut Load<K, V>> {
+        self.0.as_ref()?;
+        let thread = current_thread();
+        self.with_hash(hash).find(|load| {
+            let can_wait = match kind {
+                // A loader that asks for its own key would wait for itself.
+                Kind::Load | Kind::Compute => load.thread != thread,
+                // Futures of JavaScript are bound to their thread.
+                _ => cfg!(not(target_arch = "wasm32")) || load.thread == thread,
+            };
+            let is_open = !load.is_void || matches!(kind, Kind::Compute | Kind::AsyncQueue);
+            load.kind == kind && can_wait && is_open && load.key.as_ref().is_none_or(&is_key)
+        })
+    }
+
+    /// Registers a load.
+    #[inline]
+    pub(super) fn begin(&mut self, hash: u64, key: K, kind: Kind, epoch: u64) -> Ticket<V> {
+        let (thread, key) = (current_thread(), Some(key));
+        let load = Load { hash, id: 0, kind, is_void: false, thread, key, waiting: None };
+        let id = if self.0.is_none() {
+            self.0 = Some(Box::new(List { first: Some(load), others: HashTable::new() }));
+            0
+        } else {
+            self.add_with_free_id(load)
+        };
+        Ticket { hash, id, kind, epoch, is_registered: true, waiting: None }
+    }
+
+    #[cold]
+    fn add_with_free_id(&mut self, load: Load<K, V>) -> u32 {
+        let id = self.with_hash(load.hash).map(|other| other.id.wrapping_add(1)).max().unwrap_or(0);
+        self.add(Load { id, ..load });
+        id
+    }
+
+    fn add(&mut self, load: Load<K, V>) {
+        let new = || Box::new(List { first: None, others: HashTable::new() });
+        let others = &mut self.0.get_or_insert_with(new).others;
+        others.insert_unique(mix(load.hash), load, |load| mix(load.hash));
+    }
+
+    /// Returns the load of a ticket, unless it has ended.
+    #[inline]
+    pub(super) fn get(&mut self, ticket: &Ticket<V>) -> Option<&mut Load<K, V>> {
+        let List { first, others } = &mut **self.0.as_mut().filter(|_| ticket.is_registered)?;
+        match first {
+            Some(load) if ticket.is_for(load) => Some(load),
+            _ => others.find_mut(mix(ticket.hash), |load| ticket.is_for(load)),
         }
     }
 
-    /// Voids all loads.
-    pub(super) fn void_all(&self) {
-        order();
-        if self.count.0.load(SeqCst) != 0 {
-            self.lock().clear();
-            self.watches().clear();
+    /// Returns the key of a ticket's load.
+    pub(super) fn key(&self, ticket: &Ticket<V>) -> Option<&K> {
+        let list = self.0.as_ref()?;
+        let mut loads = list.first.iter().chain(list.others.iter_hash(mix(ticket.hash)));
+        loads.find(|load| ticket.is_for(load))?.key.as_ref()
+    }
+
+    /// Whether the result of a load may be stored. A compute of its key comes first, since that has
+    /// read the entry already.
+    #[inline]
+    pub(super) fn is_valid(&mut self, ticket: &Ticket<V>) -> bool {
+        let is_alone = self.0.as_ref().is_none_or(|list| list.others.is_empty());
+        self.get(ticket).is_some_and(|load| !load.is_void)
+            && (is_alone || ticket.kind.is_compute() || !self.has_compute(ticket.hash))
+    }
+
+    #[cold]
+    fn has_compute(&mut self, hash: u64) -> bool {
+        self.with_hash(hash).any(|load| load.kind.is_compute())
+    }
+
+    /// Unregisters a load and moves its waiters to the ticket. Returns the key if it still has it.
+    #[inline]
+    pub(super) fn end(&mut self, ticket: &mut Ticket<V>) -> Option<K> {
+        let list = self.0.as_mut()?;
+        let load = list.first.take_if(|load| ticket.is_for(load)).or_else(|| {
+            let found = list.others.find_entry(mix(ticket.hash), |load| ticket.is_for(load));
+            Some(found.ok()?.remove().0)
+        })?;
+        if list.first.is_none() && list.others.is_empty() {
+            self.0 = None;
         }
+        (ticket.is_registered, ticket.waiting) = (false, load.waiting);
+        load.key
     }
 
-    fn watches(&self) -> MutexGuard<'_, HashMap<u64, Vec<Watch>>> {
-        self.watches.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Begins a load of a key that tasks drive. [`Loads::unwatch`] ends it.
-    pub(super) fn watch(&self, hash: u64) -> Watch {
-        let watch = Watch::default();
-        self.count.0.fetch_add(1, SeqCst);
-        order();
-        self.watches().entry(hash).or_default().push(watch.clone());
-        watch
-    }
-
-    /// Whether the key has not changed since `watch` began.
-    pub(super) fn is_unchanged(&self, hash: u64, watch: &Watch) -> bool {
-        self.watches().get(&hash).is_some_and(|all| all.iter().any(|own| Arc::ptr_eq(own, watch)))
-    }
-
-    /// Ends a load that tasks have driven.
-    pub(super) fn unwatch(&self, hash: u64, watch: &Watch) {
-        let mut watches = self.watches();
-        if let Some(all) = watches.get_mut(&hash) {
-            all.retain(|own| !Arc::ptr_eq(own, watch));
-            if all.is_empty() {
-                watches.remove(&hash);
+    /// Voids the loads of a key that is written now.
+    #[inline]
+    pub(super) fn void(&mut self, hash: u64, is_key: impl Fn(&K) -> bool) {
+        if self.0.is_some() {
+            for load in self.with_hash(hash) {
+                if load.key.as_ref().is_none_or(&is_key) {
+                    load.void();
+                }
             }
         }
-        drop(watches);
-        self.count.0.fetch_sub(1, SeqCst);
     }
-}
 
-impl<K: Eq, V: Clone> Loads<K, V> {
-    /// Begins a load, or waits for the one under way.
-    pub(super) fn join(&self, hash: u64, key: K) -> Result<Part<'_, K, V>, K> {
-        let mut loads = self.lock();
-        if let Some(load) = loads.get(&hash).cloned() {
-            drop(loads);
-            return load.wait(key);
+    /// Voids all loads, and the computes whose entries were removed.
+    pub(super) fn void_all(&mut self, is_removed: impl Fn(Option<&K>) -> bool) {
+        let Some(list) = &mut self.0 else { return };
+        for load in list.first.iter_mut().chain(&mut list.others) {
+            if !load.kind.is_compute() || is_removed(load.key.as_ref()) {
+                load.void();
+            }
         }
-        self.count.0.fetch_add(1, SeqCst);
-        order();
-        let (state, bell) = (Mutex::new(State::Running(key)), Condvar::new());
-        let load = Arc::new(Load { thread: thread::current().id(), state, bell });
-        loads.insert(hash, load.clone());
-        Ok(Part::Lead(Lead { loads: self, hash, load }))
+    }
+
+    /// Moves the loads whose hashes have `bit` to `other`.
+    pub(super) fn split(&mut self, other: &mut Self, bit: u64) {
+        let Some(list) = self.0.take() else { return };
+        for load in list.first.into_iter().chain(list.others) {
+            if load.hash & bit == 0 { &mut *self } else { &mut *other }.add(load);
+        }
     }
 }
 
 impl<K, V> Load<K, V> {
-    fn lock(&self) -> MutexGuard<'_, State<K, V>> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    /// A compute that writes to its own key would run for ever if that voided it.
+    #[cold]
+    fn void(&mut self) {
+        self.is_void |= self.kind != Kind::Compute || self.thread != current_thread();
     }
 }
 
-impl<K: Eq, V: Clone> Load<K, V> {
-    /// Waits for the end; gives the key back to a caller who has to look again, because the load
-    /// was not for this key, or came to nothing.
-    fn wait<'a>(&self, key: K) -> Result<Part<'a, K, V>, K> {
-        let mut state = self.lock();
-        let is_known = match &*state {
-            State::Running(own) if *own != key || self.thread == thread::current().id() => {
-                return Ok(Part::Alone(key));
-            }
-            State::Running(_) => true,
-            // It was for this key or for another of the same hash.
-            State::Storing | State::Ended(_) => false,
-        };
-        loop {
-            match &*state {
-                State::Ended(Outcome::Value(value)) if is_known => {
-                    return Ok(Part::Waited(value.clone()));
-                }
-                State::Ended(Outcome::Failed(error)) if is_known => {
-                    return Ok(Part::Failed(error.clone(), key));
-                }
-                State::Ended(_) => return Err(key),
-                State::Running(_) | State::Storing => {}
-            }
-            state = self.bell.wait(state).unwrap_or_else(PoisonError::into_inner);
-        }
+impl<V> Ticket<V> {
+    #[inline]
+    fn is_for<K>(&self, load: &Load<K, V>) -> bool {
+        load.hash == self.hash && load.id == self.id
     }
 }
 
-/// Runs a load; however it ends, those who wait go on.
-pub(super) struct Lead<'a, K, V> {
-    loads: &'a Loads<K, V>,
-    hash: u64,
-    load: Arc<Load<K, V>>,
+/// The keys of a set agree in the lowest and highest bits of their hashes, which `HashTable` uses.
+const fn mix(hash: u64) -> u64 {
+    hash.rotate_right(24)
 }
 
-impl<K: Eq, V: Clone> Lead<'_, K, V> {
-    /// Looks something up by the key.
-    pub(super) fn with_key<T>(&self, look: impl FnOnce(&K) -> Option<T>) -> Option<T> {
-        if let State::Running(key) = &*self.load.lock() { look(key) } else { None }
-    }
-
-    /// Has the value stored by `store`, which gets the key, and gives it to those who wait. `store`
-    /// asks under the lock of the key's set whether the key has not changed since the load began.
-    pub(super) fn finish(self, value: &V, store: impl FnOnce(K, &dyn Fn() -> bool)) {
-        let state = core::mem::replace(&mut *self.load.lock(), State::Storing);
-        if let State::Running(key) = state {
-            store(key, &|| self.is_valid(&self.loads.lock()));
-        }
-        self.forget();
-        // Nobody can join any more: without others nobody needs the value.
-        let waits = Arc::strong_count(&self.load) > 1;
-        self.end(if waits { Outcome::Value(value.clone()) } else { Outcome::Nothing });
-    }
-
-    /// Gives an error to those who wait.
-    pub(super) fn fail(&self, error: Arc<dyn Any + Send + Sync>) {
-        self.end(Outcome::Failed(error));
-    }
-}
-
-impl<K, V> Lead<'_, K, V> {
-    fn is_valid(&self, loads: &HashMap<u64, Arc<Load<K, V>>>) -> bool {
-        loads.get(&self.hash).is_some_and(|load| Arc::ptr_eq(load, &self.load))
-    }
-
-    /// Lets nobody join any more.
-    fn forget(&self) {
-        let mut loads = self.loads.lock();
-        if self.is_valid(&loads) {
-            loads.remove(&self.hash);
-        }
-    }
-
-    /// Forgets the load and wakes those who wait.
-    fn end(&self, outcome: Outcome<V>) {
-        self.forget();
-        let mut state = self.load.lock();
-        if !matches!(*state, State::Ended(_)) {
-            *state = State::Ended(outcome);
-            self.load.bell.notify_all();
-        }
-    }
-}
-
-impl<K, V> Drop for Lead<'_, K, V> {
-    fn drop(&mut self) {
-        self.end(Outcome::Nothing);
-        self.loads.count.0.fetch_sub(1, SeqCst);
-    }
-}
-
-/// Orders what the caller wrote before with what a load reads after it has begun. Where processors
-/// have locked instructions, the lock of the set and the count have done so already.
+/// Returns a number that no other living thread has; cheaper than `thread::current`.
 #[inline]
-fn order() {
-    if cfg!(not(any(target_arch = "x86", target_arch = "x86_64"))) {
-        core::sync::atomic::fence(SeqCst);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn who_waits_gets_the_outcome_of_the_load() {
-        let loads = Loads::<u32, u32>::new();
-        let Ok(Part::Lead(turn)) = loads.join(1, 7) else { panic!("nobody else loads") };
-        let outcomes = thread::scope(|scope| {
-            let others = [(); 3].map(|()| scope.spawn(|| loads.join(1, 7)));
-            // The table has one, we have one, and each who joins has one.
-            while Arc::strong_count(&turn.load) < 5 {
-                thread::yield_now();
-            }
-            turn.fail(Arc::new("down"));
-            others.map(thread::ScopedJoinHandle::join)
-        });
-        for outcome in outcomes {
-            let Ok(Ok(Part::Failed(error, 7))) = outcome else { panic!("an error and the key") };
-            assert_eq!(error.downcast_ref(), Some(&"down"));
-        }
-        assert!(matches!(loads.join(1, 7), Ok(Part::Lead(_))), "nothing is left");
-    }
+fn current_thread() -> usize {
+    thread_local!(static MARKER: u8 = const { 0 });
+    MARKER.with(|marker| core::ptr::from_ref(marker).addr())
 }

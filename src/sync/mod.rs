@@ -1,24 +1,26 @@
 //! A cache for threads: [`Cache`] is a handle that is cloned and used by `&self`.
-//!
-//! Its entries lie in sets of a dozen, each with a lock of its own (`set`), which a table finds by
-//! the key's hash (`table`). `ranks` says who leaves, `loads` that one caller loads a key for all,
-//! `sweeper` when dead entries are freed, `tasks` what the cache for async code needs.
+
+// Entries lie in sets of a dozen, each with its own lock (`set`), which `table` finds by the key's
+// hash. `inner` reads and removes entries, `insert` stores them, `ranks` chooses victims, `sweeper`
+// schedules expiration. `loads` lists the loads in flight of a set; `single_flight` begins and ends
+// them, for threads (`blocking`) and for the cache for async code (`tasks`).
 
 mod all;
+mod blocking;
 mod builder;
 mod bytes;
 mod cache;
 mod clock;
 mod inner;
+mod insert;
 mod limits;
 mod loaded;
 mod loads;
-mod padded;
-mod passing;
-mod primitives;
+pub(crate) mod primitives;
 mod ranks;
-mod room;
+mod removals;
 mod set;
+mod single_flight;
 mod slot;
 mod sweeper;
 mod table;
@@ -26,9 +28,11 @@ mod tags;
 mod tasks;
 
 pub use all::Iter;
+pub use blocking::Op;
+pub(crate) use blocking::unfailing;
 pub use builder::CacheBuilder;
 pub use cache::Cache;
-pub(crate) use cache::unfailing;
 pub use loaded::Loaded;
-pub(crate) use loads::Watch;
+pub(crate) use loads::{Kind, Ticket, Waiters};
+pub(crate) use single_flight::Lookup;
 pub(crate) use tasks::Aged;

@@ -2,12 +2,12 @@
 //! a test tries many schedules (`tests/sync_schedules.rs`).
 
 #[cfg(feature = "shuttle")]
-pub(super) use shuttle::{
+pub(crate) use shuttle::{
     sync::{Condvar, Mutex, MutexGuard, atomic},
-    thread,
+    thread, thread_local,
 };
 #[cfg(not(feature = "shuttle"))]
-pub(super) use std::{
+pub(crate) use std::{
     sync::{Condvar, Mutex, MutexGuard, atomic},
-    thread,
+    thread, thread_local,
 };

@@ -1,4 +1,5 @@
-//! Who leaves a set: the entry whose keeping brings the fewest hits for its room.
+//! Eviction in a set: the victim is the entry with the fewest expected hits per unit of time, and
+//! per unit of weight where weight is what the cache lacks.
 //!
 //! Each entry has a *mark* of one byte. The high half is its class: how often it was used, and how
 //! long the last gap between two uses was. The low half is its age since the last use, in 16 steps
@@ -58,15 +59,16 @@ pub(super) struct Marks {
     newest: u8,
     /// Counts misses.
     clock: u8,
+    /// The ghost that is replaced next: here it takes no room, among the ghosts a word.
+    pub(super) next_ghost: u8,
 }
 
 /// The keys that were evicted last, by 16 bits of their hashes, with their last marks.
 #[derive(Debug, Clone, Copy)]
 #[repr(C)]
 pub(super) struct Ghosts {
-    prints: [u16; GHOSTS],
+    fingerprints: [u16; GHOSTS],
     marks: [u8; GHOSTS],
-    next: u8,
 }
 
 /// An entry that may be evicted.
@@ -74,7 +76,7 @@ pub(super) struct Ghosts {
 pub(super) struct Victim {
     pub(super) way: usize,
     /// In the high byte the rank, in the next four bits what decides between equal ranks.
-    rank: u16,
+    pub(super) rank: u16,
 }
 
 impl Victim {
@@ -86,7 +88,7 @@ impl Victim {
 
     /// Whether an entry of another set may be worth clearly less.
     #[inline]
-    pub(super) const fn is_worthy(self) -> bool {
+    pub(super) const fn is_valuable(self) -> bool {
         self.rank >= LOW
     }
 
@@ -143,6 +145,20 @@ impl Marks {
         self.newest = way as u8;
     }
 
+    /// Returns the lowest quotient of rank and weight, with the place in its last four bits. An
+    /// empty place has [`i32::MAX`].
+    #[inline]
+    pub(super) fn least_weighted(&self, costs: &[u16; WAYS], ranks: &Ranks) -> i32 {
+        let score = |way: usize| {
+            let rank = ranks.by_mark[usize::from(self.by_way[way])].load(Relaxed);
+            if rank == u16::MAX { i32::MAX } else { score(rank, costs[way]) | i32::from(way as u8) }
+        };
+        let bonus = i32::from(ranks.bonus.load(Relaxed));
+        let newest = score(usize::from(self.newest) % WAYS);
+        let newest = if newest == i32::MAX { newest } else { newest - bonus };
+        (0..WAYS).map(score).fold(newest, i32::min)
+    }
+
     /// Returns the entry with the lowest rank; `None` if there is none.
     #[inline]
     pub(super) fn victim(&self, ranks: &Ranks) -> Option<Victim> {
@@ -165,28 +181,31 @@ impl Marks {
 
 impl Default for Marks {
     fn default() -> Self {
-        Self { by_way: [EMPTY; WAYS], hits: 0, hit_mark: 0, newest: 0, clock: 0 }
+        Self { by_way: [EMPTY; WAYS], hits: 0, hit_mark: 0, newest: 0, clock: 0, next_ghost: 0 }
     }
 }
 
 impl Default for Ghosts {
     fn default() -> Self {
-        Self { prints: [0; GHOSTS], marks: [0; GHOSTS], next: 0 }
+        Self { fingerprints: [0; GHOSTS], marks: [0; GHOSTS] }
     }
 }
 
 impl Ghosts {
-    /// Notes that the key with this `print` is new in a set of such `marks`; returns the mark that
-    /// its entry begins with.
+    /// Notes that the key with this `fingerprint` is new in a set of such `marks`; returns the mark
+    /// that its entry begins with.
     #[inline]
-    pub(super) fn welcome(&mut self, print: u16, marks: &mut Marks, ranks: &Ranks) -> u8 {
-        let print = print.max(1);
-        let is_sampled = ranks.is_sampled(print, marks.clock);
+    pub(super) fn note_miss(&mut self, fingerprint: u16, marks: &mut Marks, ranks: &Ranks) -> u8 {
+        let fingerprint = fingerprint.max(1);
+        let is_sampled = ranks.is_sampled(fingerprint, marks.clock);
         let mut mark = 0;
         // Compares all at once, then looks for the place only if there is one.
-        if self.prints.iter().fold(0, |found, &ghost| found | u16::from(ghost == print)) != 0 {
-            let ghost = self.prints.iter().position(|&ghost| ghost == print).unwrap_or(0);
-            self.prints[ghost] = 0;
+        if self.fingerprints.iter().fold(0, |found, &ghost| found | u16::from(ghost == fingerprint))
+            != 0
+        {
+            let ghost =
+                self.fingerprints.iter().position(|&ghost| ghost == fingerprint).unwrap_or(0);
+            self.fingerprints[ghost] = 0;
             mark = USED[usize::from(self.marks[ghost])];
             if is_sampled {
                 ranks.count_uses(self.marks[ghost], 1);
@@ -221,18 +240,18 @@ impl Ghosts {
         for &mark in &marks.by_way {
             ranks.count_entries(mark, 1);
         }
-        for (&mark, &print) in self.marks.iter().zip(&self.prints) {
-            ranks.count_entries(mark, u32::from(print != 0));
+        for (&mark, &fingerprint) in self.marks.iter().zip(&self.fingerprints) {
+            ranks.count_entries(mark, u32::from(fingerprint != 0));
         }
         add(&ranks.counts.passed, ranks.every.load(Relaxed).into());
     }
 
     /// Remembers an evicted key.
     #[inline]
-    pub(super) fn remember(&mut self, print: u16, mark: u8) {
-        let ghost = usize::from(self.next);
-        self.next = if ghost + 1 == GHOSTS { 0 } else { self.next + 1 };
-        self.prints[ghost] = print.max(1);
+    pub(super) fn remember(&mut self, fingerprint: u16, mark: u8, marks: &mut Marks) {
+        let ghost = usize::from(marks.next_ghost);
+        marks.next_ghost = if ghost + 1 == GHOSTS { 0 } else { marks.next_ghost + 1 };
+        self.fingerprints[ghost] = fingerprint.max(1);
         self.marks[ghost] = mark;
     }
 }
@@ -367,6 +386,19 @@ impl Ranks {
             self.by_mark[class * AGES + age].store(rank, Relaxed);
         }
     }
+}
+
+/// Returns the logarithm of a weight, in the steps of [`steps`].
+#[inline]
+pub(super) fn cost(weight: u64) -> u16 {
+    ((weight as f32).to_bits() >> 19) as u16
+}
+
+/// Divides a rank by a weight to the power of 3/4, which has as many hits as the power of 1 and
+/// serves more bytes. The last four bits are zero.
+#[inline]
+pub(super) fn score(rank: u16, cost: u16) -> i32 {
+    i32::from(rank) - i32::from(cost) * (256 * 3 / 4)
 }
 
 /// The logarithm of a rate, 16 steps for each doubling, 0 for 1/512 and less. Never 255: the place

@@ -1,7 +1,6 @@
 //! An entry as its set holds it.
 
 use core::num::NonZeroU64;
-use core::time::Duration;
 
 use crate::time::Instant;
 
@@ -28,9 +27,15 @@ const DEADLINE: u64 = !0 << 18;
 
 impl<K, V> Slot<K, V> {
     #[inline]
-    pub(super) fn new(print: u16, deadline: Instant, is_tagged: bool, key: K, value: V) -> Self {
+    pub(super) fn new(
+        fingerprint: u16,
+        deadline: Instant,
+        is_tagged: bool,
+        key: K,
+        value: V,
+    ) -> Self {
         let tagged = if is_tagged { TAGGED } else { 0 };
-        let bits = deadline.as_nanos() & DEADLINE | tagged | u64::from(print);
+        let bits = deadline.as_nanos() & DEADLINE | tagged | u64::from(fingerprint);
         Self { stamp: FULL | bits, key, value }
     }
 
@@ -40,7 +45,7 @@ impl<K, V> Slot<K, V> {
 
     /// Returns 16 bits of the key's hash.
     #[inline]
-    pub(super) fn print(&self) -> u16 {
+    pub(super) fn fingerprint(&self) -> u16 {
         self.stamp.get() as u16
     }
 
@@ -58,9 +63,18 @@ impl<K, V> Slot<K, V> {
 }
 
 /// What only some caches keep of an entry.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Copy)]
 pub(super) struct Extra {
     pub(super) weight: u64,
-    /// The lifetime that begins anew with each use.
-    pub(super) ttl: Duration,
+    /// The time to live in nanoseconds.
+    pub(super) ttl: u64,
+    /// When that ends. With a time to idle the slot's deadline may be earlier.
+    pub(super) ttl_end: Instant,
+}
+
+impl Default for Extra {
+    #[inline]
+    fn default() -> Self {
+        Self { weight: 0, ttl: 0, ttl_end: Instant::NEVER }
+    }
 }

@@ -1,7 +1,10 @@
-//! When the memory of dead entries is freed.
+//! Schedules the removal of expired entries.
 //!
-//! An insert frees the dead of its own set. Once a millisecond at most, one insert also looks at
-//! the next few sets, so that a cache in use holds the dead no longer than a pass takes.
+//! An insert removes those of its own set. Besides, each millisecond makes one step due, in which a
+//! read or a write looks at the next few sets. After a pause each call makes one of the missed
+//! steps, until all sets are done.
+
+use core::ops::Range;
 
 use crate::time::Instant;
 
@@ -17,14 +20,14 @@ pub(super) struct Sweeper {
     noted: AtomicU64,
     /// Whether such a pass is under way.
     has_pass: AtomicBool,
-    /// When the next step may come.
+    /// When the next step is due; never while one runs.
     next: AtomicU64,
     /// The number of the set that it begins with.
     cursor: AtomicUsize,
 }
 
 /// Sets that one step looks at.
-pub(super) const SETS: usize = 64;
+const SETS: usize = 64;
 
 /// Nanoseconds between two steps.
 const PAUSE: u64 = 1_000_000;
@@ -67,17 +70,34 @@ impl Sweeper {
         Some(Pass(self))
     }
 
-    /// Returns the first set of a step if one is due at `now` and nobody else makes it.
+    /// Whether entries may have expired at `now`, and a step is due.
     #[inline]
-    pub(super) fn step(&self, now: Instant) -> Option<usize> {
-        let now = now.as_nanos();
-        if self.earliest.load(Relaxed) > now {
-            return None;
-        }
-        let next = self.next.load(Relaxed);
-        let is_mine =
-            next <= now && self.next.compare_exchange(next, now + PAUSE, Relaxed, Relaxed).is_ok();
-        is_mine.then(|| self.cursor.fetch_add(SETS, Relaxed))
+    pub(super) fn is_due(&self, now: Instant) -> bool {
+        self.earliest.load(Relaxed).max(self.next.load(Relaxed)) <= now.as_nanos()
+    }
+
+    /// Begins a step in a table of so many sets, unless another thread has.
+    pub(super) fn begin_step(&self, now: Instant, sets: usize) -> Option<Step<'_>> {
+        let claim = |due| (due <= now.as_nanos()).then_some(u64::MAX);
+        let due = self.next.fetch_update(Relaxed, Relaxed, claim).ok()?;
+        let missed_most = ((sets - 1) / SETS) as u64 * PAUSE;
+        let next = due.max(now.as_nanos().saturating_sub(missed_most)).saturating_add(PAUSE);
+        let first = self.cursor.fetch_add(SETS, Relaxed) % sets;
+        Some(Step { sweeper: self, next, sets: first..first + SETS.min(sets) })
+    }
+}
+
+/// A step. No other begins until it is dropped, so a listener that uses the cache does not recurse.
+pub(super) struct Step<'a> {
+    sweeper: &'a Sweeper,
+    next: u64,
+    /// The numbers of the sets to look at.
+    pub(super) sets: Range<usize>,
+}
+
+impl Drop for Step<'_> {
+    fn drop(&mut self) {
+        self.sweeper.next.store(self.next, Relaxed);
     }
 }
 

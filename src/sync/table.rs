@@ -32,26 +32,24 @@ pub(super) struct Place {
 }
 
 /// A lock with its set, in cache lines of its own.
-#[derive(Debug)]
 #[repr(align(64))]
-struct Shelf<K, V>(Mutex<Set<K, V>>);
+struct AlignedSet<K, V>(Mutex<Set<K, V>>);
 
 /// The sets of a row. They take memory when the first of them is asked for.
-type Row<K, V> = OnceLock<Box<[Shelf<K, V>]>>;
+type Row<K, V> = OnceLock<Box<[AlignedSet<K, V>]>>;
 
 /// All rows that the table has grown by at once.
 type Segment<K, V> = Box<[Row<K, V>]>;
 
 /// Sets by hash.
-#[derive(Debug)]
 pub(super) struct Table<K, V> {
     /// How many sets a row has.
     columns: usize,
     pub(super) ranks: Ranks,
     /// How many bits of a hash choose the row.
     depth: AtomicU32,
-    /// So many entries and more want more sets.
-    roomy: AtomicUsize,
+    /// With more entries than this the table grows.
+    grow_above: AtomicUsize,
     /// The first row, then the second, the next two, the next four...
     segments: [OnceLock<Segment<K, V>>; DEPTH_MAX as usize + 1],
     /// How many walks are under way: the table does not grow meanwhile.
@@ -59,12 +57,12 @@ pub(super) struct Table<K, V> {
 }
 
 /// A set that is locked, and where it is.
-pub(super) struct Held<'a, K, V> {
+pub(super) struct SetGuard<'a, K, V> {
     set: MutexGuard<'a, Set<K, V>>,
     pub(super) place: Place,
 }
 
-impl<K, V> Deref for Held<'_, K, V> {
+impl<K, V> Deref for SetGuard<'_, K, V> {
     type Target = Set<K, V>;
 
     #[inline]
@@ -73,7 +71,7 @@ impl<K, V> Deref for Held<'_, K, V> {
     }
 }
 
-impl<K, V> DerefMut for Held<'_, K, V> {
+impl<K, V> DerefMut for SetGuard<'_, K, V> {
     #[inline]
     fn deref_mut(&mut self) -> &mut Set<K, V> {
         &mut self.set
@@ -95,7 +93,7 @@ impl<K, V> Table<K, V> {
             columns,
             ranks: Ranks::new(),
             depth: AtomicU32::new(depth),
-            roomy: AtomicUsize::new((columns << depth) * FAIR),
+            grow_above: AtomicUsize::new((columns << depth) * FAIR),
             segments: [const { OnceLock::new() }; DEPTH_MAX as usize + 1],
             walks: Mutex::new(0),
         };
@@ -110,8 +108,8 @@ impl<K, V> Table<K, V> {
 
     /// Returns the sets of a row, which all have this depth.
     #[cold]
-    fn row(&self, depth: u8) -> Box<[Shelf<K, V>]> {
-        (0..self.columns).map(|_| Shelf(Mutex::new(Set::new(depth)))).collect()
+    fn row(&self, depth: u8) -> Box<[AlignedSet<K, V>]> {
+        (0..self.columns).map(|_| AlignedSet(Mutex::new(Set::new(depth)))).collect()
     }
 
     /// Returns how many sets there are.
@@ -132,17 +130,17 @@ impl<K, V> Table<K, V> {
     }
 
     /// Locks the set of this number, counted round; `None` if it is closed.
-    pub(super) fn hold_numbered(&self, number: usize) -> Option<Held<'_, K, V>> {
+    pub(super) fn lock_nth(&self, number: usize) -> Option<SetGuard<'_, K, V>> {
         let number = number % self.sets();
         let place = Place { column: number % self.columns, row: number / self.columns };
         self.row_at(place.row).get()?;
-        Some(self.hold(place)).filter(|set| set.depth != CLOSED)
+        Some(self.lock_at(place)).filter(|set| set.depth != CLOSED)
     }
 
     /// Shows all sets, one at a time.
     pub(super) fn each(&self, mut see: impl FnMut(&mut Set<K, V>)) {
         for number in 0..self.sets() {
-            if let Some(mut set) = self.hold_numbered(number) {
+            if let Some(mut set) = self.lock_nth(number) {
                 see(&mut set);
             }
         }
@@ -164,26 +162,26 @@ impl<K, V> Table<K, V> {
         &rows[row - (1 << segment >> 1)]
     }
 
-    /// Returns the shelf at `place`.
+    /// Returns the lock of the set at `place`.
     #[inline]
-    fn shelf(&self, Place { column, row }: Place) -> &Mutex<Set<K, V>> {
+    fn mutex(&self, Place { column, row }: Place) -> &Mutex<Set<K, V>> {
         &self.row_at(row).get_or_init(|| self.row(CLOSED))[column].0
     }
 
     #[inline]
-    fn hold(&self, place: Place) -> Held<'_, K, V> {
-        let set = self.shelf(place).lock().unwrap_or_else(PoisonError::into_inner);
-        Held { set, place }
+    fn lock_at(&self, place: Place) -> SetGuard<'_, K, V> {
+        let set = self.mutex(place).lock().unwrap_or_else(PoisonError::into_inner);
+        SetGuard { set, place }
     }
 
     /// Locks the set of `hash`; `hash_of` says the hashes of keys that have to move.
     #[inline]
-    pub(super) fn lock(&self, hash: u64, hash_of: impl Fn(&K) -> u64) -> Held<'_, K, V> {
+    pub(super) fn lock(&self, hash: u64, hash_of: impl Fn(&K) -> u64) -> SetGuard<'_, K, V> {
         let column = self.column(hash);
         loop {
             let depth = self.depth.load(Acquire);
             let row = hash as usize & ((1 << depth) - 1);
-            let set = self.hold(Place { column, row });
+            let set = self.lock_at(Place { column, row });
             // A deeper one was split after we read the depth: the key may be in another.
             if u32::from(set.depth) <= depth {
                 return set;
@@ -201,7 +199,7 @@ impl<K, V> Table<K, V> {
         let bit = row.ilog2();
         let above = Place { column, row: row ^ 1 << bit };
         loop {
-            let mut set = self.hold(above);
+            let mut set = self.lock_at(above);
             if set.depth == CLOSED {
                 drop(set);
                 self.open(column, above.row, hash_of);
@@ -215,34 +213,34 @@ impl<K, V> Table<K, V> {
     }
 
     /// Gives the entries of `set` whose next bit is set to the set that is theirs.
-    fn split(&self, set: &mut Held<'_, K, V>, hash_of: &impl Fn(&K) -> u64) {
+    fn split(&self, set: &mut SetGuard<'_, K, V>, hash_of: &impl Fn(&K) -> u64) {
         let bit = 1_usize << set.depth;
         // Hashing is the user's code: all of it comes before anything moves.
         let hashes: Vec<u64> = set.slots().map(|slot| hash_of(&slot.key)).collect();
-        let mut other = self.hold(Place { row: set.place.row | bit, ..set.place });
+        let mut other = self.lock_at(Place { row: set.place.row | bit, ..set.place });
         set.split(&mut other, &hashes, bit as u64, &self.ranks);
         set.depth += 1;
         other.depth = set.depth;
     }
 
     /// Locks the next set of the same row, if it is open and nobody holds it.
-    pub(super) fn try_next(&self, Place { column, row }: Place) -> Option<Held<'_, K, V>> {
+    pub(super) fn try_next(&self, Place { column, row }: Place) -> Option<SetGuard<'_, K, V>> {
         let next = Place { column: if column + 1 < self.columns { column + 1 } else { 0 }, row };
         if next.column == column {
             return None;
         }
-        let set = match self.shelf(next).try_lock() {
+        let set = match self.mutex(next).try_lock() {
             Ok(set) => set,
             Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
             Err(TryLockError::WouldBlock) => return None,
         };
-        (set.depth != CLOSED).then_some(Held { set, place: next })
+        (set.depth != CLOSED).then_some(SetGuard { set, place: next })
     }
 
     /// Adds sets if there are too few for so many entries, unless somebody walks over them.
     #[inline]
-    pub(super) fn make_room(&self, entries: usize) {
-        if entries > self.roomy.load(Relaxed) {
+    pub(super) fn reserve(&self, entries: usize) {
+        if entries > self.grow_above.load(Relaxed) {
             self.grow(entries);
         }
     }
@@ -251,12 +249,12 @@ impl<K, V> Table<K, V> {
     fn grow(&self, entries: usize) {
         let Ok(walks) = self.walks.try_lock() else { return };
         let depth = self.depth.load(Relaxed);
-        if *walks > 0 || depth == DEPTH_MAX || entries <= self.roomy.load(Relaxed) {
+        if *walks > 0 || depth == DEPTH_MAX || entries <= self.grow_above.load(Relaxed) {
             return;
         }
         self.segments[depth as usize + 1].get_or_init(|| segment_of(depth + 1));
         self.depth.store(depth + 1, Release);
-        self.roomy.store((self.columns << (depth + 1)) * FAIR, Relaxed);
+        self.grow_above.store((self.columns << (depth + 1)) * FAIR, Relaxed);
     }
 
     /// Begins a walk over all sets.
@@ -275,13 +273,13 @@ pub(super) struct Walk<'a, K, V> {
 
 impl<'a, K, V> Walk<'a, K, V> {
     /// Returns the next set that has entries of its own.
-    pub(super) fn next(&mut self, hash_of: &impl Fn(&K) -> u64) -> Option<Held<'a, K, V>> {
+    pub(super) fn next(&mut self, hash_of: &impl Fn(&K) -> u64) -> Option<SetGuard<'a, K, V>> {
         let Self { table, .. } = *self;
         while self.next < self.sets {
             self.next += 1;
             // The entries of a closed set have not left the one above, which splits before it is
             // returned: so this one has none.
-            let Some(mut set) = table.hold_numbered(self.next - 1) else { continue };
+            let Some(mut set) = table.lock_nth(self.next - 1) else { continue };
             while u32::from(set.depth) < table.depth.load(Relaxed) && !set.is_empty() {
                 table.split(&mut set, hash_of);
             }

@@ -19,7 +19,7 @@ use super::primitives::{Mutex, MutexGuard};
 pub(super) struct Tags {
     index: Mutex<Index>,
     /// How many tags were invalidated.
-    turn: AtomicU64,
+    epoch: AtomicU64,
 }
 
 #[derive(Debug, Default)]
@@ -28,16 +28,16 @@ pub(super) struct Index {
     tags: HashMap<u64, Vec<Box<str>>>,
     /// So many keys and more are worth a look at which of them are still there.
     limit: usize,
-    /// The turns at which tags were invalidated last. Some tags share a place: then a load may be
+    /// The epochs at which tags were invalidated last. Some tags share a place: then a load may be
     /// forgotten for another's sake.
-    turns: Vec<u64>,
+    epochs: Vec<u64>,
 }
 
 /// Fewer keys are not worth a look.
 const FEW: usize = 1024;
 
-/// The places of [`Index::turns`].
-const TURNS: usize = 1024;
+/// The places of [`Index::epochs`].
+const EPOCHS: usize = 1024;
 
 impl Tags {
     /// Locks the tags: they are locked before sets.
@@ -46,16 +46,17 @@ impl Tags {
     }
 
     /// Returns the moment at which a load begins, for [`Index::is_newer`].
-    pub(super) fn turn(&self) -> u64 {
-        self.turn.load(Acquire)
+    #[inline]
+    pub(super) fn epoch(&self) -> u64 {
+        self.epoch.load(Acquire)
     }
 
     /// Forgets a tag and returns the hashes of the keys that had it. Loads that began before do not
     /// bring it back.
     pub(super) fn invalidate(&self, index: &mut Index, tag: &str) -> Vec<u64> {
         let place = index.place(tag);
-        index.turns.resize(TURNS, 0);
-        index.turns[place] = self.turn.fetch_add(1, Release) + 1;
+        index.epochs.resize(EPOCHS, 0);
+        index.epochs[place] = self.epoch.fetch_add(1, Release) + 1;
         index.take(tag)
     }
 }
@@ -77,14 +78,14 @@ impl Index {
         self.tags.entry(hash).or_default().extend(tags.iter().map(|&tag| Box::from(tag)));
     }
 
-    /// Whether none of `tags` was invalidated after the `turn` at which their load began.
-    pub(super) fn is_newer(&self, turn: u64, tags: &[&str]) -> bool {
-        let last = |tag: &&str| self.turns.get(self.place(tag)).copied().unwrap_or(0);
-        tags.iter().all(|tag| last(tag) <= turn)
+    /// Whether none of `tags` was invalidated after the `epoch` at which their load began.
+    pub(super) fn is_newer(&self, epoch: u64, tags: &[&str]) -> bool {
+        let last = |tag: &&str| self.epochs.get(self.place(tag)).copied().unwrap_or(0);
+        tags.iter().all(|tag| last(tag) <= epoch)
     }
 
     fn place(&self, tag: &str) -> usize {
-        self.hashes.hasher().hash_one(tag) as usize % TURNS
+        self.hashes.hasher().hash_one(tag) as usize % EPOCHS
     }
 
     fn forget(&mut self, hash: u64) {

@@ -1,4 +1,4 @@
-//! What the cache for async code needs: entries that died lately, and loads whose callers do not
+//! The calls that the cache for async code needs: stale entries, and loads whose callers do not
 //! block a thread.
 
 use core::borrow::Borrow;
@@ -6,14 +6,16 @@ use core::hash::{BuildHasher, Hash};
 use core::time::Duration;
 
 use super::cache::Cache;
-use super::inner::print;
+use super::clock::FOREVER;
+use super::inner::fingerprint;
 use super::loaded::Loaded;
-use super::loads::Watch;
+use super::loads::{Kind, Ticket, Waiters, Waiting};
+use super::single_flight::Lookup;
 
 /// A value, and how old it is.
 pub(crate) struct Aged<V> {
     pub(crate) value: V,
-    /// For how long it is still fresh: zero if it is stale.
+    /// What remains of its time to live: zero if it is stale.
     pub(crate) left: Duration,
     /// The lifetime that it was given, if the cache keeps those.
     pub(crate) ttl: Duration,
@@ -24,6 +26,7 @@ type IsDue<'a, V> = &'a dyn Fn(&Aged<V>) -> bool;
 
 impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
     /// Returns the hash by which entries and loads of `key` are found.
+    #[inline]
     pub(crate) fn hash<Q: Hash + ?Sized>(&self, key: &Q) -> u64 {
         self.0.hash(key)
     }
@@ -40,6 +43,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         K: Borrow<Q>,
         Q: Hash + Eq + ?Sized,
     {
+        self.0.sweep_if_due(self.0.recent());
         self.aged(key, window, Some(&is_due))
     }
 
@@ -60,21 +64,24 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         let (hash, now) = (self.0.hash(key), self.0.time.now());
         let mut set = self.0.lock(hash);
         let deadline = |way| set.slot(way).map(|slot| (way, slot.deadline()));
-        let found = set.find(print(hash), key).and_then(deadline);
+        let found = set.find(fingerprint(hash), key).and_then(deadline);
         let Some((mut way, deadline)) = found.filter(|(_, deadline)| *deadline + window > now)
         else {
             set.counts().misses += u64::from(is_due.is_some());
             return None;
         };
-        let left = deadline.saturating_since(now);
         if is_due.is_some() {
             way = set.hit(way, &self.0.table.ranks);
         }
-        let ttl = set.extra(way).ttl;
+        let (extra, is_fresh) = (set.extra(way), deadline > now);
+        let end = if is_fresh && self.0.time_to_idle != FOREVER { extra.ttl_end } else { deadline };
+        let left = end.saturating_since(now);
+        let ttl =
+            if extra.ttl == FOREVER { Duration::MAX } else { Duration::from_nanos(extra.ttl) };
         let aged = set.slot(way).map(|slot| Aged { value: slot.value.clone(), left, ttl })?;
-        // What is to be loaded anew keeps its deadline, by which the load sees that it is due.
-        if self.0.sliding && !left.is_zero() && is_due.is_some_and(|is_due| !is_due(&aged)) {
-            self.0.slide(&mut set, way);
+        if is_fresh && let Some(is_due) = is_due {
+            // What is to be loaded anew keeps its time to live, by which the load sees that.
+            self.0.renew(&mut set, way, self.0.sliding && !is_due(&aged), now);
         }
         Some(aged)
     }
@@ -89,43 +96,82 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         count
     }
 
-    /// Begins a load whose value is stored unless the key changes before.
-    pub(crate) fn watch(&self, hash: u64) -> Watched<K, V, S> {
-        let watch = self.0.loads.watch(hash);
-        Watched { cache: self.clone(), hash, watch, turn: self.0.tags.turn() }
+    /// As [`Cache::get`]; after a miss as [`Cache::join`], under the same lock.
+    #[inline]
+    pub(crate) fn get_or_join<Q: Eq + ?Sized, T: Borrow<Q>>(
+        &self,
+        hash: u64,
+        key: T,
+        own: impl FnOnce(T) -> K,
+        kind: Kind,
+        new_waiters: impl FnOnce() -> Waiters,
+    ) -> Lookup<V, T>
+    where
+        K: Borrow<Q>,
+    {
+        match self.0.get(hash, key.borrow()) {
+            Ok(value) => Lookup::Hit(value),
+            Err(set) => self.0.join(set, (hash, key), own, kind, |all| tasks(all, new_waiters)),
+        }
     }
 
-    /// Whether the load of `watch` is under way and its key has not changed.
-    pub(crate) fn is_unchanged(&self, hash: u64, watch: &Watch) -> bool {
-        self.0.loads.is_unchanged(hash, watch)
+    /// Joins the load of a key, or begins one. Both closures run under the lock of the set.
+    pub(crate) fn join<Q: Eq + ?Sized, T: Borrow<Q>>(
+        &self,
+        hash: u64,
+        key: T,
+        own: impl FnOnce(T) -> K,
+        kind: Kind,
+        new_waiters: impl FnOnce() -> Waiters,
+    ) -> Lookup<V, T>
+    where
+        K: Borrow<Q>,
+    {
+        self.0.join(self.0.lock(hash), (hash, key), own, kind, |all| tasks(all, new_waiters))
     }
 }
 
-/// A load under way. It ends when this is dropped.
-pub(crate) struct Watched<K, V, S> {
-    cache: Cache<K, V, S>,
-    hash: u64,
-    watch: Watch,
-    turn: u64,
-}
+impl<K: Hash + Eq, V, S: BuildHasher> Cache<K, V, S> {
+    /// Returns what the waiters of a registered load share.
+    pub(crate) fn waiters(&self, ticket: &Ticket<V>, new: impl FnOnce() -> Waiters) -> Waiters {
+        match self.0.lock(ticket.hash).loads.get(ticket) {
+            Some(load) => tasks(&mut load.waiting, new),
+            None => unreachable!("the load is registered"),
+        }
+    }
 
-impl<K, V, S> Watched<K, V, S> {
-    /// Returns what [`Cache::is_unchanged`] knows the load by.
-    pub(crate) fn watch(&self) -> Watch {
-        self.watch.clone()
+    /// Whether the key of a load was written since it began.
+    pub(crate) fn is_void(&self, ticket: &Ticket<V>) -> bool {
+        self.0.lock(ticket.hash).loads.get(ticket).is_none_or(|load| load.is_void)
+    }
+
+    /// Stores the result of a load; false if it is void.
+    #[inline]
+    pub(crate) fn store(&self, ticket: &mut Ticket<V>, loaded: Loaded<V>) -> bool {
+        self.0.store(ticket, loaded)
+    }
+
+    /// Removes the entry of a compute; false if that is void.
+    pub(crate) fn remove_for(&self, ticket: &mut Ticket<V>) -> bool {
+        self.0.remove_for(ticket)
+    }
+
+    /// Ends a load. The first call returns what its waiters share, if there are any.
+    #[inline]
+    pub(crate) fn end(&self, ticket: &mut Ticket<V>) -> Option<Waiters> {
+        self.0.unregister(ticket);
+        match ticket.waiting.take()? {
+            Waiting::Tasks(waiters) => Some(waiters),
+            Waiting::Threads(_) => None,
+        }
     }
 }
 
-impl<K: Hash + Eq, V: Clone, S: BuildHasher> Watched<K, V, S> {
-    /// Holds what was loaded unless the key has changed since the load began.
-    pub(crate) fn store(&self, key: K, loaded: Loaded<V>) {
-        let is_valid = || self.cache.is_unchanged(self.hash, &self.watch);
-        self.cache.put_loaded((self.hash, key), loaded, Some((self.turn, &is_valid)));
-    }
-}
-
-impl<K, V, S> Drop for Watched<K, V, S> {
-    fn drop(&mut self) {
-        self.cache.0.loads.unwatch(self.hash, &self.watch);
+/// Returns what the waiters of a load share, which the first of them makes.
+#[cold]
+fn tasks<V>(waiting: &mut Option<Waiting<V>>, new: impl FnOnce() -> Waiters) -> Waiters {
+    match waiting.get_or_insert_with(|| Waiting::Tasks(new())) {
+        Waiting::Tasks(waiters) => waiters.clone(),
+        Waiting::Threads(_) => unreachable!("tasks join tasks"),
     }
 }

@@ -1,0 +1,277 @@
+//! The calls that run a closure for a key, and block the thread while another runs one.
+
+use alloc::borrow::ToOwned;
+use alloc::sync::Arc;
+use core::borrow::Borrow;
+use core::convert::{Infallible, identity};
+use core::hash::{BuildHasher, Hash};
+use std::sync::PoisonError;
+
+use super::cache::Cache;
+use super::inner::Inner;
+use super::loaded::Loaded;
+use super::loads::{Kind, Outcome, Signal, Ticket, Waiting};
+use super::primitives::{Condvar, Mutex};
+use super::single_flight::Lookup;
+
+/// What a compute does to its entry.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Op<V> {
+    /// Stores this value, as an insert does.
+    Put(V),
+    /// Removes the entry.
+    Remove,
+    /// Leaves the entry as it is.
+    Nop,
+}
+
+impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
+    /// Returns the value of `key`, or makes it by `load` and holds it for the default lifetime. Of
+    /// callers that miss a key at once one runs its loader and the others wait for it.
+    ///
+    /// What is inserted or removed for the key meanwhile holds: the loaded value is returned then,
+    /// not stored. If `load` panics, the next caller runs its own.
+    ///
+    /// ```
+    /// let cache = tidecache::sync::Cache::new(100);
+    /// assert_eq!(cache.get_or_insert_with(7, || "seven".to_string()), "seven");
+    /// assert_eq!(cache.get_or_insert_with(7, || unreachable!()), "seven");
+    /// ```
+    pub fn get_or_insert_with(&self, key: K, load: impl FnOnce() -> V) -> V {
+        unfailing(self.try_get_or_insert_with(key, || Ok(load())))
+    }
+
+    /// As [`Cache::get_or_insert_with`], for a loader that may fail.
+    ///
+    /// # Errors
+    ///
+    /// What the loader returns; nothing is stored then. All who wait for it get the same error, so
+    /// that an outage is not asked about once for each of them.
+    pub fn try_get_or_insert_with<E: Send + Sync + 'static>(
+        &self,
+        key: K,
+        load: impl FnOnce() -> Result<V, E>,
+    ) -> Result<V, Arc<E>> {
+        self.load::<K, K, E>(key, identity, || load().map(Loaded::new))
+    }
+
+    /// As [`Cache::get_or_insert_with`], with a borrowed key, which is cloned for a load alone.
+    ///
+    /// ```
+    /// let cache = tidecache::sync::Cache::<String, String>::new(100);
+    /// assert_eq!(cache.get_or_load("/", || "front".into()), "front");
+    /// ```
+    pub fn get_or_load<Q>(&self, key: &Q, load: impl FnOnce() -> V) -> V
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
+    {
+        unfailing(self.try_get_or_load(key, || Ok(load())))
+    }
+
+    /// As [`Cache::get_or_load`], for a loader that may fail.
+    ///
+    /// # Errors
+    ///
+    /// As [`Cache::try_get_or_insert_with`].
+    pub fn try_get_or_load<Q, E>(
+        &self,
+        key: &Q,
+        load: impl FnOnce() -> Result<V, E>,
+    ) -> Result<V, Arc<E>>
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
+        E: Send + Sync + 'static,
+    {
+        self.try_get_or_load_entry(key, || load().map(Loaded::new))
+    }
+
+    /// As [`Cache::get_or_load`], for a loader that also says the lifetime and the tags of its
+    /// value.
+    ///
+    /// ```
+    /// use std::time::Duration;
+    /// use tidecache::sync::{Cache, Loaded};
+    ///
+    /// let cache = Cache::<String, String>::new(100);
+    /// let load = || Loaded::new("none".into()).ttl(Duration::from_secs(5));
+    /// assert_eq!(cache.get_or_load_entry("/news", load), "none");
+    /// ```
+    pub fn get_or_load_entry<Q>(&self, key: &Q, load: impl FnOnce() -> Loaded<V>) -> V
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
+    {
+        unfailing(self.try_get_or_load_entry(key, || Ok(load())))
+    }
+
+    /// As [`Cache::get_or_load_entry`], for a loader that may fail.
+    ///
+    /// # Errors
+    ///
+    /// As [`Cache::try_get_or_insert_with`].
+    pub fn try_get_or_load_entry<Q, E>(
+        &self,
+        key: &Q,
+        load: impl FnOnce() -> Result<Loaded<V>, E>,
+    ) -> Result<V, Arc<E>>
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
+        E: Send + Sync + 'static,
+    {
+        self.load::<Q, &Q, E>(key, Q::to_owned, load)
+    }
+
+    /// Reads and changes the entry of `key` atomically, and returns its new value.
+    ///
+    /// Computes of one key run one after the other. `change` runs without a lock and may use the
+    /// cache. If another thread inserts or removes the key meanwhile, it runs again with the value
+    /// that is there then. If it panics, the entry stays as it was.
+    ///
+    /// ```
+    /// use tidecache::sync::{Cache, Op};
+    ///
+    /// let visits = Cache::new(100);
+    /// let count = |old: Option<u32>| Op::Put(old.unwrap_or(0) + 1);
+    /// assert_eq!(visits.compute("/", count), Some(1));
+    /// assert_eq!(visits.compute("/", count), Some(2));
+    /// assert_eq!(visits.compute("/", |_| Op::Remove), None);
+    /// ```
+    pub fn compute(&self, mut key: K, mut change: impl FnMut(Option<V>) -> Op<V>) -> Option<V> {
+        let (inner, hash) = (&*self.0, self.0.hash(&key));
+        let mut leader = loop {
+            let set = inner.lock(hash);
+            match inner.join::<K, K, _>(set, (hash, key), identity, Kind::Compute, Signal::of) {
+                Lookup::Leader(ticket) => break Leader { inner, ticket },
+                Lookup::Waiter { waiters, key: same, .. } => (key, _) = (same, waiters.wait()),
+                Lookup::Hit(_) => unreachable!("a join reads no entry"),
+            }
+        };
+        loop {
+            let old = inner.restart(&leader.ticket);
+            let (is_done, new) = match change(old.clone()) {
+                Op::Put(new) => {
+                    (inner.store(&mut leader.ticket, Loaded::new(new.clone())), Some(new))
+                }
+                Op::Remove => (inner.remove_for(&mut leader.ticket), None),
+                Op::Nop => (true, old),
+            };
+            if is_done {
+                return new;
+            }
+        }
+    }
+
+    /// Returns the value of a key, which `own` turns into a `K` if it has to be loaded.
+    #[inline]
+    fn load<Q, T, E>(
+        &self,
+        mut key: T,
+        own: impl Fn(T) -> K,
+        load: impl FnOnce() -> Result<Loaded<V>, E>,
+    ) -> Result<V, Arc<E>>
+    where
+        K: Borrow<Q>,
+        T: Borrow<Q>,
+        Q: Hash + Eq + ?Sized,
+        E: Send + Sync + 'static,
+    {
+        let (inner, hash) = (&*self.0, self.0.hash(key.borrow()));
+        loop {
+            let set = match inner.get(hash, key.borrow()) {
+                Ok(value) => return Ok(value),
+                Err(set) => set,
+            };
+            match inner.join(set, (hash, key), &own, Kind::Load, Signal::of) {
+                Lookup::Hit(value) => return Ok(value),
+                Lookup::Leader(ticket) => return Leader { inner, ticket }.run(load),
+                Lookup::Waiter { waiters, is_same_key, key: same } => {
+                    key = same;
+                    match waiters.wait() {
+                        Outcome::Value(value) if is_same_key => return Ok(value),
+                        // An error of another type is that of another call: this one loads itself.
+                        Outcome::Failed(error) if is_same_key => {
+                            if let Ok(error) = error.downcast() {
+                                return Err(error);
+                            }
+                        }
+                        _ => {}
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Returns the value of a load that cannot fail.
+pub(crate) fn unfailing<V>(loaded: Result<V, Arc<Infallible>>) -> V {
+    loaded.unwrap_or_else(|never| match *never {})
+}
+
+/// The caller who runs a load or a compute. However that ends, the waiters wake.
+struct Leader<'a, K: Hash + Eq, V, S: BuildHasher> {
+    inner: &'a Inner<K, V, S>,
+    ticket: Ticket<V>,
+}
+
+impl<K: Hash + Eq, V: Clone, S: BuildHasher> Leader<'_, K, V, S> {
+    #[inline]
+    fn run<E: Send + Sync + 'static>(
+        mut self,
+        load: impl FnOnce() -> Result<Loaded<V>, E>,
+    ) -> Result<V, Arc<E>> {
+        let result = load().map_err(Arc::new).map(|loaded| {
+            let value = loaded.value.clone();
+            self.inner.store(&mut self.ticket, loaded);
+            value
+        });
+        self.inner.unregister(&mut self.ticket);
+        if let Some(Waiting::Threads(signal)) = &self.ticket.waiting {
+            signal.send(result.clone().map_or_else(|error| Outcome::Failed(error), Outcome::Value));
+            self.ticket.waiting = None;
+        }
+        result
+    }
+}
+
+impl<K: Hash + Eq, V, S: BuildHasher> Drop for Leader<'_, K, V, S> {
+    #[inline]
+    fn drop(&mut self) {
+        self.inner.unregister(&mut self.ticket);
+        if let Some(Waiting::Threads(signal)) = &self.ticket.waiting {
+            signal.send(Outcome::Retry);
+        }
+    }
+}
+
+impl<V> Signal<V> {
+    /// Returns the signal of a load, which the first waiter makes.
+    #[cold]
+    fn of(waiting: &mut Option<Waiting<V>>) -> Arc<Self> {
+        let new = || Self { outcome: Mutex::new(Outcome::Pending), ended: Condvar::new() };
+        match waiting.get_or_insert_with(|| Waiting::Threads(Arc::new(new()))) {
+            Waiting::Threads(signal) => signal.clone(),
+            Waiting::Tasks(_) => unreachable!("threads join threads"),
+        }
+    }
+
+    #[cold]
+    fn send(&self, outcome: Outcome<V>) {
+        *self.outcome.lock().unwrap_or_else(PoisonError::into_inner) = outcome;
+        self.ended.notify_all();
+    }
+
+    #[cold]
+    fn wait(&self) -> Outcome<V>
+    where
+        V: Clone,
+    {
+        let mut outcome = self.outcome.lock().unwrap_or_else(PoisonError::into_inner);
+        while matches!(*outcome, Outcome::Pending) {
+            outcome = self.ended.wait(outcome).unwrap_or_else(PoisonError::into_inner);
+        }
+        outcome.clone()
+    }
+}
