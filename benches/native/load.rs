@@ -71,3 +71,20 @@ fn sums(count: u64) -> Vec<f64> {
     };
     (1..=count).map(add).collect()
 }
+
+/// Scrambles a number: the finaliser of splitmix64.
+pub(crate) fn mix(number: u64) -> u64 {
+    let mixed = (number ^ number >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
+    mixed ^ mixed >> 31
+}
+
+/// Returns a number from 0 to 1 that is always the same for one `seed`.
+pub(crate) fn fraction(seed: u64) -> f64 {
+    (mix(seed) >> 11) as f64 / (1_u64 << 53) as f64
+}
+
+/// Turns a number from 0 to 1 into one of so many keys, by Zipf's law with an exponent of 0.9.
+pub(crate) fn zipf(chance: f64, keys: f64) -> u64 {
+    (1.0 + chance * (keys.powf(0.1) - 1.0)).powi(10) as u64
+}

@@ -7,11 +7,15 @@
 //! *hit*: reads of held keys; *mix*: reads of four times as many keys as fit, and an insert after
 //! a miss; both by Zipf's law, exponent 0.99. *evict*: inserts of new keys into a full cache.
 //! *sweep*: one `advance` after the other through thirty days, in microseconds.
+//!
+//! `native shared ROUNDS` and `native weights [FILE...]` measure the caches that threads share.
 
 mod clock;
 mod contestant;
 mod load;
+mod shared;
 mod sweep;
+mod weights;
 
 use std::time::{Duration, Instant};
 
@@ -20,6 +24,11 @@ use load::Load;
 
 fn main() {
     let words: Vec<String> = std::env::args().skip(1).filter(|word| word != "--bench").collect();
+    match &words[..] {
+        [part, rounds] if part == "shared" => return shared::run(rounds.parse().expect("rounds")),
+        [part, files @ ..] if part == "weights" => return weights::run(files),
+        _ => {}
+    }
     let [who, operation, entries, milliseconds] = &words[..] else {
         // `cargo bench` and `cargo test --benches` say nothing more.
         println!("native WHO OPERATION ENTRIES MILLISECONDS; see cargo xtask bench --only native");
