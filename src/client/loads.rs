@@ -3,6 +3,7 @@
 use core::any::Any;
 use core::convert::Infallible;
 use core::pin::pin;
+use core::sync::atomic::AtomicU64;
 use core::time::Duration;
 use std::sync::Arc;
 
@@ -18,7 +19,7 @@ use super::flights::{FlightEnd, Member};
 use super::handle::{Client, count};
 use super::options::whole_ttl;
 use super::platform;
-use super::value::Encoded;
+use super::value::{self, Codec, Encoded};
 use crate::cluster::Consistency;
 
 impl Client {
@@ -37,6 +38,8 @@ impl Client {
     /// the call that loads is dropped, another call loads. A value is returned but not stored if
     /// the key was written or deleted during the load, or if the cache does not take it. `load`
     /// must not wait for its own key, and runs only while this future is polled.
+    ///
+    /// A stored value that does not fit `T`, as after a change of the type, is deleted and loaded.
     ///
     /// # Errors
     /// As [`get`](Self::get); and if the loaded value cannot be encoded or its TTL is too long.
@@ -65,9 +68,18 @@ impl Client {
         T: Serialize + DeserializeOwned,
         E: Send + Sync + 'static,
     {
+        // Set once a value has not fitted, so that a hit is decoded only once.
+        let mut is_outdated: Option<IsOutdated> = None;
         let (leader, lease) = loop {
-            match self.find_or_lead(key).await? {
-                Role::Reader(encoded) => return Ok(self.decode(key, &encoded)?),
+            match self.find_or_lead(key, is_outdated).await? {
+                Role::Reader(encoded, counter) => {
+                    let value = self.decode(key, &encoded);
+                    if value.is_ok() || !value::is_outdated::<T>(self.inner.codec, &encoded) {
+                        count(counter);
+                        return Ok(value?);
+                    }
+                    is_outdated = Some(value::is_outdated::<T>);
+                }
                 Role::Leader(leader, lease) => break (leader, lease),
                 // An error of another type cannot be returned, so this call loads for itself.
                 Role::Failed(error) => {
@@ -87,15 +99,24 @@ impl Client {
             }
             Either::Right(_) => return Err(ClientError::Closed.into()),
         };
-        let encoded = self.encode(key, &value);
+        let encoded = self.encode(key, &value).and_then(|encoded| {
+            // A type that cannot read what it writes would otherwise be loaded by every call.
+            is_outdated.map(|_| self.decode::<T>(key, &encoded)).transpose()?;
+            Ok(encoded)
+        });
         self.store(key, (leader, lease), encoded).await?;
         Ok(value)
     }
 
     /// Returns the value of a key, or the task to load it.
-    async fn find_or_lead<'a>(&'a self, key: &'a str) -> Result<Role<'a>, ClientError> {
+    async fn find_or_lead<'a>(
+        &'a self,
+        key: &'a str,
+        is_outdated: Option<IsOutdated>,
+    ) -> Result<Role<'a>, ClientError> {
         let (timeout, counts) = (self.check(key)?, &self.inner.counts);
         self.inner.backend.check_ttl(whole_ttl(self.ttl)?)?;
+        let is_outdated = |found: &_| is_outdated.is_some_and(|is| is(self.inner.codec, found));
         let mut may_be_late = true;
         loop {
             let mut member = self.inner.flights.join(key);
@@ -103,16 +124,24 @@ impl Client {
                 && let Either::Right((found, _)) =
                     select(member.end(), pin!(self.look_up(key, timeout))).await
             {
+                let mut found = found?;
+                let is_hit = matches!(&found, Some(Lookup::Found(found)) if !is_outdated(found));
+                let leads = !is_hit && member.lead();
+                if leads && matches!(found, Some(Lookup::Found(_))) {
+                    // Only a missing key has a lease, which keeps a load from undoing a write.
+                    found = match self.inner.backend.delete(key, timeout).await {
+                        Ok(_) => self.look_up(key, timeout).await?,
+                        Err(_) => None,
+                    };
+                }
                 let lease = match found {
-                    Ok(Some(Lookup::Found(found))) => {
-                        count(&counts.hits);
-                        return Ok(Role::Reader(Arc::new(found)));
+                    Some(Lookup::Found(found)) if is_hit || !is_outdated(&found) => {
+                        return Ok(Role::Reader(Arc::new(found), &counts.hits));
                     }
-                    Ok(Some(Lookup::Lease(lease))) => Some(lease),
-                    Ok(None) => None,
-                    Err(error) => return Err(error),
+                    Some(Lookup::Lease(lease)) => Some(lease),
+                    Some(Lookup::Found(_)) | None => None,
                 };
-                if member.lead() {
+                if leads {
                     count(&counts.misses);
                     count(&counts.loads);
                     return Ok(Role::Leader(member, lease));
@@ -124,12 +153,16 @@ impl Client {
                 // This call may have begun after the write. It looks again only once, since nodes
                 // that have just started refuse every loaded value.
                 Ok(FlightEnd::Superseded(_)) if core::mem::take(&mut may_be_late) => continue,
-                Ok(FlightEnd::Loaded(value) | FlightEnd::Superseded(value)) => Role::Reader(value),
-                Ok(FlightEnd::LoaderFailed(error)) => Role::Failed(error),
+                Ok(FlightEnd::Loaded(value) | FlightEnd::Superseded(value)) => {
+                    Role::Reader(value, &counts.misses)
+                }
+                Ok(FlightEnd::LoaderFailed(error)) => {
+                    count(&counts.misses);
+                    Role::Failed(error)
+                }
                 Ok(FlightEnd::Failed(error)) => return Err(error),
             };
             count(&counts.coalesced);
-            count(&counts.misses);
             return Ok(role);
         }
     }
@@ -202,10 +235,13 @@ impl Client {
     }
 }
 
+/// Says whether a stored value has another shape than the caller's type.
+type IsOutdated = fn(Codec, &Encoded) -> bool;
+
 /// What a call has to do after the lookup.
 enum Role<'a> {
-    /// Decode this value.
-    Reader(Arc<Encoded>),
+    /// Decode this value, and count it there unless it is outdated.
+    Reader(Arc<Encoded>, &'a AtomicU64),
     /// Run its loader.
     Leader(Member<'a>, Option<Box<dyn Lease>>),
     /// Return this error of another call's loader.

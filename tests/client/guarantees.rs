@@ -109,6 +109,7 @@ async fn keeps_the_guarantees(mut backend: Backend) {
         a_call_after_a_delete_does_not_wait_for_the_older_load(&backend),
     )
     .await;
+    a_value_of_an_older_shape_is_loaded_anew(&cache).await;
     clear_leaves_another_cache_alone(&backend, &cache).await;
     a_load_undoes_no_change(&mut backend).await;
     entries_are_stored_and_removed(&cache, &backend.client().await).await;
@@ -213,6 +214,22 @@ async fn a_call_after_a_delete_does_not_wait_for_the_older_load(backend: &Backen
     };
     assert_eq!(cache.get_with("again", older).await, Ok(1));
     assert_eq!(cache.get("again").await, Ok(Some(2)));
+}
+
+async fn a_value_of_an_older_shape_is_loaded_anew(cache: &Client) {
+    /// A type that cannot read what it writes.
+    #[derive(Debug, serde::Serialize, serde::Deserialize)]
+    struct Lossy {
+        #[serde(skip_serializing)]
+        _name: u8,
+    }
+    cache.set("shape", "older").await.unwrap();
+    let (before, load) = (cache.stats(), async || [7]);
+    assert_eq!(cache.get_with("shape", load()).await, Ok([7]));
+    assert_eq!((cache.stats().hits, cache.stats().loads), (before.hits, before.loads + 1));
+    assert_eq!(cache.get("shape").await, Ok(Some([7])));
+    let lossy = cache.get_with("shape", async { Lossy { _name: 1 } }).await;
+    assert!(matches!(lossy, Err(ClientError::Value { .. })), "{lossy:?}");
 }
 
 async fn clear_leaves_another_cache_alone(backend: &Backend, cache: &Client) {

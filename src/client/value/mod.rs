@@ -62,5 +62,11 @@ pub(super) fn decode<T: DeserializeOwned>(
     T::deserialize(Reader::new(&Source { graph, budget, is_json: codec == Codec::Json }, root))
 }
 
+/// Whether a value is valid in the codec and does not fit `T`. Any other that cannot be read may be
+/// of a newer version or of a client with another codec.
+pub(super) fn is_outdated<T: DeserializeOwned>(codec: Codec, encoded: &Encoded) -> bool {
+    decode::<T>(codec, encoded).is_err() && stored::read(codec, encoded).is_ok()
+}
+
 #[cfg(test)]
 mod tests;
