@@ -1,46 +1,48 @@
-//! One cache for every runtime: a core without I/O, compiled to native code and to WebAssembly.
+//! Caches with lifetimes, limits by count or weight, and loads that run once for all who wait. They
+//! need no thread of their own, and run natively and in browsers.
 //!
-//! # The rooms
-//!
-//! A room imports rooms of lower rank only; `tests/tidy.rs` fails when one does not.
-//!
-//! | rank | room | what lives there |
-//! |---|---|---|
-//! | 0 | [`index`] | slots, their records and weights, lists of slots |
-//! | 1 | [`bytes`] | keys and values as bytes: chunks, pages, and what finds them by key |
-//! | 1 | [`time`] | [`Instant`], [`Clock`], [`Timer`] |
-//! | 2 | [`policy`] | which slot goes next: LRU, LFU, FIFO, SIEVE, S3-FIFO, W-TinyLFU, adaptive |
-//! | 3 | [`store`] | slots with deadlines, weights and reasons; the native [`Cache`] over them |
-//! | 4 | [`http`] | what HTTP lets a cache do: RFC 9111 and its neighbours, as pure decisions |
-//! | 4 | [`near`] | which copies of what the nodes hold may still be used |
-//! | 4 | [`wire`] | what nodes and clients say to each other |
-//! | 5 | [`cluster`] | quorum reads and writes over replicas, as a pure state machine |
-//! | 6 | `wasm`, [`native`] | JavaScript's interface; the platform's clocks |
-//! | 6 | `engine` | entries in Redis, Valkey and NATS |
-//! | 7 | `node` | the server |
-//! | 7 | [`sync`] | the cache that threads share |
-//! | 8 | [`future`] | the cache that async tasks share |
-//! | 9 | `client` | `cluster::Client`: the coordinator with connections, or an engine |
-//!
-//! # The walk of one `get`
-//!
-//! [`Cache::get`] finds the slot by the key's hash, compares the slot's deadline with the clock,
-//! tells the policy that the slot was used, and lends the value. A dead entry is removed on the way
-//! and is a miss: the sweep frees memory, only the deadline decides freshness.
+//! | Take | For |
+//! |---|---|
+//! | [`future::Cache`] | async tasks, on any runtime |
+//! | [`sync::Cache`] | threads |
+//! | [`Cache`] | one thread, also without `std`: it lends its values, and has seven policies |
+//! | `Client` of [`cluster`] | processes that share entries: on nodes, Redis or NATS |
 //!
 //! ```
-//! use std::time::Duration;
-//! use tidecache::{Cache, PolicyKind};
+//! # futures::executor::block_on(async {
+//! // Tasks: one loads a missing key, the others wait for it. Clones are handles of one cache.
+//! let pages = tidecache::future::Cache::new(10_000);
+//! let page = pages.entry("/").or_insert_with(async { "rendered" }).await.into_value();
+//! assert_eq!(pages.get("/"), Some(page));
+//! # });
+//! ```
 //!
-//! let mut cache = Cache::builder()
-//!     .max_entries(10_000)
-//!     .default_ttl(Duration::from_secs(300))
-//!     .policy(PolicyKind::Lru)
-//!     .build()?;
-//! cache.insert("user:1", "Ada");
-//! assert_eq!(cache.get("user:1"), Some(&"Ada"));
+//! ```
+//! // Threads: the same, with loads that block.
+//! let ttl = std::time::Duration::from_secs(300);
+//! let users = tidecache::sync::Cache::builder().max_entries(10_000).default_ttl(ttl).build()?;
+//! assert_eq!(users.get_or_insert_with(1, || "Ada"), "Ada");
 //! # Ok::<(), tidecache::ConfigError>(())
 //! ```
+//!
+//! ```
+//! // One thread: no locks and no clones.
+//! let mut users = tidecache::Cache::builder().max_entries(10_000).build()?;
+//! users.insert(1, "Ada");
+//! assert_eq!(users.get(&1), Some(&"Ada"));
+//! # Ok::<(), tidecache::ConfigError>(())
+//! ```
+//!
+//! ```no_run
+//! # #[cfg(feature = "client")]
+//! # async fn run() -> Result<(), tidecache::cluster::ClientError> {
+//! // Processes, with the feature `client`: one of them loads a missing key.
+//! let shared = tidecache::cluster::Client::new(["ws://127.0.0.1:5001"])?;
+//! let name: String = shared.get_with("user:1", async { "Ada".into() }).await?;
+//! # Ok(()) }
+//! ```
+//!
+//! The crate's README has the guide, and a table from moka's calls to these.
 //!
 //! # Features
 //!
@@ -60,6 +62,8 @@
 
 extern crate alloc;
 
+// Internals are hidden, except from clippy, which would no longer ask for their documentation.
+#[cfg_attr(not(clippy), doc(hidden))]
 pub mod bytes;
 #[cfg(feature = "client")]
 mod client;
@@ -72,20 +76,28 @@ mod deprecated;
 mod engine;
 #[cfg(all(feature = "std", target_has_atomic = "64"))]
 pub mod future;
+#[cfg_attr(not(clippy), doc(hidden))]
 pub mod http;
+#[cfg_attr(not(clippy), doc(hidden))]
 pub mod index;
 #[cfg(feature = "std")]
+#[cfg_attr(not(clippy), doc(hidden))]
 pub mod native;
+#[cfg_attr(not(clippy), doc(hidden))]
 pub mod near;
 #[cfg(feature = "node")]
+#[cfg_attr(not(clippy), doc(hidden))]
 pub mod node;
+#[cfg_attr(not(clippy), doc(hidden))]
 pub mod policy;
 pub mod store;
 #[cfg(all(feature = "std", target_has_atomic = "64"))]
 pub mod sync;
+#[cfg_attr(not(clippy), doc(hidden))]
 pub mod time;
 #[doc(hidden)]
 pub mod wasm;
+#[cfg_attr(not(clippy), doc(hidden))]
 pub mod wire;
 
 #[allow(deprecated)]
@@ -98,6 +110,7 @@ pub use native::{Cache, SystemClock, TickingClock, sweep};
 pub use policy::PolicyKind;
 #[cfg(not(feature = "std"))]
 pub use store::Cache;
+#[doc(inline)]
 pub use store::{CacheBuilder, ConfigError, Entry, RemovalReason, Stats, TooHeavy};
 pub use time::{Clock, Instant, ManualClock, Timer};
 

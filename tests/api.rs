@@ -81,7 +81,7 @@ pub use room::Thing;
 mod inner;
 pub use inner::{Thing, Kind as Sort};
 #[doc(hidden)]
-pub fn only_for_tests() {}
+pub fn undocumented() {}
 #[cfg(test)]
 mod tests;
 pub trait Named {
@@ -133,6 +133,7 @@ pub struct Unreachable;
         "tidecache::room::Sort: Other { inside: u8 }",
         "tidecache::room::Sort: pub enum Kind",
         "tidecache::room::Thing: is tidecache::Thing",
+        "tidecache::room::undocumented: pub fn undocumented()",
     ];
     assert_eq!(lines.iter().map(String::as_str).collect::<Vec<_>>(), expected);
 }

@@ -1,14 +1,9 @@
-//! The cluster: quorum reads and writes over replicas that do not communicate with each other.
+//! The distributed cache. **Programs use `Client`**, which the feature `client` adds, on tokio and
+//! in browsers.
 //!
-//! There is no gossip, no leader and no rebalancing. Up to about seven nodes each hold a
-//! [`Replica`], and each client has a [`Coordinator`] that asks several of them. The main rule: **a
-//! read may miss, but never returns an old value.** If the answers leave open whether a newer write
-//! was acknowledged, the read is a miss.
-//!
-//! **Programs use `Client`**, which the feature `client` adds: the coordinator with connections, on
-//! tokio and in browsers. Nothing else here does I/O or reads a clock: [`Coordinator::handle`]
-//! takes events, [`Coordinator::poll`] returns what to do, and [`Coordinator::deadline`] says when
-//! to call it again.
+//! It reads and writes by quorum over up to about seven nodes that do not communicate with each
+//! other: there is no gossip, no leader and no rebalancing. **A read may miss, but never returns an
+//! old value.** If the answers leave open whether a newer write was acknowledged, it is a miss.
 //!
 //! # Guarantees
 //!
@@ -23,8 +18,11 @@
 //!
 //! The cluster is not linearizable, so it provides no locks, counters or compare-and-set. A write
 //! that is pending or has failed may still take effect, even twice, and even over a later write.
-//! `tests/sim` checks the guarantees against faults of network and clocks; [`Rule`] lists the rules
-//! that they depend on.
+
+// Each node holds a `Replica`, and each client has a `Coordinator` that asks several of them.
+// Neither does I/O or reads a clock: `Coordinator::handle` takes events, `poll` returns what to do,
+// and `deadline` says when to call it again. `tests/sim` checks the guarantees against faults of
+// network and clocks; `Rule` lists the rules that they depend on.
 
 mod clock;
 mod config;
@@ -48,6 +46,7 @@ mod random;
 mod read;
 mod replica;
 mod rules;
+#[cfg_attr(not(clippy), doc(hidden))]
 pub mod session;
 mod silence;
 mod stats;
@@ -62,20 +61,31 @@ pub use crate::client::{
     LoadError, NodeAddress, NodeFailure, NodeStatus, QuorumFailure, ValueError,
 };
 #[allow(deprecated)]
+#[doc(hidden)]
 pub use crate::deprecated::{ClusterRequest as Request, ClusterTicket as Ticket, Know, Why};
+#[doc(hidden)]
 pub use crate::index::HashKey;
+#[doc(hidden)]
 pub use clock::Now;
-pub use config::{Config, ConfigError, NODES_MAX, NodeConfig, Quorum, ReadRepair};
+pub use config::ReadRepair;
+#[doc(hidden)]
+pub use config::{Config, ConfigError, NODES_MAX, NodeConfig, Quorum};
+#[doc(hidden)]
 pub use coordinator::Coordinator;
+#[doc(hidden)]
 pub use event::{
-    Action, Cause, ClientRequest, Consistency, Error, Hit, Input, LoadLease, Missing, Outcome,
-    Output, Purpose, QuorumError,
+    Action, ClientRequest, Error, Hit, Input, LoadLease, Missing, Outcome, Output, Purpose,
+    QuorumError,
 };
+pub use event::{Cause, Consistency};
 pub use health::{NodeHealth, NodeState};
+#[doc(hidden)]
 pub use placement::Placement;
+#[doc(hidden)]
 pub use replica::{
     KnownVersion, Record, Replica, ReplicaConfig, SavedKey, SavedValue, SavedVersions,
 };
 #[doc(hidden)]
 pub use rules::{Rule, Rules};
+#[doc(hidden)]
 pub use stats::Stats;

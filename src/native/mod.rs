@@ -18,7 +18,7 @@ pub use clock::SystemClock;
 pub use sweeper::{Sweep, sweep};
 pub use ticking::TickingClock;
 
-/// A [`store::Cache`] that reads the platform's clock unless another is named.
+/// The cache for one thread, with the platform's clock. [`store::Cache`] has all its calls.
 pub type Cache<K, V, C = SystemClock, S = DefaultHashBuilder> = store::Cache<K, V, C, S>;
 
 impl<K, V> Cache<K, V> {
@@ -34,7 +34,7 @@ impl<K: Hash + Eq, V> Cache<K, V> {
     ///
     /// # Panics
     ///
-    /// Panics if there are more than [`Capacity::UNLIMITED`](crate::store::Capacity) has.
+    /// Panics for more entries than [`ConfigError::MaxEntries`] allows.
     pub fn with_capacity(entries: usize) -> Self {
         let cache = Self::builder().with_capacity(entries.max(1)).build();
         cache.unwrap_or_else(|error| panic!("{error}"))

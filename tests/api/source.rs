@@ -113,8 +113,9 @@ enum Owner {
     Enum(String),
 }
 
-/// What stands before an item that no program outside is meant to use, or can.
-const HIDDEN: [&str; 3] = ["#[cfg(test)]", "#[cfg(any(test, debug_assertions))]", "#[doc(hidden)]"];
+/// What stands before an item that no program outside can count on. What is only hidden from the
+/// documentation is listed: programs that use it have to keep compiling.
+const HIDDEN: [&str; 2] = ["#[cfg(test)]", "#[cfg(any(test, debug_assertions))]"];
 
 const MEMBERS: [&str; 5] = ["fn ", "const ", "type ", "async ", "unsafe "];
 
