@@ -1,20 +1,21 @@
 //! The cache that async tasks share: one load a key, whatever becomes of those who wait for it.
 #![cfg(all(feature = "std", not(target_arch = "wasm32")))]
 
+#[path = "future_cache/entry.rs"]
+mod entry;
 #[path = "future_cache/loads.rs"]
 mod loads;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Wake, Waker};
-use std::thread;
 use std::time::Duration;
 
 use futures::channel::oneshot;
 use futures::executor::block_on;
-use futures::future::join_all;
+use futures::future::{join, join_all};
 use tidecache::future::{BoxFuture, Cache, CacheBuilder};
 use tidecache::{Clock, ConfigError, Instant};
 
@@ -136,23 +137,8 @@ fn tasks_that_are_cancelled_do_not_strand_the_others() {
     });
 }
 
-#[test]
-fn a_load_goes_on_without_the_task_that_began_it() {
-    let (cache, source) = (Cache::new(10), Source::default());
-    for is_dropped in [true, false] {
-        let (sender, receiver) = oneshot::channel();
-        let first = async { receiver.await.unwrap() };
-        let mut leader = Some(Box::pin(cache.get_with(is_dropped, first)));
-        let mut other = Box::pin(cache.get_with(is_dropped, source.clone().load(9)));
-        assert!(leader.as_mut().is_some_and(|leader| poll(leader).is_pending()));
-        assert!(poll(&mut other).is_pending());
-        // A task may also be busy with something else.
-        leader.take_if(|_| is_dropped);
-        sender.send(5).unwrap();
-        assert_eq!((block_on(other), source.loads()), (5, 0));
-        assert_eq!(cache.get(&is_dropped), Some(5));
-    }
-}
+/// A call with a waker of its own, as a task has.
+struct Task<'a, T>(Pin<Box<dyn Future<Output = T> + 'a>>, Arc<Wakes>);
 
 /// Counts how often a task is woken.
 #[derive(Default)]
@@ -164,31 +150,81 @@ impl Wake for Wakes {
     }
 }
 
+impl<'a, T> Task<'a, T> {
+    /// Polls a call that has to wait.
+    fn begin(call: impl Future<Output = T> + 'a) -> Self {
+        let mut task = Self(Box::pin(call), Arc::default());
+        assert!(task.poll().is_pending());
+        task
+    }
+
+    fn poll(&mut self) -> Poll<T> {
+        self.0.as_mut().poll(&mut Context::from_waker(&self.1.clone().into()))
+    }
+
+    fn wakes(&self) -> usize {
+        self.1.0.load(SeqCst)
+    }
+}
+
 #[test]
-fn a_task_that_finds_a_load_being_polled_is_woken_afterwards() {
-    let (cache, count) = (Cache::new(10), Arc::new(Wakes::default()));
-    let (own, waker) = (cache.clone(), Waker::from(count.clone()));
-    let other: BoxFuture<u32> = Box::pin(async move { own.get_with(1, async { 0 }).await });
-    let other = Arc::new(Mutex::new(other));
-    let (late, mut polls) = (other.clone(), 0);
-    let load = std::future::poll_fn(move |context| {
-        polls += 1;
-        if polls > 1 {
-            return Poll::Ready(5);
-        }
-        context.waker().wake_by_ref();
-        let poll = || {
-            let mut context = Context::from_waker(&waker);
-            late.lock().unwrap().as_mut().poll(&mut context).is_pending()
-        };
-        assert!(thread::scope(|scope| scope.spawn(poll).join().unwrap()));
-        Poll::Pending
-    });
-    let mut leader = Box::pin(cache.get_with(1, load));
-    assert!(poll(&mut leader).is_pending());
+fn only_its_caller_polls_a_load_and_the_others_are_woken_at_its_end() {
+    let (cache, source) = (Cache::new(10), Source::default());
+    let mut leader = Task::begin(cache.get_with(1, source.clone().load(5)));
+    let mut other = Task::begin(cache.get_with(1, source.clone().load(9)));
+    for step in 1..9 {
+        assert!(other.poll().is_pending() && leader.poll().is_pending());
+        assert_eq!((leader.wakes(), other.wakes()), (step + 1, 0));
+    }
+    assert_eq!((leader.poll(), other.wakes()), (Poll::Ready(5), 1));
+    assert_eq!((other.poll(), source.loads()), (Poll::Ready(5), 1));
+}
+
+#[test]
+fn one_waiter_goes_on_with_the_load_of_a_caller_that_is_dropped() {
+    let (cache, (sender, receiver)) = (Cache::new(10), oneshot::channel());
+    let leader = Task::begin(cache.get_with(1, async { receiver.await.unwrap() }));
+    let [mut first, mut second, last] =
+        [(); 3].map(|()| Task::begin(cache.get_with(1, async { 0 })));
     drop(leader);
-    assert_eq!(count.0.load(SeqCst), 1);
-    assert_eq!(block_on(other.lock().unwrap().as_mut()), 5);
+    assert_eq!([first.wakes(), second.wakes(), last.wakes()], [0, 0, 1]);
+    drop(last);
+    assert_eq!([first.wakes(), second.wakes()], [0, 1], "it was dropped before it took over");
+    assert!(second.poll().is_pending());
+    sender.send(5).unwrap();
+    assert_eq!([first.wakes(), second.wakes()], [0, 2]);
+    assert_eq!([second.poll(), first.poll()], [Poll::Ready(5); 2]);
+    assert_eq!(cache.get(&1), Some(5));
+}
+
+#[test]
+fn no_caller_panics_for_a_load_that_it_has_taken_over() {
+    let cache = Cache::new(10);
+    let leader = Task::begin(cache.get_with(1, async {
+        pause().await;
+        panic!("on purpose")
+    }));
+    let other = Task::begin(cache.get_with(1, async { 8 }));
+    drop(leader);
+    assert_eq!((block_on(other.0), cache.get(&1)), (8, Some(8)));
+}
+
+#[test]
+fn a_cache_of_size_or_lifetime_zero_holds_nothing_and_shares_loads() {
+    let stale = |builder: CacheBuilder<_, _>| builder.stale_while_revalidate(MINUTE);
+    let caches = [
+        Cache::new(0),
+        timed(|builder| builder.max_weight(0).weigher(|_, _| 1)).0,
+        timed(|builder| stale(builder).default_ttl(Duration::ZERO)).0,
+        timed(|builder| stale(builder).time_to_idle(Duration::ZERO)).0,
+        timed(|builder| stale(builder).expire_after(|_, _| Duration::ZERO)).0,
+    ];
+    for cache in caches {
+        let source = Source::default();
+        let get = |value| cache.get_with(1, source.clone().load(value));
+        assert_eq!(block_on(join_all([get(1), get(2)])), [1, 1]);
+        assert_eq!((block_on(get(3)), source.loads(), cache.peek_stale(&1)), (3, 2, None));
+    }
 }
 
 #[test]
@@ -230,8 +266,8 @@ fn a_load_does_not_undo_a_change_that_came_while_it_ran() {
         }));
         assert!(poll(&mut early).is_pending());
         change(&cache, key);
-        let late = block_on(cache.get_with(key, async { 2 }));
-        (block_on(early), late, cache.get(&key))
+        let (late, early) = block_on(join(cache.get_with(key, async { 2 }), early));
+        (early, late, cache.get(&key))
     };
     assert_eq!(change(1, |cache, key| _ = cache.insert(key, 3)), (1, 3, Some(3)));
     assert_eq!(change(2, |cache, key| _ = cache.remove(&key)), (1, 2, Some(2)));
@@ -262,10 +298,9 @@ fn a_panic_frees_the_key() {
     }));
     let mut other = Box::pin(cache.get_with(1, async { 8 }));
     assert!(poll(&mut leader).is_pending() && poll(&mut other).is_pending());
-    assert_eq!(block_on(other), 8);
-    let panic = catch_unwind(AssertUnwindSafe(|| block_on(leader))).unwrap_err();
+    let panic = catch_unwind(AssertUnwindSafe(|| block_on(&mut leader))).unwrap_err();
     assert_eq!(panic.downcast_ref(), Some(&"on purpose"));
-    assert_eq!(cache.get(&1), Some(8));
+    assert_eq!((block_on(other), cache.get(&1)), (8, Some(8)));
 }
 
 #[test]
@@ -363,24 +398,4 @@ fn loads_in_the_background_need_a_spawner() {
     let builder = Cache::<u32, u32>::builder().stale_while_revalidate(MINUTE);
     assert_eq!(builder.build().err(), Some(ConfigError::NoSpawner));
     assert!(Cache::<u32, u32>::builder().stale_if_error(MINUTE).build().is_ok());
-}
-
-#[test]
-fn a_load_is_polled_once_a_wake_however_many_wait() {
-    let cache = Cache::new(10);
-    let (sender, mut receiver) = oneshot::channel();
-    let polls = Arc::new(AtomicUsize::new(0));
-    let counter = polls.clone();
-    let load = std::future::poll_fn(move |context| {
-        counter.fetch_add(1, SeqCst);
-        pin!(&mut receiver).poll(context).map(Result::unwrap)
-    });
-    let mut first = Box::pin(cache.get_with(1, load));
-    let mut others: Vec<_> = (0..9).map(|_| Box::pin(cache.get_with(1, async { 0 }))).collect();
-    assert!(poll(&mut first).is_pending());
-    assert!(others.iter_mut().all(|other| poll(other).is_pending()));
-    assert_eq!(polls.load(SeqCst), 1);
-    sender.send(4).unwrap();
-    assert_eq!(block_on(join_all(others)), [4; 9]);
-    assert_eq!((block_on(first), polls.load(SeqCst)), (4, 2));
 }

@@ -5,6 +5,9 @@
 //! it, with each call between its beginning and its end: the cache is linearisable (Herlihy and
 //! Wing, 1990).
 
+#[path = "sync_schedules/tasks.rs"]
+mod tasks;
+
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};

@@ -10,7 +10,7 @@ use core::pin::pin;
 use crate::sync::{Kind, Loaded, Op, unfailing};
 
 use super::cache::{Cache, erase, typed};
-use super::loads::{Caller, Step};
+use super::loads::{Caller, Step, poll_load};
 use super::platform::{MaybeSend, MaybeSync};
 
 impl<K, V, S> Cache<K, V, S> {
@@ -90,7 +90,8 @@ where
     }
 
     /// Gives `compute` the entry and does what it returns. The calls for one key run one after the
-    /// other, in their order; reads and writes do not wait for them.
+    /// other, in their order; other calls do not wait for them, nor does
+    /// a blocking [`compute`](crate::sync::Cache::compute).
     ///
     /// ```
     /// # futures::executor::block_on(async {
@@ -110,7 +111,8 @@ where
     {
         let Self { cache, key } = self;
         let hash = cache.hash(&key);
-        let join = |kind| Caller::join(cache, (cache.id, hash, kind), &key, false).err();
+        let subject = |kind| (cache.id, hash, kind);
+        let join = |kind| Caller::join(cache, subject(kind), &key, false).err();
         let turn = loop {
             if let Some(mut caller) = join(Kind::AsyncQueue)
                 && let Step::Run = poll_fn(|context| caller.poll_wait(context, false)).await
@@ -124,7 +126,7 @@ where
         let op = {
             let entry = old.clone().map(|value| Entry::new(key.clone(), value, false));
             let mut compute = pin!(async { compute(entry).await });
-            poll_fn(|context| turn.poll_load(compute.as_mut(), context)).await
+            poll_fn(|context| poll_load(subject(Kind::AsyncQueue), compute.as_mut(), context)).await
         };
         match (&op, writer.as_mut().and_then(Caller::ticket)) {
             (Op::Put(value), Some(ticket)) => _ = cache.store(ticket, Loaded::new(value.clone())),
@@ -171,7 +173,7 @@ where
             joined = cache.join_unless(subject, key, || cache.peek(key));
         };
         let mut load = pin!(load);
-        let output = poll_fn(|context| caller.poll_load(load.as_mut(), context)).await;
+        let output = poll_fn(|context| poll_load(subject, load.as_mut(), context)).await;
         let outcome = caller.finish(split(output).map(Loaded::new).map_err(erase));
         (typed(outcome).unwrap_or_else(|| unreachable!("the error is this call's")), true)
     }

@@ -50,7 +50,11 @@ pub(super) type Subject = (usize, u64, Kind);
 enum Role<V> {
     Leader(Ticket<V>),
     /// `number` grows with each waiter. Without `is_same_key` the outcome may be another key's.
-    Waiter { flight: Arc<Flight<V>>, number: u64, is_same_key: bool },
+    Waiter {
+        flight: Arc<Flight<V>>,
+        number: u64,
+        is_same_key: bool,
+    },
     /// It has left, or would wait for itself: what it loads is not stored.
     Alone,
 }
@@ -104,7 +108,7 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
         let Role::Waiter { flight, number, is_same_key } = &self.role else {
             return Poll::Ready(Step::Run);
         };
-        if Polled::contains(self.subject) {
+        if POLLED.try_with(|polled| RefCell::borrow(polled).contains(&self.subject)) == Ok(true) {
             self.leave();
             return Poll::Ready(Step::Run);
         }
@@ -126,17 +130,6 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
         Poll::Ready(Step::End(None))
     }
 
-    /// Polls the load that this caller runs.
-    #[inline]
-    pub(super) fn poll_load<F: Future + ?Sized>(
-        &self,
-        load: Pin<&mut F>,
-        context: &mut Context<'_>,
-    ) -> Poll<F::Output> {
-        let _polled = Polled::enter(self.subject);
-        load.poll(context)
-    }
-
     /// Waits for the outcome. As the leader it runs the load that it has inherited, or else that
     /// of `own`, and leaves it to a waiter if it is dropped. `None`: the caller joins anew.
     #[inline]
@@ -149,7 +142,8 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
             return Poll::Ready(outcome);
         }
         while let Some(mut load) = self.load.take().or_else(&mut own) {
-            match catch_unwind(AssertUnwindSafe(|| self.poll_load(load.as_mut(), context))) {
+            match catch_unwind(AssertUnwindSafe(|| poll_load(self.subject, load.as_mut(), context)))
+            {
                 Ok(Poll::Ready(output)) => return Poll::Ready(Some(self.finish(output))),
                 Ok(Poll::Pending) => {
                     self.load = Some(load);
@@ -189,7 +183,10 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
     }
 
     /// Moves this caller's part into one for the background, which runs `load` if it has none.
-    pub(super) fn detach(&mut self, load: Option<BoxFuture<Output<V>>>) -> Caller<'static, K, V, S> {
+    pub(super) fn detach(
+        &mut self,
+        load: Option<BoxFuture<Output<V>>>,
+    ) -> Caller<'static, K, V, S> {
         Caller {
             cache: Cow::Owned(Cache::clone(&self.cache)),
             subject: self.subject,
@@ -305,7 +302,8 @@ impl<V: Clone + MaybeSend + 'static> Flight<V> {
         let mut state = self.lock();
         let old = number.and_then(|number| state.wakers.remove(&number));
         let mut orphan = orphan.or_else(|| state.orphan.take());
-        let next = if is_queue { state.wakers.first_key_value() } else { state.wakers.last_key_value() };
+        let next =
+            if is_queue { state.wakers.first_key_value() } else { state.wakers.last_key_value() };
         let next = next.filter(|_| orphan.is_some()).map(|(_, waker)| waker.clone());
         state.orphan = orphan.take_if(|_| next.is_some());
         drop(state);
@@ -332,21 +330,21 @@ thread_local! {
     static POLLED: RefCell<Vec<Subject>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Marks a load as being polled: a call inside it must not wait for it.
-struct Polled;
-
-impl Polled {
-    #[inline]
-    fn enter(subject: Subject) -> Self {
-        // It fails only while the thread ends.
-        _ = POLLED.try_with(|polled| polled.borrow_mut().push(subject));
-        Self
-    }
-
-    fn contains(subject: Subject) -> bool {
-        POLLED.try_with(|polled| RefCell::borrow(polled).contains(&subject)).unwrap_or(false)
-    }
+/// Polls a load. A call inside it for the same `subject` does not wait for it.
+#[inline]
+pub(super) fn poll_load<F: Future + ?Sized>(
+    subject: Subject,
+    load: Pin<&mut F>,
+    context: &mut Context<'_>,
+) -> Poll<F::Output> {
+    // It fails only while the thread ends.
+    _ = POLLED.try_with(|polled| polled.borrow_mut().push(subject));
+    let _polled = Polled;
+    load.poll(context)
 }
+
+/// Takes the last load off [`POLLED`], also after a panic.
+struct Polled;
 
 impl Drop for Polled {
     #[inline]

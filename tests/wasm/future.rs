@@ -1,8 +1,10 @@
 //! The cache for async code in Node, pages and workers, whose futures are not `Send`.
 
 use std::cell::Cell;
+use std::future::pending;
 use std::rc::Rc;
 use std::sync::LazyLock;
+use std::task::{Context, Waker};
 use std::time::Duration;
 
 use gloo_timers::future::TimeoutFuture;
@@ -41,4 +43,16 @@ async fn one_task_loads_a_key_and_a_stale_value_is_served_meanwhile() {
         TimeoutFuture::new(5).await;
     }
     assert_eq!(loads.get(), 2);
+}
+
+#[wasm_bindgen_test]
+async fn a_waiter_loads_when_the_caller_of_an_entry_is_dropped() {
+    let (cache, local) = (Cache::<u32, u32>::new(10), Rc::new(7));
+    let mut context = Context::from_waker(Waker::noop());
+    let mut leader = Box::pin(cache.entry(1).or_insert_with(pending()));
+    let mut waiter = Box::pin(cache.entry(1).or_insert_with(async { *local }));
+    assert!(leader.as_mut().poll(&mut context).is_pending());
+    assert!(waiter.as_mut().poll(&mut context).is_pending());
+    drop(leader);
+    assert_eq!((waiter.await.into_value(), cache.get(&1)), (7, Some(7)));
 }

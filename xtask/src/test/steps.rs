@@ -160,7 +160,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "schedules", about: "threads share a Rust cache under many schedules",
         tier: Wide, counting: Libtest, needs: &[Cargo],
-        from: &[RUST, &["tests/sync_schedules.rs"]],
+        from: &[RUST, &["tests/sync_schedules.rs", "tests/sync_schedules"]],
         commands: &["cargo test --quiet --features shuttle --test sync_schedules"],
     },
     Step {

@@ -1,0 +1,83 @@
+//! Tasks that share a `future::Cache`, each on a thread. One that is never woken is a deadlock,
+//! which shuttle reports.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
+
+use futures::FutureExt;
+use shuttle::future::{block_on, yield_now};
+use shuttle::rand::{Rng, thread_rng};
+use shuttle::thread;
+use tidecache::future::{Cache, Entry, Op};
+
+/// Starts a task that waits for `call`, or with `gives_up` drops it after one poll.
+fn start<T: Send + 'static>(
+    gives_up: bool,
+    call: impl Future<Output = T> + Send + 'static,
+) -> thread::JoinHandle<Option<T>> {
+    thread::spawn(move || if gives_up { call.now_or_never() } else { Some(block_on(call)) })
+}
+
+/// Loads key 7 by either kind of call.
+async fn get(cache: Cache<u32, u32>, load: impl Future<Output = u32> + Send + 'static) -> u32 {
+    if thread_rng().r#gen() {
+        return cache.get_with(7, load).await;
+    }
+    cache.entry(7).or_insert_with(load).await.into_value()
+}
+
+#[test]
+fn one_load_ends_for_all_whoever_gives_up() {
+    let loads = || {
+        let (cache, ended) = (Cache::new(10), Arc::new(AtomicU32::new(0)));
+        let tasks = [true, true, false, false].map(|gives_up| {
+            let ended = ended.clone();
+            start(
+                gives_up,
+                get(cache.clone(), yield_now().map(move |()| ended.fetch_add(1, SeqCst))),
+            )
+        });
+        assert!(tasks.into_iter().filter_map(|task| task.join().unwrap()).all(|value| value == 0));
+        assert_eq!((ended.load(SeqCst), cache.get(&7)), (1, Some(0)));
+    };
+    shuttle::check_random(loads, 400);
+}
+
+#[test]
+fn a_load_that_changes_hands_does_not_undo_a_removal() {
+    let loads = || {
+        let (cache, source) = (Cache::new(10), Arc::new(AtomicU32::new(1)));
+        let tasks = [true, false, true].map(|gives_up| {
+            let source = source.clone();
+            let load = async move { (source.load(SeqCst), yield_now().await).0 };
+            start(gives_up, get(cache.clone(), load))
+        });
+        thread::yield_now();
+        source.store(2, SeqCst);
+        cache.remove(&7);
+        assert_eq!(block_on(get(cache.clone(), async { 2 })), 2);
+        for task in tasks {
+            task.join().unwrap();
+        }
+        assert_eq!(cache.get(&7), Some(2));
+    };
+    shuttle::check_random(loads, 400);
+}
+
+#[test]
+fn no_compute_is_lost_whoever_gives_up() {
+    let computes = || {
+        let cache = Cache::<u32, u32>::new(10);
+        let tasks = [false, true, false, false].map(|gives_up| {
+            let cache = cache.clone();
+            let add = async |old: Option<Entry<u32, u32>>| {
+                yield_now().await;
+                Op::Put(old.map_or(0, Entry::into_value) + 1)
+            };
+            start(gives_up, async move { cache.entry(7).and_compute_with(add).await })
+        });
+        assert_eq!(tasks.into_iter().filter_map(|task| task.join().unwrap()).count(), 3);
+        assert_eq!(cache.get(&7), Some(3));
+    };
+    shuttle::check_random(computes, 400);
+}
