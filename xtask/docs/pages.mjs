@@ -25,7 +25,8 @@ const FILE_NAME = /^`?[\w./-]+\.md`?$/;
 export async function writePages(folder) {
   const found = await readdir(inRoot('docs'), { recursive: true, withFileTypes: true });
   const names = found
-    .filter((one) => one.isFile())
+    // VitePress takes along only pictures; a table of data is copied when a link leads to it.
+    .filter((one) => one.isFile() && !one.name.endsWith('.csv'))
     .map((one) => path.relative(inRoot('docs'), path.join(one.parentPath ?? one.path, one.name)))
     .map((name) => name.split(path.sep).join('/'));
   const pages = new Map(names.map((name) => [`docs/${name}`, name]));
