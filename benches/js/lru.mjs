@@ -72,7 +72,7 @@ const WORK = {
   'fetch, miss': awaited((cache, _, absent) => cache.fetch(absent)),
   entries: whole((cache) => [...cache.entries()]),
   forEach: whole((cache) => cache.forEach(noop)),
-  purgeStale: whole((cache) => cache.purgeStale()),
+  'purgeStale, none stale': whole((cache) => cache.purgeStale()),
   dump: whole((cache) => cache.dump()),
   load: whole(
     (cache, dumped) => cache.load(dumped),
@@ -109,6 +109,8 @@ export async function runLru({ folder, rounds, pattern, onProgress }) {
   for (const [name, work] of Object.entries(WORK).filter(([name]) => pattern.test(name))) {
     onProgress(name);
     const row = [name];
+    // Not counted: the engine compiles the call.
+    for (const Class of [Original, LRUCache]) await measure(Class, work, keySets[0], absent);
     for (const keys of keySets) {
       const [theirs, ours] = [[], []];
       for (let round = 0; round < rounds; round++) {

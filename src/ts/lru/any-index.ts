@@ -8,11 +8,8 @@ import { HashIndex } from '../slots/hash-index.js';
 
 /** An index of keys of any type. */
 export class AnyIndex extends HashIndex {
+  /** The keys that are no strings. `find` does not look here. */
   others: Map<unknown, number> | undefined;
-
-  override find(key: string): number | undefined {
-    return typeof key === 'string' ? super.find(key) : this.others?.get(key);
-  }
 
   override hash(key: string): number {
     return typeof key === 'string' ? super.hash(key) : 0;

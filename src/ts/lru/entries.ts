@@ -34,10 +34,10 @@ export class Pending<V> {
 }
 
 /** Node's diagnostics channels, on which lru-cache publishes its operations. */
-const channels = /* @__PURE__ */ nodeBuiltin('diagnostics_channel') as
+const channels = nodeBuiltin('diagnostics_channel') as
   Record<'channel' | 'tracingChannel', (name: string) => { hasSubscribers: boolean }> | undefined;
-const metrics = /* @__PURE__ */ channels?.channel('lru-cache:metrics');
-const tracing = /* @__PURE__ */ channels?.tracingChannel?.('lru-cache');
+const metrics = channels?.channel('lru-cache:metrics');
+const tracing = channels?.tracingChannel?.('lru-cache');
 
 /** The entries of one cache. */
 export class Entries<K, V> {
@@ -51,8 +51,6 @@ export class Entries<K, V> {
   weight = 0;
   /** Whether a slot may hold a fetch. Until then a hit does not read its value's memory. */
   #hasFetched = false;
-  /** The last key that was not found, which is often stored next; `undefined`: none. */
-  #missed: K | undefined;
 
   constructor(cache: Settings<K, V>, options: Pick<LRUOptions<K, V>, Callbacks | 'perf'>) {
     core.compileSync();
@@ -68,15 +66,6 @@ export class Entries<K, V> {
     if (cache.ttl !== 0) {
       this.#trackAges();
     }
-  }
-
-  /** Returns the slot of `key`. */
-  find(key: K): number | undefined {
-    const slot = this.slots.find(key);
-    if (slot === undefined) {
-      this.#missed = key;
-    }
-    return slot;
   }
 
   keyAt(slot: number): K {
@@ -102,7 +91,7 @@ export class Entries<K, V> {
   /** Returns the value of `key` and records the use, or removes it if it is stale. */
   get(key: K, options: GetOptions<K, V> | undefined): V | undefined {
     const status = options?.status;
-    const slot = this.find(key);
+    const slot = this.slots.find(key);
     if (slot === undefined) {
       if (status) status.get = 'miss';
       return undefined;
@@ -128,7 +117,7 @@ export class Entries<K, V> {
 
   /** Stores a value or fetch, unless it is too large. `ended` is the fetch whose value it is. */
   set(key: K, kept: V | Pending<V>, options?: SetOptions<K, V>, ended?: Pending<V>): void {
-    const { cache } = this;
+    const { cache, slots } = this;
     if (metrics?.hasSubscribers || (ended && tracing?.hasSubscribers)) {
       warnOnce("LRUCache does not publish on lru-cache's diagnostics channels; use status");
     }
@@ -138,11 +127,11 @@ export class Entries<K, V> {
       Object.assign(options?.status ?? {}, { set: 'miss', maxEntrySizeExceeded: true });
       return;
     }
-    let slot = key !== undefined && key === this.#missed ? undefined : this.slots.find(key);
-    this.#missed = undefined;
+    // A key that was just missed is often stored next.
+    let slot = key !== undefined && key === slots.missed ? undefined : slots.find(key);
     const before = slot === undefined ? undefined : this.valueAt(slot);
     if (slot === undefined) {
-      slot = this.slots.add(key, kept, size);
+      slot = slots.add(key, kept, size);
     } else if (!this.#exchange(slot, kept, size, options, ended)) {
       this.ages?.arm(slot, 0);
       slot = undefined;

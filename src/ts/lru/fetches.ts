@@ -19,7 +19,7 @@ export function fetchValue<K, V, FC>(
   options: FetchOptions<K, V, FC>,
 ): V | Promise<V | undefined> {
   const { status } = options;
-  const slot = entries.find(key);
+  const slot = entries.slots.find(key);
   const held = slot === undefined ? undefined : entries.valueAt(slot);
   const running = slot === undefined ? undefined : entries.pendingAt(slot);
   const isStale = slot !== undefined && !running && entries.isStale(slot);
@@ -209,7 +209,7 @@ class Fetch<K, V, FC> extends Pending<V> {
 
   /** Returns the slot of the key if it holds this fetch. */
   #slot(): number | undefined {
-    const slot = this.#entries.find(this.#key);
+    const slot = this.#entries.slots.find(this.#key);
     return slot !== undefined && this.#entries.pendingAt(slot) === this ? slot : undefined;
   }
 

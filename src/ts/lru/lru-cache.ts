@@ -146,7 +146,7 @@ export class LRUCache<K, V, FC = unknown> {
   /** Whether `key` is held and not stale. Not a use. */
   has(key: K, options?: HasOptions<K, V, FC>): boolean {
     const entries = this.#entries;
-    const slot = entries.find(key);
+    const slot = entries.slots.find(key);
     const hasValue = slot !== undefined && entries.valueAt(slot) !== undefined;
     const isFresh = hasValue && !entries.isStale(slot);
     if (isFresh && (options?.updateAgeOnHas ?? this.updateAgeOnHas)) {
@@ -164,7 +164,7 @@ export class LRUCache<K, V, FC = unknown> {
   /** Returns the value of `key`. Not a use. */
   peek(key: K, options?: PeekOptions<K, V, FC>): V | undefined {
     const entries = this.#entries;
-    const slot = entries.find(key);
+    const slot = entries.slots.find(key);
     const isStale =
       slot !== undefined && !(options?.allowStale ?? this.allowStale) && entries.isStale(slot);
     const value = slot === undefined || isStale ? undefined : entries.valueAt(slot);
@@ -207,14 +207,14 @@ export class LRUCache<K, V, FC = unknown> {
    * Returns the rest of the TTL in milliseconds, `Infinity` without one, 0 if `key` is not held.
    */
   getRemainingTTL(key: K): number {
-    const slot = this.#entries.find(key);
+    const slot = this.#entries.slots.find(key);
     return slot === undefined ? 0 : (this.#entries.ages?.left(slot) ?? Infinity);
   }
 
   /** Returns the entry of `key`, even if it is stale. */
   info(key: K): LRUEntry<V> | undefined {
     const { ages } = this.#entries;
-    const slot = this.#entries.find(key);
+    const slot = this.#entries.slots.find(key);
     if (slot === undefined || !ages?.ttlOf(slot)) {
       return slot === undefined ? undefined : this.#entryAt(slot);
     }

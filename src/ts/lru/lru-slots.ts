@@ -18,6 +18,8 @@ import { Order } from './order.js';
 export class LruSlots extends SlotTable<unknown> {
   /** Number of entries. */
   held = 0;
+  /** The last key that was not found, if it was not added since; `undefined`: none. */
+  missed: unknown;
   /** Exists from an iteration on, until its log is full. */
   #order: Order | undefined;
 
@@ -41,7 +43,12 @@ export class LruSlots extends SlotTable<unknown> {
 
   /** Returns the slot of `key`, which may be of any type. */
   find(key: unknown): number | undefined {
-    return this.index.find(key as string);
+    const index = this.index as AnyIndex;
+    const slot = typeof key === 'string' ? index.find(key) : index.others?.get(key);
+    if (slot === undefined) {
+      this.missed = key;
+    }
+    return slot;
   }
 
   /** Replaces the value in `slot`. Not a use. */
@@ -59,6 +66,7 @@ export class LruSlots extends SlotTable<unknown> {
 
   /** Stores a new entry. Returns its slot, `undefined` if the policy refuses it. */
   add(key: unknown, value: unknown, weight: number): number | undefined {
+    this.missed = undefined;
     const slot = this.insert(key as string, value, 0, Infinity, weight);
     if (slot === NO_SLOT) {
       return undefined;

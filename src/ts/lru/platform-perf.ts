@@ -1,15 +1,13 @@
 /** The clock of caches without the option `perf`. */
 
+import { platformDateNow } from '../base/clock.js';
 import type { Perf } from './types.js';
 
-const platform = (): Perf => globalThis.performance ?? Date;
-
-const own = /* @__PURE__ */ platform();
-let asked = own;
-let offset = 0;
-let latest = 0;
-/** The time of the platform's own clock when a fake one was last read. */
-let ownLatest = 0;
+/** The platform's own clock, from its first reading on: Node takes a millisecond to load it. */
+let own: Perf | undefined;
+let asked: Perf | undefined;
+/** `ownLatest` is the time of the platform's own clock when a fake one was last read. */
+const times = { offset: 0, latest: 0, ownLatest: 0 };
 
 /**
  * The current `performance`. Fake timers replace it by one that starts at 0, and restore it later.
@@ -17,15 +15,18 @@ let ownLatest = 0;
  */
 export const platformPerf: Perf = {
   now() {
-    const perf = platform();
+    const perf = globalThis.performance ?? Date;
     if (perf !== asked) {
       asked = perf;
-      offset = perf === own ? Math.max(0, latest - ownLatest) : latest;
+      if (own === undefined && Date.now === platformDateNow) {
+        own = perf;
+        times.ownLatest = own.now();
+      }
+      times.offset = perf === own ? Math.max(0, times.latest - times.ownLatest) : times.latest;
     }
-    if (perf !== own) {
-      ownLatest = own.now();
+    if (perf !== own && own !== undefined) {
+      times.ownLatest = own.now();
     }
-    latest = perf.now() + offset;
-    return latest;
+    return (times.latest = perf.now() + times.offset);
   },
 };
