@@ -138,10 +138,11 @@ export class Entries<K, V> {
     }
     if (slot !== undefined) {
       this.#weigh(slot, size);
-      const ttl = options?.ttl ?? cache.ttl;
+      // `null` and `false` are no TTL, rather than the default.
+      const ttl = options?.ttl === undefined ? cache.ttl : options.ttl;
       const ages = this.ages ?? (ttl === 0 ? undefined : this.#trackAges());
       if (before === undefined || !(options?.noUpdateTTL ?? cache.noUpdateTTL)) {
-        ages?.begin(slot, ttl, options?.start);
+        ages?.begin(slot, ttl || 0, options?.start);
       }
       if (options?.status ?? this.told) {
         this.#report(slot, before, options?.status);

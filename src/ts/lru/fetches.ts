@@ -58,7 +58,7 @@ class Fetch<K, V, FC> extends Pending<V> {
       allowStale: own.allowStale ?? cache.allowStale,
       updateAgeOnGet: own.updateAgeOnGet ?? cache.updateAgeOnGet,
       noDeleteOnStaleGet: own.noDeleteOnStaleGet ?? cache.noDeleteOnStaleGet,
-      ttl: own.ttl ?? cache.ttl,
+      ttl: own.ttl === undefined ? cache.ttl : own.ttl,
       noDisposeOnSet: own.noDisposeOnSet ?? cache.noDisposeOnSet,
       size: own.size ?? 0,
       start: own.start,

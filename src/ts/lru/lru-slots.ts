@@ -16,6 +16,7 @@ import { Order } from './order.js';
 
 /** Keys and values in slots. A slot is free if it has no value; its key may be `undefined`. */
 export class LruSlots extends SlotTable<unknown> {
+  declare index: AnyIndex;
   /** Number of entries. */
   held = 0;
   /** The last key that was not found, if it was not added since; `undefined`: none. */
@@ -43,7 +44,7 @@ export class LruSlots extends SlotTable<unknown> {
 
   /** Returns the slot of `key`, which may be of any type. */
   find(key: unknown): number | undefined {
-    const index = this.index as AnyIndex;
+    const { index } = this;
     const slot = typeof key === 'string' ? index.find(key) : index.others?.get(key);
     if (slot === undefined) {
       this.missed = key;

@@ -20,7 +20,7 @@ const key = fc.constantFrom(...KEYS);
 /** A value that changes its size while it is held. */
 const growing = [];
 const value = fc.constantFrom(0, 1, '', 'x', null, false, 'long text', growing, undefined);
-const ttl = fc.constantFrom(0, 1, 5, 20, 100);
+const ttl = fc.constantFrom(0, 1, 5, 20, 100, Infinity, null, false);
 const some = (fields) => fc.record(fields, { requiredKeys: [], noNullPrototype: true });
 
 /** Options of a cache; `max` small, so that much leaves. */

@@ -59,8 +59,8 @@ function seenOf(cache) {
 }
 
 /** What has no TTL began at no time: theirs has a number for it, or none. */
-function withTimes([key, { ttl = 0, start, ...rest }]) {
-  return [key, ttl === 0 ? rest : { ...rest, ttl, start }];
+function withTimes([key, { ttl, start, ...rest }]) {
+  return [key, ttl ? { ...rest, ttl, start } : rest];
 }
 
 /** A pair of caches on one clock, which reads `start` in the beginning. */
