@@ -7,7 +7,7 @@ use core::future::poll_fn;
 use core::hash::{BuildHasher, Hash};
 use core::pin::pin;
 
-use crate::sync::{Kind, Loaded, Op, unfailing};
+use crate::sync::{self, Kind, Loaded, Op, unfailing};
 
 use super::cache::{Cache, erase, typed};
 use super::loads::{Caller, Step, poll_load};
@@ -122,16 +122,19 @@ where
         };
         // Its ticket says whether the key changes. A compute inside another of its key has none.
         let mut writer = join(Kind::AsyncCompute);
+        writer.take_if(|writer| writer.ticket().is_none());
         let old = cache.get(&key);
         let op = {
             let entry = old.clone().map(|value| Entry::new(key.clone(), value, false));
             let mut compute = pin!(async { compute(entry).await });
             poll_fn(|context| poll_load(subject(Kind::AsyncQueue), compute.as_mut(), context)).await
         };
-        match (&op, writer.as_mut().and_then(Caller::ticket)) {
-            (Op::Put(value), Some(ticket)) => _ = cache.store(ticket, Loaded::new(value.clone())),
+        match (&op, &mut writer) {
+            (Op::Put(value), Some(writer)) => {
+                writer.write(|cache, ticket| cache.store(ticket, Loaded::new(value.clone())));
+            }
             (Op::Put(value), None) => _ = cache.insert(key.clone(), value.clone()),
-            (Op::Remove, Some(ticket)) => _ = cache.remove_for(ticket),
+            (Op::Remove, Some(writer)) => writer.write(sync::Cache::remove_for),
             (Op::Remove, None) => _ = cache.remove(&key),
             (Op::Nop, _) => {}
         }

@@ -162,13 +162,21 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
     pub(super) fn finish(&mut self, output: Output<V>) -> Outcome<V> {
         let outcome = output.map(|loaded| {
             let value = loaded.value.clone();
-            if let Role::Leader(ticket) = &mut self.role {
-                self.cache.store(ticket, loaded);
-            }
+            self.write(|cache, ticket| cache.store(ticket, loaded));
             value
         });
         self.end(Some(&outcome));
         outcome
+    }
+
+    /// Changes the entry by the leader's ticket. If the weigher or listener panics, the load ends.
+    #[inline]
+    pub(super) fn write(&mut self, write: impl FnOnce(&Cache<K, V, S>, &mut Ticket<V>) -> bool) {
+        let Role::Leader(ticket) = &mut self.role else { return };
+        if let Err(panic) = catch_unwind(AssertUnwindSafe(|| write(&self.cache, ticket))) {
+            self.end(None);
+            resume_unwind(panic);
+        }
     }
 
     /// Ends the load that this caller leads. Without an outcome the waiters join anew.

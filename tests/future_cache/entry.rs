@@ -121,6 +121,21 @@ fn after_a_panic_a_waiter_loads_or_computes() {
 }
 
 #[test]
+fn a_panic_of_the_weigher_or_the_listener_strands_no_waiter() {
+    let weigher = Cache::builder().weigher(|_, &value: &u32| u64::from(10 / (value - 1)));
+    let listener = Cache::builder().max_entries(1).on_removal(|key, _, _| assert_eq!(key, 1));
+    for (builder, loaded, sum) in [(weigher, 2, 3), (listener, 1, 2)] {
+        let cache = builder.build().unwrap();
+        cache.insert(2, 2);
+        let mut leader = Task::begin(get(&cache, slowly(1)));
+        let waiter = Task::begin(get(&cache, async { 2 }));
+        assert!(catch_unwind(AssertUnwindSafe(|| block_on(&mut leader.0))).is_err());
+        assert_eq!((block_on(waiter.0).0, cache.get(&1)), (loaded, Some(loaded)));
+        assert_eq!(block_on(count(&cache, async {})), sum);
+    }
+}
+
+#[test]
 fn a_load_or_compute_may_ask_for_its_own_key() {
     let cache = Cache::new(10);
     let load = async { slowly(1).await + get(&cache, slowly(5)).await.0 };
