@@ -3,38 +3,81 @@
 //! JavaScript that runs once is interpreted and takes 0.1 µs for each character. This module is a
 //! hundred times smaller than those that it decodes, is compiled, and takes a fifth of the time
 //! (`src/ts/wasm/module-text.ts`).
+//!
+//! It reads eight characters at a time, in two functions, so that neither becomes hot while it
+//! decodes `core.wasm`. Else V8 starts its optimising compiler, which costs a process 3 MB and more
+//! time than the decoding.
 
-#![expect(unsafe_code, reason = "a name for the linker; the glue of wasm-bindgen would be larger")]
+#![expect(unsafe_code, reason = "a name for the linker, and buffers without an allocator")]
 
-use core::sync::atomic::{AtomicU8, Ordering::Relaxed};
+/// The most characters. A power of two: reducing an index to it takes less code than a bounds
+/// check.
+const ROOM: usize = 1 << 18;
 
-/// The text, which is replaced by the decoded bytes. Atomics can be changed without unsafe code;
-/// without threads they are plain bytes.
-static BUFFER: [AtomicU8; BUFFER_LEN] = [const { AtomicU8::new(0) }; BUFFER_LEN];
+type Buffer = [u8; ROOM + 8];
 
-/// A power of two: reducing an index to it takes less code than a bounds check.
-const BUFFER_LEN: usize = 1 << 18;
+/// The text, which is replaced by the decoded bytes; and its digits.
+static mut BUFFERS: [Buffer; 2] = [[0; ROOM + 8]; 2];
 
 /// The number of digits, and how many of them are a whole byte.
-const DIGITS: u32 = 91;
-const SINGLES: u32 = 89;
+const DIGITS: u8 = 91;
+const SINGLES: u8 = 89;
+/// A 1 in each byte.
+const ONES: u64 = u64::MAX / 255;
 
 /// Decodes the first `length` characters of the buffer in place. Returns the address after the last
 /// byte; for a length of 0, that of the buffer.
 #[unsafe(no_mangle)]
-pub extern "C" fn read(length: u32) -> u32 {
-    let (mut from, mut to, mut high) = (0, 0, 0);
+pub extern "C" fn read(length: usize) -> usize {
+    let buffers = &raw mut BUFFERS;
+    // SAFETY: 1. This is the only use of the buffers. 2. The module has one thread and no imports,
+    // so no other call runs.
+    let [text, digits] = unsafe { &mut *buffers };
+    to_digits(text, digits, length);
+    to_bytes(digits, text, length) + text.as_ptr() as usize
+}
+
+/// Writes the digit of each character: they begin at `#` and leave out the backslash.
+#[inline(never)]
+fn to_digits(text: &Buffer, digits: &mut Buffer, length: usize) {
+    let mut at = 0;
+    while at < length {
+        let characters = load(text, at);
+        let is_late = (characters + ONES * u64::from(0x7f - b'\\')) >> 7 & ONES;
+        store(digits, at, characters.wrapping_sub(ONES * u64::from(b'#') + is_late));
+        at += 8;
+    }
+    digits[length.min(ROOM)..][..8].fill(0);
+}
+
+/// Writes the bytes of `length` digits, which zeros follow. Returns their number.
+#[inline(never)]
+fn to_bytes(digits: &Buffer, bytes: &mut Buffer, length: usize) -> usize {
+    let (mut from, mut pairs) = (0, 0);
     while from < length {
-        let character = u32::from(BUFFER[from as usize % BUFFER_LEN].load(Relaxed));
-        let digit = character - if character > 0x5c { 0x24 } else { 0x23 };
-        from += 1;
-        if high == 0 && digit >= SINGLES {
-            high = SINGLES + (digit - SINGLES) * DIGITS;
-        } else {
-            BUFFER[to as usize % BUFFER_LEN].store((high + digit) as u8, Relaxed);
-            to += 1;
-            high = 0;
+        let eight = load(digits, from);
+        store(bytes, from - pairs, eight);
+        let firsts = (eight + ONES * u64::from(0x80 - SINGLES)) & ONES << 7;
+        from += firsts.trailing_zeros() as usize / 8;
+        if firsts != 0 {
+            let [high, low, ..] = load(digits, from).to_le_bytes();
+            bytes[(from - pairs) % ROOM] = SINGLES + (high - SINGLES) * DIGITS + low;
+            (from, pairs) = (from + 2, pairs + 1);
         }
     }
-    BUFFER.as_ptr() as u32 + to
+    length - pairs
+}
+
+#[expect(clippy::inline_always, reason = "a call is more code")]
+#[inline(always)]
+fn load(buffer: &Buffer, at: usize) -> u64 {
+    buffer[at % ROOM..].first_chunk().map_or(0, |eight| u64::from_le_bytes(*eight))
+}
+
+#[expect(clippy::inline_always, reason = "a call is more code")]
+#[inline(always)]
+fn store(buffer: &mut Buffer, at: usize, eight: u64) {
+    if let Some(place) = buffer[at % ROOM..].first_chunk_mut() {
+        *place = eight.to_le_bytes();
+    }
 }

@@ -25,7 +25,7 @@ mod bytes;
 mod client_config;
 #[cfg(feature = "js-client")]
 mod cluster;
-#[cfg(feature = "js-digits")]
+#[cfg(all(feature = "js-digits", target_arch = "wasm32"))]
 mod digits;
 #[cfg(feature = "js-http")]
 mod http;
@@ -46,7 +46,7 @@ mod turn_writer;
 pub use bytes::ByteSlots;
 #[cfg(feature = "js-client")]
 pub use cluster::ClientCore;
-#[cfg(feature = "js-digits")]
+#[cfg(all(feature = "js-digits", target_arch = "wasm32"))]
 pub use digits::read;
 #[cfg(feature = "js-http")]
 pub use http::HttpRules;

@@ -26,6 +26,9 @@ cut(
 `,
 );
 
+// The core of a release has no imports, and so nothing to start (xtask/src/modules.rs).
+glue = glue.replace('wasm.__wbindgen_start();', 'wasm.__wbindgen_start?.();');
+
 // The glue makes a TextDecoder when it is imported: bundlers keep that, and React Native has none.
 // A module that exchanges only numbers needs it for nothing but the ASCII text of an error.
 if (glue.split('getStringFromWasm0(').length === 3 && !/addHeapObject|Externref/.test(glue)) {

@@ -31,7 +31,7 @@ pub(crate) enum Form {
 /// Every module.
 #[rustfmt::skip] // One module, one row.
 pub(crate) const MODULES: &[Module] = &[
-    module("core",   "js-core",   "'s'", LESS_INLINING, &[SMALL, CONVERGED], Form::Glued),
+    module("core",   "js-core",   "'s'", LESS_INLINING, &[ALONE, SMALL, CONVERGED], Form::Glued),
     // All of an operation but the coding of strings happens here: speed before size.
     module("bytes",  "js-bytes",  "3",   "",            &["-O3"],            Form::Glued),
     // Every page with a service worker downloads it: size before speed.
@@ -64,6 +64,10 @@ const SMALL_STACK: &str = "-Clink-arg=-zstack-size=32768";
 /// Inlines less than `-Oz` alone, which is what gzip likes.
 const SMALL: &str =
     "-Oz --always-inline-max-function-size=6 --one-caller-inline-max-function-size=20 --dealign";
+
+/// Removes the imports. The core has one that reports a misuse of its glue before it traps, and one
+/// that fills an unused table. For an import V8 starts its optimising compiler: 3 MB and 2 ms.
+const ALONE: &str = "--remove-exports=__wbindgen_* --remove-imports";
 
 /// Makes the small modules smaller still; the large ones grow by it.
 const CONVERGED: &str = "--converge --reorder-functions";
