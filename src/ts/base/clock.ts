@@ -28,8 +28,11 @@ export let coarse = Infinity;
 /** How many calls may share one reading. A power of two. */
 export const READINGS = 32;
 
-/** How many calls in a row must return the same time before it is shared. */
-const STEADY = 8;
+/**
+ * How many calls in a row must return the same time before it is shared. Waiting for the end of the
+ * turn costs as much as ten calls, which a server with a few reads in each turn pays in vain.
+ */
+const STEADY = 32;
 
 let readings = 0;
 /** How many calls in a row have returned the same time. */
