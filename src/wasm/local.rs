@@ -19,8 +19,7 @@ use super::Millis;
 /// The maximum number of hits in the log.
 const HIT_LOG: usize = 64;
 
-/// Up to this entry limit, memory for all entries is reserved at once, as in
-/// `src/ts/slots/hash-index.ts`.
+/// Up to this entry limit, memory for all entries is reserved once a 32nd of them are held.
 const RESERVED_MAX: u32 = 1 << 20;
 
 /// The policies in the order of the numbers for [`LocalCore::new`].
@@ -103,6 +102,7 @@ struct Board {
 #[derive(Debug)]
 pub struct LocalCore {
     slots: Slots<Millis, SmallPolicy>,
+    max_entries: u32,
     board: Box<Board>,
     log: Box<[u32]>,
     /// Weights are doubles in JavaScript, and multiples of `1 / scale` here.
@@ -122,13 +122,9 @@ impl LocalCore {
             entries: max_entries.min(Capacity::UNLIMITED.entries),
             weight: if max_weight.is_finite() { (max_weight * scale) as u64 } else { u64::MAX },
         };
-        let mut slots = Slots::new(kind, capacity);
-        // Growing by doubling would leave as much unused memory behind.
-        if max_entries <= RESERVED_MAX {
-            slots.reserve(max_entries);
-        }
         let mut core = Self {
-            slots,
+            slots: Slots::new(kind, capacity),
+            max_entries,
             board: Box::default(),
             log: alloc::vec![0; log].into_boxed_slice(),
             scale,
@@ -150,6 +146,11 @@ impl LocalCore {
         self.begin();
         let weight = self.scaled(weight);
         let (now, deadline) = (Millis(now), Millis(deadline));
+        // Growing by doubling to the end would leave as much unused memory behind.
+        let extent = self.slots.slab().extent();
+        if extent == self.max_entries / 32 && self.max_entries <= RESERVED_MAX {
+            self.slots.reserve(self.max_entries - extent);
+        }
         let slot = self.slots.insert_hashed(hash, stamp, now, deadline, weight);
         if self.log.is_empty() && !self.slots.removals().is_empty() {
             self.slots.name_candidates();
@@ -226,6 +227,8 @@ impl LocalCore {
     /// Updates the board.
     #[inline(never)]
     fn post(&mut self) {
+        #[cfg(target_arch = "wasm32")]
+        grow_ahead();
         let removals = self.slots.removals();
         let stats = self.slots.stats();
         let candidates = self.slots.candidates();
@@ -256,6 +259,20 @@ impl LocalCore {
 
     fn scaled(&self, weight: f64) -> u64 {
         (weight * self.scale) as u64
+    }
+}
+
+/// Adds an eighth to a memory that the allocator has grown by a few pages. Engines count each
+/// growth as a new buffer of the whole size, and collect garbage for it.
+#[cfg(target_arch = "wasm32")]
+fn grow_ahead() {
+    use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+    static SEEN: AtomicUsize = AtomicUsize::new(0);
+    let pages = core::arch::wasm32::memory_size::<0>();
+    if (1..=pages / 32).contains(&(pages - SEEN.swap(pages, Relaxed))) {
+        // The allocator keeps what is freed. A refusal does no harm.
+        let mut spare = alloc::vec::Vec::<u8>::new();
+        core::hint::black_box((spare.try_reserve_exact(pages << 13).is_ok(), spare));
     }
 }
 

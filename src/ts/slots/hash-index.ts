@@ -45,12 +45,12 @@ const GROWN_PLACES_MAX = 1 << 16;
 const PROBES_MAX = 1024;
 /** The same while samples are hashed; a longer search means that they are too similar. */
 const SAMPLED_PROBES_MAX = 256;
-/** Most entries for which memory is reserved at once. */
-const INITIAL_ENTRIES_MAX = 1 << 20;
-/** Entries for which memory is reserved if the cache has no `maxSize`. */
-const INITIAL_ENTRIES = 16;
+/** The places of a new table: 64 bytes, which V8 keeps on its heap, at a tenth of the cost. */
+const FIRST_PLACES = 8;
+/** Most entries of a limit up to which a table grows eightfold. Beyond its limit it doubles. */
+const PLANNED_MAX = 1 << 20;
 /** Up to so many entries get a table of twice the size, which makes misses faster. */
-const FEW = 1 << 12;
+const FEW = 1 << 15;
 
 /** A cache whose records contain the hashes of the index, or whole ones for its policy. */
 interface Keeper {
@@ -73,11 +73,13 @@ interface Keeper {
  * [1] D. E. Knuth, "The Art of Computer Programming", vol. 3, 6.4, algorithm R.
  */
 export class HashIndex implements KeyIndex {
-  table: Int32Array;
-  mask: number;
+  table = new Int32Array(2 * FIRST_PLACES);
+  mask = FIRST_PLACES - 1;
   /** By how many bits a hash is shifted to get the key's own place. */
-  shift: number;
+  shift = Math.clz32(this.mask);
   size = 0;
+  /** At which size the table grows: at five eighths; at a quarter on the way to its limit. */
+  room = 5;
   map: MapIndex | undefined;
   /**
    * Shortest key of which only six characters are hashed; `Infinity` if all keys are hashed
@@ -97,23 +99,20 @@ export class HashIndex implements KeyIndex {
   seen = 0;
   readonly seed: number;
   readonly pairs: readonly unknown[];
-  readonly #placesMin: number;
+  /** The places for the cache's limit. */
+  readonly #planned: number;
   readonly #keeper: Keeper | undefined;
   /** Whether the hash that {@link delete} receives is the one in the table. */
   readonly #isTold: boolean;
 
   constructor(maxSize: number, pairs: readonly unknown[], seed: number, keeper?: Keeper) {
-    const entries = maxSize === Infinity ? INITIAL_ENTRIES : Math.min(maxSize, INITIAL_ENTRIES_MAX);
-    this.#placesMin = placesFor(entries);
-    this.table = new Int32Array(2 * this.#placesMin);
-    this.mask = this.#placesMin - 1;
-    this.shift = Math.clz32(this.mask);
+    this.#planned = placesFor(maxSize === Infinity ? 16 : Math.min(maxSize, PLANNED_MAX));
     this.pairs = pairs;
     this.seed = seed;
     const isAdaptive = keeper?.policy === ADAPTIVE;
     this.doubtStep = isAdaptive ? KEYS_A_DOUBT_ADAPTIVE : KEYS_A_DOUBT;
     this.#keeper = keeper && (isAdaptive || keeper.policy <= LFU) ? keeper : undefined;
-    if (this.#placesMin > SAMPLED_PLACES_MAX) {
+    if (this.#planned > SAMPLED_PLACES_MAX) {
       this.least = Infinity;
     }
     // Without a keeper the records have hashes of all characters, which large tables use too.
@@ -186,7 +185,7 @@ export class HashIndex implements KeyIndex {
     if (this.least !== NO_KEY || key.length < 3 * backs.length) {
       return hashOf(key, this.seed);
     }
-    let hash = this.seed;
+    let hash = Math.imul(this.seed ^ key.length, 0x9e3779b1);
     for (const back of backs) {
       const last = Math.max(key.length - back, 2);
       const seeded =
@@ -204,7 +203,7 @@ export class HashIndex implements KeyIndex {
       this.map.put(key, slot);
       if (key.length >= TOO_LONG && this.least === SAMPLE) {
         this.map = undefined;
-        this.#hashWhole(Math.max(this.#placesMin, placesFor(this.pairs.length / 2)));
+        this.#hashWhole(placesFor(this.pairs.length / 2));
       }
       return;
     }
@@ -213,9 +212,10 @@ export class HashIndex implements KeyIndex {
     } else if (this.doubt !== 0) {
       this.doubt--;
     }
-    if (8 * (this.size + 1) > 5 * (this.mask + 1)) {
-      const places = 2 * (this.mask + 1);
-      if (this.least !== Infinity && places > GROWN_PLACES_MAX) {
+    if (this.size >= this.room) {
+      const full = this.mask + 1;
+      const places = Math.max(2 * full, Math.min(8 * full, this.#planned));
+      if (this.least !== Infinity && places > Math.max(GROWN_PLACES_MAX, this.#planned)) {
         this.#hashWhole(places);
         return;
       }
@@ -257,8 +257,8 @@ export class HashIndex implements KeyIndex {
   clear(): void {
     if (this.map !== undefined) {
       this.map.clear();
-    } else if (this.size !== 0 || this.mask !== this.#placesMin - 1) {
-      this.#empty(this.#placesMin);
+    } else if (this.size !== 0 || this.mask !== FIRST_PLACES - 1) {
+      this.#empty(FIRST_PLACES);
     }
     this.missed = undefined;
   }
@@ -283,6 +283,7 @@ export class HashIndex implements KeyIndex {
     this.table = new Int32Array(2 * places);
     this.mask = places - 1;
     this.shift = Math.clz32(this.mask);
+    this.room = places < this.#planned ? Math.max(5, places >> 2) : 5 * (places >> 3);
     this.size = 0;
   }
 

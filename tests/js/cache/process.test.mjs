@@ -6,7 +6,8 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import test from 'node:test';
 
-import { load, project } from '../lib/package.mjs';
+import { watchInstances } from '../lib/growing.mjs';
+import { load, loadFresh, project } from '../lib/package.mjs';
 import { amount } from '../lib/random.mjs';
 
 const { TTLCache } = await load();
@@ -72,6 +73,28 @@ test('clear gives the memory of all entries back', async () => {
     await cache.clear();
     assert.ok(cache.getStats().wasmBytes <= empty, evictionPolicy);
   }
+});
+
+test('a cache takes memory for what it holds, and for no more than its limit', () => {
+  const cache = new TTLCache({ maxSize: 20_000 });
+  const bytes = () => cache.getStats().wasmBytes + cache.sync.slots.index.table.byteLength;
+  cache.sync.set('first', 1);
+  assert.ok(bytes() < 2_000, `${bytes()} bytes for one entry`);
+  for (let at = 1; at < 20_000; at++) cache.sync.set(`k${at}`, at);
+  assert.ok(bytes() < 30 * 20_000, `${bytes()} bytes for 20,000 entries`);
+});
+
+test('the memory of the module grows in few steps while many caches are made', async () => {
+  const sizes = new Set();
+  const end = watchInstances((memory) => sizes.add(memory.buffer.byteLength));
+  const { TTLCache: Fresh } = await loadFresh();
+  const caches = Array.from({ length: 1_000 }, () => new Fresh({ maxSize: 1_000 }));
+  for (const { sync } of caches) {
+    for (let at = 0; at < 40; at++) sync.set(`k${at}`, at);
+  }
+  end();
+  const pages = Math.max(...sizes) / 2 ** 16;
+  assert.ok(sizes.size < pages / 4, `${sizes.size} steps to ${pages} pages`);
 });
 
 /** Returns the stats of a cache that has been used and is empty. */

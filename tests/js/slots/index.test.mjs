@@ -48,12 +48,12 @@ function compareWithMap(random, index, pairs, { steps, keys, keyOf }) {
   }
 }
 
-/** Returns `count` keys whose own places in `index` are among the same 64. */
+/** Returns `count` keys whose own places in `index` are in the same 512th of it. */
 function crowdedKeys(count, index) {
   const keys = [];
   for (let at = 0; keys.length < count; at++) {
     const key = `crowd${at}`;
-    if ((index.hash(key) >>> index.shift) >>> 6 === 77) {
+    if (index.hash(key) >>> 23 === 77) {
       keys.push(key);
     }
   }
@@ -102,7 +102,7 @@ test('the table does as a Map does while keys wrap around its end', () =>
     const index = new HashIndex(16, pairs, SEED);
     const last = [];
     for (let at = 0; last.length < 9; at++) {
-      if (index.hash(`end${at}`) >>> index.shift >= index.mask - 1) {
+      if (index.hash(`end${at}`) >>> 27 === 31) {
         last.push(`end${at}`);
       }
     }

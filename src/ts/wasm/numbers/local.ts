@@ -21,10 +21,7 @@ export const ENTRIES_MAX = 536870912;
 
 /** The maximum number of hits in the log. */
 export const HIT_LOG = 64;
-/**
- * Up to this entry limit, memory for all entries is reserved at once, as in
- * `src/ts/slots/hash-index.ts`.
- */
+/** Up to this entry limit, memory for all entries is reserved once a 32nd of them are held. */
 export const RESERVED_MAX = 1048576;
 /** The first policy that needs to be told of every hit. Those before it read the marks. */
 export const FIRST_LOGGED = 3;
