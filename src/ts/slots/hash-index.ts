@@ -25,7 +25,7 @@ const SAMPLES_MAX = 9;
 /** The same if a key that is found comes after more keys with the same hash than this. */
 const CROWD = 16;
 /** Keys longer than this go into a `Map` instead, since the engine keeps their hashes. */
-const LONG = 48;
+const LONG = 32;
 /** V8 gives strings of about this length or more a hash of their length alone. */
 const TOO_LONG = 16_000;
 /** Longer than any key. */
@@ -50,7 +50,7 @@ const FIRST_PLACES = 8;
 /** Most entries of a limit up to which a table grows eightfold. Beyond its limit it doubles. */
 const PLANNED_MAX = 1 << 20;
 /** Up to so many entries get a table of twice the size, which makes misses faster. */
-const FEW = 1 << 15;
+const FEW = 1 << 12;
 
 /** A cache whose records contain the hashes of the index, or whole ones for its policy. */
 interface Keeper {
@@ -66,9 +66,11 @@ interface Keeper {
  * Hashing all of a key takes longer than the rest of a hit, and JavaScript has no access to the
  * hashes of its engine. So all but large tables hash six characters: the last ones, or, if many
  * keys have the same, those that end where two of these keys differ. If that is not enough, they
- * hash three characters at each of up to nine such places. Keys with equal hashes are compared.
- * Each cache has its own seed. If a search nevertheless passes more than {@link PROBES_MAX} places,
- * the index becomes a `Map`.
+ * hash the length and three characters at each of up to nine such places. Keys with equal hashes
+ * are compared. Each cache has its own seed. If a search nevertheless passes more than
+ * {@link PROBES_MAX} places, the index becomes a `Map`.
+ *
+ * `& mask` and `| 0` after `>>>` or a read of `words` keep V8 from computing with doubles.
  *
  * [1] D. E. Knuth, "The Art of Computer Programming", vol. 3, 6.4, algorithm R.
  */
@@ -123,7 +125,10 @@ export class HashIndex implements KeyIndex {
     if (typeof key !== 'string') {
       throw wrongKey(key);
     }
-    const { table } = this;
+    const { table, map } = this;
+    if (map !== undefined) {
+      return map.find(key);
+    }
     const hash = this.#hash(key);
     const at = 2 * (hash >>> this.shift);
     // Most keys are in their own place.
@@ -131,14 +136,14 @@ export class HashIndex implements KeyIndex {
     if (found !== 0 && table[at] === hash && this.pairs[2 * found - 2] === key) {
       return found - 1;
     }
-    return this.map === undefined ? this.#walk(key, hash) : this.map.find(key);
+    return this.#walk(key, hash);
   }
 
   #walk(key: string, hash: number): number | undefined {
     const { table, mask, pairs } = this;
     let alike = 0;
     let other = key;
-    for (let place = hash >>> this.shift; ; place = (place + 1) & mask) {
+    for (let place = (hash >>> this.shift) & mask; ; place = (place + 1) & mask) {
       const slot = table[2 * place + 1]! - 1;
       if (slot < 0) {
         if (alike !== 0) {
@@ -165,14 +170,14 @@ export class HashIndex implements KeyIndex {
     }
   }
 
-  /** Returns the hash of `key`. That of the last key that was not found is known. */
+  /** Returns the hash of `key`, 0 for a `Map`. That of the last key that was missed is known. */
   hash(key: string): number {
-    return key === this.missed ? this.seen : this.#hash(key);
+    return this.map !== undefined ? 0 : key === this.missed ? this.seen : this.#hash(key);
   }
 
   /** Returns the hash of the index if the records keep that, else one of all of `key`. */
   policyHash(key: string): number {
-    const isEnough = (this.#isTold && this.map === undefined) || this.least === Infinity;
+    const isEnough = (this.#isTold || this.least === Infinity) && this.map === undefined;
     return isEnough ? this.hash(key) : hashOf(key, this.seed);
   }
 
@@ -238,7 +243,7 @@ export class HashIndex implements KeyIndex {
     }
     const { table, mask, shift } = this;
     const own = told === undefined || !this.#isTold ? this.#hash(key) : told;
-    let hole = own >>> shift;
+    let hole = (own >>> shift) & mask;
     while (table[2 * hole + 1] !== slot + 1) {
       hole = (hole + 1) & mask;
     }
@@ -266,7 +271,7 @@ export class HashIndex implements KeyIndex {
   /** Writes an entry into the next free place. Returns the distance from its own place. */
   #place(hash: number, slot: number): number {
     const { table, mask } = this;
-    let place = hash >>> this.shift;
+    let place = (hash >>> this.shift) & mask;
     let walked = 0;
     while (table[2 * place + 1] !== 0) {
       place = (place + 1) & mask;
@@ -283,7 +288,7 @@ export class HashIndex implements KeyIndex {
     this.table = new Int32Array(2 * places);
     this.mask = places - 1;
     this.shift = Math.clz32(this.mask);
-    this.room = places < this.#planned ? Math.max(5, places >> 2) : 5 * (places >> 3);
+    this.room = (places > FIRST_PLACES && places < this.#planned ? 2 : 5) * (places >> 3);
     this.size = 0;
   }
 
@@ -345,7 +350,7 @@ export class HashIndex implements KeyIndex {
     }
     this.doubt = 0;
     if (this.least === Infinity && key.length > LONG && !this.pairs.some(isTooLong)) {
-      // A search begins with a sample, which is cheap, and finds the table empty.
+      // Tells this `Map` from one for crafted keys, which never becomes a table again.
       this.least = SAMPLE;
       this.#becomeMap();
     } else {

@@ -173,7 +173,7 @@ export class SlotTable<V> {
     }
     const candidates = words[board + CANDIDATES]! >>> 2;
     const cut = words[board + CUT]!;
-    let left = words[board + LEFT]!;
+    let left = words[board + LEFT]! | 0;
     while (left !== 0) {
       const slot = words[candidates + --left]!;
       const at = this.records + 2 * slot;
@@ -182,7 +182,7 @@ export class SlotTable<V> {
         words[board + EVICTED]!++;
         this.stamp = stamp + 1;
         this.onRemoval(slot, 'evicted');
-        index.delete(pairs[2 * slot] as string, slot, words[2 * at + 3]);
+        index.delete(pairs[2 * slot] as string, slot, words[2 * at + 3]! | 0);
         const hash = index.hash?.(key);
         doubles[at] = deadline;
         words[2 * at + 2] = this.policy === SIEVE ? 0 : stamp;
@@ -209,7 +209,7 @@ export class SlotTable<V> {
     words[this.board + EVICTED]!++;
     this.stamp++;
     this.onRemoval(slot, 'evicted');
-    index.delete(this.pairs[2 * slot] as string, slot, words[2 * at + 3]);
+    index.delete(this.pairs[2 * slot] as string, slot, words[2 * at + 3]! | 0);
     doubles[at] = deadline;
     words[2 * at + 3] = hash;
     this.write(key, value, slot, hash);

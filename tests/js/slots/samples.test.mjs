@@ -103,7 +103,10 @@ test('samples are taken where keys differ, in up to nine places; else keys are h
   const digitsApart = (base) => (at) => [...at.toString(base).padStart(11, '0')].join('&i=');
   assert.deepEqual(samplesOf(digitsApart(13)), [1, 5, 9]);
   assert.deepEqual(samplesOf(digitsApart(4)), [1, 5, 9, 13, 17, 21]);
-  assert.equal(samplesOf(digitsApart(2)), 'whole');
+  assert.equal(
+    samplesOf((at) => digitsApart(2)(at).replaceAll('=', '')),
+    'whole',
+  );
   assert.equal(samplesOf(SHAPES['many places']), 'a Map');
 });
 
@@ -123,6 +126,17 @@ test('an index that is a Map for its long keys is a table again when one is too 
   const index = fill(Infinity, keyOf, 2_010);
   assert.deepEqual([index.map, index.least], [undefined, Infinity]);
   for (let at = 0; at < 2_010; at++) assert.equal(index.find(keyOf(at)), at);
+});
+
+test('an index that is a table again with a single key has room for more', () => {
+  const index = fill(2_000, SHAPES['many places']);
+  index.clear();
+  index.pairs.length = 0;
+  for (let at = 0; at < 20; at++) {
+    index.pairs.push(at === 0 ? 'x'.repeat(17_000) : `k${at}`, at);
+    index.put(index.pairs[2 * at], at);
+    assert.ok(index.map === undefined && index.size <= index.mask, 'a place is free');
+  }
 });
 
 test('long keys do not go into a Map while one is held that is too long for that', () => {
