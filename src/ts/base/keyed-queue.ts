@@ -2,16 +2,17 @@ import { endFlight } from './single-flight.js';
 
 /** Runs asynchronous work for each key in the order of the calls, one after the other. */
 export class KeyedQueue {
-  readonly #last = new Map<string, Promise<unknown>>();
+  #last: Map<string, Promise<unknown>> | undefined;
 
   /** Runs `work` after all earlier work for `key` has settled. Settles as `work` does. */
   run<T>(key: string, work: () => Promise<T>): Promise<T> {
-    const before = this.#last.get(key);
+    const last = (this.#last ??= new Map<string, Promise<unknown>>());
+    const before = last.get(key);
     const result = before === undefined ? work() : before.then(work);
     const settled = result.then(ignore, ignore).then(() => {
-      endFlight(this.#last, key, settled);
+      endFlight(last, key, settled);
     });
-    this.#last.set(key, settled);
+    last.set(key, settled);
     return result;
   }
 

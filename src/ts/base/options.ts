@@ -55,6 +55,8 @@ const REASONS: readonly RemovalReason[] = [
   'refused',
 ];
 
+const NOTIFIED = /* @__PURE__ */ new Set<RemovalReason>(['evicted', 'expired']);
+
 const NAMES: readonly (keyof CacheOptions<unknown>)[] = [
   'defaultTtl',
   'maxSize',
@@ -95,7 +97,7 @@ export function readOptions<V>(options: CacheOptions<V>, copy?: (value: V) => V)
   checkNames(options, NAMES);
   const { maxSize = Infinity, jitter = 0, cleanupInterval = 60_000 } = options;
   const { defaultTtl = 300_000, evictionPolicy = EvictionPolicy.LRU, name = 'cache' } = options;
-  const { notifyOn = ['evicted', 'expired'], sliding = false, clone = false } = options;
+  const { notifyOn, sliding = false, clone = false } = options;
   const { enabled = true } = options;
   checkCount(maxSize, 'maxSize', 1);
   checkWeights(options);
@@ -104,7 +106,7 @@ export function readOptions<V>(options: CacheOptions<V>, copy?: (value: V) => V)
   for (const callback of ['onEvicted', 'random', 'waitUntil'] as const) {
     checkFunction(options[callback], callback);
   }
-  return {
+  const config = {
     defaultTtl: milliseconds(defaultTtl, 'defaultTtl'),
     hasOwnTtl: options.defaultTtl !== undefined,
     maxSize,
@@ -114,7 +116,7 @@ export function readOptions<V>(options: CacheOptions<V>, copy?: (value: V) => V)
       cleanupInterval === false ? Infinity : milliseconds(cleanupInterval, 'cleanupInterval'),
     policy: readPolicy(evictionPolicy),
     onEvicted: options.onEvicted?.bind(options),
-    notifyOn: readReasons(notifyOn),
+    notifyOn: notifyOn === undefined ? NOTIFIED : readReasons(notifyOn),
     sliding: readFlag(sliding, 'sliding'),
     staleWhileRevalidate: readWindow(options.staleWhileRevalidate, 'staleWhileRevalidate') ?? 0,
     staleIfError: readWindow(options.staleIfError, 'staleIfError') ?? 0,
@@ -132,8 +134,8 @@ export function readOptions<V>(options: CacheOptions<V>, copy?: (value: V) => V)
     storage,
     extensions: readExtensions(options),
     enabled: readFlag(enabled, 'enabled'),
-    ...(!enabled && OFF),
   };
+  return enabled ? config : { ...config, ...OFF };
 }
 
 /** Returns the number `fraction`; throws unless it is at least 0 and less than 1. */

@@ -166,7 +166,8 @@ export abstract class CacheBase<V> implements AsyncDisposable {
       postGet: async (key, value) => this.postGet(key, value),
     };
     const { prefix } = region;
-    this.#inside = { ...host, callbacks, lazy, root, prefix, hooks: new Hooks(host) };
+    // A spread would give each cache a shape of its own.
+    this.#inside = Object.assign(host, { callbacks, lazy, root, prefix, hooks: new Hooks(host) });
   }
 
   /**

@@ -52,7 +52,7 @@ export class Extras {
   isLasting = false;
   /** A sparse array. */
   all: (Extra | undefined)[] = [];
-  readonly #tagged = new Map<string, Set<number>>();
+  #tagged: Map<string, Set<number>> | undefined;
   /** `undefined` until a version was read. */
   #versions: (number | undefined)[] | undefined;
   #version = 0;
@@ -69,6 +69,7 @@ export class Extras {
     this.lingers ||= extra.until !== 0 || windowOf(extra) !== 0;
     this.isLasting ||= this.lingers || extra.slide !== 0;
     for (const tag of extra.tags) {
+      this.#tagged ??= new Map();
       this.#tagged.set(tag, (this.#tagged.get(tag) ?? new Set()).add(slot));
     }
   }
@@ -78,9 +79,9 @@ export class Extras {
     if (extra !== undefined) {
       this.all[slot] = undefined;
       for (const tag of extra.tags) {
-        const slots = this.#tagged.get(tag);
+        const slots = this.#tagged!.get(tag);
         if (slots?.delete(slot) === true && slots.size === 0) {
-          this.#tagged.delete(tag);
+          this.#tagged!.delete(tag);
         }
       }
     }
@@ -88,13 +89,13 @@ export class Extras {
 
   clear(): void {
     this.all = [];
-    this.#tagged.clear();
+    this.#tagged?.clear();
     this.#versions &&= [];
   }
 
   /** Returns the slots of the entries with `tag`. */
   slotsOf(tag: string): Iterable<number> {
-    return this.#tagged.get(tag) ?? [];
+    return this.#tagged?.get(tag) ?? [];
   }
 
   /** Returns the version of the entry in `slot`. */

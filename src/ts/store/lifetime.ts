@@ -102,17 +102,15 @@ export function lifetimeOf(
   // The tags of a namespace stay, because invalidating them has to remove all its entries.
   const tags = options.tags === undefined ? defaults.tags : readTags(options.tags, defaults.tags);
   const { staleWhileRevalidate: revalidate, staleIfError: error } = options;
-  const whileRevalidate = readWindow(revalidate, 'staleWhileRevalidate');
-  const ifError = readWindow(error, 'staleIfError');
-  const windows = {
-    whileRevalidate: whileRevalidate ?? defaults.staleWhileRevalidate,
-    ifError: ifError ?? defaults.staleIfError,
-  };
-  const window = windowOf(windows);
+  const whileRevalidate =
+    readWindow(revalidate, 'staleWhileRevalidate') ?? defaults.staleWhileRevalidate;
+  const ifError = readWindow(error, 'staleIfError') ?? defaults.staleIfError;
+  const window = windowOf({ whileRevalidate, ifError });
   return {
     ttl: ttl === undefined ? defaults.defaultTtl : readTtl(defaults, ttl),
     sliding: readFlag(sliding, 'sliding'),
-    ...windows,
+    whileRevalidate,
+    ifError,
     tags,
     ifAbsent: readFlag(ifAbsent, 'ifAbsent'),
     ifVersion,
