@@ -38,6 +38,10 @@ test('the calls of a client join one another', async ({ cache, loader, asked }) 
   assert.deepEqual(await valuesOf(cache.getMany(['a', 'd', 'none'])), ['A', 'D', undefined]);
 });
 
+test('a batch without keys resolves', async ({ cache }) => {
+  assert.deepEqual(await cache.getOrSetMany([], assert.fail), new Map());
+});
+
 test('batches that overlap in opposite orders load each key once', async (given) => {
   const { cluster, loader, asked } = given;
   const keys = keysOf(200);
@@ -47,7 +51,7 @@ test('batches that overlap in opposite orders load each key once', async (given)
   };
   assert.ok((await timeOf(() => Promise.all(orders.map(check)))) < 500);
   assert.deepEqual(asked.join().split(',').sort(), keys.toSorted());
-  assert.ok(asked.length === 2 || asked.length === 3, asked.join(' '));
+  assert.ok(asked.length <= orders.length, asked.join(' '));
 });
 
 test('free keys load at once, and what another client leaves takes one more call', async (given) => {

@@ -169,16 +169,16 @@ export class CacheOperations<V> {
       const loading = { ...given, signal: stop.signal, round };
       const taken = new Set<Key>();
       const own = round.run(async (key, one) => {
-        const begun = await round
-          .inTurn(() => this.#begin(key, one, loading), stop.signal)
-          .catch(fail);
+        const begin = () => this.#begin(key, one, loading);
+        const begun = await round.inTurn(begin, stop.signal).catch(fail);
         if (begun === undefined) {
           taken.add(key);
         }
         round.pass(key);
         return begun?.value as V;
       });
-      const later = round.ready.then(async () => {
+      // Without keys a round is never ready.
+      const later = Promise.race([round.ready, own]).then(async () => {
         if (taken.size === 0) {
           return [];
         }
