@@ -6,10 +6,11 @@
 import { Callbacks } from '../store/callbacks.js';
 import { copyOf } from '../base/clone.js';
 import { NO_COUNTS, snapshot, type Metrics } from '../store/counts.js';
-import { CacheError, wrongKey, wrongType } from '../base/errors.js';
+import { CacheError, wrongType } from '../base/errors.js';
 import { HOST, type ExtensionHost } from '../base/extension.js';
 import { Hooks, type Host } from './hooks.js';
 import { hostOf } from '../store/extension-host.js';
+import { checkPair } from '../base/inputs.js';
 import { LazyNamespace, type Lazy } from './lazy-namespace.js';
 import { LazyStore } from '../store/lazy-store.js';
 import { readTags } from '../store/lifetime.js';
@@ -233,15 +234,11 @@ export abstract class CacheBase<V> implements AsyncDisposable {
    * ```
    */
   subscribe(key: Key, listener: () => void): () => void {
-    if (typeof key !== 'string') {
-      throw wrongKey(key);
-    }
+    checkPair(key, null);
     needFunction(listener, 'the listener');
     const { callbacks, prefix, root } = this.#inside;
-    return (callbacks.subscriptions ??= new Subscriptions(root, callbacks)).add(
-      prefix + key,
-      listener,
-    );
+    callbacks.subscriptions ??= new Subscriptions(root, callbacks);
+    return callbacks.subscriptions.add(prefix + key, listener);
   }
 
   /** Removes all entries in one step. Counters stay. */

@@ -15,6 +15,8 @@ interface Subscription {
   readonly listeners: Set<() => unknown>;
   value?: unknown;
   until?: number | undefined;
+  /** How many timers in a row have fired. Each waits twice as long: a test's clock may stand. */
+  early?: number;
   clearTimer?: (() => void) | undefined;
 }
 
@@ -40,7 +42,7 @@ export class Subscriptions<V> {
   add(key: string, listener: () => unknown): () => void {
     const one = this.#keys.get(key) ?? { key, listeners: new Set() };
     if (one.listeners.size === 0) {
-      this.#look(one, 0);
+      this.#look(one);
     }
     const call = (): unknown => one.listeners.has(call) && listener();
     one.listeners.add(call);
@@ -73,45 +75,42 @@ export class Subscriptions<V> {
     const due = [...this.#due];
     this.#due.clear();
     for (const [one, isWritten] of due) {
-      if (one.listeners.size !== 0) {
-        this.#check(one, isWritten, 0);
-      }
+      const call = (work: () => unknown): void => {
+        this.#callbacks.call(work, 'a subscriber failed', one.key);
+      };
+      call(() => {
+        // An object that is set again may have other contents.
+        if (one.listeners.size !== 0 && (this.#look(one) || (isWritten && isObject(one.value)))) {
+          [...one.listeners].forEach(call);
+        }
+      });
     }
   }
 
-  #check(one: Subscription, isWritten: boolean, early: number): void {
-    const call = (work: () => unknown): void => {
-      this.#callbacks.call(work, 'a subscriber failed', one.key);
-    };
-    call(() => {
-      // An object that is set again may have other contents.
-      if (this.#look(one, early) || (isWritten && Object(one.value) === one.value)) {
-        [...one.listeners].forEach(call);
-      }
-    });
-  }
-
-  /**
-   * Reads a key without using it; returns whether it has changed. `early` timers in a row have
-   * found no change: each waits twice as long, since the clock of a test may stand still.
-   */
-  #look(one: Subscription, early: number): boolean {
-    const { value, until = Infinity } = one;
+  /** Reads a key without using it, and sets its timer; returns whether it has changed. */
+  #look(one: Subscription): boolean {
+    const { value, until = Infinity, early = 0 } = one;
     const table = this.#root.store?.table;
     const now = table?.askNow() ?? 0;
     const slot = table?.slots.index.find(one.key);
     one.clearTimer?.();
     one.value = one.until = one.clearTimer = undefined;
+    one.early = 0;
     if (table !== undefined && slot !== undefined && table.isFresh(slot, now)) {
       one.value = table.stored(slot);
       one.until = table.freshUntil(slot);
       if (one.until < Infinity && 2 ** early < DELAY_MAX_MS) {
         const delay = Math.min(Math.max(Math.ceil(one.until - now), 2 ** early), DELAY_MAX_MS);
-        one.clearTimer = setIdleTimer(this.#check.bind(this, one, false, early + 1), delay);
+        one.clearTimer = setIdleTimer(() => {
+          one.early = early + 1;
+          this.note(one.key);
+          this.#callbacks.run();
+        }, delay);
       }
     }
     // Objects are not compared: a storage of bytes makes a new one for each read.
-    const isSame = Object.is(value, one.value) || [value, one.value].every((v) => Object(v) === v);
-    return !isSame || until <= now;
+    return until <= now || !(Object.is(value, one.value) || [value, one.value].every(isObject));
   }
 }
+
+const isObject = (value: unknown): boolean => Object(value) === value;

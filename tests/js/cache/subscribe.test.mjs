@@ -87,6 +87,19 @@ virtualTest('the end of a TTL is told when it comes, without a read or a sweep',
   );
 });
 
+virtualTest('a listener that writes at the end of a TTL returns before its next call', async () => {
+  const cache = new TTLCache({ defaultTtl: Infinity });
+  await cache.set('a', 1, 100);
+  const calls = [];
+  cache.subscribe('a', () => {
+    calls.push('begins');
+    cache.sync.set('a', 2);
+    calls.push('ends');
+  });
+  await elapse(200);
+  assert.deepEqual(calls, ['begins', 'ends', 'begins', 'ends']);
+});
+
 test('timers come to an end if the clock stands still, and with the subscription', (t) => {
   const timers = new Set();
   t.mock.method(globalThis, 'setTimeout', (fire) => (timers.add(fire), fire));
