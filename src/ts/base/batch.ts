@@ -3,8 +3,8 @@
  * join. The loads that one call starts share one call of its loader.
  */
 
-import { describe, wrongKey, wrongType } from './errors.js';
-import { readPairs } from './inputs.js';
+import { describe, wrongType } from './errors.js';
+import { checkPair } from './inputs.js';
 import type { Key } from './types.js';
 import { onAbort, reasonOf } from './waiting.js';
 
@@ -27,14 +27,15 @@ export type BatchLoaderOf<V, C> = (
 
 /** One call of a loader, for those of some keys whose loads need it. */
 export class Batch<V, C extends { readonly key: Key; readonly signal: AbortSignal }> {
-  #open!: () => void;
+  /** Has the loader called without waiting for more keys. Those take a further call. */
+  open!: () => void;
   /** Resolves when all keys have passed. Then the loader is called. */
-  readonly ready = new Promise<void>((resolve) => (this.#open = resolve));
+  readonly ready = new Promise<void>((resolve) => (this.open = resolve));
   readonly #keys: readonly Key[];
   readonly #loader: BatchLoaderOf<V, C>;
   readonly #undecided: Set<Key>;
-  readonly #contexts = new Map<Key, C>();
   readonly #counted = new Set<string>();
+  #contexts = new Map<Key, C>();
   #found: Promise<Map<Key, V | undefined>> | undefined;
 
   constructor(keys: readonly Key[], loader: BatchLoaderOf<V, C>) {
@@ -43,28 +44,21 @@ export class Batch<V, C extends { readonly key: Key; readonly signal: AbortSigna
     this.#loader = loader;
   }
 
-  /** Calls `getOrSet` for each key, with the loader of that key; resolves with the results. */
-  async run(
-    getOrSet: (key: Key, loader: (context: C) => Promise<V>) => Promise<V>,
-  ): Promise<Map<Key, V | undefined>> {
+  /** Calls `load` for each key, with the loader of that key; resolves with the results. */
+  async run(load: (key: Key, one: (context: C) => Promise<V>) => Promise<V>): Promise<Map<Key, V>> {
     const loader = async (context: C): Promise<V> => {
       this.#contexts.set(context.key, context);
       return (await (this.#found ??= this.#load())).get(context.key) as V;
     };
-    const each = async (key: Key): Promise<[Key, V]> => {
-      try {
-        return [key, await getOrSet(key, loader)];
-      } finally {
-        this.pass(key);
-      }
-    };
-    return new Map(await Promise.all(this.#keys.map(each)));
+    const each = (key: Key) => load(key, loader).finally(this.pass.bind(this, key));
+    const values = await Promise.all(this.#keys.map(each));
+    return new Map(this.#keys.map((key, at) => [key, values[at]!]));
   }
 
   /** Notes that a key has its result or its load, so that the loader need not wait for it. */
   pass(key: Key): void {
     if (this.#undecided.delete(key) && this.#undecided.size === 0) {
-      this.#open();
+      this.open();
     }
   }
 
@@ -76,6 +70,8 @@ export class Batch<V, C extends { readonly key: Key; readonly signal: AbortSigna
   async #load(): Promise<Map<Key, V | undefined>> {
     await this.ready;
     const contexts = this.#contexts;
+    [this.#contexts, this.#found] = [new Map<Key, C>(), undefined];
+    this.#counted.delete('loads');
     let signal: AbortSignal | undefined;
     const keys = this.#keys.filter((key) => contexts.has(key));
     const given = await this.#loader.call(undefined, keys, {
@@ -89,29 +85,37 @@ export class Batch<V, C extends { readonly key: Key; readonly signal: AbortSigna
         return contexts.get(key)!;
       },
     });
-    const found = new Map(readPairs(given, "the loader's results"));
-    for (const key of found.keys()) {
-      // Numeric ids would be misses for ever.
-      if (typeof key !== 'string') {
-        throw wrongKey(key);
-      }
-    }
-    return found;
+    return readFound(given);
   }
+}
+
+/** Returns what a loader has found. Throws for what could only be misses, such as a Response. */
+function readFound<V>(given: Found<V>): Map<Key, V | undefined> {
+  const isRecord = Object.prototype.toString.call(given) === '[object Object]';
+  const isList = Symbol.iterator in Object(given);
+  const found = new Map<Key, V | undefined>();
+  for (const pair of isList ? (given as unknown[]) : isRecord ? Object.entries(given) : [given]) {
+    if (!Array.isArray(pair) || pair.length !== 2) {
+      throw wrongType(`the loader gave ${describe(pair)}; give values by key: a Map or an object`);
+    }
+    checkPair(pair[0], null);
+    found.set(...(pair as [Key, V]));
+  }
+  return found;
 }
 
 /** Returns a signal that aborts with the last of `signals`. */
 function allAborted(signals: AbortSignal[]): AbortSignal {
   const all = new AbortController();
   const watch = (): void => {
-    while (signals.at(-1)!.aborted) {
-      const last = signals.pop()!;
-      if (signals.length === 0) {
-        all.abort(reasonOf(last));
-        return;
-      }
+    while (signals.length > 1 && signals.at(-1)!.aborted) {
+      signals.pop();
     }
-    onAbort(signals.at(-1)!, watch);
+    if (signals.at(-1)!.aborted) {
+      all.abort(reasonOf(signals[0]!));
+    } else {
+      onAbort(signals.at(-1)!, watch);
+    }
   };
   watch();
   return all.signal;

@@ -54,15 +54,14 @@ export function readKeys(keys: Iterable<Key>): Key[] {
 /** Returns the pairs of a Map, an object or another iterable as an array. */
 export function readPairs<V>(
   entries: Iterable<readonly [Key, V]> | Readonly<Record<string, V>>,
-  what = 'the entries',
 ): (readonly [Key, V])[] {
   if (typeof entries !== 'object' || entries === null) {
-    throw wrongType(`${what} are ${describe(entries)}; give an object, a Map or pairs`);
+    throw wrongType(`the entries are ${describe(entries)}; give an object, a Map or pairs`);
   }
   const pairs = Symbol.iterator in entries ? [...entries] : Object.entries(entries);
   for (const pair of pairs) {
     if (!Array.isArray(pair)) {
-      throw wrongType(`${describe(pair)} is among ${what}; give pairs like ['key', value]`);
+      throw wrongType(`${describe(pair)} is among the entries; give pairs like ['key', value]`);
     }
     if (pair.length > 2) {
       warnOnce('a pair has a key and a value; give setMany(pairs, ttl)');

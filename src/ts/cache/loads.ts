@@ -31,7 +31,7 @@ import {
   readFraction,
 } from '../base/options.js';
 import type { StoreView } from './namespace-store.js';
-import type { Entry, SetOptions } from '../base/types.js';
+import type { Entry, Key, SetOptions } from '../base/types.js';
 
 /** The checked options of a call. */
 interface Load<V> extends Patience {
@@ -44,7 +44,7 @@ interface Load<V> extends Patience {
   readonly whileRevalidate: number;
   readonly ifError: number;
   /** Of `getOrSetMany`. */
-  readonly batch?: Pick<Batch<V, never>, 'pass' | 'isFirst'>;
+  readonly batch?: Pick<Batch<V, never>, 'open' | 'pass' | 'isFirst'>;
 }
 
 const NAMES = [
@@ -71,29 +71,20 @@ export class Loads<V> {
   }
 
   /** Resolves with the values of several keys. */
-  async runMany(
-    keys: string[],
-    loader: BatchLoader<V>,
-    options: LoadHow<V> = {},
-  ): Promise<Map<string, V | undefined>> {
+  async runMany(keys: Key[], loader: BatchLoader<V>, how: LoadHow<V> = {}): Promise<Map<Key, V>> {
     needFunction(loader, 'the loader');
     const batch = new Batch(keys, loader);
-    const load = { ...readLoad(this.#host.config, options), batch };
+    const load = { ...readLoad(this.#host.config, how), batch };
     checkAborted(load.signal);
     // A closed cache rejects also without keys.
     this.#host.atOnce();
     return batch.run(async (key, one) => (await this.run(key, one, undefined, load)).value);
   }
 
-  /** Resolves with a value and its source. `plain` applies if there are no options. */
-  async run(
-    key: string,
-    loader: Loader<V>,
-    options?: LoadHow<V>,
-    plain = this.#plain,
-  ): Promise<Loaded<V>> {
+  /** Resolves with a value and its source. `own` applies if there is no `how`. */
+  async run(key: Key, loader: Loader<V>, how?: LoadHow<V>, own = this.#plain): Promise<Loaded<V>> {
     needFunction(loader, 'the loader');
-    const load = options === undefined ? plain : readLoad(this.#host.config, options);
+    const load = how === undefined ? own : readLoad(this.#host.config, how);
     checkAborted(load.signal);
     const store = this.#host.atOnce() ?? (await this.#host.ready());
     const { gets, sets } = this.#host.shared;
@@ -109,7 +100,6 @@ export class Loads<V> {
           ? await gets.run(key, async () => this.#host.postGet(key, store.table.copy(held.value!)))
           : store.table.copy(held.value!);
         if (value !== undefined) {
-          load.batch?.pass(key);
           return { value, status: served };
         }
       }
@@ -125,6 +115,7 @@ export class Loads<V> {
       flight = this.#start(store, key, held, loader, load, false);
     } else {
       store.count('coalesced');
+      flight.onJoin?.();
     }
     load.batch?.pass(key);
     return this.#wait(store, key, held, load, flight);
@@ -237,6 +228,8 @@ export class Loads<V> {
     const stale = held === undefined ? undefined : store.entry(key, false, true);
     const run: Run<V> = { store, key, stale, loader, load, background, flight, isEnded: false };
     this.#flights.set(key, flight);
+    // A batch waits for the hooks of its keys, and one of these may be the caller that joins.
+    flight.onJoin = load.batch?.open;
     if (load.batch?.isFirst('loads') !== false) {
       store.count('loads');
     }

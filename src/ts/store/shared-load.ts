@@ -28,6 +28,8 @@ export class TooSlow {
 export class SharedLoad<V> extends Flight<V> {
   /** Whether all callers have left, or a later load has replaced this one. */
   isOver = false;
+  /** Called when a further caller joins. */
+  onJoin: (() => void) | undefined;
   /** How long other callers may join, in milliseconds. */
   readonly timeout: number;
   readonly #begun = Date.now();

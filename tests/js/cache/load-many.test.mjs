@@ -123,7 +123,11 @@ test('an error of the loader rejects, unless each key has a stale value', async 
 test('a loader that returns no values by key stores nothing', async () => {
   const { cache } = setUp();
   const wrong = { code: 'ERR_CACHE_INVALID_ARGUMENT', message: /loader/ };
-  for (const loader of [undefined, () => undefined, () => ['A']]) {
+  async function* stream() {
+    yield ['a', 'A'];
+  }
+  const results = [undefined, 'A', ['A'], [['a', 'row', 3]], new Response('{}'), stream()];
+  for (const loader of [undefined, ...results.map((result) => () => result)]) {
     await assert.rejects(cache.getOrSetMany(['a'], loader), wrong);
   }
   const numbered = () => new Map([[1, 'one']]).set('a', 'A');
@@ -165,6 +169,23 @@ test('the loader waits for the hooks, and also gets what postGet has refused', a
   assert.deepEqual(asked(), ['rm']);
   runs[0].resolve(upper(runs[0].keys));
   assert.deepEqual([await valuesOf(call), await cache.get('m')], [['R', 'late', 'M'], '<M>']);
+});
+
+test('a hook of one key may wait for another key of the batch', async () => {
+  class Linked extends TTLCache {
+    async postGet(key, value) {
+      if (key !== 'user') return value;
+      await this.getOrSet('team', assert.fail);
+      return undefined;
+    }
+  }
+  const { cache } = setUp({}, Linked);
+  await cache.set('user', 'refused');
+  const asked = [];
+  const loader = (keys) => (asked.push(keys.join()), upper(keys));
+  const values = await valuesOf(cache.getOrSetMany(['team', 'more', 'user'], loader));
+  assert.deepEqual(values, ['TEAM', 'MORE', 'USER']);
+  assert.deepEqual([asked, cache.getStats().loads], [['team,more', 'user'], 2]);
 });
 
 test('restored entries are hits, and a close does not take the result from the caller', async () => {
