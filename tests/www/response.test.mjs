@@ -55,3 +55,13 @@ test('a line that is no header is named', async () => {
     await page.getByText('a header line is "Name: value", not "what is this"').waitFor();
   });
 });
+
+test('the line names the end of each window, and shows minutes beside a day', async () => {
+  await visit('response', async (page) => {
+    await page.locator('.time-line').waitFor();
+    const marks = await page.locator('.time-line text').allTextContents();
+    assert.deepEqual(marks, ['0', '10 minutes', '15 minutes', '1 day']);
+    const width = await page.evaluate(() => document.querySelector('rect.fresh').getBBox().width);
+    assert.ok(width > 100, `${width} pixels`);
+  });
+});

@@ -16,6 +16,10 @@ const FIRST_LOAD_BYTES_MAX = 50_600;
 /** What browsers' makers call good is 0.1; only digits that change their width are allowed here. */
 const LAYOUT_SHIFT_MAX = 0.01;
 
+/** Returns the text of the elements that are too narrow for it. Runs in the page. */
+const cutOff = (elements) =>
+  elements.filter((one) => one.scrollWidth > one.clientWidth).map((one) => one.textContent);
+
 for (const panel of PANELS) {
   test(`#/${panel}: axe finds nothing, all is reached by keyboard, 320 to 2560 pixels fit`, async () => {
     const work = async (page) => {
@@ -25,6 +29,7 @@ for (const panel of PANELS) {
         await page.setViewportSize({ width, height: 900 });
         const content = await page.evaluate(() => document.documentElement.scrollWidth);
         assert.ok(content <= width, `${content} at ${width}`);
+        assert.deepEqual(await page.$$eval('nav, pre, td:has(button)', cutOff), [], `at ${width}`);
       }
       await assertAccessible(page);
       await preferColours(page, 'dark');
@@ -78,6 +83,9 @@ test('the first screen shows that adaptive hits more often than LRU, and the cod
     for (const line of ['.surface', '.below']) {
       assert.match(await page.getAttribute(line, 'd'), /^M[\d.]+ [\d.]+/);
     }
+    const label = await page.locator('.plot span').nth(1).boundingBox();
+    const lines = await page.locator('.line').boundingBox();
+    assert.ok(label.x + label.width <= lines.x, 'the scale is beside the lines');
     assert.match(await page.textContent('.code pre'), /evictionPolicy: 'adaptive'/);
     await page.getByText('Show as a table').click();
     await page.waitForFunction(() => document.querySelectorAll('.numbers tbody tr').length > 0);

@@ -7,8 +7,8 @@ import { CELLS, CONTESTANTS, type BenchJob, type Measured } from './bench-worker
 
 const ROUNDS = 7;
 const WHAT = {
-  hit: 'reads of what is held',
-  mix: 'reads, and sets after a miss',
+  hit: 'hits',
+  mix: 'reads, a set after each miss',
   evict: 'sets that evict',
 } as const;
 
@@ -115,7 +115,7 @@ export class BenchmarksPanel extends Panel {
     );
     fillTable(
       this.find('.card table'),
-      ['nanoseconds an operation', 'median', 'spread', 'lru-cache / it', 'spread'],
+      ['nanoseconds an operation', 'median', 'spread', 'times as fast as lru-cache', 'spread'],
       rows.map(({ cell, who, times, ratios }) => [
         `${who}: ${WHAT[cell]}`,
         ...inWords(times, 0),

@@ -3,8 +3,9 @@
 import { shape } from '../shell/svg';
 import type { Explanation } from './explain';
 
-const [WIDTH, HEIGHT] = [720, 92];
-const [BAR, THICK] = [34, 16];
+const [BAR, THICK] = [28, 24];
+/** Where the last window ends, in percent of the line. */
+const LAST_MARK = 88;
 
 /** A part of the line, in seconds of age. */
 export interface Span {
@@ -30,26 +31,44 @@ export function spansOf(explanation: Explanation): Span[] {
   return spans.filter(({ from, to }) => to > from);
 }
 
+/**
+ * Returns where an age lies on the line. The `marks`, which rise from 0, are evenly spaced: a life
+ * of minutes would vanish beside a window of days. Later ages approach the end of the line.
+ */
+function percentOf(age: number, marks: readonly number[]): number {
+  const next = marks.findIndex((mark) => mark > age);
+  if (next === -1) {
+    const last = marks.at(-1)!;
+    return last === 0 ? LAST_MARK * Math.sign(age) : 100 - ((100 - LAST_MARK) * last) / age;
+  }
+  const [from, to] = [marks[next - 1] ?? 0, marks[next]!];
+  return (LAST_MARK * (next - 1 + (age - from) / (to - from))) / (marks.length - 1);
+}
+
 /** Returns the figure. */
 export function drawTimeLine(explanation: Explanation): SVGSVGElement {
   const spans = spansOf(explanation);
-  const end = Math.max(explanation.age * 1.1, ...spans.map(({ to }) => to), 1);
-  const x = (seconds: number): number => (seconds / end) * WIDTH;
+  const ends = spans.flatMap(({ from, to }) => [from, to]);
+  const marks = [...new Set([0, ...ends])].sort((left, right) => left - right);
+  const x = (age: number): string => `${percentOf(age, marks)}%`;
   const svg = shape('svg', {
-    viewBox: `0 0 ${WIDTH} ${HEIGHT}`,
     role: 'img',
     'aria-label': 'The life of the response; the table has the same',
     class: 'time-line',
-    preserveAspectRatio: 'none',
   });
-  svg.append(shape('rect', { x: 0, y: BAR, width: WIDTH, height: THICK, class: 'over' }));
+  svg.append(shape('rect', { x: 0, y: BAR, width: '100%', height: THICK, class: 'over' }));
   spans.forEach(({ kind, from, to }) => {
     const y = kind === 'error' ? BAR + THICK / 2 : BAR;
     const height = kind === 'error' ? THICK / 2 : THICK;
-    svg.append(shape('rect', { x: x(from), y, width: x(to) - x(from), height, class: kind }));
+    const width = `${percentOf(to, marks) - percentOf(from, marks)}%`;
+    svg.append(shape('rect', { x: x(from), y, width, height, class: kind }));
   });
+  for (const mark of marks) {
+    const place = { x: x(mark), y: BAR + THICK + 26, 'text-anchor': 'middle' };
+    svg.append(shape('text', place, mark === 0 ? '0' : inWords(mark)));
+  }
   const now = x(explanation.age);
-  svg.append(shape('path', { d: `M${now} ${BAR - 14}V${BAR + THICK + 14}`, class: 'now' }));
+  svg.append(shape('line', { x1: now, x2: now, y1: BAR - 10, y2: BAR + THICK + 10, class: 'now' }));
   return svg;
 }
 
