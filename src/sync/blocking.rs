@@ -13,6 +13,7 @@ use super::loaded::Loaded;
 use super::loads::{Kind, Outcome, Signal, Ticket, Waiting};
 use super::primitives::{Condvar, Mutex};
 use super::single_flight::Lookup;
+use super::table::SetGuard;
 
 /// What a compute does to its entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -168,7 +169,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
     #[inline]
     fn load<Q, T, E>(
         &self,
-        mut key: T,
+        key: T,
         own: impl Fn(T) -> K,
         load: impl FnOnce() -> Result<Loaded<V>, E>,
     ) -> Result<V, Arc<E>>
@@ -178,12 +179,27 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         Q: Hash + Eq + ?Sized,
         E: Send + Sync + 'static,
     {
-        let (inner, hash) = (&*self.0, self.0.hash(key.borrow()));
+        let hash = self.0.hash(key.borrow());
+        self.0.get(hash, key.borrow()).or_else(|set| self.load_missed(set, (hash, key), own, load))
+    }
+
+    /// Loads a key that its locked set does not have, or waits for the thread that does.
+    #[inline(never)]
+    fn load_missed<'a, Q, T, E>(
+        &'a self,
+        mut set: SetGuard<'a, K, V>,
+        (hash, mut key): (u64, T),
+        own: impl Fn(T) -> K,
+        load: impl FnOnce() -> Result<Loaded<V>, E>,
+    ) -> Result<V, Arc<E>>
+    where
+        K: Borrow<Q>,
+        T: Borrow<Q>,
+        Q: Hash + Eq + ?Sized,
+        E: Send + Sync + 'static,
+    {
+        let inner = &*self.0;
         loop {
-            let set = match inner.get(hash, key.borrow()) {
-                Ok(value) => return Ok(value),
-                Err(set) => set,
-            };
             match inner.join(set, (hash, key), &own, Kind::Load, Signal::of) {
                 Lookup::Hit(value) => return Ok(value),
                 Lookup::Leader(ticket) => return Leader { inner, ticket }.run(load),
@@ -201,6 +217,10 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
                     }
                 }
             }
+            set = match inner.get(hash, key.borrow()) {
+                Ok(value) => return Ok(value),
+                Err(set) => set,
+            };
         }
     }
 }

@@ -240,7 +240,7 @@ impl<K, V, S> CacheBuilder<K, V, S> {
         }
         let (default_ttl, time_to_idle) = (nanos(self.default_ttl), nanos(self.time_to_idle));
         let expires = default_ttl.min(time_to_idle) != FOREVER || self.expire_after.is_some();
-        let keeps_ttls = self.keeps_ttls || self.sliding || time_to_idle != FOREVER;
+        let renews = self.sliding || time_to_idle != FOREVER;
         // How many entries a weight allows is not known: such a table begins small.
         let limit = max_entries.filter(|_| self.max_weight.is_none());
         Ok(Cache::from(Inner {
@@ -251,7 +251,8 @@ impl<K, V, S> CacheBuilder<K, V, S> {
             time_to_idle,
             sliding: self.sliding,
             grace: nanos(self.grace),
-            keeps_extras: keeps_ttls || self.weigher.is_some(),
+            renews,
+            keeps_extras: renews || self.keeps_ttls || self.weigher.is_some(),
             weigher: self.weigher,
             expire_after: self.expire_after,
             listener: self.listener,

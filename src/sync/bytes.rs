@@ -1,19 +1,18 @@
-//! Compares 16 hash bytes at once in a `u128` (SWAR), without intrinsics.
+//! Compares 16 hash bytes at once, without intrinsics.
 
 /// How many entries a set finds by a byte of their hashes.
 pub(super) const WAYS: usize = 16;
 
-/// The lowest and the highest bit of each byte.
-const LOW: u64 = 0x0101_0101_0101_0101;
-const HIGH: u128 = (LOW << 7) as u128 | ((LOW << 7) as u128) << 64;
-
-/// Returns which of the `bytes` are `byte`: the highest bit of each.
+/// Returns the places of the `bytes` that are `byte`, in their order.
 #[inline]
-pub(super) fn matches(bytes: &[u8; WAYS], byte: u8) -> u128 {
-    let all = u128::from(LOW * u64::from(byte));
-    let differences = u128::from_le_bytes(*bytes) ^ (all | all << 64);
-    // No byte carries into the next one: each is below 128 before 127 is added to it.
-    !(((differences & !HIGH) + !HIGH) | differences) & HIGH
+pub(super) fn matches(bytes: &[u8; WAYS], byte: u8) -> impl Iterator<Item = usize> + use<> {
+    // The compiler makes one vector comparison of this.
+    let mut found = u128::from_le_bytes(bytes.map(|other| if other == byte { 0x80 } else { 0 }));
+    core::iter::from_fn(move || {
+        let way = core::num::NonZeroU128::new(found)?.trailing_zeros() as usize / 8;
+        found &= found - 1;
+        Some(way)
+    })
 }
 
 #[cfg(test)]
@@ -27,7 +26,8 @@ mod tests {
                 for way in 0..WAYS {
                     let mut bytes = [other; WAYS];
                     bytes[way] = byte;
-                    assert_eq!(matches(&bytes, byte), 0x80 << (8 * way));
+                    assert!(matches(&bytes, byte).eq([way]));
+                    assert!(matches(&bytes, other).eq((0..WAYS).filter(|&at| at != way)));
                 }
             }
         }

@@ -44,10 +44,16 @@ impl Time {
         self.given.as_ref().map_or_else(|| self.system.now(), Clock::now)
     }
 
+    /// Returns the latest moment that it may be when the clock shows `recent`.
+    #[inline]
+    pub(super) fn latest(&self, recent: Instant) -> Instant {
+        Instant::from_nanos(recent.as_nanos().saturating_add(self.lag))
+    }
+
     /// Whether `deadline` has come. Reads the clock exactly only where `recent` cannot tell.
     #[inline]
     pub(super) fn is_past(&self, deadline: Instant, recent: Instant) -> bool {
-        deadline.as_nanos().saturating_sub(self.lag) <= recent.as_nanos()
+        deadline <= self.latest(recent)
             && deadline != Instant::NEVER
             && (deadline <= recent || deadline <= self.now())
     }

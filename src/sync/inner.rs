@@ -11,6 +11,7 @@ use core::time::Duration;
 use crate::store::RemovalReason;
 use crate::time::Instant;
 
+use super::bytes::WAYS;
 use super::clock::{FOREVER, Time, nanos};
 use super::limits::Limits;
 use super::primitives::atomic::Ordering::Relaxed;
@@ -35,6 +36,8 @@ pub(super) struct Inner<K, V, S> {
     pub(super) default_ttl: u64,
     pub(super) time_to_idle: u64,
     pub(super) sliding: bool,
+    /// Whether a hit changes the deadline.
+    pub(super) renews: bool,
     /// For how long expired entries stay, to be served stale.
     pub(super) grace: u64,
     /// Whether each entry has an [`Extra`].
@@ -59,9 +62,9 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
     }
 
     /// Locks the set of `hash`.
-    #[inline]
+    #[inline(always)]
     pub(super) fn lock(&self, hash: u64) -> SetGuard<'_, K, V> {
-        self.table.lock(hash, |key| self.hash(key))
+        self.table.lock(self.table.locate(hash), |key| self.hash(key))
     }
 
     /// Returns a moment that is not later than now and hardly earlier; any while nothing expires.
@@ -93,17 +96,54 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
     }
 
     /// Returns the value of `key` and counts a hit, or counts a miss and returns the locked set.
-    #[inline]
+    #[inline(always)]
     pub(super) fn get<Q>(&self, hash: u64, key: &Q) -> Result<V, SetGuard<'_, K, V>>
     where
         K: Borrow<Q>,
         V: Clone,
         Q: Eq + ?Sized,
     {
-        // Before the lock, which is a barrier: the clock is read while the set is on its way.
-        let recent = self.recent();
+        // The clock is read while the set is on its way from memory.
+        let location = self.table.locate(hash);
+        let recent = if self.expires.load(Relaxed) { self.tick() } else { Instant::ORIGIN };
+        let mut set = self.table.lock(location, |key| self.hash(key));
+        let Some(way) = set.find(fingerprint(hash), key) else {
+            set.counts().misses += 1;
+            return Err(set);
+        };
+        if way < WAYS
+            && let Some(slot) = set.slot(way)
+            && slot.outlives(self.time.latest(recent))
+            && !self.renews
+        {
+            let value = slot.value.clone();
+            set.hit(way, &self.table.ranks);
+            return Ok(value);
+        }
+        self.get_slowly(set, (hash, key), recent)
+    }
+
+    /// Reads the clock for a read, and does what is due by then.
+    #[inline(never)]
+    pub(super) fn tick(&self) -> Instant {
+        let recent = self.time.recent();
         self.sweep_if_due(recent);
-        let mut set = self.lock(hash);
+        recent
+    }
+
+    /// As [`Inner::get`], for an entry that may have expired, or that a hit moves or renews.
+    #[inline(never)]
+    fn get_slowly<'a, Q>(
+        &'a self,
+        mut set: SetGuard<'a, K, V>,
+        (hash, key): (u64, &Q),
+        recent: Instant,
+    ) -> Result<V, SetGuard<'a, K, V>>
+    where
+        K: Borrow<Q>,
+        V: Clone,
+        Q: Eq + ?Sized,
+    {
         loop {
             if let Some(way) = set.find(fingerprint(hash), key) {
                 if !self.is_expired(&set, way, recent) {
@@ -126,7 +166,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         V: Clone,
     {
         let way = set.hit(way, &self.table.ranks);
-        if self.keeps_extras {
+        if self.renews {
             self.renew(set, way, self.sliding, recent);
         }
         set.slot(way).map(|slot| slot.value.clone())

@@ -1,7 +1,7 @@
 //! The one way into the cache, and the evictions that make room.
 //!
 //! The capacity holds at every moment: an entry first gets room, by count and by weight, and only
-//! then a slot. If the cache has too many entries, the victim is in the key's set or the next one.
+//! then a slot. If the cache has too many entries, the victim is in the key's set or one other.
 //! If it has too much weight, the insert evicts from set after set and keeps the weight that it
 //! frees, so other writers cannot starve it.
 
@@ -15,6 +15,7 @@ use super::clock::nanos;
 use super::inner::{Inner, fingerprint};
 use super::limits::Reservation;
 use super::loads::Ticket;
+use super::primitives::atomic::Ordering::Relaxed;
 use super::primitives::thread;
 use super::ranks::Victim;
 use super::removals::Removals;
@@ -24,6 +25,9 @@ use super::table::SetGuard;
 /// The least and the most sets that are searched for one victim by weight.
 pub(super) const SAMPLE_MIN: usize = 4;
 const SAMPLE_MAX: usize = 32;
+
+/// How many inserts look for an overflow after one has met one.
+const PROBES: u8 = 16;
 
 /// An entry on its way into the cache.
 pub(super) struct PendingInsert<K, V> {
@@ -141,7 +145,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         Some(true)
     }
 
-    /// Takes room for an entry as far as its set and the next one can give it.
+    /// Takes room for an entry as far as its set and one other can give it.
     #[inline]
     fn find_room(
         &self,
@@ -169,9 +173,11 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
             return Some(Room::Free(mark));
         }
         let own = set.victim(ranks);
-        if own.is_none_or(Victim::is_valuable)
+        let is_probe = self.should_probe(set);
+        let skip = if is_probe { usize::from(slot.fingerprint()) } else { 0 };
+        if (is_probe || own.is_none_or(Victim::is_valuable))
             && !set.is_full()
-            && let Some(mut next) = self.table.try_next(set.place)
+            && let Some(mut next) = self.table.try_next(set.place, skip)
             && let Some(other) = next.victim(ranks)
             && own.is_none_or(|own| other.is_below(own))
         {
@@ -185,6 +191,18 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         };
         self.limits.give_weight(set.extra(way).weight);
         Some(Room::Victim(way, mark))
+    }
+
+    /// Whether an insert into a full cache looks for its victim in a random set. Some do after one
+    /// has met an overflow: that is slow to search, and evictions in its own set never end it.
+    #[inline]
+    fn should_probe(&self, set: &SetGuard<'_, K, V>) -> bool {
+        let left = self.limits.used.probes.load(Relaxed);
+        let next = if set.has_overflow() { PROBES } else { left.saturating_sub(1) };
+        if next != left {
+            self.limits.used.probes.store(next, Relaxed);
+        }
+        next < left
     }
 
     /// Evicts one entry for an insert of this weight, from any set.

@@ -1,7 +1,7 @@
 //! How much a cache may hold, and how much it holds.
 
 use super::primitives::atomic::Ordering::Relaxed;
-use super::primitives::atomic::{AtomicU64, AtomicUsize};
+use super::primitives::atomic::{AtomicU8, AtomicU64, AtomicUsize};
 
 /// The capacity and what is taken of it. An entry takes its room before it comes in, so no moment
 /// sees more than the capacity.
@@ -9,13 +9,15 @@ use super::primitives::atomic::{AtomicU64, AtomicUsize};
 pub(super) struct Limits {
     entries_max: AtomicUsize,
     weight_max: AtomicU64,
-    used: Used,
+    pub(super) used: Used,
 }
 
 /// What writers change, in cache lines of its own.
 #[derive(Debug)]
 #[repr(align(128))]
-struct Used {
+pub(super) struct Used {
+    /// How many inserts will still look for a set with an overflow.
+    pub(super) probes: AtomicU8,
     entries: AtomicUsize,
     weight: AtomicU64,
 }
@@ -25,7 +27,11 @@ impl Limits {
         Self {
             entries_max: AtomicUsize::new(entries_max.unwrap_or(usize::MAX)),
             weight_max: AtomicU64::new(weight_max.unwrap_or(u64::MAX)),
-            used: Used { entries: AtomicUsize::new(0), weight: AtomicU64::new(0) },
+            used: Used {
+                probes: AtomicU8::new(0),
+                entries: AtomicUsize::new(0),
+                weight: AtomicU64::new(0),
+            },
         }
     }
 

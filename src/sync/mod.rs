@@ -5,6 +5,8 @@
 // schedules expiration. `loads` lists the loads in flight of a set; `single_flight` begins and ends
 // them, for threads (`blocking`) and for the cache for async code (`tasks`).
 
+#![expect(clippy::inline_always, reason = "a hit calls no function; left alone, it calls three")]
+
 mod all;
 mod blocking;
 mod builder;
@@ -16,6 +18,7 @@ mod insert;
 mod limits;
 mod loaded;
 mod loads;
+mod prefetch;
 pub(crate) mod primitives;
 mod ranks;
 mod removals;

@@ -104,7 +104,7 @@ impl Victim {
 const EMPTY: u8 = 0x3f;
 
 /// The mark after a use, by the one before.
-static USED: [u8; MARKS] = {
+const USED: &[u8; MARKS] = &{
     let mut used = [0; MARKS];
     let mut mark = 0;
     while mark < MARKS {

@@ -88,7 +88,13 @@ impl<K, V> Set<K, V> {
     /// Whether all sixteen places are taken.
     #[inline]
     pub(super) fn is_full(&self) -> bool {
-        matches(&self.tags, 0) == 0
+        matches(&self.tags, 0).next().is_none()
+    }
+
+    /// Whether there are more than sixteen entries.
+    #[inline]
+    pub(super) fn has_overflow(&self) -> bool {
+        !self.overflow.is_empty()
     }
 
     #[inline]
@@ -97,34 +103,33 @@ impl<K, V> Set<K, V> {
     }
 
     /// Returns where the entry of `key` is, dead or alive.
-    #[inline]
+    #[inline(always)]
     pub(super) fn find<Q: Eq + ?Sized>(&self, fingerprint: u16, key: &Q) -> Option<usize>
     where
         K: Borrow<Q>,
     {
-        self.find_by(fingerprint, |slot| slot.key.borrow() == key)
+        self.find_by(fingerprint, move |slot| slot.key.borrow() == key)
     }
 
     /// Returns where the entry is that has this fingerprint and that `is_it`.
-    #[inline]
+    #[inline(always)]
     pub(super) fn find_by(
         &self,
         fingerprint: u16,
         is_it: impl Fn(&Slot<K, V>) -> bool,
     ) -> Option<usize> {
-        let is_it = |slot: &Slot<K, V>| slot.fingerprint() == fingerprint && is_it(slot);
-        let mut found = matches(&self.tags, tag(fingerprint));
-        while found != 0 {
-            let way = found.trailing_zeros() as usize / 8;
-            if self.slots[way].as_ref().is_some_and(is_it) {
+        let is_it = move |slot: &Slot<K, V>| slot.fingerprint() == fingerprint && is_it(slot);
+        for way in matches(&self.tags, tag(fingerprint)) {
+            if self.slots[way].as_ref().is_some_and(&is_it) {
                 return Some(way);
             }
-            found &= found - 1;
         }
-        // The overflow is empty while a place is free: a miss seldom reads a second cache line.
-        if !self.is_full() || self.overflow.is_empty() {
-            return None;
-        }
+        if self.has_overflow() { self.find_in_overflow(is_it) } else { None }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn find_in_overflow(&self, is_it: impl Fn(&Slot<K, V>) -> bool) -> Option<usize> {
         self.overflow.iter().position(|(slot, _)| is_it(slot)).map(|at| at + WAYS)
     }
 
@@ -215,13 +220,11 @@ impl<K, V> Set<K, V> {
     #[inline]
     pub(super) fn add(&mut self, slot: Slot<K, V>, extra: Option<Extra>, mark: u8, ranks: &Ranks) {
         self.earliest = self.earliest.min(slot.deadline());
-        let free = matches(&self.tags, 0);
-        let way = if free == 0 {
-            self.displace(slot, extra.unwrap_or_default(), mark, ranks)
-        } else {
-            let way = free.trailing_zeros() as usize / 8;
+        let way = if let Some(way) = matches(&self.tags, 0).next() {
             self.place(way, slot, mark);
             way
+        } else {
+            self.displace(slot, extra.unwrap_or_default(), mark, ranks)
         };
         if let Some(extra) = extra {
             self.set_extra(way, extra);

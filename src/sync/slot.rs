@@ -56,6 +56,12 @@ impl<K, V> Slot<K, V> {
         if nanos == DEADLINE { Instant::NEVER } else { Instant::from_nanos(nanos) }
     }
 
+    /// Whether the deadline is surely after `moment`.
+    #[inline]
+    pub(super) fn outlives(&self, moment: Instant) -> bool {
+        self.stamp.get() & DEADLINE > moment.as_nanos()
+    }
+
     pub(super) fn set_deadline(&mut self, deadline: Instant) {
         let bits = deadline.as_nanos() & DEADLINE | self.stamp.get() & !DEADLINE;
         self.stamp = FULL | bits;

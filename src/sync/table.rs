@@ -6,7 +6,7 @@
 //! hashing [1], a set at a time). So no insert moves more than a few sets, nor takes memory for
 //! more than a few rows, and nothing is moved twice by chance: each set knows its own depth.
 //!
-//! Locks: a set is locked before those below it in its column; neighbours are only tried.
+//! Locks: a set is locked before those below it in its column; others of its row are only tried.
 //!
 //! [1] R. Fagin et al., "Extendible hashing: a fast access method for dynamic files", TODS 1979.
 
@@ -15,6 +15,7 @@ use alloc::vec::Vec;
 use core::ops::{Deref, DerefMut};
 use std::sync::{OnceLock, PoisonError, TryLockError};
 
+use super::prefetch::prefetch;
 use super::primitives::atomic::Ordering::{Acquire, Relaxed, Release};
 use super::primitives::atomic::{AtomicU32, AtomicUsize};
 use super::primitives::{Mutex, MutexGuard};
@@ -50,10 +51,20 @@ pub(super) struct Table<K, V> {
     depth: AtomicU32,
     /// With more entries than this the table grows.
     grow_above: AtomicUsize,
-    /// The first row, then the second, the next two, the next four...
+    /// The first rows, a power of two: those that the limit needs are found at once.
+    first_rows: Segment<K, V>,
+    /// The other rows, by the number of their bits.
     segments: [OnceLock<Segment<K, V>>; DEPTH_MAX as usize + 1],
     /// How many walks are under way: the table does not grow meanwhile.
     walks: Mutex<usize>,
+}
+
+/// Where the set of a hash was when the table had this depth.
+pub(super) struct Location<'a, K, V> {
+    hash: u64,
+    depth: u32,
+    place: Place,
+    set: Option<&'a AlignedSet<K, V>>,
 }
 
 /// A set that is locked, and where it is.
@@ -89,7 +100,10 @@ impl<K, V> Table<K, V> {
         });
         let sets = entries.div_ceil(FAIR).max(1);
         let depth = sets.div_ceil(columns).next_power_of_two().trailing_zeros().min(DEPTH_MAX);
+        let rows = limit.map_or(ROWS_FEW, |limit| limit.div_ceil(FAIR).div_ceil(columns));
+        let rows = if rows > ROWS_MAX { ROWS_FEW } else { rows.next_power_of_two() };
         let table = Self {
+            first_rows: (0..rows).map(|_| OnceLock::new()).collect(),
             columns,
             ranks: Ranks::new(),
             depth: AtomicU32::new(depth),
@@ -97,13 +111,20 @@ impl<K, V> Table<K, V> {
             segments: [const { OnceLock::new() }; DEPTH_MAX as usize + 1],
             walks: Mutex::new(0),
         };
-        for segment in 0..=depth {
-            let rows = table.segments[segment as usize].get_or_init(|| segment_of(segment));
-            for row in rows {
-                row.get_or_init(|| table.row(depth as u8));
-            }
+        (1..=depth).for_each(|segment| table.add_segment(segment));
+        for row in 0..1 << depth {
+            table.row_at(row).get_or_init(|| table.row(depth as u8));
         }
         table
+    }
+
+    /// Adds the rows whose numbers have so many bits, still without sets.
+    fn add_segment(&self, bits: u32) {
+        let rows = 1 << (bits - 1);
+        if rows >= self.first_rows.len() {
+            self.segments[bits as usize]
+                .get_or_init(|| (0..rows).map(|_| OnceLock::new()).collect());
+        }
     }
 
     /// Returns the sets of a row, which all have this depth.
@@ -148,13 +169,16 @@ impl<K, V> Table<K, V> {
 
     /// Returns how many bytes the sets take without their entries.
     pub(super) fn bytes(&self) -> usize {
-        let rows = self.segments.iter().filter_map(OnceLock::get).flatten();
+        let rows = self.segments.iter().filter_map(OnceLock::get).flatten().chain(&self.first_rows);
         rows.filter_map(OnceLock::get).map(|sets| size_of_val(&**sets)).sum()
     }
 
     /// Returns a row, which may have no sets yet.
     #[inline]
     fn row_at(&self, row: usize) -> &Row<K, V> {
+        if let Some(row) = self.first_rows.get(row) {
+            return row;
+        }
         let segment = (usize::BITS - row.leading_zeros()) as usize;
         let Some(rows) = self.segments[segment].get() else {
             unreachable!("rows come before depth")
@@ -174,9 +198,34 @@ impl<K, V> Table<K, V> {
         SetGuard { set, place }
     }
 
-    /// Locks the set of `hash`; `hash_of` says the hashes of keys that have to move.
-    #[inline]
-    pub(super) fn lock(&self, hash: u64, hash_of: impl Fn(&K) -> u64) -> SetGuard<'_, K, V> {
+    /// Finds the set of `hash` and begins to fetch its memory.
+    #[inline(always)]
+    pub(super) fn locate(&self, hash: u64) -> Location<'_, K, V> {
+        let depth = self.depth.load(Acquire);
+        let place = Place { column: self.column(hash), row: hash as usize & ((1 << depth) - 1) };
+        let set = self.row_at(place.row).get().and_then(|sets| sets.get(place.column));
+        Location { hash, depth, place, set: set.inspect(|&set| prefetch(set)) }
+    }
+
+    /// Locks the set of a hash; `hash_of` says the hashes of keys that have to move.
+    #[inline(always)]
+    pub(super) fn lock<'a>(
+        &'a self,
+        Location { hash, depth, place, set }: Location<'a, K, V>,
+        hash_of: impl Fn(&K) -> u64,
+    ) -> SetGuard<'a, K, V> {
+        if let Some(Ok(set)) = set.map(|set| set.0.try_lock())
+            && u32::from(set.depth) <= depth
+        {
+            return SetGuard { set, place };
+        }
+        self.wait_or_open(hash, hash_of)
+    }
+
+    /// Locks the set of `hash` if another thread holds it, or the table has grown.
+    #[cold]
+    #[inline(never)]
+    fn wait_or_open(&self, hash: u64, hash_of: impl Fn(&K) -> u64) -> SetGuard<'_, K, V> {
         let column = self.column(hash);
         loop {
             let depth = self.depth.load(Acquire);
@@ -223,9 +272,13 @@ impl<K, V> Table<K, V> {
         other.depth = set.depth;
     }
 
-    /// Locks the next set of the same row, if it is open and nobody holds it.
-    pub(super) fn try_next(&self, Place { column, row }: Place) -> Option<SetGuard<'_, K, V>> {
-        let next = Place { column: if column + 1 < self.columns { column + 1 } else { 0 }, row };
+    /// Locks a later set of the same row, counted round, if it is open and nobody holds it.
+    pub(super) fn try_next(
+        &self,
+        Place { column, row }: Place,
+        skip: usize,
+    ) -> Option<SetGuard<'_, K, V>> {
+        let next = Place { column: (column + 1 + skip) % self.columns, row };
         if next.column == column {
             return None;
         }
@@ -252,7 +305,7 @@ impl<K, V> Table<K, V> {
         if *walks > 0 || depth == DEPTH_MAX || entries <= self.grow_above.load(Relaxed) {
             return;
         }
-        self.segments[depth as usize + 1].get_or_init(|| segment_of(depth + 1));
+        self.add_segment(depth + 1);
         self.depth.store(depth + 1, Release);
         self.grow_above.store((self.columns << (depth + 1)) * FAIR, Relaxed);
     }
@@ -295,10 +348,9 @@ impl<K, V> Drop for Walk<'_, K, V> {
     }
 }
 
-/// Returns the rows of a segment, still without sets.
-fn segment_of<K, V>(segment: u32) -> Segment<K, V> {
-    (0..1_usize << segment >> 1 | usize::from(segment == 0)).map(|_| OnceLock::new()).collect()
-}
+/// The most first rows, and those of a table whose limit needs more or is not known.
+const ROWS_MAX: usize = 1024;
+const ROWS_FEW: usize = 16;
 
 /// The most columns: a table for more entries begins with fewer sets and grows.
 const COLUMNS_MAX: usize = 256;

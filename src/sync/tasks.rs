@@ -43,7 +43,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         K: Borrow<Q>,
         Q: Hash + Eq + ?Sized,
     {
-        self.0.sweep_if_due(self.0.recent());
+        self.0.tick();
         self.aged(key, window, Some(&is_due))
     }
 
