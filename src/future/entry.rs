@@ -123,7 +123,8 @@ where
         // Its ticket says whether the key changes. A compute inside another of its key has none.
         let mut writer = join(Kind::AsyncCompute);
         writer.take_if(|writer| writer.ticket().is_none());
-        let old = cache.get(&key);
+        let ticket = writer.as_mut().and_then(Caller::ticket);
+        let old = ticket.map_or_else(|| cache.get(&key), |ticket| cache.restart(ticket));
         let op = {
             let entry = old.clone().map(|value| Entry::new(key.clone(), value, false));
             let mut compute = pin!(async { compute(entry).await });

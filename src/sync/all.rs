@@ -161,7 +161,8 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
             if reason.is_some() {
                 let removed = || removals.iter().filter(|(_, why)| Some(*why) == reason);
                 set.loads.void_all(|key| {
-                    removed().any(|(slot, _)| key.is_none_or(|key| *key == slot.key))
+                    reason == Some(RemovalReason::Cleared)
+                        || removed().any(|(slot, _)| key.is_none_or(|key| *key == slot.key))
                 });
             }
             earliest = earliest.min(set.earliest);
@@ -191,11 +192,15 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
 
     /// Removes the entries with tags whose keys have this `hash`; returns how many lived.
     fn remove_tagged(&self, hash: u64, removals: &mut Removals<K, V>) -> usize {
-        let (mut set, mut removed) = (self.lock(hash), 0);
-        set.loads.void(hash, |_| true);
+        let (mut set, mut removed, before) = (self.lock(hash), 0, removals.len());
         while let Some(way) = set.find_by(fingerprint(hash), |slot| self.is_tagged(slot, hash)) {
             removed +=
                 usize::from(self.remove_at(&mut set, way, RemovalReason::Invalidated, removals));
+        }
+        // The index may name a key whose entry has lost its tags since: that key does not change.
+        let stays = set.find_by(fingerprint(hash), |slot| self.hash(&slot.key) == hash).is_some();
+        if removals.len() > before || !stays {
+            set.loads.void(hash, |_| true);
         }
         removed
     }

@@ -115,6 +115,11 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         }
     }
 
+    /// Reads the entry of a compute. Only later changes void the ticket.
+    pub(crate) fn restart(&self, ticket: &Ticket<V>) -> Option<V> {
+        self.0.restart(ticket)
+    }
+
     /// Joins the load of a key, or begins one. Both closures run under the lock of the set.
     pub(crate) fn join<Q: Eq + ?Sized, T: Borrow<Q>>(
         &self,

@@ -221,6 +221,45 @@ fn a_change_during_a_compute_comes_after_it() {
 }
 
 #[test]
+fn a_clear_voids_the_compute_of_a_key_without_an_entry() {
+    let cache = Cache::new(10);
+    assert_eq!((block_on(count(&cache, async { cache.clear() })), cache.get(&1)), (1, None));
+}
+
+#[test]
+fn a_tag_voids_a_compute_only_while_the_entry_has_it() {
+    let cache = Cache::new(10);
+    let invalidate = async || _ = cache.invalidate_tag("old");
+    cache.insert_tagged(1, 1, std::time::Duration::MAX, &["old"]);
+    assert_eq!((block_on(count(&cache, invalidate())), cache.get(&1)), (2, None));
+    cache.insert_tagged(1, 1, std::time::Duration::MAX, &["old"]);
+    cache.insert(1, 5);
+    assert_eq!((block_on(count(&cache, invalidate())), cache.get(&1)), (6, Some(6)));
+}
+
+#[test]
+fn an_insert_that_a_compute_has_seen_does_not_void_it() {
+    type Action = Box<dyn FnOnce() + Send>;
+    /// Runs a closure when it is read next: a compute reads it just before its entry.
+    #[derive(Clone, Default)]
+    struct Trap(Arc<std::sync::Mutex<Option<Action>>>);
+    impl tidecache::Clock for Trap {
+        fn now(&self) -> tidecache::Instant {
+            let action = self.0.lock().unwrap().take();
+            if let Some(action) = action {
+                action();
+            }
+            tidecache::Instant::ORIGIN
+        }
+    }
+    let trap = Trap::default();
+    let cache = Cache::builder().default_ttl(MINUTE).clock(trap.clone()).build().unwrap();
+    let same = cache.clone();
+    *trap.0.lock().unwrap() = Some(Box::new(move || _ = same.insert(1, 9)));
+    assert_eq!((block_on(count(&cache, async {})), cache.get(&1)), (10, Some(10)));
+}
+
+#[test]
 fn a_load_does_not_undo_a_compute() {
     let cache = Cache::new(10);
     let load = Task::begin(get(&cache, slowly(9)));
