@@ -8,30 +8,30 @@
 //! needs no timer, except to probe connected nodes that do not answer.
 
 mod admission;
-mod links;
-mod maintenance;
-mod stalls;
 
+use alloc::collections::BinaryHeap;
 use alloc::vec::Vec;
+use core::cmp::Reverse;
+use core::mem;
 use core::time::Duration;
-
-use crate::index::Sequence;
-use crate::time::Instant;
-use crate::wire::{Reply, Version};
 
 use super::clock::Now;
 use super::config::{Config, ConfigError};
 use super::event::{Action, Cause, ClientRequest, Error, Input, Outcome, Output};
 use super::exchange::{Completion, Exchange, OperationTime};
 use super::health::NodeHealth;
+use super::identity::Conflict;
 use super::lease::{LEASE_MS, Load, Release};
 use super::operation::{Event, HintDelivery, Operation, Task};
 use super::placement::Placement;
 use super::read::Read;
 use super::stats::Stats;
-use super::timers::Timers;
 use super::touch::Touch;
 use super::write::{Subject, Write};
+use crate::index::{Sequence, sort_few};
+use crate::time::Instant;
+use crate::wire::{KnownNodes, Reply, Version};
+
 use admission::{AdmissionQueue, WAITING_MAX};
 
 /// The client's side of the cluster.
@@ -413,3 +413,238 @@ impl Coordinator {
         operation.task.close(&mut self.exchange, operation.is_written);
     }
 }
+
+/// What a driver has to ask and tell about its links: whether they are silent, and where they lead.
+impl Coordinator {
+    /// Returns the nodes whose links need a check, one bit each, and clears the list.
+    ///
+    /// A check is a second connection to the same address, with a `PING`. If that is answered while
+    /// the link [is silent](Self::is_silent), close both, report the loss, and connect again.
+    pub fn take_checks(&mut self) -> u32 {
+        self.exchange.take_checks()
+    }
+
+    /// Whether the link to `node`, or the attempt to open one, has owed a reply for seconds.
+    pub fn is_silent(&self, node: u32) -> bool {
+        self.exchange.is_silent(node)
+    }
+
+    /// Takes the identity in a greeting of `node`, 0 for none, before that reply is handled.
+    /// `aliases` are the nodes with the same address, one bit each.
+    ///
+    /// Returns whether the link may be used. If not, pass on none of its replies, close it and
+    /// report the loss: there is a [conflict](Self::conflict), or the node has restarted.
+    pub fn identify(&mut self, now: Now, node: u32, aliases: u32, identity: u64) -> bool {
+        self.exchange.now = now;
+        let requests = || self.operations.iter().filter(|(_, it)| !it.has_outcome && !it.is_parked);
+        let oldest = || requests().map(|(_, it)| it.current.started.instant).min();
+        let is_usable = self.exchange.identify((node, aliases), identity, oldest);
+        if !is_usable {
+            self.run_maintenance(false);
+        }
+        is_usable
+    }
+
+    /// Returns why `node` does not count although it answers, with the remedy, in UTF-8.
+    pub fn conflict(&self, node: u32) -> Option<Vec<u8>> {
+        let (what, id): (&[u8], &[u8]) = match self.exchange.conflict(node)? {
+            Conflict::SameAs(other) => {
+                (b"the same node as ", &self.exchange.config.nodes[other].id)
+            }
+            Conflict::Shared => (b"several nodes at the same time", b""),
+        };
+        let remedy = b"; give each node an address of its own, not that of a load balancer";
+        Some([b"its address leads to ", what, id, remedy].concat())
+    }
+}
+
+/// Work after every event: timers, probes, greetings and hints.
+impl Coordinator {
+    /// Runs probes, greetings and hints; with `runs_timers` also the expired timers.
+    fn run_maintenance(&mut self, runs_timers: bool) {
+        let now = self.exchange.now.instant;
+        while let Some((node, id, cause)) = self.exchange.take_refused() {
+            self.settle(node, id, Err(cause));
+        }
+        while let Some((at, id)) = self.timers.first()
+            && at <= now
+            && runs_timers
+        {
+            self.timers.pop();
+            if self.operations.get(id).is_some_and(|operation| operation.wake_at == at) {
+                self.run(id, Event::Wake);
+            }
+        }
+        while let Some(node) = self.exchange.take_probe() {
+            self.greet(node);
+        }
+        if self.exchange.take_wants_time() {
+            for node in self.exchange.linked() {
+                self.greet(node);
+            }
+        }
+        if !self.parked.is_empty() && self.exchange.has_no_quorum() {
+            for id in core::mem::take(&mut self.parked) {
+                self.run(id, Event::Wake);
+            }
+        }
+        if !self.parked.is_empty() {
+            // Any node may be the first to send its time.
+            self.exchange.dial_all();
+        }
+        if self.exchange.clock.is_set() {
+            for id in core::mem::take(&mut self.parked) {
+                self.enqueue(id);
+            }
+            self.admit();
+        }
+        for node in 0..self.exchange.config.nodes.len() as u32 {
+            self.deliver_hints(node);
+        }
+        self.exchange.watch_links(!self.parked.is_empty());
+        self.exchange.output_drops();
+        let operations = &self.operations;
+        let wakes = |id| operations.get(id).map(|operation| operation.wake_at);
+        self.timers.forget(operations.len(), |at, id| wakes(id) != Some(at));
+    }
+
+    /// Sends a greeting. If there is no answer, it is sent again, since the connection may be dead.
+    fn greet(&mut self, node: u32) {
+        let patience = self.exchange.greeting_patience(node);
+        self.spawn(None, patience, Task::Hello(node));
+    }
+
+    /// Greets the nodes again that refused this client because of its list of nodes and whose
+    /// connection is still open. Some transports cannot reconnect, so it is not closed.
+    fn greet_refusing(&mut self) {
+        for node in self.exchange.refusing() {
+            self.greet(node);
+        }
+    }
+
+    /// Returns the nodes of this client as sent after each greeting: their ids, and a hash of how
+    /// keys are distributed.
+    pub fn known(&self) -> (Vec<u8>, u64) {
+        let nodes = &self.exchange.config.nodes;
+        let mut order: Vec<u32> = (0..nodes.len() as u32).collect();
+        sort_few(&mut order, |&node| &nodes[node as usize].id);
+        let ids = order.iter().map(|&node| &nodes[node as usize].id[..]);
+        (KnownNodes::join(ids), self.placement.spread(&order))
+    }
+
+    /// Sends some of the missed writes to a node that is connected again.
+    fn deliver_hints(&mut self, node: u32) {
+        let is_ready = self.exchange.hints(node) > 0 && self.exchange.is_up(node);
+        if !is_ready || self.delivering & 1 << node != 0 {
+            return;
+        }
+        self.delivering |= 1 << node;
+        let mut hints = Vec::new();
+        while hints.len() < HINTS_AT_ONCE {
+            let Some(hint) = self.exchange.take_hint(node) else { break };
+            hints.push(Some(hint));
+        }
+        self.spawn(None, HINTS_TIMEOUT, Task::Hints(HintDelivery { node, hints, waits: false }));
+    }
+}
+
+/// Hints without an answer are sent again after this.
+const HINTS_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The maximum number of hints in flight to a node.
+const HINTS_AT_ONCE: usize = 16;
+
+/// Time in which the client did not run is not held against the nodes.
+///
+/// While an event loop is blocked nothing is sent or received, and afterwards timers run before
+/// connections are read. A stall shows as a timer that is overdue. It began at some time after the
+/// last event, and is taken to be twice as long as the timer is late. Operations get that time
+/// back, and their timers pause, so that no replica counts as late whose answer only has to be
+/// read.
+impl Coordinator {
+    /// Has an overdue timer count as a stall of the client, which extends the timeouts. For drivers
+    /// that send [`Input::Wake`](crate::cluster::Input::Wake) on time whenever they can run.
+    pub const fn excuse_stalls(&mut self) {
+        self.last_event = Some(self.exchange.now.instant);
+    }
+
+    /// Extends the timeouts if there was a stall. O(operations) then, otherwise O(1).
+    fn notice_stall(&mut self) {
+        let now = self.exchange.now.instant;
+        let Some(last_event) = &mut self.last_event else { return };
+        let before = mem::replace(last_event, now);
+        let Some((due, _)) = self.timers.first().filter(|&(due, _)| due < now) else { return };
+        let late = now.saturating_since(due);
+        if late <= LATE_MAX {
+            return;
+        }
+        let stall = now.saturating_since(before).min(late + late);
+        self.exchange.stall = (now, stall);
+        self.operations.for_each_mut(|id, operation| {
+            let matters = stall >= operation.current.timeout / 8 || operation.deadline() <= now;
+            let time = &mut operation.current;
+            if matters && time.extensions < EXTENSIONS_MAX {
+                let Now { instant, wall_ms } = time.started;
+                let lost = stall.min(now.saturating_since(instant));
+                let wall_ms = wall_ms.saturating_add(lost.as_millis() as u64);
+                time.started = Now { instant: instant + lost, wall_ms };
+                time.extensions += 1;
+                operation.paused_until = now + lost.min(time.timeout / 4);
+                operation.wake_at = operation.paused_until.min(operation.deadline());
+                self.timers.push(operation.wake_at, id);
+            }
+        });
+    }
+}
+
+/// Timers are this late without a stall.
+const LATE_MAX: Duration = Duration::from_millis(10);
+
+/// How often an operation is extended, so that it ends although the client stalls all the time.
+const EXTENSIONS_MAX: u8 = 3;
+
+/// Timers of operations; some may be stale.
+///
+/// A heap from which only the first timer is removed. When the timer of an operation changes or the
+/// operation ends, its old timer stays as a stale one. [`Timers::forget`] removes stale timers when
+/// they are first, and all of them when they are the majority.
+#[derive(Debug, Default)]
+pub(super) struct Timers {
+    heap: BinaryHeap<Reverse<(Instant, u64)>>,
+}
+
+impl Timers {
+    pub(super) fn push(&mut self, at: Instant, operation: u64) {
+        self.heap.push(Reverse((at, operation)));
+    }
+
+    /// Returns the next timer; with equal times, that of the oldest operation. O(1).
+    pub(super) fn first(&self) -> Option<(Instant, u64)> {
+        self.heap.peek().map(|first| first.0)
+    }
+
+    pub(super) fn pop(&mut self) {
+        self.heap.pop();
+    }
+
+    /// Removes stale timers, so that the first one is valid and there are few more timers than
+    /// `operations`. Amortised O(log n).
+    pub(super) fn forget(&mut self, operations: usize, is_stale: impl Fn(Instant, u64) -> bool) {
+        if self.heap.len() > 2 * operations + STALE_MIN {
+            self.heap.retain(|Reverse((at, operation))| !is_stale(*at, *operation));
+        }
+        while let Some((at, operation)) = self.first()
+            && is_stale(at, operation)
+        {
+            self.pop();
+        }
+    }
+
+    #[cfg(any(test, debug_assertions))]
+    pub(super) fn holds(&self, at: Instant, operation: u64) -> bool {
+        self.heap.iter().any(|timer| timer.0 == (at, operation))
+    }
+}
+
+/// This many stale timers are always allowed.
+const STALE_MIN: usize = 64;

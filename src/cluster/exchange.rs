@@ -7,31 +7,29 @@
 //! The number and size of messages in flight to a node are limited ([`Node::is_busy`]). Beyond
 //! that, a message fails at once with [`Cause::Busy`].
 
-mod limits;
 mod links;
-mod near;
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::mem;
 use core::time::Duration;
 
-use crate::index::Sequence;
-use crate::near::NearCache;
-use crate::time::Instant;
-use crate::wire::{DIGEST_VALUE_BYTES_MAX, ReplicaRecord, Reply, Request, Version};
-
 use super::clock::{HybridClock, Now};
 use super::config::Config;
-use super::event::{Cause, Output, Purpose};
+use super::event::{Cause, Hit, Output, Purpose};
 use super::health::Budget;
 use super::node::{LinkState, Node, NodeLimits, bytes_of};
 use super::random::SeededRandom;
+use super::replica::namespace_of;
+use super::rules::Rule;
 use super::stats::Stats;
 use super::window::WINDOW_START;
-use limits::Limits;
+use crate::index::{Sequence, sort_few};
+use crate::near::{NearCache, NearCopy, ReadStamp};
+use crate::time::Instant;
+use crate::wire::{DIGEST_VALUE_BYTES_MAX, Push, ReplicaRecord, Reply, Request, Version};
+
 use links::NodeListAgreement;
-use near::near_cache;
 
 /// The state that all operations share.
 #[derive(Debug)]
@@ -444,3 +442,126 @@ const MESSAGE_BYTES: usize = 128;
 
 /// The range of message ids of one operation, which sends fewer messages.
 pub(super) const MESSAGES_MAX: u64 = 1 << 16;
+
+/// The limits of the nodes: of each one, and for the whole cluster.
+///
+/// A single node does not limit the requests of a client: the cluster's limit is what enough nodes
+/// allow for a quorum of any key. A node with a lower limit gets no request above it, and counts as
+/// having refused it.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Limits {
+    pub(super) ttl: Duration,
+    pub(super) read: Duration,
+    pub(super) write: Duration,
+    pub(super) drift_ms: u64,
+}
+
+impl Limits {
+    /// Returns the limits that apply until the nodes have sent theirs.
+    const fn of(config: &Config) -> Self {
+        let Config { max_ttl: ttl, max_op, .. } = *config;
+        Self { ttl, read: max_op, write: max_op, drift_ms: DRIFT_MS }
+    }
+}
+
+impl Exchange {
+    /// Records the limits of a node, and sends the messages that waited for them.
+    fn take_limits(&mut self, node: u32, allowed: NodeLimits) {
+        let state = &mut self.nodes[node as usize];
+        state.allowed = Some(allowed);
+        for (id, output) in state.queue.drain(..) {
+            let is_long =
+                matches!(&output, Output::Send { message, .. } if allowed.is_too_long(message));
+            if is_long {
+                self.refused.push((node, id, Cause::Refused));
+                continue;
+            }
+            if let Some(pending) = self.pending.get_mut(id) {
+                pending.sent = self.now;
+            }
+            self.outputs.push_back(output);
+        }
+        self.share_limits();
+    }
+
+    /// Whether the limits of `node` allow a message of the current operation.
+    fn is_allowed(&self, node: u32, why: Purpose, message: &Request) -> bool {
+        let Some(allowed) = self.nodes[node as usize].allowed else { return true };
+        // Greetings and hints have timeouts of their own, which are short.
+        let is_ours = matches!(why, Purpose::Hello | Purpose::Hint);
+        (is_ours || self.current.timeout <= allowed.op) && !allowed.is_too_long(message)
+    }
+
+    /// Computes the limits for requests. O(n log n) for a few nodes.
+    fn share_limits(&mut self) {
+        let quorum = self.config.quorum;
+        let ttls = self.sorted_limits(self.config.max_ttl, |allowed| allowed.ttl);
+        let ops = self.sorted_limits(self.config.max_op, |allowed| allowed.op);
+        // Of any N nodes, a quorum allows at least this.
+        let shared = |sorted: &[Duration], needed| sorted[(quorum.replicas - needed) as usize];
+        let mut drifts: Vec<u64> =
+            self.nodes.iter().filter_map(|node| Some(node.allowed?.drift_ms)).collect();
+        sort_few(&mut drifts, |&drift_ms| drift_ms);
+        self.limits = Limits {
+            ttl: shared(&ttls, quorum.write),
+            read: shared(&ops, quorum.read),
+            write: shared(&ops, quorum.write),
+            drift_ms: drifts.get(drifts.len().saturating_sub(1) / 2).copied().unwrap_or(DRIFT_MS),
+        };
+    }
+
+    /// Returns a limit of every node in ascending order, with `default` for those that have not
+    /// sent theirs.
+    fn sorted_limits(&self, default: Duration, of: fn(NodeLimits) -> Duration) -> Vec<Duration> {
+        let mut sorted_limits: Vec<Duration> =
+            self.nodes.iter().map(|node| node.allowed.map_or(default, of)).collect();
+        sort_few(&mut sorted_limits, |&span| span);
+        sorted_limits
+    }
+}
+
+/// The maximum clock difference until the nodes have sent theirs.
+const DRIFT_MS: u64 = 500;
+
+/// The near cache of a coordinator: what it learns from pushes and reads.
+impl Exchange {
+    pub(super) fn take_push(&mut self, node: u32, push: &Push) {
+        let now = self.now.instant;
+        match push {
+            Push::Invalidate { key, version, seq } => {
+                self.near.pushed_write(now, node, *seq, key, *version);
+            }
+            Push::Clear { namespace, version, seq } => {
+                self.near.pushed_clear(now, node, *seq, namespace, *version);
+            }
+        }
+    }
+
+    /// Whether the near cache may keep what a read has found.
+    pub(super) fn keep(&mut self, ticket: ReadStamp, key: &[u8], hit: &Hit) -> bool {
+        let Hit { version, expires_at_ms, node, .. } = *hit;
+        self.near.fill(self.now.instant, ticket, NearCopy { key, version, expires_at_ms, node })
+    }
+
+    /// Returns the version of the near copy of `key`, if it is valid at `now`. The deadline can
+    /// only be checked with a precise clock, since no node is asked.
+    pub(super) fn near_version(&self, now: Now, key: &[u8]) -> Option<Version> {
+        let version = self.near.version(now.instant, self.clock.wall_ms(now), key)?;
+        self.clock.is_precise(self.limits.drift_ms).then_some(version)
+    }
+
+    /// Tells the application which near copies to drop.
+    pub(super) fn output_drops(&mut self) {
+        while let Some(key) = self.near.pop_dropped() {
+            self.outputs.push_back(Output::Drop { key: key.to_vec() });
+        }
+    }
+}
+
+fn near_cache(config: &Config) -> NearCache<Version> {
+    let (nodes, rules) = (config.nodes.len(), config.rules);
+    let hash_key = [config.seed, config.writer];
+    let mut near = NearCache::new(nodes, config.near, config.near_life, hash_key, namespace_of);
+    near.leave_out(!rules.holds(Rule::NearVoid), !rules.holds(Rule::NearGap));
+    near
+}

@@ -50,7 +50,6 @@ mod rules;
 pub mod session;
 mod silence;
 mod stats;
-mod timers;
 mod touch;
 mod window;
 mod write;

@@ -16,21 +16,18 @@
 //! asked at once. This *failover* does not use the budget for hedged reads; otherwise a silent node
 //! would make reads fail as soon as the budget is empty.
 
-mod reach;
-mod repair;
-mod replica;
-
 use alloc::vec::Vec;
+use core::time::Duration;
 
+use super::config::ReadRepair;
+use super::event::{
+    Action, Cause, Consistency, Error, Hit, Missing, Outcome, Purpose, QuorumError,
+};
+use super::exchange::{Correlation, Exchange};
+use super::rules::Rule;
 use crate::index::{gather, sort_few};
 use crate::time::Instant;
 use crate::wire::{ReplicaRecord, Reply, Request, Version};
-
-use super::config::ReadRepair;
-use super::event::{Action, Cause, Consistency, Error, Hit, Outcome, Purpose, QuorumError};
-use super::exchange::{Correlation, Exchange};
-use super::rules::Rule;
-use replica::{ReadReplica, ReplicaAnswer};
 
 #[derive(Debug)]
 pub(super) struct Read {
@@ -396,3 +393,225 @@ impl Read {
 
 /// The tag of a read request; repairs have higher ones.
 const TAG_READ: u8 = 0;
+
+/// The replicas that a read can still ask.
+impl Read {
+    /// Returns the best replica that was not asked yet.
+    fn idle(&self) -> Option<usize> {
+        self.replicas.iter().position(|replica| replica.asked.is_none())
+    }
+
+    fn has_idle(&self) -> bool {
+        self.idle().is_some()
+    }
+
+    /// Whether R replicas have answered or may do so. If not, requests new connections to lost
+    /// nodes.
+    fn can_reach_quorum(&mut self, exchange: &mut Exchange) -> bool {
+        let is_enough = |read: &Self| {
+            read.replicas.iter().filter(|replica| replica.may_answer()).count() >= read.needed
+        };
+        if is_enough(self) {
+            return true;
+        }
+        for replica in 0..self.replicas.len() {
+            let ReadReplica { node, is_open, failure, .. } = self.replicas[replica];
+            let is_lost = !is_open && matches!(failure, Some((Cause::Down, _)));
+            if is_lost && exchange.dial(node) {
+                self.ask(exchange, replica, Purpose::Failover);
+            }
+        }
+        is_enough(self)
+    }
+}
+
+/// The repair of one replica by a read.
+///
+/// The answers `Applied` and `Superseded` mean that the replica knows the version or a higher one.
+/// `Forgot` does not: the floor may come from another key.
+#[derive(Debug, Default)]
+struct Repair {
+    version: Version,
+    tag: u8,
+    state: RepairState,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum RepairState {
+    #[default]
+    None,
+    Sent(Instant),
+    Knows,
+    Refused,
+    Failed(Cause),
+}
+
+impl Repair {
+    /// Returns the tag for the next repair, which distinguishes its answer from earlier ones.
+    const fn next_tag(&self) -> u8 {
+        self.tag + 1
+    }
+
+    /// Records that `version` was sent, or why it could not be.
+    fn sent(&mut self, at: Result<Instant, Cause>, version: Version, tag: u8) {
+        self.version = version;
+        self.tag = tag;
+        self.state = at.map_or_else(RepairState::Failed, RepairState::Sent);
+    }
+
+    /// Handles the answer to the repair with this tag.
+    fn answer(&mut self, tag: u8, result: &Result<Reply, Cause>) {
+        if tag != self.tag {
+            return;
+        }
+        self.state = match *result {
+            Ok(Reply::Applied | Reply::Removed | Reply::Superseded { .. }) => RepairState::Knows,
+            Ok(_) => RepairState::Refused,
+            Err(cause) => RepairState::Failed(cause),
+        };
+    }
+
+    /// Marks the repair as failed if it was sent more than `patience` ago.
+    fn give_up(&mut self, now: Instant, patience: Duration) {
+        if self.sent_at().is_some_and(|at| now >= at + patience) {
+            self.state = RepairState::Failed(Cause::Timeout);
+        }
+    }
+
+    /// Returns when the unanswered repair was sent.
+    const fn sent_at(&self) -> Option<Instant> {
+        match self.state {
+            RepairState::Sent(at) => Some(at),
+            _ => None,
+        }
+    }
+
+    /// Whether neither `version` nor a higher one was sent.
+    fn is_before(&self, version: Version) -> bool {
+        self.state == RepairState::None || self.version < version
+    }
+
+    /// Whether the replica has confirmed that it knows `version`.
+    fn knows(&self, version: Version) -> bool {
+        self.state == RepairState::Knows && self.version >= version
+    }
+
+    const fn failure(&self) -> Option<Cause> {
+        match self.state {
+            RepairState::Failed(cause) => Some(cause),
+            _ => None,
+        }
+    }
+}
+
+/// The state of one replica in a read.
+#[derive(Debug)]
+struct ReadReplica {
+    node: u32,
+    asked: Option<Instant>,
+    /// Whether the last request is unanswered.
+    is_open: bool,
+    is_late: bool,
+    answer: Option<ReplicaAnswer>,
+    failure: Option<(Cause, Instant)>,
+    repair: Repair,
+}
+
+/// The answer of a replica. Version and value come from the same message.
+#[derive(Debug)]
+struct ReplicaAnswer {
+    version: Version,
+    is_exact: bool,
+    is_dead: bool,
+    held: Option<ReplicaRecord>,
+    expires_at_ms: u64,
+}
+
+impl ReadReplica {
+    fn new(node: u32) -> Self {
+        Self {
+            node,
+            asked: None,
+            is_open: false,
+            is_late: false,
+            answer: None,
+            failure: None,
+            repair: Repair::default(),
+        }
+    }
+
+    /// Whether a request is unanswered and not late.
+    const fn is_waiting(&self) -> bool {
+        self.is_open && !self.is_late
+    }
+
+    /// Whether the first request is unanswered and not late.
+    const fn is_prompt(&self) -> bool {
+        self.is_waiting() && self.answer.is_none()
+    }
+
+    /// Whether there is an answer or may be one.
+    const fn may_answer(&self) -> bool {
+        self.answer.is_some() || self.is_open
+    }
+
+    /// Records at `now` that the last request failed.
+    fn fail(&mut self, cause: Cause, now: Instant) {
+        self.answer = None;
+        self.failure = Some((cause, now));
+    }
+
+    /// Returns why the answer is missing at `now`; `None` if the replica was not asked or has
+    /// answered. `is_over`: the timeout has passed.
+    fn missing(&self, now: Instant, is_over: bool) -> Option<Missing> {
+        let asked = self.asked?;
+        let silent = if is_over || self.is_late { Cause::Timeout } else { Cause::Pending };
+        let (cause, at) = match (&self.answer, self.repair.failure()) {
+            (None, _) => self.failure.unwrap_or((silent, now)),
+            (Some(_), Some(cause)) => (cause, now),
+            (Some(_), None) => return None,
+        };
+        Some(Missing { node: self.node, cause, elapsed: at.saturating_since(asked) })
+    }
+}
+
+impl ReplicaAnswer {
+    /// Returns the answer in a reply; `None` if it is none.
+    fn new(reply: Reply) -> Option<Self> {
+        let known = |version, expires_at_ms| Self {
+            version,
+            is_exact: true,
+            is_dead: false,
+            held: None,
+            expires_at_ms,
+        };
+        match reply {
+            Reply::Held(held) => {
+                let known = known(held.version, held.expires_at_ms);
+                Some(Self { held: Some(held), ..known })
+            }
+            Reply::Gone { version, expires_at_ms, dead } => {
+                Some(Self { is_dead: dead, ..known(version, expires_at_ms) })
+            }
+            Reply::Forgot { floor } => Some(Self { is_exact: false, ..known(floor, u64::MAX) }),
+            _ => None,
+        }
+    }
+
+    /// Whether the record is deleted, or has expired at `wall_ms`.
+    fn is_dead_at(&self, wall_ms: u64) -> bool {
+        self.is_dead || (self.is_exact && self.expires_at_ms <= wall_ms)
+    }
+
+    /// Returns the message that brings another replica to this state.
+    fn to_message(&self, key: &[u8], wall_ms: u64) -> Request {
+        let held = self.held.as_ref().filter(|_| !self.is_dead_at(wall_ms));
+        Request::Put {
+            key: key.to_vec(),
+            version: self.version,
+            expires_at_ms: self.expires_at_ms,
+            flags: held.map_or(0, |held| held.flags),
+            value: held.and_then(|held| held.value.clone()),
+        }
+    }
+}

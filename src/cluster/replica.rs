@@ -18,28 +18,21 @@
 //! queue of keys without a value, otherwise O(1); a clear also a small part of its sweep.
 
 mod floors;
-mod key_record;
 mod key_table;
-mod lease;
 #[cfg(feature = "node")]
 mod prefetch;
-mod record;
-mod saved;
 #[cfg(feature = "node")]
 mod scan;
 mod sweep;
 
+use super::rules::{Rule, Rules};
+use crate::index::{HashKey, NameMap};
 use crate::policy::PolicyKind;
 use crate::wire::{DIGEST_VALUE_BYTES_MAX, ReplicaRecord, Reply, Request, Version};
 
-use super::rules::{Rule, Rules};
-use crate::index::HashKey;
 use floors::Floors;
 pub(super) use floors::namespace_of;
 use key_table::{KeyPosition, KeyState, KeyTable};
-use lease::Leases;
-pub use record::Record;
-pub use saved::{SavedKey, SavedValue, SavedVersions};
 use sweep::Sweep;
 
 /// The configuration of a node. Times are in milliseconds.
@@ -387,3 +380,192 @@ fn gone(known: KeyState<'_>) -> Reply {
 
 #[cfg(test)]
 mod tests;
+
+/// A record of a replica.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Record<'a> {
+    /// The version of the record.
+    pub version: Version,
+    /// The deadline, in milliseconds since 1970.
+    pub expires_at_ms: u64,
+    /// The encoding of the value; 0 for a plain string of bytes.
+    pub flags: u32,
+    /// The value.
+    pub value: &'a [u8],
+}
+
+impl Replica {
+    /// Returns the live record of `key`. Counts as a use. O(1), allocates nothing.
+    pub fn read(&mut self, wall_ms: u64, key: &[u8]) -> Option<Record<'_>> {
+        let found = self.settle(wall_ms, key);
+        self.memory.touch(found);
+        record(self.memory.find(found)?)
+    }
+
+    /// Writes `record`: deadline, flags and value, or `None` to delete. `tick` gets the known
+    /// version of `key` and returns the new one. Returns that and the reply. Does the same as
+    /// [`handle`](Self::handle) with a `Put`, with a single lookup.
+    pub fn write(
+        &mut self,
+        wall_ms: u64,
+        key: &[u8],
+        (expires_at_ms, flags, value): (u64, u32, Option<&[u8]>),
+        tick: impl FnOnce(Version) -> Version,
+    ) -> (Version, Reply) {
+        self.sweep_for(value);
+        let found = self.settle(wall_ms, key);
+        let version = tick(self.know_at(found, key).version());
+        let write = RecordWrite { version, expires_at_ms, flags, value, is_exempt: false };
+        let refusal = self.refuse(wall_ms, &write);
+        (version, refusal.unwrap_or_else(|| self.apply_at(wall_ms, found, key, write)))
+    }
+
+    /// Returns the live record of `key`. Does not count as a use. O(1), allocates nothing.
+    pub fn peek(&mut self, wall_ms: u64, key: &[u8]) -> Option<Record<'_>> {
+        record(self.known(wall_ms, key)?)
+    }
+}
+
+fn record(known: KeyState<'_>) -> Option<Record<'_>> {
+    let value = known.value?;
+    let (version, expires_at_ms, flags) = (known.version, known.expires_at_ms, known.flags);
+    Some(Record { version, expires_at_ms, flags, value })
+}
+
+/// Leases: which client loads a missing key.
+///
+/// A lease is no lock, and two loads are harmless. So a node that has restarted or has too many
+/// leases grants every request.
+#[derive(Debug, Default)]
+struct Leases {
+    granted: NameMap<GrantedLease>,
+}
+
+#[derive(Debug)]
+struct GrantedLease {
+    holder: u64,
+    until_ms: u64,
+}
+
+impl Leases {
+    /// Grants the lease for `key` to `holder` until `until_ms`, unless another client has it. A
+    /// holder returns its lease by asking for one that has already ended. O(n).
+    fn ask(&mut self, key: &[u8], holder: u64, now_ms: u64, until_ms: u64) -> Reply {
+        let lease = self.granted.get(key).filter(|lease| lease.until_ms > now_ms);
+        if let Some(lease) = lease.filter(|lease| lease.holder != holder) {
+            return Reply::Denied { until_ms: lease.until_ms };
+        }
+        if until_ms <= now_ms {
+            self.granted.remove(key);
+            return Reply::Granted;
+        }
+        if self.granted.len() >= LEASES_MAX {
+            self.granted.retain(|lease| lease.until_ms > now_ms);
+        }
+        if self.granted.len() < LEASES_MAX {
+            self.granted.insert(key, GrantedLease { holder, until_ms });
+        }
+        Reply::Granted
+    }
+}
+
+/// The maximum number of leases. Beyond that, every request is granted.
+const LEASES_MAX: usize = 1024;
+
+/// What a replica knows apart from single keys.
+///
+/// A replica that continues is like one that was unreachable for a while: of no key does it know
+/// less than before. That holds only if it has answered nothing since it was saved. So the node
+/// saves after its last answer, and removes what it has saved before its first one.
+///
+/// All floors are saved as one, the highest. So nothing depends on the hash keys, the capacity or
+/// the number of threads, and what was written while the node was away is still above the floor.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct SavedVersions {
+    /// No key but the saved ones had a version above this.
+    pub floor: Version,
+    /// The highest version that was ever applied.
+    pub newest: Version,
+}
+
+/// A key whose version a replica knows exactly.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SavedKey<B> {
+    /// The key.
+    pub key: B,
+    /// Its last version.
+    pub version: Version,
+    /// The deadline, in milliseconds since 1970.
+    pub expires_at_ms: u64,
+    /// The value, or why there is none.
+    pub value: SavedValue<B>,
+}
+
+/// The value of a [`SavedKey`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SavedValue<B> {
+    /// The flags and the value.
+    Held(u32, B),
+    /// The value was evicted; other replicas may have it.
+    Evicted,
+    /// The value was deleted or has expired.
+    Dead,
+}
+
+impl Replica {
+    /// Returns what [`resume`](Self::resume) needs. O(capacity).
+    pub fn saved_versions(&self) -> SavedVersions {
+        let has_floor = self.config.rules.holds(Rule::StateHasFloor);
+        let floor = if has_floor { self.floors.highest() } else { Version::ZERO };
+        SavedVersions { floor, newest: self.newest }
+    }
+
+    /// Returns what [`restore`](Self::restore) needs: the keys without a value, the oldest first,
+    /// and then the entries. O(keys).
+    pub fn saved_keys(&self, wall_ms: u64) -> impl Iterator<Item = SavedKey<&[u8]>> {
+        let keys = self.memory.iter().filter(|(key, it)| it.version > self.floors.cleared_of(key));
+        keys.map(move |(key, known)| {
+            let value = match known.value {
+                Some(value) if known.expires_at_ms > wall_ms => {
+                    SavedValue::Held(known.flags, value)
+                }
+                None if !known.is_dead => SavedValue::Evicted,
+                _ => SavedValue::Dead,
+            };
+            SavedKey { key, version: known.version, expires_at_ms: known.expires_at_ms, value }
+        })
+    }
+
+    /// Returns a replica that continues a saved one of the same epoch. It must not answer before
+    /// every saved key was passed to [`restore`](Self::restore).
+    pub fn resume(config: ReplicaConfig, saved: SavedVersions) -> Self {
+        let floors = Floors::at(config.entries, config.hash_key, saved.floor);
+        Self { newest: saved.newest, ..Self::with_floors(config, floors, saved.floor.ms()) }
+    }
+
+    /// Adds a saved key, within the limits that hold now: it may evict others, and lives no longer
+    /// than the longest TTL. O(1).
+    pub fn restore(&mut self, wall_ms: u64, saved: &SavedKey<impl AsRef<[u8]>>) {
+        let (key, version) = (saved.key.as_ref(), saved.version);
+        let expires_at_ms = saved.expires_at_ms.min(version.ms() + self.config.max_ttl_ms);
+        let (flags, value) = match &saved.value {
+            SavedValue::Held(flags, value) => (*flags, Some(value.as_ref())),
+            SavedValue::Evicted if expires_at_ms > wall_ms => {
+                self.memory.reject_next();
+                (0, Some(&[][..]))
+            }
+            SavedValue::Evicted | SavedValue::Dead => (0, None),
+        };
+        let write = RecordWrite { version, expires_at_ms, flags, value, is_exempt: false };
+        self.memory.set(self.memory.seek(key), wall_ms, key, write);
+        self.drain(wall_ms);
+    }
+}
+
+impl SavedVersions {
+    /// Returns versions that are right for the keys of both replicas.
+    #[must_use]
+    pub fn merge(self, other: Self) -> Self {
+        Self { floor: self.floor.max(other.floor), newest: self.newest.max(other.newest) }
+    }
+}

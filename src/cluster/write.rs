@@ -20,25 +20,17 @@
 //! is not stored, and silent nodes are waited for until a third of the timeout. A clear is a write
 //! of a namespace's floor to all nodes.
 
-mod acks;
-mod replica;
-
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
-
-use crate::index::{gather, sort_few};
-use crate::time::Instant;
-use crate::wire::{Reply, Version};
 
 use super::event::{Action, Cause, Error, LoadLease, Missing, Outcome, Purpose, QuorumError};
 use super::exchange::{Correlation, Exchange};
 use super::hint::{HintedRecord, MissedWrite};
 use super::rules::Rule;
-use acks::AckCount;
-use replica::WriteReplica;
-
-pub(super) use replica::WriteState;
+use crate::index::{gather, sort_few};
+use crate::time::Instant;
+use crate::wire::{Reply, Version};
 
 #[derive(Debug)]
 pub(super) struct Write {
@@ -393,3 +385,71 @@ impl Write {
 
 /// After this many rounds that floors have refused, the write fails.
 const ROUNDS_MAX: u8 = 8;
+
+/// Counts the replicas of a write by state.
+#[derive(Debug, Clone, Copy, Default)]
+struct AckCount {
+    /// The write was applied.
+    applied: usize,
+    /// The replica has a newer version.
+    superseded: usize,
+    /// The replica only has a floor, which is not below the version.
+    forgot: usize,
+    /// There is no answer yet.
+    open: usize,
+}
+
+impl AckCount {
+    /// Counts one replica. Repeated answers of a replica cannot make a quorum.
+    fn record(&mut self, state: WriteState) {
+        match state {
+            WriteState::Applied => self.applied += 1,
+            WriteState::Superseded(_) => self.superseded += 1,
+            WriteState::Forgot(_) => self.forgot += 1,
+            WriteState::Waiting | WriteState::Early(_) => self.open += 1,
+            WriteState::Failed(_) => {}
+        }
+    }
+}
+
+/// The state of one replica in a write.
+#[derive(Debug)]
+struct WriteReplica {
+    node: u32,
+    state: WriteState,
+    at: Instant,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum WriteState {
+    /// No answer yet.
+    Waiting,
+    /// The version is ahead of the replica's clock. The write is sent again at this time.
+    Early(Instant),
+    Applied,
+    Superseded(Version),
+    Forgot(Version),
+    Failed(Cause),
+}
+
+impl WriteReplica {
+    const fn new(node: u32, now: Instant) -> Self {
+        Self { node, state: WriteState::Waiting, at: now }
+    }
+
+    const fn floor(&self) -> Option<Version> {
+        match self.state {
+            WriteState::Forgot(floor) => Some(floor),
+            _ => None,
+        }
+    }
+
+    fn cause(&self, exchange: &Exchange) -> Cause {
+        match self.state {
+            WriteState::Failed(cause) => cause,
+            WriteState::Early(_) => Cause::Clock,
+            WriteState::Superseded(_) | WriteState::Forgot(_) => Cause::Conflict,
+            WriteState::Waiting | WriteState::Applied => exchange.why_missing(self.node),
+        }
+    }
+}

@@ -1,6 +1,6 @@
 //! Durations in whole seconds: delta-seconds (RFC 9111, 1.2.2).
 
-use super::list::TokenList;
+use super::fields::TokenList;
 
 /// Larger numbers are read as this one.
 pub const DELTA_MAX: i64 = 1 << 31;

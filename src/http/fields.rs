@@ -3,8 +3,7 @@
 //! Reading copies and allocates nothing: a field is two slices of the block. Lines without a colon
 //! or a name are skipped.
 
-use super::list::TokenList;
-use super::text::{split_at_byte, trim, until};
+use alloc::string::String;
 
 /// The maximum length of a header block in bytes. Longer ones are neither stored nor used. Node
 /// limits them to 16 KiB by default, most servers to 8 or 32.
@@ -134,6 +133,259 @@ impl<'a> Iterator for ListMembers<'a, '_> {
                 return Some(token);
             }
             self.line = TokenList::of(self.lines.next()?);
+        }
+    }
+}
+
+/// The numbers; each is an index in `NAMES`.
+pub(super) mod field {
+    /// The first field about the body. Fields before it belong to the connection.
+    pub(crate) const OF_BODY: usize = 9;
+    /// The first field that is neither about the body nor the connection.
+    pub(crate) const OTHERS: usize = 13;
+    pub(crate) const CACHE_CONTROL: usize = 13;
+    pub(crate) const EXPIRES: usize = 14;
+    pub(crate) const DATE: usize = 15;
+    pub(crate) const LAST_MODIFIED: usize = 16;
+    pub(crate) const ETAG: usize = 17;
+    pub(crate) const AGE: usize = 18;
+    pub(crate) const VARY: usize = 19;
+    pub(crate) const PRAGMA: usize = 20;
+    pub(crate) const AUTHORIZATION: usize = 21;
+    pub(crate) const RANGE: usize = 22;
+    pub(crate) const IF_RANGE: usize = 23;
+    pub(crate) const IF_NONE_MATCH: usize = 24;
+    pub(crate) const IF_MODIFIED_SINCE: usize = 25;
+    pub(crate) const IF_MATCH: usize = 26;
+    pub(crate) const IF_UNMODIFIED_SINCE: usize = 27;
+    pub(crate) const UNKNOWN: usize = 28;
+}
+
+const NAMES: [&str; field::UNKNOWN] = [
+    // Fields of the connection (RFC 9111, 3.1; RFC 9110, 7.6.1).
+    "connection",
+    "keep-alive",
+    "proxy-authenticate",
+    "proxy-authentication-info",
+    "proxy-authorization",
+    "proxy-connection",
+    "te",
+    "transfer-encoding",
+    "upgrade",
+    // Fields about the stored body, which an update must not change.
+    "content-length",
+    "content-encoding",
+    "content-range",
+    "content-md5",
+    // Other fields that the rules read.
+    "cache-control",
+    "expires",
+    "date",
+    "last-modified",
+    "etag",
+    "age",
+    "vary",
+    "pragma",
+    "authorization",
+    "range",
+    "if-range",
+    "if-none-match",
+    "if-modified-since",
+    "if-match",
+    "if-unmodified-since",
+];
+
+/// Returns the number of the field `name`, which is in lower case.
+#[inline(never)]
+pub(super) fn number_of(name: &str) -> usize {
+    NAMES.iter().position(|known| *known == name).unwrap_or(field::UNKNOWN)
+}
+
+/// Returns the non-empty members of `list`, without surrounding white space.
+///
+/// A comma inside a quoted string does not end a member, so `extension="max-age=3600"` is one
+/// member. A quotation mark only starts a string after `=` and if the string is closed. Otherwise
+/// an unclosed one would hide all members after it, such as `no-store`.
+pub(super) fn members(list: &str) -> Members<'_> {
+    Members { rest: list }
+}
+
+/// An iterator over list members that may contain quoted strings.
+pub(super) struct Members<'a> {
+    rest: &'a str,
+}
+
+impl<'a> Iterator for Members<'a> {
+    type Item = &'a str;
+
+    #[inline(never)] // For size: many lists use it.
+    fn next(&mut self) -> Option<&'a str> {
+        while !self.rest.is_empty() {
+            let end = end_of_member(self.rest.as_bytes());
+            let member = trim(self.rest.get(..end)?);
+            self.rest = self.rest.get(end + 1..).unwrap_or_default();
+            if !member.is_empty() {
+                return Some(member);
+            }
+        }
+        None
+    }
+}
+
+/// An iterator over list members without quoted strings.
+pub(super) struct TokenList<'a> {
+    rest: &'a str,
+}
+
+impl<'a> TokenList<'a> {
+    pub(super) const fn of(list: &'a str) -> Self {
+        Self { rest: list }
+    }
+}
+
+impl<'a> Iterator for TokenList<'a> {
+    type Item = &'a str;
+
+    #[inline(never)]
+    fn next(&mut self) -> Option<&'a str> {
+        while !self.rest.is_empty() {
+            let token = trim(until(&mut self.rest, b','));
+            if !token.is_empty() {
+                return Some(token);
+            }
+        }
+        None
+    }
+}
+
+/// Returns the end of the first member of `text`.
+fn end_of_member(text: &[u8]) -> usize {
+    let mut at = 0;
+    let mut is_after_equals = false;
+    while let Some(&byte) = text.get(at) {
+        if byte == b',' {
+            return at;
+        }
+        if byte == b'"' && is_after_equals {
+            at = end_of_string(text, at).unwrap_or(at);
+        }
+        is_after_equals = byte == b'=';
+        at += 1;
+    }
+    at
+}
+
+/// Returns the position of the quotation mark that closes the string at `start`.
+fn end_of_string(text: &[u8], start: usize) -> Option<usize> {
+    let mut at = start + 1;
+    loop {
+        match text.get(at)? {
+            b'"' => return Some(at),
+            b'\\' => at += 2,
+            _ => at += 1,
+        }
+    }
+}
+
+/// Splits a member into its name and the argument after `=`, without quotation marks.
+pub(super) fn argument(member: &str) -> (&str, Option<&str>) {
+    match split_at_byte(member, b'=') {
+        Some((name, value)) => (name, Some(unquoted(value))),
+        None => (member, None),
+    }
+}
+
+/// Returns the content of a quoted string, or any other text unchanged.
+fn unquoted(text: &str) -> &str {
+    let inside = text.strip_prefix('"').and_then(|text| text.strip_suffix('"'));
+    inside.unwrap_or(text)
+}
+
+/// Returns the text before the first `byte`, and leaves the text after it in `rest`.
+pub(super) fn until<'a>(rest: &mut &'a str, byte: u8) -> &'a str {
+    let (before, after) = split_at_byte(rest, byte).unwrap_or((rest, ""));
+    *rest = after;
+    before
+}
+
+/// Splits `text` at the first `byte`, which is ASCII.
+#[inline(never)]
+pub(super) fn split_at_byte(text: &str, byte: u8) -> Option<(&str, &str)> {
+    let at = text.as_bytes().iter().position(|&other| other == byte)?;
+    Some((text.get(..at)?, text.get(at + 1..)?))
+}
+
+/// Removes optional white space (RFC 9110, 5.6.3) and carriage returns from both ends.
+#[inline(never)]
+pub(super) fn trim(text: &str) -> &str {
+    let mut bytes = text.as_bytes();
+    let is_space = |byte: &u8| matches!(byte, b' ' | b'\t' | b'\r');
+    while let [first, rest @ ..] = bytes
+        && is_space(first)
+    {
+        bytes = rest;
+    }
+    let start = text.len() - bytes.len();
+    while let [rest @ .., last] = bytes
+        && is_space(last)
+    {
+        bytes = rest;
+    }
+    text.get(start..start + bytes.len()).unwrap_or_default()
+}
+
+/// Writes numbers as text. `core::fmt` would double the size of the module.
+pub(super) fn push_signed(text: &mut String, number: i64) {
+    if number < 0 {
+        text.push('-');
+    }
+    push_number(text, number.unsigned_abs());
+}
+
+#[inline(never)]
+pub(super) fn push_number(text: &mut String, number: u64) {
+    let mut digits = [0_u8; 20];
+    let mut at = digits.len();
+    let mut rest = number;
+    loop {
+        at -= 1;
+        digits[at] = b'0' + (rest % 10) as u8;
+        rest /= 10;
+        if rest == 0 {
+            break;
+        }
+    }
+    text.push_str(core::str::from_utf8(&digits[at..]).unwrap_or_default());
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_number_is_the_place_of_its_name() {
+        let places = [
+            (field::OF_BODY, "content-length"),
+            (field::OTHERS, "cache-control"),
+            (field::CACHE_CONTROL, "cache-control"),
+            (field::EXPIRES, "expires"),
+            (field::DATE, "date"),
+            (field::LAST_MODIFIED, "last-modified"),
+            (field::ETAG, "etag"),
+            (field::AGE, "age"),
+            (field::VARY, "vary"),
+            (field::PRAGMA, "pragma"),
+            (field::AUTHORIZATION, "authorization"),
+            (field::RANGE, "range"),
+            (field::IF_RANGE, "if-range"),
+            (field::IF_NONE_MATCH, "if-none-match"),
+            (field::IF_MODIFIED_SINCE, "if-modified-since"),
+            (field::IF_MATCH, "if-match"),
+            (field::IF_UNMODIFIED_SINCE, "if-unmodified-since"),
+            (field::UNKNOWN, "Age"),
+        ];
+        for (number, name) in places {
+            assert_eq!(number_of(name), number, "{name}");
         }
     }
 }

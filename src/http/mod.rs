@@ -12,17 +12,16 @@
 //! | [`plan`] | RFC 9111 4: what to do with a stored response |
 //! | [`serve`] | RFC 9111 4, 5.1: the header fields of a served response |
 //! | [`vary`] | RFC 9111 4.1 |
-//! | `freshness` | RFC 9111 4.2.1, 4.2.2 |
+//! | `freshness` | RFC 9111 4.2.1, 4.2.2, 4.2.4, RFC 5861 |
 //! | [`age`] | RFC 9111 4.2.3, 5.1 |
-//! | `stale` | RFC 9111 4.2.4, RFC 5861 |
 //! | [`validation`] | RFC 9111 4.3.1, 4.3.4 |
 //! | [`head`] | RFC 9111 4.3.5 |
 //! | [`invalidation`] | RFC 9111 4.4 |
-//! | `directive`, [`delta`] | RFC 9111 5.2, 1.2.2 |
-//! | `targeted`, `structured` | RFC 9213, RFC 8941 |
+//! | `directive`, [`delta`] | RFC 9111 5.2, 1.2.2, RFC 9213 |
+//! | `structured` | RFC 8941 |
 //! | [`conditional`], `tag` | RFC 9110 13, 8.8.3 |
 //! | [`range`] | RFC 9110 14 |
-//! | [`date`], [`fields`], `field_names`, `list` | RFC 9110 5 |
+//! | [`date`], [`fields`] | RFC 9110 5 |
 //! | [`status`] | RFC 9211 |
 
 pub mod age;
@@ -30,14 +29,11 @@ pub mod conditional;
 pub mod date;
 pub mod delta;
 mod directive;
-mod field_names;
 pub mod fields;
 mod freshness;
 pub mod head;
 mod index;
 pub mod invalidation;
-mod list;
-mod number;
 mod options;
 mod parsed_response;
 pub mod partial;
@@ -47,13 +43,10 @@ mod reason;
 mod request;
 mod response;
 pub mod serve;
-mod stale;
 pub mod status;
 pub mod storable;
 mod structured;
 mod tag;
-mod targeted;
-mod text;
 pub mod update;
 pub mod validation;
 pub mod vary;

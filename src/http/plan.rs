@@ -9,13 +9,12 @@ use alloc::string::String;
 use super::age::{Times, current_age_ms};
 use super::directive::{DurationDirective, flag};
 use super::fields::Fields;
-use super::freshness::lifetime_ms;
+use super::freshness::{lifetime_ms, staleness};
 use super::options::Options;
 use super::range;
 use super::reason::Reason;
 use super::request::RequestHead;
 use super::response::{ParsedHead, ResponseHead};
-use super::stale::staleness;
 use super::validation::push_conditions;
 use super::vary;
 

@@ -6,13 +6,11 @@
 
 use alloc::string::String;
 
-use super::fields::Fields;
-use super::number::push_number;
+use super::fields::{Fields, push_number, split_at_byte, trim};
 use super::options::Options;
 use super::request::RequestHead;
 use super::response::ResponseHead;
 use super::tag::Tag;
-use super::text::{split_at_byte, trim};
 
 /// The answer to a range request.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,8 +1,7 @@
 //! Parses the fields of a request that the rules use, in one pass.
 
 use super::directive::{Directives, flag};
-use super::field_names::{field, number_of};
-use super::fields::Fields;
+use super::fields::{Fields, field, number_of};
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct RequestHead<'a> {

@@ -4,11 +4,9 @@ use core::ops::Deref;
 
 use super::date::http_date;
 use super::delta::age_value_ms;
-use super::directive::Directives;
-use super::field_names::{field, number_of};
-use super::fields::Fields;
+use super::directive::{Directives, targeted};
+use super::fields::{Fields, field, number_of};
 use super::options::Options;
-use super::targeted::targeted;
 use super::vary;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

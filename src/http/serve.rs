@@ -3,8 +3,7 @@
 use alloc::string::String;
 
 use super::age::{Times, current_age_ms};
-use super::fields::Fields;
-use super::number::push_signed;
+use super::fields::{Fields, push_signed};
 use super::options::Options;
 use super::response::ResponseHead;
 use super::validation::push_line;

@@ -2,7 +2,7 @@
 
 use alloc::string::String;
 
-use super::number::push_signed;
+use super::fields::push_signed;
 
 /// Why a request was forwarded to the origin (2.2).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

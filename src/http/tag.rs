@@ -1,6 +1,6 @@
 //! Entity tags (RFC 9110, 8.8.3). Tags without quotation marks are accepted.
 
-use super::text::trim;
+use super::fields::trim;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Tag<'a> {

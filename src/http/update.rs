@@ -4,9 +4,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::directive::flag;
-use super::field_names::{field, number_of};
-use super::fields::Fields;
-use super::list::{TokenList, argument, members};
+use super::fields::{Fields, TokenList, argument, field, members, number_of};
 use super::options::Options;
 use super::response::ParsedHead;
 use super::validation::push_line;

@@ -8,8 +8,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 
-use super::fields::Fields;
-use super::list::TokenList;
+use super::fields::{Fields, TokenList};
 
 /// A Vary with more names than this matches no request.
 const NAMES_MAX: usize = 64;

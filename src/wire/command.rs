@@ -25,7 +25,7 @@ use super::option::{Condition, NAME_BYTES_MAX, duration, upper};
 #[cfg(feature = "node")]
 use super::update::{Transaction, Update};
 #[cfg(feature = "node")]
-use super::{refused, update_words};
+use super::{refused, update};
 
 /// One command. Keys are at most [`KEY_BYTES_MAX`](super::limits::KEY_BYTES_MAX) long.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -233,7 +233,7 @@ impl<'a> Command<'a> {
         match name {
             b"GET" => one_key("get", words).map(|key| Self::Get { key }),
             #[cfg(feature = "node")]
-            b"SET" => set(words).or_else(|_| update_words::set(words).map(Self::Update)),
+            b"SET" => set(words).or_else(|_| update::set(words).map(Self::Update)),
             #[cfg(not(feature = "node"))]
             b"SET" => set(words),
             b"PING" => ping(words),
@@ -354,7 +354,7 @@ impl<'a> Command<'a> {
             b"FLUSHALL" => flush(words),
             b"ECHO" => exactly("echo", words).map(|[text]| Self::Ping { message: Some(text) }),
             b"TIME" => exactly("time", words).map(|[]| Self::Time),
-            _ => match update_words::parse(name, words) {
+            _ => match update::parse(name, words) {
                 Some(update) => update.map(Self::Update),
                 None => Err(refused::error_of(given)),
             },

@@ -22,18 +22,14 @@ mod number;
 mod option;
 #[cfg(feature = "node")]
 mod pipeline;
-mod push;
 #[cfg(feature = "node")]
 mod refused;
 mod reply;
 mod request;
 mod resp;
-mod scan;
 mod skip;
 #[cfg(feature = "node")]
 mod update;
-#[cfg(feature = "node")]
-mod update_words;
 mod value;
 mod version;
 
@@ -54,8 +50,7 @@ pub use nodes::KnownNodes;
 pub use option::Condition;
 #[cfg(feature = "node")]
 pub use pipeline::keys_ahead;
-pub use push::Push;
-pub use reply::{NO_AUTH, NO_PERM, WRONG_PASS};
+pub use reply::{NO_AUTH, NO_PERM, Push, WRONG_PASS};
 pub(crate) use resp::Decoded;
 pub use resp::Decoder;
 #[cfg(feature = "node")]

@@ -18,10 +18,12 @@ use alloc::vec::Vec;
 use core::{fmt, mem};
 
 use super::error::WireError;
-use super::frame::Frame;
-use super::limits::FRAME_BYTES_MAX;
-use super::scan::{ScanProgress, Scanner};
+use super::frame::{Element, Frame, TextSpan};
+use super::limits::{
+    ARGUMENTS_MAX, DEPTH_MAX, ELEMENTS_MAX, FRAME_BYTES_MAX, LINE_BYTES_MAX, VALUE_BYTES_MAX,
+};
 use super::skip::Skipper;
+use super::{inline, number};
 
 /// Splits a stream of bytes into messages.
 ///
@@ -256,5 +258,284 @@ impl fmt::Debug for Decoder {
             .field("partial", &self.partial.len())
             .field("failed", &self.failed)
             .finish_non_exhaustive()
+    }
+}
+
+/// The capacity of the element list that is kept between messages.
+const TOKENS_KEPT: usize = 1024;
+
+/// The result of a scan.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ScanProgress {
+    /// The message is complete and has this length.
+    Whole(usize),
+    /// An inline command is complete and has this length, with the line break.
+    Inline(usize),
+    /// The end of a line is missing.
+    Line,
+    /// A part of a string is missing.
+    Body,
+}
+
+/// An aggregate with missing elements.
+#[derive(Debug, Clone, Copy, Default)]
+struct OpenAggregate {
+    missing: usize,
+    /// For an attribute, the index of its first element. Its elements are dropped when it is
+    /// complete; the value that it describes follows.
+    attribute: Option<u32>,
+}
+
+/// A string whose length has been read.
+#[derive(Debug, Clone, Copy)]
+struct StringBody {
+    kind: u8,
+    start: usize,
+    len: usize,
+}
+
+///
+/// Each byte is read once, however the input is divided: the scanner stores its position, the
+/// number of missing elements of each open aggregate, and how far it has searched for the end of a
+/// line. It stores no bytes; the caller passes the message from its first byte each time.
+#[derive(Debug, Default)]
+pub(super) struct Scanner {
+    /// Whether it accepts only commands: arrays of strings, and inline commands.
+    takes_commands: bool,
+    tokens: Vec<Element>,
+    open: [OpenAggregate; DEPTH_MAX],
+    depth: usize,
+    /// The position after the last element.
+    at: usize,
+    /// There is no line break between `at` and this position.
+    searched: usize,
+    body: Option<StringBody>,
+    /// The number of elements, with those that were dropped.
+    elements: usize,
+}
+
+impl Scanner {
+    pub(super) fn new(takes_commands: bool) -> Self {
+        Self { takes_commands, ..Self::default() }
+    }
+
+    pub(super) fn tokens(&self) -> &[Element] {
+        &self.tokens
+    }
+
+    pub(super) fn takes_commands(&self) -> bool {
+        self.takes_commands
+    }
+
+    /// Returns how many bytes of a string are missing after the first `held`; `None` if the end of
+    /// a line is missing.
+    pub(super) fn missing(&self, held: usize) -> Option<usize> {
+        self.body.map(|body| (body.start + body.len + 2).saturating_sub(held))
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.tokens.capacity() * size_of::<Element>()
+    }
+
+    /// Prepares for the next message, and frees memory that few messages need.
+    pub(super) fn reset(&mut self) {
+        self.tokens.clear();
+        if self.tokens.capacity() > TOKENS_KEPT {
+            self.tokens = Vec::new();
+        }
+        (self.depth, self.at, self.searched) = (0, 0, 0);
+        (self.body, self.elements) = (None, 0);
+    }
+
+    /// Whether the message is an empty command, which is ignored as in Redis.
+    pub(super) fn is_empty_command(&self) -> bool {
+        self.takes_commands && matches!(self.tokens[..], [Element::Array(0) | Element::Null])
+    }
+
+    /// Splits an inline command into words: their text goes to `out`, their elements to the list.
+    pub(super) fn split(&mut self, line: &[u8], out: &mut Vec<u8>) -> Result<(), WireError> {
+        inline::split(line, out, &mut self.tokens)
+    }
+
+    /// Continues the scan. `bytes` starts with the first byte of the message.
+    pub(super) fn scan(&mut self, bytes: &[u8]) -> Result<ScanProgress, WireError> {
+        loop {
+            let is_element = if let Some(body) = self.body {
+                if self.missing(bytes.len()) > Some(0) {
+                    return Ok(ScanProgress::Body);
+                }
+                self.end_body(bytes, body)?;
+                true
+            } else {
+                let Some(&kind) = bytes.get(self.at) else { return Ok(ScanProgress::Line) };
+                let is_inline = self.allow(kind)?;
+                let Some(line) = self.line(bytes, is_inline)? else {
+                    return Ok(ScanProgress::Line);
+                };
+                if is_inline {
+                    return Ok(ScanProgress::Inline(self.at));
+                }
+                self.element(kind, line, bytes)?
+            };
+            if is_element && self.close() {
+                return Ok(ScanProgress::Whole(self.at));
+            }
+        }
+    }
+
+    /// Returns the position at which the current line must have ended.
+    pub(super) fn line_limit(&self) -> usize {
+        (self.at + LINE_BYTES_MAX).min(FRAME_BYTES_MAX)
+    }
+
+    /// Checks that `kind` may start a value here; returns whether it starts an inline command.
+    fn allow(&self, kind: u8) -> Result<bool, WireError> {
+        let is_top = self.depth == 0;
+        let is_allowed = match kind {
+            _ if self.takes_commands && is_top => return Ok(kind != b'*'),
+            b'$' => true,
+            // Pushes arrive between replies, not inside them.
+            b'>' => is_top,
+            b'+' | b'-' | b':' | b'*' | b'_' | b'#' | b',' | b'(' | b'!' | b'=' | b'%' | b'~'
+            | b'|' => !self.takes_commands,
+            _ => false,
+        };
+        if is_allowed { Ok(false) } else { Err(WireError::Type(kind)) }
+    }
+
+    /// Returns the text of the line at `self.at`, without its first byte and its line break, and
+    /// moves `self.at` behind it. `None` if the end of the line is missing.
+    fn line(&mut self, bytes: &[u8], is_inline: bool) -> Result<Option<TextSpan>, WireError> {
+        let limit = self.line_limit();
+        let seen = &bytes[..bytes.len().min(limit)];
+        let from = self.searched.max(self.at).min(seen.len());
+        let Some(length) = seen[from..].iter().position(|&byte| byte == b'\n') else {
+            self.searched = seen.len();
+            if seen.len() < limit {
+                return Ok(None);
+            }
+            let is_long = limit == FRAME_BYTES_MAX;
+            return Err(if is_long { WireError::TooLong } else { WireError::Line });
+        };
+        let line = &seen[self.at..from + length];
+        let start = self.at + 1;
+        self.at = from + length + 1;
+        if is_inline {
+            return Ok(Some(TextSpan::new(0, 0)));
+        }
+        match line {
+            [_, text @ .., b'\r'] if !text.contains(&b'\r') => {
+                Ok(Some(TextSpan::new(start, start + text.len())))
+            }
+            _ => Err(WireError::Line),
+        }
+    }
+
+    /// Processes one line; returns whether it completes an element.
+    fn element(&mut self, kind: u8, line: TextSpan, bytes: &[u8]) -> Result<bool, WireError> {
+        let text = line.of(bytes);
+        let token = match kind {
+            b'$' | b'=' | b'!' => return self.start_body(kind, text),
+            b'*' | b'~' | b'>' | b'%' | b'|' => return self.start_aggregate(kind, text),
+            b'+' => Element::Simple(line),
+            b'-' => Element::Error(line),
+            b':' => Element::Integer(number::signed(text).ok_or(WireError::Number)?),
+            b',' if number::is_double(text) => Element::Double(line),
+            b'(' if number::is_big(text) => Element::Big(line),
+            b'#' if text == b"t" || text == b"f" => Element::Boolean(text == b"t"),
+            b'_' if text.is_empty() => Element::Null,
+            _ => return Err(WireError::Number),
+        };
+        self.push(token)?;
+        Ok(true)
+    }
+
+    fn start_body(&mut self, kind: u8, length: &[u8]) -> Result<bool, WireError> {
+        if kind == b'$' && length == b"-1" && !self.takes_commands {
+            self.push(Element::Null)?;
+            return Ok(true);
+        }
+        let len = number::unsigned(length).ok_or(WireError::Length)?;
+        let is_long = len > VALUE_BYTES_MAX as u64;
+        if is_long || self.at + len as usize + 2 > FRAME_BYTES_MAX {
+            return Err(WireError::TooLong);
+        }
+        self.body = Some(StringBody { kind, start: self.at, len: len as usize });
+        Ok(false)
+    }
+
+    fn end_body(&mut self, bytes: &[u8], body: StringBody) -> Result<(), WireError> {
+        let end = body.start + body.len;
+        let text = TextSpan::new(body.start, end);
+        if bytes[end..end + 2] != *b"\r\n" {
+            return Err(WireError::Ending);
+        }
+        self.body = None;
+        self.at = end + 2;
+        self.push(match body.kind {
+            b'$' => Element::Bulk(text),
+            b'!' => Element::Error(text),
+            _ if text.of(bytes).get(3) == Some(&b':') => Element::Verbatim(text),
+            _ => return Err(WireError::Length),
+        })
+    }
+
+    fn start_aggregate(&mut self, kind: u8, length: &[u8]) -> Result<bool, WireError> {
+        if kind == b'*' && length == b"-1" {
+            self.push(Element::Null)?;
+            return Ok(true);
+        }
+        let len = number::unsigned(length).ok_or(WireError::Length)?;
+        let missing = len.saturating_mul(if matches!(kind, b'%' | b'|') { 2 } else { 1 });
+        if missing > ARGUMENTS_MAX as u64 {
+            return Err(WireError::TooMany);
+        }
+        if self.depth == DEPTH_MAX {
+            return Err(WireError::TooDeep);
+        }
+        let (missing, len) = (missing as usize, len as u32);
+        let start = self.tokens.len() as u32;
+        let attribute = (kind == b'|').then_some(start);
+        self.push(match kind {
+            b'~' => Element::Set(len),
+            b'>' => Element::Push(len),
+            b'%' => Element::Map(len),
+            b'*' => Element::Array(len),
+            _ => Element::Null,
+        })?;
+        if missing == 0 {
+            // An empty attribute is dropped.
+            self.tokens.truncate(attribute.map_or(usize::MAX, |start| start as usize));
+            return Ok(attribute.is_none());
+        }
+        self.open[self.depth] = OpenAggregate { missing, attribute };
+        self.depth += 1;
+        Ok(false)
+    }
+
+    fn push(&mut self, token: Element) -> Result<(), WireError> {
+        if self.elements == ELEMENTS_MAX {
+            return Err(WireError::TooMany);
+        }
+        self.elements += 1;
+        self.tokens.push(token);
+        Ok(())
+    }
+
+    /// Counts a complete element; returns whether the message is complete.
+    fn close(&mut self) -> bool {
+        while self.depth > 0 {
+            let open = &mut self.open[self.depth - 1];
+            open.missing -= 1;
+            if open.missing > 0 {
+                return false;
+            }
+            self.depth -= 1;
+            if let Some(start) = open.attribute {
+                self.tokens.truncate(start as usize);
+                return false;
+            }
+        }
+        true
     }
 }

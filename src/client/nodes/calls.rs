@@ -6,7 +6,9 @@ use core::time::Duration;
 use hashbrown::HashMap;
 
 use super::super::error::ClientError;
-use crate::cluster::{Action, Outcome};
+use crate::cluster::{
+    Action, Cause, Coordinator, Error, Missing, NodeState, Now, Outcome, Quorum, QuorumError,
+};
 use crate::time::Instant;
 
 /// What a call asks for.
@@ -156,3 +158,110 @@ const RENEW_EVERY: Duration = Duration::from_millis(500);
 
 /// A loader that hangs keeps the other clients waiting for a minute.
 const RENEWALS_MAX: u32 = 120;
+
+/// The calls that wait.
+#[derive(Default)]
+pub(super) struct Connects(Vec<Connect>);
+
+#[derive(Clone, Copy)]
+struct Connect {
+    id: u64,
+    since: Instant,
+    until: Instant,
+}
+
+impl Connects {
+    pub(super) fn add(&mut self, id: u64, now: Instant, timeout: Duration) {
+        self.0.push(Connect { id, since: now, until: now + timeout });
+    }
+
+    /// Returns when to call [`settle`](Self::settle) at the latest.
+    pub(super) fn deadline(&self, now: Now, coordinator: &Coordinator) -> Instant {
+        let Some(first) = self.0.iter().map(|call| call.until).min() else { return Instant::NEVER };
+        coordinator.warm_at(now).map_or(first, |warm_at| warm_at.min(first))
+    }
+
+    /// Removes the calls for which enough nodes take every write, or will not in time, and returns
+    /// their outcomes. After the timeout it is enough that the nodes are up.
+    pub(super) fn settle(
+        &mut self,
+        now: Now,
+        coordinator: &Coordinator,
+        (quorum, timeout): (Quorum, Duration),
+    ) -> Vec<(u64, Outcome)> {
+        let mut outcomes = Vec::new();
+        if self.0.is_empty() {
+            return outcomes;
+        }
+        let (nodes, required) = (coordinator.nodes(), quorum.read.max(quorum.write));
+        let missing = (0..).zip(&nodes).filter(|(_, health)| health.state != NodeState::Up);
+        let missing: Vec<_> =
+            missing.map(|(node, _)| (node, coordinator.why_silent(node))).collect();
+        let received = (nodes.len() - missing.len()) as u32;
+        let refusals = missing.iter().filter(|(_, cause)| *cause == Cause::Auth).count();
+        let is_hopeless = nodes.len() - refusals < required as usize;
+        let is_warm = coordinator.warm_at(now).is_none();
+        self.0.retain(|&Connect { id, since, until }| {
+            let is_late = now.instant >= until;
+            let outcome = if received >= required && (is_warm || is_late) {
+                // With this timeout all other calls would fail.
+                let longest = coordinator.longest();
+                let too_long = Outcome::Failed(Error::TimeoutTooLong { longest });
+                if timeout > longest { too_long } else { Outcome::Released }
+            } else if is_late || is_hopeless {
+                let causes = missing.iter().map(|&(node, cause)| Missing {
+                    node,
+                    cause: if cause == Cause::Timeout && !is_late { Cause::Pending } else { cause },
+                    elapsed: now.instant.saturating_since(since),
+                });
+                let error =
+                    QuorumError { is_write: false, required, received, causes: causes.collect() };
+                Outcome::Failed(Error::Quorum(error))
+            } else {
+                return true;
+            };
+            outcomes.push((id, outcome));
+            false
+        });
+        outcomes
+    }
+}
+
+/// A key and the timeout of its calls.
+pub(super) type Subject = (Vec<u8>, Duration);
+
+/// The requests in progress.
+///
+/// While another client loads the key, the request reads it again and again; a request for each
+/// call would multiply that. But its outcome may be too old for a call that came later:
+/// 1. the request's read is answered with version 1;
+/// 2. another client writes version 2, which is acknowledged;
+/// 3. a call begins, while the answer is still on its way.
+///
+/// So the calls that came later share the next request. Only a failure is theirs, too.
+#[derive(Default)]
+pub(super) struct Lookups {
+    /// By the id of the request: the calls that came before it.
+    early: HashMap<u64, (Subject, Vec<u64>)>,
+    late: HashMap<Subject, Vec<u64>>,
+}
+
+impl Lookups {
+    /// Lets a call wait for the next request, if there is one in progress.
+    pub(super) fn join(&mut self, subject: &Subject, call: u64) -> bool {
+        self.late.get_mut(subject).map(|late| late.push(call)).is_some()
+    }
+
+    /// Records a request for these calls.
+    pub(super) fn begin(&mut self, id: u64, subject: Subject, calls: Vec<u64>) {
+        self.late.insert(subject.clone(), Vec::new());
+        self.early.insert(id, (subject, calls));
+    }
+
+    /// Ends a request, if `id` is one. Returns the calls that came before it, and after.
+    pub(super) fn end(&mut self, id: u64) -> Option<(Subject, Vec<u64>, Vec<u64>)> {
+        let (subject, early) = self.early.remove(&id)?;
+        let late = self.late.remove(&subject)?;
+        Some((subject, early, late))
+    }
+}

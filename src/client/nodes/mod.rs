@@ -8,22 +8,13 @@
 //! | file | job |
 //! |---|---|
 //! | `membership.rs` | checks nodes and quorums |
-//! | `state.rs` | gives the coordinator its events, and passes on its outputs |
-//! | `calls.rs` | the calls that wait, and the leases that they hold |
-//! | `lookups.rs` | the calls of `get_with` that share a request |
-//! | `connects.rs` | the calls that wait for enough nodes |
-//! | `near.rs` | the values of the near cache |
-//! | `failure.rs` | the errors of calls |
-//! | `peer.rs`, `links.rs` | the connection to one node as the state knows it, and its events |
+//! | `state.rs` | gives the coordinator its events, passes on its outputs, has the near cache |
+//! | `calls.rs` | the calls that wait for an answer or for nodes, and the leases that they hold |
+//! | `peer.rs` | the connection to one node as the state knows it |
 //! | `tasks.rs` | the timer, and the task that keeps each connection |
 
 mod calls;
-mod connects;
-mod failure;
-mod links;
-mod lookups;
 mod membership;
-mod near;
 mod peer;
 mod state;
 mod tasks;

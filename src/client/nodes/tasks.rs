@@ -25,9 +25,8 @@ use super::super::lock;
 use super::super::platform::{self, Alarm, Connection, LinkFailure, Received};
 use super::Shared;
 use super::calls::remember;
-use super::links::{Order, Readiness};
 use super::peer::LinkTask;
-use super::state::{Plan, State};
+use super::state::{Order, Plan, Readiness, State};
 use crate::cluster::link::{FAILED, LATE};
 use crate::time::{Instant, Timer};
 

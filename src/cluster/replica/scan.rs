@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use super::Replica;
-use super::key_record::HELD;
+use super::key_table::HELD;
 
 impl Replica {
     /// Returns about `count` live keys below the index `end`, and the index for the next call; 0

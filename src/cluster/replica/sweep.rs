@@ -6,8 +6,7 @@
 
 use super::Replica;
 use super::floors::NAMESPACES_MAX;
-use super::key_record::ENTRY_BYTES;
-use super::key_table::Usage;
+use super::key_table::{ENTRY_BYTES, Usage};
 use crate::wire::Version;
 
 /// The progress of the sweep.

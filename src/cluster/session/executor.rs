@@ -9,10 +9,9 @@ use alloc::vec::Vec;
 use std::sync::{Arc, Mutex};
 
 use super::agreement::Agreement;
-use super::host::Host;
-use super::prefetch::Prefetcher;
+use super::commands::Prefetcher;
+use super::host::{Host, HostTotals};
 use super::shard::{Invalidations, ShardPlacement};
-use super::stats::HostTotals;
 use super::{commands, info};
 use crate::wire::{Client, Command, Decoder, Encoder, Protocol, Words};
 

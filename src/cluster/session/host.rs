@@ -9,12 +9,11 @@ use super::agreement::Agreement;
 use super::outbox::{Invalidation, Outbox};
 #[cfg(feature = "node")]
 use super::shard::Shard;
-use super::stats::{HostStats, HostTotals};
 use crate::cluster::clock::{HybridClock, Now};
 use crate::cluster::replica::{Record, Replica, ReplicaConfig};
 use crate::index::Sequence;
 use crate::time::Instant;
-use crate::wire::{Reply, Request, Version};
+use crate::wire::{Encoder, KnownNodes, Reply, Request, Version};
 
 /// The configuration of a host. `Debug` prints no tokens.
 #[derive(Clone)]
@@ -393,5 +392,125 @@ impl fmt::Debug for HostConfig {
             .field("tokens", &self.tokens.len())
             .field("sessions_max", &self.sessions_max)
             .finish_non_exhaustive()
+    }
+}
+
+/// Compares the list of nodes of a client with that of the other clients.
+impl Host {
+    /// Answers a `TC.NODES`, which replaces an earlier one. Returns whether the list is accepted.
+    pub(super) fn join(
+        &mut self,
+        session: u64,
+        wall_ms: u64,
+        known: &KnownNodes<'_>,
+        out: &mut Encoder<'_>,
+    ) -> bool {
+        self.leave(session);
+        let joined = self.with_agreement(|agreement| agreement.join(wall_ms, known));
+        let agrees = joined.is_ok();
+        if let Some(peer) = self.peer_mut(session) {
+            peer.has_joined = joined == Ok(true);
+            peer.refusal = joined.err().unwrap_or_default();
+        }
+        if agrees {
+            out.ok();
+        } else {
+            self.subscribe(session, None);
+            self.refuse(session, out);
+        }
+        agrees
+    }
+
+    /// Writes why a session is refused: it has another list of nodes, or has not sent the epoch.
+    pub(super) fn refuse(&mut self, session: u64, out: &mut Encoder<'_>) {
+        let epoch = self.replica_config().epoch;
+        match self.peer_mut(session) {
+            Some(peer) if !peer.refusal.is_empty() => out.error(&peer.refusal),
+            _ => Reply::Epoch { epoch }.encode(out),
+        }
+    }
+}
+
+/// Counts since the start of the node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct HostStats {
+    /// Open connections.
+    pub sessions: u64,
+    /// Connections since the start.
+    pub opened: u64,
+    /// Connections that were refused because there were too many.
+    pub turned_away: u64,
+    /// Commands, with those that were refused.
+    pub commands: u64,
+    /// Logins with a wrong token.
+    pub wrong_logins: u64,
+    /// Reads that found an entry.
+    pub hits: u64,
+    /// Reads that found none.
+    pub misses: u64,
+    /// Pushes that were queued.
+    pub pushes: u64,
+    /// Pushes that were dropped because the subscriber did not read fast enough.
+    pub skipped: u64,
+}
+
+/// The statistics and sizes of one or more hosts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct HostTotals {
+    /// The statistics.
+    pub stats: HostStats,
+    /// The number of entries.
+    pub held: u64,
+    /// The number of keys whose values are gone.
+    pub gone: u64,
+    /// The maximum number of entries.
+    pub entries: u64,
+    /// The maximum size in bytes.
+    pub weight: u64,
+}
+
+#[cfg(feature = "node")]
+impl HostTotals {
+    const LEN: usize = 13;
+
+    fn numbers(&mut self) -> [&mut u64; Self::LEN] {
+        let Self { stats, held, gone, entries, weight } = self;
+        let HostStats { sessions, opened, turned_away, commands, .. } = stats;
+        let HostStats { wrong_logins, hits, misses, pushes, skipped, .. } = stats;
+        [
+            sessions,
+            opened,
+            turned_away,
+            commands,
+            wrong_logins,
+            hits,
+            misses,
+            pushes,
+            skipped,
+            held,
+            gone,
+            entries,
+            weight,
+        ]
+    }
+
+    /// Adds the totals of another host.
+    pub fn add(&mut self, mut other: Self) {
+        for (sum, number) in self.numbers().into_iter().zip(other.numbers()) {
+            *sum += *number;
+        }
+    }
+
+    pub(super) fn to_bytes(mut self) -> alloc::vec::Vec<u8> {
+        self.numbers().into_iter().flat_map(|number| number.to_le_bytes()).collect()
+    }
+
+    /// Returns the totals from their bytes.
+    pub fn from_bytes(bytes: &[u8]) -> Self {
+        let mut tally = Self::default();
+        for (number, bytes) in tally.numbers().into_iter().zip(bytes.as_chunks().0) {
+            *number = u64::from_le_bytes(*bytes);
+        }
+        tally
     }
 }

@@ -4,8 +4,7 @@ use alloc::format;
 use alloc::string::String;
 use core::fmt::Write;
 
-use super::host::{Host, Peer};
-use super::stats::HostTotals;
+use super::host::{Host, HostTotals, Peer};
 use crate::wire::limits::VALUE_BYTES_MAX;
 use crate::wire::{Client, CommandError, Encoder, Protocol, Words};
 

@@ -35,19 +35,14 @@ mod executor;
 mod host;
 mod info;
 mod interceptor;
-mod node_list;
 mod outbox;
-mod prefetch;
 #[cfg(feature = "node")]
 mod scan;
 mod scope;
 #[cfg(feature = "node")]
 mod shard;
-mod stats;
 #[cfg(feature = "node")]
 mod transaction;
-#[cfg(feature = "node")]
-mod update;
 
 #[allow(deprecated)]
 pub use crate::deprecated::{Apart, Asked, Standing, Taken, Tally};
@@ -59,14 +54,13 @@ pub use agreement::Agreement;
 pub use connection::{Session, SessionStatus};
 #[cfg(feature = "node")]
 pub use executor::{RemoteSession, Replies, ShardExecutor};
-pub use host::{Host, HostConfig};
+pub use host::{Host, HostConfig, HostStats, HostTotals};
 #[cfg(feature = "node")]
 pub(crate) use interceptor::NoInterceptor;
 pub use interceptor::{CommandContext, CommandInterceptor, Intercepted};
 pub use scope::Scope;
 #[cfg(feature = "node")]
 pub use shard::{Invalidations, ShardPlacement};
-pub use stats::{HostStats, HostTotals};
 #[cfg(feature = "node")]
 pub(crate) use transaction::{Collector, OpenTransaction};
 
