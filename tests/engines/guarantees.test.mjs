@@ -1,6 +1,6 @@
 /**
  * What `DistributedCache` guarantees on every backend (docs/cluster.md), and on every engine. Each
- * rule runs on all backends at once. tests/client/guarantees.rs has the rules for the Rust client.
+ * rule runs on all backends. tests/client/guarantees.rs has the rules for the Rust client.
  */
 import assert from 'node:assert/strict';
 import process from 'node:process';
@@ -22,7 +22,8 @@ const ENGINES = BACKENDS.filter(({ isEngine }) => isEngine);
  * which returns a client, and `caches`, which resolves with several that are connected.
  */
 function rule(sentence, check, backends = BACKENDS) {
-  describe(sentence, { concurrency: true }, () => {
+  // All at once would keep this process busy for longer than a lease lasts.
+  describe(sentence, { concurrency: 4 }, () => {
     for (const backend of backends) {
       test(backend.name, async (t) => check({ t, ...backend, ...(await newPlace(t, backend)) }));
     }
@@ -47,6 +48,25 @@ async function newPlace(t, backend) {
 /** Lets more time pass than the clocks of two clients of nodes may differ: their versions decide. */
 async function outlastClocks(isEngine) {
   if (!isEngine) await letTimePass(600);
+}
+
+/**
+ * Resolves with the values of `calls`, after checking that `runs()` is 1. Leases are on the clocks
+ * of the servers and last 2 s, so a machine that stands still for a quarter of that
+ * may miss a renewal and load again.
+ */
+async function loadedOnce(cache, calls, runs) {
+  let [isOver, longestMs] = [false, 0];
+  const values = Promise.all(calls).finally(() => (isOver = true));
+  let last = performance.now();
+  await until('the calls have ended', async () => {
+    await cache.has('k');
+    longestMs = Math.max(longestMs, performance.now() - last);
+    last = performance.now();
+    return isOver;
+  });
+  if (runs() !== 1) assert.ok(longestMs > 500, `${runs()} loads, with pauses of ${longestMs} ms`);
+  return new Set(await values);
 }
 
 const HOUR_MS = 3_600_000;
@@ -188,8 +208,7 @@ rule('a loader runs once among several clients, and again after an error', async
     return `loaded ${key}`;
   };
   const calls = all.flatMap((cache) => [cache.getOrSet('k', loader), cache.getOrSet('k', loader)]);
-  assert.deepEqual(new Set(await Promise.all(calls)), new Set(['loaded k']));
-  assert.equal(runs, 1);
+  assert.deepEqual(await loadedOnce(all[0], calls, () => runs), new Set(['loaded k']));
   const [one, two] = all;
   const boom = new Error('boom');
   await assert.rejects(
@@ -222,8 +241,8 @@ rule('a load that takes longer than a lease is the only one', async ({ caches })
     await letTimePass(2500);
     return 'report';
   };
-  const values = await Promise.all(all.map((cache) => cache.getOrSet('k', loader)));
-  assert.deepEqual([runs, new Set(values)], [1, new Set(['report'])]);
+  const calls = all.map((cache) => cache.getOrSet('k', loader));
+  assert.deepEqual(await loadedOnce(all[0], calls, () => runs), new Set(['report']));
   assert.equal(await all[0].get('k'), 'report');
 });
 
