@@ -99,7 +99,7 @@ usage: cargo xtask COMMAND
 demo [--once] [--trace FILE | --engine NAME | --page | --board]
                builds, prints a transcript and serves the playground
 test [--all] [--only NAME[,NAME] | --changed [COMMIT] | FILE ...] | --list
-               runs `cargo test` and `npm test`; with --all every check, on the packed package
+               runs `cargo test` and `npm test`; with --all all of CI, on the packed package
 setup          installs all that the tests need, system packages among it
 build          builds the npm package as it is published, in pkg/, and the playground
 package        the same for npm's `prepare`, without the playground
