@@ -68,6 +68,14 @@ fn no_seed_breaks_a_promise() {
     assert!(failures.is_empty(), "{} of {seeds} seeds break a promise", failures.len());
 }
 
+/// A read that waited through a stall, times measured in a stall, and a link that stayed silent.
+#[test]
+fn seeds_that_found_faults_break_no_promise() {
+    for seed in [416, 2738, 3009, 6047, 8532, 9153] {
+        assert_eq!(run(Plan::of_seed(seed, Rules::ALL)).violations, [""; 0], "seed {seed}");
+    }
+}
+
 /// Swarm testing finds what a mixture of all faults hides.
 #[test]
 fn no_swarm_breaks_a_promise() {

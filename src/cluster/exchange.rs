@@ -412,7 +412,8 @@ impl Exchange {
         let slow = times.filter(|&us| us > least_us);
         let slower = |us: u64| slow.clone().filter(|&other| other >= us).count();
         let median = slow.clone().filter(|&us| 2 * slower(us) > self.nodes.len()).max();
-        median.map_or(least, Duration::from_micros)
+        // The times may be those of a client that was blocked, so some is left for another replica.
+        median.map_or(least, |us| Duration::from_micros(us).min(self.share(7, 8)))
     }
 
     pub(super) fn below(&mut self, limit: u64) -> u64 {

@@ -32,10 +32,13 @@ impl World {
                 }
             }
         }
-        // Nothing mends a dead link: a client has to notice it, and can only when it uses it.
-        let has_dead_links = self.plan.faults.dead_link_ppm > 0;
-        for client in (0..self.plan.clients).filter(|_| has_dead_links) {
-            self.request(client, Action::Clear { namespace: b"unused".to_vec() });
+        // Nothing mends a dead or silent link: a client replaces it only when it uses it.
+        for client in 0..self.plan.clients {
+            if self.plan.faults.dead_link_ppm > 0
+                || (0..self.plan.nodes).any(|node| self.is_silent(client, node))
+            {
+                self.request(client, Action::Clear { namespace: b"unused".to_vec() });
+            }
         }
         // Back-offs, floors ahead of the clocks, and messages that are a hundred times late.
         self.run_for(6_000 + 4 * self.plan.max_drift_ms + 2 * self.plan.timeout_ms);
