@@ -1,11 +1,11 @@
-//! Who is woken when an entry is to die earlier than all others.
+//! Wakes the sweeping task when a new deadline is earlier than the one it waits for.
 
 use core::task::Waker;
 
 use crate::time::Instant;
 
-/// A task that sleeps until the next deadline. It is woken when an earlier one comes, and when the
-/// cache is dropped.
+/// The waker of a task that sleeps until the next deadline. An earlier deadline wakes the task, and
+/// so does dropping the cache.
 #[derive(Debug)]
 pub(super) struct Alarm {
     /// Deadlines before this one wake the task.
@@ -14,12 +14,12 @@ pub(super) struct Alarm {
 }
 
 impl Alarm {
-    /// Returns one that wakes nobody.
+    /// Returns an alarm that is not set.
     pub(super) const fn new() -> Self {
         Self { before: Instant::ORIGIN, waker: None }
     }
 
-    /// Has `waker` woken by the first deadline before `before`.
+    /// Wakes `waker` as soon as an entry gets a deadline earlier than `before`.
     #[cfg(feature = "std")]
     pub(super) fn set(&mut self, before: Instant, waker: &Waker) {
         self.before = before;

@@ -1,4 +1,4 @@
-//! How a cache is asked for.
+//! The builder of the single-threaded cache.
 
 use alloc::boxed::Box;
 use core::fmt;
@@ -12,7 +12,7 @@ use super::config::{Capacity, ConfigError};
 use super::exclusive::Weigher;
 use super::removal::RemovalReason;
 
-/// Is given every pair that leaves.
+/// The removal listener.
 pub(super) type Listener<K, V> = Box<dyn FnMut(K, V, RemovalReason) + Send>;
 
 /// The options of a [`Cache`](super::Cache). Without any it is an LRU cache without limits whose
@@ -43,12 +43,12 @@ pub struct CacheBuilder<K, V, S = DefaultHashBuilder> {
     pub(super) sliding: bool,
     pub(super) hasher: S,
     pub(super) first_stamp: u32,
-    /// Whether memory for all entries is taken when the cache is built.
+    /// Whether memory for all entries is allocated when the cache is built.
     pub(super) takes_room: bool,
 }
 
 impl<K, V> CacheBuilder<K, V> {
-    /// Returns a builder without wishes.
+    /// Returns a builder with the default options.
     pub fn new() -> Self {
         Self {
             kind: PolicyKind::default(),
@@ -72,59 +72,57 @@ impl<K, V> Default for CacheBuilder<K, V> {
 }
 
 impl<K, V, S> CacheBuilder<K, V, S> {
-    /// Chooses who goes when room is needed; LRU if nothing is said.
+    /// Sets the eviction policy. The default is LRU.
     pub fn policy(mut self, kind: PolicyKind) -> Self {
         self.kind = kind;
         self
     }
 
-    /// Holds at most this many entries.
+    /// Limits the number of entries.
     pub fn max_entries(mut self, entries: usize) -> Self {
         self.max_entries = Some(entries);
         self
     }
 
-    /// Holds at most this many entries, as [`CacheBuilder::max_entries`], and takes the memory for
-    /// them when the cache is built, so that no insert has to wait while it grows.
+    /// Limits the number of entries, like [`CacheBuilder::max_entries`], and allocates their memory
+    /// when the cache is built, so that no insert waits for the cache to grow.
     pub fn with_capacity(mut self, entries: usize) -> Self {
         self.takes_room = true;
         self.max_entries(entries)
     }
 
-    /// Holds at most this much weight; goes with [`CacheBuilder::weigher`].
+    /// Limits the total weight. Requires [`CacheBuilder::weigher`].
     pub fn max_weight(mut self, weight: u64) -> Self {
         self.max_weight = Some(weight);
         self
     }
 
-    /// Weighs each entry when it is inserted or [updated](super::Cache::update). The unit is yours:
-    /// bytes, rows, euros.
+    /// Weighs each entry when it is inserted or [updated](super::Cache::update), in any unit.
     pub fn weigher(mut self, weigh: impl Fn(&K, &V) -> u64 + Send + 'static) -> Self {
         self.weigher = Some(Weigher::new(weigh));
         self
     }
 
-    /// Lets entries live for `ttl` if their insert says nothing else; they do not expire if
-    /// nothing is said here either.
+    /// Sets the TTL of entries that are inserted without one. By default they do not expire.
     pub fn default_ttl(mut self, ttl: Duration) -> Self {
         self.default_ttl = ttl;
         self
     }
 
-    /// Starts an entry's own time to live anew with each use.
+    /// Enables sliding expiration: each use of an entry restarts its TTL.
     pub fn sliding(mut self, sliding: bool) -> Self {
         self.sliding = sliding;
         self
     }
 
-    /// Gives `listener` every pair that leaves, with the reason, in order, after the operation
-    /// that caused it has finished. The listener does not get pairs that an operation
-    /// returns to its caller, such as [`take`](super::Cache::take).
+    /// Calls `listener` with each removed key and value and the reason, in order, after the
+    /// operation that removed them has finished. It is not called for entries that an operation
+    /// such as [`take`](super::Cache::take) returns to its caller.
     ///
-    /// If `listener` panics, the cache is intact and the pairs still to be told are dropped.
+    /// If `listener` panics, the cache stays intact and the unreported entries are dropped.
     ///
-    /// A cache may go to another thread, and its listener with it: so that cannot hold an `Rc`. An
-    /// `Arc`, the sender of a channel or a `thread_local!` can take its place.
+    /// The listener must be `Send`, because a cache can move to another thread. Instead of an `Rc`,
+    /// use an `Arc`, the sender of a channel or a `thread_local!`.
     pub fn on_removal(
         mut self,
         listener: impl FnMut(K, V, RemovalReason) + Send + 'static,
@@ -133,8 +131,8 @@ impl<K, V, S> CacheBuilder<K, V, S> {
         self
     }
 
-    /// Hashes keys with `hasher`. The standard one is fast and seeded for each cache, but no
-    /// cryptographer has blessed it: choose another for keys that an attacker may pick.
+    /// Hashes keys with `hasher`. The default is fast and seeded per cache, but not
+    /// cryptographically secure: choose another if an attacker can pick the keys.
     pub fn hasher<T>(self, hasher: T) -> CacheBuilder<K, V, T> {
         CacheBuilder {
             kind: self.kind,
@@ -150,8 +148,7 @@ impl<K, V, S> CacheBuilder<K, V, S> {
         }
     }
 
-    /// Counts operations from `stamp`, so that tests need not make 2³⁰ of them to see the cache
-    /// renumber.
+    /// Starts the operation counter at `stamp`, so that tests reach renumbering without 2³⁰ calls.
     #[doc(hidden)]
     pub fn first_stamp(mut self, stamp: u32) -> Self {
         self.first_stamp = stamp.min(STAMP_LIMIT);

@@ -1,22 +1,16 @@
-//! The native cache: keys and values beside the shared slots.
+//! The native cache: `Cache`, its constructor, and the calls that insert and remove.
 //!
-//! Everything about time, room, order and reasons happens in [`Slots`]; this shell finds the slot
-//! of a key, keeps the pair, counts hits and hands out what leaves. Each operation walks the same
-//! way: find the slot, let the slots decide, collect what they gave up, and at the very end tell
-//! the listener, when the cache is whole again. Operations that only look are in `look.rs`, those
-//! that read in `reads.rs`, those that go through all entries in `sweep.rs`; `put.rs` stores.
+//! [`Slots`] decides on expiry, capacity and eviction; this wrapper maps keys to slots, stores the
+//! pairs and counts hits. A removed pair goes to exactly one place: it is returned to the caller,
+//! passed to the listener, or dropped.
 //!
-//! A pair that leaves goes to exactly one place: to the caller of the operation that returns it,
-//! or to the listener, or it is dropped.
+//! The cache is `Send` if its clock, hasher, keys and values are, and with `std` likewise `Sync`.
+//! `get` needs `&mut`: share the cache behind a `Mutex`, or a `RwLock` if most calls only peek.
 //!
-//! The cache is `Send` if its clock, hasher and pairs are, and with `std` `Sync` if they are. A
-//! read that counts writes too: share it behind a `Mutex`, or behind a `RwLock` if most calls only
-//! look.
-//!
-//! 16 bytes for the record, 8 for the creation, 10.7 for the index beside key and value; 8
-//! more with a weigher, 16 with sliding, and what the policy takes ([`crate::policy`]): at most 40
-//! bytes in all for `lru` and `fifo` and 51 for `sieve`, when as many are held as may be. An entry
-//! whose key and value leave a gap takes that too, as in a struct. [`Cache::bytes`] counts them.
+//! Memory per entry, besides key, value and their padding: 16 bytes for the record, 8 for the
+//! creation time, 10.7 for the index, 8 with a weigher, 16 with sliding expiration, and the
+//! policy's state ([`crate::policy`]). A full cache takes at most 40 bytes per entry with `lru` or
+//! `fifo`, and 51 with `sieve`. [`Cache::bytes`] reports the total.
 
 use alloc::vec::Vec;
 use core::borrow::Borrow;
@@ -39,10 +33,10 @@ use super::slots::Slots;
 use super::stats::Stats;
 use super::use_log::UseLog;
 
-/// Entries that live for a time, in a limited room.
+/// A single-threaded cache with TTLs and limits on the number and weight of its entries.
 ///
-/// An entry is dead at its deadline, not after it, and a dead entry is a miss from then on, whether
-/// its memory was freed or not. Every operation is O(1), amortised where it says so.
+/// An entry expires exactly at its deadline and is a miss from then on, even if its memory has not
+/// been freed yet. Operations are O(1) unless their documentation says otherwise.
 ///
 /// ```
 /// use std::time::Duration;
@@ -66,30 +60,31 @@ pub struct Cache<K, V, C, S = DefaultHashBuilder> {
     pub(super) slots: Slots<Instant>,
     pub(super) pairs: Pairs<K, V, S>,
     pub(super) clock: SteadyClock<C>,
-    /// When the pass of [`Cache::advance`] began that is not over.
+    /// When the unfinished sweep pass of [`Cache::advance`] began.
     pub(super) pass: Option<Instant>,
     pub(super) alarm: Alarm,
     /// The number of the next operation, below [`STAMP_LIMIT`] when it is used.
     pub(super) stamp: u32,
-    /// Hits that the policy was not told of yet.
+    /// Hits that have not been applied to the policy yet.
     pub(super) uses: UseLog,
     pub(super) default_ttl: Duration,
-    /// The time to live of each slot, kept only if uses start it anew.
+    /// The TTL of each slot; only with sliding expiration.
     pub(super) sliding: Option<Vec<Duration>>,
     pub(super) weigher: Option<Weigher<K, V>>,
     pub(super) listener: Option<Exclusive<Listener<K, V>>>,
-    /// What left in this operation: told or dropped at its end, when the cache is whole, whatever
-    /// panics then. A refused pair that is lent to the caller waits here for the next operation.
+    /// Pairs removed by this operation. They are reported or dropped at its end, so that a panic
+    /// there leaves the cache consistent. A refused pair that the caller borrows stays here until
+    /// the next operation.
     pub(super) left: Vec<(K, V, RemovalReason)>,
 }
 
 impl<K, V, S> CacheBuilder<K, V, S> {
-    /// Returns the cache, which asks `clock` for the time. Allocates nothing yet, unless it was
-    /// asked for [room](CacheBuilder::with_capacity).
+    /// Builds a cache that reads the time from `clock`. Allocates nothing, unless a
+    /// [capacity](CacheBuilder::with_capacity) was given.
     ///
     /// # Errors
     ///
-    /// Says which wish cannot be fulfilled.
+    /// Returns an error if an option is invalid.
     pub fn build_with_clock<C: Clock>(self, clock: C) -> Result<Cache<K, V, C, S>, ConfigError>
     where
         K: Hash + Eq,
@@ -122,16 +117,15 @@ impl<K, V, S> CacheBuilder<K, V, S> {
 }
 
 impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
-    /// Holds `value` for `key` for the default time to live; false if the two are heavier than the
-    /// cache may be, or than its policy admits. An older value leaves as replaced either way, a
-    /// refused pair as refused. Amortised O(1).
+    /// Inserts `value` with the default TTL. Returns false if the entry exceeds the weight limit or
+    /// the policy does not admit it; the listener then gets it as refused. Any previous value is
+    /// removed as replaced in both cases. Amortised O(1).
     pub fn insert(&mut self, key: K, value: V) -> bool {
         self.insert_with_ttl(key, value, self.default_ttl)
     }
 
-    /// Holds `value` for `key` for `ttl`, otherwise as [`Cache::insert`]. With a `ttl` of zero the
-    /// pair leaves at once, as expired, and no other goes for it; with [`Duration::MAX`] it does
-    /// not expire.
+    /// Like [`Cache::insert`], with the given `ttl`. With a `ttl` of zero the entry expires at once
+    /// and evicts nothing; with [`Duration::MAX`] it never expires.
     pub fn insert_with_ttl(&mut self, key: K, value: V, ttl: Duration) -> bool {
         let put = self.put(key, value, ttl);
         let held = put.is_ok();
@@ -142,22 +136,22 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         held
     }
 
-    /// Holds `value` for `key` for the default time to live, or gives both back.
+    /// Inserts `value` with the default TTL, or returns the key and value in the error.
     ///
     /// # Errors
     ///
-    /// [`TooHeavy`] if they are heavier than the cache may be, or than its policy admits; an older
-    /// value has left even so.
+    /// [`TooHeavy`] if the entry exceeds the weight limit or the policy does not admit it. Any
+    /// previous value is still removed.
     pub fn try_insert(&mut self, key: K, value: V) -> Result<(), TooHeavy<K, V>> {
         self.try_insert_with_ttl(key, value, self.default_ttl)
     }
 
-    /// Holds `value` for `key` for `ttl`, or gives both back.
+    /// Inserts `value` with the given `ttl`, or returns the key and value in the error.
     ///
     /// # Errors
     ///
-    /// [`TooHeavy`] if they are heavier than the cache may be, or than its policy admits; an older
-    /// value has left even so.
+    /// [`TooHeavy`] if the entry exceeds the weight limit or the policy does not admit it. Any
+    /// previous value is still removed.
     pub fn try_insert_with_ttl(
         &mut self,
         key: K,
@@ -169,7 +163,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         put.map(|_| ())
     }
 
-    /// Removes `key`'s entry; false if it has none that lives. O(1).
+    /// Removes the entry for `key`. Returns false if it is missing or expired. O(1).
     pub fn remove<Q>(&mut self, key: &Q) -> bool
     where
         K: Borrow<Q>,
@@ -186,8 +180,8 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         living.is_some()
     }
 
-    /// Lets `key`'s entry live for `ttl` from now on; false if it has none that lives. Not a use.
-    /// O(1).
+    /// Sets the entry for `key` to expire `ttl` from now. Returns false if it is missing or
+    /// expired. Does not count as a use. O(1).
     pub fn touch<Q>(&mut self, key: &Q, ttl: Duration) -> bool
     where
         K: Borrow<Q>,
@@ -211,8 +205,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         *self.slots.stats_mut() = Stats::default();
     }
 
-    /// Returns the slot of `key` if its entry lives; a dead one is freed on the way. The caller
-    /// tells the listener.
+    /// Returns the slot of `key`, or frees it if it has expired. The caller notifies the listener.
     #[allow(clippy::inline_always)] // Each insert calls it.
     #[inline(always)]
     pub(super) fn living<Q>(&mut self, hash: u32, key: &Q) -> Option<u32>
@@ -235,7 +228,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         self.give_up(slot, hash, RemovalReason::Expired);
     }
 
-    /// Returns the first of as many numbers as there are `operations`.
+    /// Reserves one stamp for each of `operations` and returns the first.
     pub(super) fn stamps(&mut self, operations: u32) -> u32 {
         if self.stamp > STAMP_LIMIT - operations {
             self.renumber();
@@ -258,7 +251,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         ttls[slot as usize] = ttl;
     }
 
-    /// Takes the pairs out of the slots that were given up on the way.
+    /// Moves the pairs of the slots that were evicted or expired to `left`.
     pub(super) fn collect(&mut self) {
         if self.slots.removals().is_empty() {
             return;
@@ -276,7 +269,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         }
     }
 
-    /// Tells the listener what left, or drops it. The last step of every operation that may remove.
+    /// Passes the removed pairs to the listener, or drops them. Ends each operation that removes.
     #[inline]
     pub(super) fn tell(&mut self) {
         if self.left.is_empty() {
@@ -292,11 +285,11 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         self.left.shrink_to(LEFT_MAX);
     }
 
-    /// Checks what must always hold.
+    /// Checks the invariants.
     ///
     /// # Panics
     ///
-    /// Panics if it does not.
+    /// Panics if one is violated.
     #[cfg(any(test, debug_assertions))]
     #[doc(hidden)]
     pub fn validate(&self) {
@@ -308,5 +301,5 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
     }
 }
 
-/// Memory for so many pairs that left is kept for the next ones.
+/// The capacity that the buffer of removed pairs keeps between operations.
 const LEFT_MAX: usize = 16;

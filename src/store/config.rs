@@ -1,24 +1,23 @@
-//! Limits, and what is wrong with a wish.
+//! `Capacity`, and the errors of `CacheBuilder::build`.
 
 use core::fmt;
 
 use crate::policy::STAMP_LIMIT;
 
-/// How much may be held: at least one entry, at most [`Capacity::UNLIMITED`].
+/// The limits of a cache: at least one entry, at most [`Capacity::UNLIMITED`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Capacity {
     /// At most this many entries.
     pub entries: u32,
-    /// At most this much weight; an entry heavier than all of it is refused.
+    /// The maximum total weight. An entry that exceeds it on its own is refused.
     pub weight: u64,
 }
 
-/// The most entries: half as many as there are stamps, so that giving new numbers to all of them is
-/// rare enough to cost nothing.
+/// Half the range of stamps, so that renumbering all entries is rare enough to be negligible.
 const ENTRIES_MAX: u32 = STAMP_LIMIT / 2;
 
 impl Capacity {
-    /// As much as can be told apart.
+    /// The largest supported capacity.
     pub const UNLIMITED: Self = Self { entries: ENTRIES_MAX, weight: u64::MAX };
 }
 
@@ -32,15 +31,15 @@ impl Default for Capacity {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ConfigError {
-    /// The greatest number of entries is zero, or more than can be told apart.
+    /// `max_entries` is zero or above the supported maximum.
     MaxEntries(usize),
-    /// The greatest weight is zero.
+    /// `max_weight` is zero.
     MaxWeight,
-    /// There is a greatest weight, and nothing that says what an entry weighs.
+    /// `max_weight` is set without a weigher.
     NoWeigher,
     /// The default time to live is zero.
     DefaultTtl,
-    /// Loads are to run in the background, and nothing says how.
+    /// An option needs background loads, but no spawner is set.
     NoSpawner,
 }
 

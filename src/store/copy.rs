@@ -1,13 +1,12 @@
-//! Copies of a cache.
+//! `Clone` for the cache.
 
 use alloc::vec::Vec;
 
 use super::alarm::Alarm;
 use super::cache::Cache;
 
-/// The copy has all entries, with their deadlines and the order in which they would be evicted, the
-/// options and the counters. It has no listener: who counts or frees what leaves would do so twice.
-/// O(n).
+/// The clone has the same entries, deadlines, eviction order, options and counters. It has no
+/// listener, because one that counts or frees removed entries would do so twice. O(n).
 ///
 /// ```
 /// let mut cache = tidecache::Cache::with_capacity(10);

@@ -1,10 +1,10 @@
-//! What there is to know about one entry, without using it.
+//! A read-only view of one entry.
 
 use core::time::Duration;
 
 use crate::time::Instant;
 
-/// A look at one living entry. Looking is not a use: nothing is counted and nothing moves.
+/// A view of an unexpired entry. Getting it changes neither the counters nor the eviction order.
 #[derive(Debug)]
 pub struct Entry<'a, K, V> {
     pub(super) key: &'a K,
@@ -15,7 +15,7 @@ pub struct Entry<'a, K, V> {
     pub(super) now: Instant,
 }
 
-/// Of the look alone: key and value need not be `Copy`.
+/// Copies only the view, so key and value need not be `Copy`.
 impl<K, V> Clone for Entry<'_, K, V> {
     fn clone(&self) -> Self {
         *self
@@ -35,7 +35,7 @@ impl<'a, K, V> Entry<'a, K, V> {
         self.value
     }
 
-    /// Returns what the weigher made of the entry, 0 without one.
+    /// Returns the entry's weight, or 0 without a weigher.
     pub const fn weight(&self) -> u64 {
         self.weight
     }
@@ -45,12 +45,12 @@ impl<'a, K, V> Entry<'a, K, V> {
         self.created
     }
 
-    /// Returns the moment from which on the entry is dead, `None` if it does not expire.
+    /// Returns when the entry expires, or `None` if it never does.
     pub fn expires(&self) -> Option<Instant> {
         (self.deadline != Instant::NEVER).then_some(self.deadline)
     }
 
-    /// Returns how long the entry had left when it was looked up, `None` if it does not expire.
+    /// Returns the remaining TTL at the time of the lookup, or `None` if the entry never expires.
     pub fn time_left(&self) -> Option<Duration> {
         self.expires().map(|deadline| deadline.saturating_since(self.now))
     }

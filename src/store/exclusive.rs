@@ -1,12 +1,12 @@
-//! What is reached through `&mut` alone.
+//! Wrappers that keep the cache `Sync` although its callbacks are only `Send`.
 
 #[cfg(not(feature = "std"))]
 use alloc::boxed::Box;
 #[cfg(feature = "std")]
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// A value that no shared reference reaches, so that others may share what holds it: with `std` it
-/// is `Sync` if the value is `Send`. No lock is taken.
+/// A value that is only accessible through `&mut`, and is therefore `Sync` if it is `Send`. The
+/// mutex is never locked.
 #[cfg(feature = "std")]
 pub(super) struct Exclusive<T>(Mutex<T>);
 
@@ -21,7 +21,7 @@ impl<T> Exclusive<T> {
     }
 }
 
-/// A weigher that several caches may share, which use it one at a time.
+/// A weigher that the clones of a cache share and call one at a time.
 #[cfg(feature = "std")]
 pub(super) struct Weigher<K, V>(Arc<Mutex<Weigh<K, V>>>);
 
@@ -48,7 +48,7 @@ impl<K, V> Clone for Weigher<K, V> {
     }
 }
 
-/// The same without `std`, for one cache.
+/// Without `std` a weigher belongs to one cache.
 #[cfg(not(feature = "std"))]
 pub(super) struct Weigher<K, V>(Box<Weigh<K, V>>);
 
@@ -63,7 +63,7 @@ impl<K, V> Weigher<K, V> {
     }
 }
 
-/// The same without `std`, which has no such type: `Sync` only if the value is.
+/// Without `std` there is no `Mutex`, so this is `Sync` only if the value is.
 #[cfg(not(feature = "std"))]
 pub(super) struct Exclusive<T>(T);
 

@@ -1,28 +1,27 @@
-//! When to look for dead entries: a sweep in bounded steps and an honest next deadline.
+//! The state of the sweep, which frees expired entries in bounded steps.
 //!
-//! Nothing is kept in order of deadlines; an insert pays one comparison. A *pass* walks over all
-//! slots, [`SWEEP_SLOTS`] at a step, frees the dead and notes the earliest deadline of the others.
-//! `earliest` is never later than the first deadline held, so nobody has to look before it, and an
-//! idle host can sleep until then:
+//! Entries are not sorted by deadline, so an insert costs one comparison. A *pass* visits all
+//! slots, [`SWEEP_SLOTS`] per step, frees expired entries and finds the earliest remaining
+//! deadline. `earliest` is a lower bound on all deadlines, so an idle host can sleep until then:
 //! 1. Between passes a new deadline lowers it, and nothing raises it.
 //! 2. During a pass every deadline that is seen or written also lowers `seen`.
-//! 3. At the end of a pass each slot was either seen in it or written since it was seen, so `seen`
-//!    is not later than the first deadline held, and becomes `earliest`.
+//! 3. At the end of a pass every deadline has been seen or written during it, so `seen` is a lower
+//!    bound too, and becomes `earliest`.
 //!
-//! The rejected alternative is a timer wheel: exact, but 8 bytes and a link to write for each
-//! insert. A pass over a million slots is 16 MB read in order, in 245 steps.
+//! A timer wheel would be exact, but costs 8 bytes and a link update per insert. A pass over a
+//! million slots reads 16 MB sequentially, in 245 steps.
 
 use crate::index::Moment;
 
 /// Slots that one step of a sweep looks at.
 pub const SWEEP_SLOTS: u32 = 4096;
 
-/// Where the sweep is and what it knows.
+/// The position of the sweep and its bounds on the deadlines.
 #[derive(Debug, Clone)]
 pub(super) struct Expiry<T> {
-    /// Never later than the first deadline held.
+    /// A lower bound on all deadlines.
     earliest: T,
-    /// The first deadline that this pass has seen, or that was written since it began.
+    /// The earliest deadline seen or written since this pass began.
     seen: T,
     /// The next slot of this pass; 0 before a pass.
     cursor: u32,
@@ -31,12 +30,12 @@ pub(super) struct Expiry<T> {
 }
 
 impl<T: Moment> Expiry<T> {
-    /// Returns the state of slots without entries.
+    /// Returns the state of an empty cache.
     pub(super) const fn new() -> Self {
         Self { earliest: T::NEVER, seen: T::NEVER, cursor: 0, stepped: None }
     }
 
-    /// Returns a moment not later than the first deadline held.
+    /// Returns a lower bound on all deadlines.
     pub(super) const fn earliest(&self) -> T {
         self.earliest
     }
@@ -47,18 +46,18 @@ impl<T: Moment> Expiry<T> {
         self.seen = lesser(self.seen, deadline);
     }
 
-    /// Returns a moment such that a deadline not before it need not be noted. O(1).
+    /// Returns a time from which on a new deadline need not be passed to `note`. O(1).
     pub(super) fn floor(&self) -> T {
         if self.seen < self.earliest { self.earliest } else { self.seen }
     }
 
-    /// Whether something may be dead at `now`.
+    /// Whether an entry may have expired at `now`.
     pub(super) fn is_due(&self, now: T) -> bool {
         self.earliest <= now
     }
 
-    /// Whether something may be dead and the clock has moved by a tick since the last step. The
-    /// tick bounds what sweeping may cost a busy cache whose clock moves with every reading.
+    /// Whether an entry may have expired and a tick has passed since the last step. The tick limits
+    /// the cost of sweeping in a busy cache whose clock advances with every reading.
     pub(super) fn wants_step(&self, now: T) -> bool {
         self.is_due(now) && self.stepped.is_none_or(|stepped| now.is_tick_after(stepped))
     }
@@ -74,8 +73,8 @@ impl<T: Moment> Expiry<T> {
         start..self.cursor
     }
 
-    /// Ends a step that found `survivor` as the first deadline of the living. A pass that has
-    /// reached `extent` is over: what it has seen is the earliest deadline from now on.
+    /// Ends a step; `survivor` is the earliest unexpired deadline it found. If the pass has reached
+    /// `extent`, it is complete and updates `earliest`.
     pub(super) fn finish_step(&mut self, survivor: T, extent: u32) {
         self.seen = lesser(self.seen, survivor);
         if self.cursor >= extent {
@@ -97,7 +96,7 @@ mod tests {
 
     use super::*;
 
-    /// Slots of which the sweep knows only what it is told: `None` is free.
+    /// A model of the slots, as their deadlines; `None` is a free slot.
     fn pass_with_writes(seed: &mut u64) {
         let mut draw = |below: u64| {
             *seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);

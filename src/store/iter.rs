@@ -1,4 +1,4 @@
-//! Looks at every living entry.
+//! Iterators over the unexpired entries.
 
 use core::slice;
 
@@ -8,7 +8,7 @@ use crate::time::Instant;
 use super::pairs::Pair;
 use super::slots::Slots;
 
-/// The living entries of a cache, as [`Cache::iter`](super::Cache::iter) found them.
+/// The entries that were unexpired when [`Cache::iter`](super::Cache::iter) was called.
 #[derive(Debug)]
 pub struct Iter<'a, K, V> {
     pairs: slice::Iter<'a, Option<Pair<K, V>>>,
@@ -26,7 +26,7 @@ impl<'a, K, V> Iter<'a, K, V> {
     }
 }
 
-/// Of the look alone: keys and values need not be `Clone`.
+/// Clones only the iterator, so keys and values need not be `Clone`.
 impl<K, V> Clone for Iter<'_, K, V> {
     fn clone(&self) -> Self {
         Self { pairs: self.pairs.clone(), records: self.records.clone(), now: self.now }
@@ -48,7 +48,7 @@ impl<'a, K, V> Iterator for Iter<'a, K, V> {
     }
 }
 
-/// The keys of the living entries of a cache.
+/// The keys of the unexpired entries of a cache.
 #[derive(Debug)]
 pub struct Keys<'a, K, V>(pub(super) Iter<'a, K, V>);
 

@@ -1,4 +1,4 @@
-//! What can be asked of a cache without using it: no mark, no count, nothing freed.
+//! Read-only calls: they record no use, change no counter and free nothing.
 
 use core::borrow::Borrow;
 use core::fmt;
@@ -13,7 +13,7 @@ use super::iter::{Iter, Keys};
 use super::stats::Stats;
 
 impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
-    /// Returns the value of `key` without a mark or a count. O(1).
+    /// Returns the value of `key` without recording a use, a hit or a miss. O(1).
     pub fn peek<Q>(&self, key: &Q) -> Option<&V>
     where
         K: Borrow<Q>,
@@ -24,7 +24,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         self.pairs.get(slot).filter(|_| lives).map(|pair| &pair.value)
     }
 
-    /// Returns what there is to know about `key`'s entry, without a mark or a count. O(1).
+    /// Returns the entry for `key` with its metadata, without recording a use, hit or miss. O(1).
     pub fn entry<Q>(&self, key: &Q) -> Option<Entry<'_, K, V>>
     where
         K: Borrow<Q>,
@@ -38,7 +38,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         Some(Entry { key, value, weight: self.slots.weight_of(slot), created, deadline, now })
     }
 
-    /// Whether `key` has a living entry; no mark, no count. O(1).
+    /// Whether `key` has an unexpired entry. Records no use, hit or miss. O(1).
     pub fn contains<Q>(&self, key: &Q) -> bool
     where
         K: Borrow<Q>,
@@ -47,8 +47,8 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         self.peek(key).is_some()
     }
 
-    /// Returns how many entries are alive. O(1) until the first deadline that was ever set has
-    /// come, then O(n) until an insert or [`Cache::advance`] has swept.
+    /// Returns the number of unexpired entries. O(1), but O(n) from the time a deadline passes
+    /// until an insert or [`Cache::advance`] has swept.
     pub fn len(&self) -> usize {
         if self.clock.is_before(self.slots.next_deadline()) {
             return self.slots.held() as usize;
@@ -56,50 +56,47 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         self.slots.alive(self.clock.now()) as usize
     }
 
-    /// Whether no entry is alive. O(1), and one for each dead entry before the first that lives.
+    /// Whether there is no unexpired entry. O(1), plus the slots before the first unexpired one.
     pub fn is_empty(&self) -> bool {
         self.slots.held() == 0
             || !self.clock.is_before(self.slots.next_deadline()) && self.iter().next().is_none()
     }
 
-    /// Returns the weight held, that of dead entries still unswept included. O(1).
+    /// Returns the total weight, including expired entries that have not been swept. O(1).
     pub fn weight(&self) -> u64 {
         self.slots.weight()
     }
 
-    /// Returns the living entries in no particular order; no marks, no counts.
+    /// Iterates over the unexpired entries in no particular order, without recording uses.
     pub fn iter(&self) -> Iter<'_, K, V> {
         Iter::new(self.pairs.of_slots(), &self.slots, self.clock.now())
     }
 
-    /// Returns the keys of the living entries in no particular order.
+    /// Iterates over the keys of the unexpired entries in no particular order.
     pub fn keys(&self) -> Keys<'_, K, V> {
         Keys(self.iter())
     }
 
-    /// Returns the moment at which [`Cache::advance`] is wanted, `None` if no entry can expire. It
-    /// is never later than the first deadline held, and may be earlier if that entry has left. It
-    /// is a moment of the cache's clock. O(1).
+    /// Returns when to call [`Cache::advance`] next, on the cache's clock, or `None` if no entry
+    /// can expire. This is the earliest deadline, or earlier if that entry was removed. O(1).
     pub fn next_deadline(&self) -> Option<Instant> {
         let next = self.slots.next_deadline();
         (next != Instant::NEVER).then(|| self.clock.to_clock(next))
     }
 
-    /// Returns how long it is until [`Cache::next_deadline`], for whoever has not the cache's
-    /// clock. O(1).
+    /// Returns the time until [`Cache::next_deadline`], for callers without the clock. O(1).
     pub fn time_to_deadline(&self) -> Option<Duration> {
         let next = self.slots.next_deadline();
         (next != Instant::NEVER).then(|| next.saturating_since(self.clock.now()))
     }
 
-    /// Tells `timer` the one moment at which [`Cache::advance`] is wanted next. O(1).
+    /// Sets `timer` to the time at which to call [`Cache::advance`] next. O(1).
     pub fn arm(&self, timer: &mut impl Timer) {
         timer.arm(self.next_deadline());
     }
 
-    /// Returns how many bytes of memory the cache takes: the entries themselves, room for more that
-    /// it holds already, its index, and what its policy keeps. What keys and values point to is
-    /// theirs. O(1).
+    /// Returns the cache's memory use in bytes: entries, spare capacity, index and policy state.
+    /// Memory that keys and values point to is not counted. O(1).
     pub fn bytes(&self) -> usize {
         let ttls = self.sliding.as_ref().map_or(0, |ttls| ttls.capacity() * size_of::<Duration>());
         self.slots.bytes() + self.pairs.bytes() + ttls

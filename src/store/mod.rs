@@ -1,9 +1,14 @@
-//! The cache for one thread: [`Cache`] has the calls of [`crate::Cache`], which is this type with
-//! the platform's clock.
+//! The single-threaded cache. [`Cache`] documents the methods of [`crate::Cache`], which is this
+//! type with the platform's clock.
 
-// `Slots` is the one core: which slots are in use, until when, how heavy, who goes next and why. It
-// knows neither keys nor values. Two thin shells put them beside it: the native `Cache` here, and
-// the JavaScript cache over the interface in `wasm`.
+// `Slots` is the core: it tracks the slots in use, their deadlines and weights, and evicts by a
+// policy. It stores no keys or values. Its *owner* does: the native `Cache` here, or the JavaScript
+// cache through `wasm`. The owner numbers its operations with *stamps*, which give the policy the
+// order of uses.
+//
+// Each operation of `Cache` finds the key's slot (`pairs`), updates `Slots`, collects the removed
+// pairs, and calls the listener last, when the cache is consistent again. Hits reach the policy in
+// batches (`reads`). Expired entries are freed on access and by an incremental sweep (`expiry`).
 
 mod alarm;
 mod builder;

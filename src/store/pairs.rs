@@ -1,9 +1,8 @@
-//! Keys and values beside the slots, and the way from a key to its slot.
+//! The keys and values, and the index from a key to its slot.
 //!
-//! The pairs stand in one array indexed by slot; the index is a hash table of bare slot numbers
-//! that compares keys through that array, so a key is stored once. 10.7 bytes an entry for the
-//! index ([`Table`]), and 8 for the moment of creation, whose spare value says that a slot has no
-//! pair.
+//! The pairs are stored in one array indexed by slot. The index is a hash table of slot numbers
+//! that compares keys through that array, so each key is stored once. Per entry, the index
+//! ([`Table`]) takes 10.7 bytes and the creation time 8.
 
 use alloc::vec::Vec;
 use core::borrow::Borrow;
@@ -13,7 +12,7 @@ use core::num::NonZero;
 use crate::index::{Slab, Table};
 use crate::time::Instant;
 
-/// What the native cache keeps of one entry beside its slot.
+/// The key, value and creation time of one entry.
 #[derive(Debug, Clone)]
 pub(super) struct Pair<K, V> {
     pub(super) key: K,
@@ -21,25 +20,25 @@ pub(super) struct Pair<K, V> {
     pub(super) created: Created,
 }
 
-/// The moment of creation plus one: never zero, so that no pair takes no more than a pair.
+/// The creation time plus one. It is never zero, so `Option<Pair>` is no larger than `Pair`.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Created(NonZero<u64>);
 
 impl Created {
-    /// Returns `moment`, which is not the last of all.
+    /// Wraps `moment`, which must not be `Instant::NEVER`.
     #[inline]
     pub(super) const fn at(moment: Instant) -> Self {
         Self(NonZero::<u64>::MIN.saturating_add(moment.as_nanos()))
     }
 
-    /// Returns the moment.
+    /// Returns the creation time.
     #[inline]
     pub(super) const fn moment(self) -> Instant {
         Instant::from_nanos(self.0.get() - 1)
     }
 }
 
-/// The least number of places for which memory is asked.
+/// The smallest capacity that is allocated.
 const PLACES_MIN: usize = 4;
 
 /// The pairs of all slots.
@@ -55,7 +54,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Pairs<K, V, S> {
         Self { index: Table::new(), of_slot: Vec::new(), hasher }
     }
 
-    /// Returns the hash that [`Pairs::find`] and [`Pairs::put`] ask for.
+    /// Returns the hash of `key` for [`Pairs::find`] and [`Pairs::put`].
     #[inline]
     pub(super) fn hash<Q: Hash + ?Sized>(&self, key: &Q) -> u32 {
         fold(self.hasher.hash_one(key))
@@ -71,8 +70,8 @@ impl<K: Hash + Eq, V, S: BuildHasher> Pairs<K, V, S> {
         self.index.find(hash, |slot| self.get(slot).is_some_and(|pair| pair.key.borrow() == key))
     }
 
-    /// Puts a pair whose key is not held into the empty `slot`, below `limit`; `slots` know the
-    /// hash of its key. Amortised O(1).
+    /// Stores a pair with a new key in the empty `slot`, which is below `limit`. `slots` must
+    /// already have the key's hash. Amortised O(1).
     pub(super) fn put(&mut self, slots: &Slab<Instant>, slot: u32, pair: Pair<K, V>, limit: u32) {
         let at = slot as usize;
         if at >= self.of_slot.len() {
@@ -84,8 +83,8 @@ impl<K: Hash + Eq, V, S: BuildHasher> Pairs<K, V, S> {
         self.index.insert(slots.hash(slot), slot);
     }
 
-    /// Puts a pair whose key is not held into `slot`, of at most `limit`, and returns the one that
-    /// it held, whose key had the hash `old`; `slots` know that of the new key. Amortised O(1).
+    /// Stores a pair with a new key in `slot` and returns the previous pair, whose hash was `old`.
+    /// `slots` must already have the new hash; `limit` caps the index's growth. Amortised O(1).
     #[allow(clippy::inline_always)] // It is the way of most inserts.
     #[inline(always)]
     pub(super) fn exchange(
@@ -103,7 +102,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Pairs<K, V, S> {
         self.of_slot[slot as usize].replace(pair)
     }
 
-    /// Makes `len` places: room for twice as many as there were, but for no more than `limit`.
+    /// Extends the array to `len`, doubling its capacity if needed, up to `limit`.
     #[cold]
     fn grow(&mut self, len: usize, limit: usize) {
         if len > self.of_slot.capacity() {
@@ -113,14 +112,13 @@ impl<K: Hash + Eq, V, S: BuildHasher> Pairs<K, V, S> {
         self.of_slot.resize_with(len, || None);
     }
 
-    /// Takes memory for so many pairs at once.
+    /// Allocates memory for this many pairs.
     pub(super) fn reserve(&mut self, pairs: u32) {
         self.of_slot.reserve_exact(pairs as usize);
         self.index.reserve_all(pairs);
     }
 
-    /// Moves the pairs in the slots of `order` to the slots 0, 1, 2… that `slots` has given them,
-    /// and gives back the memory for more.
+    /// Moves the pairs from the slots in `order` to slots 0, 1, 2…, and frees the spare memory.
     pub(super) fn compact(&mut self, slots: &Slab<Instant>, order: &[u32]) {
         let mut old = core::mem::take(&mut self.of_slot);
         self.of_slot = order.iter().map(|&from| old[from as usize].take()).collect();
@@ -131,7 +129,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Pairs<K, V, S> {
         }
     }
 
-    /// Returns how many bytes the index and the places of the pairs take. O(1).
+    /// Returns the size of the index and the array of pairs in bytes. O(1).
     pub(super) fn bytes(&self) -> usize {
         self.index.bytes() + self.of_slot.capacity() * size_of::<Option<Pair<K, V>>>()
     }
@@ -148,7 +146,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Pairs<K, V, S> {
         self.of_slot[slot as usize].take()
     }
 
-    /// Forgets every slot, gives the memory back and returns the pairs in slot order.
+    /// Empties the array and the index, frees their memory and returns the pairs in slot order.
     pub(super) fn clear(&mut self) -> impl Iterator<Item = Pair<K, V>> + use<K, V, S> {
         self.index = Table::new();
         core::mem::take(&mut self.of_slot).into_iter().flatten()
@@ -172,11 +170,10 @@ impl<K: Hash + Eq, V, S: BuildHasher> Pairs<K, V, S> {
     }
 }
 
-/// Returns what is kept of a hash: all of its bits count, also those of hashers that change few.
+/// Folds a hash to 32 bits. Every input bit affects the result, which helps weak hashers.
 ///
-/// Hashers that multiply have keys at even distances, of which a product alone can put many into
-/// one place, so one half of it is mixed into the other. The factor is the best of 400 for the
-/// usual hashers.
+/// Multiplicative hashers give evenly spaced hashes, which one multiplication can map to the same
+/// bucket, so the halves of the product are mixed. The factor did best of 400 with common hashers.
 #[inline]
 const fn fold(hash: u64) -> u32 {
     let product = hash.wrapping_mul(0xa651_5d77_94cf_0a95);
@@ -190,7 +187,7 @@ impl<K, V, S> Pairs<K, V, S> {
         self.of_slot.get(slot as usize)?.as_ref()
     }
 
-    /// Returns the pair in `slot`, to be changed. O(1).
+    /// Returns the pair in `slot` mutably. O(1).
     pub(super) fn get_mut(&mut self, slot: u32) -> Option<&mut Pair<K, V>> {
         self.of_slot.get_mut(slot as usize)?.as_mut()
     }

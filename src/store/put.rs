@@ -1,4 +1,4 @@
-//! How a pair gets its slot, and how those leave that have to go for it.
+//! The insert path: finds a slot for a pair and removes the pairs evicted for it.
 
 use core::hash::{BuildHasher, Hash};
 use core::time::Duration;
@@ -13,7 +13,7 @@ use super::refused::TooHeavy;
 use super::removal::{Removal, RemovalReason};
 
 impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
-    /// Returns the slot of the new entry; without a time to live it has none.
+    /// Inserts a pair and returns its slot, or `NO_SLOT` if `ttl` is zero.
     pub(super) fn put(&mut self, key: K, value: V, ttl: Duration) -> Result<u32, TooHeavy<K, V>> {
         self.settle();
         self.shrink();
@@ -57,7 +57,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         Ok(slot)
     }
 
-    /// Lets a pair that is dead on arrival leave, after the one that it replaces.
+    /// Handles a TTL of zero: removes any previous value, then reports the new pair as expired.
     #[cold]
     fn pass_through(&mut self, hash: u32, key: K, value: V) {
         if let Some(slot) = self.living(hash, &key) {
@@ -68,8 +68,8 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         self.left.push((key, value, RemovalReason::Expired));
     }
 
-    /// Weighs the entry in `slot` again, which gives up others for it, or leaves as refused if it
-    /// is heavier than the cache may be.
+    /// Reweighs the entry in `slot` and evicts others if needed. If it now exceeds the weight limit
+    /// on its own, it is removed as refused.
     pub(super) fn weigh_again(&mut self, slot: u32) {
         let (Some(weigh), Some(pair)) = (&mut self.weigher, self.pairs.get(slot)) else { return };
         let weight = weigh.weigh(&pair.key, &pair.value);
@@ -85,7 +85,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         self.collect();
     }
 
-    /// Puts a pair into the slot that it was given, and takes out those that had to go for it.
+    /// Stores a pair in its newly claimed slot, and removes the pairs evicted for it.
     fn place(&mut self, slot: u32, pair: Pair<K, V>) {
         if let &[left] = self.slots.removals()
             && left.slot == slot
@@ -94,18 +94,18 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
             let limit = self.slots.trim(slot);
             return self.exchange(left, pair, limit);
         }
-        // Before the pair: one of the slots given up may be the one just taken.
+        // Collect first: the new slot may be one of those that were just freed.
         self.collect();
         let limit = self.slots.trim(slot);
         self.pairs.put(self.slots.slab(), slot, pair, limit);
     }
 
-    /// Puts a pair into the slot of the one that has `left`, one of at most `limit`.
+    /// Stores a pair in the slot of the removed entry `left`; `limit` caps the index's growth.
     #[allow(clippy::inline_always)] // It is the way of most inserts.
     #[inline(always)]
     fn exchange(&mut self, left: Removal, pair: Pair<K, V>, limit: u32) {
         let old = self.pairs.exchange(self.slots.slab(), (left.slot, left.hash), pair, limit);
-        // With nobody to tell and nothing else to drop it is dropped here: the cache is whole.
+        // Without a listener or other removals, drop the pair here: the cache is consistent.
         if let Some(old) = old
             && (self.listener.is_some() || !self.left.is_empty())
         {

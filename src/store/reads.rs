@@ -1,9 +1,9 @@
 //! Reads that count as uses.
 //!
-//! A hit writes its slot into a short log. The policy is told when that is full, and before the
-//! entries change: it knows every use before it has to decide. So a hit writes to no place that it
-//! has to find first (unless its life slides), which would keep the processor from going on with
-//! the next one meanwhile.
+//! A hit appends its slot to a short log. The log is applied to the policy when it is full and
+//! before the entries change, so the policy knows every use before it evicts. A hit therefore
+//! writes to no address that depends on the lookup (except with sliding expiration), which would
+//! keep the CPU from overlapping it with the next lookup.
 
 use alloc::borrow::ToOwned;
 use core::borrow::Borrow;
@@ -29,9 +29,8 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         self.pairs.get(slot).map(|pair| &pair.value)
     }
 
-    /// Returns the value of `key`, to be changed, and marks it used; counts a hit or a miss. The
-    /// entry keeps the weight it was inserted with: where there is a weigher and the change may
-    /// alter the weight, use [`Cache::update`]. Amortised O(1).
+    /// Returns the value of `key` mutably and marks it used; counts a hit or a miss. The entry is
+    /// not reweighed: if the change can alter its weight, use [`Cache::update`]. Amortised O(1).
     pub fn get_mut<Q>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
@@ -41,10 +40,9 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         self.pairs.get_mut(slot).map(|pair| &mut pair.value)
     }
 
-    /// Changes the value of `key` by `change`, whose answer it returns, and weighs the entry again;
-    /// marks it used and counts a hit or a miss. Others may have to go for one that has become
-    /// heavier, and one that is now heavier than the cache may be leaves as refused. Amortised
-    /// O(1).
+    /// Calls `change` on the value of `key`, reweighs the entry and returns the result of `change`.
+    /// Marks the entry used and counts a hit or a miss. A heavier entry may evict others; one that
+    /// exceeds the weight limit on its own is removed as refused. Amortised O(1).
     ///
     /// ```
     /// use tidecache::Cache;
@@ -70,10 +68,10 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         Some(answer)
     }
 
-    /// Returns the value of `key`, marked used; on a miss it is what `make` returns, which is
-    /// inserted for the default time to live. Counts a hit or a miss. Amortised O(1).
+    /// Returns the value of `key` and marks it used. On a miss, inserts the result of `make` with
+    /// the default TTL and returns that. Counts a hit or a miss. Amortised O(1).
     ///
-    /// A value that the cache refuses ([`Cache::insert`]) is returned as well; it leaves with the
+    /// A value that the cache refuses ([`Cache::insert`]) is returned too. It is discarded by the
     /// next operation that removes or inserts.
     ///
     /// ```
@@ -88,12 +86,11 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         }
     }
 
-    /// Returns the value of `key` as [`Cache::get_or_insert_with`], or the error of `make`, and
-    /// then nothing is inserted.
+    /// Like [`Cache::get_or_insert_with`], but `make` can fail, in which case nothing is inserted.
     ///
     /// # Errors
     ///
-    /// That of `make`.
+    /// Returns the error of `make`.
     ///
     /// # Panics
     ///
@@ -107,7 +104,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         self.found_or_made(found, || Ok((key, make()?)))
     }
 
-    /// As [`Cache::get_or_insert_with`], with a borrowed key, which is cloned for a miss alone.
+    /// Like [`Cache::get_or_insert_with`], with a borrowed key that is cloned only on a miss.
     ///
     /// ```
     /// let mut cache = tidecache::Cache::<String, usize>::with_capacity(1_000);
@@ -125,12 +122,11 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         }
     }
 
-    /// As [`Cache::try_get_or_insert_with`], with a borrowed key, which is cloned for a new entry
-    /// alone.
+    /// Like [`Cache::try_get_or_insert_with`], with a borrowed key that is cloned only to insert.
     ///
     /// # Errors
     ///
-    /// That of `load`.
+    /// Returns the error of `load`.
     pub fn try_get_or_load<Q, E>(
         &mut self,
         key: &Q,
@@ -144,8 +140,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         self.found_or_made(found, || load().map(|value| (key.to_owned(), value)))
     }
 
-    /// Returns the value in the slot that was `found`, or that of the pair that `make` returns,
-    /// which is inserted.
+    /// Returns the value in the slot `found`, or else inserts and returns the result of `make`.
     fn found_or_made<E>(
         &mut self,
         found: Option<u32>,
@@ -169,8 +164,8 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         Ok(value.expect("it is held or lent"))
     }
 
-    /// Removes `key`'s entry and returns its value, which the listener does not get; counts a hit
-    /// or a miss. O(1).
+    /// Removes the entry for `key` and returns its value, without calling the listener for it.
+    /// Counts a hit or a miss. O(1).
     pub fn take<Q>(&mut self, key: &Q) -> Option<V>
     where
         K: Borrow<Q>,
@@ -183,7 +178,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         self.pairs.take(slot, hash).map(|pair| pair.value)
     }
 
-    /// Returns the slot of `key` after noting the use and counting.
+    /// Returns the slot of `key`, and logs the use or counts a miss.
     #[inline]
     fn used<Q>(&mut self, key: &Q) -> Option<u32>
     where
@@ -209,7 +204,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         None
     }
 
-    /// Counts a miss, and frees the entry that was found `dead`.
+    /// Counts a miss, and frees the slot `dead` if the lookup found an expired entry.
     #[inline(never)]
     fn miss(&mut self, dead: Option<u32>, hash: u32) {
         if let Some(slot) = dead {
@@ -220,7 +215,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         self.tell();
     }
 
-    /// Lets the entry in `slot` live for its own time again.
+    /// Restarts the TTL of the entry in `slot`.
     #[inline(never)]
     fn slide(&mut self, slot: u32) {
         if let Some(ttls) = &self.sliding {
@@ -229,8 +224,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         }
     }
 
-    /// Tells the policy of the uses that it does not know. Comes before everything that changes
-    /// which slots are held.
+    /// Applies the logged uses to the policy. Must be called before a slot is claimed or freed.
     #[inline]
     pub(super) fn settle(&mut self) {
         if self.uses.len != 0 {

@@ -1,22 +1,22 @@
-//! A pair that was not let in.
+//! The error of a refused insert.
 
 use core::fmt;
 
-/// The pair that [`Cache::try_insert`](super::Cache::try_insert) did not let in, because it is
-/// heavier than the whole cache may be, or too heavy for how seldom its key is asked for, in the
-/// eyes of a policy with admission. An older value of its key is gone; all else is unchanged.
+/// The pair that [`Cache::try_insert`](super::Cache::try_insert) refused, because it exceeds the
+/// weight limit or the policy does not admit it. Any previous value of the key has been removed;
+/// nothing else has changed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct TooHeavy<K, V> {
-    /// The key, given back.
+    /// The refused key.
     pub key: K,
-    /// The value, given back.
+    /// The refused value.
     pub value: V,
-    /// What the weigher made of the two.
+    /// The weight of the entry.
     pub weight: u64,
 }
 
-// By hand, so that neither error asks K and V to be printable.
+// Not derived, so that `K` and `V` need not implement `Debug`.
 impl<K, V> fmt::Debug for TooHeavy<K, V> {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.debug_struct("TooHeavy").field("weight", &self.weight).finish_non_exhaustive()

@@ -1,27 +1,27 @@
-//! Why entries leave.
+//! Removed entries and the reasons for their removal.
 
-/// Why an entry left, or did not enter. The numbers are those that cross to JavaScript.
+/// Why an entry was removed or refused. JavaScript receives these numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 #[repr(u32)]
 pub enum RemovalReason {
     /// The policy chose it to make room.
     Evicted = 0,
-    /// Its deadline has come.
+    /// Its deadline has passed.
     Expired = 1,
     /// The user removed it.
     Deleted = 2,
-    /// A new value came for its key.
+    /// A new value was inserted for its key.
     Replaced = 3,
-    /// The user removed everything.
+    /// The user cleared the cache.
     Cleared = 4,
-    /// A tag or another node declared it void.
+    /// It was invalidated by a tag or by another node.
     Invalidated = 5,
-    /// It is heavier than the whole cache may be, or than the policy admits.
+    /// It exceeds the weight limit, or the policy did not admit it.
     Refused = 6,
 }
 
-/// One slot that was given up, and why. Its key and value are its owner's to drop.
+/// A freed slot and the reason. The owner of the slots must drop its key and value.
 ///
 /// The layout is fixed, because the JavaScript engine reads it through a view: three `u32`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,9 +29,9 @@ pub enum RemovalReason {
 pub struct Removal {
     /// The slot; it may already hold the next entry when the owner reads this.
     pub slot: u32,
-    /// Why it was given up.
+    /// Why it was freed.
     pub reason: RemovalReason,
-    /// The hash of its key, as it was given; the slot's record may already have another.
+    /// The hash of the removed key; the slot's record may already hold another.
     pub hash: u32,
 }
 

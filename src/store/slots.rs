@@ -2,13 +2,13 @@
 //! and removal reasons.
 //!
 //! Invariants, checked by `validate`:
-//! - no more entries and no more weight than the capacity;
-//! - the weight held is the exact sum of the entries' weights;
-//! - no deadline held is earlier than [`Slots::next_deadline`].
+//! - the number and total weight of the entries are within the capacity;
+//! - the total weight is the exact sum of the entries' weights;
+//! - no deadline is earlier than [`Slots::next_deadline`].
 //!
-//! A slot that is given up without its owner asking (evicted, expired) is reported in
-//! [`Slots::removals`]; the owner drops its key and value, then calls [`Slots::forget_removals`].
-//! The owner may find such a slot already taken by the entry that caused the removal.
+//! Evicted and swept slots are listed in [`Slots::removals`]. The owner, which stores the keys and
+//! values, drops those and then calls [`Slots::forget_removals`]. A listed slot may already have
+//! been reused for the entry that caused the removal.
 
 use alloc::vec::Vec;
 
@@ -26,12 +26,12 @@ use super::stats::Stats;
 mod batch;
 mod compact;
 
-/// Slots that entries take, use and leave, with one of the policies `P`.
+/// The slots of a cache, with an eviction policy from the set `P`.
 #[derive(Debug, Clone)]
 pub struct Slots<T, P = AnyPolicy> {
     slab: Slab<T>,
     policy: P,
-    /// What the policy was made from.
+    /// The policy's constructor arguments, for rebuilding it.
     made_from: (PolicyKind, Share),
     capacity: Capacity,
     expiry: Expiry<T>,
@@ -42,7 +42,7 @@ pub struct Slots<T, P = AnyPolicy> {
 }
 
 impl<T: Moment, P: Policies> Slots<T, P> {
-    /// Returns slots without entries. Allocates nothing.
+    /// Returns an empty set of slots. Allocates nothing.
     pub fn new(kind: PolicyKind, mut capacity: Capacity) -> Self {
         capacity.entries = capacity.entries.clamp(1, Capacity::UNLIMITED.entries);
         let room = Share { entries: capacity.entries, weight: capacity.weight };
@@ -58,26 +58,25 @@ impl<T: Moment, P: Policies> Slots<T, P> {
         }
     }
 
-    /// Takes memory for so many entries at once.
+    /// Allocates memory for this many entries.
     pub fn reserve(&mut self, entries: u32) {
         self.slab.reserve(entries);
     }
 
-    /// Takes a slot for a new entry whose owner has no hash of its key: a policy that counts keys
-    /// by hash forgets such a key when its entry leaves. Otherwise as [`Slots::insert_hashed`].
+    /// Like [`Slots::insert_hashed`], for an owner that does not hash its keys. A policy that
+    /// tracks keys by hash cannot recognise such a key when it is inserted again.
     pub fn insert(&mut self, stamp: u32, now: T, deadline: T, weight: u64) -> Option<u32> {
-        // The golden ratio spreads neighbours; a policy mixes the bits again.
+        // The golden ratio spreads consecutive stamps; the policy mixes the bits again.
         self.insert_hashed(stamp.wrapping_mul(0x9e37_79b9), stamp, now, deadline, weight)
     }
 
-    /// Takes a slot for a new entry whose key has this `hash`, giving up others to make room.
-    /// `None` if it is heavier than all the room there is, or too heavy for how seldom it is asked
-    /// for, in the eyes of a policy with admission; then no living entry has left for it. Amortised
-    /// O(1).
+    /// Claims a slot for a new entry whose key has this `hash`, evicting others if needed. Returns
+    /// `None`, and evicts nothing, if the entry exceeds the weight limit or the policy does not
+    /// admit it. Amortised O(1).
     ///
-    /// When the clock has moved by a [tick](Moment::is_tick_after), one step of the sweep comes
-    /// first, so that dead entries go before living ones: all of them in a cache of up to
-    /// [`SWEEP_SLOTS`](super::SWEEP_SLOTS) entries.
+    /// If the clock has advanced by a [tick](Moment::is_tick_after), one step of the sweep runs
+    /// first, so that expired entries are freed before others are evicted. One step covers a cache
+    /// of up to [`SWEEP_SLOTS`](super::SWEEP_SLOTS) entries.
     pub fn insert_hashed(
         &mut self,
         hash: u32,
@@ -107,15 +106,15 @@ impl<T: Moment, P: Policies> Slots<T, P> {
         Some(slot)
     }
 
-    /// Gives the entry in `slot` another weight and deadline, giving up others to make room; false
-    /// if it is heavier than all the room there is, and then it has gone and its slot is free,
-    /// unreported. Sweeps as [`Slots::insert`] does. Amortised O(1).
+    /// Sets the weight and deadline of the entry in `slot`, evicting others if needed. If it
+    /// exceeds the weight limit, frees the slot without reporting it and returns false. Sweeps like
+    /// [`Slots::insert`]. Amortised O(1).
     pub fn replace(&mut self, slot: u32, stamp: u32, now: T, deadline: T, weight: u64) -> bool {
         if weight > self.capacity.weight {
             self.remove(slot);
             return false;
         }
-        // The old deadline goes first: the sweep must not free the slot that is being replaced.
+        // Clear the old deadline first: the sweep must not free the slot that is being replaced.
         self.slab.set_deadline(slot, T::NEVER);
         self.sweep_on_the_way(now);
         self.set_deadline(slot, deadline);
@@ -136,8 +135,8 @@ impl<T: Moment, P: Policies> Slots<T, P> {
         self.expiry.note(deadline);
     }
 
-    /// Gives back what memory of the records is for more entries than there may be, if `slot` is
-    /// the newest; returns how many there may be. For owners that hold the slots alone.
+    /// If `slot` is the last one, frees record memory beyond the entry limit. Returns that limit.
+    /// Only for owners with exclusive access to the records.
     pub fn trim(&mut self, slot: u32) -> u32 {
         if slot + 1 == self.slab.extent() {
             self.slab.trim(self.capacity.entries);
@@ -145,20 +144,20 @@ impl<T: Moment, P: Policies> Slots<T, P> {
         self.capacity.entries
     }
 
-    /// Frees `slot` at its owner's wish; not reported. O(1).
+    /// Frees `slot` without reporting it. O(1).
     pub fn remove(&mut self, slot: u32) {
         self.policy.get_mut().on_release(&mut self.slab, slot);
         self.slab.release(slot);
     }
 
-    /// Frees `slot`, whose entry its owner found dead; counted as an expiration, not reported.
+    /// Frees `slot`, which the owner found expired. Counted as an expiration, but not reported.
     pub fn expire(&mut self, slot: u32) {
         self.remove(slot);
         self.stats.expirations += 1;
     }
 
-    /// Frees the dead among the next [`SWEEP_SLOTS`](super::SWEEP_SLOTS) slots; returns whether
-    /// there may be more. Bounded work.
+    /// Frees the expired entries among the next [`SWEEP_SLOTS`](super::SWEEP_SLOTS) slots, and
+    /// returns whether there may be more. Bounded work.
     pub fn sweep(&mut self, now: T) -> bool {
         if !self.expiry.is_due(now) {
             return false;
@@ -172,7 +171,7 @@ impl<T: Moment, P: Policies> Slots<T, P> {
         self.expiry.is_due(now)
     }
 
-    /// Frees every slot and the memory of all of them, unreported. Counters go on.
+    /// Frees all slots and their memory without reporting them. Keeps the counters.
     pub fn clear(&mut self) {
         self.slab.clear();
         let (kind, room) = self.made_from;
@@ -181,10 +180,10 @@ impl<T: Moment, P: Policies> Slots<T, P> {
         self.removals = Vec::new();
     }
 
-    /// Gives the marks new numbers from 0 in the same order and returns the next stamp. O(n), once
-    /// in 2³⁰ operations.
+    /// Renumbers the marks from 0, keeping their order, and returns the next stamp. O(n), once in
+    /// 2³⁰ operations.
     ///
-    /// A policy that keeps no stamps in the marks loses none: the stamps begin anew at 0.
+    /// If the policy does not store stamps in the marks, they are left alone and this returns 0.
     pub fn renumber(&mut self) -> u32 {
         self.policy.get_mut::<T>().on_renumber();
         if !self.policy.get::<T>().keeps_stamps() {
@@ -202,36 +201,36 @@ impl<T: Moment, P: Policies> Slots<T, P> {
         pairs.len() as u32
     }
 
-    /// Changes how much weight may be held, giving up others until what is held fits. The policy
-    /// keeps the proportions that it was made with.
+    /// Changes the weight limit and evicts until the entries fit. The policy keeps the proportions
+    /// that it was created with.
     pub fn limit_weight(&mut self, weight: u64, stamp: u32, now: T) {
         self.capacity.weight = weight;
         while self.is_too_heavy_with(0) && self.give_up_one(NO_SLOT, stamp, now) {}
     }
 
-    /// Changes how many entries may be held: at least 1, and not less than there are; an owner
-    /// gives up others before.
+    /// Changes the entry limit. It must be at least 1 and at least the current number of entries,
+    /// so the owner evicts first.
     pub fn resize(&mut self, entries: u32) {
         self.capacity.entries = entries;
         self.policy.resize(entries);
     }
 
-    /// Gives up the policy's victim, so that several entries may come at once. Amortised O(1).
+    /// Evicts the policy's victim, to make room for a batch of entries. Amortised O(1).
     pub fn give_up(&mut self, stamp: u32, now: T) {
         self.give_up_one(NO_SLOT, stamp, now);
     }
 
-    /// Whether operations sweep on their way; they do until told otherwise.
+    /// Sets whether inserts also sweep. The default is true.
     pub fn set_sweeping(&mut self, sweeping: bool) {
         self.sweeping = sweeping;
     }
 
-    /// Returns how many entries are held, dead ones that were not swept included. O(1).
+    /// Returns the number of entries, including expired ones that have not been swept. O(1).
     pub fn held(&self) -> u32 {
         self.slab.len()
     }
 
-    /// Returns how many entries are alive at `now`. O(1) unless some have died unswept, then O(n).
+    /// Returns the number of unexpired entries at `now`. O(1), or O(n) while a sweep is due.
     pub fn alive(&self, now: T) -> u32 {
         if !self.expiry.is_due(now) {
             return self.slab.len();
@@ -245,58 +244,57 @@ impl<T: Moment, P: Policies> Slots<T, P> {
         self.slab.deadline(slot)
     }
 
-    /// Returns a moment that is not later than the first deadline held, [`Moment::NEVER`] if no
-    /// entry can expire. It is earlier than that deadline only while the entry that had it has
-    /// left by another way; one pass of the sweep corrects it. O(1).
+    /// Returns a lower bound on all deadlines, or [`Moment::NEVER`] if no entry can expire. It is
+    /// exact unless the earliest deadline was removed or changed; a sweep pass corrects it. O(1).
     pub fn next_deadline(&self) -> T {
         if self.slab.is_empty() { T::NEVER } else { self.expiry.earliest() }
     }
 
-    /// Returns a moment such that an owner may write a deadline not before it into a record by
-    /// itself: [`Slots::next_deadline`] stays honest. O(1).
+    /// Returns the earliest deadline that the owner may write directly into a record without
+    /// invalidating [`Slots::next_deadline`]. O(1).
     pub fn deadline_floor(&self) -> T {
         self.expiry.floor()
     }
 
-    /// Returns the next victims, for an owner that gives their slots to new entries by itself: it
-    /// writes the record and tells by [`Slots::note_evicted`] later, before it calls anything else.
-    /// It may do so while the cache is full, nothing is weighed, nothing is dead, and the deadlines
-    /// it writes are not before [`Slots::deadline_floor`]. Empty where that cannot be. O(1).
+    /// Returns the next victims, if the policy can list them, for an owner that reuses their slots
+    /// itself. It writes the records, and calls [`Slots::note_evicted`] before any other method.
+    /// This is allowed while the cache is full, no entry has a weight or has expired, and the new
+    /// deadlines are not before [`Slots::deadline_floor`]. O(1).
     pub fn candidates(&self) -> Candidates<'_> {
         self.policy.get::<T>().candidates()
     }
 
-    /// Names candidates where [`Slots::candidates`] has none and that can be. Bounded work.
+    /// Refills [`Slots::candidates`] if it is empty and the policy can do so. Bounded work.
     pub fn name_candidates(&mut self) {
         self.policy.get_mut::<T>().name_candidates();
     }
 
-    /// Returns which hits the owner need not tell of by [`Slots::touch`]. O(1).
+    /// Returns which hits the owner need not report through [`Slots::touch`]. O(1).
     pub fn settled(&self) -> Settled {
         self.policy.get::<T>().settled()
     }
 
-    /// Notes that the owner has evicted `evicted` candidates by itself and left the first `left`.
+    /// Records that the owner evicted `evicted` candidates itself and that the first `left` remain.
     pub fn note_evicted(&mut self, evicted: u32, left: u32) {
         self.stats.evictions += u64::from(evicted);
         self.policy.get_mut::<T>().leave_candidates(left);
     }
 
-    /// Returns how many keys the policy remembers of entries that left. Bounded: at most four
-    /// times as many as were ever held at once. O(n). Needs `std`.
+    /// Returns how many keys of removed entries the policy remembers: at most four times the peak
+    /// number of entries. O(n). Needs `std`.
     #[cfg(feature = "std")]
     pub fn ghosts(&self) -> u32 {
         self.policy.get::<T>().ghosts()
     }
 
-    /// Returns how often the policy thinks that a key was asked for lately, 0 if it does not count.
+    /// Returns the policy's estimate of a key's recent accesses, or 0 if it does not count them.
     #[doc(hidden)]
     #[cfg(feature = "std")]
     pub fn frequency(&self, hash: u32) -> u32 {
         self.policy.get::<T>().frequency(hash)
     }
 
-    /// Returns the weight held, dead entries that were not swept included. O(1).
+    /// Returns the total weight, including expired entries that have not been swept. O(1).
     pub fn weight(&self) -> u64 {
         u64::try_from(self.slab.weight_held()).unwrap_or(u64::MAX)
     }
@@ -318,41 +316,41 @@ impl<T: Moment, P: Policies> Slots<T, P> {
         self.stats
     }
 
-    /// Returns the counters, to be written.
+    /// Returns the counters mutably.
     pub fn stats_mut(&mut self) -> &mut Stats {
         &mut self.stats
     }
 
-    /// Returns the slots given up and not yet forgotten, in order.
+    /// Returns the reported removals, in order.
     pub fn removals(&self) -> &[Removal] {
         &self.removals
     }
 
-    /// Forgets the reported removals; their owner has dropped the keys and values.
+    /// Clears the reported removals, after the owner has dropped their keys and values.
     pub fn forget_removals(&mut self) {
         self.removals.clear();
     }
 
-    /// Returns the slots' records, for the views of JavaScript.
+    /// Returns the slab, whose records JavaScript accesses through typed arrays.
     pub fn slab(&self) -> &Slab<T> {
         &self.slab
     }
 
-    /// Makes one step of the sweep if it is worth it.
+    /// Runs one step of the sweep if one is due.
     fn sweep_on_the_way(&mut self, now: T) {
         if self.sweeping && self.expiry.wants_step(now) {
             self.sweep(now);
         }
     }
 
-    /// Whether all would be too heavy with `weight` more.
+    /// Whether adding `weight` would exceed the weight limit.
     fn is_too_heavy_with(&self, weight: u64) -> bool {
         self.capacity.weight != u64::MAX
             && self.slab.weight_held() + u128::from(weight) > u128::from(self.capacity.weight)
     }
 
-    /// Gives up entries other than `slot` until what `slot` holds fits, or, if that is [`NO_SLOT`],
-    /// until there is room for one more entry, of `weight`.
+    /// Evicts entries other than `slot` until the limits are met. If `slot` is [`NO_SLOT`], also
+    /// makes room for one new entry of `weight`.
     fn make_room(&mut self, slot: u32, stamp: u32, now: T, weight: u64) {
         let entries = self.capacity.entries - u32::from(slot == NO_SLOT);
         while self.slab.len() > entries || self.is_too_heavy_with(weight) {
@@ -362,10 +360,10 @@ impl<T: Moment, P: Policies> Slots<T, P> {
         }
     }
 
-    /// Gives up one entry other than `slot`; false if there is none.
+    /// Evicts one entry other than `slot`. Returns false if there is none.
     fn give_up_one(&mut self, slot: u32, stamp: u32, now: T) -> bool {
         let victim = self.policy.get_mut().victim(&mut self.slab, slot, stamp);
-        // There is one: what is left alone fits. A panic is much code in a WebAssembly module.
+        // A single entry always fits, so a victim exists. A panic would enlarge the wasm module.
         debug_assert!(victim.is_some(), "what is too full or too heavy holds another entry");
         if let Some(victim) = victim {
             self.evict(victim, now);
@@ -373,17 +371,17 @@ impl<T: Moment, P: Policies> Slots<T, P> {
         victim.is_some()
     }
 
-    /// Gives up an entry and reports it.
+    /// Removes an entry and reports it.
     fn evict(&mut self, slot: u32, now: T) {
         self.report(slot, self.slab.hash(slot), self.slab.deadline(slot) <= now);
         self.remove(slot);
     }
 
-    /// Checks what must always hold.
+    /// Checks the invariants.
     ///
     /// # Panics
     ///
-    /// Panics if it does not.
+    /// Panics if one is violated.
     #[cfg(any(test, debug_assertions))]
     pub fn validate(&self) {
         self.slab.validate();

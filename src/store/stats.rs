@@ -1,4 +1,4 @@
-//! What a cache has counted.
+//! The counters of a cache.
 
 /// Counters since the cache was made or they were reset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -7,9 +7,9 @@ pub struct Stats {
     pub hits: u64,
     /// Reads that found none.
     pub misses: u64,
-    /// Entries that the policy gave up to make room.
+    /// Entries that the policy evicted to make room.
     pub evictions: u64,
-    /// Entries that were removed because their deadline had come.
+    /// Entries that were removed because they had expired.
     pub expirations: u64,
 }
 

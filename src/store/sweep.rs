@@ -1,5 +1,4 @@
-//! What goes through the entries: the sweep, a condition for all of them, and the way back from
-//! many entries to few.
+//! Operations that scan the entries: the sweep, `clear`, `retain` and compaction.
 
 use alloc::vec::Vec;
 use core::hash::{BuildHasher, Hash};
@@ -13,22 +12,21 @@ use super::cache::Cache;
 use super::pairs::Pair;
 use super::removal::RemovalReason;
 
-/// When a cache wants its next step of the sweep.
+/// When the next step of the sweep is due.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NextSweep {
-    /// There may be more that is dead.
+    /// More entries may have expired.
     Now,
-    /// At a deadline, and how long it is until then.
+    /// At this deadline, which is this far away.
     At(Instant, Duration),
     /// No entry can expire.
     Never,
 }
 
 impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
-    /// Frees the dead among the next [`SWEEP_SLOTS`](super::SWEEP_SLOTS) slots and returns whether
-    /// there may be more of those that were dead when this pass began, so that
-    /// `while cache.advance() {}` ends. Bounded work, for whoever has time to spare. Inserts do the
-    /// same when the clock has moved.
+    /// Frees the expired entries among the next [`SWEEP_SLOTS`](super::SWEEP_SLOTS) slots. Returns
+    /// whether any may remain that had expired when this pass began, so `while cache.advance() {}`
+    /// terminates. Bounded work, meant for idle time. Inserts also sweep when the clock has moved.
     pub fn advance(&mut self) -> bool {
         self.settle();
         self.shrink();
@@ -42,8 +40,8 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         more
     }
 
-    /// Makes one step of the sweep and says when the next is wanted. `waker` is woken if it is
-    /// wanted earlier than that, but not if that is within `pause`, and when the cache is dropped.
+    /// Runs one step of the sweep and returns when the next is due. Unless that is within `pause`,
+    /// `waker` is woken by an earlier deadline. It is also woken when the cache is dropped.
     #[cfg(feature = "std")]
     pub(crate) fn sweep_step(&mut self, pause: Duration, waker: &Waker) -> NextSweep {
         if self.advance() {
@@ -55,7 +53,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         if next == Instant::NEVER { NextSweep::Never } else { NextSweep::At(next, wait) }
     }
 
-    /// Removes every entry and returns the memory to the allocator; the counters go on. O(n).
+    /// Removes every entry and frees the memory. Keeps the counters. O(n).
     pub fn clear(&mut self) {
         self.settle();
         self.slots.clear();
@@ -67,7 +65,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         self.tell();
     }
 
-    /// Removes the living entries for which `keep` returns false, and the dead. Not a use. O(n).
+    /// Removes expired entries and those for which `keep` returns false. Records no uses. O(n).
     ///
     /// ```
     /// let mut cache = tidecache::Cache::with_capacity(100);
@@ -102,7 +100,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         self.tell();
     }
 
-    /// Gives memory back when most entries have left. Amortised O(1).
+    /// Frees memory if most entries have been removed. Amortised O(1).
     #[inline]
     pub(super) fn shrink(&mut self) {
         if self.slots.is_sparse() {

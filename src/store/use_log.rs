@@ -1,22 +1,22 @@
-//! The log of uses that the policy was not told of yet.
+//! The log of hits that have not been applied to the policy yet.
 
-/// Slots whose entries were used since the policy was told of uses, in their order.
+/// The slots that were hit since the log was last applied, in order.
 #[derive(Debug, Clone)]
 pub(super) struct UseLog {
     pub(super) slots: [u32; LOG_LEN],
     pub(super) len: usize,
 }
 
-/// How many uses there are when the policy is told at the latest.
+/// The capacity of the log.
 pub(super) const LOG_LEN: usize = 64;
 
 impl UseLog {
-    /// Returns no uses.
+    /// Returns an empty log.
     pub(super) const fn new() -> Self {
         Self { slots: [0; LOG_LEN], len: 0 }
     }
 
-    /// Returns how many there are.
+    /// Returns the number of logged hits.
     pub(super) const fn len(&self) -> usize {
         self.len
     }

@@ -1,4 +1,4 @@
-//! What is done with slots and their policy in one go, compiled for each policy.
+//! Fast paths that dispatch on the policy once for several steps.
 
 use crate::index::{Moment, NO_SLOT, Slab};
 use crate::policy::{NewEntry, Policies, Policy, Visitor};
@@ -7,8 +7,7 @@ use super::super::removal::{Removal, RemovalReason};
 use super::Slots;
 
 impl<T: Moment, P: Policies> Slots<T, P> {
-    /// Notes that the entries in `slots` were used one after the other, the first at `stamp`, and
-    /// counts the hits. O(1) each.
+    /// Records uses of `slots` in order, the first at `stamp`, and counts the hits. O(1) each.
     pub fn touch_all(&mut self, slots: &[u32], stamp: u32) {
         self.stats.hits += slots.len() as u64;
         match self.policy.adaptive() {
@@ -17,8 +16,8 @@ impl<T: Moment, P: Policies> Slots<T, P> {
         }
     }
 
-    /// Tells `adaptive` that a new entry with `hash` takes over the slot of its victim, and returns
-    /// that slot. The owner writes the record's deadline and hash, and counts the eviction, as with
+    /// Has the `adaptive` policy replace its victim with a new entry with `hash`, and returns the
+    /// slot. The owner writes the record's deadline and hash, and counts the eviction, as with
     /// [`Slots::candidates`]. Amortised O(1).
     #[cfg(feature = "js-core")]
     #[allow(clippy::inline_always)] // It has one caller.
@@ -31,14 +30,14 @@ impl<T: Moment, P: Policies> Slots<T, P> {
         Some(slot)
     }
 
-    /// Whether one entry has to go for a new one of this `weight`, and nothing is weighed. O(1).
+    /// Whether the cache is full and unweighted, so that an insert evicts exactly one entry. O(1).
     #[inline]
     pub(super) fn is_only_full(&self, weight: u64) -> bool {
         self.slab.len() == self.capacity.entries && weight == 0 && self.slab.is_weightless()
     }
 
-    /// Gives the slot of the entry that has to go to a new one, and reports it; `None` if the
-    /// policy does not admit the new one. Amortised O(1).
+    /// Reuses the victim's slot for a new entry and reports the removal. Returns `None` if the
+    /// policy does not admit the new entry. Amortised O(1).
     pub(super) fn take_over(&mut self, newcomer: NewEntry, now: T, deadline: T) -> Option<u32> {
         let passing = ReplaceVictim { slab: &mut self.slab, newcomer, deadline };
         let Victim { slot, deadline: died, hash } = self.policy.welcome(passing)?;
@@ -47,14 +46,14 @@ impl<T: Moment, P: Policies> Slots<T, P> {
         Some(slot)
     }
 
-    /// Whether [`Slots::exchange`] may take the place of [`Slots::insert_hashed`]. O(1).
+    /// Whether [`Slots::exchange`] can be used instead of [`Slots::insert_hashed`]. O(1).
     #[inline]
     pub(in crate::store) fn can_exchange(&self, now: T, weight: u64) -> bool {
         self.is_only_full(weight) && !self.expiry.is_due(now)
     }
 
-    /// As [`Slots::take_over`] where no entry is dead, but returns the removal and does not report
-    /// it.
+    /// Like [`Slots::take_over`], but requires that no entry has expired, and returns the removal
+    /// instead of reporting it.
     #[inline]
     pub(in crate::store) fn exchange(&mut self, new: NewEntry, deadline: T) -> Option<Removal> {
         let passing = ReplaceVictim { slab: &mut self.slab, newcomer: new, deadline };
@@ -64,7 +63,7 @@ impl<T: Moment, P: Policies> Slots<T, P> {
         Some(Removal { slot, reason: RemovalReason::Evicted, hash })
     }
 
-    /// Counts and reports an entry that had to go. One that was dead already has expired.
+    /// Counts and reports a removal: as an expiration if `was_dead`, otherwise as an eviction.
     pub(super) fn report(&mut self, slot: u32, hash: u32, was_dead: bool) {
         let reason = if was_dead {
             self.stats.expirations += 1;
@@ -77,7 +76,7 @@ impl<T: Moment, P: Policies> Slots<T, P> {
     }
 }
 
-/// Entries that were used, in their order, the first one at `stamp`.
+/// A visitor that records uses of `slots` in order, the first at `stamp`.
 struct RecordUses<'a, T> {
     slab: &'a mut Slab<T>,
     slots: &'a [u32],
@@ -94,14 +93,14 @@ impl<T: Moment> Visitor<T> for RecordUses<'_, T> {
     }
 }
 
-/// A new entry that takes over the slot of the one that has to go.
+/// A visitor that reuses the victim's slot for a new entry.
 struct ReplaceVictim<'a, T> {
     slab: &'a mut Slab<T>,
     newcomer: NewEntry,
     deadline: T,
 }
 
-/// What there was to know of the entry that went.
+/// The slot, deadline and hash of the evicted entry.
 struct Victim<T> {
     slot: u32,
     deadline: T,

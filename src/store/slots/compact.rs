@@ -1,4 +1,4 @@
-//! The way back from many entries to few.
+//! Compaction: frees memory after most entries have been removed.
 
 use alloc::vec::Vec;
 
@@ -10,17 +10,16 @@ use super::super::expiry::Expiry;
 use super::Slots;
 
 impl<T: Moment, P: Policies> Slots<T, P> {
-    /// Whether there are so many free slots that it is worth it to move the others. O(1).
+    /// Whether enough slots are free to make compaction worthwhile. O(1).
     pub fn is_sparse(&self) -> bool {
         let extent = self.slab.extent();
         extent > 2 * SWEEP_SLOTS && self.slab.len() < extent / 16
     }
 
-    /// Moves the entries to the first slots, gives the memory of the others back and returns which
-    /// slots they had. O(n).
+    /// Moves the entries to the first slots, frees the rest and returns their old slots. O(n).
     ///
-    /// They keep their order for policies that keep stamps. Other policies begin anew, as if the
-    /// entries had come in the order of `age`.
+    /// Policies that store stamps keep their order. The others are rebuilt as if the entries had
+    /// been inserted in the order of `age`.
     pub fn compact<A: Ord>(&mut self, age: impl Fn(u32) -> A) -> Vec<u32> {
         let old = core::mem::take(&mut self.slab);
         let held = (0..old.extent()).filter(|&slot| old.mark(slot) != FREE);

@@ -1,4 +1,4 @@
-//! What neither shell would show alone: the slots as an owner drives them.
+//! Tests that call `Slots` directly, for behaviour that neither cache wrapper exposes.
 
 use crate::store::RemovalReason;
 use crate::time::Instant;
@@ -136,7 +136,7 @@ fn a_policy_goes_on_in_other_room() {
                 stamp += 1;
             }
             slots.resize(entries);
-            // Whoever comes and is used has the parts of a cache fit its new room.
+            // Inserts and hits make the regions of the policy adapt to the new limit.
             for hash in 0..500_u32 {
                 let hash = hash.wrapping_mul(77);
                 let slot = slots.insert_hashed(hash, stamp, at(0), Instant::NEVER, 0);
