@@ -1,7 +1,7 @@
 //! A keyed 64-bit hash: SipHash-1-3, the same on every platform.
 //!
-//! Placement and cells must be the same in a browser and in a native node, and nobody from outside
-//! may choose keys that all fall on one node: hence keyed, and not the hasher of a hash table.
+//! Placement and cells must be the same in a browser and in a native node, and an attacker must not
+//! be able to pick keys that all map to one node. A hash table's hasher guarantees neither.
 //!
 //! [1] J.-P. Aumasson, D. J. Bernstein, "`SipHash`: a fast short-input PRF", INDOCRYPT 2012.
 
@@ -30,7 +30,7 @@ pub fn hash(key: HashKey, bytes: &[u8]) -> u64 {
     state[0] ^ state[1] ^ state[2] ^ state[3]
 }
 
-/// Hashes names for a hash table.
+/// Builds keyed hashers for a hash table whose keys are byte strings.
 #[derive(Debug, Clone, Copy)]
 pub struct Keyed(pub HashKey);
 
@@ -42,7 +42,7 @@ impl BuildHasher for Keyed {
     }
 }
 
-/// Hashes one name, which is bytes.
+/// Hashes one byte string.
 #[derive(Debug, Clone, Copy)]
 pub struct KeyedHasher {
     key: HashKey,
@@ -54,7 +54,7 @@ impl Hasher for KeyedHasher {
         self.hash ^= hash(self.key, bytes);
     }
 
-    /// A length comes before its bytes, whose hash knows it.
+    /// Ignores the length prefix of a slice, since `hash` already covers the length.
     fn write_usize(&mut self, _: usize) {}
 
     fn finish(&self) -> u64 {

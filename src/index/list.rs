@@ -1,7 +1,7 @@
 //! Doubly linked lists of slots, linked by index: a slot is in at most one list at a time.
 //!
-//! The links of all lists live in one array indexed by slot, 8 bytes a slot or, where there are
-//! few, 4; so moving a slot between lists allocates nothing. Every operation is O(1).
+//! The links of all lists are stored in one array indexed by slot (8 bytes per slot, or 4 with
+//! `u16` links), so moving a slot between lists allocates nothing. Every operation is O(1).
 
 use alloc::vec::Vec;
 
@@ -13,7 +13,7 @@ pub struct Links<L = u32> {
     links: Vec<[L; 2]>,
 }
 
-/// A slot as it is written in links.
+/// The integer type that stores a slot in a link.
 pub trait Link: Copy {
     /// Returns `slot` or [`NO_SLOT`] as a link.
     fn to(slot: u32) -> Self;
@@ -76,12 +76,12 @@ impl<L: Link> Links<L> {
         Self { links: Vec::new() }
     }
 
-    /// Returns how many bytes the links take, room for more included. O(1).
+    /// Returns the size of the links in bytes, including spare capacity. O(1).
     pub fn bytes(&self) -> usize {
         self.links.capacity() * size_of::<[L; 2]>()
     }
 
-    /// Makes room for as many slots, and no more than it has to.
+    /// Reserves capacity for exactly `slots` slots in total.
     pub fn reserve(&mut self, slots: usize) {
         self.links.reserve_exact(slots.saturating_sub(self.links.len()));
     }
@@ -106,7 +106,7 @@ impl<L: Link> Links<L> {
         list.front = slot;
     }
 
-    // Apart, so that the others do not pay for what it needs.
+    // Out of line, to keep the common path short.
     #[cold]
     fn grow(&mut self, slot: usize, link: [L; 2]) {
         while self.links.len() <= slot {
@@ -132,7 +132,7 @@ impl<L: Link> Links<L> {
         }
     }
 
-    /// Returns the slots of `list`, the one pushed first leading.
+    /// Returns the slots of `list` from back to front.
     ///
     /// # Panics
     ///

@@ -1,9 +1,9 @@
-//! Where things are: slots with one record each, their weights, and lists of slots; things by
-//! number and by name.
+//! Basic containers: the slab of slots, lists and a hash index of slots, and two small maps.
 //!
-//! Nothing here knows keys, values or policies. A *slot* is a `u32` index; everything that other
-//! rooms keep about an entry is an array indexed by its slot, so nothing is allocated per entry
-//! and nothing holds a pointer.
+//! Nothing here knows about keys, values or policies. A *slot* is a `u32` index into the `Slab`.
+//! Other modules keep their data on an entry in arrays indexed by slot, so there are no per-entry
+//! allocations or pointers. `Links` chains slots into lists, and `Table` finds them by hash.
+//! `NameMap` and `Sequence` replace `BTreeMap` with less WebAssembly code.
 
 mod hash;
 mod list;
@@ -23,8 +23,7 @@ pub use sequence::Sequence;
 pub use slab::{FREE, Moment, NO_SLOT, Slab, SlotRecord};
 pub use table::Table;
 
-/// Returns the items in a list. For filtered iterators it is less code than `collect`, which has
-/// the filter twice.
+/// Collects into a `Vec`. Compiles to less code than `collect`, which duplicates a filter.
 pub(crate) fn gather<T>(items: impl Iterator<Item = T>) -> alloc::vec::Vec<T> {
     let mut list = alloc::vec::Vec::new();
     for item in items {

@@ -1,12 +1,12 @@
-//! A few things by name.
+//! A small map with byte strings as keys.
 //!
-//! A sorted list: names are found by bisection, and to add or remove one moves those behind it.
-//! For up to some thousand names that is as quick as a tree, and a tenth of its code.
+//! It is a sorted `Vec`: lookups use binary search, and inserts and removals shift the later items.
+//! Up to a few thousand names it is as fast as a tree, with a tenth of the code.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-/// Things by their names, which are bytes.
+/// A map from names, which are byte strings, to items.
 #[derive(Debug, Clone)]
 pub struct NameMap<T> {
     items: Vec<(Box<[u8]>, T)>,
@@ -29,18 +29,18 @@ impl<T> NameMap<T> {
         self.items.is_empty()
     }
 
-    /// Returns the thing called `name`. O(log n).
+    /// Returns the item for `name`. O(log n).
     pub fn get(&self, name: &[u8]) -> Option<&T> {
         Some(&self.items[self.find(name).ok()?].1)
     }
 
-    /// Returns the thing called `name`. O(log n).
+    /// Returns the item for `name` mutably. O(log n).
     pub fn get_mut(&mut self, name: &[u8]) -> Option<&mut T> {
         let at = self.find(name).ok()?;
         Some(&mut self.items[at].1)
     }
 
-    /// Calls a thing `name` and returns what was called so before. O(n).
+    /// Inserts an item and returns the previous one for `name`. O(n).
     pub fn insert(&mut self, name: &[u8], item: T) -> Option<T> {
         match self.find(name) {
             Ok(at) => Some(core::mem::replace(&mut self.items[at].1, item)),
@@ -51,13 +51,13 @@ impl<T> NameMap<T> {
         }
     }
 
-    /// Removes the thing called `name`. O(n).
+    /// Removes the item for `name`. O(n).
     pub fn remove(&mut self, name: &[u8]) -> Option<T> {
         let at = self.find(name).ok()?;
         Some(self.items.remove(at).1)
     }
 
-    /// Keeps what `is_wanted`. O(n).
+    /// Keeps the items for which `is_wanted` returns true. O(n).
     pub fn retain(&mut self, mut is_wanted: impl FnMut(&T) -> bool) {
         self.items.retain(|(_, item)| is_wanted(item));
     }
@@ -72,8 +72,7 @@ impl<T> NameMap<T> {
     }
 }
 
-/// Sorts a few things by a key, equal ones in the order in which they were. O(n²): for as many as
-/// there are nodes.
+/// A stable insertion sort by key. O(n²): meant for short lists, such as the nodes of a cluster.
 pub fn sort_few<T, K: Ord>(items: &mut [T], key: impl Fn(&T) -> K) {
     for end in 1..items.len() {
         let mut at = end;

@@ -1,15 +1,15 @@
-//! Slots by the hash of their keys: one part of a [`Table`](super::Table), or all of it.
+//! A hash index of slots: one shard of a [`Table`](super::Table), or all of a small one.
 //!
-//! A *chunk* is half a cache line: six slots and, in one word, six tags of a byte each and how many
-//! entries went past because it was full. A search compares all tags of a chunk at once and ends
-//! where nobody went past: mostly in the first chunk, so that the slot lies in the cache line that
-//! was read for its tag. What leaves is taken back from the chunks that it had passed: no tombstone
-//! is left behind for later searches to step over.
+//! A *chunk* is half a cache line: six slots, and one word with six one-byte tags and an overflow
+//! count, the number of entries that probed past the chunk because it was full. A lookup compares
+//! all tags of a chunk at once and stops at a chunk with no overflow. That is usually the first, so
+//! tag and slot come from one cache line. A removal decrements the overflow counts along its probe
+//! sequence, so there are no tombstones.
 //!
-//! This is F14 [1] with smaller chunks, and their number need not be a power of two: a cache that
-//! knows how many entries it may hold has as many as these need.
+//! This is F14 [1] with smaller chunks. Their number need not be a power of two, so a cache with an
+//! entry limit allocates only as many as it needs.
 //!
-//! Cost: O(1). 10.7 bytes an entry when as many are held as may be, up to twice that before.
+//! Cost: O(1). 10.7 bytes per entry in a full cache, up to twice that while it grows.
 //!
 //! [1] N. Bronson, X. Shi, "Open-sourcing F14 for faster, more memory-efficient hash tables",
 //! Engineering at Meta, 2019.
@@ -22,7 +22,7 @@ use alloc::vec::Vec;
 pub(super) struct Part {
     chunks: Vec<Chunk>,
     len: u32,
-    /// So many may be held before [`Part::grow`] is asked.
+    /// The length at which [`Part::grow`] is called.
     room: u32,
 }
 
@@ -30,7 +30,7 @@ pub(super) struct Part {
 #[derive(Debug, Clone, Copy, Default)]
 #[repr(C, align(32))]
 struct Chunk {
-    /// A tag for each place, 0 for an empty one, and above them how many went past.
+    /// One tag per position (0 if it is empty), and the overflow count in the upper bits.
     tags: u64,
     slots: [u32; PLACES],
 }
@@ -41,24 +41,24 @@ const PLACES: usize = 6;
 const LOW: u64 = 0x0101_0101_0101;
 /// The highest bit of each tag.
 const HIGH: u64 = LOW << 7;
-/// Where it is counted how many went past.
+/// The bit offset of the overflow count.
 const PASSED: u32 = 48;
-/// This many went past, or more: nobody counts them any more.
+/// An overflow count that reaches this value stays there.
 const SATURATED: u64 = 0xffff;
-/// How many entries there is a chunk for.
+/// The target number of entries per chunk.
 const ENTRIES: usize = 3;
-/// How many there may be where hashes are not spread evenly.
+/// The average number of entries per chunk that is tolerated if hashes are uneven.
 const CROWDED: usize = 4;
 
 impl Chunk {
-    /// Returns the highest bit of each tag that is `tag`, and seldom that of another place. O(1).
+    /// Returns the high bit of each tag that equals `tag`, with rare false positives. O(1).
     #[inline]
     const fn matches(&self, tag: u64) -> u64 {
         let differences = self.tags ^ (tag * LOW);
         differences.wrapping_sub(LOW) & !differences & HIGH
     }
 
-    /// Returns how many went past.
+    /// Returns the overflow count.
     #[inline]
     const fn passed(&self) -> u64 {
         self.tags >> PASSED
@@ -66,17 +66,17 @@ impl Chunk {
 }
 
 impl Part {
-    /// Returns none; allocates nothing.
+    /// Returns an empty part; allocates nothing.
     pub(super) const fn new() -> Self {
         Self { chunks: Vec::new(), len: 0, room: 0 }
     }
 
-    /// Returns how many bytes they take. O(1).
+    /// Returns the size of the chunks in bytes. O(1).
     pub(super) fn bytes(&self) -> usize {
         self.chunks.capacity() * size_of::<Chunk>()
     }
 
-    /// Returns the slot that was put in with this `hash` and that `is_it`. O(1).
+    /// Returns the slot with this `hash` for which `is_it` returns true. O(1).
     #[inline]
     pub(super) fn find(&self, hash: u32, is_it: impl Fn(u32) -> bool) -> Option<u32> {
         let chunk = self.chunks.get(self.home(hash))?;
@@ -92,7 +92,7 @@ impl Part {
         self.find_far(hash, is_it)
     }
 
-    /// Looks at all matches, in all chunks where the slot may be.
+    /// The slow path: checks every matching tag along the probe sequence.
     #[inline(never)]
     fn find_far(&self, hash: u32, is_it: impl Fn(u32) -> bool) -> Option<u32> {
         let home = self.home(hash);
@@ -114,8 +114,7 @@ impl Part {
         }
     }
 
-    /// Lets `hash` lead to `slot`, for which [`Part::reserve`] has made room, or
-    /// [`Part::remove`]. O(1).
+    /// Adds `slot` under `hash`. [`Part::reserve`] or [`Part::remove`] must have made room. O(1).
     #[inline]
     pub(super) fn insert(&mut self, hash: u32, slot: u32) {
         debug_assert!(self.len < self.room, "room was made for it");
@@ -137,7 +136,7 @@ impl Part {
         }
     }
 
-    /// Forgets that `hash` leads to `slot`; false if it does not. O(1).
+    /// Removes `slot` under `hash`. Returns false if it is not there. O(1).
     #[inline]
     pub(super) fn remove(&mut self, hash: u32, slot: u32) -> bool {
         let home = self.home(hash);
@@ -167,7 +166,7 @@ impl Part {
         false
     }
 
-    /// Counts one less that went past the chunks from `home` to the one before `until`.
+    /// Decrements the overflow counts of the chunks from `home` up to, but not including, `until`.
     #[cold]
     fn take_back(&mut self, home: usize, until: usize) {
         let mut at = home;
@@ -179,9 +178,8 @@ impl Part {
         }
     }
 
-    /// Makes room for one more, and for twice as many as there were, but for no more than `limit`
-    /// unless the hashes are uneven; asks for the hash of each slot if it has to move them.
-    /// Amortised O(1).
+    /// Makes room for one more slot. The capacity doubles, but exceeds `limit` only if the hashes
+    /// are uneven. Calls `hash_of` for each slot when it rehashes. Amortised O(1).
     #[inline]
     pub(super) fn reserve(&mut self, limit: u32, hash_of: impl Fn(u32) -> u32) {
         if self.len >= self.room {
@@ -189,7 +187,7 @@ impl Part {
         }
     }
 
-    /// Makes room for `entries` where there are none.
+    /// Allocates room for `entries` in an empty part.
     pub(super) fn reserve_all(&mut self, entries: u32) {
         debug_assert!(self.len == 0, "nothing has to move");
         self.replace(chunks_for(entries));
@@ -209,13 +207,13 @@ impl Part {
         drain(&mut old, |slot| self.insert(hash_of(slot), slot));
     }
 
-    /// Returns the chunks, after `count` empty ones have taken their place.
+    /// Replaces the chunks with `count` empty ones and returns the old ones.
     fn replace(&mut self, count: usize) -> Vec<Chunk> {
         self.room = (ENTRIES * count - 1) as u32;
         core::mem::replace(&mut self.chunks, vec![Chunk::default(); count])
     }
 
-    /// Gives all slots to `take` and is empty then.
+    /// Empties the part, passing each slot to `take`.
     pub(super) fn drain(&mut self, take: impl FnMut(u32)) {
         drain(&mut core::mem::take(self).chunks, take);
     }
@@ -243,20 +241,20 @@ fn drain(chunks: &mut [Chunk], mut take: impl FnMut(u32)) {
     }
 }
 
-/// Returns what a chunk keeps of a hash whose upper bits chose it. Neither 0, which is an empty
-/// place, nor 1, for which [`Chunk::matches`] could take an empty place.
+/// Returns the tag of a hash. It is never 0, which marks an empty position, nor 1, for which
+/// [`Chunk::matches`] could report an empty position.
 #[inline]
 const fn tag(hash: u32) -> u64 {
     (hash as u64 & 0xff) | 0x80
 }
 
-/// Returns the place of the first of `matches`.
+/// Returns the position of the first match within its chunk.
 #[inline]
 const fn place(matches: u64) -> usize {
     (matches.trailing_zeros() / 8) as usize
 }
 
-/// Returns how many chunks hold so many entries.
+/// Returns the number of chunks needed for `entries`.
 const fn chunks_for(entries: u32) -> usize {
     entries as usize / ENTRIES + 1
 }
@@ -267,7 +265,7 @@ mod tests {
 
     use super::*;
 
-    /// Some slots come and go, whose hashes are among `hashes` and spread over all chunks or not.
+    /// Inserts and removes slots whose hashes are among `hashes`, evenly spread or clustered.
     fn walk(slots: u32, hashes: u32, spread: u32) {
         let (mut table, mut held, mut seed) = (Part::new(), BTreeMap::new(), 1_u64);
         for _ in 0..20_000 {

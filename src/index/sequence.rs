@@ -1,29 +1,27 @@
-//! Things with rising numbers, in the order of their numbers.
+//! An ordered map from sequence numbers to items.
 //!
-//! What a `BTreeMap<u64, T>` does for numbers that are mostly handed out one after the other, with
-//! a fifth of its code in a WebAssembly module. New things go to the end, or in between where their
-//! number belongs. Whatever is removed elsewhere leaves a hole, and when holes are the most of it
-//! the rest closes up. Numbers are found by bisection.
+//! It replaces `BTreeMap<u64, T>` for mostly consecutive numbers, with a fifth of the WebAssembly
+//! code. The numbers are kept in a sorted queue and found by binary search. A removal leaves a
+//! hole, and the queue is compacted when most of it is holes.
 //!
-//! The order knows nothing of the things but where they are, so that its code is there once for all
-//! kinds of things, and nothing that is large ever moves.
+//! The queue holds only the items' indices, so its code is not generic and sorting moves no items.
 //!
-//! Cost: O(log n) to find, O(1) amortised to add at the end and to remove, O(n) to add in between;
-//! room for as many things as there ever were at a time.
+//! Cost: O(log n) to find, amortised O(1) to append and to remove, O(n) to insert in the middle.
+//! Memory is proportional to the peak number of items.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::ops::Range;
 
-/// Things in the order of their numbers.
+/// Items ordered by their numbers.
 #[derive(Debug, Clone)]
 pub struct Sequence<T> {
     order: Order,
-    /// The things, by their places.
+    /// The items, at the indices that `order` holds.
     items: Vec<Option<T>>,
 }
 
-/// The places of things by their numbers.
+/// Maps numbers to the indices of their items.
 #[derive(Debug, Clone, Default)]
 struct Order {
     places: VecDeque<(u64, u32)>,
@@ -38,20 +36,20 @@ impl<T> Default for Sequence<T> {
 }
 
 impl<T> Sequence<T> {
-    /// Returns how many things there are. O(1).
+    /// Returns the number of items. O(1).
     pub const fn len(&self) -> usize {
         self.order.held
     }
 
-    /// Whether there is nothing. O(1).
+    /// Whether there are no items. O(1).
     pub const fn is_empty(&self) -> bool {
         self.order.held == 0
     }
 
-    /// Adds a thing. O(1) amortised if its number is above all that are there, else O(n).
+    /// Adds an item. Amortised O(1) if its number is the highest, otherwise O(n).
     ///
     /// # Panics
-    /// If there is a thing with that number.
+    /// If the number is already in use.
     pub fn push(&mut self, number: u64, item: T) {
         let place = self.order.add(number, self.items.len());
         match self.items.get_mut(place as usize) {
@@ -60,28 +58,28 @@ impl<T> Sequence<T> {
         }
     }
 
-    /// Returns the thing with `number`. O(log n).
+    /// Returns the item with `number`. O(log n).
     pub fn get(&self, number: u64) -> Option<&T> {
         self.items[self.order.place(number)?].as_ref()
     }
 
-    /// Returns the thing with `number`. O(log n).
+    /// Returns the item with `number` mutably. O(log n).
     pub fn get_mut(&mut self, number: u64) -> Option<&mut T> {
         self.items[self.order.place(number)?].as_mut()
     }
 
-    /// Removes the thing with `number`. O(log n) amortised.
+    /// Removes the item with `number`. Amortised O(log n).
     pub fn remove(&mut self, number: u64) -> Option<T> {
         let place = self.order.remove(number)?;
         self.items[place].take()
     }
 
-    /// Returns the thing with the least number. O(1).
+    /// Returns the item with the lowest number. O(1).
     pub fn first(&self) -> Option<(u64, &T)> {
         self.iter().next()
     }
 
-    /// Removes the thing with the least number. O(1) amortised.
+    /// Removes the item with the lowest number. Amortised O(1).
     pub fn pop_first(&mut self) -> Option<(u64, T)> {
         let (number, _) = self.first()?;
         Some((number, self.remove(number)?))
@@ -92,15 +90,14 @@ impl<T> Sequence<T> {
         self.numbers(0..u64::MAX).filter_map(|number| Some((number, self.get(number)?)))
     }
 
-    /// Returns the numbers of `range` that are there, in their order. O(log n) and what is
-    /// returned.
+    /// Returns the numbers in use within `range`, in order. O(log n), plus O(1) for each.
     pub fn numbers(&self, range: Range<u64>) -> impl Iterator<Item = u64> {
         let places = self.order.places.iter().skip(self.order.first_at(range.start));
         let inside = places.take_while(move |(number, _)| *number < range.end);
         inside.filter(|(_, place)| *place != HOLE).map(|(number, _)| *number)
     }
 
-    /// Hands out each thing, in the order of the numbers. O(n).
+    /// Calls `visit` on each item, in the order of the numbers. O(n).
     pub fn for_each_mut(&mut self, mut visit: impl FnMut(u64, &mut T)) {
         for &(number, place) in &self.order.places {
             if let Some(Some(item)) = self.items.get_mut(place as usize) {
@@ -124,10 +121,10 @@ impl<T> Sequence<T> {
 }
 
 impl Order {
-    /// Returns the place of a new thing, `room` of which there are.
+    /// Returns the index for a new item: a free one, or else `room`, the length of the item array.
     ///
     /// # Panics
-    /// If there is a thing with that number.
+    /// If the number is already in use.
     fn add(&mut self, number: u64, room: usize) -> u32 {
         let place = self.free.pop().unwrap_or(room as u32);
         self.held += 1;
@@ -174,7 +171,7 @@ impl Order {
         Some(place as usize)
     }
 
-    /// Takes holes away from the front, and all of them once they are the most.
+    /// Removes the holes at the front, and all holes once they are the majority.
     fn close_up(&mut self) {
         while self.places.front().is_some_and(|(_, place)| *place == HOLE) {
             self.places.pop_front();
@@ -185,10 +182,10 @@ impl Order {
     }
 }
 
-/// The place of what was removed.
+/// The index that marks a removed item.
 const HOLE: u32 = u32::MAX;
 
-/// So many holes are not worth closing up.
+/// This many holes are not worth a compaction.
 const HOLES_MIN: usize = 16;
 
 #[cfg(test)]
@@ -199,7 +196,7 @@ mod tests {
 
     use super::*;
 
-    /// As a `BTreeMap` does, whatever is done to it.
+    /// Any series of operations gives the same results as on a `BTreeMap`.
     #[test]
     fn it_is_a_map_in_the_order_of_its_numbers() {
         let mut random = 0x9e37_79b9_7f4a_7c15_u64;
@@ -264,7 +261,7 @@ mod tests {
         assert!(sequence.is_empty());
     }
 
-    /// One that stays while others come and go does not make it grow.
+    /// One long-lived item does not make the queue grow while others are added and removed.
     #[test]
     fn it_does_not_grow_behind_the_oldest() {
         let mut sequence = Sequence::default();

@@ -1,15 +1,12 @@
-//! Slots and their records: 16 bytes an entry, the same for every runtime, and 8 more where entries
-//! weigh something.
+//! Slots and their records: 16 bytes per entry in every runtime, and 8 more with weights.
 //!
-//! A record is what a hit needs and nothing else: the deadline to compare and the mark to write.
-//! Both sit in one 16-byte record so that a hit touches one cache line. JavaScript
-//! reads and writes the records through typed-array views, which is why the layout is `repr(C)` and
-//! why a free slot needs no flag of its own: its deadline is [`Moment::NEVER`], so a
-//! sweep passes over it, and its mark is [`FREE`], so a policy does.
+//! A record holds what a hit needs, the deadline to compare and the mark to write, so that a hit
+//! touches one cache line. JavaScript reads and writes the records through typed arrays, so the
+//! layout is `repr(C)`. A free slot needs no flag: the sweep skips it because its deadline is
+//! [`Moment::NEVER`], and policies skip it because its mark is [`FREE`].
 //!
-//! Free slots form a list through the fourth word; the slot freed last is given out first. While a
-//! slot is in use, that word is a hash of its key, for policies that know keys by it or else for
-//! the owner's index.
+//! The record's last word links the free slots into a LIFO list. In a slot that is in use it holds
+//! the key's hash, for the policy or the owner's index.
 //!
 //! Cost: every operation is O(1); `claim` allocates when the slab grows (amortised O(1)).
 
@@ -24,26 +21,26 @@ pub trait Moment: Copy + PartialOrd + Debug {
     /// Later than every other moment: an entry with this deadline does not expire.
     const NEVER: Self;
 
-    /// Whether so much time has passed since `earlier` that a look at the deadlines is worth it.
-    /// A clock that moves with every reading calls for more than "any".
+    /// Whether enough time has passed since `earlier` to check the deadlines again. By default any
+    /// time is enough; types whose clock advances with every reading require more.
     fn is_tick_after(self, earlier: Self) -> bool {
         self > earlier
     }
 }
 
-/// No slot: the end of a list, or the answer that there is none.
+/// No slot: marks the end of a list or an absent result.
 pub const NO_SLOT: u32 = u32::MAX;
 
 /// The mark of a slot that holds no entry; no stamp grows that far.
 pub const FREE: u32 = u32::MAX;
 
-/// What is kept of one slot: 16 bytes.
+/// The record of one slot: 16 bytes.
 #[derive(Debug, Clone, Copy)]
 #[repr(C)]
 pub struct SlotRecord<T> {
-    /// The entry is dead from this moment on.
+    /// When the entry expires.
     pub deadline: T,
-    /// The policy's word: a stamp, or whatever else it keeps of a slot, or [`FREE`].
+    /// The policy's state for this slot, such as the stamp of its last use, or [`FREE`].
     pub mark: u32,
     /// The next free slot while this one is free, the hash of its key while it is in use.
     link_or_hash: u32,
@@ -81,7 +78,7 @@ impl<T: Moment> Slab<T> {
         self.records.len() as u32
     }
 
-    /// Returns how many bytes the records and weights take, room for more included. O(1).
+    /// Returns the size of the records and weights in bytes, including spare capacity. O(1).
     pub fn bytes(&self) -> usize {
         self.records.capacity() * size_of::<SlotRecord<T>>() + self.weights.bytes()
     }
@@ -92,12 +89,12 @@ impl<T: Moment> Slab<T> {
         self.records.as_ptr()
     }
 
-    /// Takes memory for so many slots, so that it need not move while they come into use.
+    /// Allocates memory for this many slots, so that the records do not move as the slab fills.
     pub fn reserve(&mut self, slots: u32) {
         self.records.reserve_exact(slots as usize);
     }
 
-    /// Takes a free slot for an entry that dies at `deadline`; it weighs nothing and its hash is 0.
+    /// Claims a free slot for an entry that expires at `deadline`. Its weight and hash are 0.
     /// Amortised O(1).
     ///
     /// # Panics
@@ -121,14 +118,13 @@ impl<T: Moment> Slab<T> {
         slot
     }
 
-    /// Gives `slot` to another entry, whose key has this `hash`; neither it nor the one that has to
-    /// go weighs anything. O(1).
+    /// Reuses `slot` for a new entry whose key has this `hash`. Both entries must weigh 0. O(1).
     pub fn pass_on(&mut self, slot: u32, mark: u32, deadline: T, hash: u32) {
         debug_assert!(self.holds(slot) && self.weight(slot) == 0);
         self.records[slot as usize] = SlotRecord { deadline, mark, link_or_hash: hash };
     }
 
-    /// Gives a slot back. O(1).
+    /// Frees `slot`. O(1).
     pub fn release(&mut self, slot: u32) {
         debug_assert!(self.holds(slot), "slot {slot} is released twice");
         self.weights.set(slot, 0);
@@ -140,9 +136,9 @@ impl<T: Moment> Slab<T> {
         self.len -= 1;
     }
 
-    /// Gives out the free slots below `bound` from now on, the first one first, and forgets those
-    /// behind the last one in use: who keeps few of many slots has them together after a while.
-    /// O(n), and again when those below do not suffice.
+    /// Rebuilds the free list from the slots below `bound`, lowest first, and drops the free slots
+    /// at the end, so that a sparse slab becomes dense over time. O(n); `claim` repeats it without
+    /// a bound when the list runs out.
     pub fn gather(&mut self, bound: u32) {
         (self.bound, self.free) = (bound, NO_SLOT);
         for slot in (0..self.extent()).rev() {
@@ -158,7 +154,7 @@ impl<T: Moment> Slab<T> {
         }
     }
 
-    /// Gives back the memory for more records than `limit`. O(1), O(n) once.
+    /// Shrinks the capacity to `limit` records. O(n) if it reallocates, otherwise O(1).
     pub fn trim(&mut self, limit: u32) {
         if self.records.capacity() > limit as usize {
             self.records.shrink_to(limit as usize);
@@ -180,12 +176,12 @@ impl<T: Moment> Slab<T> {
         self.records[slot as usize].deadline
     }
 
-    /// Returns the first of `slots` that holds an entry dead at `now`, and goes on behind it the
-    /// next time; `earliest` is lowered to the deadlines of the living on the way. O(1) a slot.
+    /// Returns the first of `slots` that has expired at `now`, and advances the range past it.
+    /// Lowers `earliest` to the unexpired deadlines it passes. O(1) per slot.
     pub fn next_dead(&self, slots: &mut Range<u32>, now: T, earliest: &mut T) -> Option<u32> {
         let records = self.records.get(slots.start as usize..slots.end as usize)?;
         for (slot, record) in (slots.start..).zip(records) {
-            // A free slot has no deadline, but a clock may show the end of time.
+            // A free slot's deadline is `NEVER`, but `now` can be `NEVER` too.
             if record.deadline <= now && record.mark != FREE {
                 slots.start = slot + 1;
                 return Some(slot);
@@ -203,7 +199,7 @@ impl<T: Moment> Slab<T> {
     }
 
     /// Returns the mark of `slot`, [`FREE`] if it is free. O(1).
-    // A call is more code than this, and the module that is small inlines nothing by itself.
+    // A call takes more code than this body, and the size-optimised build would not inline it.
     #[allow(clippy::inline_always)]
     #[inline(always)]
     pub fn mark(&self, slot: u32) -> u32 {
@@ -247,7 +243,7 @@ impl<T: Moment> Slab<T> {
         self.weights.total()
     }
 
-    /// Whether no entry ever weighed anything. O(1).
+    /// Whether no entry has ever had a nonzero weight. O(1).
     pub const fn is_weightless(&self) -> bool {
         self.weights.is_empty()
     }
@@ -262,7 +258,7 @@ impl<T: Moment> Slab<T> {
         &mut self.records
     }
 
-    /// Checks what must always hold.
+    /// Checks the invariants.
     ///
     /// # Panics
     ///

@@ -1,7 +1,7 @@
-//! Slots by the hash of their keys, in [`Part`].
+//! A hash index of slots, sharded into [`Part`]s.
 //!
-//! A large table has [`PARTS`] parts, chosen by the upper bits of the hash. Each grows by itself,
-//! so that no insert waits until all slots have moved.
+//! A large table has [`PARTS`] parts, chosen by the upper bits of the hash. Each grows on its own,
+//! so no insert waits for the whole table to be rehashed.
 
 use alloc::boxed::Box;
 
@@ -10,16 +10,16 @@ use super::part::Part;
 /// Finds slots by hash.
 #[derive(Debug, Clone, Default)]
 pub struct Table {
-    /// All slots while they are few, none afterwards.
+    /// The only part of a small table; empty once the table is split.
     few: Part,
     parts: Option<Box<[Part; PARTS]>>,
     len: u32,
 }
 
-/// As many as an upper byte tells apart.
+/// One part for each value of the hash's top byte.
 const PARTS: usize = 256;
 
-/// So many slots are too many for one part.
+/// The number of slots at which the table is split into parts.
 const FEW: u32 = 1 << 14;
 
 impl Table {
@@ -28,13 +28,13 @@ impl Table {
         Self { few: Part::new(), parts: None, len: 0 }
     }
 
-    /// Returns how many slots it leads to. O(1).
+    /// Returns the number of slots. O(1).
     #[inline]
     pub const fn len(&self) -> u32 {
         self.len
     }
 
-    /// Whether it leads to none. O(1).
+    /// Whether the table is empty. O(1).
     #[inline]
     pub const fn is_empty(&self) -> bool {
         self.len == 0
@@ -48,7 +48,7 @@ impl Table {
         self.few.bytes() + parts
     }
 
-    /// Returns the slot that was put in with this `hash` and that `is_it`. O(1).
+    /// Returns the slot with this `hash` for which `is_it` returns true. O(1).
     #[inline]
     pub fn find(&self, hash: u32, is_it: impl Fn(u32) -> bool) -> Option<u32> {
         let (part, hash) = match &self.parts {
@@ -58,8 +58,8 @@ impl Table {
         part.find(hash, is_it)
     }
 
-    /// Lets `hash` lead to `slot`, for which [`Table::reserve_for`] has made room, or
-    /// [`Table::remove`] of a slot with the same hash. O(1).
+    /// Adds `slot` under `hash`. [`Table::reserve_for`], or [`Table::remove`] with the same hash,
+    /// must have made room. O(1).
     #[inline]
     pub fn insert(&mut self, hash: u32, slot: u32) {
         self.len += 1;
@@ -67,7 +67,7 @@ impl Table {
         part.insert(hash, slot);
     }
 
-    /// Forgets that `hash` leads to `slot`; false if it does not. O(1).
+    /// Removes `slot` under `hash`. Returns false if it is not there. O(1).
     #[inline]
     pub fn remove(&mut self, hash: u32, slot: u32) -> bool {
         let (part, hash) = self.part_mut(hash);
@@ -76,8 +76,8 @@ impl Table {
         was_there
     }
 
-    /// Makes room for one more with this `hash`, and for twice as many as there were, but for no
-    /// more than `limit`; asks for the hash of each slot if it has to move them. Amortised O(1).
+    /// Makes room for one more slot with this `hash`, doubling the capacity up to `limit`. Calls
+    /// `hash_of` for each slot when it rehashes. Amortised O(1).
     #[inline]
     pub fn reserve_for(&mut self, hash: u32, limit: u32, hash_of: impl Fn(u32) -> u32) {
         if self.parts.is_none() && self.len >= FEW {
@@ -92,14 +92,14 @@ impl Table {
         }
     }
 
-    /// Makes room for one more whatever its hash, otherwise as [`Table::reserve_for`].
+    /// Like [`Table::reserve_for`], for a slot with any hash.
     pub fn reserve(&mut self, limit: u32, hash_of: impl Fn(u32) -> u32) {
         for part in 0..if self.parts.is_some() { PARTS as u32 } else { 1 } {
             self.reserve_for(part << 24, limit, &hash_of);
         }
     }
 
-    /// Makes room for `entries` in a table that leads to no slot.
+    /// Allocates room for `entries` in an empty table.
     pub fn reserve_all(&mut self, entries: u32) {
         *self = Self::new();
         if entries <= FEW {
@@ -109,7 +109,7 @@ impl Table {
         }
     }
 
-    /// Returns the part that leads to the slots with this `hash`, and the hash as it knows it.
+    /// Returns the part for `hash`, and the hash to use within that part.
     #[inline]
     fn part_mut(&mut self, hash: u32) -> (&mut Part, u32) {
         match &mut self.parts {
@@ -118,7 +118,7 @@ impl Table {
         }
     }
 
-    /// Gives the slots to parts.
+    /// Splits the table into parts.
     #[cold]
     fn divide(&mut self, limit: u32, hash_of: impl Fn(u32) -> u32) {
         let mut parts = parts_for(limit.min(2 * FEW));
@@ -146,7 +146,7 @@ const fn part(hash: u32) -> usize {
     (hash >> 24) as usize
 }
 
-/// Returns the hash as its part knows it: without the bits that chose the part, and with its tag.
+/// Returns the hash within a part: the top byte is shifted out, and the tag byte is kept.
 #[inline]
 const fn within(hash: u32) -> u32 {
     hash << 8 | hash & 0xff
@@ -158,7 +158,7 @@ mod tests {
 
     const SLOTS: u32 = 3 * FEW;
 
-    /// Slots in an order of their own, found and removed as they come and go.
+    /// Inserts, finds and removes slots in a scrambled order.
     fn every_slot_is_found(hash: impl Fn(u32) -> u32, limit: u32) -> Table {
         let mut table = Table::new();
         for slot in 0..SLOTS {

@@ -1,4 +1,4 @@
-//! What entries weigh: kept only by caches that have a weight limit or a weigher.
+//! The weights of entries. Only caches with a weight limit or a weigher allocate them.
 
 use alloc::vec::Vec;
 
@@ -21,7 +21,7 @@ impl Weights {
         self.total
     }
 
-    /// Whether nothing ever weighed anything. O(1).
+    /// Whether no slot has ever had a nonzero weight. O(1).
     pub(super) const fn is_empty(&self) -> bool {
         self.of_slot.is_empty()
     }
@@ -32,7 +32,7 @@ impl Weights {
     }
 
     /// Gives `slot` another weight; a free slot weighs nothing. Amortised O(1).
-    // What weighs nothing, in most caches everything, shall not cost a call.
+    // Inlined, so that a weight of 0, the only one in most caches, costs no call.
     #[allow(clippy::inline_always)]
     #[inline(always)]
     pub(super) fn set(&mut self, slot: u32, weight: u64) {
