@@ -1,4 +1,4 @@
-//! Who says what time it is.
+//! The `Clock` trait, and a manual clock for tests.
 
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -9,11 +9,11 @@ use core::time::Duration;
 use super::Instant;
 use super::number::SharedNumber;
 
-/// Says what time it is now.
+/// A source of the current time.
 ///
-/// Readings should not go back, and not leap. The time of a cache never goes back, so nothing that
-/// died comes back to life: after a step back of more than a second it goes on from where it was,
-/// at the clock's pace, and a leap forward counts as a century at most.
+/// Readings should not go back or jump. A cache corrects them if they do, so an expired entry stays
+/// expired: after a step back of more than a second its time continues from where it was, at the
+/// clock's rate, and a jump forward counts as a century at most.
 ///
 /// ```
 /// use std::sync::Arc;
@@ -28,14 +28,14 @@ use super::number::SharedNumber;
 /// # Ok::<(), tidecache::ConfigError>(())
 /// ```
 pub trait Clock {
-    /// Returns the present moment.
+    /// Returns the current time.
     fn now(&self) -> Instant;
 
-    /// Returns a moment that is cheap to read: never later than [`Clock::now`], and at most
-    /// [`Clock::lag`] earlier.
+    /// Returns a cheap, coarse reading: never later than [`Clock::now`], and at most [`Clock::lag`]
+    /// earlier.
     ///
-    /// A cache compares a deadline with this first. It reads the exact time only if the deadline
-    /// lies between this moment and `lag` after it.
+    /// A cache compares a deadline with this first, and reads the exact time only if the deadline
+    /// is within `lag` after it.
     #[inline]
     fn recent(&self) -> Instant {
         self.now()
@@ -48,8 +48,8 @@ pub trait Clock {
     }
 }
 
-/// A clock that moves only when told to. Clones show the same time, so that one can be given to a
-/// cache and another kept to move it, in another thread where the target has 64-bit atomics.
+/// A clock that is advanced manually. Clones share the time: give one to a cache and keep one to
+/// advance it. On targets with 64-bit atomics, clones can be used from other threads.
 ///
 /// ```
 /// use std::time::Duration;
@@ -66,7 +66,7 @@ pub struct ManualClock(Shared<Hand>);
 #[derive(Debug, Default)]
 struct Hand {
     nanos: SharedNumber,
-    /// Who waits for the clock to move.
+    /// The tasks that wait for the clock to advance.
     #[cfg(feature = "std")]
     waiting: std::sync::Mutex<alloc::vec::Vec<core::task::Waker>>,
 }
@@ -82,7 +82,7 @@ impl ManualClock {
         Self::default()
     }
 
-    /// Moves the clock on by `span`.
+    /// Advances the clock by `span`.
     pub fn advance(&self, span: Duration) {
         let mut now = self.now();
         while !self.0.nanos.change(now.as_nanos(), (now + span).as_nanos()) {
@@ -92,14 +92,14 @@ impl ManualClock {
         self.wake();
     }
 
-    /// Sets the clock, also back.
+    /// Sets the time, which may be earlier than the current one.
     pub fn set(&self, now: Instant) {
         self.0.nanos.set(now.as_nanos());
         #[cfg(feature = "std")]
         self.wake();
     }
 
-    /// Returns a future that is ready when the clock has moved on by `span`: virtual time for
+    /// Returns a future that is ready when the clock has advanced by `span`: virtual time for
     /// [`sweep`](crate::sweep) and other tasks.
     #[cfg(feature = "std")]
     pub fn after(&self, span: Duration) -> impl Future<Output = ()> + use<> {
@@ -135,7 +135,7 @@ impl Clock for ManualClock {
     }
 }
 
-/// A pointer to a clock shows the same time.
+/// Implements `Clock` for pointers to a clock.
 macro_rules! clock_behind {
     ($($(#[$when:meta])* $pointer:ty),+) => {$(
         $(#[$when])*
@@ -164,7 +164,7 @@ clock_behind!(&C, Box<C>, Rc<C>, #[cfg(target_has_atomic = "ptr")] Arc<C>);
 mod tests {
     use super::*;
 
-    /// Its cheap reading is behind.
+    /// A clock whose coarse reading lags behind.
     struct Coarse;
 
     impl Clock for Coarse {

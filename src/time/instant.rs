@@ -1,4 +1,4 @@
-//! A moment as 64-bit nanoseconds since a clock's own origin.
+//! A point in time, as 64-bit nanoseconds since a clock's origin.
 
 use core::ops::Add;
 use core::time::Duration;
@@ -7,7 +7,7 @@ use crate::index::Moment;
 
 /// Nanoseconds since the origin of the clock it came from; enough for 584 years.
 ///
-/// Zero is an ordinary moment, never "none": what has no deadline has [`Instant::NEVER`].
+/// Zero is an ordinary time, not "none". An entry without a deadline has [`Instant::NEVER`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Instant(u64);
 
@@ -30,7 +30,7 @@ impl Instant {
         self.0
     }
 
-    /// Returns how long after `earlier` this is, zero if it is not after it.
+    /// Returns the time elapsed since `earlier`, or zero if `earlier` is later.
     pub const fn saturating_since(self, earlier: Self) -> Duration {
         Duration::from_nanos(self.0.saturating_sub(earlier.0))
     }
@@ -39,10 +39,10 @@ impl Instant {
 impl Add<Duration> for Instant {
     type Output = Self;
 
-    /// Returns the later moment; what would not fit is [`Instant::NEVER`].
+    /// Adds `span`, saturating at [`Instant::NEVER`].
     #[inline]
     fn add(self, span: Duration) -> Self {
-        // Not by `as_nanos`: its 128 bits are slow and long where words are short.
+        // Avoids `as_nanos`: 128-bit arithmetic is slow and takes much code on 32-bit targets.
         if span.as_secs() >= SECONDS_MAX {
             return Self::NEVER;
         }
@@ -53,13 +53,13 @@ impl Add<Duration> for Instant {
 
 const NANOS_PER_SECOND: u64 = 1_000_000_000;
 
-/// So many seconds and more are too many nanoseconds: 584 years.
+/// From this many seconds on (584 years), the nanoseconds can overflow a `u64`.
 const SECONDS_MAX: u64 = u64::MAX / NANOS_PER_SECOND;
 
 impl Moment for Instant {
     const NEVER: Self = Self::NEVER;
 
-    /// A tick is a millisecond, as at the interface to JavaScript.
+    /// A tick is a millisecond, as in the JavaScript interface.
     fn is_tick_after(self, earlier: Self) -> bool {
         self.saturating_since(earlier) >= Duration::from_millis(1)
     }

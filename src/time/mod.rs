@@ -1,7 +1,7 @@
-//! Time comes in from outside: [`Instant`] is a number, [`Clock`] says which one it is now, and
-//! [`Timer`] is told when somebody has to look again.
+//! Injected time: an [`Instant`] is a number of nanoseconds, a [`Clock`] returns the current one,
+//! and a [`Timer`] is set to when the next sweep is due.
 //!
-//! No room of rank five or less asks the platform for the time; tests move it by hand.
+//! Modules up to layer five never read the platform's clock, so tests can use virtual time.
 
 mod clock;
 mod instant;

@@ -1,7 +1,7 @@
-//! A number that a shared reference may change.
+//! A `u64` with interior mutability.
 
-/// 64 bits, shared between threads where the target has atomics of that width. Nothing else is
-/// told by it, so it needs no order with other memory.
+/// Atomic on targets with 64-bit atomics, otherwise a `Cell`. It publishes no other data, so
+/// relaxed ordering is enough.
 #[derive(Debug, Default)]
 pub(super) struct SharedNumber(Word);
 

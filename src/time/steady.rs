@@ -1,15 +1,15 @@
-//! The time of one cache: its clock's, without steps back and leaps.
+//! A cache's own time: its clock's readings, corrected for steps back and jumps.
 
 use core::time::Duration;
 
 use super::number::SharedNumber;
 use super::{Clock, Instant};
 
-/// A clock that only goes forward, whatever the one below it does.
+/// A monotonic wrapper around any clock.
 ///
-/// - A step back of up to [`JITTER`] is waited out: time stands until the clock has caught up.
-/// - After a longer step back time goes on from where it was, at the clock's pace.
-/// - A leap forward counts as [`LEAP_MAX`] at most, so that one wrong reading leaves time to come.
+/// - After a step back of up to [`JITTER`], time stands still until the clock has caught up.
+/// - After a longer step back, time continues from where it was, at the clock's rate.
+/// - A jump forward counts as [`LEAP_MAX`] at most, so one bad reading cannot exhaust the range.
 ///
 /// No reading is [`Instant::NEVER`].
 #[derive(Debug, Clone)]
@@ -17,7 +17,7 @@ pub(crate) struct SteadyClock<C> {
     clock: C,
     /// What is added to the clock's readings; wraps.
     offset: SharedNumber,
-    /// The latest moment shown.
+    /// The latest time returned.
     latest: SharedNumber,
 }
 
@@ -29,7 +29,7 @@ const JITTER: u64 = SECOND;
 /// A century.
 const LEAP_MAX: u64 = 100 * 365 * 24 * 3600 * SECOND;
 
-/// The latest moment there is, so that what never expires does not expire then.
+/// The latest possible reading: below `Instant::NEVER`, so that entries without a TTL never expire.
 const LAST: u64 = u64::MAX - 1;
 
 impl<C: Clock> SteadyClock<C> {
@@ -37,29 +37,28 @@ impl<C: Clock> SteadyClock<C> {
         Self { clock, offset: SharedNumber::default(), latest: SharedNumber::default() }
     }
 
-    /// Whether what dies at `deadline` lives, by the cheap reading unless the two are close.
+    /// Whether it is before `deadline`. Reads the exact time only if the coarse one is too close.
     #[inline]
     pub(crate) fn is_before(&self, deadline: Instant) -> bool {
         let recent = self.recent();
         deadline > recent && (deadline > recent + self.clock.lag() || deadline > self.now())
     }
 
-    /// Returns the moment at which a life of `ttl` begins: a long one may begin at the cheap
-    /// reading.
+    /// Returns the time from which `ttl` counts: the coarse reading if the TTL is long.
     #[inline]
     pub(crate) fn start_of(&self, ttl: Duration) -> Instant {
         if ttl >= LONG { self.recent() } else { self.now() }
     }
 
-    /// Returns the moment of the clock below at which this one will show `moment`.
+    /// Converts `moment` to the time of the wrapped clock.
     pub(crate) fn to_clock(&self, moment: Instant) -> Instant {
         Instant::from_nanos(moment.as_nanos().wrapping_sub(self.offset.get()))
     }
 
-    /// Returns the moment that belongs to a reading of the clock.
+    /// Reads the wrapped clock and returns the corrected time.
     ///
-    /// The state is loaded before the clock is read: a thread that has to wait in between takes no
-    /// old reading for a step back.
+    /// The state is loaded before the clock is read, so that a thread that is preempted in between
+    /// does not mistake its stale reading for a step back.
     #[inline]
     fn show(&self, read: impl Fn(&C) -> Instant) -> Instant {
         let (offset, latest) = (self.offset.get(), self.latest.get());
@@ -78,7 +77,7 @@ impl<C: Clock> SteadyClock<C> {
         Instant::from_nanos(latest)
     }
 
-    /// Shows a moment after a long step back or a leap, and goes on from there.
+    /// Adjusts the offset after a long step back or a jump, and returns the corrected time.
     #[cold]
     #[inline(never)]
     fn correct(&self, offset: u64, latest: u64, reading: u64) -> Instant {
@@ -97,7 +96,7 @@ impl<C: Clock> SteadyClock<C> {
     }
 }
 
-/// Lives of so much and more may begin a moment early.
+/// A TTL of at least this length may count from the coarse reading, and so end slightly early.
 const LONG: Duration = Duration::from_secs(10);
 
 impl<C: Clock> Clock for SteadyClock<C> {

@@ -1,11 +1,11 @@
-//! Who wakes a cache that nobody uses.
+//! The timer that schedules sweeps of an idle cache.
 
 use super::Instant;
 
-/// Is told the one next moment at which a cache wants to be advanced.
+/// Receives the next time at which a cache should be advanced.
 ///
-/// A cache holds at most one deadline in its timer. It is honest: never later than the first entry
-/// that can be freed, and absent when no entry can expire, so that an idle host sleeps.
+/// A cache sets at most one deadline. It is never later than the earliest expiry, and is absent if
+/// no entry can expire, so that an idle host can sleep.
 pub trait Timer {
     /// Replaces the armed deadline; `None` disarms.
     fn arm(&mut self, deadline: Option<Instant>);
