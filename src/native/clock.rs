@@ -18,11 +18,10 @@ mod platform;
 #[path = "clock/std.rs"]
 mod platform;
 
-/// The platform's monotonic clock; its origin is the moment it was made.
+/// The platform's monotonic clock. It counts from its creation.
 ///
-/// In pages and workers it is `performance.now()`, by the feature `web`. On Linux and Android
-/// [`Clock::recent`] is the kernel's coarse clock, which costs a fraction of
-/// the exact one.
+/// In pages and workers it is `performance.now()`, with the feature `web`. On Linux and Android
+/// [`Clock::recent`] reads the kernel's coarse clock, which is much cheaper than the exact one.
 #[derive(Debug, Clone, Copy)]
 pub struct SystemClock {
     origin: platform::Reading,

@@ -1,4 +1,5 @@
-//! What the native cache needs of the platform: its clock.
+//! The platform's side of the native cache. `store` is portable, so this module supplies the real
+//! clocks, the constructors that use the default one, and the task that sweeps an idle cache.
 
 mod clock;
 mod sweeper;
@@ -18,19 +19,19 @@ pub use clock::SystemClock;
 pub use sweeper::{Sweep, sweep};
 pub use ticking::TickingClock;
 
-/// The cache for one thread, with the platform's clock. [`store::Cache`] has all its calls.
+/// The single-threaded cache with the platform's clock. See [`store::Cache`] for its methods.
 pub type Cache<K, V, C = SystemClock, S = DefaultHashBuilder> = store::Cache<K, V, C, S>;
 
 impl<K, V> Cache<K, V> {
-    /// Returns a builder without wishes, as [`CacheBuilder::new`].
+    /// Returns a builder with the default options, like [`CacheBuilder::new`].
     pub fn builder() -> CacheBuilder<K, V> {
         CacheBuilder::new()
     }
 }
 
 impl<K: Hash + Eq, V> Cache<K, V> {
-    /// Returns an LRU cache of at most so many entries, at least one, that do not expire by
-    /// themselves. The memory for them is taken at once.
+    /// Returns an LRU cache for at most `entries` entries (at least one), with no default TTL.
+    /// Their memory is allocated at once.
     ///
     /// # Panics
     ///
@@ -42,11 +43,11 @@ impl<K: Hash + Eq, V> Cache<K, V> {
 }
 
 impl<K: Hash + Eq, V, S: BuildHasher> CacheBuilder<K, V, S> {
-    /// Returns the cache, which reads the platform's monotonic clock. Allocates nothing yet.
+    /// Builds a cache on the platform's monotonic clock. Only `with_capacity` makes it allocate.
     ///
     /// # Errors
     ///
-    /// Says which wish cannot be fulfilled.
+    /// Returns an error if an option is invalid.
     pub fn build(self) -> Result<Cache<K, V, SystemClock, S>, ConfigError> {
         const {
             assert!(

@@ -1,4 +1,4 @@
-//! A task that frees the dead of a shared cache.
+//! A task that frees the expired entries of a shared cache.
 
 use std::cell::RefCell;
 use std::future::{Future, poll_fn};
@@ -12,19 +12,18 @@ use std::time::Duration;
 use crate::store::{Cache, NextSweep};
 use crate::time::{Clock, Instant};
 
-/// Frees the entries of a shared cache soon after their deadlines, until the cache is dropped. For
-/// programs that leave a cache alone for long: whoever inserts frees the dead on the way.
+/// Frees the entries of a shared cache soon after they expire, until the cache is dropped. Only
+/// caches that are idle for long periods need it, because inserts also free expired entries.
 ///
-/// `after` returns a future that is ready after a span; the runtime's own function serves. The task
-/// wakes at most four times a second, and when an entry is to die earlier than all others. While
-/// none can expire it has no timer.
+/// `after` is the runtime's sleep function. The task wakes at most four times a second, and also
+/// when an entry gets a deadline earlier than all others. It has no timer while nothing can expire.
 ///
 /// | runtime | starts the task | `after` |
 /// |---|---|---|
 /// | tokio | `tokio::spawn` | `tokio::time::sleep` |
 /// | browsers | `wasm_bindgen_futures::spawn_local` | `gloo_timers::future::sleep` |
-/// | smol, async-std | `smol::spawn` | `async_io::Timer::after`, its answer dropped |
-/// | a test | a poll by hand | [`ManualClock::after`](crate::ManualClock::after) |
+/// | smol, async-std | `smol::spawn` | `async_io::Timer::after`, with its output discarded |
+/// | a test | manual polling | [`ManualClock::after`](crate::ManualClock::after) |
 ///
 /// ```no_run
 /// use std::sync::{Arc, Mutex};
@@ -66,10 +65,10 @@ pub async fn sweep<F: Future<Output = ()>>(cache: impl Sweep, after: impl Fn(Dur
     .await;
 }
 
-/// The least time between two sweeps.
+/// The minimum time between two sweeps.
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// A browser's timers know no more than 24 days.
+/// The longest sleep, a day: browser timers overflow after 24 days.
 const LONGEST: Duration = Duration::from_secs(24 * 3600);
 
 struct Timer<F> {
@@ -83,12 +82,11 @@ impl<F: Future<Output = ()>> Timer<F> {
     }
 }
 
-/// A cache that others own, as [`sweep`] reaches it: a `Weak` pointer to a `Mutex`, `RwLock` or
-/// `RefCell`.
+/// How [`sweep`] accesses a cache it does not own: a `Weak` to a `Mutex`, `RwLock` or `RefCell`.
 pub trait Sweep {
-    /// Makes one step of the sweep and says when the next is wanted; `None` when the cache is gone.
+    /// Runs one step of the sweep and returns when the next is due; `None` if the cache is gone.
     ///
-    /// `waker` is woken if it is wanted earlier than that, but not if that is within `pause`.
+    /// Unless that is within `pause`, `waker` is woken when an entry gets an earlier deadline.
     fn sweep_step(&self, pause: Duration, waker: &Waker) -> Option<NextSweep>;
 }
 

@@ -1,4 +1,4 @@
-//! A clock that costs next to nothing to read.
+//! A coarse clock that is very cheap to read.
 
 use std::io;
 use std::sync::Arc;
@@ -8,13 +8,12 @@ use std::time::Duration;
 
 use crate::time::{Clock, Instant};
 
-/// A clock that a thread of its own sets once in a while; to read it is to load a word, where
-/// asking the platform takes longer than finding an entry.
+/// A clock that a background thread updates periodically. Reading it is one atomic load, whereas
+/// reading the platform's clock takes longer than a cache lookup.
 ///
-/// It may be late by the span between two ticks, and by as long as the system keeps its thread
-/// waiting: an entry may be found for so long after its deadline. Whoever cannot have that uses
-/// [`SystemClock`](super::SystemClock). Clones show the same time; the thread ends within a tick of
-/// the last of them.
+/// It can lag by one tick plus the thread's scheduling delay, and an entry can be returned for that
+/// long after its deadline. If that is unacceptable, use [`SystemClock`](super::SystemClock).
+/// Clones share the time. The thread ends within a tick after the last clone is dropped.
 ///
 /// ```
 /// use std::time::Duration;
@@ -31,18 +30,18 @@ pub struct TickingClock {
 }
 
 impl TickingClock {
-    /// Returns a clock that starts now and moves every `tick`; so often its thread wakes up.
+    /// Returns a clock that starts now. Its thread wakes up every `tick` to update it.
     ///
     /// # Errors
     ///
-    /// What the system says if it has no thread for it; nothing is left behind.
+    /// Returns the system's error if the thread cannot be started; nothing is leaked.
     pub fn start(tick: Duration) -> io::Result<Self> {
         let nanos = Arc::new(AtomicU64::new(0));
         let (shown, origin) = (Arc::downgrade(&nanos), std::time::Instant::now());
         thread::Builder::new().name("tidecache-clock".into()).spawn(move || {
             while let Some(nanos) = shown.upgrade() {
                 let elapsed = (Instant::ORIGIN + origin.elapsed()).as_nanos();
-                // Nothing else is told by it: no order with other memory is needed.
+                // The value publishes no other data, so relaxed ordering is enough.
                 nanos.store(elapsed, Ordering::Relaxed);
                 drop(nanos);
                 thread::park_timeout(tick);

@@ -4,8 +4,8 @@ use tokio::time::Instant as TokioInstant;
 
 use crate::time::{Clock, Instant};
 
-/// A clock that shows tokio's time: tests pause and move it, also for a cache and its
-/// [`sweep`](super::sweep). Starts when it is made.
+/// A clock that follows tokio's time, so that tests can pause and advance it for a cache and its
+/// [`sweep`](super::sweep). It counts from its creation.
 ///
 /// ```
 /// use std::sync::{Arc, Mutex};

@@ -1,4 +1,4 @@
-//! Linux and Android: the clock since boot, exact, and as the kernel noted it at its last tick.
+//! Linux and Android: the monotonic clock, and its coarse variant that is updated every tick.
 
 use core::time::Duration;
 
@@ -24,7 +24,7 @@ impl Reading {
         Self::of(ClockId::MonotonicCoarse)
     }
 
-    /// Returns the time since `origin`, zero if it is not after that.
+    /// Returns the time since `origin`, or zero if `origin` is later.
     #[inline]
     pub(super) fn since(self, origin: Self) -> Instant {
         Instant::from_nanos(self.0.saturating_sub(origin.0))

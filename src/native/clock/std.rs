@@ -1,4 +1,4 @@
-//! Systems without a cheaper clock than the one of the standard library.
+//! Other systems: the standard library's clock, with no cheaper coarse reading.
 
 use core::time::Duration;
 
@@ -6,7 +6,7 @@ use crate::time::Instant;
 
 pub(super) const LAG: Duration = Duration::ZERO;
 
-/// A moment of the standard library.
+/// A reading of the standard library's clock.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Reading(std::time::Instant);
 
@@ -21,7 +21,7 @@ impl Reading {
         Self::exact()
     }
 
-    /// Returns the time since `origin`, zero if it is not after that.
+    /// Returns the time since `origin`, or zero if `origin` is later.
     #[inline]
     pub(super) fn since(self, origin: Self) -> Instant {
         Instant::ORIGIN + self.0.saturating_duration_since(origin.0)

@@ -27,7 +27,7 @@ impl Reading {
         Self::exact()
     }
 
-    /// Returns the time since `origin`, zero if it is not after that.
+    /// Returns the time since `origin`, or zero if `origin` is later.
     pub(super) fn since(self, origin: Self) -> Instant {
         Instant::from_nanos(((self.0 - origin.0) * 1e6) as u64)
     }
