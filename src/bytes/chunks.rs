@@ -18,9 +18,9 @@ pub const PIECE_HEADER: usize = 8;
 const PAYLOAD_MAX: usize = PIECE_MAX - PIECE_HEADER;
 /// The number of bits for each length in a header.
 const LENGTH_BITS: u32 = 13;
-/// The place of a slot without a pair.
+/// Marks a slot without a pair.
 const NO_PAIR: u32 = u32::MAX;
-/// A bit of a slot's place: the other bits are the index of a split pair.
+/// Set in a slot's place if its pair is split; the other bits are then an index into `splits`.
 const SPLIT: u32 = 1 << 31;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -96,9 +96,9 @@ impl Chunks {
         self.places.get(slot as usize).is_some_and(|&place| place != NO_PAIR)
     }
 
-    /// Stores a pair of this shape in `slot` and writes its key, but not its value. Memory was
-    /// reserved, except for the list of a split pair's pieces: if there is none for it, returns
-    /// false and changes nothing.
+    /// Stores a pair of this shape in `slot` and writes its key, but not its value. The chunks must
+    /// have been reserved. A split pair also allocates the list of its pieces; if that fails,
+    /// returns false and changes nothing.
     pub(super) fn store_key(&mut self, slot: u32, hash: u64, key: &[u8], shape: Shape) -> bool {
         let payload = shape.payload();
         let mut pieces = Vec::new();
@@ -226,7 +226,7 @@ impl Chunks {
         (Place(pieces[number]), PIECE_HEADER + at - before, PIECE_HEADER + end)
     }
 
-    /// Returns the hash of the key in `slot` with the hash key `key`.
+    /// Returns the hash of the key stored in `slot`; `key` is the hash function's secret.
     pub(super) fn hash_of(&self, slot: u32, key: HashKey) -> u64 {
         let place = self.places[slot as usize];
         if place & SPLIT != 0 {
@@ -257,7 +257,7 @@ impl Chunks {
         self.pages.bytes() + self.places.capacity() * size_of::<u32>() + self.splits.bytes()
     }
 
-    /// Returns the number of slots, with those without a pair.
+    /// Returns the number of slots, including those without a pair.
     pub(super) fn extent(&self) -> u32 {
         self.places.len() as u32
     }

@@ -1,8 +1,8 @@
 //! The sizes of chunks.
 //!
-//! Each size is a fraction of a page, rounded down to eight bytes, so a page wastes less than eight
-//! bytes a chunk. Neighbouring sizes differ by at most a sixteenth and eight bytes, and above a
-//! sixteenth of a page by at most an eighth. So a piece of n bytes wastes at most n / 8 + 8.
+//! Each size is a fraction of a page, rounded down to a multiple of 8, so a page wastes less than 8
+//! bytes per chunk. Adjacent sizes differ by at most 1/16 plus 8 bytes, or by 1/8 for chunks larger
+//! than 1/16 of a page. So a piece of n bytes wastes at most n / 8 + 8.
 
 /// The size of a page in bytes. Two of them, with the overhead of the allocator, fit 64 KiB, the
 /// unit in which WebAssembly memory grows.

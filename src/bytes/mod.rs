@@ -1,9 +1,9 @@
 //! Keys and values as bytes, outside the garbage-collected heap.
 //!
-//! Each pair is in a *chunk*. Chunks of one size, a *class*, fill *pages* without gaps: when a
-//! chunk is freed, the last one of its class moves to its place. So each class has at most one page
-//! that is not full, and an empty page can be used for any class. The overhead is therefore bounded
-//! at any time.
+//! Each pair is stored in a *chunk*, or in several if it is large. Chunks of one size, a *class*,
+//! fill *pages* without gaps: when a chunk is freed, the last one of its class moves to its place.
+//! So each class has at most one page that is not full, and an empty page can be reused for any
+//! class, which bounds the overhead at all times.
 //!
 //! This module knows no deadlines and no policies. A pair is found by the slot that the owner gave
 //! it, or by its key.

@@ -147,7 +147,7 @@ impl Pages {
             + size_of_val(&*self.classes)
     }
 
-    /// Returns the number of pages in use and that of free pages.
+    /// Returns the numbers of used and free pages.
     pub(super) fn counts(&self) -> (usize, usize) {
         (self.all.len() - self.free.len(), self.free.len())
     }

@@ -26,8 +26,8 @@ pub struct BytePairs {
 }
 
 impl BytePairs {
-    /// Returns an empty collection. The hash key `key` must be secret from whoever chooses the
-    /// keys.
+    /// Returns an empty collection. `key` seeds the hash, and must be kept secret from anyone who
+    /// can choose the keys.
     pub fn new(key: HashKey) -> Self {
         Self { chunks: Chunks::new(), index: HashTable::new(), key, weight: 0 }
     }
@@ -191,7 +191,7 @@ impl BytePairs {
         self.chunks.bytes() + self.index.allocation_size()
     }
 
-    /// Returns the number of pages in use and that of free pages.
+    /// Returns the numbers of used and free pages.
     pub fn pages(&self) -> (usize, usize) {
         self.chunks.pages.counts()
     }
@@ -216,7 +216,7 @@ impl BytePairs {
         index.try_reserve(count, |&slot| chunks.hash_of(slot, *key)).map_err(|_| NoRoom)
     }
 
-    /// Checks the invariants, with the bound on the memory overhead (docs/bytes.md).
+    /// Checks the invariants, including the bound on the memory overhead (docs/bytes.md).
     ///
     /// # Panics
     ///

@@ -18,7 +18,7 @@ pub(super) struct SplitPair {
 pub(super) struct SplitPairs {
     all: Vec<SplitPair>,
     free: Vec<u32>,
-    /// The capacity of all lists of pieces.
+    /// The total capacity of the lists of pieces.
     pieces: usize,
 }
 
