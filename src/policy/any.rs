@@ -18,7 +18,7 @@ pub trait Policies: core::fmt::Debug {
     /// size of its small queue.
     fn resize(&mut self, _entries: u32) {}
 
-    /// Returns the policy if it is `adaptive`, whose hot calls are worth a way of their own.
+    /// Returns the policy if it is `adaptive`, whose hot calls have their own fast path.
     #[doc(hidden)]
     fn adaptive(&mut self) -> Option<&mut Adaptive> {
         None
@@ -58,8 +58,7 @@ pub enum AnyPolicy {
     Adaptive(Adaptive),
 }
 
-/// Any of the policies, always called through a table of its methods. The code is smaller, for
-/// modules that are downloaded.
+/// Any of the policies, called by dynamic dispatch. This gives smaller WebAssembly modules.
 #[derive(Debug)]
 pub struct SmallPolicy(AnyPolicy);
 

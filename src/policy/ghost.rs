@@ -2,18 +2,18 @@
 //!
 //! A ring buffer holds the hashes in the order of eviction, and an open-addressing table finds a
 //! hash in the ring. A ghost is removed when its key comes back, or when the table is full and it
-//! is the oldest. Removed hashes stay in the ring, which has room for half as many hashes more than
-//! the table; when the ring is full, it is compacted.
+//! is the oldest. Removed hashes stay in the ring, which holds 1.5 times the maximum number of
+//! ghosts and is compacted when it is full.
 //!
 //! Keys with the same 32-bit hash share a ghost: with a million ghosts, one in 4,000 new keys is
-//! mistaken for one that was here, and is placed better than it deserves.
+//! mistaken for a returning key and treated as one.
 //!
-//! A cell of the table holds a place in the ring, and in its other bits the low bits of the hash.
-//! They end nearly every probe of another hash without a read of the ring.
+//! A cell of the table holds an index into the ring (a *place*) and the low bits of the hash, so a
+//! probe rejects nearly all other hashes without reading the ring.
 //!
-//! Cost: amortised O(1); the ring is compacted at most once in half as many calls as there are
-//! ghosts. 12 bytes a ghost: 6 in the ring and 6 in the table, which is two thirds full; up to an
-//! eighth more if the limit has grown.
+//! Cost: amortised O(1); with n ghosts, the ring is compacted at most once in n / 2 calls. 12 bytes
+//! per ghost: 6 in the ring and 6 in the table, which is two thirds full; up to an eighth more if
+//! the limit has grown.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -24,7 +24,7 @@ pub(super) struct Ghosts {
     ring: Vec<u32>,
     /// The index of the oldest place in use.
     oldest: u32,
-    /// The number of places in use, with those of removed hashes.
+    /// The number of places in use, including those of removed hashes.
     span: u32,
     /// A hash table with linear probing: each cell has a place in the ring in its low bits and the
     /// low bits of the hash above, or is [`EMPTY`].
@@ -58,7 +58,7 @@ impl Ghosts {
             self.drop_oldest();
         }
         if most > self.room {
-            // An eighth more than needed, so that a limit that grows by ones seldom causes a copy.
+            // An eighth more than needed, so that a slowly growing limit seldom causes a copy.
             self.rebuild(if self.room == 0 { most } else { most + most / 8 });
         } else if self.span as usize == self.ring.len() {
             self.rebuild(self.room);
@@ -205,7 +205,7 @@ mod tests {
 
     use super::*;
 
-    /// Few hashes and a small room, so that all of them meet.
+    /// Few hashes and a small limit, so that collisions are frequent.
     #[test]
     fn ghosts_are_the_last_that_left_and_did_not_come_back() {
         let mut seed = 7_u64;

@@ -16,7 +16,7 @@
 //!
 //! # What they cost
 //!
-//! | policy | bytes an entry beside its record | over LRU |
+//! | policy | bytes per entry besides its record | more than LRU |
 //! |---|---|---|
 //! | LRU, FIFO | 4 | 0 |
 //! | SIEVE | 8 | 4 |
@@ -75,8 +75,8 @@ pub enum PolicyKind {
     /// than that of the entry it would displace. May refuse entries heavier than an eighth of the
     /// weight limit.
     WTinyLfu,
-    /// Measures how many hits each kind of key brings, by its uses and its age, and evicts what
-    /// brings the fewest. May refuse entries heavier than an eighth of the weight limit.
+    /// Learns how many hits keys yield by their use count and age, and evicts those that yield the
+    /// fewest. May refuse entries heavier than an eighth of the weight limit.
     Adaptive,
 }
 
@@ -119,8 +119,8 @@ impl PolicyKind {
 /// What a policy learns of a new entry before it has a slot.
 #[derive(Debug, Clone, Copy)]
 pub struct NewEntry {
-    /// The hash of its key. Use a seed of its own for each cache: whoever chooses the keys must not
-    /// be able to choose the hashes.
+    /// The hash of its key. Seed it per cache, so that an attacker who chooses the keys cannot
+    /// choose the hashes.
     pub hash: u32,
     /// The weight of the entry.
     pub weight: u64,
@@ -158,8 +158,8 @@ pub trait Policy<T: Moment> {
     /// [`Policy::on_release`] before anything else. Amortised O(1).
     fn victim(&mut self, slots: &mut Slab<T>, except: u32, stamp: u32) -> Option<u32>;
 
-    /// Stamps start again, and marks that are stamps were renumbered in the same order. The policy
-    /// forgets whatever it derived from either.
+    /// The stamps have restarted, and marks that are stamps were renumbered in the same order. The
+    /// policy must drop any state derived from either.
     fn on_renumber(&mut self) {}
 
     /// Whether marks are stamps, which the owner has to renumber. O(1).
@@ -215,15 +215,15 @@ pub trait Policy<T: Moment> {
 pub struct Candidates<'a> {
     /// The slots, the next victim last.
     pub slots: &'a [u32],
-    /// A slot with a mark above this was used, released or claimed since, and is no candidate. For
-    /// SIEVE, the owner sets such a mark to 0 and replaces the slot in the list by its complement.
+    /// A slot whose mark is above this was used, released or claimed since it was listed, and must
+    /// be skipped. For SIEVE, the owner also sets that mark to 0 and replaces `slot` with `!slot`.
     pub cut: u32,
 }
 
-/// No policy of this crate has such hits any more; the type stays for programs that name it.
+/// Unused by the policies of this crate; kept for compatibility.
 ///
-/// Hits that an owner need not report: those of an entry whose mark has all [`Settled::BITS`] and
-/// [`Settled::period`] above [`Settled::SHIFT`], as long as stamps are below [`Settled::until`].
+/// Describes hits that an owner need not report: those on an entry whose mark has all
+/// [`Settled::BITS`] and [`Settled::period`] above [`Settled::SHIFT`], before [`Settled::until`].
 #[derive(Debug, Clone, Copy)]
 pub struct Settled {
     /// The upper bits of such marks; `u32::MAX` if there are none.

@@ -29,7 +29,7 @@ use super::ghost::Ghosts;
 use super::region::{Region, Share};
 use super::{NewEntry, Policy};
 
-/// Evicts entries that were used once soon, and the others by age and use count.
+/// Evicts entries with a single use early, and the others by age and use count.
 #[derive(Debug, Clone)]
 pub struct S3Fifo {
     links: Links,

@@ -14,7 +14,7 @@ pub(super) const PROTECTED: u32 = 2;
 /// The bits of a mark that hold the region.
 pub(super) const REGION: u32 = 3;
 
-/// A new entry that is heavier than the weight limit divided by this is tested before it enters.
+/// A new entry heavier than the weight limit divided by this must pass an admission test first.
 pub(super) const TESTED_FIRST: u64 = 8;
 
 /// The most entries that are examined to decide one admission.

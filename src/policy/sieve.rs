@@ -109,7 +109,7 @@ impl<T: Moment> Policy<T> for Sieve {
     fn leave_candidates(&mut self, left: u32) {
         while self.ahead.len() > left as usize {
             let Some(passed) = self.ahead.pop() else { return };
-            // A complement was skipped. Any other slot was evicted and has a new entry now.
+            // A complemented slot was skipped. Any other was evicted and holds a new entry now.
             let (slot, is_spared) =
                 if passed > NO_SLOT / 2 { (!passed, true) } else { (passed, false) };
             self.hand = self.links.towards_front(slot);

@@ -152,7 +152,7 @@ mod tests {
         sketch
     }
 
-    /// Against exact counts that fade in the same way.
+    /// Compares the estimates with exact counts that are halved at the same times.
     #[test]
     fn a_count_is_never_too_low_and_seldom_too_high() {
         let (entries, mut seed) = (1_000, 3_u64);

@@ -88,7 +88,7 @@ impl<T: Moment> Policy<T> for WTinyLfu {
 
     fn on_claim(&mut self, slots: &mut Slab<T>, slot: u32, _: u32) {
         let region = self.segments.coming.take().map_or(WINDOW, |coming| coming.region);
-        // Clears what the mark had for the slot's last entry.
+        // Clears any bits left in the mark by the slot's previous entry.
         slots.set_mark(slot, region);
         self.segments.put(slots, slot, region);
         while self.window().exceeds(self.window_share) && self.window().entries > 1 {

@@ -1,9 +1,9 @@
-//! The marks of evicted keys: 4 bytes a ghost, 12 to 14 for each entry of the cache.
+//! *Ghosts*, the marks of evicted keys: 4 bytes each, 12 to 14 per entry of the cache.
 //!
-//! A table with four places a set. A place has 15 bits of the key's hash, the class, and 12 bits of
-//! a tick: that of the last use, later by [`TICKS_PER_USE`] for each counted use. In a full set the
+//! The table is four-way set-associative. A ghost has 15 bits of the key's hash, the class, and a
+//! 12-bit tick: that of the last use plus [`TICKS_PER_USE`] for each counted use. In a full set the
 //! ghost with the earliest tick is replaced. About one unknown key in 8,000 matches the ghost of
-//! another key. A ghost that outlasts the 12 bits looks younger than it is.
+//! another key. A ghost whose tick has wrapped around looks younger than it is.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -18,23 +18,23 @@ pub(super) struct Ghosts {
 
 const EMPTY: u32 = 0;
 const WAYS: usize = 4;
-/// The bits of a place that hold the tick.
+/// The bits of a ghost that hold the tick.
 const TICK: u32 = (1 << CLASS_SHIFT) - 1;
 const CLASS_SHIFT: u32 = 12;
-/// The shift of the bits of the hash; they are never 0.
+/// The offset of the hash bits, which are never all 0.
 const HASH_SHIFT: u32 = 17;
-/// Below so many entries the table is smaller.
+/// A cache with fewer entries than this gets fewer ghosts per entry.
 const SMALL: u32 = 1_400;
 const TICKS_PER_USE: u32 = 256;
-/// No ghost's tick is later than the present one by this.
+/// An upper bound on how far a ghost's tick can be ahead of the current one.
 const AHEAD_MAX: u32 = 8 * TICKS_PER_USE;
 
 impl Ghosts {
-    /// Makes the table fit a cache of `entries`. It forgets all ghosts if it has to change, which
-    /// it does only if it is much too small or too large.
+    /// Sizes the table for a cache of `entries`. It is only resized if it is much too small or too
+    /// large, because that drops all ghosts.
     #[inline(always)]
     pub(super) fn fit(&mut self, entries: u32) {
-        // Small caches have 3 places an entry, since the tables of ranks weigh more there.
+        // Small caches get 3 ghosts per entry, since the rank tables are a larger share there.
         let spared = entries >> if entries < SMALL { 2 } else { 3 };
         let (wanted, sets) = ((entries - spared) as usize, self.sets.len());
         if sets + sets / 2 < wanted || sets / 4 > wanted {
@@ -51,7 +51,7 @@ impl Ghosts {
     #[inline(always)]
     pub(super) fn put(&mut self, hash: u32, mark: u32, now: Tick) {
         let (bits, Some(set)) = self.set_of(hash) else { return };
-        // The age, and the number of the place in the lowest bits.
+        // The greatest age so far, with the index of its way in the lowest two bits.
         let mut oldest = 0;
         for (way, &ghost) in (0..).zip(&*set) {
             let age = (now.number() + AHEAD_MAX).wrapping_sub(ghost) & TICK;
@@ -75,22 +75,22 @@ impl Ghosts {
         None
     }
 
-    /// Returns the number of places.
+    /// Returns how many ghosts the table can hold.
     #[inline(always)]
     pub(super) const fn places(&self) -> usize {
         self.sets.len() * WAYS
     }
 
-    /// Returns the mark of the ghost in a place, if there is one.
+    /// Returns the mark of the ghost at index `place`, if there is one.
     #[inline(always)]
     pub(super) fn mark_at(&self, place: usize, now: Tick) -> Option<u32> {
         mark_of(*self.sets.as_flattened().get(place)?, now)
     }
 
-    /// Returns the bits of `hash` that a ghost has, and its set.
+    /// Returns the fingerprint of `hash` and its set.
     #[inline(always)]
     fn set_of(&mut self, hash: u32) -> (u32, Option<&mut [u32; WAYS]>) {
-        // Owners' hashes may be even in some bits only.
+        // The owner's hash may be uniform in only some of its bits.
         let spread = (hash ^ hash >> 15).wrapping_mul(0x85eb_ca6b);
         let at = (u64::from(spread) * self.sets.len() as u64) >> 32;
         let bits = (spread ^ hash >> 16) & (u32::MAX >> HASH_SHIFT);

@@ -1,8 +1,8 @@
-//! Goes round the slots, to sample the residents.
+//! A clock hand that cycles through the slots to sample the residents.
 //!
-//! In a cache that had many more entries once, most slots are free. Then the hand goes round a list
-//! of those in use, which is made anew whenever it has passed as many slots as there are, or the
-//! entries have doubled.
+//! In a cache that has shrunk, most slots are free, and the hand cycles through a list of the used
+//! ones instead. The list is rebuilt once the hand has made as many steps as there are slots, or
+//! the number of entries has doubled.
 
 use alloc::vec::Vec;
 
@@ -14,17 +14,17 @@ pub(super) struct Hand {
     at: u32,
     /// The end of this round.
     end: u32,
-    /// The slots passed since the list was last considered.
+    /// The steps since the last check whether to build a list.
     passed: u32,
-    /// The list, or nothing.
+    /// The slots in use; empty if the hand visits all slots.
     in_use: Vec<u32>,
 }
 
-/// With fewer entries than one in so many slots there is a list.
+/// A list is built if fewer than one in this many slots are in use.
 const SPARSE: u32 = 4;
 
 impl Hand {
-    /// Returns the next slot, which may be free. There has to be one. Amortised O(1).
+    /// Returns the next slot, which may be free. The slab must not be empty. Amortised O(1).
     #[inline(always)]
     pub(super) fn next<T: Moment>(&mut self, slots: &Slab<T>) -> u32 {
         if self.at == self.end {
@@ -35,7 +35,7 @@ impl Hand {
         self.in_use.get(at as usize).copied().unwrap_or(at)
     }
 
-    /// Ends this round, and has the list made anew for the next.
+    /// Ends this round, so that the next one rebuilds the list.
     pub(super) const fn start_again(&mut self) {
         (self.at, self.end, self.passed) = (0, 0, u32::MAX);
     }

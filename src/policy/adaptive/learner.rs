@@ -1,7 +1,7 @@
 //! Counts time in requests, and keeps the ranks up to date in small steps.
 //!
-//! A *step* samples some entries and ghosts for the exposure of their cells, and computes the ranks
-//! of one class. At first a step follows each request, later every 1,024th.
+//! A *step* samples some entries and ghosts to estimate the exposure of their cells, and computes
+//! the ranks of one class. At first there is a step after each request, later after every 1,024th.
 
 use crate::index::{FREE, Moment, Slab};
 
@@ -19,7 +19,7 @@ pub(super) struct Learner {
     pub(super) margin: i32,
     /// The requests until the next tick or step, whichever comes first.
     pub(super) due: u32,
-    /// The requests from then until the next tick, and until the next step.
+    /// The requests from the end of `due` until the next tick, and until the next step.
     tick_after: u32,
     step_after: u32,
     /// The requests between the last step and the next.
@@ -29,27 +29,27 @@ pub(super) struct Learner {
     steps: u32,
 }
 
-/// Ticks in as many requests as there are entries.
+/// The ticks per *turn*, which is as many requests as the cache has entries.
 const TICKS_PER_TURN: u32 = 32;
-/// The entries and places of ghosts that a step samples.
+/// About how many slots and ghosts a step samples.
 const SAMPLES: usize = 32;
-/// The most requests between steps, at first and in the end: a part of all requests so far.
+/// The interval between steps, early and late: (a fraction of all requests so far, its maximum).
 const EARLY: (f32, f32) = (1.0 / 64.0, 96.0);
 const LATE: (f32, f32) = (1.0 / 1024.0, 1024.0);
-/// Counts fade by this when their class is computed, but last at least for [`TURNS_REMEMBERED`]
-/// times as many requests as there are entries.
+/// The fraction by which counts decay each time their class is computed. It is lowered so that they
+/// last at least [`TURNS_REMEMBERED`] turns.
 const FADE: f32 = 0.05;
 const TURNS_REMEMBERED: f32 = 30.0;
-/// Beyond this, a count could become too large for 1 to be added to it.
+/// With slower decay, an `f32` count could grow so large that adding 1 has no effect.
 const FADE_MIN: f32 = 0.002;
 
-/// A newcomer has to be worth so many times as much in the end, and so much more at first, while
-/// little is known. That is halved after some requests, more in a large cache.
+/// The factor by which a newcomer's worth must exceed the candidate's. An extra margin applies
+/// while there is little data; it is halved after (a constant, plus a number per entry) requests.
 const MARGIN: f32 = 1.6;
 const MARGIN_AT_FIRST: f32 = 10.0;
 const MARGIN_HALVED_AFTER: (f32, f32) = (10_000.0, 0.3);
-/// In a tiny cache, where a wrong eviction costs few requests, it is at most the square of the
-/// entries divided by this.
+/// The extra margin is at most entries² divided by this: in a tiny cache, a wrong eviction costs
+/// few requests.
 const MARGIN_TINY: f32 = 64.0;
 
 impl Learner {
@@ -69,13 +69,13 @@ impl Learner {
         }
     }
 
-    /// Forgets all counts, and makes steps as often as at first. The ranks stay until then.
+    /// Clears all counts and resets the step interval. The ranks stay until they are recomputed.
     pub(super) fn forget(&mut self) {
         self.ranks.forget();
         (self.due, self.step_after, self.interval, self.requests) = (1, 0, 0, 0.0);
     }
 
-    /// Makes the tick or the step that is due, in a cache that is full with `entries`.
+    /// Runs the tick or step that is due. `entries` is the size of the full cache.
     pub(super) fn advance<T: Moment>(&mut self, slots: &Slab<T>, entries: u32) {
         let span = ((entries + TICKS_PER_TURN / 2) / TICKS_PER_TURN).max(1);
         if self.tick_after == 0 {
@@ -92,13 +92,12 @@ impl Learner {
         self.step_after -= self.due;
     }
 
-    /// Adds the exposure since the last step. The sample is spread evenly, from another start each
-    /// time.
+    /// Adds the exposure since the last step. The sample is evenly spaced, with a varying offset.
     fn sample<T: Moment>(&mut self, slots: &Slab<T>) {
         self.steps = self.steps.wrapping_add(1);
         let records = slots.records();
         let places = records.len() + self.ghosts.places();
-        // Odd, so that it meets each place of a set of ghosts.
+        // Odd, so that the sample covers every way of the ghosts' sets.
         let stride = (places / SAMPLES) | 1;
         let start = (u64::from(self.steps.wrapping_mul(0x9e37_79b9)) * stride as u64) >> 32;
         let (mut at, exposure) = (start as usize, self.interval as f32 * stride as f32);
@@ -114,7 +113,7 @@ impl Learner {
         }
     }
 
-    /// Computes the ranks of the next class, or at first of all, and plans the next step.
+    /// Computes the ranks of the next class (of all, the first time) and schedules the next step.
     fn learn(&mut self, entries: f32, span: f32) {
         let round = (self.interval * CLASSES as u32) as f32;
         let fade = 1.0 - less(FADE, more(FADE_MIN, round / (TURNS_REMEMBERED * entries)));
@@ -135,7 +134,7 @@ impl Learner {
     }
 }
 
-// `f32::min` and `f32::max` are functions of their own in WebAssembly, because of NaN.
+// In WebAssembly, `f32::min` and `f32::max` compile to function calls because they handle NaN.
 
 pub(super) fn less(one: f32, other: f32) -> f32 {
     if one < other { one } else { other }

@@ -1,37 +1,36 @@
-//! `adaptive`: measures what it is worth to keep each kind of key, and evicts what is worth least.
+//! `adaptive`: learns how many hits each kind of key yields, and evicts the kind with the fewest.
 //!
-//! No fixed rule is the best for every workload. This policy has none: it counts how often keys of
-//! each class and age are used again (`uses.rs`), evicted ones too (`ghosts.rs`), and derives a
-//! table of *ranks* from that (`ranks.rs`, `learner.rs`). Under a loop old keys get high ranks,
-//! under a scan new keys get low ones, and where recency counts the ranks are those of LRU. The
-//! idea is that of EVA [1] and LHD [2]; the ghosts, the ring and the margin let it learn from few
-//! requests.
+//! No fixed rule is best for every workload. This policy counts how often keys of each class and
+//! age are reused (`uses.rs`), including evicted keys (`ghosts.rs`), and derives a table of
+//! priorities, the *ranks* (`ranks.rs`, `learner.rs`). Under a loop old keys get high ranks, under
+//! a scan new keys get low ones, and where recency matters the ranks follow LRU. The idea comes
+//! from EVA [1] and LHD [2]; the ghosts, the ring and the margin let it learn from few requests.
 //!
-//! **An eviction** compares two ranks. New entries wait in a short ring (`newcomers.rs`); all
-//! others are *residents*. A hand samples those (`hand.rs`) and keeps the lowest as the
-//! *candidate*. The oldest newcomer is evicted, unless its rank exceeds the candidate's by a
-//! margin: then the candidate is, and the newcomer becomes a resident. If a newcomer would have
-//! beaten recent candidates but loses to this one, the hand searches on, since neighbouring slots
-//! are often alike.
+//! **An eviction** compares two ranks. New entries, the *newcomers*, wait in a short ring
+//! (`newcomers.rs`); all others are *residents*. A clock hand samples the residents (`hand.rs`) and
+//! keeps the lowest-ranked as the *candidate*. The oldest newcomer is evicted, unless its rank
+//! exceeds the candidate's by a margin: then the candidate is evicted and the newcomer becomes a
+//! resident. If a newcomer would have beaten recent candidates but loses to this one, the hand
+//! keeps searching, since neighbouring slots are often alike.
 //!
 //! **A hit** counts a reuse and writes the mark, unless the key was used in the same tick. Time is
 //! counted in calls, so the result is the same whether hits are reported one by one or in batches.
 //!
-//! **Weights.** While the weight limit decides, heavier entries have lower ranks. A new entry
-//! heavier than an eighth of the limit enters only if its rank is well above the candidate's, and
-//! if its key was used again once for each doubling of the entries that it displaces, up to seven.
+//! **Weights.** When weight is the binding limit, heavier entries rank lower. A new entry heavier
+//! than an eighth of the limit is admitted only if it ranks well above the candidate, and its key
+//! was reused at least log₂ n times (seven is always enough), where n is the entries it displaces.
 //!
 //! **Attacks.** Keys that are requested often and then never again lower the ranks of their class
-//! at their age, and go. Who makes a key with the hash of another gets that key's ghost, no more.
+//! and age, and are evicted. A key with a colliding hash only inherits the other key's ghost.
 //!
-//! Cost: O(1), amortised where the table of ghosts is made and where most slots are free. 14 bytes
-//! an entry for ghosts from the first eviction on, and 7 kB of tables.
+//! Cost: O(1), amortised when the ghost table is allocated or most slots are free. 14 bytes per
+//! entry for ghosts from the first eviction on, and 7 kB of tables.
 //!
 //! [1] N. Beckmann, D. Sanchez, "Maximizing Cache Performance Under Uncertainty", HPCA 2017.
 //! [2] N. Beckmann, H. Chen, A. Cidon, "LHD: Improving Cache Hit Rate by Maximizing Hit Density",
 //! NSDI 2018.
 
-// The small modules inline nothing by themselves.
+// The size-optimised WebAssembly builds inline nothing unless told to.
 #![allow(clippy::inline_always)]
 
 mod ghosts;
@@ -53,24 +52,24 @@ use super::region::Share;
 use super::segments::TESTED_FIRST;
 use super::{NewEntry, Policy};
 
-/// Evicts what has brought the fewest hits for its room lately.
+/// Evicts the kind of entry that has recently yielded the fewest hits for the space it takes.
 #[derive(Debug, Clone)]
 pub struct Adaptive {
     learner: Learner,
     newcomers: Newcomers,
     hand: Hand,
     room: Share,
-    /// The entries at the last eviction; 0 before the first.
+    /// The number of entries at the last eviction; 0 before the first.
     full_at: u32,
-    /// The entries of the full cache, as of the last tick or step.
+    /// The estimated number of entries in the full cache, as of the last tick or step.
     entries: u32,
-    /// Whether weights count.
+    /// Whether weights affect the ranks.
     is_weighed: bool,
     /// The resident with the lowest rank that the hand has seen, or [`NO_SLOT`].
     candidate: u32,
     /// Its rank when the hand last moved, or [`NO_RANK`].
     least: i32,
-    /// About the lowest rank of recent candidates. It rises unless such ranks are found again.
+    /// Roughly the lowest rank of recent candidates. It drifts up unless such ranks recur.
     floor: i32,
     evictions: u32,
     /// The class of the new entry, between `admit` and `on_claim`.
@@ -79,14 +78,14 @@ pub struct Adaptive {
 
 /// Higher than every rank.
 const NO_RANK: i32 = 1 << 16;
-/// The slots that the hand passes in search of a candidate.
+/// How many slots the hand visits in one search for a candidate.
 const SEARCH: u32 = 16;
-/// It also passes two slots every so many evictions.
+/// The hand also visits two slots once in this many evictions.
 const EVICTIONS_A_MOVE: u32 = 4;
-/// A cache with a higher entry limit has none.
+/// An entry limit of at least this means no limit.
 const NO_LIMIT: u32 = super::STAMP_LIMIT / 2;
-/// Worth is divided by this root of the weight. By the weight itself there would be the most hits,
-/// but fewer of the requested bytes would be hit.
+/// A key's worth is divided by this root of its weight. Dividing by the weight itself would
+/// maximise the hit ratio, but lower the byte hit ratio.
 const WEIGHT_ROOT: i32 = 4;
 
 impl Adaptive {
@@ -108,8 +107,8 @@ impl Adaptive {
         }
     }
 
-    /// Changes the entry limit. In a much smaller cache the old counts would outweigh the new ones
-    /// for long, and the hand would pass free slots only, so both start again.
+    /// Changes the entry limit. A much smaller limit resets the counts and the hand: the old counts
+    /// would dominate for a long time, and the hand would mostly visit free slots.
     pub(super) fn resize(&mut self, entries: u32) {
         if entries < self.entries / 4 {
             self.learner.forget();
@@ -139,11 +138,11 @@ impl Adaptive {
         }
     }
 
-    /// Estimates how many entries the full cache has, and lets the learner do what is due.
+    /// Estimates the size of the full cache, and runs the learner's tick or step.
     #[inline(never)]
     fn advance<T: Moment>(&mut self, slots: &Slab<T>) {
         if slots.len() / 2 > self.full_at {
-            // The cache was not full then, or holds lighter entries now.
+            // The cache was not full at the last eviction, or holds lighter entries now.
             self.full_at = 0;
         }
         let Share { entries: limit, weight } = self.room;
@@ -163,8 +162,8 @@ impl Adaptive {
         if self.is_weighed { rank - handicap(weight()) } else { rank }
     }
 
-    /// Moves the hand over `count` slots, and keeps the resident with the lowest rank other than
-    /// `except` as the candidate. The one before is ranked anew, since it may have been used.
+    /// Moves the hand over `count` slots, and keeps the lowest-ranked resident other than `except`
+    /// as the candidate. The previous candidate is ranked again, since it may have been used.
     #[inline(never)]
     fn search<T: Moment>(&mut self, slots: &Slab<T>, except: u32, count: u32) {
         let (mut slot, mut left) = (self.candidate, count);
@@ -183,7 +182,7 @@ impl Adaptive {
         (self.candidate, self.least) = (candidate, least);
     }
 
-    /// Returns which of the oldest newcomer, whose rank is `rank`, and the candidate is evicted.
+    /// Returns the victim: either `newcomer`, whose rank is `rank`, or the candidate.
     #[inline(never)]
     fn contest<T: Moment>(
         &mut self,
@@ -207,7 +206,7 @@ impl Adaptive {
         loser
     }
 
-    /// Remembers a key that is not held.
+    /// Records a ghost for a key that was evicted or refused.
     #[inline(always)]
     fn bury(&mut self, hash: u32, mark: u32, entries: u32) {
         self.learner.ghosts.fit(entries);
@@ -243,7 +242,7 @@ impl Adaptive {
     }
 }
 
-/// Returns by how much a weight lowers a rank.
+/// Returns the rank penalty for a weight.
 fn handicap(weight: u64) -> i32 {
     (logarithm(weight as f32) - logarithm(1.0)) / WEIGHT_ROOT
 }

@@ -7,21 +7,21 @@ use crate::index::{Moment, NO_SLOT, Slab};
 
 use super::uses::NEW;
 
-/// A ring of slots; the place of one that was removed has [`NO_SLOT`].
+/// A ring buffer of slots. A removed slot leaves [`NO_SLOT`] behind.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Newcomers {
     ring: Vec<u32>,
-    /// The oldest place, which is written next.
+    /// The oldest position, which is written next.
     at: usize,
 }
 
-/// The ring has a place for so many entries of the cache.
+/// The ring has one position for this many entries of the cache.
 const ENTRIES_A_PLACE: u32 = 200;
-/// It is searched when a newcomer is removed, so it is short.
+/// The ring is short because removing a newcomer searches it linearly.
 const PLACES_MAX: u32 = 128;
 
 impl Newcomers {
-    /// Makes the ring fit a cache of `entries`, if it is much too short or too long.
+    /// Resizes the ring for a cache of `entries`, if it is much too short or too long.
     #[inline(always)]
     pub(super) fn fit<T: Moment>(&mut self, slots: &mut Slab<T>, entries: u32) {
         let wanted = (entries / ENTRIES_A_PLACE).clamp(1, PLACES_MAX) as usize;
@@ -38,7 +38,7 @@ impl Newcomers {
         *self = Self { ring: vec![NO_SLOT; places], at: 0 };
     }
 
-    /// Adds a slot. The entry in the oldest place becomes a resident.
+    /// Adds a slot. The entry that it overwrites becomes a resident.
     #[inline(always)]
     pub(super) fn push<T: Moment>(&mut self, slots: &mut Slab<T>, slot: u32) {
         let oldest = core::mem::replace(&mut self.ring[self.at], slot);
@@ -48,8 +48,8 @@ impl Newcomers {
         }
     }
 
-    /// Takes the oldest slot other than `except` out, which still has [`NEW`]; [`NO_SLOT`] if there
-    /// is none.
+    /// Removes and returns the oldest slot other than `except`, or [`NO_SLOT`]. The slot's mark
+    /// keeps [`NEW`].
     #[inline(always)]
     pub(super) fn pop(&mut self, except: u32) -> u32 {
         let mut at = self.at;

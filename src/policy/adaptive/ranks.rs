@@ -1,10 +1,10 @@
-//! What it is worth to keep a key, learned for each class and age.
+//! The value of keeping a key, learned for each class and age.
 //!
-//! For each cell this counts the reuses, and the *exposure*: how many keys were in the cell, summed
-//! over all requests. Their quotient is the chance of a reuse with the next request. From the
-//! chances of a class follow the hits that a key brings, and the time for which it takes room, if
-//! it is kept until a later age. Its worth is the best such quotient: the Gittins index. A *rank*
-//! is the logarithm of the worth.
+//! For each cell this counts the reuses and the *exposure*: the number of keys in the cell, summed
+//! over all requests. Their ratio is the probability of a reuse per request. These probabilities
+//! give a key's expected hits and expected time in the cache, if it is kept up to some later age.
+//! Its *worth* is the best ratio of hits to time over all such ages: the Gittins index. A *rank* is
+//! the logarithm of the worth.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -26,33 +26,33 @@ struct Counts {
     exposure: f32,
 }
 
-/// What ranks depend on beside the counts.
+/// The parameters for computing ranks, besides the counts.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Scale {
-    /// The entries of the full cache.
+    /// The number of entries in the full cache.
     pub(super) entries: f32,
-    /// The requests of a tick.
+    /// The requests per tick.
     pub(super) span: f32,
-    /// What the counts are multiplied by, so that old ones count less.
+    /// The decay factor of the counts.
     pub(super) fade: f32,
 }
 
-/// What is assumed before anything is counted weighs as much as so many reuses.
+/// The weight of the prior, as a number of observed reuses.
 const PRIOR_REUSES: f32 = 2.5;
-/// The reuses that are assumed in as many requests as there are entries: of a key that was never
-/// used again,
+/// The prior reuses per *turn* (as many requests as the cache has entries) of a key that has never
+/// been reused.
 const PRIOR_NEW: f32 = 0.05;
-/// and of one that was, with more for each further use.
+/// The same for a key that was reused once; each further reuse adds `PRIOR_PER_USE`.
 const PRIOR_USED: f32 = 1.0;
 const PRIOR_PER_USE: f32 = 0.17;
-/// The latter are halved at the age of so many times as many requests as there are entries.
+/// The age, in turns, at which the prior of a reused key is halved.
 const PRIOR_HALVED_AT: f32 = 2.0;
 
-/// The rank 0 is a worth of 2⁻⁹ hits in as many requests as there are entries, or less.
+/// Rank 0 is a worth of at most 2⁻⁹ hits per turn.
 const LEAST: i32 = logarithm(1.0 / 512.0);
 
 impl Ranks {
-    /// Allocates the tables; returns false if they are there.
+    /// Allocates the tables; returns false if they already exist.
     pub(super) fn allocate(&mut self) -> bool {
         let is_new = self.ranks.is_empty();
         if is_new {
@@ -75,7 +75,7 @@ impl Ranks {
         i32::from(self.ranks[cell])
     }
 
-    /// Counts the reuse of a key that was evicted with `mark`, and returns its class.
+    /// Counts the reuse of a key that was evicted with `mark`, and returns its new class.
     #[inline(always)]
     pub(super) fn count_return(&mut self, mark: u32, now: Tick) -> u32 {
         let cell = now.cell(mark);
@@ -83,15 +83,14 @@ impl Ranks {
         u32::from(CLASS_AFTER[cell])
     }
 
-    /// Counts hits of the entries in `used` and writes their marks, except for those that were used
-    /// in this tick before.
+    /// Counts the hits in `used` and updates their marks. Skips entries already used in this tick.
     #[inline(always)]
     pub(super) fn count_hits<T: Moment>(&mut self, slots: &mut Slab<T>, used: &[u32], now: Tick) {
         let Some(counts) = self.counts.first_chunk_mut::<CELLS>() else { return };
         let records = slots.records_mut();
         for &slot in used {
             let mark = &mut records[slot as usize].mark;
-            // Without a branch, which no processor could predict.
+            // Branchless, because this branch would be unpredictable.
             let (cell, is_reuse) = (now.cell(*mark), i32::from(now.age(*mark) != 0));
             counts[cell].reuses += is_reuse as f32;
             let reused = now.mark(*mark & NEW | u32::from(CLASS_AFTER[cell]));
@@ -104,11 +103,11 @@ impl Ranks {
         self.counts[cell].exposure += exposure;
     }
 
-    /// Computes the ranks of one class, and fades its counts. About a microsecond.
+    /// Computes the ranks of one class, and decays its counts. About a microsecond.
     pub(super) fn learn(&mut self, class: usize, Scale { entries, span, fade }: Scale) {
         let uses = count(class as u32) as f32;
-        // For each bin, of a key that enters it: the chance that it leaves it unused, and the time
-        // that it stays.
+        // For a key that enters each bin: the probability that it leaves the bin unused, and the
+        // expected time it spends there.
         let mut bins = [[0.0_f32; 2]; BINS];
         for bin in (0..BINS).rev() {
             let end = f32::from(BIN_STARTS[bin + 1]) * span;
@@ -120,7 +119,7 @@ impl Ranks {
             };
             let counts = &mut self.counts[class * BINS + bin];
             let chance = (counts.reuses + PRIOR_REUSES) / (counts.exposure + PRIOR_REUSES / prior);
-            // The small terms keep all numbers away from zero, where processors are slow.
+            // The small terms avoid subnormal numbers, which are slow.
             counts.reuses = counts.reuses * fade + 1e-9;
             counts.exposure = counts.exposure * fade + 1e-9;
             let unused = 1.0 / (1.0 + chance * width);

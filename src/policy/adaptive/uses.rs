@@ -1,8 +1,8 @@
 //! What `adaptive` knows of a key: its class and the tick of its last use.
 //!
-//! A *class* is how often the key was used again (0 to 7) and how long the last gap was (0 to 3).
-//! An *age* is the ticks since the last use; ages are grouped in *bins*, three for each doubling. A
-//! *cell* is a class with a bin.
+//! A *class* is a key's reuse count (0 to 7) and the length of the gap before its last use (0 to
+//! 3). Its *age* is the ticks since the last use; ages are grouped in *bins*, three per doubling. A
+//! *cell* is a class and a bin. A *turn* is as many requests as the cache has entries: 32 ticks.
 //!
 //! | bits of a mark | |
 //! |---|---|
@@ -24,12 +24,12 @@ pub(super) const CLASS: u32 = 31;
 pub(super) const NEW: u32 = 64;
 /// The shift of the tick in a mark.
 pub(super) const TICK_SHIFT: u32 = 8;
-/// Older keys count as so old: 32 times as many requests as there are entries.
+/// Ages are capped at this, about 32 turns.
 pub(super) const AGE_MAX: u32 = 1019;
 
 /// The highest count.
 pub(super) const COUNT_MAX: u32 = 7;
-/// A gap in this bin or a later one halves the count: six times as many requests as entries.
+/// A reuse at an age in this bin or a later one (about six turns) halves the count.
 const BIN_LONG_AGO: u32 = 17;
 
 /// A tick in the bits of a mark, with all lower bits set, so that no subtraction borrows from it.
@@ -43,7 +43,7 @@ impl Tick {
         Self(self.0.wrapping_add(1 << TICK_SHIFT))
     }
 
-    /// Returns the number of the tick; it starts again after 2²⁴.
+    /// Returns the number of the tick, which wraps at 2²⁴.
     #[inline(always)]
     pub(super) const fn number(self) -> u32 {
         self.0 >> TICK_SHIFT
@@ -72,13 +72,13 @@ impl Tick {
 
 const LOW: u32 = (1 << TICK_SHIFT) - 1;
 
-/// Returns how often the key with this mark or class was used again.
+/// Returns the reuse count in a mark or class.
 #[inline(always)]
 pub(super) const fn count(mark: u32) -> u32 {
     (mark & CLASS) >> 2
 }
 
-/// Returns the bin of an age: the logarithm of its cube. The offset leaves no bin without an age.
+/// Returns the bin of an age: the logarithm of its cube. The offset keeps every bin non-empty.
 const fn bin(age: u32) -> u32 {
     (age + 4).pow(3).ilog2() - 6
 }
@@ -89,7 +89,7 @@ pub(super) static CLASS_AFTER: [u8; CELLS] = {
     while cell < CELLS {
         let (class, bin) = ((cell / BINS) as u32, (cell % BINS) as u32);
         let count = count(class) >> (bin >= BIN_LONG_AGO) as u32;
-        // The gaps end at a quarter of, once and four times as many requests as there are entries.
+        // The boundaries between gap lengths are a quarter of a turn, one turn and four turns.
         let gap = (bin >= 4) as u32 + (bin >= 10) as u32 + (bin >= 16) as u32;
         classes[cell] = ((count + (count < COUNT_MAX) as u32) << 2 | gap) as u8;
         cell += 1;

@@ -1,9 +1,9 @@
 //! Finds the slots with the oldest marks, in batches.
 //!
-//! A hit changes no order. When a victim is needed and the queue is empty, a batch of the slots
+//! A hit only writes a mark. When a victim is needed and the queue is empty, a batch of the slots
 //! with the oldest marks is sorted into it. Later operations write only marks above the newest one
 //! in the queue (`cut`). So a queued slot with a mark above the cut was used, released or claimed
-//! since, and is skipped; the next slot that was not is the oldest of all.
+//! since, and is skipped; the first slot that is not skipped is the oldest of all.
 //!
 //! Small tables are one batch. In large ones, a scan of all records (`scan.rs`) sorts the oldest
 //! slots into buckets: all slots, half of them or a quarter, by the size of the table. The next
@@ -37,7 +37,7 @@ pub(super) struct Oldest {
     cut: u32,
     /// The slots for the next batches.
     found: Buckets,
-    /// How many places of `found` were already queued.
+    /// How many items of `found` were already queued.
     places: usize,
     /// The search for the slots after those in `found`.
     scan: MarkScan,
@@ -50,8 +50,8 @@ const HALF_BELOW: u32 = 256 << 10;
 /// The table is compacted when fewer than one in this many slots are in use.
 const SPARSE: u32 = 8;
 const BATCH: usize = 1024;
-/// Records that the next scan reads for each place that is queued. The scan has to read all records
-/// twice while half of the places are queued, which may be an eighth of the records.
+/// The records that the next scan reads per queued slot. It must read all records twice while half
+/// of the slots in `found` are queued, and that half can be as little as an eighth of the records.
 const RECORDS_A_PLACE: usize = 16;
 
 impl Oldest {
@@ -169,8 +169,8 @@ impl Oldest {
         newest.is_some()
     }
 
-    /// Checks that the queue has every slot with a mark up to the cut, in order, and that the
-    /// places left have all others that the last scan has found.
+    /// Checks that the queue has every slot with a mark up to the cut, in order, and that the rest
+    /// of `found` has all other slots that the last scan covered.
     #[cfg(any(test, debug_assertions))]
     pub(super) fn validate<T: Moment>(&self, slots: &Slab<T>) {
         let held = |from: u32, until: u32| {

@@ -9,9 +9,9 @@ use alloc::vec::Vec;
 
 use crate::index::{Moment, NO_SLOT, Slab};
 
-/// There is one bucket for this many wanted slots, as a power of two.
+/// The base-2 logarithm of the number of wanted slots per bucket.
 const SLOTS_A_BUCKET_BITS: u32 = 6;
-/// The maximum number of buckets, as a power of two.
+/// The base-2 logarithm of the maximum number of buckets.
 const BUCKET_BITS_MAX: u32 = 12;
 
 /// Slots in buckets by ascending marks; within a bucket they are unsorted.
@@ -21,7 +21,7 @@ pub(super) struct Buckets {
     pub(super) slots: Vec<u32>,
     /// The lowest mark that was searched for.
     pub(super) from: u32,
-    /// All slots with marks from `from` to below this were found.
+    /// The end of the range `from..until`; every slot with a mark in that range was found.
     pub(super) until: u32,
     /// The bucket of a mark is its distance from `from`, shifted right by this.
     pub(super) shift: u32,
@@ -108,7 +108,7 @@ impl MarkScan {
         (self.found.slots.capacity() + self.buckets.capacity()) * size_of::<u32>()
     }
 
-    /// Finds how many buckets have as many slots as are wanted, and allocates their places.
+    /// Keeps as many buckets as are needed for `wanted` slots, and allocates space for their slots.
     fn cut(&mut self) {
         let (mut counted, mut ends) = (0, self.found.from);
         for count in &mut self.buckets {
