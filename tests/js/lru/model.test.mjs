@@ -9,6 +9,7 @@ import test from 'node:test';
 
 import fc from 'fast-check';
 
+import { load } from '../lib/package.mjs';
 import { amount } from '../lib/random.mjs';
 import { KEYS, Twins } from './twins.mjs';
 
@@ -195,15 +196,14 @@ test('methods call the same methods of a subclass as those of lru-cache', () => 
   assert.deepEqual(callsOf(ours), callsOf(theirs));
 });
 
-test('what lru-cache takes for no option is none', () => {
+test('what lru-cache has taken for no option up to 11.6.2 is none', async () => {
+  const { LRUCache } = await load('tidecache/lru');
   for (const none of [null, false, undefined, 0]) {
     const names = ['ttl', 'maxEntrySize', 'sizeCalculation', 'staleFetchTimeout'];
     const options = Object.fromEntries(names.map((name) => [name, none]));
-    const twins = new Twins({ max: 2, ...options });
-    twins.apply('set', 'a', 1);
-    twins.advance(1_000);
-    twins.compare();
-    assert.deepEqual([twins.ours.ttl, twins.ours.maxEntrySize], [0, 0]);
+    const cache = new LRUCache({ max: 2, ...options }).set('a', 1);
+    assert.deepEqual([cache.ttl, cache.maxEntrySize], [0, 0]);
+    assert.deepEqual([cache.get('a'), cache.getRemainingTTL('a')], [1, Infinity]);
   }
 });
 
