@@ -373,7 +373,9 @@ impl Coordinator {
         operation.current = self.exchange.current;
         if let (Some(mut outcome), Some(request)) = (outcome, operation.request) {
             if let (Outcome::Hit(hit), Some(key)) = (&mut outcome, operation.task.key()) {
-                hit.may_keep = self.exchange.keep(operation.ticket, key, hit);
+                // An answer that has waited through a stall is older than a copy may be.
+                hit.may_keep = operation.current.extensions == 0
+                    && self.exchange.keep(operation.ticket, key, hit);
                 self.exchange.output_drops();
             }
             operation.has_outcome = true;

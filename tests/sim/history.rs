@@ -178,7 +178,9 @@ impl History {
         if let Action::Touch { key, ttl }
         | Action::Fill { ticket: LoadLease { key, .. }, ttl, .. } = action
         {
-            let until_ms = EPOCH_MS + now / MS + self.plan.timeout_ms;
+            // Three stalls of two timeouts each may extend it.
+            let timeouts = if self.plan.excuses_stalls { 7 } else { 1 };
+            let until_ms = EPOCH_MS + now / MS + timeouts * self.plan.timeout_ms;
             let until_ms = until_ms + ttl.as_millis() as u64 + self.slack_ms();
             let has_steps = self.plan.faults.client_step_ppm > 0;
             let until_ms = if has_steps { u64::MAX } else { until_ms };

@@ -124,15 +124,11 @@ impl World {
         }
     }
 
-    /// Whether request `id` is a load whose timeout began again when another one had the lease.
+    /// Whether request `id` is a load whose timeout may have begun again, as a lease was denied.
     fn waited_for_load(&self, id: usize) -> bool {
-        let Action::Load { key } = &self.history.ops[id].action else { return false };
-        // Leases last two seconds by the clocks of the nodes, and the timeout runs after that.
-        let longest = (2_000 + self.plan.timeout_ms + 1_000) * MS;
-        self.history.ops.iter().any(|op| {
-            matches!(&op.outcome, Some(Outcome::Load(lease)) if lease.key == *key)
-                && op.ended.is_some_and(|ended| ended + longest >= self.now)
-        })
+        let Op { client, action, begun, .. } = &self.history.ops[id];
+        matches!(action, Action::Load { .. })
+            && self.clients[*client as usize].denied_at.is_some_and(|at| at >= *begun)
     }
 
     /// Stores what was loaded.

@@ -156,6 +156,9 @@ impl World {
         if self.is_silent(link.client, link.node) {
             self.trouble.note(link.client, link.node, self.now);
         }
+        if matches!(reply, Reply::Denied { .. }) {
+            self.clients[link.client as usize].denied_at = Some(self.now);
+        }
         self.feed_of(link.client, link.node, |node| Input::Reply { node, id, reply });
     }
 

@@ -37,6 +37,8 @@ pub(crate) struct Client {
     pub(crate) coordinator: Coordinator,
     pub(crate) wall: Wall,
     pub(crate) paused_until: u64,
+    /// When it last heard that another client has a lease.
+    pub(crate) denied_at: Option<u64>,
     pub(crate) shelf: Shelf,
     pub(crate) epoch: u64,
     /// The world's numbers of the nodes in its configuration.
@@ -254,6 +256,8 @@ impl World {
                 if until > self.now {
                     self.schedule(until - self.now, Event::Wake { client });
                 } else if self.clients[client as usize].wake_at <= self.now {
+                    // The next deadline may be this very moment again.
+                    self.clients[client as usize].wake_at = u64::MAX;
                     self.feed(client, Input::Wake);
                 }
             }
@@ -322,6 +326,7 @@ fn new_client(plan: &Plan, at: u32, dice: &mut Dice) -> Client {
         coordinator,
         wall,
         paused_until: 0,
+        denied_at: None,
         shelf: Shelf::new(plan.nodes),
         epoch: plan.epoch,
         nodes,
