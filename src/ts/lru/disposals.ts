@@ -2,6 +2,9 @@
 
 import type { DisposeReason, InsertReason, LRUOptions } from './types.js';
 
+/** How many callbacks may run inside one another. */
+const DEPTH_MAX = 64;
+
 /** A call that is due. */
 interface Call {
   readonly callback: (value: never, key: never, reason: never) => void;
@@ -46,6 +49,7 @@ export class Disposals<K, V> {
   readonly #first = new Queue();
   readonly #soon = new Queue();
   readonly #later = new Queue();
+  #depth = 0;
 
   constructor(options: Pick<LRUOptions<K, V>, 'dispose' | 'disposeAfter' | 'onInsert'>) {
     this.dispose = readFunction(options.dispose);
@@ -71,11 +75,17 @@ export class Disposals<K, V> {
     this.#first.add(abort, controller, undefined, why);
   }
 
-  /** Makes the queued calls, with `cache` as their `this`. */
+  /** Makes the queued calls with `cache` as `this`, or leaves them to the `tell` further out. */
   tell(cache: object): void {
-    let call;
-    while ((call = this.#first.take() ?? this.#soon.take() ?? this.#later.take())) {
-      call.callback.call(cache, call.value as never, call.key as never, call.reason as never);
+    while (this.#depth < DEPTH_MAX) {
+      const call = this.#first.take() ?? this.#soon.take() ?? this.#later.take();
+      if (call === undefined) return;
+      this.#depth++;
+      try {
+        call.callback.call(cache, call.value as never, call.key as never, call.reason as never);
+      } finally {
+        this.#depth--;
+      }
     }
   }
 }

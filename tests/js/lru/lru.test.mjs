@@ -64,6 +64,21 @@ test('a callback may use the cache, and one that throws leaves it whole', () => 
   assert.deepEqual([...cache.keys()], ['d', 'c']);
 });
 
+test('each of many callbacks that are due may use the cache', () => {
+  for (const name of ['dispose', 'disposeAfter']) {
+    const told = [];
+    const callback = (value, key) => {
+      told.push(value);
+      cache.delete(`part of ${key}`);
+    };
+    const values = Array.from({ length: 20_000 }, (_, at) => at);
+    const cache = new LRUCache({ max: values.length, [name]: callback });
+    values.forEach((value) => cache.set(value, value));
+    cache.clear();
+    assert.deepEqual(told, values);
+  }
+});
+
 test('an iteration keeps the order of its start, and leaves out what is removed meanwhile', () =>
   forSeeds(amount(20, 200), (random) => {
     const below = (limit) => random.below(limit);
