@@ -25,7 +25,8 @@ export class Order {
   /** The pairs at the time of {@link close}. */
   #lastPairs: readonly unknown[] | undefined;
   #end = FIELDS;
-  #changes = 0;
+  /** How many entries have gone to a new place. */
+  #moves = 0;
 
   /** `sorted` has the used slots of `pairs`, the least recently used first. */
   constructor(sorted: readonly number[], pairs: readonly unknown[]) {
@@ -60,8 +61,8 @@ export class Order {
       log[log[place + NEWER]! + OLDER] = log[place + OLDER]!;
       log[place + MOVED] = to;
       this.#places[slot] = 0;
+      if (to !== REMOVED) this.#moves++;
     }
-    this.#changes++;
   }
 
   /** Ends the updates. Open iterations then find removed entries by their keys. */
@@ -76,14 +77,16 @@ export class Order {
   walk(isNewestFirst: boolean): () => number | undefined {
     const log = this.#log;
     const end = this.#end;
-    const changes = this.#changes;
     const link = isNewestFirst ? OLDER : NEWER;
     const step = isNewestFirst ? -FIELDS : FIELDS;
+    let moves = this.#moves;
     let place = 0;
     return () => {
       do {
-        // After a change the ring has another order, but the log still has this one.
-        place = changes === this.#changes ? log[place + link]! : place + step;
+        // Old places keep their links, which pass over moved entries. If one of these may still be
+        // ahead, only the log has the order.
+        if (log[place + MOVED]! >= end) moves++;
+        place = moves === this.#moves ? log[place + link]! : place + step;
         if (place <= 0 || place >= end) {
           return undefined;
         }

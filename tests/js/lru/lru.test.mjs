@@ -109,10 +109,40 @@ test('an iteration keeps the order of its start, and leaves out what is removed 
       } else if (open.length !== 0) {
         const { iterator, due } = open.at(-1 - below(Math.min(open.length, 4)));
         while (removed.has(due[0])) due.shift();
-        assert.equal(iterator.next().value, due.shift());
+        const { value } = iterator.next();
+        assert.equal(value, due.shift());
+        if (below(2) === 0) cache.get(value);
       }
     }
   }));
+
+test('an iteration that uses or removes its entry goes on without a search', (t) => {
+  let reads = 0;
+  const counting = {
+    get(array, name) {
+      reads++;
+      return array[name];
+    },
+  };
+  const { Int32Array: Plain } = globalThis;
+  for (const name of ['get', 'delete']) {
+    const cache = new LRUCache({ max: 2_000 });
+    for (let key = 0; key < 1_000; key++) cache.set(key, key);
+    // The first iteration makes the arrays of the order.
+    t.mock.method(globalThis, 'Int32Array', function (length) {
+      return new Proxy(new Plain(length), counting);
+    });
+    cache.keys().next();
+    t.mock.restoreAll();
+    for (let round = 0; round < 300; round++) {
+      const keys = cache.set(-1, round).keys();
+      cache[name](keys.next().value);
+      reads = 0;
+      assert.equal(keys.next().value, 999);
+      assert.ok(reads > 0 && reads < 10, `${reads} reads in round ${round}`);
+    }
+  }
+});
 
 test('what lru-cache has and this class lacks is said, once', (t) => {
   const warn = t.mock.method(console, 'warn', () => {});
