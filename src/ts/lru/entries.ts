@@ -17,6 +17,7 @@ import { platformPerf } from './platform-perf.js';
 import type { DisposeReason, GetOptions, LRUOptions, LRUStatus, Perf } from './types.js';
 import type { SetOptions, SizeCalculator } from './types.js';
 
+type Getting<K, V> = GetOptions & Pick<SetOptions<K, V>, 'status'>;
 type Callbacks = 'dispose' | 'disposeAfter' | 'onInsert';
 type Functions = Callbacks | 'fetchMethod' | 'memoMethod' | 'sizeCalculation' | 'perf';
 
@@ -89,7 +90,7 @@ export class Entries<K, V> {
   }
 
   /** Returns the value of `key` and records the use, or removes it if it is stale. */
-  get(key: K, options: GetOptions<K, V> | undefined): V | undefined {
+  get(key: K, options: Getting<K, V> | undefined): V | undefined {
     const status = options?.status;
     const slot = this.slots.find(key);
     if (slot === undefined) {
@@ -108,7 +109,7 @@ export class Entries<K, V> {
   }
 
   /** Records a read of a fresh entry. */
-  use(slot: number, options: GetOptions<K, V> | undefined): void {
+  use(slot: number, options: GetOptions | undefined): void {
     this.slots.useSlot(slot);
     if (this.ages !== undefined && (options?.updateAgeOnGet ?? this.cache.updateAgeOnGet)) {
       this.ages.renew(slot);
@@ -221,7 +222,7 @@ export class Entries<K, V> {
     return (this.ages = new Ages(this.cache, this.perf, purge));
   }
 
-  #getStale(slot: number, options: GetOptions<K, V> | undefined): V | undefined {
+  #getStale(slot: number, options: Getting<K, V> | undefined): V | undefined {
     const status = options?.status;
     const value = (options?.allowStale ?? this.cache.allowStale) ? this.valueAt(slot) : undefined;
     const pending = this.pendingAt(slot);

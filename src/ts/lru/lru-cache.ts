@@ -17,6 +17,11 @@ import type { GetOptions, HasOptions, PeekOptions, SetOptions } from './types.js
 import type { LRUEntry, LRUOptions, LRUStatus, Perf } from './types.js';
 import type { Memoizer, MemoizerOptions, MemoOptions } from './types.js';
 
+// With `status`. The plain types have none, so that an interface can extend them and `SetOptions`.
+type Getting<K, V, FC = unknown> = GetOptions & Pick<SetOptions<K, V, FC>, 'status'>;
+type Having<K, V, FC = unknown> = HasOptions & Pick<SetOptions<K, V, FC>, 'status'>;
+type Peeking<K, V, FC = unknown> = PeekOptions & Pick<SetOptions<K, V, FC>, 'status'>;
+
 /**
  * A synchronous cache that evicts the least recently used entry.
  *
@@ -130,7 +135,7 @@ export class LRUCache<K, V, FC = unknown> {
   /**
    * Returns the value of `key`; `undefined` if there is none or it is stale. A use of the entry.
    */
-  get(key: K, options?: GetOptions<K, V, FC>): V | undefined {
+  get(key: K, options?: Getting<K, V, FC>): V | undefined {
     const value = this.#entries.get(key, options);
     if (options?.status) this.#report('get', key, options, value);
     return value;
@@ -144,7 +149,7 @@ export class LRUCache<K, V, FC = unknown> {
   }
 
   /** Whether `key` is held and not stale. Not a use. */
-  has(key: K, options?: HasOptions<K, V, FC>): boolean {
+  has(key: K, options?: Having<K, V, FC>): boolean {
     const entries = this.#entries;
     const slot = entries.slots.find(key);
     const hasValue = slot !== undefined && entries.valueAt(slot) !== undefined;
@@ -162,7 +167,7 @@ export class LRUCache<K, V, FC = unknown> {
   }
 
   /** Returns the value of `key`. Not a use. */
-  peek(key: K, options?: PeekOptions<K, V, FC>): V | undefined {
+  peek(key: K, options?: Peeking<K, V, FC>): V | undefined {
     const entries = this.#entries;
     const slot = entries.slots.find(key);
     const isStale =
@@ -249,7 +254,7 @@ export class LRUCache<K, V, FC = unknown> {
   /**
    * Returns the first value for which `is` returns true, the most recently used first. A use of it.
    */
-  find(is: (value: V, key: K, self: this) => boolean, options?: GetOptions<K, V>): V | undefined {
+  find(is: (value: V, key: K, self: this) => boolean, options?: Getting<K, V>): V | undefined {
     const pick = (key: K, value: V): [K] | undefined => (is(value, key, this) ? [key] : undefined);
     const [found] = this.#iterate(true, pick, true);
     return found && this.#entries.get(found[0], options);
@@ -383,8 +388,8 @@ export class LRUCache<K, V, FC = unknown> {
 // eslint-disable-next-line @typescript-eslint/no-namespace -- programs write `LRUCache.Options`
 export declare namespace LRUCache {
   export type { Disposer, DisposeReason, Inserter, InsertReason, SizeCalculator };
-  export type { GetOptions, HasOptions, PeekOptions, SetOptions, LRUEntry as Entry };
-  export type { Fetcher, FetcherFetchOptions, FetcherOptions, FetchOptions };
+  export type { Getting as GetOptions, Having as HasOptions, Peeking as PeekOptions, SetOptions };
+  export type { Fetcher, FetcherFetchOptions, FetcherOptions, FetchOptions, LRUEntry as Entry };
   export type { Memoizer, MemoizerOptions, MemoOptions, LRUOptions as OptionsBase };
   export type Count = number;
   export type Milliseconds = number;

@@ -71,7 +71,7 @@ export type Fetcher<K, V, FC = unknown> = (
 /** Third argument of `memoMethod`. */
 export interface MemoizerOptions<K, V, FC = unknown> {
   /** The options with which the value will be stored; the method may change them. */
-  options: GetOptions<K, V, FC> & SetOptions<K, V, FC>;
+  options: GetOptions & SetOptions<K, V, FC>;
   context: FC;
 }
 
@@ -83,24 +83,21 @@ export type Memoizer<K, V, FC = unknown> = (
 ) => V;
 
 /** Options of `get`. */
-export interface GetOptions<K = never, V = never, FC = unknown> {
+export interface GetOptions {
   /** Returns a stale value, once. */
   allowStale?: boolean;
   updateAgeOnGet?: boolean;
   noDeleteOnStaleGet?: boolean;
-  status?: LRUStatus<K, V, FC>;
 }
 
 /** Options of `has`. */
-export interface HasOptions<K = never, V = never, FC = unknown> {
+export interface HasOptions {
   updateAgeOnHas?: boolean;
-  status?: LRUStatus<K, V, FC>;
 }
 
 /** Options of `peek`. */
-export interface PeekOptions<K = never, V = never, FC = unknown> {
+export interface PeekOptions {
   allowStale?: boolean;
-  status?: LRUStatus<K, V, FC>;
 }
 
 /** Options of `set`. */
@@ -117,8 +114,7 @@ export interface SetOptions<K, V, FC = unknown> {
 }
 
 /** Options of a fetch, and of storing its value. */
-export interface FetcherFetchOptions<K, V, FC = unknown>
-  extends GetOptions<K, V>, SetOptions<K, V> {
+export interface FetcherFetchOptions<K, V, FC = unknown> extends GetOptions, SetOptions<K, V> {
   noDeleteOnFetchRejection?: boolean;
   allowStaleOnFetchRejection?: boolean;
   ignoreFetchAbort?: boolean;
@@ -137,7 +133,7 @@ export interface FetchOptions<K, V, FC> extends FetcherFetchOptions<K, V, FC> {
 }
 
 /** Options of `memo`. */
-export interface MemoOptions<K, V, FC = unknown> extends GetOptions<K, V>, SetOptions<K, V> {
+export interface MemoOptions<K, V, FC = unknown> extends GetOptions, SetOptions<K, V> {
   context?: FC;
   /** Computes even if a value is held. */
   forceRefresh?: boolean;

@@ -1,5 +1,6 @@
 /** `LRUCache` as users of lru-cache write it. */
 import { LRUCache, type Fetcher, type LRUEntry, type LRUOptions } from 'tidecache/lru';
+import type { GetOptions, HasOptions, PeekOptions, SetOptions } from 'tidecache/lru';
 
 interface User {
   name: string;
@@ -30,6 +31,10 @@ export const memoized: number = new LRUCache({
 loading.get(1);
 // @ts-expect-error: there is no such policy
 export const wrong = new LRUCache({ max: 1, evictionPolicy: 'mru' });
+
+// One object may have the options of several calls.
+interface Shared extends GetOptions, HasOptions, PeekOptions, SetOptions<string, User> {}
+export const reading = (shared: Shared): GetOptions & HasOptions & PeekOptions => shared;
 
 // The types of lru-cache's namespace
 type Tenant = { tenant: string };
