@@ -29,9 +29,7 @@ export function checkOptions<K, V, FC>(options: LRUOptions<K, V, FC>): void {
   if (sizeCalculation && maxSize === 0 && !maxEntrySize) {
     throw wrongType('cannot set sizeCalculation without setting maxSize or maxEntrySize');
   }
-  if (options.evictionPolicy !== undefined) {
-    readPolicy(options.evictionPolicy);
-  }
+  if (options.evictionPolicy !== undefined) readPolicy(options.evictionPolicy);
   if (max === 0 && maxSize === 0 && !options.ttlAutopurge) {
     warnOnce('an LRUCache with only a ttl grows without limit; give max, maxSize or ttlAutopurge');
   }

@@ -52,9 +52,11 @@ export class Disposals<K, V> {
   #depth = 0;
 
   constructor(options: Pick<LRUOptions<K, V>, 'dispose' | 'disposeAfter' | 'onInsert'>) {
-    this.dispose = readFunction(options.dispose);
-    this.disposeAfter = readFunction(options.disposeAfter);
-    this.onInsert = readFunction(options.onInsert);
+    // lru-cache ignores what is not a function.
+    const read = <F>(given: F): F | undefined => (typeof given === 'function' ? given : undefined);
+    this.dispose = read(options.dispose);
+    this.disposeAfter = read(options.disposeAfter);
+    this.onInsert = read(options.onInsert);
   }
 
   /** Queues the callbacks for a removed value. */
@@ -92,9 +94,4 @@ export class Disposals<K, V> {
 
 function abort(controller: AbortController, _: unknown, why: string): void {
   controller.abort(new Error(why));
-}
-
-/** Ignores a value that is not a function, as lru-cache does. */
-function readFunction<F>(given: F | undefined): F | undefined {
-  return typeof given === 'function' ? given : undefined;
 }

@@ -64,9 +64,7 @@ export class Entries<K, V> {
     if (options.dispose || options.disposeAfter || options.onInsert) {
       this.told = new Disposals(options);
     }
-    if (cache.ttl !== 0) {
-      this.#trackAges();
-    }
+    if (cache.ttl !== 0) this.#trackAges();
   }
 
   keyAt(slot: number): K {

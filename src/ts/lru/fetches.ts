@@ -83,13 +83,9 @@ class Fetch<K, V, FC> extends Pending<V> {
       controller.abort(signal?.reason);
     };
     const stopListening = signal && onAbort(signal, abort);
-    if (stopListening !== undefined) {
-      // The signal may be used for many more fetches.
-      controller.signal.addEventListener('abort', stopListening);
-    }
-    if (signal?.aborted === true) {
-      abort();
-    }
+    // The signal may be used for many more fetches.
+    if (stopListening) controller.signal.addEventListener('abort', stopListening);
+    if (signal?.aborted) abort();
     const own = { signal: controller.signal, options: this.#options, context };
     this.promise = this.#load(async () => {
       try {
@@ -151,9 +147,7 @@ class Fetch<K, V, FC> extends Pending<V> {
         unref(timer);
       }
       signal.addEventListener('abort', abort);
-      if (signal.aborted) {
-        abort();
-      }
+      if (signal.aborted) abort();
       given.then((value) => {
         clearTimeout(timer);
         if (this.#late) {
@@ -164,9 +158,7 @@ class Fetch<K, V, FC> extends Pending<V> {
       }, reject);
       given.catch(() => {
         clearTimeout(timer);
-        if (this.#late) {
-          this.#withdraw();
-        }
+        if (this.#late) this.#withdraw();
       });
     });
   }
