@@ -37,8 +37,7 @@ pub(super) const STEPS: &[Step] = &[
         from: &[RUST, &["*.rs", "tests/golden"]],
         commands: &[
             // The dependencies stay those of `cargo test`.
-            "nice cargo test --quiet --no-fail-fast \
-             --config profile.test.package.tidecache.opt-level=1 \
+            "cargo test --quiet --no-fail-fast --config profile.test.package.tidecache.opt-level=1 \
              --test sim --test cluster_model --test store_model --test bytes_model --test wire \
              --test policies_twins --test policies_adaptive --test http_oracle --test expiry \
              --test native_bytes --test panics --test cluster",
