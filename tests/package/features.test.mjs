@@ -109,7 +109,11 @@ async function silentBinaryen() {
 
 test('the oldest browsers are those that have all that the package uses', async () => {
   const language = await languageOf(inPackage('index.js'));
-  const webAssembly = await webAssemblyOf(inPackage('core.wasm'));
+  const used = [];
+  for (const name of ['core', 'bytes', 'http', 'client']) {
+    used.push(...(await webAssemblyOf(inPackage(`${name}.wasm`))));
+  }
+  const webAssembly = WEBASSEMBLY.filter((line) => used.includes(line));
   const lines = [
     ...language.map(([name, versions]) => [name, 'JavaScript', versions]),
     ...webAssembly.map(([name, versions]) => [name, 'WebAssembly', versions]),
