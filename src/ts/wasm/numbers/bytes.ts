@@ -2,7 +2,7 @@
 // Change src/index/slab.rs,
 // src/wasm/bytes.rs.
 
-/** No slot: the end of a list, or the answer that there is none. */
+/** No slot: marks the end of a list or an absent result. */
 export const NO_SLOT = 4294967295;
 
 /** Counts a use of the entry in the slot. */

@@ -4,7 +4,7 @@
 // src/store/config.rs,
 // src/wasm/local.rs.
 
-/** No slot: the end of a list, or the answer that there is none. */
+/** No slot: marks the end of a list or an absent result. */
 export const NO_SLOT = 4294967295;
 
 /**
@@ -13,10 +13,7 @@ export const NO_SLOT = 4294967295;
  */
 export const STAMP_LIMIT = 1073741824;
 
-/**
- * The most entries: half as many as there are stamps, so that giving new numbers to all of them is
- * rare enough to cost nothing.
- */
+/** Half the range of stamps, so that renumbering all entries is rare enough to be negligible. */
 export const ENTRIES_MAX = 536870912;
 
 /** The maximum number of hits in the log. */

@@ -3,7 +3,7 @@
 // src/bytes/chunks.rs,
 // src/wasm/pairs.rs.
 
-/** No slot: the end of a list, or the answer that there is none. */
+/** No slot: marks the end of a list or an absent result. */
 export const NO_SLOT = 4294967295;
 
 /** The length of a chunk's header in bytes. */
