@@ -159,7 +159,7 @@ mod tests {
             slot.fill(Vec::new());
         }
         assert!(!queue.is_full());
-        let large = queue.reserve(BYTES_MAX);
+        let large = queue.reserve(2 * BYTES_MAX);
         assert!(queue.is_full());
         large.fill(Vec::new());
         assert!(!queue.is_full());

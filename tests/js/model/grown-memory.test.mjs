@@ -27,7 +27,8 @@ class GrowingInstance extends WebAssembly.Instance {
       if (typeof call === 'function') {
         exports[name] = (...args) => {
           if (isGrowing) {
-            memory.grow(calls++ % 512 === 0 ? 1 : 0);
+            // Only a few times by a page, since the module adds an eighth to each growth.
+            memory.grow(calls++ % 512 === 0 && calls < 4_096 ? 1 : 0);
           }
           return call(...args);
         };
