@@ -9,12 +9,13 @@
 //! | `Client` of [`cluster`] | processes that share entries: on nodes, Redis or NATS |
 //!
 //! ```
-//! # futures::executor::block_on(async {
+//! # let task = std::pin::pin!(async {
 //! // Tasks: one loads a missing key, the others wait for it. Clones are handles of one cache.
 //! let pages = tidecache::future::Cache::new(10_000);
 //! let page = pages.entry("/").or_insert_with(async { "rendered" }).await.into_value();
 //! assert_eq!(pages.get("/"), Some(page));
 //! # });
+//! # assert!(task.poll(&mut std::task::Context::from_waker(std::task::Waker::noop())).is_ready());
 //! ```
 //!
 //! ```
