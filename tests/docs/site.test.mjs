@@ -108,7 +108,9 @@ for (const name of PAGES) {
 test('the playground works inside its page, has its colours, and leads back to the guides', async () => {
   const { page, wrong, close } = await visit('playground', { colorScheme: 'light' });
   const inside = page.frameLocator('iframe[title="The playground"]');
-  await inside.getByRole('link', { name: 'Eviction policies', exact: true }).click();
+  // In a narrow frame the link has one word.
+  const panels = inside.getByRole('navigation', { name: 'Panels' });
+  await panels.getByRole('link', { name: /policies/i }).click();
   await inside.locator('policies-panel h1').waitFor();
   assert.equal(await inside.locator('html.dark').count(), 0);
   await page.getByRole('switch').first().click();
