@@ -355,8 +355,8 @@ const NULL_BYTES: usize = 5;
 const SCANNED_MAX: usize = 500;
 /// The overhead of each key of a command.
 const KEY_BYTES: usize = 64;
-/// The estimate for a reply that has not arrived. So a connection may have 64 reads under way, with
-/// at most 64 MiB of replies; four times as many while its replies are short (`replies.rs`).
+/// The estimate for a reply that has not arrived. A connection may have 64 reads under way, with at
+/// most 64 MiB of replies.
 const READ_BYTES: usize = 64 << 10;
 const NO_NODE: &[u8] = b"UNSUPPORTED this is a gateway to an engine, not a node of a cluster; \
     use redisEngine({ url })";

@@ -20,8 +20,6 @@ struct ReplySlots {
     waiting: usize,
     /// The size of all waiting replies and running calls.
     bytes: usize,
-    /// How many replies in a row were at most [`SHORT_BYTES`] long.
-    short: usize,
 }
 
 /// The place of a reply.
@@ -78,11 +76,7 @@ impl ReplyQueue {
     /// Whether no further call may start.
     pub(crate) fn is_full(&self) -> bool {
         let queue = self.0.borrow();
-        // While replies are short, the estimates of running reads are far too high. They would
-        // leave a long line to the engine idle whenever a write waits for a read of its key.
-        let is_short = queue.short >= CALLS_MAX / 4;
-        let spare = if is_short { queue.waiting * 3 * SHORT_BYTES } else { 0 };
-        queue.waiting >= CALLS_MAX || queue.bytes >= BYTES_MAX + spare
+        queue.waiting >= CALLS_MAX || queue.bytes >= BYTES_MAX
     }
 }
 
@@ -91,7 +85,6 @@ impl ReplySlot {
     pub(crate) fn fill(self, answer: Vec<u8>) -> bool {
         let mut queue = self.queue.borrow_mut();
         queue.waiting -= 1;
-        queue.short = if answer.len() <= SHORT_BYTES { queue.short.saturating_add(1) } else { 0 };
         queue.bytes = queue.bytes + answer.len() - self.bytes;
         let at = self.number - queue.first;
         if let Some(slot) = queue.slots.get_mut(at as usize) {
@@ -105,7 +98,6 @@ impl ReplySlot {
 pub(crate) const CALLS_MAX: usize = 256;
 /// The bytes that may wait for a connection before reading from it stops.
 const BYTES_MAX: usize = 4 * FRAME_BYTES_MAX;
-const SHORT_BYTES: usize = 16 << 10;
 
 #[cfg(test)]
 mod tests {
@@ -132,25 +124,6 @@ mod tests {
     }
 
     #[test]
-    fn more_reads_run_at_once_while_replies_are_short() {
-        let queue = ReplyQueue::default();
-        let reads_at_once = |reply_bytes| {
-            let mut slots = Vec::new();
-            while !queue.is_full() {
-                slots.push(queue.reserve(4 * SHORT_BYTES));
-            }
-            let count = slots.len();
-            for slot in slots {
-                slot.fill(vec![0; reply_bytes]);
-                taken(&queue);
-            }
-            count
-        };
-        let counts = [100, SHORT_BYTES + 1, 100].map(reads_at_once);
-        assert_eq!(counts.map(|count| count / 64), [1, 4, 1]);
-    }
-
-    #[test]
     fn calls_and_bytes_are_limited() {
         let queue = ReplyQueue::default();
         let slots: Vec<ReplySlot> = (0..CALLS_MAX).map(|_| queue.reserve(0)).collect();
@@ -159,7 +132,7 @@ mod tests {
             slot.fill(Vec::new());
         }
         assert!(!queue.is_full());
-        let large = queue.reserve(2 * BYTES_MAX);
+        let large = queue.reserve(BYTES_MAX);
         assert!(queue.is_full());
         large.fill(Vec::new());
         assert!(!queue.is_full());
