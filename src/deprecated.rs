@@ -10,13 +10,13 @@ pub type ClusterTicket = crate::cluster::LoadLease;
 #[deprecated(note = "renamed to `cluster::Purpose`")]
 pub type Why = crate::cluster::Purpose;
 #[deprecated(note = "renamed to `near::NearCache`")]
-pub type Near<V> = crate::near::NearCache<V>;
+pub type Near<V> = crate::cluster::near::NearCache<V>;
 #[deprecated(note = "renamed to `near::NearCopy`")]
-pub type NearFound<'a, V> = crate::near::NearCopy<'a, V>;
+pub type NearFound<'a, V> = crate::cluster::near::NearCopy<'a, V>;
 #[deprecated(note = "renamed to `near::ReadStamp`")]
-pub type NearTicket = crate::near::ReadStamp;
+pub type NearTicket = crate::cluster::near::ReadStamp;
 #[deprecated(note = "renamed to `wire::ReplicaRecord`")]
-pub type Held = crate::wire::ReplicaRecord;
+pub type Held = crate::cluster::wire::ReplicaRecord;
 #[deprecated(note = "renamed to `cluster::session::CommandContext`")]
 pub type Asked<'a> = crate::cluster::session::CommandContext<'a>;
 #[deprecated(note = "renamed to `cluster::session::Intercepted`")]
@@ -49,7 +49,7 @@ pub type Named<T> = crate::index::NameMap<T>;
 pub type Record<T> = crate::index::SlotRecord<T>;
 #[deprecated(note = "renamed to `policy::NewEntry`")]
 pub type Newcomer = crate::policy::NewEntry;
-/// The room `wasm`, as it was called before.
+/// The earlier name of `wasm`.
 #[deprecated(note = "renamed to `wasm`")]
 pub mod js {
     #[allow(unused_imports, unreachable_pub, reason = "without a feature there is nothing")]

@@ -63,56 +63,47 @@
 
 extern crate alloc;
 
-// Internals are hidden, except from clippy, which would no longer ask for their documentation.
-#[cfg_attr(not(clippy), doc(hidden))]
-pub mod bytes;
-#[cfg(feature = "client")]
-mod client;
 pub mod cluster;
 mod deprecated;
-#[cfg(all(
-    any(feature = "node", feature = "redis", feature = "nats"),
-    not(all(target_arch = "wasm32", target_os = "unknown"))
-))]
-mod engine;
-#[cfg(all(feature = "std", target_has_atomic = "64"))]
-pub mod future;
+// Internals are hidden, except from clippy, which would no longer ask for their documentation.
 #[cfg_attr(not(clippy), doc(hidden))]
 pub mod http;
 #[cfg_attr(not(clippy), doc(hidden))]
 pub mod index;
-#[cfg(feature = "std")]
-#[cfg_attr(not(clippy), doc(hidden))]
-pub mod native;
-#[cfg_attr(not(clippy), doc(hidden))]
-pub mod near;
+mod local;
 #[cfg(feature = "node")]
 #[cfg_attr(not(clippy), doc(hidden))]
 pub mod node;
 #[cfg_attr(not(clippy), doc(hidden))]
 pub mod policy;
-pub mod store;
-#[cfg(all(feature = "std", target_has_atomic = "64"))]
-pub mod sync;
 #[cfg_attr(not(clippy), doc(hidden))]
 pub mod time;
 #[doc(hidden)]
 pub mod wasm;
-#[cfg_attr(not(clippy), doc(hidden))]
-pub mod wire;
+
+#[doc(hidden)]
+pub use cluster::{near, wire};
+#[doc(hidden)]
+pub use local::bytes;
+#[cfg(feature = "std")]
+#[doc(hidden)]
+pub use local::native;
+pub use local::store;
+#[cfg(all(feature = "std", target_has_atomic = "64"))]
+pub use local::{future, sync};
 
 #[allow(deprecated)]
 #[doc(hidden)]
 pub use deprecated::js;
 #[cfg(all(feature = "tokio", not(all(target_arch = "wasm32", target_os = "unknown"))))]
-pub use native::TokioClock;
+pub use local::native::TokioClock;
 #[cfg(feature = "std")]
-pub use native::{Cache, SystemClock, TickingClock, sweep};
-pub use policy::PolicyKind;
+pub use local::native::{Cache, SystemClock, TickingClock, sweep};
 #[cfg(not(feature = "std"))]
-pub use store::Cache;
+pub use local::store::Cache;
 #[doc(inline)]
-pub use store::{CacheBuilder, ConfigError, Entry, RemovalReason, Stats, TooHeavy};
+pub use local::store::{CacheBuilder, ConfigError, Entry, RemovalReason, Stats, TooHeavy};
+pub use policy::PolicyKind;
 pub use time::{Clock, Instant, ManualClock, Timer};
 
 /// The examples of the crate's README, run as tests.

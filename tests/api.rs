@@ -3,7 +3,7 @@
 //!
 //! - `tests/released/VERSION/crate-api.txt` is what a release has of the stable names
 //!   (docs/rust.md). All of it stays, and nothing writes these lists anew.
-//! - `tests/golden/api.txt` is all of today's, the rooms included. `BLESS=1 cargo test --test api`
+//! - `tests/golden/api.txt` is all of today's, internals included. `BLESS=1 cargo test --test api`
 //!   adds what is new; a line is only ever taken out by hand.
 //!
 //! The lists are read from the sources, since rustdoc tells them to machines only on nightly. What
@@ -57,7 +57,7 @@ fn what_can_be_reached_is_listed_and_leaves_the_list_by_hand_only() {
     assert!(
         gone.is_empty(),
         "Rust programs that use this no longer compile:\n{}\nKeep it. Only what no released \
-         version has, or what is in a room (docs/rust.md), may go: take its line out of {GOLDEN} \
+         version has, or what is internal (docs/rust.md), may go: take its line out of {GOLDEN} \
          by hand, and say it in CHANGELOG.md.",
         gone.join("\n")
     );

@@ -1,4 +1,5 @@
-//! The rules of the house, kept by a program: what a reviewer would otherwise have to remember.
+//! The rules of the project that a program checks: what a reviewer would otherwise have to
+//! remember.
 //!
 //! Each rule is a function from one file to its complaints, so that its own test can show it a
 //! sample that breaks it: a check that cannot fail checks nothing.
@@ -8,12 +9,14 @@
 mod circles;
 #[path = "tidy/imports.rs"]
 mod imports;
-#[path = "tidy/rooms.rs"]
-mod rooms;
+#[path = "tidy/layers.rs"]
+mod layers;
 #[path = "tidy/rules.rs"]
 mod rules;
 #[path = "tidy/source.rs"]
 mod source;
+#[path = "tidy/typescript.rs"]
+mod typescript;
 
 use std::fs;
 use std::path::Path;
@@ -24,38 +27,33 @@ use source::Source;
 /// A rule: what is wrong with this file, `line: what`.
 type Rule = fn(&Source) -> Vec<String>;
 
-/// Where the house's own code is.
+/// Where the project's own code is.
 const ROOTS: [&str; 6] = ["src", "tests", "examples", "benches", "xtask", "www"];
 
 #[test]
-fn rooms_import_rooms_of_lower_rank_only() {
-    enforce(&[rules::ranks, rooms::typescript_ranks]);
+fn modules_import_only_modules_of_lower_layers() {
+    enforce(&[layers::imports_go_down]);
 }
 
 #[test]
 fn no_files_import_one_another_in_a_circle() {
-    let complaints = rooms::circles(&read(Path::new("src/ts")));
+    let complaints = typescript::circles(&read(Path::new("src/ts")));
     assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
 }
 
 #[test]
 fn comments_name_files_that_are_there() {
-    enforce(&[rooms::named_files]);
+    enforce(&[typescript::named_files]);
 }
 
 #[test]
-fn folders_of_the_server_import_folders_of_lower_rank_only() {
-    enforce(&[rules::server_ranks]);
-}
-
-#[test]
-fn files_of_a_rust_room_do_not_import_one_another_around() {
+fn files_of_a_rust_module_do_not_import_one_another_in_a_circle() {
     let complaints = circles::circles(&read(Path::new("src")));
     assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
 }
 
 #[test]
-fn time_and_chance_come_from_outside_below_rank_six() {
+fn lower_layers_get_time_and_random_numbers_from_their_callers() {
     enforce(&[rules::purity]);
 }
 
@@ -92,11 +90,11 @@ fn manual_prints_the_smallest_page_with_a_client() {
     assert!(read("docs/rust-cluster.md").contains(&format!("```rs\n{page}```")));
 }
 
-/// Runs `rules` over every file of the house and lists all that they complain of.
+/// Runs `rules` over every file of the project and lists all that they complain of.
 fn enforce(rules: &[Rule]) {
     static SOURCES: LazyLock<Vec<Source>> =
         LazyLock::new(|| ROOTS.iter().flat_map(|root| read(Path::new(root))).collect());
-    assert!(SOURCES.len() > 20, "the house was not found");
+    assert!(SOURCES.len() > 20, "the sources were not found");
     let mut complaints = Vec::new();
     for source in SOURCES.iter() {
         let found = rules.iter().flat_map(|rule| rule(source));

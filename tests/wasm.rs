@@ -1,5 +1,5 @@
-//! The door of the local caches, called from inside WebAssembly as `src/ts/slots/slot-table.ts`
-//! calls it from outside: by its methods and by views of memory.
+//! The door of the local caches, called from inside WebAssembly as
+//! `src/ts/local/slots/slot-table.ts` calls it from outside: by its methods and by views of memory.
 //!
 //! Its modules test the other doors, the client and the cache for async code.
 //!

@@ -5,7 +5,7 @@
 import { createReadStream } from 'node:fs';
 import path from 'node:path';
 
-import { readRequests } from '../requests/read.mjs';
+import { readRequests } from '../../www/source/requests/read.mjs';
 
 /** Reads a request log, and says what it took for the key. */
 export async function readTrace(file, column) {

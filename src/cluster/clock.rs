@@ -15,9 +15,9 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use crate::cluster::wire::Version;
 use crate::index::sort_few;
 use crate::time::Instant;
-use crate::wire::Version;
 
 /// The current time by both clocks. Read them once for each event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -24,67 +24,55 @@
 // and `deadline` says when to call it again. `tests/sim` checks the guarantees against faults of
 // network and clocks; `Rule` lists the rules that they depend on.
 
+#[cfg(feature = "client")]
+mod client;
 mod clock;
-mod config;
-mod coordinator;
-mod event;
-mod exchange;
-mod health;
-mod hint;
-mod identity;
-mod lease;
-#[cfg(any(feature = "client", feature = "js-client"))]
-#[cfg_attr(
-    not(feature = "js-client"),
-    expect(dead_code, reason = "only transports of JavaScript have separate pushes")
-)]
-pub(crate) mod link;
-mod node;
-mod operation;
-mod placement;
-mod random;
-mod read;
+pub(crate) mod coordinator;
+#[cfg(all(
+    any(feature = "node", feature = "redis", feature = "nats"),
+    not(all(target_arch = "wasm32", target_os = "unknown"))
+))]
+pub(crate) mod engine;
+#[cfg_attr(not(clippy), doc(hidden))]
+pub mod near;
 mod replica;
 mod rules;
 #[cfg_attr(not(clippy), doc(hidden))]
 pub mod session;
-mod silence;
-mod stats;
-mod touch;
-mod window;
-mod write;
+#[cfg_attr(not(clippy), doc(hidden))]
+pub mod wire;
 
-#[cfg(feature = "client")]
-pub use crate::client::{
-    Client, ClientBuilder, ClientError, ClientStats, Codec, JsBytes, JsDate, JsMap, JsSet,
-    LoadError, NodeAddress, NodeFailure, NodeStatus, QuorumFailure, ValueError,
-};
 #[allow(deprecated)]
 #[doc(hidden)]
 pub use crate::deprecated::{ClusterRequest as Request, ClusterTicket as Ticket, Know, Why};
 #[doc(hidden)]
 pub use crate::index::HashKey;
+#[cfg(feature = "client")]
+pub use client::{
+    Client, ClientBuilder, ClientError, ClientStats, Codec, JsBytes, JsDate, JsMap, JsSet,
+    LoadError, NodeAddress, NodeFailure, NodeStatus, QuorumFailure, ValueError,
+};
 #[doc(hidden)]
 pub use clock::Now;
-pub use config::ReadRepair;
-#[doc(hidden)]
-pub use config::{Config, ConfigError, NODES_MAX, NodeConfig, Quorum};
 #[doc(hidden)]
 pub use coordinator::Coordinator;
+pub use coordinator::config::ReadRepair;
 #[doc(hidden)]
-pub use event::{
+pub use coordinator::config::{Config, ConfigError, NODES_MAX, NodeConfig, Quorum};
+#[doc(hidden)]
+pub use coordinator::event::{
     Action, ClientRequest, Error, Hit, Input, LoadLease, Missing, Outcome, Output, Purpose,
     QuorumError,
 };
-pub use event::{Cause, Consistency};
-pub use health::{NodeHealth, NodeState};
+pub use coordinator::event::{Cause, Consistency};
+pub use coordinator::health::{NodeHealth, NodeState};
 #[doc(hidden)]
-pub use placement::Placement;
+pub use coordinator::placement::Placement;
+#[doc(hidden)]
+pub use coordinator::stats::Stats;
 #[doc(hidden)]
 pub use replica::{
     KnownVersion, Record, Replica, ReplicaConfig, SavedKey, SavedValue, SavedVersions,
 };
 #[doc(hidden)]
 pub use rules::{Rule, Rules};
-#[doc(hidden)]
-pub use stats::Stats;

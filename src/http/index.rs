@@ -4,8 +4,8 @@
 //! Entries do not expire, since a stale response can still be revalidated.
 
 use crate::index::{Moment, NO_SLOT};
+use crate::local::store::{Capacity, Removal, Slots};
 use crate::policy::{AnyPolicy, Policies, PolicyKind, STAMP_LIMIT};
-use crate::store::{Capacity, Removal, Slots};
 
 /// Hits, misses and evictions since the start.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -7,19 +7,18 @@
 //!
 //! # Folders
 //!
-//! A folder or file imports those of lower rank only, and no file imports one that imports it;
-//! `tests/tidy.rs` fails when one does.
+//! Each imports only those that stand above it in this table; `tests/tidy.rs` checks that.
 //!
-//! | rank | folder or file | contents |
-//! |---|---|---|
-//! | 0 | `access`, `clock` | tickets and failed logins; dates |
-//! | 1 | `log` | JSON lines on standard error |
-//! | 2 | `config` | flags, environment and file, checked |
-//! | 3 | `engine`, `state_file` | gateways to Redis, Valkey and NATS; warm restarts |
-//! | 4 | `shards` | worker threads, their shards of the keys, messages between them |
-//! | 5 | `net` | sockets: listeners, RESP over TCP, `WebSockets`, TLS |
-//! | 6 | `http` | routes, the REST interfaces, metrics |
-//! | 7 | `server` | start, accept, drain |
+//! | folder or file | contents |
+//! |---|---|
+//! | `access`, `clock` | tickets and failed logins; dates |
+//! | `log` | JSON lines on standard error |
+//! | `config` | flags, environment and file, checked |
+//! | `engine`, `state_file` | gateways to Redis, Valkey and NATS; warm restarts |
+//! | `shards` | worker threads, their shards of the keys, messages between them |
+//! | `net` | sockets: listeners, RESP over TCP, `WebSockets`, TLS |
+//! | `http` | routes, the REST interfaces, metrics |
+//! | `server` | start, accept, drain |
 //!
 //! # Threads
 //!
@@ -50,7 +49,7 @@ pub(crate) mod net;
 pub(crate) mod server;
 pub(crate) mod shards;
 pub(crate) mod state_file;
-pub use crate::engine::address::Address;
+pub use crate::cluster::engine::address::Address;
 pub use config::Config;
 pub use config::error::ConfigError;
 pub use config::flags::{CliAction, HELP, parse};

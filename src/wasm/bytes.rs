@@ -5,8 +5,8 @@ use wasm_bindgen::prelude::wasm_bindgen;
 
 use crate::http::ByteIndex;
 use crate::index::NO_SLOT;
+use crate::local::store::Capacity;
 use crate::policy::{PolicyKind, SmallPolicy};
-use crate::store::Capacity;
 
 use super::Millis;
 

@@ -17,14 +17,14 @@ use core::time::Duration;
 
 use wasm_bindgen::prelude::wasm_bindgen;
 
-use crate::cluster::link::{
+use crate::cluster::coordinator::link::{
     ALONE_WITH_PUSHES, KEEP_MS, LinkReport, NodeLink, ORDERED, ReplyReader, SentMessage,
 };
+use crate::cluster::wire::{self, KnownNodes, Version};
 use crate::cluster::{
     Action, ClientRequest, Config, Consistency, Coordinator, Input, LoadLease, Now, Output, Purpose,
 };
 use crate::time::Instant;
-use crate::wire::{self, KnownNodes, Version};
 
 use super::client_config;
 use super::turn_writer::{DROP, END, NANOS_PER_MS, TurnWriter};

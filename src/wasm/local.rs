@@ -1,4 +1,4 @@
-//! The exports of the local caches: the slots of one cache, for `src/ts/slots/slot-table.ts`.
+//! The exports of the local caches: the slots of one cache, for `src/ts/local/slots/slot-table.ts`.
 //!
 //! TypeScript has the keys and values. On a hit it reads the deadline and writes the mark of a
 //! record through a view of this memory, without a call. Every other operation is one call.
@@ -11,8 +11,8 @@ use alloc::boxed::Box;
 use wasm_bindgen::prelude::wasm_bindgen;
 
 use crate::index::NO_SLOT;
+use crate::local::store::{Capacity, Slots};
 use crate::policy::{PolicyKind, SmallPolicy};
-use crate::store::{Capacity, Slots};
 
 use super::Millis;
 

@@ -10,9 +10,9 @@ use wasm_bindgen::{JsCast, JsError, JsValue};
 
 use crate::cluster::ReplicaConfig;
 use crate::cluster::session::{Agreement, Host, HostConfig, Session, SessionStatus, Trust};
+use crate::cluster::wire::Protocol;
 use crate::index::Sequence;
 use crate::policy::PolicyKind;
-use crate::wire::Protocol;
 
 use super::object;
 

@@ -1,4 +1,5 @@
-//! The exports of bytes mode: the keys and values of one cache, for `src/ts/bytes/byte-pairs.ts`.
+//! The exports of bytes mode: the keys and values of one cache, for
+//! `src/ts/local/bytes/byte-pairs.ts`.
 //!
 //! TypeScript writes keys and short values to a buffer, the *stage*, before the call that needs
 //! them. Its address is on the *board*. Values are read in place, before the next call.
@@ -8,8 +9,8 @@ use alloc::vec::Vec;
 
 use wasm_bindgen::prelude::wasm_bindgen;
 
-use crate::bytes::BytePairs;
 use crate::index::NO_SLOT;
+use crate::local::bytes::BytePairs;
 
 /// The initial size of the stage in bytes.
 const STAGE_BYTES: usize = 1 << 12;

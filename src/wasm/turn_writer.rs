@@ -4,8 +4,8 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use crate::cluster::wire::Version;
 use crate::cluster::{Error, Hit, Outcome, QuorumError};
-use crate::wire::Version;
 
 /// The bytes of a result.
 #[derive(Debug)]

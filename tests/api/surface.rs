@@ -1,13 +1,13 @@
 //! What a program outside can reach of the crate, by the paths that it writes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs;
 use std::path::Path;
 
 use super::source::{File, Item};
 
-/// The doors and the server are no interface.
-const OTHERS: [&str; 5] = ["src/wasm", "src/engine", "src/node", "src/bin", "src/ts"];
+/// The exports to JavaScript, the engines and the server are no interface.
+const OTHERS: [&str; 5] = ["src/wasm", "src/cluster/engine", "src/node", "src/bin", "src/ts"];
 
 /// An item by the module that has it and its name.
 type Place = (String, String);
@@ -36,7 +36,14 @@ impl Surface {
     /// Returns a line for each item that can be reached: its shortest path, and what it is.
     pub(crate) fn lines(&self) -> BTreeSet<String> {
         let mut paths: BTreeMap<Place, Vec<String>> = BTreeMap::new();
-        self.visit("", &mut paths);
+        let mut modules = VecDeque::from([(String::new(), "tidecache".to_string())]);
+        let mut seen = BTreeSet::new();
+        // A module is listed once, by its shortest path.
+        while let Some((module, path)) = modules.pop_front() {
+            if seen.insert(module.clone()) {
+                modules.extend(self.visit(&module, &path, &mut paths));
+            }
+        }
         for paths in paths.values_mut() {
             paths.sort_by_key(|path| (path.matches("::").count(), path.clone()));
             paths.dedup();
@@ -57,19 +64,24 @@ impl Surface {
         lines
     }
 
-    /// Notes all paths that begin with a public module.
-    fn visit(&self, module: &str, paths: &mut BTreeMap<Place, Vec<String>>) {
-        let Some(file) = self.0.get(module) else { return };
+    /// Notes the items of a module that programs reach by `path`. Returns the modules that it
+    /// declares or re-exports, with their paths.
+    fn visit(
+        &self,
+        module: &str,
+        path: &str,
+        paths: &mut BTreeMap<Place, Vec<String>>,
+    ) -> Vec<(String, String)> {
+        let Some(file) = self.0.get(module) else { return Vec::new() };
         let own = file.items.iter().filter(|item| item.is_whole).map(|item| &item.owner);
         for name in own.chain(file.uses.iter().map(|(name, _)| name)) {
             for place in self.places(module, name) {
-                let path = join(&join("tidecache", module), name);
-                paths.entry(place).or_default().push(path);
+                paths.entry(place).or_default().push(join(path, name));
             }
         }
-        for name in &file.modules {
-            self.visit(&join(module, name), paths);
-        }
+        let declared = file.modules.iter().map(|name| (name, name));
+        let all = declared.chain(file.uses.iter().map(|(name, source)| (name, source)));
+        all.map(|(name, source)| (join(module, source), join(path, name))).collect()
     }
 
     /// Returns what a name stands for in a module; several things if features choose one.

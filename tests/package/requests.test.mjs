@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { gzipSync } from 'node:zlib';
 
-import { readRequests } from '../../examples/requests/read.mjs';
+import { readRequests } from '../../www/source/requests/read.mjs';
 
 const ids = Array.from({ length: 300 }, (_, at) => (at * at) % 23);
 const keys = ids.map((id) => (id % 5 === 0 ? `/search?q=red,blue&p=${id}` : `/products/${id}`));

@@ -1,17 +1,18 @@
-//! Circles between the files of a Rust room: files that import one another around cannot be read
+//! Circles between the files of a Rust module: files that import one another around cannot be read
 //! one after the other, nor moved or tested alone. A module may know the modules in it, and they
 //! it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::imports;
+use super::layers::layer;
 use super::source::{Language, Source};
 
 /// Returns the files that are in a circle, each with the files of its circles that it imports.
 pub(crate) fn circles(sources: &[Source]) -> Vec<String> {
     let mut files = BTreeMap::new();
     for source in sources {
-        if source.room().is_some() && source.language == Language::Rust {
+        if source.path.starts_with("src/") && source.language == Language::Rust {
             files.insert(module_of(&source.path), source);
         }
     }
@@ -21,8 +22,8 @@ pub(crate) fn circles(sources: &[Source]) -> Vec<String> {
             let path = path.join("::");
             let own = enclosing(&path, |prefix| files.contains_key(prefix))?;
             let (found, _) = files.get_key_value(own)?;
-            (room(found) == room(module) && !is_within(found, module) && !is_within(module, found))
-                .then_some(found.as_str())
+            let is_apart = !is_within(found, module) && !is_within(module, found);
+            (is_apart && layer_of(found) == layer_of(module)).then_some(found.as_str())
         });
         imports.insert(module, of_file.collect());
     }
@@ -48,7 +49,7 @@ pub(crate) fn circles(sources: &[Source]) -> Vec<String> {
     imports.into_iter().map(complaint).collect()
 }
 
-/// Returns the module of a file below `src/`, such as `store::slots`.
+/// Returns the module of a file below `src/`, such as `local::store::slots`.
 fn module_of(path: &str) -> String {
     let path = path.trim_start_matches("src/").trim_end_matches(".rs").trim_end_matches("/mod");
     path.replace('/', "::")
@@ -59,8 +60,9 @@ fn is_within(module: &str, outer: &str) -> bool {
     module.strip_prefix(outer).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
 }
 
-fn room(module: &str) -> &str {
-    module.split("::").next().unwrap_or_default()
+/// Returns the entry of the table of layers that a module belongs to.
+fn layer_of(module: &str) -> Option<(&'static str, u32)> {
+    layer(&module.replace("::", "/"))
 }
 
 /// Returns the longest beginning of `path` that is a module.
@@ -77,15 +79,18 @@ fn files_that_import_one_another_around_are_caught() {
         let sources = files.iter().map(|(path, text)| Source::new(path, text).expect("Rust"));
         circles(&sources.collect::<Vec<_>>())
     };
-    let low = ("src/store/a.rs", "use crate::index::Slab;\n#[cfg(test)]\nuse super::b::B;");
-    let high = ("src/store/b.rs", "use super::{a::A, c};");
+    let low = ("src/local/store/a.rs", "use crate::index::Slab;\n#[cfg(test)]\nuse super::b::B;");
+    let high = ("src/local/store/b.rs", "use super::{a::A, c};");
     assert_eq!(complaints(&[low, high]), [""; 0]);
-    let back = ("src/store/a.rs", "fn a(b: crate::store::b::B) {}");
+    let back = ("src/local/store/a.rs", "fn a(b: crate::local::store::b::B) {}");
     assert_eq!(
         complaints(&[back, high]),
-        ["src/store/a.rs: in a circle with store::b", "src/store/b.rs: in a circle with store::a"]
+        [
+            "src/local/store/a.rs: in a circle with local::store::b",
+            "src/local/store/b.rs: in a circle with local::store::a"
+        ]
     );
-    let parent = ("src/store/mod.rs", "mod a;\npub use a::A;");
-    let child = ("src/store/a.rs", "use super::Store;");
+    let parent = ("src/local/store/mod.rs", "mod a;\npub use a::A;");
+    let child = ("src/local/store/a.rs", "use super::Store;");
     assert_eq!(complaints(&[parent, child]), [""; 0], "a module and what is in it");
 }

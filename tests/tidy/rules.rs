@@ -1,122 +1,25 @@
 //! The rules, each with a sample that breaks it.
 
-use super::imports;
+use super::layers::{PLATFORM, layer};
 use super::source::{Language, Source};
-
-/// The rooms and their ranks. From rank 6 on they are shells: only they know a platform. Programs
-/// stand on all of them.
-const RANKS: [(&str, u32); 17] = [
-    ("index", 0),
-    ("bytes", 1),
-    ("time", 1),
-    ("policy", 2),
-    ("store", 3),
-    ("http", 4),
-    ("wire", 4),
-    ("near", 4),
-    ("cluster", 5),
-    ("engine", 6),
-    ("wasm", 6),
-    ("native", 6),
-    ("node", 7),
-    ("sync", 7),
-    ("future", 8),
-    ("client", 9),
-    ("bin", 9),
-];
-
-/// The folders and files of `src/node`, and their ranks: the table at the top of its `mod.rs`.
-const SERVER_RANKS: [(&str, u32); 11] = [
-    ("access", 0),
-    ("clock", 0),
-    ("log", 1),
-    ("config", 2),
-    ("engine", 3),
-    ("state_file", 3),
-    ("shards", 4),
-    ("net", 5),
-    ("http", 6),
-    ("server", 7),
-    ("mod", 8),
-];
 
 const FILE_LINES_MAX: usize = 800;
 const FUNCTION_LINES_MAX: usize = 70;
 const COLUMNS_MAX: usize = 100;
 
-fn rank(room: &str) -> Option<u32> {
-    RANKS.iter().find(|(name, _)| *name == room).map(|(_, rank)| *rank)
-}
-
-/// Imports go down: a room that knew a higher one could not be read, tested or moved without it.
-pub(crate) fn ranks(source: &Source) -> Vec<String> {
-    let Some(room) = source.room().filter(|_| source.language == Language::Rust) else {
-        return Vec::new();
-    };
-    let Some(own) = rank(room) else { return vec![format!("1: room `{room}` has no rank")] };
-    let mut complaints = Vec::new();
-    // Programs find the client beside the types of its calls; `cluster` does not use it.
-    let is_front = |line: &str| {
-        source.path == "src/cluster/mod.rs" && line.starts_with("pub use crate::client::")
-    };
-    for (number, line) in source.numbered().filter(|(_, line)| !is_front(line)) {
-        for other in imported(line) {
-            if other != room && rank(other).is_some_and(|rank| rank >= own) {
-                complaints
-                    .push(format!("{number}: `{room}` knows `{other}`, which is not below it"));
-            }
-        }
-    }
-    complaints
-}
-
-/// The same within the server, whose folders have an order, too.
-pub(crate) fn server_ranks(source: &Source) -> Vec<String> {
-    let rank = |folder: &str| SERVER_RANKS.iter().find(|(name, _)| *name == folder);
-    let Some(path) = source.path.strip_prefix("src/node/") else { return Vec::new() };
-    let own = path.split(['/', '.']).next().unwrap_or_default();
-    let Some((_, own_rank)) = rank(own) else { return vec![format!("1: `{own}` has no rank")] };
-    let mut complaints = Vec::new();
-    for (number, path) in imports::named(source) {
-        let [node, other, ..] = &path[..] else { continue };
-        let is_above = rank(other).is_some_and(|(_, rank)| rank >= own_rank);
-        if node == "node" && other != own && is_above {
-            complaints.push(format!("{number}: `{own}` knows `{other}`, which is not below it"));
-        }
-    }
-    complaints
-}
-
-/// Returns the rooms named after `crate::`, also in braces, and after `super::super::`.
-fn imported(line: &str) -> Vec<&str> {
-    let after = ["crate::", "super::super::"].map(|path| line.split(path).skip(1));
-    after.into_iter().flatten().flat_map(rooms_at_start).collect()
-}
-
-fn rooms_at_start(path: &str) -> Vec<&str> {
-    let name = |text: &str| text.find(|char: char| !is_word(char)).unwrap_or(text.len());
-    match path.strip_prefix('{') {
-        Some(list) => {
-            let list = list.split('}').next().unwrap_or_default();
-            list.split(',').map(|item| &item.trim()[..name(item.trim())]).collect()
-        }
-        None => vec![&path[..name(path)]],
-    }
-}
-
 fn is_word(char: char) -> bool {
     char.is_alphanumeric() || char == '_'
 }
 
-/// Below the shells nobody asks the platform for time or chance, and no test anywhere sleeps.
+/// The lower layers get time and random numbers from their callers, and no Rust code sleeps.
 pub(crate) fn purity(source: &Source) -> Vec<String> {
     if source.language != Language::Rust {
         return Vec::new();
     }
-    let is_shell = source.room().and_then(rank) >= Some(6);
-    let is_ours = source.path.starts_with("src/");
+    let layer = source.path.strip_prefix("src/").and_then(layer);
+    let is_ours = layer.is_some();
     let mut banned = vec![];
-    if is_ours && !is_shell {
+    if layer.is_some_and(|(_, level)| level < PLATFORM) {
         banned.extend(["std::time", "rand::", "getrandom"]);
     }
     if is_ours || source.path.starts_with("tests/") {
@@ -237,35 +140,13 @@ mod tests {
     }
 
     #[test]
-    fn an_import_from_above_or_beside_is_caught() {
-        let store = |text| complaints(ranks, "src/store/a.rs", text);
-        assert_eq!(store("use crate::index::Slab;\nuse crate::store::Slots;"), 0);
-        assert_eq!(store("use crate::cluster::Tally;"), 1);
-        assert_eq!(store("use crate::{index::Slab, native::SystemClock};"), 1);
-        assert_eq!(store("fn a() -> super::super::wasm::Millis"), 1);
-        assert_eq!(store("// crate::wasm is a comment"), 0);
-        assert_eq!(complaints(ranks, "src/wire/a.rs", "use crate::near::Near;"), 1);
-        assert_eq!(complaints(ranks, "src/attic/a.rs", ""), 1);
-    }
-
-    #[test]
-    fn an_import_from_above_within_the_server_is_caught() {
-        let net = |text| complaints(server_ranks, "src/node/net/tcp.rs", text);
-        assert_eq!(net("use super::session::Session;\nuse crate::node::config::Config;"), 0);
-        assert_eq!(net("use crate::node::{\n    http::Body,\n    server,\n};"), 2);
-        assert_eq!(complaints(server_ranks, "src/node/log.rs", "use super::net::tcp;"), 1);
-        assert_eq!(complaints(server_ranks, "src/node/attic.rs", ""), 1);
-        assert_eq!(complaints(server_ranks, "src/wire/a.rs", "use crate::node::Config;"), 0);
-    }
-
-    #[test]
     fn a_clock_a_die_and_a_nap_are_caught() {
-        let store = |text| complaints(purity, "src/store/a.rs", text);
+        let store = |text| complaints(purity, "src/local/store/a.rs", text);
         assert_eq!(store("use std::time::Instant;"), 1);
         assert_eq!(store("let a = rand::random();"), 1);
         assert_eq!(store("std::thread::sleep(a);"), 1);
         assert_eq!(store("use core::time::Duration;"), 0);
-        assert_eq!(complaints(purity, "src/native/a.rs", "use std::time::Instant;"), 0);
+        assert_eq!(complaints(purity, "src/local/native/a.rs", "use std::time::Instant;"), 0);
         assert_eq!(complaints(purity, "tests/a.rs", "sleep(a)"), 1);
         assert_eq!(complaints(purity, "tests/a.rs", "use std::time::Duration;"), 0);
     }

@@ -40,12 +40,6 @@ impl Source {
     pub(crate) fn numbered(&self) -> impl Iterator<Item = (usize, &str)> {
         (1..).zip(self.code.iter().map(String::as_str))
     }
-
-    /// Returns the room of a file in the library, such as `store`.
-    pub(crate) fn room(&self) -> Option<&str> {
-        let (room, _) = self.path.strip_prefix("src/")?.split_once('/')?;
-        Some(room)
-    }
 }
 
 /// Blanks comments and the insides of quotes, keeping every line break.

@@ -22,7 +22,7 @@ pub(crate) const NEVER: f64 = f64::INFINITY;
 pub(crate) const EVICTED: u32 = 0;
 pub(crate) const EXPIRED: u32 = 1;
 
-/// Stamps stay below this, and a full log is drained, as in `src/ts/slots/slot-table.ts`.
+/// Stamps stay below this, and a full log is drained, as in `src/ts/local/slots/slot-table.ts`.
 const STAMP_LIMIT: u32 = 1 << 30;
 pub(crate) const HIT_LOG: u32 = 64;
 const RECORD_BYTES: u32 = 16;

@@ -207,12 +207,12 @@ fn script(project: &Project, name: &str, arguments: &[&str]) -> Result<String, F
 const NOT_IN_MODULES: &[&str] = &[
     "src/ts/",
     "src/bin/",
-    "src/engine/",
+    "src/cluster/engine/",
     "src/node/",
-    "src/native/",
-    "src/sync/",
-    "src/future/",
-    "src/client/",
+    "src/local/native/",
+    "src/local/sync/",
+    "src/local/future/",
+    "src/cluster/client/",
 ];
 
 const FINISHING_INPUTS: &[&str] = &[
@@ -249,7 +249,6 @@ const PLAYGROUND_INPUTS: &[&str] = &[
     "www/public",
     "www/source",
     "www/style",
-    "examples/requests",
     "xtask/js/www.mjs",
     "xtask/npm/package-lock.json",
 ];

@@ -34,7 +34,7 @@ const FILES: [(&str, &[(&str, Source)]); 6] = [
         &[
             ("src/index/slab.rs", Constants(&["NO_SLOT"])),
             ("src/policy/mod.rs", Constants(&["STAMP_LIMIT"])),
-            ("src/store/config.rs", Constants(&["ENTRIES_MAX"])),
+            ("src/local/store/config.rs", Constants(&["ENTRIES_MAX"])),
             ("src/wasm/local.rs", Constants(&[])),
             ("src/wasm/local.rs", Policies("KINDS", "POLICIES")),
             ("src/wasm/local.rs", Board),
@@ -44,7 +44,7 @@ const FILES: [(&str, &[(&str, Source)]); 6] = [
         "pairs",
         &[
             ("src/index/slab.rs", Constants(&["NO_SLOT"])),
-            ("src/bytes/chunks.rs", Constants(&["PIECE_HEADER"])),
+            ("src/local/bytes/chunks.rs", Constants(&["PIECE_HEADER"])),
             ("src/wasm/pairs.rs", Constants(&[])),
             ("src/wasm/pairs.rs", Board),
         ],
@@ -70,7 +70,7 @@ const FILES: [(&str, &[(&str, Source)]); 6] = [
         "client",
         &[
             ("src/wasm/turn_writer.rs", Constants(&[])),
-            ("src/cluster/link.rs", Constants(&LINK_NUMBERS)),
+            ("src/cluster/coordinator/link.rs", Constants(&LINK_NUMBERS)),
         ],
     ),
     ("policies", &[("src/policy/mod.rs", Policies("ALL", "POLICIES"))]),

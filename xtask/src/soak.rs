@@ -40,7 +40,7 @@ const SOAKS: &[Soak] = &[
         variable: "KILLS",
         times: "200",
         has_package: true,
-        files: &["tests/browser/persist.test.mjs", "tests/js/extend/persist-kills.test.mjs"],
+        files: &["tests/browser/persist.test.mjs", "tests/js/local/extend/persist-kills.test.mjs"],
     },
     // An app's deployments, in Chromium and Firefox.
     Soak {
@@ -58,7 +58,7 @@ const SOAKS: &[Soak] = &[
         times: "40",
         has_package: true,
         files: &[
-            "tests/js/extend/persist-writes.test.mjs",
+            "tests/js/local/extend/persist-writes.test.mjs",
             "tests/browser/persist-writes.test.mjs",
             "tests/released/data/writes.test.mjs",
         ],
@@ -69,7 +69,7 @@ const SOAKS: &[Soak] = &[
         variable: "LOADS",
         times: "10000000",
         has_package: true,
-        files: &["tests/js/cache/loads-memory.test.mjs"],
+        files: &["tests/js/local/cache/loads-memory.test.mjs"],
     },
     Soak {
         what: "links",

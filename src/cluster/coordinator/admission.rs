@@ -16,9 +16,9 @@
 
 use core::time::Duration;
 
-use crate::cluster::exchange::{Exchange, OperationTime};
-use crate::cluster::operation::{Event, Operation, Task};
-use crate::cluster::write::{Subject, Write};
+use crate::cluster::coordinator::exchange::{Exchange, OperationTime};
+use crate::cluster::coordinator::operation::{Event, Operation, Task};
+use crate::cluster::coordinator::write::{Subject, Write};
 use crate::index::Sequence;
 use crate::time::Instant;
 
@@ -186,7 +186,7 @@ impl Coordinator {
 /// There is an overload if this part of the queue is less than half as old as its first request.
 const YOUNGER_PART: usize = 8;
 
-pub(in crate::cluster) const WAITING_MAX: usize = 10_000;
+pub(in crate::cluster::coordinator) const WAITING_MAX: usize = 10_000;
 
 /// No request is queued while the values in the queue have at least this many bytes.
 const WAITING_BYTES_MAX: usize = 64 << 20;

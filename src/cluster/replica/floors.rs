@@ -11,9 +11,9 @@
 use alloc::vec;
 use alloc::vec::Vec;
 
+use crate::cluster::wire::Version;
 use crate::index::NameMap;
 use crate::index::{HashKey, hash};
-use crate::wire::Version;
 
 /// The floors of one node: 16 bytes each, one for four entries.
 #[derive(Debug)]

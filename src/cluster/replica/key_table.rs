@@ -19,11 +19,11 @@ use hashbrown::HashTable;
 
 use super::{RecordWrite, ReplicaConfig};
 use crate::cluster::rules::{Rule, Rules};
+use crate::cluster::wire::Version;
 use crate::index::{HashKey, NO_SLOT, Sequence, hash};
+use crate::local::store::{Capacity, RemovalReason, Slots};
 use crate::policy::STAMP_LIMIT;
-use crate::store::{Capacity, RemovalReason, Slots};
 use crate::time::Instant;
-use crate::wire::Version;
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct KeyState<'a> {

@@ -7,7 +7,7 @@
 use super::Replica;
 use super::floors::NAMESPACES_MAX;
 use super::key_table::{ENTRY_BYTES, Usage};
-use crate::wire::Version;
+use crate::cluster::wire::Version;
 
 /// The progress of the sweep.
 #[derive(Debug, Default)]

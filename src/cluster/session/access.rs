@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 use core::{fmt, hint};
 
 use super::scope::Scope;
-use crate::wire::{Login, NO_AUTH, WRONG_PASS};
+use crate::cluster::wire::{Login, NO_AUTH, WRONG_PASS};
 
 /// The authentication of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

@@ -10,8 +10,8 @@
 
 use alloc::vec::Vec;
 
+use crate::cluster::wire::KnownNodes;
 use crate::index::sort_few;
-use crate::wire::KnownNodes;
 
 /// The list of nodes that all clients of a node must have.
 #[derive(Debug, Default)]

@@ -14,8 +14,8 @@ use super::host::Host;
 #[cfg(feature = "node")]
 use super::scan;
 use crate::cluster::replica::Record;
-use crate::wire::limits::VALUES_BYTES_MAX;
-use crate::wire::{Command, CommandError, Condition, Encoder, Reply, Request, Words};
+use crate::cluster::wire::limits::VALUES_BYTES_MAX;
+use crate::cluster::wire::{Command, CommandError, Condition, Encoder, Reply, Request, Words};
 
 #[deny(clippy::wildcard_enum_match_arm)]
 pub(super) fn run(
@@ -278,7 +278,7 @@ impl Prefetcher {
             self.0 -= 1;
         } else if input.first() == Some(&b'*') {
             let mut keys = [&[][..]; GROUP];
-            let count = crate::wire::keys_ahead(input, &mut keys);
+            let count = crate::cluster::wire::keys_ahead(input, &mut keys);
             let own = host.own_first(&mut keys[..count]);
             // There is no overlap with a single key.
             if own > 1 {

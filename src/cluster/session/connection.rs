@@ -9,8 +9,8 @@ use super::host::Host;
 use super::interceptor::{CommandContext, CommandInterceptor, Intercepted, NoInterceptor};
 use super::outbox::Outbox;
 use super::{commands, info};
-use crate::wire::limits::{ARGUMENTS_MAX, FRAME_BYTES_MAX, VALUE_BYTES_MAX};
-use crate::wire::{
+use crate::cluster::wire::limits::{ARGUMENTS_MAX, FRAME_BYTES_MAX, VALUE_BYTES_MAX};
+use crate::cluster::wire::{
     Command, CommandError, Decoded, Decoder, Encoder, Frame, Login, NO_AUTH, NO_PERM, Protocol,
     Reply, Request, WRONG_PASS,
 };

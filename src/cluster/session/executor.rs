@@ -13,7 +13,7 @@ use super::commands::Prefetcher;
 use super::host::{Host, HostTotals};
 use super::shard::{Invalidations, ShardPlacement};
 use super::{commands, info};
-use crate::wire::{Client, Command, Decoder, Encoder, Protocol, Words};
+use crate::cluster::wire::{Client, Command, Decoder, Encoder, Protocol, Words};
 
 /// Executes commands of sessions that belong to other hosts.
 #[derive(Debug)]

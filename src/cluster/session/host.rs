@@ -11,9 +11,9 @@ use super::outbox::{Invalidation, Outbox};
 use super::shard::Shard;
 use crate::cluster::clock::{HybridClock, Now};
 use crate::cluster::replica::{Record, Replica, ReplicaConfig};
+use crate::cluster::wire::{Encoder, KnownNodes, Reply, Request, Version};
 use crate::index::Sequence;
 use crate::time::Instant;
-use crate::wire::{Encoder, KnownNodes, Reply, Request, Version};
 
 /// The configuration of a host. `Debug` prints no tokens.
 #[derive(Clone)]

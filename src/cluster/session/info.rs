@@ -5,8 +5,8 @@ use alloc::string::String;
 use core::fmt::Write;
 
 use super::host::{Host, HostTotals, Peer};
-use crate::wire::limits::VALUE_BYTES_MAX;
-use crate::wire::{Client, CommandError, Encoder, Protocol, Words};
+use crate::cluster::wire::limits::VALUE_BYTES_MAX;
+use crate::cluster::wire::{Client, CommandError, Encoder, Protocol, Words};
 
 pub(super) fn hello(session: u64, out: &mut Encoder<'_>) {
     let protocol = if out.protocol() == Protocol::Resp3 { 3 } else { 2 };

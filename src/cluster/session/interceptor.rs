@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use super::host::Host;
-use crate::wire::{Command, Frame, Protocol};
+use crate::cluster::wire::{Command, Frame, Protocol};
 
 /// Answers some commands in place of the session, such as those of a gateway's engine.
 ///

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 use core::mem;
 
 use super::scope::Scope;
-use crate::wire::{Encoder, Protocol, Push, Request, Version};
+use crate::cluster::wire::{Encoder, Protocol, Push, Request, Version};
 
 /// A change that invalidates near copies.
 #[derive(Debug, Clone)]

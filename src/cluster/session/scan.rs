@@ -5,7 +5,7 @@
 
 use super::host::Host;
 use super::shard::{HOST_BITS, ShardPlacement, host_of};
-use crate::wire::{Encoder, KeyScan};
+use crate::cluster::wire::{Encoder, KeyScan};
 
 /// Returns some keys, and the next cursor; 0 at the end.
 pub(super) fn run(host: &Host, wall_ms: u64, scan: &KeyScan<'_>, out: &mut Encoder<'_>) {

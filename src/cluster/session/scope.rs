@@ -5,7 +5,7 @@
 
 use alloc::vec::Vec;
 
-use crate::wire::{Access, Target};
+use crate::cluster::wire::{Access, Target};
 
 /// The permissions of a token.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -65,7 +65,7 @@ fn prefix_of(namespace: &[u8]) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::{Command, Decoder, Request, Version};
+    use crate::cluster::wire::{Command, Decoder, Request, Version};
 
     fn allows(scope: &Scope, line: &str) -> bool {
         let mut decoder = Decoder::of_commands();

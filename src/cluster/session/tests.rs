@@ -17,9 +17,9 @@ use alloc::vec::Vec;
 use core::borrow::Borrow;
 
 use super::{Host, HostConfig, Scope, Session, SessionStatus, Token, Trust};
-use crate::cluster::ReplicaConfig;
-use crate::wire::limits::FRAME_BYTES_MAX;
-use crate::wire::{Decoder, Protocol, Push, Reply, Request, Value, Version};
+use crate::cluster::replica::ReplicaConfig;
+use crate::cluster::wire::limits::FRAME_BYTES_MAX;
+use crate::cluster::wire::{Decoder, Protocol, Push, Reply, Request, Value, Version};
 
 /// The start of the node, long enough before [`NOW`] for its floors to be below it.
 const START: u64 = 1_000_000;

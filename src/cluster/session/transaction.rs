@@ -8,8 +8,10 @@ use alloc::vec::Vec;
 use super::commands::{Entries, TTL_LONG};
 use super::host::Host;
 use super::interceptor::{CommandContext, CommandInterceptor, Intercepted};
-use crate::wire::limits::ARGUMENTS_MAX;
-use crate::wire::{Change, Command, Encoder, StoredValue, Transaction, Update, UpdateAction};
+use crate::cluster::wire::limits::ARGUMENTS_MAX;
+use crate::cluster::wire::{
+    Change, Command, Encoder, StoredValue, Transaction, Update, UpdateAction,
+};
 
 /// The transaction of a session.
 #[derive(Default)]

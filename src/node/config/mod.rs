@@ -17,8 +17,8 @@ use std::collections::BTreeMap;
 use std::env;
 use std::path::{Path, PathBuf};
 
+use crate::cluster::engine::address::{Address, NO_SENTINELS};
 use crate::cluster::session::Token;
-use crate::engine::address::{Address, NO_SENTINELS};
 use crate::node::log::Level;
 use crate::policy::PolicyKind;
 use error::ConfigError;

@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::files;
-use crate::engine::base64;
+use crate::cluster::engine::base64;
 
 /// PEM text or the file that holds it. `Debug` does not show the text.
 #[derive(Clone)]

@@ -4,8 +4,8 @@ use std::path::Path;
 
 use super::error::ConfigError;
 use super::{files, text};
+use crate::cluster::engine::clock::wall_ms;
 use crate::cluster::session::{Scope, Token};
-use crate::engine::clock::wall_ms;
 use crate::node::clock::utc_ms;
 
 /// Returns a token with all rights, and warns of what looks like a mistake. A secret in quotes,

@@ -4,14 +4,14 @@ use futures::future::join_all;
 
 use super::locks::KeyAccess;
 use super::status::EngineStatus;
-use crate::engine::clock::wall_ms;
-use crate::engine::header::{HEADER_BYTES, LONG, PLAIN_BYTES_MAX, decode, has_header};
-use crate::engine::store::{
+use crate::cluster::engine::clock::wall_ms;
+use crate::cluster::engine::header::{HEADER_BYTES, LONG, PLAIN_BYTES_MAX, decode, has_header};
+use crate::cluster::engine::store::{
     EngineError, EngineResult, EntryStore, PutOptions, StoredEntry, WriteCondition,
 };
-use crate::engine::update::decide;
-use crate::wire::limits::{FRAME_BYTES_MAX, VALUES_BYTES_MAX};
-use crate::wire::{
+use crate::cluster::engine::update::decide;
+use crate::cluster::wire::limits::{FRAME_BYTES_MAX, VALUES_BYTES_MAX};
+use crate::cluster::wire::{
     Command, Decoder, Encoder, EngineCommand, KeyScan, Protocol, Target, Update, UpdateReply, Words,
 };
 

@@ -19,12 +19,12 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 
-use crate::engine::address::Address;
-use crate::engine::any::AnyStore;
-use crate::engine::store::{EngineError, EntryStore};
-use crate::engine::window::within;
+use crate::cluster::engine::address::Address;
+use crate::cluster::engine::any::AnyStore;
+use crate::cluster::engine::store::{EngineError, EntryStore};
+use crate::cluster::engine::window::within;
+use crate::cluster::wire::{Encoder, Protocol};
 use crate::node::log::{Level, Log};
-use crate::wire::{Encoder, Protocol};
 use locks::KeyLock;
 pub(crate) use locks::KeyLocks;
 pub(crate) use replies::ReplyQueue;

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::rc::Rc;
 
-use crate::wire::limits::FRAME_BYTES_MAX;
+use crate::cluster::wire::limits::FRAME_BYTES_MAX;
 
 /// Replies that have arrived, and slots for those that have not.
 #[derive(Default)]

@@ -4,11 +4,11 @@ use std::cell::{Cell, RefCell};
 
 use tokio::sync::Notify;
 
-use crate::engine::changes::{ChangeFeed, OnChange};
-use crate::engine::clock::wall_ms;
-use crate::engine::header::VersionGenerator;
-use crate::engine::store::{EngineResult, EntryStore};
-use crate::wire::{ENGINE_PROTOCOL, Encoder};
+use crate::cluster::engine::changes::{ChangeFeed, OnChange};
+use crate::cluster::engine::clock::wall_ms;
+use crate::cluster::engine::header::VersionGenerator;
+use crate::cluster::engine::store::{EngineResult, EntryStore};
+use crate::cluster::wire::{ENGINE_PROTOCOL, Encoder};
 
 /// The status of a gateway.
 pub(crate) struct EngineStatus {

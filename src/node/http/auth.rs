@@ -3,7 +3,7 @@
 use hyper::HeaderMap;
 use hyper::header::{AUTHORIZATION, ORIGIN, SEC_WEBSOCKET_PROTOCOL};
 
-use crate::engine::base64;
+use crate::cluster::engine::base64;
 use crate::node::config::Config;
 
 /// The only subprotocol of `WebSockets`.

@@ -12,9 +12,9 @@ use super::reply::{
     upgrade_required,
 };
 use super::request::RequestContext;
+use crate::cluster::wire::Protocol;
+use crate::cluster::wire::limits::FRAME_BYTES_MAX;
 use crate::node::net::session::ClientSession;
-use crate::wire::Protocol;
-use crate::wire::limits::FRAME_BYTES_MAX;
 
 const FRAMES_TYPE: &str = "application/vnd.tidecache.resp3";
 

@@ -20,11 +20,11 @@ use super::reply::{
     HandlerResult, HttpResponse, error_response, method_not_allowed, refusal, unavailable,
 };
 use super::request::RequestContext;
-use crate::engine::clock::wall_ms;
+use crate::cluster::engine::clock::wall_ms;
+use crate::cluster::wire::limits::{FRAME_BYTES_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX};
+use crate::cluster::wire::{Decoder, Protocol, ReplicaRecord, Reply as WireReply, Request};
 use crate::node::net::session::ClientSession;
 use crate::node::shards::worker::Worker;
-use crate::wire::limits::{FRAME_BYTES_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX};
-use crate::wire::{Decoder, Protocol, ReplicaRecord, Reply as WireReply, Request};
 
 /// Handles a request for one entry. `key` is escaped as in the path.
 pub(crate) async fn answer(context: RequestContext, key: &str) -> HandlerResult {

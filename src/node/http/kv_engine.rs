@@ -10,10 +10,10 @@ use super::entry::{Found, METHODS, check_reply, deleted, max_age, reply_error, s
 use super::reply::{
     HandlerResult, HttpResponse, error_response, method_not_allowed, refusal, unavailable,
 };
-use crate::engine::header::{PLAIN_BYTES_MAX, VersionGenerator, decode};
-use crate::engine::store::WriteCondition;
+use crate::cluster::engine::header::{PLAIN_BYTES_MAX, VersionGenerator, decode};
+use crate::cluster::engine::store::WriteCondition;
+use crate::cluster::wire::{Decoder, Protocol, Value};
 use crate::node::net::session::ClientSession;
-use crate::wire::{Decoder, Protocol, Value};
 
 /// A request for an entry of an engine.
 pub(crate) struct EngineEntry {

@@ -13,8 +13,8 @@ use tokio::time::timeout;
 
 use super::auth;
 use super::reply::{self, HttpResponse, error_response};
+use crate::cluster::engine::clock::wall_ms;
 use crate::cluster::session::Trust;
-use crate::engine::clock::wall_ms;
 use crate::node::shards::worker::Worker;
 
 /// The routes that a listener offers.

@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 
 use super::reply::{HandlerResult, HttpResponse, method_not_allowed, text_response, unavailable};
 use super::request::RequestContext;
+use crate::cluster::wire::{Decoder, Protocol, Value as RespValue};
 use crate::node::net::session::ClientSession;
-use crate::wire::{Decoder, Protocol, Value as RespValue};
 
 /// Executes the commands of a request body.
 pub(crate) async fn answer(context: RequestContext, path: &str) -> HandlerResult {

@@ -11,16 +11,16 @@ use std::task::{Context, Poll};
 
 use tokio::task::spawn_local;
 
+use crate::cluster::engine::clock::wall_ms;
 use crate::cluster::session::{
     Collector, CommandContext, CommandInterceptor, Host, Intercepted, NoInterceptor,
     OpenTransaction, Session, SessionStatus, Trust,
 };
-use crate::engine::clock::wall_ms;
+use crate::cluster::wire::limits::FRAME_BYTES_MAX;
+use crate::cluster::wire::{Command, Encoder, EngineCommand, Protocol};
 use crate::node::engine::{Engine, KeyLocks, ReplyQueue, commands};
 use crate::node::shards::merge::ReplyMerger;
 use crate::node::shards::worker::{Notifier, Worker};
-use crate::wire::limits::FRAME_BYTES_MAX;
-use crate::wire::{Command, Encoder, EngineCommand, Protocol};
 
 /// The session of a TCP connection, a WebSocket or one HTTP request.
 pub(crate) struct ClientSession {

@@ -31,9 +31,9 @@ use tokio::time::{Instant, Sleep, sleep_until};
 use super::misdirected;
 use super::session::ClientSession;
 use crate::cluster::session::{SessionStatus, Trust};
+use crate::cluster::wire::Protocol;
 use crate::node::log::Level;
 use crate::node::shards::worker::Worker;
-use crate::wire::Protocol;
 
 /// The time to log in.
 pub(crate) const HANDSHAKE: Duration = Duration::from_secs(5);
@@ -283,7 +283,7 @@ mod tests {
     use tokio::task::{LocalSet, unconstrained};
 
     use super::*;
-    use crate::engine::clock::wall_ms;
+    use crate::cluster::engine::clock::wall_ms;
     use crate::node::shards::shared::SharedState;
     use crate::node::{CliAction, parse};
 

@@ -22,9 +22,9 @@ use tokio_tungstenite::tungstenite::{Error, Message};
 use super::session::ClientSession;
 use super::tcp::{HANDSHAKE, STUCK};
 use crate::cluster::session::{SessionStatus, Trust};
+use crate::cluster::wire::Protocol;
+use crate::cluster::wire::limits::FRAME_BYTES_MAX;
 use crate::node::shards::worker::Worker;
-use crate::wire::Protocol;
-use crate::wire::limits::FRAME_BYTES_MAX;
 
 type WebSocket = WebSocketStream<TokioIo<Upgraded>>;
 

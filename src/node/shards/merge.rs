@@ -7,12 +7,12 @@
 use super::peers::{ShardRequest, ShardResponse, ShardResponses, Shards, ThreadMessage};
 use super::split::{CommandSplitter, MergeRule, PendingReply, ReplySource};
 use super::worker::Worker;
+use crate::cluster::engine::clock::wall_ms;
 use crate::cluster::session::{
     Collector, HostTotals, OpenTransaction, RemoteSession, Replies, Session, SessionStatus,
 };
-use crate::engine::clock::wall_ms;
-use crate::wire::limits::{FRAME_BYTES_MAX, VALUE_BYTES_MAX, VALUES_BYTES_MAX};
-use crate::wire::{Encoder, Protocol};
+use crate::cluster::wire::limits::{FRAME_BYTES_MAX, VALUE_BYTES_MAX, VALUES_BYTES_MAX};
+use crate::cluster::wire::{Encoder, Protocol};
 
 /// The replies to one batch of commands.
 pub(crate) struct ReplyMerger {

@@ -7,12 +7,12 @@
 
 use super::peers::Shards;
 use super::worker::Worker;
+use crate::cluster::engine::clock::wall_ms;
 use crate::cluster::session::{
     CommandContext, CommandInterceptor, Host, Intercepted, RemoteSession, Replies,
 };
-use crate::engine::clock::wall_ms;
-use crate::wire::limits::FRAME_BYTES_MAX;
-use crate::wire::{Client, Command, Encoder, Frame, Protocol, Request, Target, Words};
+use crate::cluster::wire::limits::FRAME_BYTES_MAX;
+use crate::cluster::wire::{Client, Command, Encoder, Frame, Protocol, Request, Target, Words};
 
 /// The commands that were taken out of one batch.
 pub(crate) struct CommandSplitter<'a> {

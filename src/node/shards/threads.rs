@@ -13,9 +13,9 @@ use super::peers::{ShardRequest, ShardResponse, Shards, ThreadMessage};
 use super::shared::SharedState;
 use super::worker::Worker;
 use crate::cluster::Replica;
+use crate::cluster::engine::clock::wall_ms;
 use crate::cluster::session::Invalidations;
-use crate::engine::clock::wall_ms;
-use crate::wire::limits::FRAME_BYTES_MAX;
+use crate::cluster::wire::limits::FRAME_BYTES_MAX;
 
 /// All threads but the first; dropping this stops them.
 #[derive(Default)]

@@ -13,9 +13,9 @@ use tokio::time::{Instant, sleep_until};
 
 use super::peers::{ShardResponses, Shards};
 use super::shared::SharedState;
+use crate::cluster::engine::clock::wall_ms;
 use crate::cluster::session::{Host, HostConfig, Session};
 use crate::cluster::{Replica, ReplicaConfig};
-use crate::engine::clock::wall_ms;
 use crate::node::config::Config;
 use crate::node::engine::Engine;
 use crate::node::log::{Level, Log};

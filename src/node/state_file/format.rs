@@ -13,9 +13,9 @@ use std::io::{self, ErrorKind, Read, Write};
 
 use crc32fast::Hasher;
 
+use crate::cluster::wire::Version;
+use crate::cluster::wire::limits::FRAME_BYTES_MAX;
 use crate::cluster::{SavedKey, SavedValue, SavedVersions};
-use crate::wire::Version;
-use crate::wire::limits::FRAME_BYTES_MAX;
 
 /// The version of the format.
 pub(super) const VERSION: u32 = 1;

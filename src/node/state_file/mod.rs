@@ -20,8 +20,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 
+use crate::cluster::engine::clock::wall_ms;
 use crate::cluster::{Replica, ReplicaConfig, SavedVersions};
-use crate::engine::clock::wall_ms;
 use crate::node::config::Config;
 use crate::node::log::{Level, Log};
 use format::{Header, MAGIC, Reader, VERSION};

@@ -1,9 +1,9 @@
 /** `tidecache/bytes`. It contains its WebAssembly module, which is compiled at the first use. */
 
 import { text } from '../../../target/wasm/bytes/inline.js';
-import { byteModule } from '../bytes/module.js';
+import { byteModule } from '../local/bytes/module.js';
 import { readModuleText } from '../wasm/module-text.js';
 
 byteModule.moduleSource = () => readModuleText(text);
 
-export * from '../bytes/main.js';
+export * from '../local/bytes/main.js';

@@ -1,3 +1,3 @@
 /** The entry `tidecache/channel`. */
 
-export * from '../extend/channel/main.js';
+export * from '../local/extend/channel/main.js';

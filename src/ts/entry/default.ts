@@ -9,4 +9,4 @@ import { core } from '../wasm/core.js';
 
 core.moduleSource = () => readModuleText(text);
 
-export * from '../cache/main.js';
+export * from '../local/cache/main.js';

@@ -5,4 +5,4 @@ import { core } from '../wasm/core.js';
 
 core.moduleSource = () => module;
 
-export * from '../lru/main.js';
+export * from '../local/lru/main.js';

@@ -6,4 +6,4 @@ import { core } from '../wasm/core.js';
 
 core.moduleSource = () => readModuleText(text);
 
-export * from '../lru/main.js';
+export * from '../local/lru/main.js';

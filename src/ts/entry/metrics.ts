@@ -1,4 +1,4 @@
 /** The entry `tidecache/metrics`. It needs no WebAssembly module. */
 
-export { instrument, metricsText, publish } from '../extend/metrics.js';
-export type { Channels, Measured, OpenTelemetry } from '../extend/metrics.js';
+export { instrument, metricsText, publish } from '../local/extend/metrics.js';
+export type { Channels, Measured, OpenTelemetry } from '../local/extend/metrics.js';

@@ -1,3 +1,3 @@
 /** The entry `tidecache/persist`. */
 
-export * from '../extend/persist/main.js';
+export * from '../local/extend/persist/main.js';

@@ -1,4 +1,4 @@
 /** The entry `tidecache/register`, for pages. It needs no WebAssembly module. */
 
-export { register, watchUpdates } from '../register/main.js';
-export type { RegisterOptions, Registration, UpdateCallback } from '../register/main.js';
+export { register, watchUpdates } from '../http/register/main.js';
+export type { RegisterOptions, Registration, UpdateCallback } from '../http/register/main.js';

@@ -2,4 +2,4 @@
 
 import '../base/end-of-turn.js';
 
-export * from '../cache/main.js';
+export * from '../local/cache/main.js';

@@ -5,4 +5,4 @@ import { core } from '../wasm/core.js';
 
 core.moduleSource = () => module;
 
-export * from '../cache/main.js';
+export * from '../local/cache/main.js';

@@ -1,7 +1,7 @@
 /**
  * Where the policy has an entry, in words. The cache tells its extensions the word that the policy
  * keeps of an entry; what its bits mean is said in `src/ts/base/extension.ts` and tested in
- * `tests/js/slots/policy-marks.test.mjs`.
+ * `tests/js/local/slots/policy-marks.test.mjs`.
  */
 
 import type { EvictionPolicy, TTLCache } from 'tidecache';

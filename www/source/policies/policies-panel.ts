@@ -2,7 +2,7 @@
 
 import { EvictionPolicy } from 'tidecache';
 
-import { UnknownLog, type Choice } from '../../../examples/requests/formats.mjs';
+import { UnknownLog, type Choice } from '../requests/formats.mjs';
 import { CODE_BOX, callWith, copyOnClick } from '../shell/code';
 import { onTheme } from '../shell/palette';
 import { Panel } from '../shell/panel';

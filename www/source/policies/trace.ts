@@ -1,7 +1,7 @@
 /** Traces: which key was asked for, one request after the other, as dense numbers. */
 
-import type { Choice } from '../../../examples/requests/formats.mjs';
-import { readRequests } from '../../../examples/requests/read.mjs';
+import type { Choice } from '../requests/formats.mjs';
+import { readRequests } from '../requests/read.mjs';
 import { seeded, zipf } from '../work/random';
 
 /** A trace and what it is called. */

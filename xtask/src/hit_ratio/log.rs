@@ -18,7 +18,7 @@ pub(crate) fn root() -> PathBuf {
 /// Returns the requests of a log, and says what was taken for the key.
 pub(crate) fn read(name: &str, path: &Path, key: Option<&str>) -> Result<Trace, Complaint> {
     let bad = |what: &str| Complaint::new(format!("{}: {what}", path.display()));
-    let script = root().join("examples/requests/convert.mjs");
+    let script = root().join("www/source/requests/convert.mjs");
     let output = Command::new("node").arg(script).arg(path).args(key).output();
     let output = output.map_err(|error| {
         bad(&format!("cannot start node, which reads logs: {error}; install Node 20 or later"))

@@ -71,13 +71,16 @@ mod tests {
     #[test]
     fn file_breaks_the_steps_that_depend_on_it() {
         assert_eq!(broken_by("deny.toml"), ["deny"]);
-        assert!(broken_by("src/ts/cache/cache.ts").contains(&"js"));
+        assert!(broken_by("src/ts/local/cache/cache.ts").contains(&"js"));
         assert!(
-            !broken_by("src/ts/cache/cache.ts").contains(&"schedules"),
+            !broken_by("src/ts/local/cache/cache.ts").contains(&"schedules"),
             "the crate has no TypeScript"
         );
         assert!(broken_by("src/node/flags.rs").contains(&"node"));
         assert!(!broken_by("src/node/flags.rs").contains(&"js"), "the package has no server");
-        assert!(broken_by("src/cluster/node.rs").len() > 15, "the core can break nearly all");
+        assert!(
+            broken_by("src/cluster/coordinator/node.rs").len() > 15,
+            "the core can break nearly all"
+        );
     }
 }

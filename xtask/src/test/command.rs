@@ -257,8 +257,8 @@ mod tests {
 
     #[test]
     fn command_for_one_file_keeps_its_options() {
-        let (project, file) = (Project::locate(), "tests/js/store/keys.test.mjs");
-        let line = "node --test {tests:tests/js/base} {tests:tests/js/store}";
+        let (project, file) = (Project::locate(), "tests/js/local/store/keys.test.mjs");
+        let line = "node --test {tests:tests/js/base} {tests:tests/js/local/store}";
         assert_eq!(for_file(&project, line, file), Some(format!("node --test {file}")));
         assert_eq!(for_file(&project, "node --test {tests:tests/js/base}", file), None);
     }

@@ -41,7 +41,7 @@ impl Request {
             _ => {
                 return Err(Failure::new(
                     "test takes --all, and one of --only NAME[,NAME], --changed [COMMIT] and \
-                     files like tests/js/store/keys.test.mjs; or --list",
+                     files like tests/js/local/store/keys.test.mjs; or --list",
                 ));
             }
         };
@@ -133,11 +133,11 @@ mod tests {
 
     #[test]
     fn a_file_chooses_its_step_and_its_package() {
-        assert_eq!(names("--only demo tests/js/store/keys.test.mjs"), Some(vec!["js"]));
-        assert_eq!(names("tests/js/store/none.test.mjs"), None);
+        assert_eq!(names("--only demo tests/js/local/store/keys.test.mjs"), Some(vec!["js"]));
+        assert_eq!(names("tests/js/local/store/none.test.mjs"), None);
         let is_release = |line| parse(line).expect("there is such a file").needs_release();
-        assert!(!is_release("tests/js/store/keys.test.mjs"));
-        assert!(is_release("tests/js/store/keys.test.mjs --all"));
+        assert!(!is_release("tests/js/local/store/keys.test.mjs"));
+        assert!(is_release("tests/js/local/store/keys.test.mjs --all"));
         assert!(is_release("tests/package/node.test.mjs"));
     }
 

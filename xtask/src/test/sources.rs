@@ -8,10 +8,12 @@ pub(super) const RUST: &[&str] =
 /// What the npm package is made from.
 pub(super) const PACKAGE: &[&str] = &[
     "src",
-    "!src/engine",
+    "!src/cluster/engine",
     "!src/node",
-    "!src/native",
-    "!src/client",
+    "!src/local/native",
+    "!src/local/sync",
+    "!src/local/future",
+    "!src/cluster/client",
     "!src/bin",
     "Cargo.toml",
     "Cargo.lock",

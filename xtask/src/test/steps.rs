@@ -261,8 +261,9 @@ pub(super) const STEPS: &[Step] = &[
         from: &[PACKAGE, &["tests/js"]],
         commands: &[
             "{node-test} --test-concurrency=3 \
-             {tests:tests/js/base} {tests:tests/js/wasm} {tests:tests/js/slots} \
-             {tests:tests/js/store} {tests:tests/js/cache} {tests:tests/js/extend}",
+             {tests:tests/js/base} {tests:tests/js/wasm} {tests:tests/js/local/slots} \
+             {tests:tests/js/local/store} {tests:tests/js/local/cache} \
+             {tests:tests/js/local/extend}",
         ],
     },
     Step {
@@ -271,7 +272,8 @@ pub(super) const STEPS: &[Step] = &[
         from: &[PACKAGE, &["tests/js"]],
         commands: &[
             "{node-test} --test-concurrency=3 \
-             {tests:tests/js/model} {tests:tests/js/bytes} {tests:tests/js/lru}",
+             {tests:tests/js/local/model} {tests:tests/js/local/bytes} \
+             {tests:tests/js/local/lru}",
         ],
     },
     Step {

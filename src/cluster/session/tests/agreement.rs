@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 
 use super::{EPOCH, NOW, feed, host, say};
 use crate::cluster::session::{Agreement, Host, Session, SessionStatus, Trust};
-use crate::wire::Protocol;
+use crate::cluster::wire::Protocol;
 
 const GET: &str = "TC.GET k\r\n";
 

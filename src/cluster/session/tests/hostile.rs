@@ -1,7 +1,7 @@
 //! Tests with invalid and hostile input.
 
 use super::*;
-use crate::wire::limits::{DECODER_BYTES_MAX, VALUES_BYTES_MAX};
+use crate::cluster::wire::limits::{DECODER_BYTES_MAX, VALUES_BYTES_MAX};
 
 /// Xorshift, for random bytes.
 struct Noise(u64);

@@ -4,7 +4,7 @@ import { CacheError, describe, wrongType } from '../../base/errors.js';
 import { readKeys, readPairs } from '../../base/inputs.js';
 import { isAdded, unlessAdded } from '../../base/mapped-calls.js';
 import { checkNames, needFunction } from '../../base/options.js';
-import type { IfUnknown } from '../../cache/load-types.js';
+import type { IfUnknown } from '../../local/cache/load-types.js';
 import type { Duration, Entry, Key, Operations, Version } from '../../base/types.js';
 import { toHex } from '../links/bytes.js';
 import { readCall, readLoading, readReading, readWriting, ttlOf } from './calls.js';

@@ -12,7 +12,7 @@ const EXTENSIONS_MAX = 3;
  *
  * While the event loop is blocked nothing is sent or received, and afterwards timers run before
  * sockets are read. So the timer runs four times, and one that is late extends the timeout, by the
- * rule for stalls of `src/cluster/coordinator.rs`.
+ * rule for stalls of `src/cluster/coordinator/mod.rs`.
  */
 export function startTimeout(ms: number, onLate: () => void): () => void {
   let [left, extensions] = [ms, 0];

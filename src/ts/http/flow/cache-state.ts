@@ -2,7 +2,7 @@
  * The state that all requests of one cache share: options, buckets, requests in progress, counters.
  */
 
-import { closedError } from '../../slots/closed-index.js';
+import { closedError } from '../../local/slots/closed-index.js';
 import { CacheError, outOfRange } from '../../base/errors.js';
 import { Bucket } from '../storage/bucket.js';
 import type { BucketHost, BucketLimits } from '../storage/bucket-host.js';

@@ -1,6 +1,6 @@
 // Written by `cargo xtask numbers`.
 // Change src/wasm/turn_writer.rs,
-// src/cluster/link.rs.
+// src/cluster/coordinator/link.rs.
 
 /** A near copy to drop; the key follows. */
 export const DROP = 1;

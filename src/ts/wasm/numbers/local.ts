@@ -1,7 +1,7 @@
 // Written by `cargo xtask numbers`.
 // Change src/index/slab.rs,
 // src/policy/mod.rs,
-// src/store/config.rs,
+// src/local/store/config.rs,
 // src/wasm/local.rs.
 
 /** No slot: marks the end of a list or an absent result. */

@@ -1,6 +1,6 @@
 // Written by `cargo xtask numbers`.
 // Change src/index/slab.rs,
-// src/bytes/chunks.rs,
+// src/local/bytes/chunks.rs,
 // src/wasm/pairs.rs.
 
 /** No slot: marks the end of a list or an absent result. */

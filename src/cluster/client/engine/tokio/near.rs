@@ -1,0 +1,152 @@
+//! Near copies of an engine's values, valid while the engine reports changes.
+//!
+//! The report of a change may overtake a read:
+//! 1. the engine answers a read with version 1;
+//! 2. another client writes version 2, and the report arrives over another connection;
+//! 3. the answer arrives, and would stay as a copy.
+//!
+//! So changes are counted, by the hash of the key, and a read leaves a copy only if its count is
+//! still the same. Keys that share a count cost each other a copy now and then.
+
+use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use crate::cluster::client::error::ClientError;
+use crate::cluster::client::value::Encoded;
+use crate::cluster::engine::changes::{ChangeFeed, OnChange};
+use crate::cluster::engine::shared::Shared;
+use crate::local::native::Cache;
+
+/// The near cache of one client.
+pub(super) struct NearCopies {
+    state: Arc<Shared<NearState>>,
+    pub(super) changes: ChangeFeed<Box<dyn OnChange + Send + Sync>>,
+}
+
+struct NearState {
+    copies: Cache<String, Arc<Encoded>>,
+    hasher: RandomState,
+    /// How often keys have changed, by their hashes, and how often all have.
+    key_changes: Box<[u64]>,
+    all_changes: u64,
+    hits: u64,
+}
+
+/// A read that may leave a copy.
+pub(super) struct WatchedRead {
+    changes: u64,
+    start: Instant,
+}
+
+/// Drops the copy of a key, or all copies, when it is dropped.
+pub(super) struct DropCopy<'a> {
+    pub(super) near: &'a NearCopies,
+    pub(super) key: Option<&'a str>,
+}
+
+impl NearCopies {
+    pub(super) fn new(entries: u32) -> Result<Self, ClientError> {
+        let copies = Cache::builder().max_entries(entries as usize).build();
+        let state = Arc::new(Shared::new(NearState {
+            copies: copies.map_err(|error| ClientError::invalid(format!("near_cache: {error}")))?,
+            hasher: RandomState::new(),
+            key_changes: vec![0; COUNTS].into(),
+            all_changes: 0,
+            hits: 0,
+        }));
+        let changed = Arc::clone(&state);
+        let on_change = move |key: Option<&[u8]>| {
+            // A key that is not UTF-8 has no copy.
+            if let Ok(key) = key.map(str::from_utf8).transpose() {
+                changed.lock().change(key);
+            }
+        };
+        Ok(Self { state, changes: ChangeFeed::new(Box::new(on_change)) })
+    }
+
+    pub(super) fn get(&self, key: &str) -> Option<Encoded> {
+        let mut state = self.state.lock();
+        let copy = Arc::clone(state.copies.get(key)?);
+        state.hits += 1;
+        drop(state);
+        Some(Arc::unwrap_or_clone(copy))
+    }
+
+    /// Notes the start of a read; `None` while changes may be missed.
+    pub(super) fn begin_read(&self, key: &str) -> Option<WatchedRead> {
+        // In this order: a feed that becomes incomplete later counts as a change.
+        let changes = self.state.lock().changes_of(key);
+        self.changes.is_complete().then(|| WatchedRead { changes, start: Instant::now() })
+    }
+
+    /// Keeps what a read has found, unless it has changed. `ttl` counts from the read's start.
+    pub(super) fn keep(&self, read: &WatchedRead, key: &str, value: &Encoded, ttl: Duration) {
+        let (key, copy) = (key.to_owned(), Arc::new(value.clone()));
+        let mut state = self.state.lock();
+        let ttl = ttl.min(COPY_TTL_MAX).saturating_sub(read.start.elapsed());
+        if state.changes_of(&key) == read.changes && !ttl.is_zero() {
+            state.copies.insert_with_ttl(key, copy, ttl);
+        }
+    }
+
+    pub(super) fn hits(&self) -> u64 {
+        self.state.lock().hits
+    }
+}
+
+impl NearState {
+    fn change(&mut self, key: Option<&str>) {
+        if let Some(key) = key {
+            self.key_changes[self.place_of(key)] += 1;
+            self.copies.remove(key);
+        } else {
+            self.all_changes += 1;
+            self.copies.clear();
+        }
+    }
+
+    fn changes_of(&self, key: &str) -> u64 {
+        self.all_changes + self.key_changes[self.place_of(key)]
+    }
+
+    fn place_of(&self, key: &str) -> usize {
+        self.hasher.hash_one(key) as usize % COUNTS
+    }
+}
+
+impl Drop for DropCopy<'_> {
+    fn drop(&mut self) {
+        self.near.state.lock().change(self.key);
+    }
+}
+
+/// The number of counts of changes.
+const COUNTS: usize = 1024;
+/// Bounds the harm of a report that was lost unnoticed.
+const COPY_TTL_MAX: Duration = Duration::from_secs(60);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Whether a read leaves a copy if `meanwhile` happens during it.
+    fn leaves_a_copy(meanwhile: impl Fn(&NearCopies)) -> bool {
+        let near = NearCopies::new(2).expect("a capacity");
+        assert!(near.begin_read("k").is_none(), "changes are not reported yet");
+        near.changes.set_complete();
+        let read = near.begin_read("k").expect("changes are reported");
+        meanwhile(&near);
+        near.keep(&read, "k", &Encoded { bytes: vec![1], flags: 0 }, Duration::MAX);
+        near.get("k").is_some()
+    }
+
+    #[test]
+    fn a_read_that_a_change_overtakes_leaves_no_copy() {
+        assert!(leaves_a_copy(|_| {}));
+        assert!(!leaves_a_copy(|near| near.changes.publish(Some(b"k"))));
+        assert!(!leaves_a_copy(|near| near.changes.publish(None)));
+        assert!(!leaves_a_copy(|near| near.changes.set_incomplete()));
+        assert!(!leaves_a_copy(|near| drop(DropCopy { near, key: Some("k") })));
+    }
+}

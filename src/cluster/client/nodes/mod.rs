@@ -1,0 +1,295 @@
+//! The nodes of a cluster as a backend: the coordinator of `cluster`, with tasks and connections.
+//!
+//! The coordinator and all that belongs to it are one [`State`] behind a lock. A call hands its
+//! request to it and waits; the messages stay in the link of their node until the task of that link
+//! sends them, so calls at the same time share frames. Nobody waits or does I/O under the lock, and
+//! tasks are woken after it is released.
+//!
+//! | file | job |
+//! |---|---|
+//! | `membership.rs` | checks nodes and quorums |
+//! | `state.rs` | gives the coordinator its events, passes on its outputs, has the near cache |
+//! | `calls.rs` | the calls that wait for an answer or for nodes, and the leases that they hold |
+//! | `peer.rs` | the connection to one node as the state knows it |
+//! | `tasks.rs` | the timer, and the task that keeps each connection |
+
+mod calls;
+mod membership;
+mod peer;
+mod state;
+mod tasks;
+
+use core::future::poll_fn;
+use core::task::Poll;
+use core::time::Duration;
+use std::sync::{Arc, Mutex};
+
+use super::address::NodeAddress;
+use super::backend::{Answer, Backend, Lease, Lookup};
+use super::error::ClientError;
+use super::lock;
+use super::options::Options;
+use super::platform::{self, Connector};
+use super::status::{ClientStats, NodeStatus};
+use super::token::Token;
+use super::value::Encoded;
+use crate::cluster::wire::limits::VALUE_BYTES_MAX;
+use crate::cluster::{Action, Consistency, Hit, LoadLease, Outcome};
+use calls::Wish;
+use membership::Membership;
+use state::State;
+
+/// The backend of a client of nodes.
+pub(super) struct Nodes {
+    shared: Arc<Shared>,
+    /// What later epochs are checked against.
+    options: Options,
+    writer: u64,
+}
+
+/// What calls, leases and tasks share.
+struct Shared {
+    state: Mutex<State>,
+    connector: Connector,
+    token: Token,
+    max_ttl: Duration,
+}
+
+impl Nodes {
+    pub(super) fn new(options: &Options, connector: Connector) -> Result<Self, ClientError> {
+        options.token.check()?;
+        let (mut options, writer) = (options.clone(), platform::random());
+        let nodes = core::mem::take(&mut options.nodes);
+        let membership = Membership::new(&options, nodes, options.epoch, writer)?;
+        let state = Mutex::new(State::new(membership, options.timeout));
+        let (token, max_ttl) = (options.token.clone(), options.max_ttl);
+        let shared = Arc::new(Shared { state, connector, token, max_ttl });
+        shared.check_ttl(options.default_ttl)?;
+        Ok(Self { shared, options, writer })
+    }
+}
+
+impl Backend for Nodes {
+    fn get<'a>(
+        &'a self,
+        key: &'a str,
+        consistency: Consistency,
+        timeout: Duration,
+    ) -> Answer<'a, Option<Encoded>> {
+        Box::pin(async move {
+            if consistency == Consistency::One
+                && let Some((copy, hits)) = self.shared.near_copy(key)
+            {
+                if hits.is_multiple_of(NEAR_HITS_A_TURN) {
+                    yield_now().await;
+                }
+                return Ok(Some(copy));
+            }
+            let action = Action::Get { key: key.into(), consistency };
+            Ok(match self.shared.call(Wish::Request(action), timeout).await? {
+                Outcome::Hit(hit) => Some(value_of(hit)),
+                _ => None,
+            })
+        })
+    }
+
+    fn put<'a>(
+        &'a self,
+        key: &'a str,
+        value: Encoded,
+        ttl: Duration,
+        timeout: Duration,
+    ) -> Answer<'a, ()> {
+        Box::pin(async move {
+            let Encoded { bytes: value, flags } = self.shared.check(value, ttl)?;
+            let action = Action::Put { key: key.into(), value, flags, ttl };
+            self.shared.call(Wish::Request(action), timeout).await.map(drop)
+        })
+    }
+
+    fn delete<'a>(&'a self, key: &'a str, timeout: Duration) -> Answer<'a, bool> {
+        Box::pin(async move {
+            let wish = Wish::Request(Action::Delete { key: key.into() });
+            let outcome = self.shared.call(wish, timeout).await?;
+            Ok(matches!(outcome, Outcome::Stored { removed: true, .. }))
+        })
+    }
+
+    fn touch<'a>(&'a self, key: &'a str, ttl: Duration, timeout: Duration) -> Answer<'a, bool> {
+        Box::pin(async move {
+            self.shared.check_ttl(ttl)?;
+            let wish = Wish::Request(Action::Touch { key: key.into(), ttl });
+            Ok(matches!(self.shared.call(wish, timeout).await?, Outcome::Touched(true)))
+        })
+    }
+
+    fn clear(&self, timeout: Duration) -> Answer<'_, ()> {
+        let wish = Wish::Request(Action::Clear { namespace: Vec::new() });
+        Box::pin(async move { self.shared.call(wish, timeout).await.map(drop) })
+    }
+
+    fn load<'a>(&'a self, key: &'a str, timeout: Duration) -> Answer<'a, Lookup> {
+        Box::pin(async move {
+            let wish = Wish::Request(Action::Load { key: key.into() });
+            Ok(match self.shared.call(wish, timeout).await? {
+                Outcome::Hit(hit) => Lookup::Found(value_of(hit)),
+                Outcome::Load(lease) => {
+                    Lookup::Lease(Box::new(NodeLease { shared: Arc::clone(&self.shared), lease }))
+                }
+                _ => unreachable!("a load ends with a value, a lease or a failure"),
+            })
+        })
+    }
+
+    fn connect(&self, timeout: Duration) -> Answer<'_, ()> {
+        Box::pin(async move { self.shared.call(Wish::Connection, timeout).await.map(drop) })
+    }
+
+    fn check_ttl(&self, ttl: Duration) -> Result<(), ClientError> {
+        self.shared.check_ttl(ttl)
+    }
+
+    fn nodes(&self) -> Vec<NodeStatus> {
+        lock(&self.shared.state).nodes()
+    }
+
+    fn count(&self, stats: &mut ClientStats) {
+        lock(&self.shared.state).count(stats);
+    }
+
+    fn reconfigure(&self, nodes: Vec<NodeAddress>, epoch: u64) -> Result<(), ClientError> {
+        let membership = Membership::new(&self.options, nodes, epoch, self.writer)?;
+        self.shared.change(|state| state.reconfigure(membership))
+    }
+
+    fn close(&self) -> Answer<'_, ()> {
+        Box::pin(poll_fn(|context| {
+            self.shared.change(|state| state.close(context.waker())).map(Ok)
+        }))
+    }
+}
+
+impl Drop for Nodes {
+    fn drop(&mut self) {
+        // The tasks finish what is left by themselves.
+        let _ = self.shared.change(|state| state.close(core::task::Waker::noop()));
+    }
+}
+
+impl Shared {
+    /// Changes the state at the present time, and then wakes whoever has something to do.
+    fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
+        let mut state = lock(&self.state);
+        state.now = platform::now();
+        let result = change(&mut state);
+        let woken = state.end_turn();
+        drop(state);
+        woken.into_iter().for_each(core::task::Waker::wake);
+        result
+    }
+
+    /// Makes a call and waits for its outcome, which is no [`Outcome::Failed`].
+    async fn call(self: &Arc<Self>, wish: Wish, timeout: Duration) -> Result<Outcome, ClientError> {
+        let (mut wish, mut call) = (Some(wish), WaitingCall { shared: self, id: None });
+        let mut starts = 0;
+        poll_fn(|context| {
+            loop {
+                let mut state = lock(&self.state);
+                if let Some(id) = call.id
+                    && let Poll::Ready(result) = state.calls.poll(id, context.waker())
+                {
+                    call.id = None;
+                    return Poll::Ready(result);
+                }
+                let needs_tasks = state.take_start();
+                drop(state);
+                if needs_tasks {
+                    // A runtime that is shutting down drops the tasks at once.
+                    starts += 1;
+                    tasks::start(self, starts <= STARTS_MAX)?;
+                } else if let Some(wish) = wish.take() {
+                    call.id =
+                        Some(self.change(|state| state.begin(wish, timeout, context.waker()))?);
+                    return Poll::Pending;
+                } else {
+                    return Poll::Pending;
+                }
+            }
+        })
+        .await
+    }
+
+    fn near_copy(&self, key: &str) -> Option<(Encoded, u64)> {
+        lock(&self.state).near_copy(key.as_bytes())
+    }
+
+    fn check(&self, value: Encoded, ttl: Duration) -> Result<Encoded, ClientError> {
+        self.check_ttl(ttl)?;
+        let (bytes, limit) = (value.bytes.len(), VALUE_BYTES_MAX);
+        if bytes > limit { Err(ClientError::ValueTooLarge { bytes, limit }) } else { Ok(value) }
+    }
+
+    fn check_ttl(&self, ttl: Duration) -> Result<(), ClientError> {
+        let longest = self.max_ttl;
+        if ttl > longest { Err(ClientError::TtlTooLong { longest }) } else { Ok(()) }
+    }
+}
+
+/// After so many near hits other tasks run, among them those that bring the news of writes.
+const NEAR_HITS_A_TURN: u64 = 64;
+
+async fn yield_now() {
+    let mut has_yielded = false;
+    poll_fn(|context| {
+        if core::mem::replace(&mut has_yielded, true) {
+            return Poll::Ready(());
+        }
+        context.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
+}
+
+/// How often one call starts the tasks, each time after the runtime that ran them has ended.
+const STARTS_MAX: u32 = 8;
+
+/// Cancels a call whose future is dropped.
+struct WaitingCall<'a> {
+    shared: &'a Shared,
+    id: Option<u64>,
+}
+
+impl Drop for WaitingCall<'_> {
+    fn drop(&mut self) {
+        if let Some(id) = self.id {
+            self.shared.change(|state| state.cancel(id));
+        }
+    }
+}
+
+/// A lease that the state renews until this is dropped.
+struct NodeLease {
+    shared: Arc<Shared>,
+    lease: LoadLease,
+}
+
+impl Lease for NodeLease {
+    fn fill(&self, value: Encoded, ttl: Duration, timeout: Duration) -> Answer<'_, bool> {
+        Box::pin(async move {
+            let Encoded { bytes: value, flags } = self.shared.check(value, ttl)?;
+            let action = Action::Fill { ticket: self.lease.clone(), value, flags, ttl };
+            let outcome = self.shared.call(Wish::Request(action), timeout).await?;
+            Ok(matches!(outcome, Outcome::Stored { .. }))
+        })
+    }
+}
+
+impl Drop for NodeLease {
+    fn drop(&mut self) {
+        self.shared.change(|state| state.release(&self.lease.key));
+    }
+}
+
+fn value_of(hit: Hit) -> Encoded {
+    Encoded { bytes: hit.value, flags: hit.flags }
+}

@@ -1,0 +1,610 @@
+//! The coordinator with its calls, connections and near copies. Nothing here waits or does I/O.
+
+use core::mem;
+use core::task::{Poll, Waker};
+use core::time::Duration;
+
+use hashbrown::HashMap;
+
+use super::calls::{Calls, Connects, Leases, Lookups, NO_CALL, Subject, Wish, remember};
+use super::membership::Membership;
+use super::peer::{LinkTask, Peer, Session};
+use crate::cluster::client::address::Endpoint;
+use crate::cluster::client::error::{ClientError, NodeFailure, QuorumFailure};
+use crate::cluster::client::platform;
+use crate::cluster::client::platform::{LOCKED_OUT, LinkFailure, Received};
+use crate::cluster::client::status::{ClientStats, NodeStatus};
+use crate::cluster::client::value::Encoded;
+use crate::cluster::coordinator::link::{
+    ALONE, BUSY, KEEP_MS, LinkReport, NodeLink, ORDERED, ReplyReader, SentMessage,
+};
+use crate::cluster::wire::{KnownNodes, Request, Version};
+use crate::cluster::{
+    Action, Cause, ClientRequest, Config, Coordinator, Error, Hit, Input, Missing, NodeState, Now,
+    Outcome, Output, Purpose, QuorumError,
+};
+use crate::time::Instant;
+
+/// All that the calls and tasks of a client share. After any change, call [`State::end_turn`].
+pub(super) struct State {
+    /// The time of the present change.
+    pub(super) now: Now,
+    pub(super) coordinator: Coordinator,
+    pub(super) config: Config,
+    pub(super) peers: Vec<Peer>,
+    pub(super) calls: Calls,
+    /// The ids of the nodes, and a hash of how keys are distributed.
+    known: (Vec<u8>, u64),
+    leases: Leases,
+    lookups: Lookups,
+    connects: Connects,
+    near: NearCopies,
+    /// The timeout of the client's options.
+    timeout: Duration,
+    phase: Phase,
+    /// The number of the newest task of a connection.
+    newest_task: u64,
+    /// The waker of the main task, and when its timer is due.
+    main_task: Option<Waker>,
+    armed: Instant,
+    closers: Vec<Waker>,
+    woken: Vec<Waker>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    /// There are no tasks: no call was made, or their runtime has ended.
+    Idle,
+    Running,
+    /// The last messages are sent, until this time at most.
+    Closing(Instant),
+    Closed,
+}
+
+/// What the main task has to do.
+pub(super) struct Plan {
+    /// The tasks of connections to start.
+    pub(super) starts: Vec<(LinkTask, Endpoint)>,
+    /// The tasks whose connections need a check.
+    pub(super) checks: Vec<(LinkTask, Endpoint)>,
+    /// The numbers of all those that are to run.
+    pub(super) running: Vec<u64>,
+    pub(super) wake_at: Instant,
+}
+
+impl State {
+    pub(super) fn new(Membership { members, config }: Membership, timeout: Duration) -> Self {
+        let Ok(mut coordinator) = Coordinator::new(config.clone()) else {
+            unreachable!("a membership is checked")
+        };
+        coordinator.excuse_stalls();
+        Self {
+            now: platform::now(),
+            known: coordinator.known(),
+            coordinator,
+            config,
+            peers: members.into_iter().map(Peer::new).collect(),
+            calls: Calls::default(),
+            leases: Leases::default(),
+            lookups: Lookups::default(),
+            connects: Connects::default(),
+            near: NearCopies::default(),
+            timeout,
+            phase: Phase::Idle,
+            newest_task: 0,
+            main_task: None,
+            armed: Instant::NEVER,
+            closers: Vec::new(),
+            woken: Vec::new(),
+        }
+    }
+
+    /// Begins a call and returns its id.
+    pub(super) fn begin(
+        &mut self,
+        wish: Wish,
+        timeout: Duration,
+        waker: &Waker,
+    ) -> Result<u64, ClientError> {
+        if self.is_closed() {
+            return Err(ClientError::Closed);
+        }
+        if self.phase == Phase::Idle {
+            // The tasks have ended since the call looked.
+            self.woken.push(waker.clone());
+        }
+        let Wish::Request(action) = wish else {
+            let id = self.calls.add(waker, None, Duration::ZERO);
+            self.connects.add(id, self.now.instant, timeout);
+            self.dial(u32::MAX);
+            return Ok(id);
+        };
+        let (near_key, ttl) = match action {
+            Action::Get { ref key, .. } | Action::Load { ref key } => {
+                ((self.config.near > 0).then(|| key.clone()), Duration::ZERO)
+            }
+            Action::Put { ttl, .. } | Action::Touch { ttl, .. } | Action::Fill { ttl, .. } => {
+                (None, ttl)
+            }
+            _ => (None, Duration::ZERO),
+        };
+        let id = self.calls.add(waker, near_key, ttl);
+        if let Action::Load { key } = action {
+            let subject = (key, timeout);
+            if !self.lookups.join(&subject, id) {
+                self.look_up(subject, vec![id]);
+            }
+        } else {
+            self.coordinator
+                .handle(self.now, Input::Request(ClientRequest { id, timeout, action }));
+        }
+        Ok(id)
+    }
+
+    fn look_up(&mut self, subject: Subject, calls: Vec<u64>) {
+        let (id, timeout) = (self.calls.new_id(), subject.1);
+        let request =
+            ClientRequest { id, timeout, action: Action::Load { key: subject.0.clone() } };
+        self.lookups.begin(id, subject, calls);
+        self.coordinator.handle(self.now, Input::Request(request));
+    }
+
+    /// Forgets a call that was dropped. Its request goes on, since the coordinator cancels none.
+    pub(super) fn cancel(&mut self, id: u64) {
+        if let Some(Ok(Outcome::Load(lease))) = self.calls.remove(id) {
+            self.release(&lease.key);
+        }
+    }
+
+    /// Ends one load of a key.
+    pub(super) fn release(&mut self, key: &[u8]) {
+        if self.leases.end(key) {
+            self.tell(Action::Release { key: key.into() });
+        }
+    }
+
+    /// Returns the near copy of a key, if it is valid now, and the number of near hits.
+    pub(super) fn near_copy(&mut self, key: &[u8]) -> Option<(Encoded, u64)> {
+        let is_running = self.phase == Phase::Running;
+        Some((is_running.then(|| self.near.get(&self.coordinator, key))??, self.near.hits))
+    }
+
+    pub(super) fn nodes(&self) -> Vec<NodeStatus> {
+        let nodes = self.peers.iter().zip(self.coordinator.nodes());
+        let statuses = nodes.map(|(peer, health)| NodeStatus {
+            id: peer.id.clone(),
+            state: if self.phase == Phase::Running { health.state } else { NodeState::Down },
+            round_trip: health.round_trip,
+        });
+        statuses.collect()
+    }
+
+    pub(super) const fn count(&self, stats: &mut ClientStats) {
+        let counted = self.coordinator.stats();
+        (stats.repairs, stats.hints) = (counted.repairs, counted.hints);
+        (stats.hedges, stats.failovers) = (counted.hedges, counted.failovers);
+        stats.near_hits = self.near.hits;
+    }
+
+    /// Changes to the nodes of a higher epoch, or to other addresses of the same nodes.
+    pub(super) fn reconfigure(&mut self, next: Membership) -> Result<(), ClientError> {
+        if self.is_closed() {
+            return Err(ClientError::Closed);
+        }
+        next.check_follows(&self.config)?;
+        let Membership { members, config } = next;
+        if self.coordinator.reconfigure(self.now, config.clone()).is_ok() {
+            (self.config, self.known) = (config, self.coordinator.known());
+            self.peers = members.into_iter().map(Peer::new).collect();
+        } else {
+            // The epoch is the same. To the coordinator a node that has moved was lost.
+            for member in members {
+                let has_moved =
+                    |peer: &Peer| peer.id == member.id && peer.endpoint != member.endpoint;
+                let Some(node) = self.peers.iter().position(has_moved) else { continue };
+                if mem::replace(&mut self.peers[node], Peer::new(member)).task != 0 {
+                    self.forget_connection(node as u32);
+                    // Calls wait for a new port, though none waits for one that was lost.
+                    self.coordinator.handle(self.now, Input::Lost { node: node as u32 });
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails all calls; is ready when the last messages have been answered.
+    pub(super) fn close(&mut self, waker: &Waker) -> Poll<()> {
+        if !self.is_closed() {
+            self.woken.extend(self.calls.wakers());
+            self.calls.close();
+            self.near.clear();
+            for key in self.leases.take_all() {
+                self.tell(Action::Release { key });
+            }
+            let closing = Phase::Closing(self.now.instant + CLOSING);
+            self.phase = if self.phase == Phase::Running { closing } else { Phase::Closed };
+        }
+        if self.phase == Phase::Closed {
+            return Poll::Ready(());
+        }
+        self.closers.push(waker.clone());
+        Poll::Pending
+    }
+
+    /// Returns whether the caller has to start the main task.
+    pub(super) fn take_start(&mut self) -> bool {
+        let is_idle = self.phase == Phase::Idle;
+        self.phase = if is_idle { Phase::Running } else { self.phase };
+        is_idle
+    }
+
+    /// Does what is due, and returns what the main task has to do; `None` if it is to end.
+    pub(super) fn plan(&mut self, waker: &Waker) -> Option<Plan> {
+        self.coordinator.handle(self.now, Input::Wake);
+        for key in self.leases.take_due(self.now.instant) {
+            self.tell(Action::Renew { key });
+        }
+        self.pass_outputs();
+        let mut starts = Vec::new();
+        for (node, peer) in (0..).zip(&mut self.peers).filter(|(_, peer)| peer.task == 0) {
+            self.newest_task += 1;
+            peer.task = self.newest_task;
+            starts.push((LinkTask { node, number: peer.task }, peer.endpoint.clone()));
+        }
+        let silent = self.coordinator.take_checks();
+        let checks =
+            (0..).zip(&self.peers).filter(|(at, it)| silent & 1 << at != 0 && it.is_kept());
+        let checks = checks
+            .map(|(node, peer)| (LinkTask { node, number: peer.task }, peer.endpoint.clone()))
+            .collect();
+        remember(&mut self.main_task, waker);
+        self.armed = self.deadline();
+        let running = self.peers.iter().map(|peer| peer.task).collect();
+        (!self.is_done()).then_some(Plan { starts, checks, running, wake_at: self.armed })
+    }
+
+    /// Records the end of the main task. Unless the client is closed, its runtime has ended, and
+    /// the calls that wait start another.
+    pub(super) fn stop(&mut self) {
+        for node in 0..self.peers.len() {
+            if mem::take(&mut self.peers[node].task) != 0 {
+                self.forget_connection(node as u32);
+            }
+        }
+        self.phase = if self.is_closed() { Phase::Closed } else { Phase::Idle };
+        self.main_task = None;
+        self.woken.extend(self.calls.wakers());
+        self.woken.append(&mut self.closers);
+    }
+
+    /// Passes on what the coordinator has put out, and returns whom to wake.
+    pub(super) fn end_turn(&mut self) -> Vec<Waker> {
+        self.pass_outputs();
+        for peer in self.peers.iter_mut().filter(|peer| peer.has_news()) {
+            self.woken.extend(peer.waker.take());
+        }
+        let lacks_task = self.peers.iter().any(|peer| peer.task == 0);
+        if self.deadline() < self.armed || lacks_task || self.is_done() {
+            self.woken.extend(self.main_task.take());
+        }
+        mem::take(&mut self.woken)
+    }
+
+    fn pass_outputs(&mut self) {
+        loop {
+            while let Some(output) = self.coordinator.poll() {
+                self.pass(output);
+            }
+            let has_changed = |peer: &Peer| peer.is_full != peer.has_too_much_unsent();
+            let Some(node) = self.peers.iter().position(has_changed) else { break };
+            let is_full = !self.peers[node].is_full;
+            self.peers[node].is_full = is_full;
+            self.coordinator.handle(self.now, Input::Congested { node: node as u32, is_full });
+        }
+        let dials = self.coordinator.take_dials();
+        self.dial(dials);
+        let needs = (self.config.quorum, self.timeout);
+        for (id, outcome) in self.connects.settle(self.now, &self.coordinator, needs) {
+            self.finish(id, outcome);
+        }
+    }
+
+    fn pass(&mut self, output: Output) {
+        match output {
+            Output::Send { node, id, why, message } => {
+                let sent = SentMessage { id, is_hello: why == Purpose::Hello, ends: 0 };
+                // A client that other nodes refuse must not lock out the others here.
+                let keep_ms = if self.coordinator.is_apart() { 0 } else { KEEP_MS };
+                let known = KnownNodes { ids: &self.known.0, spread: self.known.1, keep_ms };
+                if self.peers[node as usize].link.add(sent, &message, &known).is_err() {
+                    self.coordinator.handle(self.now, Input::Failed { node, id });
+                }
+            }
+            Output::Done { id, outcome } => self.hand_out(id, outcome),
+            Output::Drop { key } => self.near.remove(&key),
+        }
+    }
+
+    /// Gives the outcome of a request to its calls.
+    fn hand_out(&mut self, id: u64, outcome: Outcome) {
+        let Some((subject, mut calls, mut late)) = self.lookups.end(id) else {
+            return self.finish(id, outcome);
+        };
+        if matches!(outcome, Outcome::Failed(_)) {
+            calls.append(&mut late);
+        }
+        // If all were dropped, `finish` returns the lease.
+        calls.retain(|&call| self.calls.waiting(call).is_some());
+        let last = calls.pop().unwrap_or(NO_CALL);
+        for call in calls {
+            self.finish(call, outcome.clone());
+        }
+        self.finish(last, outcome);
+        late.retain(|&call| self.calls.waiting(call).is_some());
+        if !late.is_empty() {
+            self.look_up(subject, late);
+        }
+    }
+
+    /// Gives a call its outcome.
+    fn finish(&mut self, id: u64, outcome: Outcome) {
+        if let Outcome::Load(lease) = &outcome {
+            self.leases.hold(self.now.instant, &lease.key);
+        }
+        let Some(call) = self.calls.waiting(id) else {
+            if let Outcome::Load(lease) = outcome {
+                self.release(&lease.key);
+            }
+            return;
+        };
+        // Without pushes from the node, a copy would stay after the value has changed.
+        if let (Outcome::Hit(hit), Some(key)) = (&outcome, call.near_key.take())
+            && hit.may_keep
+            && self.peers[hit.node as usize].link.is_pushed_to()
+        {
+            self.near.keep(key, hit);
+        }
+        let result = match outcome {
+            Outcome::Failed(error) => Err(error_of(error, &self.peers, call.ttl)),
+            outcome => Ok(outcome),
+        };
+        self.woken.extend(call.finish(result));
+    }
+
+    /// Makes a request that no call waits for.
+    fn tell(&mut self, action: Action) {
+        let request = ClientRequest { id: NO_CALL, timeout: self.timeout, action };
+        self.coordinator.handle(self.now, Input::Request(request));
+    }
+
+    /// Ends the pauses of the connections to `nodes`, one bit each.
+    fn dial(&mut self, nodes: u32) {
+        for (_, peer) in (0..).zip(&mut self.peers).filter(|(node, _)| nodes & 1 << node != 0) {
+            peer.is_dialed = true;
+            self.woken.extend(peer.waker.take());
+        }
+    }
+
+    /// Returns when the main task has to run again.
+    fn deadline(&self) -> Instant {
+        let mut at = self.coordinator.deadline().unwrap_or(Instant::NEVER);
+        at = at.min(self.leases.renew_at.unwrap_or(Instant::NEVER));
+        at = at.min(self.connects.deadline(self.now, &self.coordinator));
+        if let Phase::Closing(until) = self.phase { at.min(until) } else { at }
+    }
+
+    const fn is_closed(&self) -> bool {
+        matches!(self.phase, Phase::Closing(_) | Phase::Closed)
+    }
+
+    /// Whether the client is closing, and waits for no message any more.
+    fn is_done(&self) -> bool {
+        let Phase::Closing(until) = self.phase else { return false };
+        let [_, messages, _] = self.coordinator.load();
+        messages == 0 || self.now.instant >= until
+    }
+}
+
+/// How long a client that is closed waits for its last messages.
+const CLOSING: Duration = Duration::from_millis(250);
+
+/// What the task of a connection has to do next.
+pub(super) enum Order {
+    Send(Vec<u8>),
+    /// Let the calls that are ready to run add their messages first, then ask again.
+    Yield,
+    Wait,
+    Close,
+}
+
+/// Whether the task of a connection can send a frame.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Readiness {
+    Blocked,
+    Ready,
+    /// It is ready, and has just yielded.
+    Eager,
+}
+
+impl State {
+    /// Returns the node of a task, unless the task was stopped.
+    pub(super) fn peer_of(&mut self, task: LinkTask) -> Option<&mut Peer> {
+        self.peers.get_mut(task.node as usize).filter(|peer| peer.task == task.number)
+    }
+
+    /// Records that a connection is open.
+    pub(super) fn link_up(&mut self, task: LinkTask, is_ordered: bool) {
+        // Answers to single frames cannot have pushes.
+        let greeting = Request::Hello { epoch: self.config.epoch, pushes: false };
+        let Some(endpoint) = self.peer_of(task).map(|peer| peer.endpoint.clone()) else { return };
+        let is_alias = |peer: &Peer| u32::from(peer.endpoint == endpoint);
+        let aliases = self.peers.iter().rev().fold(0, |bits, peer| bits << 1 | is_alias(peer));
+        let peer = &mut self.peers[task.node as usize];
+        let kind = if is_ordered { ORDERED } else { ALONE };
+        peer.link.connect(kind, aliases, (!is_ordered).then_some(greeting));
+        (peer.session, peer.is_full) = (Session::New, false);
+        self.coordinator.handle(self.now, Input::Up { node: task.node });
+    }
+
+    /// Handles what has arrived over a connection.
+    pub(super) fn receive(&mut self, task: LinkTask, received: &Received) {
+        if self.peer_of(task).is_none_or(|peer| peer.is_over()) {
+            return;
+        }
+        let peer = &mut self.peers[task.node as usize];
+        // The task is awake, and asks for its order next.
+        peer.waker = None;
+        let (node, now, coordinator) = (task.node, self.now, &mut self.coordinator);
+        let mut reader = ReplyReader { node, now, coordinator };
+        let report = match *received {
+            Received::Bytes(ref bytes) => {
+                if peer.session != Session::Accepted {
+                    peer.note_greeting(bytes);
+                }
+                peer.link.receive(&mut reader, bytes)
+            }
+            Received::Answer { frame, status, ref bytes } => {
+                peer.note_greeting(bytes);
+                if status == BUSY {
+                    peer.reason = Some(format!("it is overloaded, or {LOCKED_OUT}"));
+                }
+                peer.link.take_answer(&mut reader, frame, status, bytes)
+            }
+        };
+        self.judge(node, report);
+    }
+
+    /// Marks the connections that have to be closed after replies of `node`.
+    fn judge(&mut self, node: u32, report: LinkReport) {
+        let (is_apart, peer) = (self.coordinator.is_apart(), &mut self.peers[node as usize]);
+        if report.is_proven {
+            (peer.session, peer.reason) = (Session::Accepted, None);
+        }
+        if let Some(conflict) = self.coordinator.conflict(node) {
+            peer.reason = Some(String::from_utf8_lossy(&conflict).into());
+        }
+        // A port that is closed is lost for good; it is greeted again instead.
+        if report.is_over() && (peer.is_kept() || !is_apart) {
+            peer.session = Session::Rejected;
+        }
+        for peer in self.peers.iter_mut().filter(|peer| is_apart && peer.is_kept()) {
+            if peer.session == Session::Accepted {
+                peer.session = Session::Withdrawn;
+            }
+        }
+    }
+
+    /// Returns what the task of a connection has to do; `waker` is woken when that changes.
+    pub(super) fn order(&mut self, task: LinkTask, readiness: Readiness, waker: &Waker) -> Order {
+        let has_company = self.calls.len() > 1;
+        let Some(peer) = self.peer_of(task).filter(|peer| !peer.is_over()) else {
+            return Order::Close;
+        };
+        if readiness == Readiness::Ready && has_company && peer.link.pending_bytes() > 0 {
+            return Order::Yield;
+        }
+        let frame = if readiness == Readiness::Blocked { None } else { peer.link.take_frame() };
+        if frame.is_none() {
+            peer.is_held = peer.link.pending_bytes() > 0;
+            remember(&mut peer.waker, waker);
+        }
+        frame.map_or(Order::Wait, Order::Send)
+    }
+
+    /// Records that a connection is lost or could not be opened. Returns whether the node had
+    /// accepted it, and whether it has ever answered a greeting.
+    pub(super) fn link_down(&mut self, task: LinkTask, failure: LinkFailure) -> (bool, bool) {
+        let Some(peer) = self.peer_of(task) else { return (false, false) };
+        let was_accepted = peer.session == Session::Accepted;
+        let is_known = peer.max_ttl != Duration::MAX;
+        let is_stranger = failure == LinkFailure::Auth;
+        if !peer.is_over() {
+            peer.reason = if let LinkFailure::Lost(reason) = failure { reason } else { None };
+        }
+        if is_stranger {
+            self.coordinator.handle(self.now, Input::Stranger { node: task.node });
+        }
+        self.forget_connection(task.node);
+        (was_accepted, is_known)
+    }
+
+    /// Returns a warning if the node of a task does not count although it answers.
+    pub(super) fn warning(&mut self, task: LinkTask) -> Option<String> {
+        self.coordinator.conflict(task.node)?;
+        let Peer { id, reason, .. } = self.peer_of(task)?;
+        Some(format!("tidecache: node {id} does not count: {}", reason.as_ref()?))
+    }
+
+    /// Has the task of a link that is still silent replaced, after its check was answered.
+    pub(super) fn replace_if_silent(&mut self, task: LinkTask) {
+        if self.coordinator.is_silent(task.node)
+            && let Some(peer) = self.peer_of(task)
+        {
+            peer.task = 0;
+            self.forget_connection(task.node);
+        }
+    }
+
+    /// Fails the messages on the connection to `node`.
+    pub(super) fn forget_connection(&mut self, node: u32) {
+        let peer = &mut self.peers[node as usize];
+        (peer.link, peer.session, peer.is_dialed) = (NodeLink::new(), Session::New, false);
+        let input = if peer.is_kept() { Input::Lost { node } } else { Input::Down { node } };
+        self.coordinator.handle(self.now, input);
+    }
+}
+
+/// Copies of values by their keys.
+#[derive(Default)]
+pub(super) struct NearCopies {
+    by_key: HashMap<Vec<u8>, (Version, Encoded)>,
+    pub(super) hits: u64,
+}
+
+impl NearCopies {
+    /// Returns the copy of a key, if it is valid now.
+    pub(super) fn get(&mut self, coordinator: &Coordinator, key: &[u8]) -> Option<Encoded> {
+        let (version, copy) = self.by_key.get(key)?;
+        let is_valid = coordinator.near_version(platform::now(), key) == Some(*version);
+        self.hits += u64::from(is_valid);
+        is_valid.then(|| copy.clone())
+    }
+
+    pub(super) fn keep(&mut self, key: Vec<u8>, hit: &Hit) {
+        let copy = Encoded { bytes: hit.value.clone(), flags: hit.flags };
+        self.by_key.insert(key, (hit.version, copy));
+    }
+
+    pub(super) fn remove(&mut self, key: &[u8]) {
+        self.by_key.remove(key);
+    }
+
+    /// Removes all copies, and frees their memory.
+    pub(super) fn clear(&mut self) {
+        self.by_key = HashMap::new();
+    }
+}
+
+/// Returns the error of a request, which had this TTL if it was a write.
+pub(super) fn error_of(error: Error, peers: &[Peer], ttl: Duration) -> ClientError {
+    let QuorumError { is_write, required, received, causes } = match error {
+        Error::Quorum(error) => error,
+        Error::TtlTooLong { longest } => return ClientError::TtlTooLong { longest },
+        Error::TimeoutTooLong { longest } => return ClientError::TimeoutTooLong { longest },
+        Error::TooMany { most } => return ClientError::Busy { limit: most as usize },
+    };
+    let peer = |missing: &Missing| &peers[missing.node as usize];
+    // The coordinator rejects such a TTL itself, unless the request began before the greetings.
+    let refusing = causes.iter().filter(|missing| missing.cause == Cause::Refused);
+    let longest = refusing.map(|missing| peer(missing).max_ttl).filter(|max| *max < ttl).max();
+    if let Some(longest) = longest {
+        return ClientError::TtlTooLong { longest };
+    }
+    let causes = causes.iter().map(|missing| NodeFailure {
+        node: peer(missing).id.clone(),
+        cause: missing.cause,
+        reason: peer(missing).reason.clone(),
+        elapsed: missing.elapsed,
+    });
+    ClientError::Quorum(QuorumFailure { is_write, required, received, causes: causes.collect() })
+}

@@ -1,0 +1,312 @@
+//! The tasks of a client: the main one has the timer and starts one for each connection.
+//!
+//! A lost connection is opened again after a pause with full jitter [1]: a random part of 50 ms,
+//! doubled with each attempt up to 5 s, or 1 s for a node that was up before. A call that needs the
+//! node ends the pause. A silent connection gets a task that checks it, and is replaced with its
+//! own task.
+//!
+//! [1] M. Brooker, "Exponential Backoff and Jitter", AWS Architecture Blog, 2015.
+
+use core::future::poll_fn;
+use core::mem;
+use core::panic::AssertUnwindSafe;
+use core::pin::pin;
+use core::task::{Context, Poll};
+use core::time::Duration;
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use futures::FutureExt;
+use futures::future::{AbortHandle, abortable};
+
+use super::super::address::Endpoint;
+use super::super::error::ClientError;
+use super::super::lock;
+use super::super::platform::{self, Alarm, Connection, LinkFailure, Received};
+use super::Shared;
+use super::calls::remember;
+use super::peer::LinkTask;
+use super::state::{Order, Plan, Readiness, State};
+use crate::cluster::coordinator::link::{FAILED, LATE};
+use crate::time::{Instant, Timer};
+
+/// Starts the main task, after [`State::take_start`]. Without `may_run` it only undoes that.
+pub(super) fn start(shared: &Arc<Shared>, may_run: bool) -> Result<(), ClientError> {
+    let task = MainTask { shared: Arc::clone(shared), links: Vec::new() };
+    if may_run { platform::spawn(task.run()) } else { Err(ClientError::NoRuntime) }
+}
+
+/// Tells the state when it is dropped, also by a runtime that ends.
+struct MainTask {
+    shared: Arc<Shared>,
+    /// The tasks of the connections and of their checks: their numbers, and when they are stopped.
+    links: Vec<(u64, Instant, AbortHandle)>,
+}
+
+impl MainTask {
+    async fn run(mut self) {
+        let mut alarm = Alarm::default();
+        poll_fn(|context| {
+            let Some(plan) = self.shared.change(|state| state.plan(context.waker())) else {
+                return Poll::Ready(());
+            };
+            let Ok(wake_at) = self.follow(plan) else { return Poll::Ready(()) };
+            if poll_until(&mut alarm, wake_at, context).is_ready() {
+                context.waker().wake_by_ref();
+            }
+            Poll::Pending
+        })
+        .await;
+    }
+
+    /// Stops and starts the tasks of connections, and returns when to plan again.
+    fn follow(&mut self, plan: Plan) -> Result<Instant, ClientError> {
+        let now = platform::now().instant;
+        self.links.retain(|(number, end, task)| {
+            let runs = plan.running.contains(number) && now < *end;
+            if !runs {
+                task.abort();
+            }
+            runs
+        });
+        for (task, endpoint) in plan.starts {
+            let link = Link { shared: Arc::clone(&self.shared), task };
+            let (future, handle) = abortable(link.keep(endpoint));
+            platform::spawn(future.map(drop))?;
+            self.links.push((task.number, Instant::NEVER, handle));
+        }
+        for (task, endpoint) in plan.checks {
+            let link = Link { shared: Arc::clone(&self.shared), task };
+            let (future, handle) = abortable(link.check(endpoint));
+            platform::spawn(future.map(drop))?;
+            self.links.push((task.number, now + HANDSHAKE, handle));
+        }
+        Ok(self.links.iter().map(|link| link.1).fold(plan.wake_at, Instant::min))
+    }
+}
+
+impl Drop for MainTask {
+    fn drop(&mut self) {
+        self.links.iter().for_each(|(_, _, task)| task.abort());
+        self.shared.change(State::stop);
+    }
+}
+
+/// The task of the connection to one node.
+struct Link {
+    shared: Arc<Shared>,
+    task: LinkTask,
+}
+
+impl Link {
+    /// Connects, and again whenever the connection is lost.
+    async fn keep(self, endpoint: Endpoint) {
+        let mut alarm = Alarm::default();
+        let (mut attempt, mut has_warned) = (0, false);
+        loop {
+            let begun = platform::now().instant;
+            let session = AssertUnwindSafe(async {
+                match self.open(&endpoint, &mut alarm).await {
+                    Ok(connection) => self.serve(connection, &mut alarm).await,
+                    Err(failure) => failure,
+                }
+            });
+            let panicked = |_| LinkFailure::Lost(Some(PANICKED.into()));
+            let failure = session.catch_unwind().await.unwrap_or_else(panicked);
+            let (was_accepted, is_known) =
+                self.shared.change(|state| state.link_down(self.task, failure));
+            let warning = lock(&self.shared.state).warning(self.task);
+            if let Some(warning) = warning.filter(|_| !mem::replace(&mut has_warned, true)) {
+                platform::warn(&warning);
+            }
+            attempt = if was_accepted { 0 } else { DOUBLINGS_MAX.min(attempt + 1) };
+            let longest = if is_known { PAUSE_MAX_KNOWN } else { PAUSE_MAX };
+            if matches!(endpoint, Endpoint::Port(_)) {
+                return;
+            }
+            let span_ms = (PAUSE_MIN * (1 << attempt)).min(longest).as_millis() as u64;
+            let end = platform::now().instant + Duration::from_millis(platform::random() % span_ms);
+            poll_fn(|context| {
+                let end = if self.is_dialed(context) { end.min(begun + DIAL_EVERY) } else { end };
+                poll_until(&mut alarm, end, context)
+            })
+            .await;
+        }
+    }
+
+    /// Opens a second connection, and has the link replaced if that is answered first.
+    async fn check(self, endpoint: Endpoint) {
+        let mut alarm = Alarm::default();
+        let is_answered = match self.open(&endpoint, &mut alarm).await {
+            Ok(connection) => ping(connection, &mut alarm).await,
+            Err(failure) => Err(failure),
+        };
+        if matches!(is_answered, Ok(()) | Err(LinkFailure::Auth)) {
+            self.shared.change(|state| state.replace_if_silent(self.task));
+        }
+    }
+
+    /// Whether a call needs the node; if not, the task is woken when one does.
+    fn is_dialed(&self, context: &Context<'_>) -> bool {
+        lock(&self.shared.state).peer_of(self.task).is_some_and(|peer| {
+            remember(&mut peer.waker, context.waker());
+            peer.is_dialed
+        })
+    }
+
+    async fn open(
+        &self,
+        endpoint: &Endpoint,
+        alarm: &mut Alarm,
+    ) -> Result<Box<dyn Connection>, LinkFailure> {
+        let end = platform::now().instant + HANDSHAKE;
+        let mut opening = pin!(async {
+            let is_port = matches!(endpoint, Endpoint::Port(_));
+            let token = if is_port { None } else { self.shared.token.ask().await? };
+            self.shared.connector.open(endpoint, token.as_deref()).await
+        });
+        poll_fn(|context| match opening.as_mut().poll(context) {
+            Poll::Pending => poll_until(alarm, end, context)
+                .map(|()| Err(LinkFailure::Lost(Some(NO_HANDSHAKE.into())))),
+            opened @ Poll::Ready(_) => opened,
+        })
+        .await
+    }
+
+    /// Sends and receives until the connection ends.
+    async fn serve(&self, connection: Box<dyn Connection>, alarm: &mut Alarm) -> LinkFailure {
+        let is_ordered = connection.is_ordered();
+        self.shared.change(|state| state.link_up(self.task, is_ordered));
+        alarm.arm(None);
+        let (unanswered, readiness) = (VecDeque::new(), Readiness::Ready);
+        let mut open = OpenLink { link: self, connection, unanswered, sent: 0, readiness };
+        poll_fn(|context| match open.turn(alarm, context) {
+            Ok(()) => Poll::Pending,
+            Err(failure) => Poll::Ready(failure),
+        })
+        .await
+    }
+}
+
+/// A connection while it is open.
+struct OpenLink<'a> {
+    link: &'a Link,
+    connection: Box<dyn Connection>,
+    /// If each frame has its own answer: their numbers, and when they are given up.
+    unanswered: VecDeque<(u32, Instant)>,
+    sent: u32,
+    readiness: Readiness,
+}
+
+impl OpenLink<'_> {
+    /// Does all that can be done without waiting.
+    fn turn(&mut self, alarm: &mut Alarm, context: &mut Context<'_>) -> Result<(), LinkFailure> {
+        while let Poll::Ready(received) = self.connection.poll_receive(context)? {
+            self.receive(&received);
+        }
+        let sent = self.sent;
+        self.send(context)?;
+        let _ = self.connection.poll_flush(context)?;
+        if let Some(&(frame, end)) = self.unanswered.front() {
+            let is_late = poll_until(alarm, end, context).is_ready();
+            if is_late {
+                self.connection.abandon(frame);
+                self.receive(&Received::Answer { frame, status: LATE, bytes: Vec::new() });
+            }
+            // New requests begin when the connection is polled.
+            if is_late || self.sent != sent {
+                context.waker().wake_by_ref();
+            }
+        }
+        Ok(())
+    }
+
+    fn receive(&mut self, received: &Received) {
+        if let Received::Answer { frame, .. } = received {
+            self.unanswered.retain(|(number, _)| number != frame);
+        }
+        self.link.shared.change(|state| state.receive(self.link.task, received));
+    }
+
+    fn send(&mut self, context: &mut Context<'_>) -> Result<(), LinkFailure> {
+        loop {
+            let is_ready = self.connection.poll_ready(context)?.is_ready();
+            let readiness = if is_ready { self.readiness } else { Readiness::Blocked };
+            let (order, end) = self.link.shared.change(|state| {
+                let order = state.order(self.link.task, readiness, context.waker());
+                (order, state.now.instant + state.coordinator.longest())
+            });
+            match order {
+                Order::Send(frame) => {
+                    self.connection.send(frame)?;
+                    if !self.connection.is_ordered() {
+                        self.unanswered.push_back((self.sent, end));
+                    }
+                    self.sent = self.sent.wrapping_add(1);
+                }
+                Order::Yield => {
+                    self.readiness = Readiness::Eager;
+                    context.waker().wake_by_ref();
+                    return Ok(());
+                }
+                Order::Wait => {
+                    self.readiness = Readiness::Ready;
+                    return Ok(());
+                }
+                Order::Close => return Err(LinkFailure::Lost(None)),
+            }
+        }
+    }
+}
+
+/// Waits for the answer to a `PING`.
+async fn ping(mut connection: Box<dyn Connection>, alarm: &mut Alarm) -> Result<(), LinkFailure> {
+    let is_ordered = connection.is_ordered();
+    let end = if is_ordered { Instant::NEVER } else { platform::now().instant + CHECK_FETCH };
+    // `fetch` keeps a connection for each request under way, and all of them may be silent.
+    let mut pings = if is_ordered { 1 } else { 4 };
+    poll_fn(|context| {
+        while pings > 0 && connection.poll_ready(context)?.is_ready() {
+            connection.send(b"*1\r\n$4\r\nPING\r\n".into())?;
+            pings -= 1;
+        }
+        let _ = connection.poll_flush(context)?;
+        match connection.poll_receive(context)? {
+            Poll::Ready(Received::Answer { status: FAILED.., .. }) | Poll::Pending => {
+                poll_until(alarm, end, context).map(|()| Err(LinkFailure::Lost(None)))
+            }
+            Poll::Ready(_) => Poll::Ready(Ok(())),
+        }
+    })
+    .await
+}
+
+/// Is ready from `end` on. It is the clock that decides, since a timer may be early.
+fn poll_until(alarm: &mut Alarm, end: Instant, context: &mut Context<'_>) -> Poll<()> {
+    if platform::now().instant >= end {
+        return Poll::Ready(());
+    }
+    alarm.arm((end != Instant::NEVER).then_some(end));
+    if alarm.poll_due(context).is_ready() {
+        context.waker().wake_by_ref();
+    }
+    Poll::Pending
+}
+
+const PAUSE_MIN: Duration = Duration::from_millis(50);
+const PAUSE_MAX: Duration = Duration::from_secs(5);
+const PAUSE_MAX_KNOWN: Duration = Duration::from_secs(1);
+const DOUBLINGS_MAX: u32 = 7;
+
+/// The shortest time between two attempts, however many calls need the node.
+const DIAL_EVERY: Duration = Duration::from_millis(100);
+
+/// How long a check by HTTP may take: it must not hold a browser's connections from the next.
+const CHECK_FETCH: Duration = Duration::from_millis(1_900);
+
+/// How long connecting may take, with the function that returns the token.
+const HANDSHAKE: Duration = Duration::from_secs(5);
+const PANICKED: &str = "connecting has panicked; check the function of token_with, and that the \
+    runtime was built with enable_all()";
+const NO_HANDSHAKE: &str =
+    "no connection within 5 s; check the address, firewalls, and the function of token_with";

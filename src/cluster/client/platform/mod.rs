@@ -1,0 +1,105 @@
+//! What a client needs of its platform: tasks, time, randomness and connections.
+//!
+//! `tokio/` and `web/` offer the same items:
+//!
+//! | item | contract |
+//! |---|---|
+//! | `spawn(task) -> Result<(), ClientError>` | runs a future to its end; polls it later, not now |
+//! | `now() -> Now` | both clocks |
+//! | `random() -> u64` | bits that no other client has |
+//! | `warn(text)` | writes a line where an operator looks |
+//! | `Alarm` | `Default`, and a [`Timer`](crate::Timer); `poll_due` is ready once for a deadline |
+//! | `Port` | a port of the application: `Clone`, `Debug`, `PartialEq`, `Send` and `Sync` |
+//! | `Connector` | `Send` and `Sync`; `open(&Endpoint, Option<&str>)` connects |
+//!
+//! `open` has no timeout: its future is dropped if it takes too long.
+
+#[cfg(not(all(target_arch = "wasm32", target_os = "unknown")))]
+mod tokio;
+#[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
+mod web;
+
+use core::task::{Context, Poll};
+
+#[cfg(not(all(target_arch = "wasm32", target_os = "unknown")))]
+pub(super) use self::tokio::{Alarm, Connector, Port, connector, now, random, spawn, warn};
+#[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
+pub(super) use self::web::{Alarm, Connector, Port, now, random, spawn, warn};
+use crate::local::future::MaybeSend;
+
+/// Returns what opens connections. It trusts these certificates in PEM beside the system's.
+#[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
+#[expect(clippy::unnecessary_wraps, reason = "servers check the certificates")]
+pub(super) fn connector(_roots: &[Vec<u8>]) -> Result<Connector, super::ClientError> {
+    Ok(Connector::default())
+}
+
+/// An open connection to a node. It does not read frames. To drop it closes it.
+pub(super) trait Connection: MaybeSend {
+    /// Whether replies come in the order of all frames, as [`Received::Bytes`]. Otherwise each
+    /// frame has a [`Received::Answer`].
+    fn is_ordered(&self) -> bool {
+        true
+    }
+
+    /// Is ready when another frame may be sent. Until then frames wait in the client.
+    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), LinkFailure>>;
+
+    /// Sends a frame, after [`poll_ready`](Self::poll_ready).
+    fn send(&mut self, frame: Vec<u8>) -> Result<(), LinkFailure>;
+
+    /// Is ready when all frames have left this program.
+    fn poll_flush(&mut self, _context: &mut Context<'_>) -> Poll<Result<(), LinkFailure>> {
+        Poll::Ready(Ok(()))
+    }
+
+    /// Returns what arrives next. After a failure it is not called again.
+    fn poll_receive(&mut self, context: &mut Context<'_>) -> Poll<Result<Received, LinkFailure>>;
+
+    /// Gives up the frame of this number, for which no call waits any more: no answer follows.
+    fn abandon(&mut self, _frame: u32) {}
+}
+
+/// What arrives from a node.
+pub(super) enum Received {
+    /// A binary message, not empty.
+    Bytes(Vec<u8>),
+    /// The result of one frame.
+    #[cfg_attr(
+        not(all(target_arch = "wasm32", target_os = "unknown")),
+        allow(dead_code, reason = "only fetch has answers")
+    )]
+    Answer {
+        /// The number of the frame: 0 for the first that was sent over this connection.
+        frame: u32,
+        /// One of the results in `src/cluster/coordinator/link.rs`, such as `ANSWERED`.
+        status: u32,
+        /// The replies, if the frame was answered.
+        bytes: Vec<u8>,
+    },
+}
+
+/// Why a connection has ended, or could not be opened.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum LinkFailure {
+    /// The node refuses the token.
+    Auth,
+    /// Anything else, with the cause and the remedy if they are known. The text has no secret.
+    Lost(Option<String>),
+}
+
+/// The subprotocol of a WebSocket. The token is a second one ([`bearer_protocol`]).
+pub(super) const PROTOCOL: &str = "tidecache.resp3.v1";
+
+/// The longest message or answer: a frame may ask for many values of a megabyte each.
+pub(super) const ANSWER_BYTES_MAX: usize = 1 << 26;
+
+/// Why a node answers with the status 429.
+pub(super) const LOCKED_OUT: &str =
+    "too many wrong tokens came from this address; wait ten seconds";
+
+/// Returns the subprotocol that carries a token. A browser's socket has no headers, and a URL would
+/// end up in logs.
+pub(super) fn bearer_protocol(token: &str) -> String {
+    format!("bearer.{}", data_encoding::BASE64URL_NOPAD.encode(token.as_bytes()))
+}

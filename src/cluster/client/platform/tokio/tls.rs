@@ -1,0 +1,155 @@
+//! TLS to nodes, by rustls with the system's certificates.
+
+use std::io;
+use std::sync::{Arc, OnceLock};
+
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
+use tokio_rustls::rustls::client::danger::{
+    HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier,
+};
+use tokio_rustls::rustls::client::{WebPkiServerVerifier, verify_server_name};
+use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
+use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use tokio_rustls::rustls::server::ParsedCertificate;
+use tokio_rustls::rustls::{
+    CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
+};
+
+use crate::cluster::client::error::ClientError;
+
+/// Whom a client trusts.
+pub(super) struct Tls {
+    /// The certificates of the application.
+    roots: Vec<CertificateDer<'static>>,
+    /// Made for the first connection: to read the system's certificates takes milliseconds.
+    connector: OnceLock<Option<TlsConnector>>,
+}
+
+impl Tls {
+    /// Trusts the certificates in these PEM files, beside the system's.
+    pub(super) fn new(files: &[Vec<u8>]) -> Result<Self, ClientError> {
+        let mut roots = Vec::new();
+        for file in files {
+            let file = file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(file);
+            let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(file).collect();
+            let read = read.unwrap_or_default();
+            let (added, refused) = RootCertStore::empty().add_parsable_certificates(read.clone());
+            if added == 0 || refused > 0 {
+                return Err(ClientError::invalid(
+                    "root_certificates has no certificate, or an invalid one; give the content of \
+                     a PEM file, which has -----BEGIN CERTIFICATE-----",
+                ));
+            }
+            roots.extend(read);
+        }
+        Ok(Self { roots, connector: OnceLock::new() })
+    }
+
+    /// Begins TLS on a connection; the error is the cause and the remedy.
+    pub(super) async fn connect(
+        &self,
+        host: &str,
+        stream: TcpStream,
+    ) -> Result<TlsStream<TcpStream>, String> {
+        let name = ServerName::try_from(host.to_owned())
+            .map_err(|_| "its host is no name that a certificate can have")?;
+        let connector = self.connector.get_or_init(|| connector(self.roots.clone())).as_ref();
+        let connector = connector.ok_or(NO_ROOTS)?;
+        connector.connect(name, stream).await.map_err(|error| explain(&error))
+    }
+}
+
+const NO_ROOTS: &str =
+    "this system trusts no certificate; install ca-certificates, or give root_certificates";
+
+/// Returns `None` if nobody is trusted.
+fn connector(mut trusted: Vec<CertificateDer<'static>>) -> Option<TlsConnector> {
+    trusted.extend(rustls_native_certs::load_native_certs().certs);
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(trusted.clone());
+    // The provider is named, because a program may have compiled rustls with two.
+    #[allow(deprecated, reason = "later versions of rustls advise aws-lc, which needs cmake")]
+    let provider = Arc::new(ring::default_provider());
+    let chains = WebPkiServerVerifier::builder_with_provider(roots.into(), provider.clone());
+    let config = ClientConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .ok()?
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(Verifier {
+            chains: chains.build().ok()?,
+            trusted,
+        }))
+        .with_no_client_auth();
+    Some(TlsConnector::from(Arc::new(config)))
+}
+
+/// The verifier of rustls, and one more case: the node's certificate is itself a trusted one.
+///
+/// `openssl req -x509` marks a self-signed certificate as that of an authority, and rustls refuses
+/// those for servers. Node, curl and browsers accept it once it is trusted.
+#[derive(Debug)]
+struct Verifier {
+    chains: Arc<WebPkiServerVerifier>,
+    trusted: Vec<CertificateDer<'static>>,
+}
+
+impl ServerCertVerifier for Verifier {
+    fn verify_server_cert(
+        &self,
+        own: &CertificateDer<'_>,
+        issuers: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        match self.chains.verify_server_cert(own, issuers, name, ocsp, now) {
+            // The dates have been checked before this error, the name has not. rustls has no
+            // variant for it.
+            Err(Error::InvalidCertificate(CertificateError::Other(error)))
+                if format!("{error:?}").contains("CaUsedAsEndEntity") =>
+            {
+                if !self.trusted.iter().any(|trusted| trusted == own) {
+                    return Err(CertificateError::UnknownIssuer.into());
+                }
+                verify_server_name(&ParsedCertificate::try_from(own)?, name)?;
+                Ok(ServerCertVerified::assertion())
+            }
+            verdict => verdict,
+        }
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        self.chains.verify_tls12_signature(message, certificate, signature)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        self.chains.verify_tls13_signature(message, certificate, signature)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.chains.supported_verify_schemes()
+    }
+}
+
+fn explain(error: &io::Error) -> String {
+    let remedy = match error.get_ref().and_then(|inner| inner.downcast_ref()) {
+        Some(Error::InvalidCertificate(_)) => {
+            "check its certificate's names and dates, and give its issuer as root_certificates"
+        }
+        _ => "use wss if the node has TLS, else ws",
+    };
+    format!("TLS failed, {error}; {remedy}")
+}

@@ -1,0 +1,147 @@
+//! Frames over a `MessagePort`, a `Worker`, or whatever posts messages.
+//!
+//! A message is `{ tidecache: Uint8Array }`, its buffer transferred. `{ tidecache: null }` closes
+//! the link, and other messages are ignored. Messages of one connection cannot be told from those
+//! of the next, so a port that is lost is not used again.
+
+use core::cell::RefCell;
+use core::task::{Context, Poll, ready};
+use std::sync::{Arc, Weak};
+
+use js_sys::{Array, Object, Reflect, Uint8Array};
+use wasm_bindgen::prelude::wasm_bindgen;
+use wasm_bindgen::{JsCast, JsValue};
+use web_sys::EventTarget;
+
+use super::events::{Events, lost, property, received};
+use crate::cluster::client::platform::{Connection, LinkFailure, Received};
+
+/// The property of a message that holds the frame.
+const FRAME: &str = "tidecache";
+
+const CLOSED: &str = "its port is closed; call reconfigure with a new port";
+
+#[wasm_bindgen]
+extern "C" {
+    /// What ports, workers and the scopes of workers have in common.
+    type Poster;
+
+    #[wasm_bindgen(method, catch, js_name = postMessage)]
+    fn post(this: &Poster, message: &Object, transfer: &Array) -> Result<(), JsValue>;
+
+    #[wasm_bindgen(method, catch)]
+    fn start(this: &Poster) -> Result<(), JsValue>;
+}
+
+/// Stands for a port, which stays in [`PORTS`] of its thread. Equal for the same port.
+#[derive(Debug, Clone)]
+pub(in crate::cluster::client) struct Port(Arc<Handle>);
+
+#[derive(Debug)]
+struct Handle;
+
+/// A port for which there is a [`Port`].
+struct Registered {
+    handle: Weak<Handle>,
+    target: EventTarget,
+    was_opened: bool,
+}
+
+thread_local! {
+    static PORTS: RefCell<Vec<Registered>> = const { RefCell::new(Vec::new()) };
+}
+
+impl Port {
+    /// Returns what stands for `target`.
+    pub(super) fn new(target: &EventTarget) -> Self {
+        PORTS.with_borrow_mut(|ports| {
+            let mut same = ports.iter().filter(|port| port.target == *target);
+            Self(same.find_map(|port| port.handle.upgrade()).unwrap_or_else(|| {
+                let handle = Arc::new(Handle);
+                let (weak, target) = (Arc::downgrade(&handle), target.clone());
+                ports.push(Registered { handle: weak, target, was_opened: false });
+                handle
+            }))
+        })
+    }
+
+    /// Starts to listen to the port, the first time it is called.
+    pub(super) fn open(&self) -> Result<Channel, LinkFailure> {
+        let target = PORTS.with_borrow_mut(|ports| {
+            let port = ports.iter_mut().find(|port| port.handle.as_ptr() == Arc::as_ptr(&self.0));
+            match port {
+                None => Err(lost("its port is of another thread; make the first call there")),
+                Some(Registered { was_opened: true, .. }) => Err(lost(CLOSED)),
+                Some(port) => {
+                    port.was_opened = true;
+                    Ok(port.target.clone())
+                }
+            }
+        })?;
+        let events = Events::listen(&target, &["message", "messageerror", "close"]);
+        let poster: Poster = target.unchecked_into();
+        // A `MessagePort` holds messages back until it is started; a `Worker` has no such method.
+        _ = poster.start();
+        Ok(Channel { poster, events })
+    }
+}
+
+impl PartialEq for Port {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+impl Drop for Handle {
+    fn drop(&mut self) {
+        // If this is not the thread of the port, it goes with the next one that is dropped there.
+        _ = PORTS.try_with(|all| all.borrow_mut().retain(|port| port.handle.strong_count() > 0));
+    }
+}
+
+/// The connection over a port.
+pub(super) struct Channel {
+    poster: Poster,
+    events: Events,
+}
+
+impl Channel {
+    fn post(&self, frame: &JsValue, transfer: &Array) -> Result<(), JsValue> {
+        let message = Object::new();
+        Reflect::set(&message, &FRAME.into(), frame)?;
+        self.poster.post(&message, transfer)
+    }
+}
+
+impl Connection for Channel {
+    /// A port does not say what is still unsent.
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), LinkFailure>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn send(&mut self, frame: Vec<u8>) -> Result<(), LinkFailure> {
+        let bytes = Uint8Array::from(frame.as_slice());
+        self.post(&bytes, &Array::of1(&bytes.buffer()))
+            .map_err(|_| lost("its port takes no message; give a MessagePort or a Worker"))
+    }
+
+    fn poll_receive(&mut self, context: &mut Context<'_>) -> Poll<Result<Received, LinkFailure>> {
+        loop {
+            let event = ready!(self.events.poll_next(context));
+            let frame = property(&property(&event, "data"), FRAME);
+            if event.type_() != "message" || frame.is_null() {
+                return Poll::Ready(Err(lost(CLOSED)));
+            }
+            if !frame.is_undefined() {
+                return Poll::Ready(received(&frame));
+            }
+        }
+    }
+}
+
+impl Drop for Channel {
+    fn drop(&mut self) {
+        // The port itself is the application's, and stays open.
+        _ = self.post(&JsValue::NULL, &Array::new());
+    }
+}

@@ -1,0 +1,254 @@
+//! `getOrSet` across the cluster: which client loads a missing key.
+//!
+//! After a miss, the client asks the first replica of the key for a lease, or the next one if that
+//! is down. With the lease, the client draws the version for the value *before* the loader runs, so
+//! anything written meanwhile is newer and wins. Without it, the client reads again after growing
+//! pauses until there is a value or the lease has ended; then it loads too. Two loads are harmless.
+//!
+//! That version is dated back, since the clock of the next writer may be behind: by as much as the
+//! clocks of two clients can differ, but to just above what the replicas know of the key, and the
+//! floors that they started with. A later write has to pass these too, and so the loaded value.
+//!
+//! A lease is short, and its holder renews it while it loads. So others wait for as long as the
+//! load takes, and not much longer than two seconds for a client that has died. After the load the
+//! lease is returned, so that the next client can load at once if the load failed or the key is
+//! deleted.
+//!
+//! A client that gets the lease after another had it reads once more before the load: the value may
+//! have been stored, and the lease returned, since the last read.
+//!
+//! A client that loads several keys together must not wait for one lease while it holds others. Its
+//! loads end with a miss if the lease is denied, and it tries again; so they always read once more.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use crate::cluster::wire::{Reply, Request, Version};
+use crate::time::Instant;
+
+use super::event::{Action, Cause, Consistency, LoadLease, Outcome, Purpose};
+use super::exchange::{Correlation, Exchange};
+use super::read::Read;
+
+/// A read that ends with a value or with the lease to load it.
+#[derive(Debug)]
+pub(super) struct Load {
+    pub(super) key: Vec<u8>,
+    /// Whether it waits while another client has the lease.
+    pub(super) waits: bool,
+    /// The replicas in the order of placement, so that all clients ask the same one first.
+    replicas: Vec<u32>,
+    phase: LoadPhase,
+    /// Counts the requests for a lease, to distinguish their answers.
+    asked: u8,
+    /// When another client first had the lease.
+    denied: Option<Instant>,
+    /// Whether this load has it.
+    is_granted: bool,
+    /// The highest version or floor in the answers to its reads, of those that were not ahead.
+    known: Version,
+}
+
+#[derive(Debug)]
+enum LoadPhase {
+    Reading(Read),
+    /// A request to the replica of this index was sent at this time.
+    Leasing(usize, Instant),
+    /// Another client loads the key. The next read is at this time.
+    Waiting(Instant),
+    Done,
+}
+
+impl Load {
+    pub(super) fn new(exchange: &Exchange, replicas: Vec<u32>, key: Vec<u8>, waits: bool) -> Self {
+        let read = Read::new(exchange, replicas.clone(), key.clone(), Consistency::Quorum);
+        let phase = LoadPhase::Reading(read);
+        let known = Version::ZERO;
+        Self { key, waits, replicas, phase, asked: 0, denied: None, is_granted: false, known }
+    }
+
+    pub(super) fn start(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
+        let LoadPhase::Reading(read) = &mut self.phase else { return None };
+        let outcome = read.start(exchange);
+        self.after_read(exchange, outcome)
+    }
+
+    /// Handles an answer to the read or to the request for a lease.
+    pub(super) fn answer(
+        &mut self,
+        exchange: &mut Exchange,
+        to: Correlation,
+        result: Result<Reply, Cause>,
+    ) -> Option<Outcome> {
+        match &mut self.phase {
+            LoadPhase::Reading(read) if to.tag < TAG_LEASE => {
+                let outcome = read.answer(exchange, to, result);
+                // No version that this client draws now passes a floor that is ahead.
+                let version = read.version(to.index as usize);
+                if version > self.known && version < exchange.tick() {
+                    self.known = version;
+                }
+                self.after_read(exchange, outcome)
+            }
+            LoadPhase::Leasing(replica, _) if to.tag == TAG_LEASE + self.asked % TAGS => {
+                let replica = *replica;
+                match result {
+                    Ok(Reply::Granted) if self.denied.is_some() || !self.waits => {
+                        self.is_granted = true;
+                        self.read_again(exchange)
+                    }
+                    Ok(Reply::Granted) => Some(self.grant(exchange)),
+                    Ok(Reply::Denied { .. }) if !self.waits => {
+                        self.phase = LoadPhase::Done;
+                        Some(Outcome::Miss)
+                    }
+                    Ok(Reply::Denied { until_ms }) => {
+                        // The timeout runs again: the other client is still loading.
+                        exchange.current.restart(exchange.now);
+                        let now = exchange.now.instant;
+                        let denied = *self.denied.get_or_insert(now);
+                        let waited = now.saturating_since(denied);
+                        self.phase = LoadPhase::Waiting(now + pause(exchange, waited, until_ms));
+                        None
+                    }
+                    Ok(_) | Err(_) => self.ask(exchange, replica + 1),
+                }
+            }
+            _ => None,
+        }
+    }
+
+    pub(super) fn wake(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
+        let now = exchange.now.instant;
+        match &mut self.phase {
+            LoadPhase::Reading(read) => {
+                let outcome = read.wake(exchange);
+                self.after_read(exchange, outcome)
+            }
+            LoadPhase::Leasing(replica, asked) => {
+                let (replica, is_late) = (*replica, now >= *asked + exchange.replica_timeout());
+                if is_late { self.ask(exchange, replica + 1) } else { None }
+            }
+            LoadPhase::Waiting(until) if now < *until => None,
+            LoadPhase::Waiting(_) => self.read_again(exchange),
+            LoadPhase::Done => None,
+        }
+    }
+
+    /// Returns when to call [`Load::wake`].
+    pub(super) fn next_wake(&self, exchange: &Exchange) -> Option<Instant> {
+        match &self.phase {
+            LoadPhase::Reading(read) => read.next_wake(exchange),
+            LoadPhase::Leasing(_, asked) => Some(*asked + exchange.replica_timeout()),
+            LoadPhase::Waiting(until) => Some(*until),
+            LoadPhase::Done => None,
+        }
+    }
+
+    /// Returns the outcome at the deadline: the failure of the read, or the lease.
+    pub(super) fn expire(&mut self, exchange: &mut Exchange) -> Outcome {
+        match &mut self.phase {
+            LoadPhase::Reading(read) if !self.is_granted => read.expire(exchange),
+            _ => self.grant(exchange),
+        }
+    }
+
+    fn read_again(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
+        exchange.forget_messages();
+        let (replicas, key) = (self.replicas.clone(), self.key.clone());
+        let read = Read::new(exchange, replicas, key, Consistency::Quorum);
+        self.phase = LoadPhase::Reading(read);
+        self.start(exchange)
+    }
+
+    fn after_read(&mut self, exchange: &mut Exchange, read: Option<Outcome>) -> Option<Outcome> {
+        match read? {
+            Outcome::Miss if self.is_granted => Some(self.grant(exchange)),
+            Outcome::Miss => self.ask(exchange, 0),
+            other => {
+                if self.is_granted {
+                    Release::new(self.replicas.clone(), self.key.clone(), 0).start(exchange);
+                }
+                Some(other)
+            }
+        }
+    }
+
+    /// Asks the replica `replica` for the lease, or the next one to which a message can be sent.
+    fn ask(&mut self, exchange: &mut Exchange, mut replica: usize) -> Option<Outcome> {
+        while let Some(&node) = self.replicas.get(replica) {
+            self.asked = self.asked.wrapping_add(1);
+            let (key, holder) = (self.key.clone(), exchange.config.writer);
+            let message = Request::Lease { key, holder, ttl_ms: LEASE_MS };
+            let to = Correlation { index: replica as u32, tag: TAG_LEASE + self.asked % TAGS };
+            if exchange.send(node, to, Purpose::Lease, message).is_ok() {
+                self.phase = LoadPhase::Leasing(replica, exchange.now.instant);
+                return None;
+            }
+            replica += 1;
+        }
+        Some(self.grant(exchange))
+    }
+
+    /// Draws the version of the value and returns the lease.
+    fn grant(&mut self, exchange: &mut Exchange) -> Outcome {
+        self.phase = LoadPhase::Done;
+        let version = exchange.tick_back(self.known, &self.replicas);
+        Outcome::Load(LoadLease { key: self.key.clone(), version })
+    }
+}
+
+/// Returns a lease, so that it can be granted again, or renews it.
+///
+/// It is sent to all replicas, since the first one may not have granted it, or may be lost later.
+/// The answers are ignored.
+#[derive(Debug)]
+pub(super) struct Release {
+    key: Vec<u8>,
+    replicas: Vec<u32>,
+    /// How long the lease goes on: 0, or [`LEASE_MS`].
+    ttl_ms: u64,
+}
+
+impl Release {
+    pub(super) const fn new(replicas: Vec<u32>, key: Vec<u8>, ttl_ms: u64) -> Self {
+        Self { key, replicas, ttl_ms }
+    }
+
+    pub(super) fn into_action(self) -> Action {
+        let Self { key, ttl_ms, .. } = self;
+        if ttl_ms == 0 { Action::Release { key } } else { Action::Renew { key } }
+    }
+
+    pub(super) fn start(&self, exchange: &mut Exchange) -> Outcome {
+        for (index, &node) in (0..).zip(&self.replicas) {
+            let (key, holder) = (self.key.clone(), exchange.config.writer);
+            let message = Request::Lease { key, holder, ttl_ms: self.ttl_ms };
+            // If this fails, the lease ends by itself.
+            let _ =
+                exchange.send(node, Correlation { index, tag: TAG_LEASE }, Purpose::Lease, message);
+        }
+        Outcome::Released
+    }
+}
+
+/// Returns the pause before the next read while another client loads until `until_ms`: a quarter of
+/// the time `waited` so far, so that a long load causes few reads, but no longer than the lease.
+fn pause(exchange: &mut Exchange, waited: Duration, until_ms: u64) -> Duration {
+    let least = Duration::from_millis(10 + exchange.below(20));
+    let left = Duration::from_millis(until_ms.saturating_sub(exchange.wall_ms()) + 1);
+    let longest = left.max(PAUSE_MIN).min(exchange.replica_timeout());
+    (waited / 4).clamp(least, PAUSE_MAX).min(longest)
+}
+
+/// The limits of that pause.
+const PAUSE_MIN: Duration = Duration::from_millis(10);
+const PAUSE_MAX: Duration = Duration::from_millis(200);
+
+/// How long a lease goes on, in milliseconds, unless it is renewed or returned.
+pub(super) const LEASE_MS: u64 = 2_000;
+
+/// The first tag for lease requests.
+const TAG_LEASE: u8 = 128;
+
+const TAGS: u8 = 64;

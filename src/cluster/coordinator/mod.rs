@@ -1,0 +1,674 @@
+//! The coordinator: a state machine that turns events into messages and outcomes.
+//!
+//! A driver reads both clocks once for each event, calls [`Coordinator::handle`], then
+//! [`Coordinator::poll`] until it returns `None`, and sets its timer to [`Coordinator::deadline`].
+//! The result depends only on the events and their times, on every platform.
+//!
+//! Every operation ends by its deadline, also repairs, hints and probes. So an idle coordinator
+//! needs no timer, except to probe connected nodes that do not answer.
+
+mod admission;
+pub(super) mod config;
+pub(super) mod event;
+mod exchange;
+pub(super) mod health;
+mod hint;
+mod identity;
+mod lease;
+#[cfg(any(feature = "client", feature = "js-client"))]
+#[cfg_attr(
+    not(feature = "js-client"),
+    expect(dead_code, reason = "only transports of JavaScript have separate pushes")
+)]
+pub(crate) mod link;
+mod node;
+mod operation;
+pub(super) mod placement;
+mod random;
+mod read;
+mod silence;
+pub(super) mod stats;
+mod touch;
+mod window;
+mod write;
+
+use alloc::collections::BinaryHeap;
+use alloc::vec::Vec;
+use core::cmp::Reverse;
+use core::mem;
+use core::time::Duration;
+
+use self::admission::{AdmissionQueue, WAITING_MAX};
+use self::config::{Config, ConfigError};
+use self::event::{Action, Cause, ClientRequest, Error, Input, Outcome, Output};
+use self::exchange::{Completion, Exchange, OperationTime};
+use self::health::NodeHealth;
+use self::identity::Conflict;
+use self::lease::{LEASE_MS, Load, Release};
+use self::operation::{Event, HintDelivery, Operation, Task};
+use self::placement::Placement;
+use self::read::Read;
+use self::stats::Stats;
+use self::touch::Touch;
+use self::write::{Subject, Write};
+use crate::cluster::clock::Now;
+use crate::cluster::wire::{KnownNodes, Reply, Version};
+use crate::index::{Sequence, sort_few};
+use crate::time::Instant;
+
+/// The client's side of the cluster.
+#[derive(Debug)]
+pub struct Coordinator {
+    exchange: Exchange,
+    placement: Placement,
+    operations: Sequence<Operation>,
+    /// When operations have to be woken.
+    timers: Timers,
+    /// Operations that wait for the time of the first node.
+    parked: Vec<u64>,
+    /// Operations that wait for room on the connections.
+    admission: AdmissionQueue,
+    /// The nodes that are receiving hints, one bit each.
+    delivering: u32,
+    next_operation: u64,
+    /// The time of the last event that was no request, if stalls are excused.
+    last_event: Option<Instant>,
+}
+
+impl Coordinator {
+    /// Returns a coordinator without connections.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if the quorums do not overlap.
+    pub fn new(config: Config) -> Result<Self, ConfigError> {
+        config.check()?;
+        Ok(Self {
+            placement: Placement::new(config.hash_key, &config.nodes, config.quorum.replicas),
+            exchange: Exchange::new(config),
+            operations: Sequence::default(),
+            timers: Timers::default(),
+            parked: Vec::new(),
+            admission: AdmissionQueue::default(),
+            delivering: 0,
+            next_operation: 1,
+            last_event: None,
+        })
+    }
+
+    /// Handles one event. O(log n), except for a lost connection, which is O(messages in flight).
+    pub fn handle(&mut self, now: Now, input: Input) {
+        self.handle_as(now, input, true);
+    }
+
+    /// The same; unless it `waits`, a load ends with a miss if another client has the lease.
+    pub(crate) fn handle_as(&mut self, now: Now, input: Input, waits: bool) {
+        self.exchange.now = now;
+        let is_lost = matches!(input, Input::Lost { .. });
+        // A program that blocks its event loop can still make requests.
+        let may_stall = matches!(input, Input::Request(_)) && self.last_event.is_some();
+        if !may_stall {
+            self.notice_stall();
+        }
+        match input {
+            Input::Request(request) => self.open(request, waits),
+            Input::Reply { node, id, reply } => self.settle(node, id, Ok(reply)),
+            Input::Failed { node, id } => self.settle(node, id, Err(Cause::Down)),
+            Input::Push { node, push } => self.exchange.take_push(node, &push),
+            Input::Up { node }
+            | Input::Down { node }
+            | Input::Lost { node }
+            | Input::Stranger { node }
+            | Input::Congested { node, .. }
+                if !self.exchange.has_node(node) => {}
+            Input::Up { node } => {
+                self.exchange.link_up(node);
+                self.greet(node);
+            }
+            Input::Down { node } | Input::Lost { node } => {
+                for id in self.exchange.link_down(node, is_lost) {
+                    let cause = if self.is_apart() { Cause::Nodes } else { Cause::Down };
+                    self.settle(node, id, Err(cause));
+                }
+            }
+            Input::Stranger { node } => self.exchange.link_refused(node, Cause::Auth),
+            Input::Congested { node, is_full } => self.exchange.set_full(node, is_full),
+            Input::Wake => {}
+        }
+        self.run_maintenance(!may_stall);
+    }
+
+    /// Changes to another configuration with a higher epoch. Close all connections before, and
+    /// afterwards open those to the nodes of `config`, in its order.
+    ///
+    /// A new epoch is an empty cluster. Requests without an outcome start again with the rest of
+    /// their timeout, so a write may take effect in both epochs. Hints, repairs in progress and
+    /// near copies are dropped. The clock and the counters stay.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if `config` is invalid or its epoch is not higher; then nothing has changed.
+    pub fn reconfigure(&mut self, now: Now, config: Config) -> Result<(), ConfigError> {
+        let mut new = Self::new(config)?;
+        if new.exchange.config.epoch <= self.exchange.config.epoch {
+            return Err(ConfigError::Epoch);
+        }
+        new.exchange.now = now;
+        new.exchange.take_over(&mut self.exchange);
+        (new.next_operation, new.last_event) = (self.next_operation, self.last_event);
+        let operations = self.operations.drain();
+        *self = new;
+        for (_, operation) in operations {
+            let Operation { request: Some(request), current, task, has_outcome: false, .. } =
+                operation
+            else {
+                continue;
+            };
+            let waits = !matches!(&task, Task::Load(load) if !load.waits);
+            let Some(action) = task.into_action() else { continue };
+            let left = current.timeout.saturating_sub(now.since(current.started));
+            self.spawn(Some(request), left, self.task(action, waits));
+        }
+        self.run_maintenance(true);
+        Ok(())
+    }
+
+    /// Returns the version of the near copy of `key`, if it is valid at `now`. O(1).
+    pub fn near_version(&self, now: Now, key: &[u8]) -> Option<Version> {
+        self.exchange.near_version(now, key)
+    }
+
+    /// Whether the near copy of `key` is valid at `now`. O(1).
+    pub fn near_has(&self, now: Now, key: &[u8]) -> bool {
+        self.near_version(now, key).is_some()
+    }
+
+    /// Returns the state of each node, in the order of the configuration.
+    pub fn nodes(&self) -> Vec<NodeHealth> {
+        self.exchange.health()
+    }
+
+    /// Returns why a node has not answered.
+    pub fn why_silent(&self, node: u32) -> Cause {
+        self.exchange.why_silent(node)
+    }
+
+    /// Returns when all connected nodes will accept every write, if one of them may still refuse
+    /// some because it has just started.
+    pub fn warm_at(&self, now: Now) -> Option<Instant> {
+        self.exchange.warm_at(now)
+    }
+
+    /// Whether this client has other nodes configured than the other clients, and therefore may not
+    /// send requests. The driver then has to close its connections and retry later, since each of
+    /// them would lock the other clients out.
+    pub const fn is_apart(&self) -> bool {
+        self.exchange.is_apart()
+    }
+
+    /// Returns the longest timeout of any operation.
+    pub fn longest(&self) -> Duration {
+        self.exchange.limits.read.max(self.exchange.limits.write)
+    }
+
+    /// Returns the next output; `None` if there is none.
+    pub fn poll(&mut self) -> Option<Output> {
+        self.exchange.pop()
+    }
+
+    /// Returns the nodes to reconnect to after [`Input::Lost`], one bit each, and clears the list.
+    pub fn take_dials(&mut self) -> u32 {
+        self.exchange.take_dials()
+    }
+
+    /// Returns when to send [`Input::Wake`] if there is no other event before.
+    pub fn deadline(&self) -> Option<Instant> {
+        let timer = self.timers.first().map(|(at, _)| at);
+        timer.into_iter().chain(self.exchange.next_probe()).min()
+    }
+
+    /// Returns the statistics.
+    pub const fn stats(&self) -> Stats {
+        self.exchange.stats
+    }
+
+    /// Returns the corrected time of the last event.
+    pub fn wall_ms(&self) -> u64 {
+        self.exchange.wall_ms()
+    }
+
+    /// Returns the nodes that hold `key`, the preferred one first.
+    pub fn replicas(&self, key: &[u8]) -> Vec<u32> {
+        self.placement.replicas(key)
+    }
+
+    /// Checks the invariants.
+    ///
+    /// # Panics
+    ///
+    /// Panics if one is violated.
+    #[cfg(any(test, debug_assertions))]
+    pub fn validate(&self) {
+        self.exchange.near.validate();
+        for (id, operation) in self.operations.iter() {
+            assert!(self.timers.holds(operation.wake_at, id));
+            let waits = self.parked.contains(&id) || self.admission.contains(id);
+            assert!(!operation.is_parked || waits);
+        }
+    }
+
+    /// Whether `node` is connected and answers.
+    pub fn is_up(&self, node: u32) -> bool {
+        self.exchange.is_up(node)
+    }
+
+    /// Returns the number of operations, messages and hints, for tests against leaks.
+    pub fn load(&self) -> [usize; 3] {
+        let nodes = 0..self.exchange.config.nodes.len() as u32;
+        let hints = nodes.map(|node| self.exchange.hints(node)).sum();
+        [self.operations.len(), self.exchange.in_flight(), hints]
+    }
+
+    fn open(&mut self, request: ClientRequest, waits: bool) {
+        let ClientRequest { id, timeout, action } = request;
+        if let Some(error) = self.refusal(&action, timeout) {
+            self.exchange.push(Output::Done { id, outcome: Outcome::Failed(error) });
+            return;
+        }
+        if self.admission.is_full() {
+            let error = Error::TooMany { most: WAITING_MAX as u32 };
+            self.exchange.push(Output::Done { id, outcome: Outcome::Failed(error) });
+            return;
+        }
+        self.exchange.look_at_clock();
+        self.greet_refusing();
+        let task = self.task(action, waits);
+        self.spawn(Some(id), timeout, task);
+    }
+
+    /// Returns why the limits of the nodes forbid a request.
+    fn refusal(&self, action: &Action, timeout: Duration) -> Option<Error> {
+        let limits = self.exchange.limits;
+        let longest = match action {
+            Action::Get { .. } => limits.read,
+            Action::Load { .. } | Action::Touch { .. } => limits.read.min(limits.write),
+            _ => limits.write,
+        };
+        let ttl = match *action {
+            Action::Put { ttl, .. } | Action::Touch { ttl, .. } | Action::Fill { ttl, .. } => ttl,
+            _ => Duration::ZERO,
+        };
+        if timeout > longest {
+            Some(Error::TimeoutTooLong { longest })
+        } else {
+            (ttl > limits.ttl).then_some(Error::TtlTooLong { longest: limits.ttl })
+        }
+    }
+
+    fn task(&self, action: Action, waits: bool) -> Task {
+        let exchange = &self.exchange;
+        let replicas = |key: &[u8]| self.placement.replicas(key);
+        let write = |key: Vec<u8>, value, flags, ttl| {
+            let replicas = replicas(&key);
+            Write::new(exchange, replicas, Subject::Record { key, value, flags, ttl })
+        };
+        match action {
+            Action::Get { key, consistency } => {
+                Task::Read(Read::new(exchange, replicas(&key), key, consistency))
+            }
+            Action::Put { key, value, flags, ttl } => {
+                Task::Write(write(key, Some(value), flags, ttl))
+            }
+            Action::Delete { key } => Task::Write(write(key, None, 0, Duration::ZERO)),
+            Action::Touch { key, ttl } => {
+                Task::Touch(Touch::new(exchange, replicas(&key), key, ttl))
+            }
+            Action::Clear { namespace } => {
+                let nodes = (0..exchange.config.nodes.len() as u32).collect();
+                Task::Write(Write::new(exchange, nodes, Subject::Floor { namespace }))
+            }
+            Action::Load { key } => Task::Load(Load::new(exchange, replicas(&key), key, waits)),
+            Action::Release { key } => Task::Release(Release::new(replicas(&key), key, 0)),
+            Action::Renew { key } => Task::Release(Release::new(replicas(&key), key, LEASE_MS)),
+            Action::Fill { ticket, value, flags, ttl } => {
+                let write = write(ticket.key, Some(value), flags, ttl);
+                Task::Write(write.into_fill(ticket.version))
+            }
+        }
+    }
+
+    /// Starts an operation. A request first waits for the time of a node and for room on the
+    /// connections.
+    fn spawn(&mut self, request: Option<u64>, timeout: Duration, task: Task) {
+        let id = self.next_operation;
+        self.next_operation += 1;
+        let started = self.exchange.now;
+        let current = OperationTime::new(id, started, timeout);
+        let is_parked =
+            request.is_some() && !(self.exchange.clock.is_set() && self.has_room(&task));
+        let operation = Operation {
+            request,
+            current,
+            task,
+            ticket: self.exchange.near.ticket(),
+            is_parked,
+            has_outcome: request.is_none(),
+            is_written: false,
+            wake_at: if is_parked { started.instant + timeout } else { Instant::NEVER },
+            paused_until: Instant::ORIGIN,
+        };
+        if is_parked {
+            self.timers.push(operation.wake_at, id);
+            self.admission.enter(&operation.task);
+        }
+        self.operations.push(id, operation);
+        if !is_parked {
+            self.run(id, Event::Start);
+        } else if self.exchange.clock.is_set() {
+            self.enqueue(id);
+            self.admit();
+        } else {
+            self.parked.push(id);
+        }
+    }
+
+    fn settle(&mut self, node: u32, id: u64, result: Result<Reply, Cause>) {
+        if let Some(Completion { operation, to, result }) = self.exchange.settle(node, id, result) {
+            self.run(operation, Event::Answer(to, result));
+        }
+    }
+
+    /// Passes an event to an operation. After its deadline, answers are ignored.
+    fn run(&mut self, id: u64, event: Event) {
+        let Some(operation) = self.operations.get_mut(id) else { return };
+        if operation.is_parked {
+            self.admission.renew(&self.exchange, id, &mut operation.current);
+        }
+        self.exchange.current = operation.current;
+        let has_no_quorum = operation.is_parked && self.exchange.has_no_quorum();
+        let is_over = operation.is_over(self.exchange.now) || has_no_quorum;
+        let outcome = if !is_over && !operation.is_parked {
+            operation.task.handle(&mut self.exchange, event)
+        } else if is_over && !operation.has_outcome {
+            operation.task.expire(&mut self.exchange)
+        } else {
+            None
+        };
+        operation.current = self.exchange.current;
+        if let (Some(mut outcome), Some(request)) = (outcome, operation.request) {
+            if let (Outcome::Hit(hit), Some(key)) = (&mut outcome, operation.task.key()) {
+                // An answer that has waited through a stall is older than a copy may be.
+                hit.may_keep = operation.current.extensions == 0
+                    && self.exchange.keep(operation.ticket, key, hit);
+                self.exchange.output_drops();
+            }
+            operation.has_outcome = true;
+            operation.is_written = matches!(outcome, Outcome::Stored { .. });
+            self.exchange.push(Output::Done { id: request, outcome });
+        }
+        let next = operation.task.next_wake(&self.exchange).filter(|_| !operation.is_parked);
+        // A write that has succeeded may still have to be sent to a node whose clock is behind.
+        if is_over || (operation.has_outcome && next.is_none() && !self.exchange.is_waiting(id)) {
+            self.close(id);
+            return;
+        }
+        // The task has just handled its timers: waking it again at the same time could loop for
+        // ever.
+        let now = self.exchange.now.instant;
+        let next = next.map(|next| if next > now { next } else { now + Duration::from_millis(1) });
+        let deadline = operation.deadline();
+        let wake_at = next.map_or(deadline, |next| next.max(operation.paused_until).min(deadline));
+        if core::mem::replace(&mut operation.wake_at, wake_at) != wake_at {
+            self.timers.push(wake_at, id);
+        }
+    }
+
+    fn close(&mut self, id: u64) {
+        let Some(operation) = self.operations.remove(id) else { return };
+        if operation.is_parked {
+            self.admission.leave(id, &operation.task);
+        }
+        self.exchange.abandon(id);
+        match operation.task {
+            Task::Hello(node) if self.exchange.wants_greeting(node) => self.greet(node),
+            Task::Hints(HintDelivery { node, .. }) => {
+                self.delivering &= !(1 << node);
+            }
+            _ => {}
+        }
+        operation.task.close(&mut self.exchange, operation.is_written);
+    }
+}
+
+/// What a driver has to ask and tell about its links: whether they are silent, and where they lead.
+impl Coordinator {
+    /// Returns the nodes whose links need a check, one bit each, and clears the list.
+    ///
+    /// A check is a second connection to the same address, with a `PING`. If that is answered while
+    /// the link [is silent](Self::is_silent), close both, report the loss, and connect again.
+    pub fn take_checks(&mut self) -> u32 {
+        self.exchange.take_checks()
+    }
+
+    /// Whether the link to `node`, or the attempt to open one, has owed a reply for seconds.
+    pub fn is_silent(&self, node: u32) -> bool {
+        self.exchange.is_silent(node)
+    }
+
+    /// Takes the identity in a greeting of `node`, 0 for none, before that reply is handled.
+    /// `aliases` are the nodes with the same address, one bit each.
+    ///
+    /// Returns whether the link may be used. If not, pass on none of its replies, close it and
+    /// report the loss: there is a [conflict](Self::conflict), or the node has restarted.
+    pub fn identify(&mut self, now: Now, node: u32, aliases: u32, identity: u64) -> bool {
+        self.exchange.now = now;
+        let requests = || self.operations.iter().filter(|(_, it)| !it.has_outcome && !it.is_parked);
+        let oldest = || requests().map(|(_, it)| it.current.started.instant).min();
+        let is_usable = self.exchange.identify((node, aliases), identity, oldest);
+        if !is_usable {
+            self.run_maintenance(false);
+        }
+        is_usable
+    }
+
+    /// Returns why `node` does not count although it answers, with the remedy, in UTF-8.
+    pub fn conflict(&self, node: u32) -> Option<Vec<u8>> {
+        let (what, id): (&[u8], &[u8]) = match self.exchange.conflict(node)? {
+            Conflict::SameAs(other) => {
+                (b"the same node as ", &self.exchange.config.nodes[other].id)
+            }
+            Conflict::Shared => (b"several nodes at the same time", b""),
+        };
+        let remedy = b"; give each node an address of its own, not that of a load balancer";
+        Some([b"its address leads to ", what, id, remedy].concat())
+    }
+}
+
+/// Work after every event: timers, probes, greetings and hints.
+impl Coordinator {
+    /// Runs probes, greetings and hints; with `runs_timers` also the expired timers.
+    fn run_maintenance(&mut self, runs_timers: bool) {
+        let now = self.exchange.now.instant;
+        while let Some((node, id, cause)) = self.exchange.take_refused() {
+            self.settle(node, id, Err(cause));
+        }
+        while let Some((at, id)) = self.timers.first()
+            && at <= now
+            && runs_timers
+        {
+            self.timers.pop();
+            if self.operations.get(id).is_some_and(|operation| operation.wake_at == at) {
+                self.run(id, Event::Wake);
+            }
+        }
+        while let Some(node) = self.exchange.take_probe() {
+            self.greet(node);
+        }
+        if self.exchange.take_wants_time() {
+            for node in self.exchange.linked() {
+                self.greet(node);
+            }
+        }
+        if !self.parked.is_empty() && self.exchange.has_no_quorum() {
+            for id in core::mem::take(&mut self.parked) {
+                self.run(id, Event::Wake);
+            }
+        }
+        if !self.parked.is_empty() {
+            // Any node may be the first to send its time.
+            self.exchange.dial_all();
+        }
+        if self.exchange.clock.is_set() {
+            for id in core::mem::take(&mut self.parked) {
+                self.enqueue(id);
+            }
+            self.admit();
+        }
+        for node in 0..self.exchange.config.nodes.len() as u32 {
+            self.deliver_hints(node);
+        }
+        self.exchange.watch_links(!self.parked.is_empty());
+        self.exchange.output_drops();
+        let operations = &self.operations;
+        let wakes = |id| operations.get(id).map(|operation| operation.wake_at);
+        self.timers.forget(operations.len(), |at, id| wakes(id) != Some(at));
+    }
+
+    /// Sends a greeting. If there is no answer, it is sent again, since the connection may be dead.
+    fn greet(&mut self, node: u32) {
+        let patience = self.exchange.greeting_patience(node);
+        self.spawn(None, patience, Task::Hello(node));
+    }
+
+    /// Greets the nodes again that refused this client because of its list of nodes and whose
+    /// connection is still open. Some transports cannot reconnect, so it is not closed.
+    fn greet_refusing(&mut self) {
+        for node in self.exchange.refusing() {
+            self.greet(node);
+        }
+    }
+
+    /// Returns the nodes of this client as sent after each greeting: their ids, and a hash of how
+    /// keys are distributed.
+    pub fn known(&self) -> (Vec<u8>, u64) {
+        let nodes = &self.exchange.config.nodes;
+        let mut order: Vec<u32> = (0..nodes.len() as u32).collect();
+        sort_few(&mut order, |&node| &nodes[node as usize].id);
+        let ids = order.iter().map(|&node| &nodes[node as usize].id[..]);
+        (KnownNodes::join(ids), self.placement.spread(&order))
+    }
+
+    /// Sends some of the missed writes to a node that is connected again.
+    fn deliver_hints(&mut self, node: u32) {
+        let is_ready = self.exchange.hints(node) > 0 && self.exchange.is_up(node);
+        if !is_ready || self.delivering & 1 << node != 0 {
+            return;
+        }
+        self.delivering |= 1 << node;
+        let mut hints = Vec::new();
+        while hints.len() < HINTS_AT_ONCE {
+            let Some(hint) = self.exchange.take_hint(node) else { break };
+            hints.push(Some(hint));
+        }
+        self.spawn(None, HINTS_TIMEOUT, Task::Hints(HintDelivery { node, hints, waits: false }));
+    }
+}
+
+/// Hints without an answer are sent again after this.
+const HINTS_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The maximum number of hints in flight to a node.
+const HINTS_AT_ONCE: usize = 16;
+
+/// Time in which the client did not run is not held against the nodes.
+///
+/// While an event loop is blocked nothing is sent or received, and afterwards timers run before
+/// connections are read. A stall shows as a timer that is overdue. It began at some time after the
+/// last event, and is taken to be twice as long as the timer is late. Operations get that time
+/// back, and their timers pause, so that no replica counts as late whose answer only has to be
+/// read.
+impl Coordinator {
+    /// Has an overdue timer count as a stall of the client, which extends the timeouts. For drivers
+    /// that send [`Input::Wake`](crate::cluster::Input::Wake) on time whenever they can run.
+    pub const fn excuse_stalls(&mut self) {
+        self.last_event = Some(self.exchange.now.instant);
+    }
+
+    /// Extends the timeouts if there was a stall. O(operations) then, otherwise O(1).
+    fn notice_stall(&mut self) {
+        let now = self.exchange.now.instant;
+        let Some(last_event) = &mut self.last_event else { return };
+        let before = mem::replace(last_event, now);
+        let Some((due, _)) = self.timers.first().filter(|&(due, _)| due < now) else { return };
+        let late = now.saturating_since(due);
+        if late <= LATE_MAX {
+            return;
+        }
+        let stall = now.saturating_since(before).min(late + late);
+        self.exchange.stall = (now, stall);
+        self.operations.for_each_mut(|id, operation| {
+            let matters = stall >= operation.current.timeout / 8 || operation.deadline() <= now;
+            let time = &mut operation.current;
+            if matters && time.extensions < EXTENSIONS_MAX {
+                let Now { instant, wall_ms } = time.started;
+                let lost = stall.min(now.saturating_since(instant));
+                let wall_ms = wall_ms.saturating_add(lost.as_millis() as u64);
+                time.started = Now { instant: instant + lost, wall_ms };
+                time.extensions += 1;
+                operation.paused_until = now + lost.min(time.timeout / 4);
+                operation.wake_at = operation.paused_until.min(operation.deadline());
+                self.timers.push(operation.wake_at, id);
+            }
+        });
+    }
+}
+
+/// Timers are this late without a stall.
+const LATE_MAX: Duration = Duration::from_millis(10);
+
+/// How often an operation is extended, so that it ends although the client stalls all the time.
+const EXTENSIONS_MAX: u8 = 3;
+
+/// Timers of operations; some may be stale.
+///
+/// A heap from which only the first timer is removed. When the timer of an operation changes or the
+/// operation ends, its old timer stays as a stale one. [`Timers::forget`] removes stale timers when
+/// they are first, and all of them when they are the majority.
+#[derive(Debug, Default)]
+pub(super) struct Timers {
+    heap: BinaryHeap<Reverse<(Instant, u64)>>,
+}
+
+impl Timers {
+    pub(super) fn push(&mut self, at: Instant, operation: u64) {
+        self.heap.push(Reverse((at, operation)));
+    }
+
+    /// Returns the next timer; with equal times, that of the oldest operation. O(1).
+    pub(super) fn first(&self) -> Option<(Instant, u64)> {
+        self.heap.peek().map(|first| first.0)
+    }
+
+    pub(super) fn pop(&mut self) {
+        self.heap.pop();
+    }
+
+    /// Removes stale timers, so that the first one is valid and there are few more timers than
+    /// `operations`. Amortised O(log n).
+    pub(super) fn forget(&mut self, operations: usize, is_stale: impl Fn(Instant, u64) -> bool) {
+        if self.heap.len() > 2 * operations + STALE_MIN {
+            self.heap.retain(|Reverse((at, operation))| !is_stale(*at, *operation));
+        }
+        while let Some((at, operation)) = self.first()
+            && is_stale(at, operation)
+        {
+            self.pop();
+        }
+    }
+
+    #[cfg(any(test, debug_assertions))]
+    pub(super) fn holds(&self, at: Instant, operation: u64) -> bool {
+        self.heap.iter().any(|timer| timer.0 == (at, operation))
+    }
+}
+
+/// This many stale timers are always allowed.
+const STALE_MIN: usize = 64;

@@ -1,0 +1,154 @@
+//! The state that a coordinator keeps for each node.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use crate::cluster::wire::Request;
+use crate::time::Instant;
+
+use super::event::{Cause, Output};
+use super::health::Health;
+use super::hint::Hints;
+use super::identity::Identity;
+use super::silence::Silence;
+use super::window::Window;
+
+#[derive(Debug)]
+pub(super) struct Node {
+    pub(super) link: LinkState,
+    /// Whether it last refused this client because of its list of nodes.
+    pub(super) refuses_nodes: bool,
+    /// Whether a lost connection can be restored on request.
+    pub(super) has_dialer: bool,
+    /// When that was last requested.
+    pub(super) dialed: Option<Instant>,
+    pub(super) is_full: bool,
+    pub(super) in_flight: usize,
+    /// The expected length of those messages and their answers.
+    pub(super) weight: u64,
+    pub(super) window: Window,
+    /// The total length of the values in flight.
+    pub(super) bytes: usize,
+    /// Greetings since the last one that was answered.
+    pub(super) greetings: u32,
+    /// Its limits, sent with its answer to the greeting.
+    pub(super) allowed: Option<NodeLimits>,
+    pub(super) health: Health,
+    pub(super) silence: Silence,
+    pub(super) identity: Identity,
+    pub(super) hints: Hints,
+    /// Messages that wait for the answer to the greeting, or for the end of a silence.
+    pub(super) queue: Vec<(u64, Output)>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct NodeLimits {
+    pub(super) ttl: Duration,
+    pub(super) op: Duration,
+    pub(super) drift_ms: u64,
+    /// The node refuses some versions until its clock has passed this time.
+    pub(super) floor_ms: u64,
+}
+
+impl NodeLimits {
+    /// Whether the record in this message would live longer than the node allows.
+    pub(super) fn is_too_long(&self, message: &Request) -> bool {
+        match message {
+            Request::Put { version, expires_at_ms, .. }
+            | Request::Touch { version, expires_at_ms, .. } => {
+                u128::from(expires_at_ms.saturating_sub(version.ms())) > self.ttl.as_millis()
+            }
+            _ => false,
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum LinkState {
+    /// It is not yet known whether there is a connection. Messages wait.
+    Opening,
+    /// There is no connection, for this reason.
+    Down(Cause),
+    /// A new connection was requested. Messages wait for the result.
+    Dialed,
+    /// The greeting was sent. Messages wait for the answer.
+    Greeted,
+    Up,
+    /// The node refuses the client, for this reason.
+    Refused(Cause),
+}
+
+impl LinkState {
+    /// Whether a greeting can be sent.
+    pub(super) const fn is_there(self) -> bool {
+        matches!(self, Self::Greeted | Self::Up | Self::Refused(_))
+    }
+}
+
+impl Node {
+    /// Returns a node whose connection is being opened.
+    pub(super) fn new() -> Self {
+        Self {
+            link: LinkState::Opening,
+            refuses_nodes: false,
+            has_dialer: false,
+            dialed: None,
+            is_full: false,
+            in_flight: 0,
+            weight: 0,
+            window: Window::new(),
+            bytes: 0,
+            greetings: 0,
+            allowed: None,
+            health: Health::new(),
+            silence: Silence::default(),
+            identity: Identity::default(),
+            hints: Hints::default(),
+            queue: Vec::new(),
+        }
+    }
+
+    /// Returns the sort key for the order in which a read asks its replicas.
+    pub(super) fn order(&self) -> (bool, bool, bool, u32) {
+        let (is_open, mean_us) = self.health.order();
+        let is_unreachable =
+            matches!(self.link, LinkState::Down(_) | LinkState::Dialed | LinkState::Refused(_));
+        let is_failing = is_open || self.silence.is_silent;
+        (is_unreachable, is_failing, self.link != LinkState::Up, mean_us)
+    }
+
+    /// Returns how much of its window is in use: its share, by weight, of the `messages` to all
+    /// nodes, which have `weight`. A digest loads a connection far less than a long value.
+    pub(super) fn load(&self, messages: usize, weight: u64) -> usize {
+        let share = (self.weight * messages as u64 + weight / 2) / weight.max(1);
+        (share as usize).max(self.in_flight.div_ceil(4))
+    }
+
+    /// Whether a value may be sent. The largest ones are sent alone.
+    pub(super) fn has_room_for(&self, bytes: usize) -> bool {
+        bytes == 0 || self.bytes == 0 || self.bytes + bytes <= self.window.bytes()
+    }
+
+    /// Whether no message but a greeting may be sent, if the largest window of all nodes is
+    /// `widest`. The limits are higher than the window, for requests that have started: when a
+    /// connection is lost, all that waited there go to other nodes at once.
+    pub(super) const fn is_busy(&self, bytes: usize, widest: usize) -> bool {
+        let is_over = bytes > 0 && self.bytes > 0 && self.bytes + bytes > BEHIND_BYTES_MAX;
+        self.is_full || self.in_flight >= 4 * widest + 256 || is_over
+    }
+
+    /// Removes the message `id` if it still waits for the greeting.
+    pub(super) fn unqueue(&mut self, id: u64) {
+        self.queue.retain(|(of, _)| *of != id);
+    }
+}
+
+pub(super) fn bytes_of(message: &Request) -> usize {
+    match message {
+        Request::Put { value: Some(value), .. } => value.len(),
+        _ => 0,
+    }
+}
+
+/// The maximum length of values in flight to a node that is slower than the quorum.
+const BEHIND_BYTES_MAX: usize = 2 << 20;

@@ -1,0 +1,215 @@
+//! An operation, from its request to the last answer.
+//!
+//! It reports its outcome as soon as possible and remains until all messages are answered or its
+//! timeout has passed: repairs may still be in flight, and a write has to learn which replicas
+//! missed it.
+
+use alloc::vec::Vec;
+
+use crate::cluster::near::ReadStamp;
+use crate::cluster::wire::{Reply, Request};
+use crate::time::Instant;
+
+use super::event::{Action, Cause, Outcome, Purpose};
+use super::exchange::{Correlation, Exchange, OperationTime};
+use super::hint::{Hint, MissedWrite};
+use super::lease::{Load, Release};
+use super::read::Read;
+use super::touch::Touch;
+use super::write::{Subject, Write};
+use crate::cluster::clock::Now;
+
+/// An operation of the application or of the coordinator itself.
+#[derive(Debug)]
+pub(super) struct Operation {
+    /// The id of the application's request; `None` for the coordinator's own operations.
+    pub(super) request: Option<u64>,
+    pub(super) current: OperationTime,
+    pub(super) task: Task,
+    /// The stamp for the near cache.
+    pub(super) ticket: ReadStamp,
+    /// Whether it waits for the time of the first node, or for room on the connections.
+    pub(super) is_parked: bool,
+    /// Whether its outcome was reported.
+    pub(super) has_outcome: bool,
+    /// Whether it was a write that succeeded.
+    pub(super) is_written: bool,
+    pub(super) wake_at: Instant,
+    /// After a stall of the client, its task is not woken before this.
+    pub(super) paused_until: Instant,
+}
+
+#[derive(Debug)]
+pub(super) enum Task {
+    Read(Read),
+    Write(Write),
+    Touch(Touch),
+    Load(Load),
+    /// Returns a lease.
+    Release(Release),
+    /// Sends a greeting to a node.
+    Hello(u32),
+    /// Sends missed writes to a node.
+    Hints(HintDelivery),
+}
+
+#[derive(Debug)]
+pub(super) struct HintDelivery {
+    pub(super) node: u32,
+    /// The hints; `None` for those that the node has answered.
+    pub(super) hints: Vec<Option<Hint>>,
+    /// Whether the node cannot accept one of them yet, because its clock is behind or it is
+    /// overloaded. They are sent again later.
+    pub(super) waits: bool,
+}
+
+#[derive(Debug)]
+pub(super) enum Event {
+    Start,
+    Answer(Correlation, Result<Reply, Cause>),
+    Wake,
+}
+
+impl Operation {
+    pub(super) fn is_over(&self, now: Now) -> bool {
+        now.since(self.current.started) >= self.current.timeout
+    }
+
+    pub(super) fn deadline(&self) -> Instant {
+        self.current.started.instant + self.current.timeout
+    }
+}
+
+impl Task {
+    /// Handles an event. Returns the outcome once.
+    pub(super) fn handle(&mut self, exchange: &mut Exchange, event: Event) -> Option<Outcome> {
+        match event {
+            Event::Start => self.start(exchange),
+            Event::Answer(to, result) => match self {
+                Self::Read(read) => read.answer(exchange, to, result),
+                Self::Write(write) => write.answer(exchange, to, &result),
+                Self::Touch(touch) => touch.answer(exchange, to, result),
+                Self::Load(load) => load.answer(exchange, to, result),
+                Self::Release(_) | Self::Hello(_) => None,
+                Self::Hints(delivery) => {
+                    match result {
+                        Ok(Reply::Clock { .. }) | Err(Cause::Busy | Cause::Auth) => {
+                            delivery.waits = true;
+                        }
+                        // The node would refuse it again.
+                        Ok(_) | Err(Cause::Refused) => delivery.hints[to.index as usize] = None,
+                        Err(_) => {}
+                    }
+                    None
+                }
+            },
+            Event::Wake => match self {
+                Self::Read(read) => read.wake(exchange),
+                Self::Write(write) => write.wake(exchange),
+                Self::Touch(touch) => touch.wake(exchange),
+                Self::Load(load) => load.wake(exchange),
+                Self::Release(_) | Self::Hello(_) | Self::Hints(_) => None,
+            },
+        }
+    }
+
+    fn start(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
+        match self {
+            Self::Read(read) => read.start(exchange),
+            Self::Write(write) => write.start(exchange),
+            Self::Touch(touch) => touch.start(exchange),
+            Self::Load(load) => load.start(exchange),
+            Self::Release(release) => Some(release.start(exchange)),
+            Self::Hello(node) => {
+                let pushes = exchange.config.near > 0;
+                let message = Request::Hello { epoch: exchange.config.epoch, pushes };
+                // If the connection was lost, the greeting is sent with the next one.
+                let _ =
+                    exchange.send(*node, Correlation { index: 0, tag: 0 }, Purpose::Hello, message);
+                None
+            }
+            Self::Hints(HintDelivery { node, hints, waits }) => {
+                for (index, hint) in (0..).zip(hints) {
+                    let Some(Hint { missed, .. }) = hint else { continue };
+                    let message = MissedWrite::clone(missed).into_message();
+                    // Hints that could not be sent remain, and are stored again at the end.
+                    let sent =
+                        exchange.send(*node, Correlation { index, tag: 0 }, Purpose::Hint, message);
+                    *waits |= sent == Err(Cause::Busy);
+                    if sent == Err(Cause::Refused) {
+                        *hint = None;
+                    }
+                }
+                None
+            }
+        }
+    }
+
+    /// Returns the key, if a quorum of its replicas is needed.
+    pub(super) fn key(&self) -> Option<&[u8]> {
+        match self {
+            Self::Read(read) => Some(&read.key),
+            Self::Load(load) => Some(&load.key),
+            Self::Touch(touch) => Some(touch.key()),
+            Self::Write(Write { subject: Subject::Record { key, .. }, .. }) => Some(key),
+            Self::Write(_) | Self::Release(_) | Self::Hello(_) | Self::Hints(_) => None,
+        }
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        match self {
+            Self::Write(Write { subject: Subject::Record { value: Some(value), .. }, .. }) => {
+                value.len()
+            }
+            _ => 0,
+        }
+    }
+
+    /// Returns the request of the application; `None` for the coordinator's own operations.
+    pub(super) fn into_action(self) -> Option<Action> {
+        match self {
+            Self::Read(read) => Some(read.into_action()),
+            Self::Write(write) => Some(write.into_action()),
+            Self::Touch(touch) => Some(touch.into_action()),
+            Self::Load(load) => Some(Action::Load { key: load.key }),
+            Self::Release(release) => Some(release.into_action()),
+            Self::Hello(_) | Self::Hints(_) => None,
+        }
+    }
+
+    /// Returns when to handle [`Event::Wake`], if before the deadline.
+    pub(super) fn next_wake(&self, exchange: &Exchange) -> Option<Instant> {
+        match self {
+            Self::Read(read) => read.next_wake(exchange),
+            Self::Write(write) => write.next_wake(exchange),
+            Self::Touch(touch) => touch.next_wake(exchange),
+            Self::Load(load) => load.next_wake(exchange),
+            Self::Hints(delivery) if delivery.waits => Some(exchange.part((1, 1))),
+            Self::Release(_) | Self::Hello(_) | Self::Hints(_) => None,
+        }
+    }
+
+    /// Returns the outcome of an operation whose timeout has passed.
+    pub(super) fn expire(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
+        match self {
+            Self::Read(read) => Some(read.expire(exchange)),
+            Self::Write(write) => Some(write.expire(exchange)),
+            Self::Touch(touch) => Some(touch.expire(exchange)),
+            Self::Load(load) => Some(load.expire(exchange)),
+            Self::Release(_) => Some(Outcome::Released),
+            Self::Hello(_) | Self::Hints(_) => None,
+        }
+    }
+
+    /// Finishes the operation. `is_written`: it was a write that succeeded.
+    pub(super) fn close(self, exchange: &mut Exchange, is_written: bool) {
+        match self {
+            Self::Write(write) if is_written => write.leave_hints(exchange),
+            Self::Hints(HintDelivery { node, hints, .. }) => {
+                let undelivered = hints.into_iter().flatten();
+                undelivered.for_each(|hint| exchange.keep_hint(node, hint));
+            }
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,617 @@
+//! A quorum read.
+//!
+//! R replicas are asked, the fastest one for the value and the others for a digest. After every
+//! answer, all answers are evaluated again:
+//! 1. If no replica has a value, or the highest version is a delete or has expired, the result is a
+//!    miss.
+//! 2. Let c be the newest value. An answer *counts* if its replica knows no version above c. If
+//!    fewer than R answers count, an acknowledged write above c may have been forgotten. Then the
+//!    other replicas are asked, and if that does not help, the result is a miss.
+//! 3. c is returned when N − R + 1 replicas know it exactly, so that every later read meets one of
+//!    them and never returns an older value. Replicas without it are repaired; the read only waits
+//!    for as many as are missing. With 2R ≤ N this would need more replicas than the read itself,
+//!    so there later reads may return an older value.
+//!
+//! If a connection fails, or a replica is late ([`Exchange::replica_timeout`]), the next one is
+//! asked at once. This *failover* does not use the budget for hedged reads; otherwise a silent node
+//! would make reads fail as soon as the budget is empty.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::config::ReadRepair;
+use super::event::{
+    Action, Cause, Consistency, Error, Hit, Missing, Outcome, Purpose, QuorumError,
+};
+use super::exchange::{Correlation, Exchange};
+use crate::cluster::rules::Rule;
+use crate::cluster::wire::{ReplicaRecord, Reply, Request, Version};
+use crate::index::{gather, sort_few};
+use crate::time::Instant;
+
+#[derive(Debug)]
+pub(super) struct Read {
+    pub(super) key: Vec<u8>,
+    replicas: Vec<ReadReplica>,
+    /// The number of answers that count: R, 1 or N.
+    needed: usize,
+    /// The number of replicas that must know the returned version; 0 if the read does not wait for
+    /// that.
+    knowers: usize,
+    is_widened: bool,
+    has_hedged: bool,
+    repair: ReadRepair,
+    how: Consistency,
+    is_done: bool,
+}
+
+impl Read {
+    pub(super) fn new(
+        exchange: &Exchange,
+        replicas: Vec<u32>,
+        key: Vec<u8>,
+        how: Consistency,
+    ) -> Self {
+        let config = &exchange.config;
+        let total = replicas.len();
+        let needed = match how {
+            Consistency::One => 1,
+            Consistency::Quorum => config.quorum.read as usize,
+            Consistency::All => total,
+        };
+        // Also after a read of all N replicas, since the next one may ask only R.
+        let read = config.quorum.read as usize;
+        let goes_back = how == Consistency::One || 2 * read <= total;
+        let waits = config.read_repair == ReadRepair::Blocking && !goes_back;
+        let knowers = if waits && config.rules.holds(Rule::Knowers) { total - read + 1 } else { 0 };
+        Self {
+            key,
+            replicas: replicas.into_iter().map(ReadReplica::new).collect(),
+            needed,
+            knowers,
+            is_widened: false,
+            has_hedged: false,
+            repair: if how == Consistency::One { ReadRepair::Off } else { config.read_repair },
+            how,
+            is_done: false,
+        }
+    }
+
+    pub(super) fn into_action(self) -> Action {
+        Action::Get { key: self.key, consistency: self.how }
+    }
+
+    pub(super) fn nodes(&self) -> Vec<u32> {
+        self.replicas.iter().map(|replica| replica.node).collect()
+    }
+
+    pub(super) fn start(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
+        exchange.order(&mut self.replicas, |replica| replica.node);
+        exchange.budget.count_read();
+        exchange.stats.reads += 1;
+        for replica in 0..self.needed {
+            self.ask(exchange, replica, Purpose::Read);
+        }
+        self.judge(exchange)
+    }
+
+    pub(super) fn answer(
+        &mut self,
+        exchange: &mut Exchange,
+        to: Correlation,
+        result: Result<Reply, Cause>,
+    ) -> Option<Outcome> {
+        let now = exchange.now.instant;
+        let replica = &mut self.replicas[to.index as usize];
+        if to.tag == TAG_READ {
+            replica.is_open = false;
+            match result.map(ReplicaAnswer::new) {
+                // A clock is or was wrong: no write was acknowledged with such a version.
+                Ok(Some(it)) if exchange.is_ahead(it.version) => replica.fail(Cause::Clock, now),
+                // A later answer replaces an earlier one.
+                Ok(Some(known)) => {
+                    replica.answer = Some(known);
+                    replica.failure = None;
+                }
+                Ok(None) => replica.fail(Cause::Refused, now),
+                Err(cause) => replica.fail(cause, now),
+            }
+        } else {
+            replica.repair.answer(to.tag, &result);
+        }
+        if self.is_done { None } else { self.judge(exchange) }
+    }
+
+    /// Handles a timer: finds late replicas, and asks others instead.
+    pub(super) fn wake(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
+        if self.is_done {
+            return None;
+        }
+        let timeout = exchange.replica_timeout();
+        let now = exchange.now.instant;
+        for replica in &mut self.replicas {
+            if replica.is_waiting() && replica.asked.is_some_and(|at| now >= at + timeout) {
+                replica.is_late = true;
+                exchange.blame(replica.node);
+                // The replica answered with a digest but does not send the value. Another one may
+                // have it.
+                if replica.answer.is_some() {
+                    replica.fail(Cause::Timeout, now);
+                }
+            }
+            replica.repair.give_up(now, timeout);
+        }
+        self.hedge(exchange);
+        self.judge(exchange)
+    }
+
+    /// Returns when to call [`Read::wake`].
+    pub(super) fn next_wake(&self, exchange: &Exchange) -> Option<Instant> {
+        if self.is_done {
+            return None;
+        }
+        let can_hedge = exchange.config.hedge && !self.has_hedged && self.has_idle();
+        let (timeout, mut next) = (exchange.replica_timeout(), Instant::NEVER);
+        for replica in &self.replicas {
+            let asked = replica.asked.filter(|_| replica.is_waiting());
+            for at in [asked, replica.repair.sent_at()].into_iter().flatten() {
+                next = next.min(at + timeout);
+            }
+            if let Some(at) = asked.filter(|_| can_hedge && replica.is_prompt()) {
+                next = next.min(at + exchange.late_after(replica.node));
+            }
+        }
+        (next < Instant::NEVER).then_some(next)
+    }
+
+    /// Returns the failure of a read at its deadline.
+    pub(super) fn expire(&mut self, exchange: &Exchange) -> Outcome {
+        self.is_done = true;
+        // No replica was asked, because no node has sent its time.
+        for replica in self.replicas.iter_mut().filter(|_| exchange.current.sent == 0) {
+            replica.asked.get_or_insert(exchange.current.started.instant);
+            replica.fail(exchange.why_missing(replica.node), exchange.now.instant);
+        }
+        self.failure(exchange)
+    }
+
+    /// Evaluates all answers. Returns the outcome once there is one.
+    fn judge(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
+        let outcome = self.verdict(exchange)?;
+        self.is_done = true;
+        if self.repair != ReadRepair::Off {
+            self.repair_all(exchange);
+        }
+        Some(outcome)
+    }
+
+    fn verdict(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
+        if !self.has_quorum(exchange) {
+            return (!self.can_reach_quorum(exchange)).then(|| self.failure(exchange));
+        }
+        let wall_ms = exchange.wall_ms();
+        let Some(best) = self.newest(wall_ms) else { return Some(Outcome::Miss) };
+        let best_version = self.version(best);
+        let answers = || self.replicas.iter().filter_map(|replica| replica.answer.as_ref());
+        if answers().any(|known| known.is_dead_at(wall_ms) && known.version > best_version) {
+            return Some(Outcome::Miss);
+        }
+        if answers().filter(|known| known.version <= best_version).count() < self.needed {
+            return self.widen(exchange);
+        }
+        if !self.has_value(best) {
+            // Only the digest was received. The answer to this request replaces it.
+            if !self.replicas[best].is_open {
+                self.send(exchange, best, Purpose::Read, false);
+            }
+            return if self.has_value(best) || self.replicas[best].is_open {
+                None
+            } else {
+                self.verdict(exchange)
+            };
+        }
+        if self.knowers > 0 && !self.is_known(exchange, best) {
+            return self.short_of_knowers(exchange);
+        }
+        self.hit(best)
+    }
+
+    /// Whether R replicas have answered. Asks further ones in place of those that failed or are
+    /// late.
+    fn has_quorum(&mut self, exchange: &mut Exchange) -> bool {
+        let count = |replicas: &[ReadReplica], is: fn(&ReadReplica) -> bool| {
+            replicas.iter().filter(|s| is(s)).count()
+        };
+        let answered = count(&self.replicas, |replica| replica.answer.is_some());
+        while answered + count(&self.replicas, ReadReplica::is_prompt) < self.needed {
+            let may = exchange.config.rules.holds(Rule::FailoverFree) || exchange.budget.take();
+            let Some(idle) = self.idle().filter(|_| may) else { break };
+            exchange.stats.failovers += 1;
+            self.ask(exchange, idle, Purpose::Failover);
+        }
+        answered >= self.needed
+    }
+
+    /// Asks all replicas. Returns a miss if all of them have answered.
+    fn widen(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
+        if !self.is_widened {
+            self.is_widened = true;
+            exchange.stats.widened += 1;
+            while let Some(idle) = self.idle() {
+                self.ask(exchange, idle, Purpose::Read);
+            }
+        }
+        let is_waiting = self.replicas.iter().any(ReadReplica::is_waiting);
+        (!is_waiting).then_some(Outcome::Miss)
+    }
+
+    /// Whether enough replicas know the value exactly; sends repairs to others if not.
+    fn is_known(&mut self, exchange: &mut Exchange, best: usize) -> bool {
+        let version = self.version(best);
+        let knows = |replica: &ReadReplica| {
+            let is_newer = |known: &ReplicaAnswer| known.is_exact && known.version >= version;
+            replica.repair.knows(version) || replica.answer.as_ref().is_some_and(is_newer)
+        };
+        let count = self.replicas.iter().filter(|replica| knows(replica)).count();
+        if count >= self.knowers {
+            return true;
+        }
+        let missing = self.knowers - count;
+        let mut sent = self.replicas.iter().filter(|it| it.repair.sent_at().is_some()).count();
+        // Prefers replicas that have answered: they are reachable and have an older version.
+        let mut order: Vec<usize> = (0..self.replicas.len()).collect();
+        sort_few(&mut order, |&at| (self.replicas[at].answer.is_none(), self.replicas[at].is_late));
+        for replica in order {
+            let is_new = self.replicas[replica].repair.is_before(version);
+            if sent < missing && is_new && !knows(&self.replicas[replica]) {
+                self.repair(exchange, replica, best);
+                exchange.stats.blocking_repairs += 1;
+                sent += usize::from(self.replicas[replica].repair.sent_at().is_some());
+            }
+        }
+        false
+    }
+
+    /// Returns an error if too few replicas could be reached for the repair, and otherwise a miss.
+    fn short_of_knowers(&self, exchange: &Exchange) -> Option<Outcome> {
+        if self.replicas.iter().any(|replica| replica.repair.sent_at().is_some()) {
+            return None;
+        }
+        let reached = self.replicas.iter().filter(|it| it.repair.failure().is_none()).count();
+        Some(if reached < self.knowers { self.failure(exchange) } else { Outcome::Miss })
+    }
+
+    /// Sends the newest record to every replica that answered with an older version, and does not
+    /// wait.
+    fn repair_all(&mut self, exchange: &mut Exchange) {
+        let wall_ms = exchange.wall_ms();
+        let can_send = |&replica: &usize| {
+            let known = self.replicas[replica].answer.as_ref();
+            // A value that was evicted cannot be sent; a delete can.
+            known.is_some_and(|known| known.is_dead_at(wall_ms)) || self.has_value(replica)
+        };
+        let newest = (0..self.replicas.len()).filter(can_send).max_by_key(|&at| self.version(at));
+        let Some(newest) = newest else { return };
+        let version = self.version(newest);
+        for replica in 0..self.replicas.len() {
+            let trails = |known: &ReplicaAnswer| known.version < version;
+            let trails = self.replicas[replica].answer.as_ref().is_some_and(trails);
+            if trails && self.replicas[replica].repair.is_before(version) {
+                self.repair(exchange, replica, newest);
+            }
+        }
+    }
+
+    fn repair(&mut self, exchange: &mut Exchange, to: usize, from: usize) {
+        let Some(known) = self.replicas[from].answer.as_ref() else { return };
+        let (message, version) = (known.to_message(&self.key, exchange.wall_ms()), known.version);
+        let tag = self.replicas[to].repair.next_tag();
+        let address = Correlation { index: to as u32, tag };
+        let sent = exchange.send(self.replicas[to].node, address, Purpose::Repair, message);
+        exchange.stats.repairs += 1;
+        let at = exchange.now.instant;
+        self.replicas[to].repair.sent(sent.map(|()| at), version, tag);
+    }
+
+    /// Asks one more replica if one is slower than usual and the budget allows it.
+    fn hedge(&mut self, exchange: &mut Exchange) {
+        if self.has_hedged || !exchange.config.hedge {
+            return;
+        }
+        let asked = |it: &&ReadReplica| it.asked.filter(|_| it.is_prompt()).map(|at| (it.node, at));
+        let is_slow = |&(node, at): &(u32, Instant)| exchange.is_slow(node, at);
+        if self.replicas.iter().filter_map(|replica| asked(&replica)).filter(is_slow).count() == 0 {
+            return;
+        }
+        let Some(idle) = self.idle() else { return };
+        self.has_hedged = true;
+        if exchange.budget.take() {
+            exchange.stats.hedges += 1;
+            self.ask(exchange, idle, Purpose::Hedge);
+        }
+    }
+
+    fn ask(&mut self, exchange: &mut Exchange, replica: usize, why: Purpose) {
+        let digest = replica != 0 && why == Purpose::Read;
+        self.send(exchange, replica, why, digest);
+    }
+
+    fn send(&mut self, exchange: &mut Exchange, replica: usize, why: Purpose, digest: bool) {
+        let message = Request::Get { key: self.key.clone(), digest };
+        let to = Correlation { index: replica as u32, tag: TAG_READ };
+        let result = exchange.send(self.replicas[replica].node, to, why, message);
+        let asked = &mut self.replicas[replica];
+        asked.asked = Some(exchange.now.instant);
+        asked.is_late = false;
+        asked.is_open = result.is_ok();
+        if let Err(cause) = result {
+            asked.fail(cause, exchange.now.instant);
+        }
+    }
+
+    /// Returns the replica with the newest live value, preferably one that has sent the value.
+    fn newest(&self, wall_ms: u64) -> Option<usize> {
+        let lives = |at: &usize| {
+            let known = self.replicas[*at].answer.as_ref();
+            known.is_some_and(|known| known.held.is_some() && !known.is_dead_at(wall_ms))
+        };
+        let living = (0..self.replicas.len()).filter(lives);
+        living.max_by_key(|&at| (self.version(at), self.has_value(at)))
+    }
+
+    /// Returns the version or floor that a replica has answered with; zero if it has not.
+    pub(super) fn version(&self, replica: usize) -> Version {
+        self.replicas[replica].answer.as_ref().map_or(Version::ZERO, |known| known.version)
+    }
+
+    fn has_value(&self, replica: usize) -> bool {
+        let held = self.replicas[replica].answer.as_ref().and_then(|known| known.held.as_ref());
+        held.is_some_and(|held| held.value.is_some())
+    }
+
+    fn hit(&self, replica: usize) -> Option<Outcome> {
+        let held = self.replicas[replica].answer.as_ref()?.held.as_ref()?;
+        let ReplicaRecord { version, expires_at_ms, flags, .. } = *held;
+        let (value, node) = (held.value.clone()?, self.replicas[replica].node);
+        let hit = Hit { version, expires_at_ms, flags, value, node, may_keep: false };
+        Some(Outcome::Hit(hit))
+    }
+
+    fn failure(&self, exchange: &Exchange) -> Outcome {
+        let now = exchange.now.instant;
+        let asked = self.replicas.iter().filter(|replica| replica.asked.is_some()).count();
+        let missing = |replica: &ReadReplica| replica.missing(now, exchange.is_past((1, 1)));
+        let causes = gather(self.replicas.iter().filter_map(missing));
+        Outcome::Failed(Error::Quorum(QuorumError {
+            is_write: false,
+            required: self.needed as u32,
+            received: (asked - causes.len()) as u32,
+            causes,
+        }))
+    }
+}
+
+/// The tag of a read request; repairs have higher ones.
+const TAG_READ: u8 = 0;
+
+/// The replicas that a read can still ask.
+impl Read {
+    /// Returns the best replica that was not asked yet.
+    fn idle(&self) -> Option<usize> {
+        self.replicas.iter().position(|replica| replica.asked.is_none())
+    }
+
+    fn has_idle(&self) -> bool {
+        self.idle().is_some()
+    }
+
+    /// Whether R replicas have answered or may do so. If not, requests new connections to lost
+    /// nodes.
+    fn can_reach_quorum(&mut self, exchange: &mut Exchange) -> bool {
+        let is_enough = |read: &Self| {
+            read.replicas.iter().filter(|replica| replica.may_answer()).count() >= read.needed
+        };
+        if is_enough(self) {
+            return true;
+        }
+        for replica in 0..self.replicas.len() {
+            let ReadReplica { node, is_open, failure, .. } = self.replicas[replica];
+            let is_lost = !is_open && matches!(failure, Some((Cause::Down, _)));
+            if is_lost && exchange.dial(node) {
+                self.ask(exchange, replica, Purpose::Failover);
+            }
+        }
+        is_enough(self)
+    }
+}
+
+/// The repair of one replica by a read.
+///
+/// The answers `Applied` and `Superseded` mean that the replica knows the version or a higher one.
+/// `Forgot` does not: the floor may come from another key.
+#[derive(Debug, Default)]
+struct Repair {
+    version: Version,
+    tag: u8,
+    state: RepairState,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum RepairState {
+    #[default]
+    None,
+    Sent(Instant),
+    Knows,
+    Refused,
+    Failed(Cause),
+}
+
+impl Repair {
+    /// Returns the tag for the next repair, which distinguishes its answer from earlier ones.
+    const fn next_tag(&self) -> u8 {
+        self.tag + 1
+    }
+
+    /// Records that `version` was sent, or why it could not be.
+    fn sent(&mut self, at: Result<Instant, Cause>, version: Version, tag: u8) {
+        self.version = version;
+        self.tag = tag;
+        self.state = at.map_or_else(RepairState::Failed, RepairState::Sent);
+    }
+
+    /// Handles the answer to the repair with this tag.
+    fn answer(&mut self, tag: u8, result: &Result<Reply, Cause>) {
+        if tag != self.tag {
+            return;
+        }
+        self.state = match *result {
+            Ok(Reply::Applied | Reply::Removed | Reply::Superseded { .. }) => RepairState::Knows,
+            Ok(_) => RepairState::Refused,
+            Err(cause) => RepairState::Failed(cause),
+        };
+    }
+
+    /// Marks the repair as failed if it was sent more than `patience` ago.
+    fn give_up(&mut self, now: Instant, patience: Duration) {
+        if self.sent_at().is_some_and(|at| now >= at + patience) {
+            self.state = RepairState::Failed(Cause::Timeout);
+        }
+    }
+
+    /// Returns when the unanswered repair was sent.
+    const fn sent_at(&self) -> Option<Instant> {
+        match self.state {
+            RepairState::Sent(at) => Some(at),
+            _ => None,
+        }
+    }
+
+    /// Whether neither `version` nor a higher one was sent.
+    fn is_before(&self, version: Version) -> bool {
+        self.state == RepairState::None || self.version < version
+    }
+
+    /// Whether the replica has confirmed that it knows `version`.
+    fn knows(&self, version: Version) -> bool {
+        self.state == RepairState::Knows && self.version >= version
+    }
+
+    const fn failure(&self) -> Option<Cause> {
+        match self.state {
+            RepairState::Failed(cause) => Some(cause),
+            _ => None,
+        }
+    }
+}
+
+/// The state of one replica in a read.
+#[derive(Debug)]
+struct ReadReplica {
+    node: u32,
+    asked: Option<Instant>,
+    /// Whether the last request is unanswered.
+    is_open: bool,
+    is_late: bool,
+    answer: Option<ReplicaAnswer>,
+    failure: Option<(Cause, Instant)>,
+    repair: Repair,
+}
+
+/// The answer of a replica. Version and value come from the same message.
+#[derive(Debug)]
+struct ReplicaAnswer {
+    version: Version,
+    is_exact: bool,
+    is_dead: bool,
+    held: Option<ReplicaRecord>,
+    expires_at_ms: u64,
+}
+
+impl ReadReplica {
+    fn new(node: u32) -> Self {
+        Self {
+            node,
+            asked: None,
+            is_open: false,
+            is_late: false,
+            answer: None,
+            failure: None,
+            repair: Repair::default(),
+        }
+    }
+
+    /// Whether a request is unanswered and not late.
+    const fn is_waiting(&self) -> bool {
+        self.is_open && !self.is_late
+    }
+
+    /// Whether the first request is unanswered and not late.
+    const fn is_prompt(&self) -> bool {
+        self.is_waiting() && self.answer.is_none()
+    }
+
+    /// Whether there is an answer or may be one.
+    const fn may_answer(&self) -> bool {
+        self.answer.is_some() || self.is_open
+    }
+
+    /// Records at `now` that the last request failed.
+    fn fail(&mut self, cause: Cause, now: Instant) {
+        self.answer = None;
+        self.failure = Some((cause, now));
+    }
+
+    /// Returns why the answer is missing at `now`; `None` if the replica was not asked or has
+    /// answered. `is_over`: the timeout has passed.
+    fn missing(&self, now: Instant, is_over: bool) -> Option<Missing> {
+        let asked = self.asked?;
+        let silent = if is_over || self.is_late { Cause::Timeout } else { Cause::Pending };
+        let (cause, at) = match (&self.answer, self.repair.failure()) {
+            (None, _) => self.failure.unwrap_or((silent, now)),
+            (Some(_), Some(cause)) => (cause, now),
+            (Some(_), None) => return None,
+        };
+        Some(Missing { node: self.node, cause, elapsed: at.saturating_since(asked) })
+    }
+}
+
+impl ReplicaAnswer {
+    /// Returns the answer in a reply; `None` if it is none.
+    fn new(reply: Reply) -> Option<Self> {
+        let known = |version, expires_at_ms| Self {
+            version,
+            is_exact: true,
+            is_dead: false,
+            held: None,
+            expires_at_ms,
+        };
+        match reply {
+            Reply::Held(held) => {
+                let known = known(held.version, held.expires_at_ms);
+                Some(Self { held: Some(held), ..known })
+            }
+            Reply::Gone { version, expires_at_ms, dead } => {
+                Some(Self { is_dead: dead, ..known(version, expires_at_ms) })
+            }
+            Reply::Forgot { floor } => Some(Self { is_exact: false, ..known(floor, u64::MAX) }),
+            _ => None,
+        }
+    }
+
+    /// Whether the record is deleted, or has expired at `wall_ms`.
+    fn is_dead_at(&self, wall_ms: u64) -> bool {
+        self.is_dead || (self.is_exact && self.expires_at_ms <= wall_ms)
+    }
+
+    /// Returns the message that brings another replica to this state.
+    fn to_message(&self, key: &[u8], wall_ms: u64) -> Request {
+        let held = self.held.as_ref().filter(|_| !self.is_dead_at(wall_ms));
+        Request::Put {
+            key: key.to_vec(),
+            version: self.version,
+            expires_at_ms: self.expires_at_ms,
+            flags: held.map_or(0, |held| held.flags),
+            value: held.and_then(|held| held.value.clone()),
+        }
+    }
+}

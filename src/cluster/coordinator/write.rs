@@ -1,0 +1,455 @@
+//! A quorum write.
+//!
+//! The first round sends the record with a new version to all replicas and succeeds with W times
+//! `Applied`. `Superseded` is no acknowledgement yet: the newer version may be that of an earlier,
+//! acknowledged write by a client whose clock is ahead, and this write would be lost although it is
+//! the last.
+//!
+//! The second round takes the answers of N − W + 1 replicas, among them at least one that knows
+//! each acknowledged write, and draws a version above all of these. Now `Superseded` can only mean
+//! a concurrent write and counts as an acknowledgement. The round begins when the first one can no
+//! longer succeed, or after a third of the timeout.
+//!
+//! `Forgot` is never an acknowledgement, since a floor says nothing about this key. The new version
+//! is only drawn above a floor if there are not W replicas without one: after a restart, floors are
+//! ahead of the clock by the maximum drift, and a version above them makes other clients wait. If a
+//! floor rises during the second round, because of a clear or of a replica that forgot a newer
+//! write, there is another round.
+//!
+//! A loaded value is written in one round with the version of its lease. If replicas refuse it, it
+//! is not stored, and silent nodes are waited for until a third of the timeout. A clear is a write
+//! of a namespace's floor to all nodes.
+
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::event::{Action, Cause, Error, LoadLease, Missing, Outcome, Purpose, QuorumError};
+use super::exchange::{Correlation, Exchange};
+use super::hint::{HintedRecord, MissedWrite};
+use crate::cluster::rules::Rule;
+use crate::cluster::wire::{Reply, Version};
+use crate::index::{gather, sort_few};
+use crate::time::Instant;
+
+#[derive(Debug)]
+pub(super) struct Write {
+    pub(super) subject: Subject,
+    version: Version,
+    /// The time that the load took. The record lives longer than its TTL by this, because its
+    /// version is older.
+    age: Duration,
+    replicas: Vec<WriteReplica>,
+    needed: usize,
+    /// With this many answers, every acknowledged write is known to one of the replicas.
+    meeting: usize,
+    round: u8,
+    rounds_max: u8,
+    /// Whether the clock was reset and the first round started again.
+    has_restarted: bool,
+    removed: bool,
+    pub(super) is_done: bool,
+}
+
+#[derive(Debug)]
+pub(super) enum Subject {
+    /// A value; `None` for a delete.
+    Record { key: Vec<u8>, value: Option<Vec<u8>>, flags: u32, ttl: Duration },
+    /// The floor of a namespace.
+    Floor { namespace: Vec<u8> },
+}
+
+impl Write {
+    pub(super) fn new(exchange: &Exchange, replicas: Vec<u32>, subject: Subject) -> Self {
+        let total = replicas.len();
+        let quorum = exchange.config.quorum;
+        let write = quorum.write as usize;
+        let missing = (quorum.replicas - quorum.write) as usize;
+        let is_floor = matches!(subject, Subject::Floor { .. });
+        let reaches_all = is_floor && exchange.config.rules.holds(Rule::ClearAllNodes);
+        let replica = |node| WriteReplica::new(node, exchange.now.instant);
+        Self {
+            subject,
+            version: Version::ZERO,
+            age: Duration::ZERO,
+            replicas: replicas.into_iter().map(replica).collect(),
+            needed: if reaches_all { total - missing } else { write },
+            meeting: total - write + 1,
+            round: 1,
+            rounds_max: ROUNDS_MAX,
+            has_restarted: false,
+            removed: false,
+            is_done: false,
+        }
+    }
+
+    /// Turns this into the write of a loaded value: one round, with `version`.
+    pub(super) fn into_fill(mut self, version: Version) -> Self {
+        self.version = version;
+        self.rounds_max = 1;
+        self
+    }
+
+    pub(super) fn into_action(self) -> Action {
+        let is_fill = self.rounds_max == 1;
+        match self.subject {
+            Subject::Floor { namespace } => Action::Clear { namespace },
+            Subject::Record { key, value: None, .. } => Action::Delete { key },
+            Subject::Record { key, value: Some(value), flags, ttl } if is_fill => {
+                Action::Fill { ticket: LoadLease { key, version: self.version }, value, flags, ttl }
+            }
+            Subject::Record { key, value: Some(value), flags, ttl } => {
+                Action::Put { key, value, flags, ttl }
+            }
+        }
+    }
+
+    pub(super) fn start(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
+        if self.rounds_max == 1 && !exchange.config.rules.holds(Rule::FillBeforeLoad) {
+            self.version = exchange.tick();
+        }
+        if self.rounds_max > 1 {
+            self.version = exchange.tick();
+        } else if let Subject::Record { ttl, .. } = self.subject {
+            // The version was drawn before the load, but the TTL starts now.
+            let age_ms = exchange.wall_ms().saturating_sub(self.version.ms());
+            let room = exchange.limits.ttl.saturating_sub(ttl);
+            self.age = Duration::from_millis(age_ms).min(room);
+        }
+        self.send_all(exchange);
+        self.judge(exchange)
+    }
+
+    /// Handles an answer, unless it belongs to an earlier round.
+    pub(super) fn answer(
+        &mut self,
+        exchange: &mut Exchange,
+        to: Correlation,
+        result: &Result<Reply, Cause>,
+    ) -> Option<Outcome> {
+        // In a later round, the record is already removed.
+        self.removed |= matches!(result, Ok(Reply::Removed));
+        if to.tag != self.tag() {
+            return None;
+        }
+        let replica = to.index as usize;
+        self.replicas[replica].at = exchange.now.instant;
+        self.replicas[replica].state = match *result {
+            Ok(Reply::Applied | Reply::Removed) => WriteState::Applied,
+            // A clock is or was wrong: no write was acknowledged with such a version.
+            Ok(Reply::Superseded { version } | Reply::Forgot { floor: version })
+                if exchange.is_ahead(version) =>
+            {
+                WriteState::Failed(Cause::Clock)
+            }
+            Ok(Reply::Superseded { version }) => WriteState::Superseded(version),
+            Ok(Reply::Forgot { floor }) => WriteState::Forgot(floor),
+            Ok(Reply::Clock { wall_ms }) => self.early(exchange, wall_ms),
+            Ok(_) => WriteState::Failed(Cause::Refused),
+            Err(cause) => WriteState::Failed(cause),
+        };
+        if self.is_done {
+            return None;
+        }
+        if let (Ok(Reply::Clock { .. }), WriteState::Failed(_)) =
+            (result, self.replicas[replica].state)
+        {
+            self.restart(exchange);
+        }
+        self.judge(exchange)
+    }
+
+    /// Handles a timer: sends early versions again, and starts the second round.
+    pub(super) fn wake(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
+        for replica in 0..self.replicas.len() {
+            if let WriteState::Early(at) = self.replicas[replica].state
+                && at <= exchange.now.instant
+            {
+                self.send(exchange, replica);
+            }
+        }
+        if self.is_done { None } else { self.judge(exchange) }
+    }
+
+    /// Returns when to call [`Write::wake`].
+    pub(super) fn next_wake(&self, exchange: &Exchange) -> Option<Instant> {
+        let patience = exchange.part(self.patience());
+        let patience = (!self.is_done && patience > exchange.now.instant).then_some(patience);
+        let early = |replica: &WriteReplica| {
+            if let WriteState::Early(at) = replica.state { Some(at) } else { None }
+        };
+        self.replicas.iter().filter_map(early).chain(patience).min()
+    }
+
+    /// Returns the failure of a write at its deadline.
+    pub(super) fn expire(&mut self, exchange: &Exchange) -> Outcome {
+        self.is_done = true;
+        self.failure(exchange)
+    }
+
+    /// After a successful write, stores hints for the replicas that missed it.
+    pub(super) fn leave_hints(&self, exchange: &mut Exchange) {
+        let mut missed = None;
+        for replica in &self.replicas {
+            if matches!(
+                replica.state,
+                WriteState::Waiting | WriteState::Early(_) | WriteState::Failed(_)
+            ) {
+                exchange.hint(replica.node, missed.get_or_insert_with(|| Arc::new(self.record())));
+            }
+        }
+    }
+
+    fn judge(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
+        self.dial(exchange);
+        let outcome = self.verdict(exchange)?;
+        self.is_done = true;
+        Some(outcome)
+    }
+
+    fn verdict(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
+        let rules = exchange.config.rules;
+        let counts_superseded = self.round > 1 || !rules.holds(Rule::SupersededNoAck);
+        let mut tally = AckCount::default();
+        for replica in &self.replicas {
+            tally.record(replica.state);
+        }
+        let forgot_acks = if rules.holds(Rule::ForgotNoAck) { 0 } else { tally.forgot };
+        let superseded_acks = if counts_superseded { tally.superseded } else { 0 };
+        let acks = tally.applied + superseded_acks + forgot_acks;
+        if acks >= self.needed {
+            let (version, rounds, removed) = (self.version, self.round, self.removed);
+            return Some(Outcome::Stored { version, rounds, removed });
+        }
+        let is_reachable = acks + tally.open >= self.needed;
+        let may_wait = is_reachable && !exchange.is_past(self.patience());
+        if self.round == self.rounds_max || self.round > 1 && tally.forgot == 0 {
+            // The key has a newer version, or may have one.
+            let is_refused = self.rounds_max == 1 && tally.superseded + tally.forgot > 0;
+            return match (is_reachable, is_refused) {
+                (false, false) => Some(self.failure(exchange)),
+                (true, _) if may_wait || !is_refused => None,
+                _ => Some(Outcome::NotStored),
+            };
+        }
+        if may_wait {
+            return None;
+        }
+        self.next_round(exchange, tally)
+    }
+
+    /// Starts another round, if the answers include every acknowledged write.
+    fn next_round(&mut self, exchange: &mut Exchange, tally: AckCount) -> Option<Outcome> {
+        let exact = tally.applied + tally.superseded;
+        let open = if exchange.is_past(self.patience()) { 0 } else { tally.open };
+        // Floors are only observed if the acknowledgements or the N − W + 1 answers would not be
+        // sufficient without them. A node that has not answered may have the highest floor, so it
+        // is not expected to acknowledge once floors are needed.
+        let needs_floors = exact + open < self.needed;
+        let for_acks = self.needed.saturating_sub(exact);
+        let for_meeting = self.meeting.saturating_sub(exact);
+        let floors = if needs_floors { for_acks.max(for_meeting) } else { 0 };
+        if exact + floors.min(tally.forgot) < self.meeting || floors > tally.forgot {
+            let may_come = tally.open > 0;
+            return (!may_come).then(|| self.failure(exchange));
+        }
+        let mut observed = gather(self.replicas.iter().filter_map(WriteReplica::floor));
+        sort_few(&mut observed, |&version| version);
+        observed.truncate(floors);
+        for version in observed {
+            exchange.clock.observe(version);
+        }
+        exchange.stats.second_rounds += 1;
+        self.round += 1;
+        self.version = exchange.tick();
+        self.send_all(exchange);
+        self.judge(exchange)
+    }
+
+    /// Requests new connections if there is no quorum without them.
+    fn dial(&mut self, exchange: &mut Exchange) {
+        let failed =
+            self.replicas.iter().filter(|replica| matches!(replica.state, WriteState::Failed(_)));
+        if self.replicas.len() - failed.count() >= self.needed {
+            return;
+        }
+        for replica in 0..self.replicas.len() {
+            let WriteReplica { node, state, .. } = self.replicas[replica];
+            if state == WriteState::Failed(Cause::Down) && exchange.dial(node) {
+                self.send(exchange, replica);
+            }
+        }
+    }
+
+    /// Returns the state of a replica whose clock is behind the version: the write is sent again
+    /// later if there is enough time.
+    fn early(&self, exchange: &Exchange, wall_ms: u64) -> WriteState {
+        let latest_ms = wall_ms.saturating_add(exchange.limits.drift_ms);
+        let ahead_ms = self.version.ms().saturating_sub(latest_ms);
+        let at = exchange.now.instant + Duration::from_millis(ahead_ms + 1);
+        if at < exchange.part((1, 1)) {
+            WriteState::Early(at)
+        } else {
+            WriteState::Failed(Cause::Clock)
+        }
+    }
+
+    /// Resets the clock by the refusals and starts the first round again, once. Does nothing if a
+    /// quorum is possible without the nodes that refused, since then their clocks are wrong.
+    /// Replicas that have applied the write keep it, so it may take effect twice.
+    fn restart(&mut self, exchange: &mut Exchange) {
+        let is_refusal =
+            |replica: &&WriteReplica| replica.state == WriteState::Failed(Cause::Clock);
+        let refusals = self.replicas.iter().filter(is_refusal).count();
+        if refusals + self.needed <= self.replicas.len() {
+            return;
+        }
+        exchange.reset_clock();
+        if self.has_restarted || self.rounds_max == 1 {
+            return;
+        }
+        let version = exchange.tick();
+        if version < self.version {
+            self.has_restarted = true;
+            self.round = 1;
+            self.version = version;
+            self.send_all(exchange);
+        }
+    }
+
+    fn send_all(&mut self, exchange: &mut Exchange) {
+        let now = exchange.now.instant;
+        match &self.subject {
+            Subject::Record { key, .. } => exchange.near.write(now, key, self.version),
+            Subject::Floor { namespace } => exchange.near.clear(now, namespace, self.version),
+        }
+        for replica in 0..self.replicas.len() {
+            self.send(exchange, replica);
+        }
+    }
+
+    fn send(&mut self, exchange: &mut Exchange, replica: usize) {
+        let to = Correlation { index: replica as u32, tag: self.tag() };
+        let message = self.record().into_message();
+        let result = exchange.send(self.replicas[replica].node, to, Purpose::Write, message);
+        self.replicas[replica].state =
+            result.map_or_else(WriteState::Failed, |()| WriteState::Waiting);
+    }
+
+    /// Returns the record or floor of this round.
+    fn record(&self) -> MissedWrite {
+        let version = self.version;
+        match &self.subject {
+            Subject::Floor { namespace } => {
+                MissedWrite::Floor { namespace: namespace.clone(), version }
+            }
+            Subject::Record { key, value, flags, ttl } => MissedWrite::Record(HintedRecord {
+                key: key.clone(),
+                version,
+                expires_at_ms: version.ms() + (*ttl + self.age).as_millis() as u64,
+                flags: *flags,
+                value: value.clone(),
+            }),
+        }
+    }
+
+    /// Returns the fraction of the timeout after which silent nodes are no longer waited for: a
+    /// third in the first round, then a half, three fifths and so on.
+    fn patience(&self) -> (u32, u32) {
+        (u32::from(self.round), u32::from(self.round) + 2)
+    }
+
+    /// Returns the tag of this round. After a restart the tags differ.
+    const fn tag(&self) -> u8 {
+        self.round + if self.has_restarted { ROUNDS_MAX } else { 0 }
+    }
+
+    fn failure(&self, exchange: &Exchange) -> Outcome {
+        let is_ack = |state| {
+            state == WriteState::Applied
+                || (self.round > 1 && matches!(state, WriteState::Superseded(_)))
+        };
+        let received = self.replicas.iter().filter(|replica| is_ack(replica.state)).count() as u32;
+        let failed = self.replicas.iter().filter(|replica| !is_ack(replica.state));
+        let (begun, now) = (exchange.current.started.instant, exchange.now.instant);
+        let missing = |replica: &WriteReplica| {
+            let at = if replica.state == WriteState::Waiting { now } else { replica.at };
+            let elapsed = at.saturating_since(begun);
+            Missing { node: replica.node, cause: replica.cause(exchange), elapsed }
+        };
+        let causes = gather(failed.map(missing));
+        let required = self.needed as u32;
+        Outcome::Failed(Error::Quorum(QuorumError { is_write: true, required, received, causes }))
+    }
+}
+
+/// After this many rounds that floors have refused, the write fails.
+const ROUNDS_MAX: u8 = 8;
+
+/// Counts the replicas of a write by state.
+#[derive(Debug, Clone, Copy, Default)]
+struct AckCount {
+    /// The write was applied.
+    applied: usize,
+    /// The replica has a newer version.
+    superseded: usize,
+    /// The replica only has a floor, which is not below the version.
+    forgot: usize,
+    /// There is no answer yet.
+    open: usize,
+}
+
+impl AckCount {
+    /// Counts one replica. Repeated answers of a replica cannot make a quorum.
+    fn record(&mut self, state: WriteState) {
+        match state {
+            WriteState::Applied => self.applied += 1,
+            WriteState::Superseded(_) => self.superseded += 1,
+            WriteState::Forgot(_) => self.forgot += 1,
+            WriteState::Waiting | WriteState::Early(_) => self.open += 1,
+            WriteState::Failed(_) => {}
+        }
+    }
+}
+
+/// The state of one replica in a write.
+#[derive(Debug)]
+struct WriteReplica {
+    node: u32,
+    state: WriteState,
+    at: Instant,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum WriteState {
+    /// No answer yet.
+    Waiting,
+    /// The version is ahead of the replica's clock. The write is sent again at this time.
+    Early(Instant),
+    Applied,
+    Superseded(Version),
+    Forgot(Version),
+    Failed(Cause),
+}
+
+impl WriteReplica {
+    const fn new(node: u32, now: Instant) -> Self {
+        Self { node, state: WriteState::Waiting, at: now }
+    }
+
+    const fn floor(&self) -> Option<Version> {
+        match self.state {
+            WriteState::Forgot(floor) => Some(floor),
+            _ => None,
+        }
+    }
+
+    fn cause(&self, exchange: &Exchange) -> Cause {
+        match self.state {
+            WriteState::Failed(cause) => cause,
+            WriteState::Early(_) => Cause::Clock,
+            WriteState::Superseded(_) | WriteState::Forgot(_) => Cause::Conflict,
+            WriteState::Waiting | WriteState::Applied => exchange.why_missing(self.node),
+        }
+    }
+}

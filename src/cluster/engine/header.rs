@@ -1,0 +1,128 @@
+//! The 20 bytes in front of each value in an engine, as the npm package writes them
+//! (docs/redis.md).
+//!
+//! They are 0xFF, the format (1), the codec's flags, 0, and a version: 48 bits of milliseconds, 16
+//! bits of a counter and 64 random bits, big-endian.
+
+use crate::cluster::engine::clock::wall_ms;
+use crate::cluster::wire::limits::VALUE_BYTES_MAX;
+
+/// The length of the header.
+pub(crate) const HEADER_BYTES: usize = 20;
+/// The bytes of a header.
+pub(crate) type Header = [u8; HEADER_BYTES];
+
+/// The longest value without a header.
+pub(crate) const PLAIN_BYTES_MAX: usize = VALUE_BYTES_MAX - HEADER_BYTES;
+/// The error for a longer one.
+pub(crate) const LONG: &str = "ERR the value and its header of 20 bytes are longer than 1 MiB";
+
+const MARK: u8 = 0xff;
+/// The format that this version reads and writes.
+pub(crate) const FORMAT: u8 = 1;
+/// Higher numbers belong to images and UTF-16 text, which also begin with 0xFF.
+const FORMAT_MAX: u8 = 0x7f;
+
+/// Whether a value begins with a header of this format.
+pub(crate) fn has_header(stored: &[u8]) -> bool {
+    stored.len() >= HEADER_BYTES && stored.starts_with(&[MARK, FORMAT])
+}
+
+/// Returns the format, if a newer version has written the header.
+pub(crate) fn newer_version(stored: &[u8]) -> Option<u8> {
+    match stored {
+        &[MARK, version, ..] if (FORMAT + 1..=FORMAT_MAX).contains(&version) => Some(version),
+        _ => None,
+    }
+}
+
+/// Splits a stored value into header and value; `None` without a header of this format.
+pub(crate) fn decode(stored: &[u8]) -> Option<Envelope<'_>> {
+    let (header, value) = stored.split_at_checked(HEADER_BYTES)?;
+    if !has_header(stored) {
+        return None;
+    }
+    let version = header[4..].try_into().ok()?;
+    Some(Envelope { flags: header[2], version, value })
+}
+
+/// A stored value with its header.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Envelope<'a> {
+    /// The codec of the value; 0 is bytes.
+    pub(crate) flags: u8,
+    pub(crate) version: [u8; 16],
+    pub(crate) value: &'a [u8],
+}
+
+/// Generates increasing versions that are unique across processes.
+#[derive(Default)]
+pub(crate) struct VersionGenerator {
+    last_ms: u64,
+    count: u16,
+}
+
+impl VersionGenerator {
+    pub(crate) fn draw(&mut self) -> [u8; 16] {
+        let now_ms = wall_ms();
+        if now_ms > self.last_ms {
+            (self.last_ms, self.count) = (now_ms, 0);
+        } else {
+            self.count = self.count.wrapping_add(1);
+            self.last_ms += u64::from(self.count == 0);
+        }
+        let mut version = [0; 16];
+        version[..6].copy_from_slice(&self.last_ms.to_be_bytes()[2..]);
+        version[6..8].copy_from_slice(&self.count.to_be_bytes());
+        // Without random bits, the clock and the counter still make collisions unlikely.
+        let _ = getrandom::fill(&mut version[8..]);
+        version
+    }
+
+    /// Adds a header with flags 0 and a new version to a plain value.
+    pub(crate) fn encode(&mut self, value: &[u8]) -> (Vec<u8>, [u8; 16]) {
+        let header = self.header(0);
+        let mut version = [0; 16];
+        version.copy_from_slice(&header[4..]);
+        ([&header, value].concat(), version)
+    }
+
+    /// Returns a header with the flags of a codec and a new version.
+    pub(crate) fn header(&mut self, flags: u8) -> Header {
+        let mut header = [0; HEADER_BYTES];
+        header[..3].copy_from_slice(&[MARK, FORMAT, flags]);
+        header[4..].copy_from_slice(&self.draw());
+        header
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_value_is_decoded_as_it_was_encoded() {
+        let mut versions = VersionGenerator::default();
+        let (stored, version) = versions.encode(b"value");
+        assert_eq!(decode(&stored), Some(Envelope { flags: 0, version, value: b"value" }));
+        assert!(has_header(&stored) && !has_header(b"value") && !has_header(&stored[..19]));
+        assert_eq!(decode(b"a text that is longer than a header"), None);
+    }
+
+    #[test]
+    fn newer_formats_are_recognized_and_images_are_not() {
+        let versions = [&[0xff, 2, 0, 0][..], &[0xff, 1, 0, 0], &[0xff, 0xd8, 0xff, 0xe0], b"text"];
+        assert_eq!(versions.map(newer_version), [Some(2), None, None, None]);
+    }
+
+    #[test]
+    fn versions_rise() {
+        let mut versions = VersionGenerator::default();
+        let mut last = [0; 16];
+        for _ in 0..70_000 {
+            let next = versions.draw();
+            assert!(next[..8] > last[..8], "{last:?} {next:?}");
+            last = next;
+        }
+    }
+}

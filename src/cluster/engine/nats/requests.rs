@@ -1,0 +1,391 @@
+//! Requests to `JetStream` over one connection, which the library reopens.
+//!
+//! While a stream has no leader, as for some seconds after a server has died, requests get no
+//! reply. Reads are repeated until the caller gives up, and writes only if no server can have
+//! received them.
+//!
+//! A late reply may also be on its way over a slow line, which a repetition would fill further. So
+//! a request counts as lost only when a probe, a small request that was sent later, has been
+//! answered.
+//!
+//! Replies are matched here, since the library's own requests never free the state of unanswered
+//! ones.
+
+use std::collections::HashMap;
+use std::future::ready;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use async_nats::connection::State;
+use async_nats::{Client, ConnectOptions, Event, HeaderMap, Message, StatusCode, Subscriber};
+use bytes::Bytes;
+use futures::StreamExt;
+use futures::future::{Either, select};
+use serde_json::{Value, json};
+use tokio::sync::{oneshot, watch};
+use tokio::task::{JoinHandle, spawn};
+use tokio::time::{Instant, sleep_until, timeout};
+
+use super::subjects::Subjects;
+use crate::cluster::engine::address::Address;
+use crate::cluster::engine::shared::Shared;
+use crate::cluster::engine::store::{EngineError, EngineResult, PING_TIMEOUT};
+use crate::cluster::engine::tls;
+use crate::cluster::engine::window::{OVERLOADED, Window};
+
+/// A connection to `JetStream`.
+pub(crate) struct JetStream {
+    client: Client,
+    /// The subject of replies, without their numbers.
+    inbox: String,
+    waiting: PendingReplies,
+    window: Window,
+    last_number: AtomicU64,
+    /// How often the connection was lost.
+    losses: watch::Receiver<u64>,
+    /// Those of [`UPDATE`] and [`DIRECT_GET`] for which the server has denied the permission.
+    denials: watch::Receiver<Vec<&'static str>>,
+    /// The subject and the payload of probes.
+    probe: (String, Bytes),
+    /// The number of the last probe, which late requests share, and when it was sent.
+    last_probe: Shared<Option<(u64, Instant)>>,
+    /// The highest number of a probe that was answered.
+    answered_probe: watch::Receiver<u64>,
+    /// Whether `JetStream` has been there. From then on requests wait for it when it is away.
+    pub(crate) was_reached: Shared<bool>,
+    /// The task that delivers replies.
+    listening: JoinHandle<()>,
+}
+
+/// The receivers of replies by number.
+type PendingReplies = Arc<Shared<HashMap<u64, Pending>>>;
+
+/// A request that waits for replies.
+struct Pending {
+    is_batch: bool,
+    replies: Vec<Message>,
+    sender: oneshot::Sender<Vec<Message>>,
+}
+
+/// A request.
+#[derive(Default)]
+pub(crate) struct JetStreamRequest {
+    pub(crate) subject: String,
+    pub(crate) headers: HeaderMap,
+    pub(crate) payload: Bytes,
+    /// Whether it can be repeated without harm.
+    pub(crate) may_repeat: bool,
+    /// Whether the server may work on it for seconds, and answer probes meanwhile.
+    pub(crate) is_slow: bool,
+    /// Whether replies come until one has a status. Otherwise there is one.
+    pub(crate) is_batch: bool,
+}
+
+/// Why there is no reply.
+enum NoReply {
+    /// No server has received the request.
+    NoResponders,
+    /// A server may have executed the request.
+    Unknown(&'static str),
+    /// The request could not be sent.
+    NotSent(String),
+}
+
+/// Parts of the subjects of requests that a user may lack the permission for.
+pub(crate) const UPDATE: &str = ".STREAM.UPDATE.";
+pub(crate) const DIRECT_GET: &str = ".DIRECT.GET.";
+
+impl JetStream {
+    /// Connects to any of the servers.
+    pub(crate) async fn open(address: &Address, subjects: &Subjects) -> EngineResult<Self> {
+        let (lost, losses) = watch::channel(0);
+        let (denied, denials) = watch::channel(Vec::new());
+        let mut options = ConnectOptions::new()
+            .name(if address.is_of_gateway { "tidecache-node" } else { "tidecache" })
+            .require_tls(address.is_tls)
+            .connection_timeout(PING_TIMEOUT)
+            .ping_interval(PING_INTERVAL)
+            .reconnect_delay_callback(|attempts| RECONNECT_MAX.min(RECONNECT * attempts as u32))
+            .event_callback(move |event| {
+                if event == Event::Disconnected {
+                    lost.send_modify(|count| *count += 1);
+                } else if let Event::ServerError(error) = event {
+                    let text = error.to_string().to_uppercase();
+                    denied.send_modify(|all| {
+                        let is_denied = |name: &&str| all.contains(name) || text.contains(name);
+                        *all = [UPDATE, DIRECT_GET].into_iter().filter(is_denied).collect();
+                    });
+                }
+                ready(())
+            });
+        // With a configuration the library refuses servers without TLS.
+        if address.is_tls || !address.roots.is_empty() {
+            options = options.tls_client_config(tls::config(&address.roots));
+        }
+        options = match (address.user.clone(), address.password.clone()) {
+            (Some(user), Some(password)) => options.user_and_password(user, password),
+            (None, Some(token)) => options.token(token),
+            _ => options,
+        };
+        let hosts: Vec<String> = address.hosts.iter().map(url_of).collect();
+        let failed = |error: &dyn std::error::Error| {
+            EngineError::failure(format!("no connection to NATS: {error}"))
+        };
+        let client = options.connect(hosts).await.map_err(|error| {
+            use async_nats::ConnectErrorKind::{Dns, Io, TimedOut};
+            EngineError { is_lost: matches!(error.kind(), Dns | Io | TimedOut), ..failed(&error) }
+        })?;
+        let inbox = client.new_inbox();
+        let answers = client.subscribe(format!("{inbox}.*")).await;
+        let waiting = PendingReplies::default();
+        let answers = answers.map_err(|error| failed(&error))?;
+        let (probed, answered_probe) = watch::channel(0);
+        let listening = spawn(deliver(answers, Arc::clone(&waiting), probed));
+        Ok(Self {
+            client,
+            inbox,
+            waiting,
+            window: Window::default(),
+            last_number: AtomicU64::new(0),
+            losses,
+            denials,
+            probe: (
+                format!("$JS.API.STREAM.MSG.GET.{}", subjects.stream),
+                json!({ "last_by_subj": subjects.probe() }).to_string().into(),
+            ),
+            last_probe: Shared::new(None),
+            answered_probe,
+            was_reached: Shared::new(false),
+            listening,
+        })
+    }
+
+    pub(crate) const fn client(&self) -> &Client {
+        &self.client
+    }
+
+    /// Whether the tasks of the connection run; they end with their runtime.
+    pub(crate) fn is_running(&self) -> bool {
+        !self.listening.is_finished()
+    }
+
+    /// Returns a counter of lost connections that can be awaited.
+    pub(crate) fn losses(&self) -> watch::Receiver<u64> {
+        let mut losses = self.losses.clone();
+        losses.mark_unchanged();
+        losses
+    }
+
+    /// Resolves when the server has denied [`UPDATE`] or [`DIRECT_GET`]. Such a request gets no
+    /// reply.
+    pub(crate) async fn denied(&self, name: &'static str) {
+        let _ = self.denials.clone().wait_for(|all| all.contains(&name)).await;
+    }
+
+    /// Whether there is a connection. The library would send requests after reconnecting, when
+    /// nobody waits for them.
+    pub(crate) fn is_up(&self) -> bool {
+        self.client.connection_state() == State::Connected
+    }
+
+    /// Sends an API request. The reply may contain an error.
+    pub(crate) async fn api(&self, name: &str, body: &Value) -> EngineResult<Value> {
+        let payload = if body.is_null() { Bytes::new() } else { body.to_string().into() };
+        let subject = format!("$JS.API.{name}");
+        self.send(&JetStreamRequest {
+            subject,
+            payload,
+            may_repeat: true,
+            ..JetStreamRequest::default()
+        })
+        .await
+    }
+
+    /// Sends a request that has one reply, in JSON.
+    pub(crate) async fn send(&self, request: &JetStreamRequest) -> EngineResult<Value> {
+        loop {
+            let replies = self.exchange(request).await?;
+            let answer = replies.first().and_then(|it| serde_json::from_slice(&it.payload).ok());
+            let answer: Value =
+                answer.ok_or_else(|| EngineError::failure("NATS has sent invalid JSON"))?;
+            let error = &answer["error"];
+            if !self.was_reached.get() && NOT_ENABLED.iter().any(|code| error["err_code"] == *code)
+            {
+                let why = error["description"].as_str().unwrap_or_default();
+                return Err(EngineError::unsupported(format!(
+                    "UNSUPPORTED NATS says: {why}; add jetstream: enabled to the account"
+                )));
+            }
+            if !request.may_repeat || error["code"] != NO_LEADER {
+                return Ok(answer);
+            }
+            pause().await;
+        }
+    }
+
+    /// Sends a request until there are replies, or until repeating might execute it twice.
+    pub(crate) async fn exchange(&self, request: &JetStreamRequest) -> EngineResult<Vec<Message>> {
+        let mut since = None;
+        loop {
+            if self.is_up() {
+                since = None;
+                let answer = self.window.run(|| self.send_once(request)).await;
+                match answer.ok_or_else(|| EngineError::failure(OVERLOADED))? {
+                    Ok(replies) => return Ok(replies),
+                    Err(NoReply::NoResponders) => {
+                        if !self.was_reached.get() && !self.client.server_info().jetstream {
+                            return Err(EngineError::unsupported(NO_JETSTREAM));
+                        }
+                    }
+                    Err(NoReply::Unknown(_)) if request.may_repeat => {}
+                    Err(NoReply::Unknown(why)) => return Err(EngineError::failure(why)),
+                    Err(NoReply::NotSent(why)) => return Err(EngineError::failure(why)),
+                }
+            } else if since.get_or_insert_with(Instant::now).elapsed() > PING_TIMEOUT / 2 {
+                return Err(EngineError::failure("no connection to NATS"));
+            }
+            pause().await;
+        }
+    }
+
+    async fn send_once(&self, request: &JetStreamRequest) -> Result<Vec<Message>, NoReply> {
+        let JetStreamRequest { subject, headers, payload, may_repeat, is_slow, is_batch } = request;
+        let number = self.next_number();
+        let (sender, answer) = oneshot::channel();
+        let pending = Pending { is_batch: *is_batch, replies: Vec::new(), sender };
+        self.waiting.lock().insert(number, pending);
+        let _place = PendingGuard { waiting: &self.waiting, number };
+        let mut losses = self.losses();
+        // The connection may have been lost while the request waited for room.
+        if !self.is_up() {
+            return Err(NoReply::NoResponders);
+        }
+        let answer = pin!(async {
+            let (subject, reply) = (subject.clone(), format!("{}.{number}", self.inbox));
+            let (client, headers, payload) = (&self.client, headers.clone(), payload.clone());
+            let sent = client.publish_with_reply_and_headers(subject, reply, headers, payload);
+            sent.await.map_err(|error| NoReply::NotSent(error.to_string()))?;
+            answer.await.map_err(|_| NoReply::Unknown(LOST))
+        });
+        let delay = if *may_repeat && !is_slow { PROBE_INTERVAL } else { LATE_PROBE_DELAY };
+        let (lost, overtaken) = (pin!(losses.changed()), pin!(self.overtaken(delay)));
+        let replies = match select(answer, select(lost, overtaken)).await {
+            Either::Left((replies, _)) => replies?,
+            Either::Right((Either::Right(_), _)) => {
+                return Err(NoReply::Unknown("NATS does not respond"));
+            }
+            Either::Right(_) => return Err(NoReply::Unknown(LOST)),
+        };
+        if replies.iter().any(|reply| reply.status == Some(StatusCode::NO_RESPONDERS)) {
+            return Err(NoReply::NoResponders);
+        }
+        Ok(replies)
+    }
+
+    /// Sends probes after `delay` until one is answered: all earlier replies have arrived by then.
+    async fn overtaken(&self, delay: Duration) {
+        sleep_until(Instant::now() + delay).await;
+        let first = self.send_probe().await;
+        let mut answered = self.answered_probe.clone();
+        while timeout(PROBE_INTERVAL, answered.wait_for(|number| *number >= first)).await.is_err() {
+            self.send_probe().await;
+        }
+    }
+
+    /// Sends a probe unless one has just been sent, and returns its number.
+    async fn send_probe(&self) -> u64 {
+        let recent = self.last_probe.get().filter(|(_, at)| at.elapsed() < PROBE_INTERVAL / 2);
+        if let Some((number, _)) = recent {
+            return number;
+        }
+        let number = self.next_number();
+        self.last_probe.set(Some((number, Instant::now())));
+        let (subject, payload) = self.probe.clone();
+        let reply = format!("{}.{PROBE_MARK}{number}", self.inbox);
+        // If this one is lost, another follows.
+        let _ = self.client.publish_with_reply(subject, reply, payload).await;
+        number
+    }
+
+    fn next_number(&self) -> u64 {
+        self.last_number.fetch_add(1, Ordering::Relaxed) + 1
+    }
+}
+
+/// Waits before a repetition. A random delay spreads the retries of many clients.
+pub(crate) async fn pause() {
+    let jitter = Duration::from_millis(getrandom::u32().map_or(50, |random| random % 100).into());
+    sleep_until(Instant::now() + RETRY_DELAY + jitter).await;
+}
+
+impl Drop for JetStream {
+    fn drop(&mut self) {
+        // The task holds a clone of the client.
+        self.listening.abort();
+    }
+}
+
+/// Removes the receiver when its request ends.
+struct PendingGuard<'a> {
+    waiting: &'a PendingReplies,
+    number: u64,
+}
+
+impl Drop for PendingGuard<'_> {
+    fn drop(&mut self) {
+        self.waiting.lock().remove(&self.number);
+    }
+}
+
+async fn deliver(mut answers: Subscriber, waiting: PendingReplies, probed: watch::Sender<u64>) {
+    while let Some(message) = answers.next().await {
+        let token = message.subject.rsplit('.').next().unwrap_or_default();
+        let Ok(number) = token.trim_start_matches(PROBE_MARK).parse::<u64>() else { continue };
+        if token.starts_with(PROBE_MARK) {
+            probed.send_modify(|highest| *highest = number.max(*highest));
+            continue;
+        }
+        let mut waiting = waiting.lock();
+        let Some(mut pending) = waiting.remove(&number) else { continue };
+        let is_last = !pending.is_batch || message.status.is_some();
+        pending.replies.push(message);
+        if is_last {
+            // The caller may have given up.
+            let _ = pending.sender.send(pending.replies);
+        } else {
+            waiting.insert(number, pending);
+        }
+    }
+}
+
+fn url_of((host, port): &(String, u16)) -> String {
+    if host.contains(':') {
+        format!("nats://[{host}]:{port}")
+    } else {
+        format!("nats://{host}:{port}")
+    }
+}
+
+/// The library replaces a connection from which no whole message has come in three of these.
+const PING_INTERVAL: Duration = Duration::from_millis(1300);
+/// The time without a reply before a probe is sent, and between probes.
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+/// The time before the first probe for a write that cannot be repeated, and for a slow request.
+const LATE_PROBE_DELAY: Duration = Duration::from_secs(10);
+/// Stands before the number in the reply subject of a probe.
+const PROBE_MARK: char = 'p';
+/// The shortest delay before a request is repeated.
+const RETRY_DELAY: Duration = Duration::from_millis(50);
+/// The delay before reconnecting grows by the first and is limited by the second.
+const RECONNECT: Duration = Duration::from_millis(50);
+const RECONNECT_MAX: Duration = Duration::from_secs(1);
+/// The error code of a stream without a leader.
+const NO_LEADER: u64 = 503;
+/// `JetStream` is not enabled: for the account, or at all.
+const NOT_ENABLED: [u64; 2] = [10039, 10076];
+
+const LOST: &str = "the connection to NATS was lost";
+const NO_JETSTREAM: &str = "UNSUPPORTED the NATS server has no JetStream and reaches none; add \
+    jetstream {} to its configuration, or default_js_domain to that of a leaf node";

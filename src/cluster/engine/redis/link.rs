@@ -1,0 +1,198 @@
+//! The connection to one server, which is replaced when it is lost or silent.
+
+use std::pin::pin;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use futures::future::{Either, join, select};
+use redis::aio::{ConnectionLike, MultiplexedConnection};
+use redis::io::tcp::TcpSettings;
+use redis::{
+    AsyncConnectionConfig, Client, Cmd, ConnectionAddr, IntoConnectionInfo, RedisConnectionInfo,
+    TlsCertificates, Value, cmd, pipe,
+};
+use tokio::sync::SetOnce;
+use tokio::time::{Instant, sleep_until, timeout};
+
+use super::failure::{RedisFailure, RedisResult, Server};
+use super::script::{load_all, load_read_only};
+use crate::cluster::engine::address::Address;
+use crate::cluster::engine::reconnect::Reconnecting;
+use crate::cluster::engine::shared::Shared;
+use crate::cluster::engine::store::PING_TIMEOUT;
+use crate::cluster::engine::tls;
+use crate::cluster::engine::window::{OVERLOADED, Window};
+
+/// A server and the connection that all commands for it share.
+pub(super) struct Link {
+    pub(super) server: Server,
+    connector: Arc<Connector>,
+    window: Window,
+    connection: Reconnecting<Arc<Connection>, RedisFailure>,
+}
+
+/// An open connection.
+pub(super) struct Connection {
+    socket: MultiplexedConnection,
+    answered_at: Shared<Instant>,
+    is_lost: AtomicBool,
+    /// Ends the commands under way.
+    abandoned: SetOnce<()>,
+}
+
+/// Opens connections.
+pub(super) struct Connector {
+    pub(super) address: Address,
+    /// Whether the servers take scripts with flags, as far as is known.
+    pub(super) takes_flags: AtomicBool,
+    /// The trusted certificates in PEM, unless they are just those of the system.
+    pub(super) roots: OnceLock<Option<Vec<u8>>>,
+}
+
+impl Link {
+    pub(super) fn new(connector: Arc<Connector>, server: Server) -> Self {
+        Self { server, connector, window: Window::default(), connection: Reconnecting::new() }
+    }
+
+    /// Sends a command once; `is_asking` if it is about a slot that the server is receiving.
+    pub(super) async fn send(&self, request: &Cmd, is_asking: bool) -> RedisResult<Value> {
+        let connection = self.connection().await?;
+        let answer = pin!(self.window.run(|| connection.send(request, is_asking)));
+        match select(pin!(connection.abandoned.wait()), answer).await {
+            Either::Left(_) => Err(RedisFailure::lost("the connection has gone silent")),
+            Either::Right((answer, _)) => answer.ok_or_else(|| RedisFailure::of(OVERLOADED))?,
+        }
+    }
+
+    /// Whether the server serves `probe`, or other commands while that waits.
+    ///
+    /// A connection that stays silent is replaced if a new one works. If that does not, the server
+    /// hangs or pauses writes, and may still answer what it has received.
+    pub(super) async fn check(&self, probe: &Cmd) -> bool {
+        let Ok(connection) = self.connection().await else { return false };
+        let silence = || connection.answered_at.get().elapsed();
+        let another_works = pin!(async {
+            loop {
+                sleep_until(Instant::now() + PING_TIMEOUT / 8).await;
+                if silence() > SILENCE_MAX && self.connector.try_write(&self.server).await.is_ok() {
+                    return;
+                }
+            }
+        });
+        let probe = pin!(connection.send(probe, false));
+        match timeout(PING_TIMEOUT, select(probe, another_works)).await {
+            Ok(Either::Left((Ok(_), _))) => true,
+            Ok(Either::Left((Err(failure), _))) => match failure.code {
+                Some(_) => failure.redirection.is_some(),
+                // A closed connection is only noticed when it is used.
+                None => self.connection().await.is_ok(),
+            },
+            _ if silence() < PING_TIMEOUT / 2 => true,
+            Ok(Either::Right(_)) => {
+                self.give_up();
+                true
+            }
+            Err(_) => false,
+        }
+    }
+
+    /// Has the next command open a new connection. Those under way end by their timeouts, or at
+    /// once in a gateway, where each holds up the later replies to its client.
+    pub(super) fn give_up(&self) {
+        if let Some(connection) = self.connection.last() {
+            connection.is_lost.store(true, Relaxed);
+            if self.connector.address.is_of_gateway {
+                let _ = connection.abandoned.set(());
+            }
+        }
+    }
+
+    /// Returns the open connection.
+    pub(super) async fn connection(&self) -> RedisResult<Arc<Connection>> {
+        let open = || Arc::clone(&self.connector).open_shared(self.server.clone());
+        self.connection.get(|connection| !connection.is_lost.load(Relaxed), open).await
+    }
+}
+
+impl Connection {
+    async fn send(&self, request: &Cmd, is_asking: bool) -> RedisResult<Value> {
+        let mut socket = self.socket.clone();
+        let answer = if is_asking {
+            let both = pipe().cmd("ASKING").add_command(request.clone()).to_owned();
+            let answers = socket.req_packed_commands(&both, 1, 1).await;
+            answers.and_then(|mut all| all.pop().unwrap_or(Value::Nil).extract_error())
+        } else {
+            request.query_async(&mut socket).await
+        };
+        self.answered_at.set(Instant::now());
+        answer.map_err(RedisFailure::from).inspect_err(|failure| {
+            self.is_lost.fetch_or(failure.is_lost, Relaxed);
+        })
+    }
+}
+
+impl Connector {
+    /// Returns the login and the database at masters.
+    pub(super) fn login(&self) -> RedisConnectionInfo {
+        let mut login = RedisConnectionInfo::default().set_db(self.address.database.into());
+        if let Some(user) = &self.address.user {
+            login = login.set_username(user);
+        }
+        self.address.password.iter().fold(login, RedisConnectionInfo::set_password)
+    }
+
+    /// Opens a connection whose commands have no timeout of their own.
+    pub(super) async fn open(
+        &self,
+        (host, port): &Server,
+        login: RedisConnectionInfo,
+        config: AsyncConnectionConfig,
+    ) -> RedisResult<MultiplexedConnection> {
+        let (Address { is_tls, roots, .. }, host, port) = (&self.address, host.clone(), *port);
+        let address = if *is_tls {
+            ConnectionAddr::TcpTls { host, port, insecure: false, tls_params: None }
+        } else {
+            ConnectionAddr::Tcp(host, port)
+        };
+        // Without lingering, a closed socket does not deliver old writes when the line is back.
+        let tcp = TcpSettings::default().set_nodelay(true).set_linger_time(Duration::ZERO);
+        let info = address.into_connection_info()?.set_redis_settings(login).set_tcp_settings(tcp);
+        let client = match self.roots.get_or_init(|| is_tls.then(|| tls::prepare(roots))?).clone() {
+            None => Client::open(info),
+            root_cert => {
+                Client::build_with_tls(info, TlsCertificates { client_tls: None, root_cert })
+            }
+        };
+        let config = config.set_connection_timeout(Some(PING_TIMEOUT)).set_response_timeout(None);
+        Ok(client?.get_multiplexed_async_connection_with_config(&config).await?)
+    }
+
+    /// Opens a connection to a master.
+    pub(super) async fn open_one(&self, server: &Server) -> RedisResult<MultiplexedConnection> {
+        self.open(server, self.login(), AsyncConnectionConfig::new()).await
+    }
+
+    /// Loads the scripts, if that is allowed, and notes whether the server takes flags: a read that
+    /// is repeated for either could be overtaken by a write.
+    async fn open_shared(self: Arc<Self>, server: Server) -> RedisResult<Arc<Connection>> {
+        let mut socket = self.open_one(&server).await?;
+        let (all, read_only, mut same) = (load_all(), load_read_only(), socket.clone());
+        let loading = join(all.exec_async(&mut same), read_only.exec_async(&mut socket));
+        let (_, answer) = timeout(PING_TIMEOUT, loading).await?;
+        self.takes_flags.store(!answer.is_err_and(|error| error.code() == Some("ERR")), Relaxed);
+        let (is_lost, abandoned) = Default::default();
+        let answered_at = Shared::new(Instant::now());
+        Ok(Arc::new(Connection { socket, answered_at, is_lost, abandoned }))
+    }
+
+    /// Sends, on a new connection, a script that changes nothing but waits as a write does.
+    async fn try_write(&self, server: &Server) -> RedisResult<Value> {
+        let mut socket = self.open_one(server).await?;
+        Ok(socket.req_packed_command(cmd("EVAL").arg("return 1").arg(0)).await?)
+    }
+}
+
+/// How long a connection may go without a whole answer.
+const SILENCE_MAX: Duration = Duration::from_secs(3);

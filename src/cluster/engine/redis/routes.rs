@@ -1,0 +1,206 @@
+//! Which server is the master of a key. A single server, or the master that Sentinel names, has all
+//! slots.
+//!
+//! The library's client of clusters is not used: it holds up all commands while it waits for one
+//! silent server, and repeats writes whose answers are missing.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::future::{join_all, select_ok};
+use redis::{AsyncConnectionConfig, Cmd, RedisConnectionInfo, Value, cmd};
+use tokio::time::{Instant, sleep_until, timeout};
+
+use super::failure::{RedisFailure, RedisResult, Server};
+use super::link::{Connector, Link};
+use crate::cluster::engine::address::RedisTopology;
+use crate::cluster::engine::reconnect::Reconnecting;
+use crate::cluster::engine::shared::Shared;
+use crate::cluster::engine::store::PING_TIMEOUT;
+
+/// The masters as last named, and the links to them.
+pub(super) struct Routes {
+    pub(super) connector: Arc<Connector>,
+    pub(super) topology: RedisTopology,
+    /// The last slot of each range, in order, and its master.
+    ranges: Shared<Vec<(u16, Arc<Link>)>>,
+    /// The replicas of a cluster, which know its masters, too.
+    replicas: Shared<Vec<Server>>,
+    links: Shared<HashMap<Server, Arc<Link>>>,
+    /// When the masters were last named.
+    lookup: Reconnecting<Instant, RedisFailure>,
+    /// Selects who is asked first: one that is cut off from the others keeps naming old masters.
+    failures: AtomicUsize,
+}
+
+/// The last slot of a range, its master, and then its replicas.
+type SlotRange = (u16, Vec<Server>);
+
+impl Routes {
+    pub(super) fn new(connector: Arc<Connector>, topology: RedisTopology) -> Self {
+        let (ranges, replicas, links, failures) = Default::default();
+        Self { connector, topology, ranges, replicas, links, lookup: Reconnecting::new(), failures }
+    }
+
+    /// Returns the link to the master of a key.
+    pub(super) async fn of_key(self: &Arc<Self>, key: &[u8]) -> RedisResult<Arc<Link>> {
+        loop {
+            {
+                let ranges = self.ranges.lock();
+                let slot = if ranges.len() > 1 { slot_of(key) } else { 0 };
+                let at = ranges.partition_point(|(last, _)| *last < slot);
+                if let Some((_, link)) = ranges.get(at).or(ranges.last()) {
+                    return Ok(Arc::clone(link));
+                }
+            }
+            self.look_up(Duration::ZERO).await?;
+        }
+    }
+
+    /// Returns the link to a server.
+    pub(super) fn link(&self, server: &Server) -> Arc<Link> {
+        let new = || Arc::new(Link::new(Arc::clone(&self.connector), server.clone()));
+        Arc::clone(self.links.lock().entry(server.clone()).or_insert_with(new))
+    }
+
+    /// Returns the masters as last named, sorted.
+    pub(super) fn masters(&self) -> Vec<Server> {
+        let mut all: Vec<_> = self.ranges.lock().iter().map(|it| it.1.server.clone()).collect();
+        all.sort();
+        all.dedup();
+        all
+    }
+
+    /// Asks for the masters, unless they were named within `age`. Once begun, that goes on without
+    /// the caller.
+    pub(super) async fn look_up(self: &Arc<Self>, age: Duration) -> RedisResult<Instant> {
+        self.lookup.get(|at| at.elapsed() < age, || Arc::clone(self).ask_all()).await
+    }
+
+    /// Asks for the masters after one has failed.
+    pub(super) async fn look_again(self: &Arc<Self>) {
+        self.failures.fetch_add(1, Relaxed);
+        let _ = self.look_up(LOOKUP_INTERVAL).await;
+    }
+
+    /// Whether every master serves `probe`. Follows failovers, and drops links to other servers.
+    pub(super) async fn check(self: &Arc<Self>, probe: &Cmd) -> bool {
+        if self.of_key(b"").await.is_err() {
+            return false;
+        }
+        self.look_up(LOOKUP_INTERVAL).now_or_never();
+        let links: Vec<_> = self.links.lock().values().cloned().collect();
+        let results = join_all(links.iter().map(|link| link.check(probe))).await;
+        if results.contains(&false) {
+            self.look_again().await;
+        }
+        let (masters, mut are_all_up) = (self.masters(), true);
+        for (link, is_up) in links.iter().zip(results) {
+            if masters.contains(&link.server) {
+                are_all_up &= is_up;
+            } else if self.links.lock().remove(&link.server).is_some() && !is_up {
+                link.give_up();
+            }
+        }
+        are_all_up
+    }
+
+    /// Takes the first answer. Each server is asked a moment after the one before it.
+    async fn ask_all(self: Arc<Self>) -> RedisResult<Instant> {
+        let mut servers = self.connector.address.hosts.clone();
+        if self.topology == RedisTopology::Cluster {
+            let known = [self.masters(), self.replicas.get()].concat();
+            servers.retain(|server| !known.contains(server));
+            servers.splice(..0, known);
+        }
+        let (first, start) = (self.failures.load(Relaxed) % servers.len(), Instant::now());
+        servers.rotate_left(first);
+        let ask = async |turn: u32, server| {
+            sleep_until(start + ASK_DELAY * turn.min(10)).await;
+            timeout(2 * PING_TIMEOUT, self.ask(server)).await?
+        };
+        let all = (0..).zip(&servers).map(|(turn, server)| Box::pin(ask(turn, server)));
+        let (mut ranges, _) = select_ok(all.collect::<Vec<_>>()).await?;
+        ranges.sort();
+        self.ranges.set(ranges.iter().map(|(last, all)| (*last, self.link(&all[0]))).collect());
+        let mut replicas: Vec<_> = ranges.iter().flat_map(|it| &it.1[1..]).cloned().collect();
+        replicas.sort();
+        replicas.dedup();
+        self.replicas.set(replicas);
+        Ok(Instant::now())
+    }
+
+    /// Returns the ranges that a server names, at least one.
+    async fn ask(&self, server: &Server) -> RedisResult<Vec<SlotRange>> {
+        let master = match &self.topology {
+            RedisTopology::One => server.clone(),
+            RedisTopology::Sentinel(name) => {
+                self.ask_sentinel(server, name).await.map_err(|failure| {
+                    let is_login = failure.text.to_lowercase().contains("authentication");
+                    if is_login { RedisFailure::of(SENTINEL_LOGIN) } else { failure }
+                })?
+            }
+            RedisTopology::Cluster => {
+                let answer = self.link(server).send(cmd("CLUSTER").arg("SLOTS"), false).await?;
+                let ranges = answer.as_sequence().unwrap_or_default().iter();
+                let ranges: Vec<_> = ranges.filter_map(|it| range_of(it, &server.0)).collect();
+                let none = || RedisFailure::of("the cluster has no master");
+                return if ranges.is_empty() { Err(none()) } else { Ok(ranges) };
+            }
+        };
+        Ok(vec![(SLOTS - 1, vec![master])])
+    }
+
+    async fn ask_sentinel(&self, sentinel: &Server, name: &str) -> RedisResult<Server> {
+        let password = self.connector.address.sentinel_password.iter();
+        let login =
+            password.fold(RedisConnectionInfo::default(), RedisConnectionInfo::set_password);
+        let mut socket = self.connector.open(sentinel, login, AsyncConnectionConfig::new()).await?;
+        let request = cmd("SENTINEL").arg("GET-MASTER-ADDR-BY-NAME").arg(name).to_owned();
+        let master: Option<Server> = request.query_async(&mut socket).await?;
+        master.ok_or_else(|| RedisFailure::of(format!("no sentinel knows the master `{name}`")))
+    }
+}
+
+/// Parses an element of a reply to `CLUSTER SLOTS`. A server without a host is at `own_host`.
+fn range_of(range: &Value, own_host: &str) -> Option<SlotRange> {
+    let [_, Value::Int(last), servers @ ..] = range.as_sequence()? else { return None };
+    let server = |server: &Value| {
+        let [host, Value::Int(port), ..] = server.as_sequence()? else { return None };
+        let host = match host {
+            Value::BulkString(host) if !matches!(&host[..], b"" | b"0.0.0.0" | b"::") => {
+                String::from_utf8_lossy(host)
+            }
+            _ => own_host.into(),
+        };
+        Some((host.into_owned(), *port as u16))
+    };
+    let servers: Vec<_> = servers.iter().map_while(server).collect();
+    (!servers.is_empty()).then_some((*last as u16, servers))
+}
+
+/// Returns the slot of a key: that of the text in its first braces, if there is any.
+fn slot_of(key: &[u8]) -> u16 {
+    let rest = key.splitn(2, |byte| *byte == b'{').nth(1).unwrap_or_default();
+    let end = rest.iter().position(|byte| *byte == b'}').filter(|end| *end > 0);
+    crc16(end.map_or(key, |end| &rest[..end])) % SLOTS
+}
+
+/// Returns the checksum CRC-16/XMODEM.
+pub(crate) fn crc16(bytes: &[u8]) -> u16 {
+    let shift = |crc: u16, _| (crc << 1) ^ ((crc >> 15) * 0x1021);
+    bytes.iter().fold(0, |crc, byte| (0..8).fold(crc ^ (u16::from(*byte) << 8), shift))
+}
+
+const SLOTS: u16 = 16_384;
+/// The shortest time between lookups that failures and redirections cause.
+pub(super) const LOOKUP_INTERVAL: Duration = Duration::from_millis(50);
+/// How long a server may take to name the masters before the next one is asked, too.
+const ASK_DELAY: Duration = Duration::from_millis(100);
+
+const SENTINEL_LOGIN: &str = "the sentinels refuse the login; give their password as \
+    engine_sentinel_password of a gateway, or sentinel_password of a client";

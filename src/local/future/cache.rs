@@ -1,0 +1,378 @@
+//! The calls of a cache for async code.
+
+use alloc::borrow::ToOwned;
+use alloc::boxed::Box;
+use alloc::sync::Arc;
+use core::borrow::Borrow;
+use core::fmt;
+use core::future::poll_fn;
+use core::hash::{BuildHasher, Hash};
+use core::ops::Deref;
+use core::task::Poll;
+use core::time::Duration;
+
+use hashbrown::DefaultHashBuilder;
+
+use crate::local::sync::{self, Aged, Kind, Loaded, unfailing};
+
+use super::loads::{Caller, Outcome, Output, Subject};
+use super::platform::{AnyError, BoxFuture, MaybeSend, MaybeSync};
+
+/// A cache that async tasks share: clones are handles of one cache, and every call takes `&self`.
+///
+/// It needs no runtime, and works in browsers, where futures are not `Send`.
+///
+/// Load by [`entry`](Self::entry) if the load borrows, or should end with its caller. Load by
+/// [`get_with`](Self::get_with) if it should outlive its caller, or run in the background.
+///
+/// The calls of [`sync::Cache`] are here, too, by [`Deref`]. Of those, `get_or_insert_with`,
+/// `try_get_or_insert_with` and `compute` **block the thread** while they wait.
+///
+/// ```
+/// # futures::executor::block_on(async {
+/// use std::time::Duration;
+/// use tidecache::future::Cache;
+///
+/// let cache = Cache::builder().max_entries(10_000).default_ttl(Duration::from_secs(300)).build()?;
+/// // Of all tasks that miss the key at once one loads it.
+/// assert_eq!(cache.get_with("answer", async { 42 }).await, 42);
+/// assert_eq!(cache.get("answer"), Some(42));
+/// # Ok::<(), tidecache::ConfigError>(())
+/// # }).unwrap();
+/// ```
+pub struct Cache<K, V, S = DefaultHashBuilder> {
+    pub(super) entries: sync::Cache<K, V, S>,
+    /// Tells its loads from those of other caches.
+    pub(super) id: usize,
+    pub(super) windows: Windows,
+    pub(super) spawner: Option<Spawner>,
+    pub(super) soft_timeout: Option<SoftTimeout>,
+}
+
+/// Runs a future in the background.
+pub(super) type Spawner = Arc<dyn Fn(BoxFuture<()>) + Send + Sync>;
+
+/// Ends when callers who can have a stale value stop waiting for a load.
+pub(super) type SoftTimeout = Arc<dyn Fn() -> BoxFuture<()> + Send + Sync>;
+
+/// When a value is served though it is loaded anew.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Windows {
+    pub(super) while_revalidate: Duration,
+    pub(super) if_error: Duration,
+    /// From which part of its lifetime on an entry is loaded ahead of its end: 1 for never.
+    pub(super) ahead: f64,
+}
+
+impl Windows {
+    /// Whether a hit may have to begin a load.
+    pub(super) fn need_spawner(&self) -> bool {
+        !self.while_revalidate.is_zero() || self.ahead < 1.0
+    }
+
+    /// Whether a value that is served has to be loaded anew.
+    fn is_due<V>(&self, aged: &Aged<V>) -> bool {
+        let ahead = aged.ttl.as_secs_f64() * (1.0 - self.ahead);
+        aged.left.is_zero() || (aged.ttl != Duration::MAX && aged.left.as_secs_f64() <= ahead)
+    }
+}
+
+impl<K, V, S> Clone for Cache<K, V, S> {
+    /// Returns another handle of the same cache.
+    fn clone(&self) -> Self {
+        Self {
+            entries: self.entries.clone(),
+            id: self.id,
+            windows: self.windows,
+            spawner: self.spawner.clone(),
+            soft_timeout: self.soft_timeout.clone(),
+        }
+    }
+}
+
+impl<K, V, S> Deref for Cache<K, V, S> {
+    type Target = sync::Cache<K, V, S>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.entries
+    }
+}
+
+/// Tasks of all threads, statics and the contexts of web frameworks may have a cache.
+const _: () = {
+    const fn is_shared<T: Send + Sync>() {}
+    is_shared::<Cache<u8, u8>>();
+};
+
+impl<K, V, S> Cache<K, V, S>
+where
+    K: Hash + Eq + Clone + MaybeSend + MaybeSync + 'static,
+    V: Clone + MaybeSend + 'static,
+    S: BuildHasher + MaybeSend + MaybeSync + 'static,
+{
+    /// Returns the value of `key`, or loads it by `load` and holds it for the default lifetime. Of
+    /// tasks that miss a key at once one begins its load and the others wait for it.
+    ///
+    /// Only its caller polls `load`, so it sees that task's locals; a call that is kept but not
+    /// polled delays those who wait. If the call is dropped, one of them goes on with `load`. It is
+    /// dropped with the last, so give a load that may hang a timeout of its own.
+    ///
+    /// What is inserted or removed for the key meanwhile holds: the loaded value is returned then,
+    /// not stored. If `load` panics, its own caller panics, and another loads anew.
+    ///
+    /// ```
+    /// # futures::executor::block_on(async {
+    /// let cache = tidecache::future::Cache::new(100);
+    /// assert_eq!(cache.get_with(7, async { "seven".to_string() }).await, "seven");
+    /// assert_eq!(cache.get_with(7, async { unreachable!() }).await, "seven");
+    /// # });
+    /// ```
+    pub async fn get_with<F>(&self, key: K, load: F) -> V
+    where
+        F: Future<Output = V> + MaybeSend + 'static,
+    {
+        unfailing(self.load(&key, load, |value| Ok(Loaded::new(value))).await)
+    }
+
+    /// As [`Cache::get_with`], for a load that may fail.
+    ///
+    /// ```
+    /// # futures::executor::block_on(async {
+    /// let cache = tidecache::future::Cache::<u32, u32>::new(100);
+    /// let down = cache.try_get_with(1, async { Err("down") }).await;
+    /// assert_eq!(*down.unwrap_err(), "down");
+    /// assert_eq!(cache.try_get_with(1, async { Ok::<_, &str>(7) }).await, Ok(7));
+    /// # });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// What the load returns, unless the cache holds a value that may be served in its place
+    /// ([`CacheBuilder::stale_if_error`]); nothing is stored. All who wait get the same error.
+    ///
+    /// [`CacheBuilder::stale_if_error`]: super::CacheBuilder::stale_if_error
+    pub async fn try_get_with<E, F>(&self, key: K, load: F) -> Result<V, Arc<E>>
+    where
+        E: MaybeSend + MaybeSync + 'static,
+        F: Future<Output = Result<V, E>> + MaybeSend + 'static,
+    {
+        self.load(&key, load, |value| value.map(Loaded::new)).await
+    }
+
+    /// As [`Cache::get_with`], with a borrowed key, which is cloned for a load alone.
+    pub async fn get_or_load<Q, F>(&self, key: &Q, load: F) -> V
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
+        F: Future<Output = V> + MaybeSend + 'static,
+    {
+        unfailing(self.load(key, load, |value| Ok(Loaded::new(value))).await)
+    }
+
+    /// As [`Cache::get_or_load`], for a load that may fail.
+    ///
+    /// # Errors
+    ///
+    /// As [`Cache::try_get_with`].
+    pub async fn try_get_or_load<Q, E, F>(&self, key: &Q, load: F) -> Result<V, Arc<E>>
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
+        E: MaybeSend + MaybeSync + 'static,
+        F: Future<Output = Result<V, E>> + MaybeSend + 'static,
+    {
+        self.load(key, load, |value| value.map(Loaded::new)).await
+    }
+
+    /// As [`Cache::get_or_load`], for a load that also says the lifetime and the tags of its value.
+    ///
+    /// ```
+    /// # futures::executor::block_on(async {
+    /// use std::time::Duration;
+    /// use tidecache::future::{Cache, Loaded};
+    ///
+    /// let cache = Cache::<String, String>::new(100);
+    /// let load = async { Loaded::new("none".into()).ttl(Duration::from_secs(5)) };
+    /// assert_eq!(cache.get_or_load_entry("/news", load).await, "none");
+    /// assert!(cache.time_to_live("/news").unwrap() <= Duration::from_secs(5));
+    /// # });
+    /// ```
+    pub async fn get_or_load_entry<Q, F>(&self, key: &Q, load: F) -> V
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
+        F: Future<Output = Loaded<V>> + MaybeSend + 'static,
+    {
+        unfailing(self.load(key, load, Ok).await)
+    }
+
+    /// As [`Cache::get_or_load_entry`], for a load that may fail.
+    ///
+    /// # Errors
+    ///
+    /// As [`Cache::try_get_with`].
+    pub async fn try_get_or_load_entry<Q, E, F>(&self, key: &Q, load: F) -> Result<V, Arc<E>>
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
+        E: MaybeSend + MaybeSync + 'static,
+        F: Future<Output = Result<Loaded<V>, E>> + MaybeSend + 'static,
+    {
+        self.load(key, load, |loaded| loaded).await
+    }
+
+    /// Returns the value of `key`, or that of `load`, whose output `split` turns into a result.
+    ///
+    /// `load` is kept outside the block: each `async fn` on its way would hold it several times.
+    fn load<Q, E, F>(
+        &self,
+        key: &Q,
+        load: F,
+        split: impl FnOnce(F::Output) -> Result<Loaded<V>, E> + Copy + MaybeSend + 'static,
+    ) -> impl Future<Output = Result<V, Arc<E>>>
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
+        E: MaybeSend + MaybeSync + 'static,
+        F: Future + MaybeSend + 'static,
+    {
+        let mut load = Some(load);
+        let mut own = move || {
+            let load = load.take()?;
+            Some(Box::pin(async move { split(load.await).map_err(erase) }) as BoxFuture<Output<V>>)
+        };
+        async move {
+            let subject = (self.id, self.entries.hash(key), Kind::AsyncLoad);
+            let mut joined = if self.windows.need_spawner() {
+                self.look_and_refresh(subject, key, &mut own)
+            } else {
+                Caller::join(&self.entries, subject, key, true)
+            };
+            loop {
+                let mut caller = match joined {
+                    Ok(value) => return Ok(value),
+                    Err(caller) => caller,
+                };
+                let soft_timeout = self.soft_timeout.as_ref().filter(|_| self.stale(key).is_some());
+                let mut pause = soft_timeout.map(|start| start());
+                let outcome = poll_fn(|context| {
+                    let outcome = caller.poll_outcome(context, &mut own);
+                    if outcome.is_pending()
+                        && pause.take_if(|pause| pause.as_mut().poll(context).is_ready()).is_some()
+                        && let Some(value) = self.stale(key)
+                    {
+                        self.spawn(caller.detach(None));
+                        return Poll::Ready(Some(Ok(value)));
+                    }
+                    outcome
+                });
+                if let Some(result) = outcome.await.and_then(typed) {
+                    return result.or_else(|error| self.stale(key).ok_or(error));
+                }
+                drop(caller);
+                joined = self.join_unless(subject, key, || self.peek(key));
+            }
+        }
+    }
+
+    /// Returns the value that may be served, and loads it in the background if that is due. If
+    /// there is none, joins the load of `key` or begins one.
+    fn look_and_refresh<Q>(
+        &self,
+        subject: Subject,
+        key: &Q,
+        own: impl FnOnce() -> Option<BoxFuture<Output<V>>>,
+    ) -> Result<V, Caller<'_, K, V, S>>
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
+    {
+        let is_due = |aged: &Aged<V>| self.windows.is_due(aged);
+        let Some(aged) = self.entries.get_aged(key, self.windows.while_revalidate, is_due) else {
+            return self.join_unless(subject, key, || self.peek(key));
+        };
+        let renewed = || self.entries.peek_aged(key, Duration::ZERO).filter(|aged| !is_due(aged));
+        if is_due(&aged)
+            && let Err(mut caller) = self.join_unless(subject, key, || Some(renewed()?.value))
+            && caller.ticket().is_some()
+        {
+            self.spawn(caller.detach(own()));
+        }
+        Ok(aged.value)
+    }
+
+    /// Lets a caller go on in the background.
+    fn spawn(&self, mut caller: Caller<'static, K, V, S>) {
+        let Some(spawn) = &self.spawner else { return };
+        spawn(Box::pin(async move {
+            poll_fn(|context| caller.poll_outcome(context, || None)).await;
+        }));
+    }
+}
+
+impl<K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Cache<K, V, S> {
+    /// Joins the load of `key`, or begins one unless `find` says that another has just ended.
+    pub(super) fn join_unless<Q>(
+        &self,
+        subject: Subject,
+        key: &Q,
+        find: impl FnOnce() -> Option<V>,
+    ) -> Result<V, Caller<'_, K, V, S>>
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
+    {
+        Caller::join(&self.entries, subject, key, false).or_else(|mut caller| {
+            let Some(value) = caller.ticket().and_then(|_| find()) else { return Err(caller) };
+            caller.end(Some(&Ok(value.clone())));
+            Ok(value)
+        })
+    }
+
+    /// Returns what is served if a load fails.
+    pub(super) fn stale<Q>(&self, key: &Q) -> Option<V>
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ?Sized,
+    {
+        self.entries.peek_aged(key, self.windows.if_error).map(|aged| aged.value)
+    }
+}
+
+/// Forgets the type of an error.
+pub(super) fn erase<E: MaybeSend + MaybeSync + 'static>(error: E) -> AnyError {
+    Arc::new(Arc::new(error))
+}
+
+/// Returns an outcome, unless its error has another type than `E`.
+pub(super) fn typed<V, E: 'static>(outcome: Outcome<V>) -> Option<Result<V, Arc<E>>> {
+    outcome.map_or_else(|error| error.downcast_ref().cloned().map(Err), |value| Some(Ok(value)))
+}
+
+impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
+    /// Returns the value of `key`, also if it is stale and still held: what a load can ask its
+    /// source to confirm, by an `ETag` for example. No use, no count. O(1).
+    ///
+    /// ```
+    /// # futures::executor::block_on(async {
+    /// # type Page = (String, u64);
+    /// # async fn fetch(known: Option<Page>) -> Page { known.unwrap_or_default() }
+    /// # let cache = tidecache::future::Cache::new(100);
+    /// let known = cache.peek_stale("/");
+    /// cache.get_with("/", async { fetch(known).await }).await;
+    /// # });
+    /// ```
+    pub fn peek_stale<Q>(&self, key: &Q) -> Option<V>
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ?Sized,
+    {
+        self.entries.peek_aged(key, Duration::MAX).map(|aged| aged.value)
+    }
+}
+
+impl<K, V, S> fmt::Debug for Cache<K, V, S> {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.entries.fmt(out)
+    }
+}

@@ -1,0 +1,262 @@
+//! The entry calls, with moka's names: their loads stay with their callers.
+
+use alloc::borrow::ToOwned;
+use alloc::sync::Arc;
+use core::borrow::Borrow;
+use core::future::poll_fn;
+use core::hash::{BuildHasher, Hash};
+use core::pin::pin;
+
+use crate::local::sync::{self, Kind, Loaded, Op, unfailing};
+
+use super::cache::{Cache, erase, typed};
+use super::loads::{Caller, Step, poll_load};
+use super::platform::{MaybeSend, MaybeSync};
+
+impl<K, V, S> Cache<K, V, S> {
+    /// Selects `key` for a load that may borrow and need not be `Send`, or for a compute.
+    ///
+    /// ```
+    /// # futures::executor::block_on(async {
+    /// let (cache, names) = (tidecache::future::Cache::new(100), vec!["Ada", "Grace"]);
+    /// let entry = cache.entry(1).or_insert_with(async { names[1] }).await;
+    /// assert_eq!((entry.is_fresh(), entry.into_value()), (true, "Grace"));
+    /// # });
+    /// ```
+    pub fn entry(&self, key: K) -> EntrySelector<'_, K, V, S> {
+        EntrySelector { cache: self, key }
+    }
+
+    /// As [`Cache::entry`], with a borrowed key. It is cloned also for a hit, for the [`Entry`].
+    pub fn entry_by_ref<Q>(&self, key: &Q) -> EntrySelector<'_, K, V, S>
+    where
+        K: Borrow<Q>,
+        Q: ToOwned<Owned = K> + ?Sized,
+    {
+        self.entry(key.to_owned())
+    }
+}
+
+/// A key of a cache, from [`Cache::entry`].
+///
+/// Of tasks that miss a key at once one runs its load and the others wait for it. A load is dropped
+/// with its call; then, or if it panics, one of the others runs its own. It never runs in the
+/// background: a stale value is a miss. What is inserted or removed for the key during a load or a
+/// compute holds: the result is returned then, not stored.
+#[derive(Debug)]
+#[must_use = "it does nothing until one of its calls is awaited"]
+pub struct EntrySelector<'a, K, V, S> {
+    cache: &'a Cache<K, V, S>,
+    key: K,
+}
+
+impl<K, V, S> EntrySelector<'_, K, V, S>
+where
+    K: Hash + Eq + Clone,
+    V: Clone + MaybeSend + 'static,
+    S: BuildHasher,
+{
+    /// Returns the entry, or loads its value and holds it for the default lifetime.
+    pub async fn or_insert_with(self, load: impl Future<Output = V>) -> Entry<K, V> {
+        let (result, is_fresh) = self.load(load, Ok).await;
+        Entry::new(self.key, unfailing(result), is_fresh)
+    }
+
+    /// As [`or_insert_with`](Self::or_insert_with), for a load that may fail.
+    ///
+    /// # Errors
+    ///
+    /// As [`Cache::try_get_with`], which also says when a stale value is served instead.
+    pub async fn or_try_insert_with<F, E>(self, load: F) -> Result<Entry<K, V>, Arc<E>>
+    where
+        F: Future<Output = Result<V, E>>,
+        E: MaybeSend + MaybeSync + 'static,
+    {
+        let (result, is_own) = self.load(load, |result| result).await;
+        let is_fresh = is_own && result.is_ok();
+        let value = result.or_else(|error| self.cache.stale(&self.key).ok_or(error))?;
+        Ok(Entry::new(self.key, value, is_fresh))
+    }
+
+    /// As [`or_insert_with`](Self::or_insert_with), for a load that may find nothing. That is not
+    /// stored, and is the result of those who wait by this call.
+    pub async fn or_optionally_insert_with(
+        self,
+        load: impl Future<Output = Option<V>>,
+    ) -> Option<Entry<K, V>> {
+        struct Absent;
+        let (result, is_fresh) = self.load(load, |value| value.ok_or(Absent)).await;
+        Some(Entry::new(self.key, result.ok()?, is_fresh))
+    }
+
+    /// Gives `compute` the entry and does what it returns. The calls for one key run one after the
+    /// other, in their order; other calls do not wait for them, nor does
+    /// a blocking [`compute`](crate::sync::Cache::compute).
+    ///
+    /// ```
+    /// # futures::executor::block_on(async {
+    /// use tidecache::future::{Cache, Op};
+    ///
+    /// let visits = Cache::<&str, u64>::new(100);
+    /// let count = visits.entry("/").and_compute_with(async |entry| {
+    ///     Op::Put(entry.map_or(0, |entry| entry.into_value()) + 1)
+    /// });
+    /// assert_eq!(count.await.unwrap().into_value(), 1);
+    /// # });
+    /// ```
+    pub async fn and_compute_with<F, Fut>(self, compute: F) -> CompResult<K, V>
+    where
+        F: FnOnce(Option<Entry<K, V>>) -> Fut,
+        Fut: Future<Output = Op<V>>,
+    {
+        let Self { cache, key } = self;
+        let hash = cache.hash(&key);
+        let subject = |kind| (cache.id, hash, kind);
+        let join = |kind| Caller::join(cache, subject(kind), &key, false).err();
+        let turn = loop {
+            if let Some(mut caller) = join(Kind::AsyncQueue)
+                && let Step::Run = poll_fn(|context| caller.poll_wait(context, false)).await
+            {
+                break caller;
+            }
+        };
+        // Its ticket says whether the key changes. A compute inside another of its key has none.
+        let mut writer = join(Kind::AsyncCompute);
+        writer.take_if(|writer| writer.ticket().is_none());
+        let ticket = writer.as_mut().and_then(Caller::ticket);
+        let old = ticket.map_or_else(|| cache.get(&key), |ticket| cache.restart(ticket));
+        let op = {
+            let entry = old.clone().map(|value| Entry::new(key.clone(), value, false));
+            let mut compute = pin!(async { compute(entry).await });
+            poll_fn(|context| poll_load(subject(Kind::AsyncQueue), compute.as_mut(), context)).await
+        };
+        match (&op, &mut writer) {
+            (Op::Put(value), Some(writer)) => {
+                writer.write(|cache, ticket| cache.store(ticket, Loaded::new(value.clone())));
+            }
+            (Op::Put(value), None) => _ = cache.insert(key.clone(), value.clone()),
+            (Op::Remove, Some(writer)) => writer.write(sync::Cache::remove_for),
+            (Op::Remove, None) => _ = cache.remove(&key),
+            (Op::Nop, _) => {}
+        }
+        if let Some(writer) = &mut writer {
+            writer.end(None);
+        }
+        drop(turn);
+        match (op, old) {
+            (Op::Put(value), None) => CompResult::Inserted(Entry::new(key, value, true)),
+            (Op::Put(value), Some(_)) => {
+                CompResult::ReplacedWith(Entry { replaces: true, ..Entry::new(key, value, true) })
+            }
+            (Op::Remove, Some(old)) => CompResult::Removed(Entry::new(key, old, false)),
+            (Op::Nop, Some(old)) => CompResult::Unchanged(Entry::new(key, old, false)),
+            (Op::Remove | Op::Nop, None) => CompResult::StillNone(Arc::new(key)),
+        }
+    }
+
+    /// Returns the value or the error for the key, and whether it is that of `load`, whose output
+    /// `split` turns into a result.
+    async fn load<F: Future, E: MaybeSend + MaybeSync + 'static>(
+        &self,
+        load: F,
+        split: impl FnOnce(F::Output) -> Result<V, E>,
+    ) -> (Result<V, Arc<E>>, bool) {
+        let Self { cache, key } = self;
+        let subject = (cache.id, cache.hash(key), Kind::AsyncLoad);
+        let mut joined = Caller::join(cache, subject, key, true);
+        let mut caller = loop {
+            let mut caller = match joined {
+                Ok(value) => return (Ok(value), false),
+                Err(caller) => caller,
+            };
+            let step = poll_fn(|context| caller.poll_wait(context, false)).await;
+            let Step::End(outcome) = step else { break caller };
+            if let Some(result) = outcome.and_then(typed) {
+                return (result, false);
+            }
+            joined = cache.join_unless(subject, key, || cache.peek(key));
+        };
+        let mut load = pin!(load);
+        let output = poll_fn(|context| poll_load(subject, load.as_mut(), context)).await;
+        let outcome = caller.finish(split(output).map(Loaded::new).map_err(erase));
+        (typed(outcome).unwrap_or_else(|| unreachable!("the error is this call's")), true)
+    }
+}
+
+/// A key with a clone of its value.
+#[derive(Debug)]
+pub struct Entry<K, V> {
+    key: K,
+    value: V,
+    is_fresh: bool,
+    replaces: bool,
+}
+
+impl<K, V> Entry<K, V> {
+    fn new(key: K, value: V, is_fresh: bool) -> Self {
+        Self { key, value, is_fresh, replaces: false }
+    }
+
+    /// Returns the key.
+    pub fn key(&self) -> &K {
+        &self.key
+    }
+
+    /// Lends the value.
+    pub fn value(&self) -> &V {
+        &self.value
+    }
+
+    /// Returns the value.
+    pub fn into_value(self) -> V {
+        self.value
+    }
+
+    /// Whether this very call has loaded or computed the value.
+    pub fn is_fresh(&self) -> bool {
+        self.is_fresh
+    }
+
+    /// Whether this call has computed the value in place of another.
+    pub fn is_old_value_replaced(&self) -> bool {
+        self.replaces
+    }
+}
+
+/// What [`EntrySelector::and_compute_with`] has done.
+#[derive(Debug)]
+pub enum CompResult<K, V> {
+    /// There was no entry, and none was put.
+    StillNone(Arc<K>),
+    /// This entry stays.
+    Unchanged(Entry<K, V>),
+    /// This entry is new.
+    Inserted(Entry<K, V>),
+    /// This entry has replaced another.
+    ReplacedWith(Entry<K, V>),
+    /// This entry was removed.
+    Removed(Entry<K, V>),
+}
+
+impl<K, V> CompResult<K, V> {
+    /// Returns the entry; `None` for [`CompResult::StillNone`].
+    pub fn into_entry(self) -> Option<Entry<K, V>> {
+        match self {
+            Self::StillNone(_) => None,
+            Self::Unchanged(entry)
+            | Self::Inserted(entry)
+            | Self::ReplacedWith(entry)
+            | Self::Removed(entry) => Some(entry),
+        }
+    }
+
+    /// Returns the entry.
+    ///
+    /// # Panics
+    ///
+    /// Panics for [`CompResult::StillNone`].
+    #[track_caller]
+    pub fn unwrap(self) -> Entry<K, V> {
+        self.into_entry().expect("the key has no entry: use `into_entry` unless a value is put")
+    }
+}

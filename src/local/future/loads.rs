@@ -1,0 +1,362 @@
+//! The callers of one load: a leader, who alone polls it, and waiters, who are woken at its end.
+//!
+//! The entry's set knows the load by a [`Ticket`], which the leader holds. Only the first waiter
+//! allocates a [`Flight`]. A leader that is dropped leaves the ticket there, and its load if that
+//! is `'static`, and one waiter is woken to take them. It is the latest: where all callers have the
+//! same timeout, the earliest would be dropped next, and no load might ever end.
+//!
+//! The computes of a key pass a ticket on in the same way, but in the order of their calls.
+//!
+//! A flight is locked alone, and no waker or load is run or dropped under its lock.
+
+use alloc::borrow::{Cow, ToOwned};
+use alloc::collections::BTreeMap;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::borrow::Borrow;
+use core::cell::RefCell;
+use core::hash::{BuildHasher, Hash};
+use core::mem;
+use core::pin::Pin;
+use core::task::{Context, Poll, Waker, ready};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::PoisonError;
+
+use crate::local::sync::primitives::{Mutex, MutexGuard, thread_local};
+use crate::local::sync::{Cache, Kind, Loaded, Lookup, Ticket, Waiters};
+
+use super::platform::{AnyError, BoxFuture, Common, MaybeSend};
+
+/// What a load returns. The type of its error is forgotten: others may load with another one.
+pub(super) type Output<V> = Result<Loaded<V>, AnyError>;
+
+/// What the callers of a load get.
+pub(super) type Outcome<V> = Result<V, AnyError>;
+
+/// One caller's part in a load. However it is dropped, the others go on.
+pub(super) struct Caller<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> {
+    cache: Cow<'a, Cache<K, V, S>>,
+    subject: Subject,
+    role: Role<V>,
+    /// The load of a leader, if another caller could go on with it.
+    load: Option<BoxFuture<Output<V>>>,
+    /// Whether another caller began that load.
+    is_inherited: bool,
+}
+
+/// What is loaded: the id of the cache, the hash of the key, and the kind of call.
+pub(super) type Subject = (usize, u64, Kind);
+
+enum Role<V> {
+    Leader(Ticket<V>),
+    /// `number` grows with each waiter. Without `is_same_key` the outcome may be another key's.
+    Waiter {
+        flight: Arc<Flight<V>>,
+        number: u64,
+        is_same_key: bool,
+    },
+    /// It has left, or would wait for itself: what it loads is not stored.
+    Alone,
+}
+
+/// What a caller does after waiting.
+pub(super) enum Step<V> {
+    /// It runs a load.
+    Run,
+    /// It returns this, or joins anew if there is nothing.
+    End(Option<Outcome<V>>),
+}
+
+impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a, K, V, S> {
+    /// Joins the load of `key` or begins one; with `looks` only if [`Cache::get`] finds no value.
+    #[inline]
+    pub(super) fn join<Q>(
+        cache: &'a Cache<K, V, S>,
+        subject @ (_, hash, kind): Subject,
+        key: &Q,
+        looks: bool,
+    ) -> Result<V, Self>
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
+    {
+        let lookup = if looks {
+            cache.get_or_join::<Q, _>(hash, key, Q::to_owned, kind, Flight::<V>::create)
+        } else {
+            cache.join::<Q, _>(hash, key, Q::to_owned, kind, Flight::<V>::create)
+        };
+        let role = match lookup {
+            Lookup::Hit(value) => return Ok(value),
+            Lookup::Leader(ticket) => Role::Leader(ticket),
+            Lookup::Waiter { waiters, is_same_key, .. } => {
+                let flight = Flight::of(&waiters);
+                Role::Waiter { number: flight.add_waiter(), flight, is_same_key }
+            }
+        };
+        Err(Self { cache: Cow::Borrowed(cache), subject, role, load: None, is_inherited: false })
+    }
+
+    /// Returns the ticket if this caller leads.
+    pub(super) fn ticket(&mut self) -> Option<&mut Ticket<V>> {
+        if let Role::Leader(ticket) = &mut self.role { Some(ticket) } else { None }
+    }
+
+    /// Waits until the load has ended, or this caller has to run one. With `inherits` that
+    /// may be the load of a leader who was dropped.
+    #[inline]
+    pub(super) fn poll_wait(&mut self, context: &Context<'_>, inherits: bool) -> Poll<Step<V>> {
+        let Role::Waiter { flight, number, is_same_key } = &self.role else {
+            return Poll::Ready(Step::Run);
+        };
+        if POLLED.try_with(|polled| RefCell::borrow(polled).contains(&self.subject)) == Ok(true) {
+            self.leave();
+            return Poll::Ready(Step::Run);
+        }
+        let is_queue = self.subject.2 == Kind::AsyncQueue;
+        let (ticket, load) = match ready!(flight.poll(*number, is_queue, context.waker())) {
+            Ok(orphan) => orphan,
+            Err(outcome) => return Poll::Ready(Step::End(outcome.filter(|_| *is_same_key))),
+        };
+        let is_same_key = *is_same_key;
+        let is_void = !is_queue && self.cache.is_void(&ticket);
+        self.role = Role::Leader(ticket);
+        self.load = load.filter(|_| inherits);
+        self.is_inherited = self.load.is_some();
+        // Otherwise a new load under this ticket would not be stored, or for the wrong key.
+        if is_same_key && (self.is_inherited || !is_void) {
+            return Poll::Ready(Step::Run);
+        }
+        self.end(None);
+        Poll::Ready(Step::End(None))
+    }
+
+    /// Waits for the outcome. As the leader it runs the load that it has inherited, or else that
+    /// of `own`, and leaves it to a waiter if it is dropped. `None`: the caller joins anew.
+    #[inline]
+    pub(super) fn poll_outcome(
+        &mut self,
+        context: &mut Context<'_>,
+        mut own: impl FnMut() -> Option<BoxFuture<Output<V>>>,
+    ) -> Poll<Option<Outcome<V>>> {
+        if let Step::End(outcome) = ready!(self.poll_wait(context, true)) {
+            return Poll::Ready(outcome);
+        }
+        while let Some(mut load) = self.load.take().or_else(&mut own) {
+            match catch_unwind(AssertUnwindSafe(|| poll_load(self.subject, load.as_mut(), context)))
+            {
+                Ok(Poll::Ready(output)) => return Poll::Ready(Some(self.finish(output))),
+                Ok(Poll::Pending) => {
+                    self.load = Some(load);
+                    return Poll::Pending;
+                }
+                // No caller panics for another's load.
+                Err(_) if mem::take(&mut self.is_inherited) => {}
+                Err(panic) => resume_unwind(panic),
+            }
+        }
+        Poll::Ready(None)
+    }
+
+    /// Stores what was loaded, unless the key has changed meanwhile, and gives it to the waiters.
+    #[inline]
+    pub(super) fn finish(&mut self, output: Output<V>) -> Outcome<V> {
+        let outcome = output.map(|loaded| {
+            let value = loaded.value.clone();
+            self.write(|cache, ticket| cache.store(ticket, loaded));
+            value
+        });
+        self.end(Some(&outcome));
+        outcome
+    }
+
+    /// Changes the entry by the leader's ticket. If the weigher or listener panics, the load ends.
+    #[inline]
+    pub(super) fn write(&mut self, write: impl FnOnce(&Cache<K, V, S>, &mut Ticket<V>) -> bool) {
+        let Role::Leader(ticket) = &mut self.role else { return };
+        if let Err(panic) = catch_unwind(AssertUnwindSafe(|| write(&self.cache, ticket))) {
+            self.end(None);
+            resume_unwind(panic);
+        }
+    }
+
+    /// Ends the load that this caller leads. Without an outcome the waiters join anew.
+    #[inline]
+    pub(super) fn end(&mut self, outcome: Option<&Outcome<V>>) {
+        let Role::Leader(ticket) = &mut self.role else { return };
+        let waiters = self.cache.end(ticket);
+        self.role = Role::Alone;
+        if let Some(waiters) = waiters {
+            Flight::of(&waiters).end(outcome);
+        }
+    }
+
+    /// Moves this caller's part into one for the background, which runs `load` if it has none.
+    pub(super) fn detach(
+        &mut self,
+        load: Option<BoxFuture<Output<V>>>,
+    ) -> Caller<'static, K, V, S> {
+        Caller {
+            cache: Cow::Owned(Cache::clone(&self.cache)),
+            subject: self.subject,
+            role: mem::replace(&mut self.role, Role::Alone),
+            load: self.load.take().or(load),
+            is_inherited: self.is_inherited,
+        }
+    }
+
+    /// Leaves the load to the waiters; if there are none, it ends.
+    #[cold]
+    fn leave(&mut self) {
+        let (flight, number, orphan) = match mem::replace(&mut self.role, Role::Alone) {
+            Role::Leader(ticket) => {
+                let flight = Flight::of(&self.cache.waiters(&ticket, Flight::<V>::create));
+                (flight, None, Some((ticket, self.load.take())))
+            }
+            Role::Waiter { flight, number, .. } => (flight, Some(number), None),
+            Role::Alone => return,
+        };
+        let is_queue = self.subject.2 == Kind::AsyncQueue;
+        if let Some((mut ticket, _load)) = flight.leave(number, orphan, is_queue) {
+            self.cache.end(&mut ticket);
+            // Somebody may have found the flight and not be among its waiters yet.
+            flight.end(None);
+        }
+    }
+}
+
+impl<K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Drop for Caller<'_, K, V, S> {
+    #[inline]
+    fn drop(&mut self) {
+        if !matches!(self.role, Role::Alone) {
+            self.leave();
+        }
+    }
+}
+
+/// What the callers of a load share.
+struct Flight<V>(Mutex<State<V>>);
+
+struct State<V> {
+    wakers: BTreeMap<u64, Waker>,
+    next_number: u64,
+    orphan: Option<Orphan<V>>,
+    has_ended: bool,
+    outcome: Option<Outcome<V>>,
+}
+
+/// What a leader that was dropped has left.
+type Orphan<V> = (Ticket<V>, Option<BoxFuture<Output<V>>>);
+
+impl<V> Default for Flight<V> {
+    fn default() -> Self {
+        let wakers = BTreeMap::new();
+        let state = State { wakers, next_number: 0, orphan: None, has_ended: false, outcome: None };
+        Self(Mutex::new(state))
+    }
+}
+
+impl<V: Clone + MaybeSend + 'static> Flight<V> {
+    fn create() -> Waiters {
+        Arc::new(Common::<Self>::default())
+    }
+
+    fn of(waiters: &Waiters) -> Arc<Self> {
+        let flight = waiters.downcast_ref().map(Common::<Self>::get);
+        flight.unwrap_or_else(|| unreachable!("only tasks join the loads of tasks"))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State<V>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn add_waiter(&self) -> u64 {
+        let mut state = self.lock();
+        let number = state.next_number;
+        state.next_number += 1;
+        state.wakers.insert(number, Waker::noop().clone());
+        number
+    }
+
+    /// Returns the orphan, with which the waiter becomes the leader, or the outcome.
+    fn poll(
+        &self,
+        number: u64,
+        is_queue: bool,
+        waker: &Waker,
+    ) -> Poll<Result<Orphan<V>, Option<Outcome<V>>>> {
+        let waker = waker.clone();
+        // Declared before the lock, so dropped after it.
+        let _old: Option<Waker>;
+        let mut state = self.lock();
+        if state.has_ended {
+            return Poll::Ready(Err(state.outcome.clone()));
+        }
+        let is_next = !is_queue || state.wakers.keys().next() == Some(&number);
+        if let Some(orphan) = state.orphan.take_if(|_| is_next) {
+            _old = state.wakers.remove(&number);
+            return Poll::Ready(Ok(orphan));
+        }
+        _old = state.wakers.insert(number, waker);
+        Poll::Pending
+    }
+
+    /// Takes a waiter out or an orphan in. Returns the orphan if nobody is left to lead.
+    fn leave(
+        &self,
+        number: Option<u64>,
+        orphan: Option<Orphan<V>>,
+        is_queue: bool,
+    ) -> Option<Orphan<V>> {
+        let mut state = self.lock();
+        let old = number.and_then(|number| state.wakers.remove(&number));
+        let mut orphan = orphan.or_else(|| state.orphan.take());
+        let next =
+            if is_queue { state.wakers.first_key_value() } else { state.wakers.last_key_value() };
+        let next = next.filter(|_| orphan.is_some()).map(|(_, waker)| waker.clone());
+        state.orphan = orphan.take_if(|_| next.is_some());
+        drop(state);
+        drop(old);
+        if let Some(next) = next {
+            next.wake();
+        }
+        orphan
+    }
+
+    fn end(&self, outcome: Option<&Outcome<V>>) {
+        // If the value's `Clone` panics, the waiters go on without it.
+        let outcome = catch_unwind(AssertUnwindSafe(|| outcome.cloned())).unwrap_or_default();
+        let mut state = self.lock();
+        (state.has_ended, state.outcome) = (true, outcome);
+        let wakers = mem::take(&mut state.wakers);
+        drop(state);
+        wakers.into_values().for_each(Waker::wake);
+    }
+}
+
+thread_local! {
+    /// The loads that this thread is polling, one inside the other.
+    static POLLED: RefCell<Vec<Subject>> = const { RefCell::new(Vec::new()) };
+}
+
+/// Polls a load. A call inside it for the same `subject` does not wait for it.
+#[inline]
+pub(super) fn poll_load<F: Future + ?Sized>(
+    subject: Subject,
+    load: Pin<&mut F>,
+    context: &mut Context<'_>,
+) -> Poll<F::Output> {
+    // It fails only while the thread ends.
+    _ = POLLED.try_with(|polled| polled.borrow_mut().push(subject));
+    let _polled = Polled;
+    load.poll(context)
+}
+
+/// Takes the last load off [`POLLED`], also after a panic.
+struct Polled;
+
+impl Drop for Polled {
+    #[inline]
+    fn drop(&mut self) {
+        _ = POLLED.try_with(|polled| polled.borrow_mut().pop());
+    }
+}

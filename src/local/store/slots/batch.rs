@@ -1,0 +1,130 @@
+//! Fast paths that dispatch on the policy once for several steps.
+
+use crate::index::{Moment, NO_SLOT, Slab};
+use crate::policy::{NewEntry, Policies, Policy, Visitor};
+
+use super::super::removal::{Removal, RemovalReason};
+use super::Slots;
+
+impl<T: Moment, P: Policies> Slots<T, P> {
+    /// Records uses of `slots` in order, the first at `stamp`, and counts the hits. O(1) each.
+    pub fn touch_all(&mut self, slots: &[u32], stamp: u32) {
+        self.stats.hits += slots.len() as u64;
+        match self.policy.adaptive() {
+            Some(policy) => policy.on_hits(&mut self.slab, slots),
+            None => self.policy.welcome(RecordUses { slab: &mut self.slab, slots, stamp }),
+        }
+    }
+
+    /// Has the `adaptive` policy replace its victim with a new entry with `hash`, and returns the
+    /// slot. The owner writes the record's deadline and hash, and counts the eviction, as with
+    /// [`Slots::candidates`]. Amortised O(1).
+    #[cfg(feature = "js-core")]
+    #[allow(clippy::inline_always)] // It has one caller.
+    #[inline(always)]
+    pub(crate) fn pass_on(&mut self, hash: u32) -> Option<u32> {
+        let (policy, slab) = (self.policy.adaptive()?, &mut self.slab);
+        policy.admit(slab, NewEntry { hash, weight: 0, stamp: 0 });
+        let slot = policy.victim(slab, NO_SLOT, 0)?;
+        policy.on_claim(slab, slot, 0);
+        Some(slot)
+    }
+
+    /// Whether the cache is full and unweighted, so that an insert evicts exactly one entry. O(1).
+    #[inline]
+    pub(super) fn is_only_full(&self, weight: u64) -> bool {
+        self.slab.len() == self.capacity.entries && weight == 0 && self.slab.is_weightless()
+    }
+
+    /// Reuses the victim's slot for a new entry and reports the removal. Returns `None` if the
+    /// policy does not admit the new entry. Amortised O(1).
+    pub(super) fn take_over(&mut self, newcomer: NewEntry, now: T, deadline: T) -> Option<u32> {
+        let passing = ReplaceVictim { slab: &mut self.slab, newcomer, deadline };
+        let Victim { slot, deadline: died, hash } = self.policy.welcome(passing)?;
+        self.report(slot, hash, died <= now);
+        self.expiry.note(deadline);
+        Some(slot)
+    }
+
+    /// Whether [`Slots::exchange`] can be used instead of [`Slots::insert_hashed`]. O(1).
+    #[inline]
+    pub(in crate::local::store) fn can_exchange(&self, now: T, weight: u64) -> bool {
+        self.is_only_full(weight) && !self.expiry.is_due(now)
+    }
+
+    /// Like [`Slots::take_over`], but requires that no entry has expired, and returns the removal
+    /// instead of reporting it.
+    #[inline]
+    pub(in crate::local::store) fn exchange(
+        &mut self,
+        new: NewEntry,
+        deadline: T,
+    ) -> Option<Removal> {
+        let passing = ReplaceVictim { slab: &mut self.slab, newcomer: new, deadline };
+        let Victim { slot, hash, .. } = self.policy.welcome(passing)?;
+        self.stats.evictions += 1;
+        self.expiry.note(deadline);
+        Some(Removal { slot, reason: RemovalReason::Evicted, hash })
+    }
+
+    /// Counts and reports a removal: as an expiration if `was_dead`, otherwise as an eviction.
+    pub(super) fn report(&mut self, slot: u32, hash: u32, was_dead: bool) {
+        let reason = if was_dead {
+            self.stats.expirations += 1;
+            RemovalReason::Expired
+        } else {
+            self.stats.evictions += 1;
+            RemovalReason::Evicted
+        };
+        self.removals.push(Removal { slot, reason, hash });
+    }
+}
+
+/// A visitor that records uses of `slots` in order, the first at `stamp`.
+struct RecordUses<'a, T> {
+    slab: &'a mut Slab<T>,
+    slots: &'a [u32],
+    stamp: u32,
+}
+
+impl<T: Moment> Visitor<T> for RecordUses<'_, T> {
+    type Answer = ();
+
+    fn visit<P: Policy<T> + ?Sized>(self, policy: &mut P) {
+        for (stamp, &slot) in (self.stamp..).zip(self.slots) {
+            policy.on_hit(self.slab, slot, stamp);
+        }
+    }
+}
+
+/// A visitor that reuses the victim's slot for a new entry.
+struct ReplaceVictim<'a, T> {
+    slab: &'a mut Slab<T>,
+    newcomer: NewEntry,
+    deadline: T,
+}
+
+/// The slot, deadline and hash of the evicted entry.
+struct Victim<T> {
+    slot: u32,
+    deadline: T,
+    hash: u32,
+}
+
+impl<T: Moment> Visitor<T> for ReplaceVictim<'_, T> {
+    /// `None` if the policy does not admit the new entry.
+    type Answer = Option<Victim<T>>;
+
+    fn visit<P: Policy<T> + ?Sized>(self, policy: &mut P) -> Option<Victim<T>> {
+        let Self { slab, newcomer, deadline } = self;
+        if !policy.admit(slab, newcomer) {
+            return None;
+        }
+        let slot = policy.victim(slab, NO_SLOT, newcomer.stamp)?;
+        let left = Victim { slot, deadline: slab.deadline(slot), hash: slab.hash(slot) };
+        policy.on_release(slab, slot);
+        slab.pass_on(slot, newcomer.stamp, deadline, newcomer.hash);
+        policy.on_claim(slab, slot, newcomer.stamp);
+        Some(left)
+    }
+}

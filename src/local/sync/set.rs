@@ -1,0 +1,388 @@
+//! A set: the entries behind one lock, some twelve of them.
+//!
+//! A search compares one byte of a key's hash with those of sixteen entries at once. What the cache
+//! holds while it has room may be more than that: the others are in an overflow list, are found by
+//! a linear search, and are evicted first.
+
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use core::borrow::Borrow;
+
+use crate::local::store::RemovalReason;
+use crate::time::Instant;
+
+use super::bytes::{WAYS, matches};
+use super::loads::Loads;
+use super::ranks::{Ghosts, Marks, Ranks, Victim, cost, score};
+use super::slot::{Extra, Slot};
+
+/// The first 56 bytes are what a hit needs: with the lock before them they fill a cache line.
+#[repr(C)]
+pub(super) struct Set<K, V> {
+    /// A byte of each entry's hash, 0 where there is none.
+    tags: [u8; WAYS],
+    marks: Marks,
+    /// How many bits of the hashes chose this set, or [`CLOSED`].
+    pub(super) depth: u8,
+    counts: Counts,
+    /// Never later than the first deadline of an entry.
+    pub(super) earliest: Instant,
+    pub(super) loads: Loads<K, V>,
+    extras: Option<Box<Extras>>,
+    /// Entries for which the sixteen have no place. There are some only while all places are taken.
+    overflow: Vec<(Slot<K, V>, Extra)>,
+    ghosts: Ghosts,
+    slots: [Option<Slot<K, V>>; WAYS],
+}
+
+#[cfg(target_pointer_width = "64")]
+const _: () = assert!(size_of::<Set<u64, u64>>() == 3 * 64 - 8 + 24 * WAYS, "three cache lines");
+
+/// What only some caches keep of the sixteen entries.
+#[derive(Default)]
+struct Extras {
+    /// The logarithms of the weights, side by side for the search for a victim.
+    costs: [u16; WAYS],
+    by_way: [Extra; WAYS],
+}
+
+/// What a set counts.
+#[derive(Debug, Clone, Copy, Default)]
+#[repr(C)]
+pub(super) struct Counts {
+    pub(super) hits: u64,
+    pub(super) misses: u64,
+    pub(super) evictions: u64,
+}
+
+/// The depth of a set whose entries are still in the one that it will be split from.
+pub(super) const CLOSED: u8 = u8::MAX;
+
+impl<K, V> Set<K, V> {
+    pub(super) fn new(depth: u8) -> Self {
+        Self {
+            tags: [0; WAYS],
+            marks: Marks::default(),
+            depth,
+            counts: Counts::default(),
+            earliest: Instant::NEVER,
+            loads: Loads::new(),
+            extras: None,
+            overflow: Vec::new(),
+            ghosts: Ghosts::default(),
+            slots: [const { None }; WAYS],
+        }
+    }
+
+    /// Returns the entries.
+    pub(super) fn slots(&self) -> impl Iterator<Item = &Slot<K, V>> {
+        self.slots.iter().flatten().chain(self.overflow.iter().map(|(slot, _)| slot))
+    }
+
+    /// Whether there is no entry.
+    #[inline]
+    pub(super) fn is_empty(&self) -> bool {
+        self.tags == [0; WAYS]
+    }
+
+    /// Whether all sixteen places are taken.
+    #[inline]
+    pub(super) fn is_full(&self) -> bool {
+        matches(&self.tags, 0).next().is_none()
+    }
+
+    /// Whether there are more than sixteen entries.
+    #[inline]
+    pub(super) fn has_overflow(&self) -> bool {
+        !self.overflow.is_empty()
+    }
+
+    #[inline]
+    pub(super) fn counts(&mut self) -> &mut Counts {
+        &mut self.counts
+    }
+
+    /// Returns where the entry of `key` is, dead or alive.
+    #[inline(always)]
+    pub(super) fn find<Q: Eq + ?Sized>(&self, fingerprint: u16, key: &Q) -> Option<usize>
+    where
+        K: Borrow<Q>,
+    {
+        self.find_by(fingerprint, move |slot| slot.key.borrow() == key)
+    }
+
+    /// Returns where the entry is that has this fingerprint and that `is_it`.
+    #[inline(always)]
+    pub(super) fn find_by(
+        &self,
+        fingerprint: u16,
+        is_it: impl Fn(&Slot<K, V>) -> bool,
+    ) -> Option<usize> {
+        let is_it = move |slot: &Slot<K, V>| slot.fingerprint() == fingerprint && is_it(slot);
+        for way in matches(&self.tags, tag(fingerprint)) {
+            if self.slots[way].as_ref().is_some_and(&is_it) {
+                return Some(way);
+            }
+        }
+        if self.has_overflow() { self.find_in_overflow(is_it) } else { None }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn find_in_overflow(&self, is_it: impl Fn(&Slot<K, V>) -> bool) -> Option<usize> {
+        self.overflow.iter().position(|(slot, _)| is_it(slot)).map(|at| at + WAYS)
+    }
+
+    /// Returns the entry at `way`, which [`Set::find`] or [`Set::victim`] has named.
+    #[inline]
+    pub(super) fn slot(&self, way: usize) -> Option<&Slot<K, V>> {
+        match self.slots.get(way) {
+            Some(slot) => slot.as_ref(),
+            None => self.overflow.get(way - WAYS).map(|(slot, _)| slot),
+        }
+    }
+
+    /// Lets the entry at `way` live until `deadline`.
+    pub(super) fn set_deadline(&mut self, way: usize, deadline: Instant) {
+        self.earliest = self.earliest.min(deadline);
+        let slot = match self.slots.get_mut(way) {
+            Some(slot) => slot.as_mut(),
+            None => self.overflow.get_mut(way - WAYS).map(|(slot, _)| slot),
+        };
+        if let Some(slot) = slot {
+            slot.set_deadline(deadline);
+        }
+    }
+
+    /// Returns what is kept of the entry at `way` beside its slot.
+    #[inline]
+    pub(super) fn extra(&self, way: usize) -> Extra {
+        match &self.extras {
+            Some(extras) if way < WAYS => extras.by_way[way],
+            Some(_) => self.overflow[way - WAYS].1,
+            None => Extra::default(),
+        }
+    }
+
+    pub(super) fn set_extra(&mut self, way: usize, extra: Extra) {
+        if way >= WAYS {
+            self.overflow[way - WAYS].1 = extra;
+        } else {
+            let extras = self.extras.get_or_insert_default();
+            (extras.costs[way], extras.by_way[way]) = (cost(extra.weight), extra);
+        }
+    }
+
+    /// Notes a use of the entry at `way`. Returns where it is then: one of the overflow takes
+    /// the place of the victim.
+    #[inline]
+    pub(super) fn hit(&mut self, way: usize, ranks: &Ranks) -> usize {
+        self.counts.hits += 1;
+        let way = if way < WAYS { way } else { self.promote(way, ranks) };
+        self.marks.hit(way);
+        way
+    }
+
+    #[cold]
+    fn promote(&mut self, way: usize, ranks: &Ranks) -> usize {
+        let (slot, extra) = self.overflow.swap_remove(way - WAYS);
+        self.displace(slot, extra, 0, ranks)
+    }
+
+    /// Lets an entry take the place of the victim, which moves to the overflow.
+    fn displace(&mut self, slot: Slot<K, V>, extra: Extra, mark: u8, ranks: &Ranks) -> usize {
+        let way = self.marks.victim(ranks).map_or(0, |victim| victim.way);
+        let old = self.extra(way);
+        if self.extras.is_some() {
+            self.set_extra(way, extra);
+        }
+        if let Some(least) = self.place(way, slot, mark) {
+            self.overflow.push((least, old));
+        }
+        way
+    }
+
+    /// Lets an entry take the place `way`, and returns what was there.
+    #[inline]
+    fn place(&mut self, way: usize, slot: Slot<K, V>, mark: u8) -> Option<Slot<K, V>> {
+        self.tags[way] = tag(slot.fingerprint());
+        self.marks.enter(way, mark);
+        self.slots[way].replace(slot)
+    }
+
+    /// Notes that a key is new here, and returns the mark that its entry begins with.
+    #[inline]
+    pub(super) fn note_miss(&mut self, fingerprint: u16, ranks: &Ranks) -> u8 {
+        self.ghosts.note_miss(fingerprint, &mut self.marks, ranks)
+    }
+
+    /// Adds an entry that the set does not have.
+    #[inline]
+    pub(super) fn add(&mut self, slot: Slot<K, V>, extra: Option<Extra>, mark: u8, ranks: &Ranks) {
+        self.earliest = self.earliest.min(slot.deadline());
+        let way = if let Some(way) = matches(&self.tags, 0).next() {
+            self.place(way, slot, mark);
+            way
+        } else {
+            self.displace(slot, extra.unwrap_or_default(), mark, ranks)
+        };
+        if let Some(extra) = extra {
+            self.set_extra(way, extra);
+        }
+    }
+
+    /// Gives the entry at `way` another value, and returns the old one.
+    pub(super) fn replace(
+        &mut self,
+        way: usize,
+        slot: Slot<K, V>,
+        extra: Option<Extra>,
+    ) -> Option<Slot<K, V>> {
+        self.earliest = self.earliest.min(slot.deadline());
+        if let Some(extra) = extra {
+            self.set_extra(way, extra);
+        }
+        match self.slots.get_mut(way) {
+            Some(own) => own.replace(slot),
+            None => Some(core::mem::replace(&mut self.overflow[way - WAYS].0, slot)),
+        }
+    }
+
+    /// Takes out the entry at `way`.
+    #[inline]
+    pub(super) fn take(&mut self, way: usize) -> Option<Slot<K, V>> {
+        if way >= WAYS {
+            return Some(self.overflow.swap_remove(way - WAYS).0);
+        }
+        self.tags[way] = 0;
+        self.marks.leave(way);
+        let slot = self.slots[way].take();
+        if let Some((next, extra)) = self.overflow.pop() {
+            if self.extras.is_some() {
+                self.set_extra(way, extra);
+            }
+            self.place(way, next, 0);
+        }
+        slot
+    }
+
+    /// Returns the entry that goes next; `None` if there is none.
+    #[inline]
+    pub(super) fn victim(&self, ranks: &Ranks) -> Option<Victim> {
+        match self.overflow.len() {
+            0 => self.marks.victim(ranks),
+            more => Some(Victim::first(WAYS + more - 1)),
+        }
+    }
+
+    /// Returns the lowest score of an entry, and its place. The score is the rank, divided by the
+    /// weight if `by_weight`.
+    pub(super) fn scored_victim(&self, ranks: &Ranks, by_weight: bool) -> Option<(i32, usize)> {
+        let Some(extras) = self.extras.as_ref().filter(|_| by_weight) else {
+            return self.victim(ranks).map(|victim| (victim.rank.into(), victim.way));
+        };
+        let least = self.marks.least_weighted(&extras.costs, ranks);
+        let overflow = self.overflow.iter().map(|(_, extra)| score(0, cost(extra.weight)));
+        let own = (least != i32::MAX).then_some((least, least as usize % WAYS));
+        overflow.zip(WAYS..).chain(own).min()
+    }
+
+    /// Takes out the entry at `way` for another.
+    #[inline]
+    pub(super) fn evict(&mut self, way: usize) -> Option<Slot<K, V>> {
+        self.counts.evictions += 1;
+        let mark = if way < WAYS { self.marks.of(way) } else { 0 };
+        let slot = self.take(way)?;
+        self.ghosts.remember(slot.fingerprint(), mark, &mut self.marks);
+        Some(slot)
+    }
+
+    /// Lets an entry that the set does not have take the place of the one at `way`, which is
+    /// evicted.
+    #[inline]
+    pub(super) fn evict_for(
+        &mut self,
+        way: usize,
+        slot: Slot<K, V>,
+        extra: Option<Extra>,
+        mark: u8,
+        ranks: &Ranks,
+    ) -> Option<Slot<K, V>> {
+        if !self.overflow.is_empty() {
+            let old = self.evict(way);
+            self.add(slot, extra, mark, ranks);
+            return old;
+        }
+        self.counts.evictions += 1;
+        self.earliest = self.earliest.min(slot.deadline());
+        if let Some(extra) = extra {
+            self.set_extra(way, extra);
+        }
+        let last = self.marks.of(way);
+        let old = self.place(way, slot, mark)?;
+        self.ghosts.remember(old.fingerprint(), last, &mut self.marks);
+        Some(old)
+    }
+
+    /// Moves the entries whose hashes have `bit` to `other`, an empty set. `hashes` are those of
+    /// [`Set::slots`].
+    pub(super) fn split(&mut self, other: &mut Self, hashes: &[u64], bit: u64, ranks: &Ranks) {
+        (other.ghosts, other.marks.next_ghost) = (self.ghosts, self.marks.next_ghost);
+        self.loads.split(&mut other.loads, bit);
+        let overflow = core::mem::take(&mut self.overflow);
+        let mut hashes = hashes.iter();
+        for way in 0..WAYS {
+            if self.slots[way].is_some() && hashes.next().is_some_and(|hash| hash & bit != 0) {
+                let extra = self.extras.as_ref().map(|extras| extras.by_way[way]);
+                let mark = self.marks.of(way);
+                if let Some(slot) = self.take(way) {
+                    other.add(slot, extra, mark, ranks);
+                }
+            }
+        }
+        for ((slot, extra), hash) in overflow.into_iter().zip(hashes) {
+            let extra = self.extras.is_some().then_some(extra);
+            if hash & bit == 0 { &mut *self } else { &mut *other }.add(slot, extra, 0, ranks);
+        }
+    }
+
+    /// Takes out the entries for which there is a `reason`, and hands them to `leave`, each with
+    /// its weight.
+    pub(super) fn remove_where(
+        &mut self,
+        mut reason: impl FnMut(&Slot<K, V>) -> Option<RemovalReason>,
+        mut leave: impl FnMut(Slot<K, V>, u64, RemovalReason),
+    ) {
+        let mut earliest = Instant::NEVER;
+        let mut way = 0;
+        while way < WAYS + self.overflow.len() {
+            let Some(slot) = self.slot(way) else {
+                way += 1;
+                continue;
+            };
+            if let Some(reason) = reason(slot) {
+                let weight = self.extra(way).weight;
+                if let Some(slot) = self.take(way) {
+                    leave(slot, weight, reason);
+                }
+                // Another may have come to this place from the overflow.
+                continue;
+            }
+            earliest = earliest.min(slot.deadline());
+            way += 1;
+        }
+        self.earliest = earliest;
+    }
+
+    /// Returns how many bytes the set takes beside itself.
+    pub(super) fn bytes(&self) -> usize {
+        let extras = if self.extras.is_some() { size_of::<Extras>() } else { 0 };
+        extras + self.overflow.capacity() * size_of::<(Slot<K, V>, Extra)>()
+    }
+}
+
+/// Returns the byte of a hash that finds an entry: never 0, which is an empty place.
+#[inline]
+const fn tag(fingerprint: u16) -> u8 {
+    if fingerprint as u8 == 0 { 1 } else { fingerprint as u8 }
+}

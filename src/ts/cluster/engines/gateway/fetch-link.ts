@@ -1,0 +1,243 @@
+/**
+ * Sends commands to a gateway over HTTP: `POST {url}/v1/frames`.
+ *
+ * For edge workers, where a socket ends with the request that opened it, and for other platforms
+ * without WebSockets. The commands of one turn of the event loop share a body, so no I/O of one
+ * request is used by another. Changes cannot be watched.
+ *
+ * After a failure or silence the next gateway is used, if there are several, and reads are sent
+ * there again. Other commands may have acted.
+ */
+
+import { checkAborted, onAbort, within } from '../../../base/waiting.js';
+import { joinBytes } from '../../links/bytes.js';
+import { connectionError } from '../../links/cluster-errors.js';
+import { CacheError } from '../../../base/errors.js';
+import { plainToken } from '../../../base/token.js';
+import type { CallSignal, EngineServer } from '../engine-store.js';
+import { isRead, patienceOf } from './connection.js';
+import { busy, checkEngine, errorOf, lockedOut } from './refusal.js';
+import {
+  decodeAll,
+  encodeCommand,
+  FRAME_BYTES_MAX,
+  HELLO,
+  ErrorReply,
+  type Reply,
+  type Argument,
+} from './resp.js';
+import type { GatewayTransport, GatewayAddress, Token } from './gateway-store.js';
+
+/** How many commands a body has at most. */
+const CALLS_MAX = 256;
+/** How long the first reply may take. */
+const PATIENCE_MS = 5000;
+
+/** The commands of one request. */
+interface Body {
+  readonly commands: Uint8Array[];
+  readonly signals: AbortSignal[];
+  readonly answers: Promise<readonly Reply[]>;
+  length: number;
+}
+
+/** The requests to one of several gateways. */
+export class FetchLink implements GatewayTransport {
+  /** The first one is in use. */
+  readonly #addresses: GatewayAddress[];
+  #token: Token;
+  /** The token that a function has given, until it is rejected. */
+  #given: string | undefined;
+  #body: Body | undefined;
+  /** Whether the gateway has said which engine it has. */
+  #isKnown = false;
+  #state: EngineServer['state'] = 'suspect';
+  #rttMs = 0;
+  #heardAt = 0;
+  #isClosed = false;
+
+  constructor(addresses: readonly GatewayAddress[], token: Token) {
+    this.#addresses = [...addresses];
+    this.#token = token;
+  }
+
+  takeToken(token: Token): void {
+    this.#token = token ?? this.#token;
+  }
+
+  async open(): Promise<void> {
+    this.#isKnown = false;
+    await this.ask(['PING'], AbortSignal.timeout(PATIENCE_MS));
+  }
+
+  async ask(
+    args: readonly Argument[],
+    signal: CallSignal,
+    repeats = isRead(args) ? this.#addresses.length - 1 : 0,
+  ): Promise<Reply> {
+    const [address, start] = [this.#addresses[0]!, performance.now()];
+    const answer = this.#askOnce(args, signal);
+    if (repeats === 0) {
+      return answer;
+    }
+    try {
+      const early = await within(patienceOf(signal, start, this.#rttMs), answer);
+      if (early !== undefined || this.#heardAt > start) {
+        return await answer;
+      }
+    } catch (error) {
+      if ((error as CacheError).code !== 'ERR_CACHE_CONNECTION') {
+        throw error;
+      }
+    }
+    this.#leave(address);
+    const again = this.ask(args, signal, repeats - 1);
+    return Promise.race([answer.catch(() => again), again.catch(() => answer)]);
+  }
+
+  async #askOnce(args: readonly Argument[], signal: AbortSignal): Promise<Reply> {
+    checkAborted(signal);
+    const command = encodeCommand(args);
+    let body = this.#body;
+    if (
+      body === undefined ||
+      body.commands.length === CALLS_MAX ||
+      body.length + command.length > FRAME_BYTES_MAX
+    ) {
+      const [commands, signals]: [Uint8Array[], AbortSignal[]] = [[], []];
+      // Sent when this turn is over, with all its commands.
+      const answers = Promise.resolve().then(() => {
+        this.#body = undefined;
+        return this.#send(commands, signals);
+      });
+      body = this.#body = { commands, signals, answers, length: 0 };
+    }
+    const at = body.commands.push(command) - 1;
+    body.signals.push(signal);
+    body.length += command.length;
+    const answer = (await body.answers)[at]!;
+    checkAborted(signal);
+    return answer;
+  }
+
+  watch(): Promise<never> {
+    return Promise.reject(connectionError('requests bring no news of changes'));
+  }
+
+  server(): EngineServer {
+    return { id: this.#addresses[0]!.id, state: this.#state, rttMs: this.#rttMs };
+  }
+
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  /** Resolves with the answers to commands, in their order. */
+  async #send(
+    commands: readonly Uint8Array[],
+    signals: readonly AbortSignal[],
+  ): Promise<readonly Reply[]> {
+    if (this.#isClosed) {
+      throw connectionError('the engine is closed');
+    }
+    const start = performance.now();
+    const greeting = this.#isKnown ? [] : [encodeCommand(HELLO)];
+    const address = this.#addresses[0]!;
+    try {
+      // Waiting for a token may outlast some of the calls.
+      const live = (): Uint8Array[] =>
+        commands.map((command, at) => (signals[at]!.aborted ? encodeCommand(['PING']) : command));
+      const body = (): Uint8Array => joinBytes([...greeting, ...live()]);
+      const bytes = await this.#post(address, body, lastOf(signals));
+      const answers = decodeAll(bytes) as Reply[];
+      if (greeting.length > 0) {
+        checkEngine(answers.shift());
+        this.#isKnown = true;
+      }
+      if (answers.length !== commands.length) {
+        throw connectionError('the gateway did not answer all that was asked');
+      }
+      this.#state = 'up';
+      this.#heardAt = performance.now();
+      this.#rttMs = this.#heardAt - start;
+      return answers;
+    } catch (error) {
+      this.#state = 'down';
+      this.#leave(address);
+      throw error instanceof CacheError
+        ? error
+        : connectionError('no answer from the gateway', error);
+    }
+  }
+
+  /** Goes on to the next gateway, unless another call has. */
+  #leave(address: GatewayAddress): void {
+    if (this.#addresses.length > 1 && this.#addresses[0] === address) {
+      this.#addresses.push(this.#addresses.shift()!);
+      this.#isKnown = false;
+    }
+  }
+
+  async #post(
+    address: GatewayAddress,
+    body: () => Uint8Array,
+    signal: AbortSignal,
+  ): Promise<Uint8Array> {
+    for (;;) {
+      const kept = this.#given;
+      const given =
+        typeof this.#token === 'function' ? (kept ?? (await this.#token())) : this.#token;
+      const token = plainToken(given);
+      const response = await fetch(`${address.url}/v1/frames`, {
+        method: 'POST',
+        headers: {
+          'content-type': 'application/vnd.tidecache.resp3',
+          ...(token !== undefined && { authorization: `Bearer ${token}` }),
+        },
+        body: body() as Uint8Array<ArrayBuffer>,
+        signal,
+        // A redirect would send the token to another server.
+        redirect: 'manual',
+      });
+      const bytes = new Uint8Array(await response.arrayBuffer());
+      const { status } = response;
+      this.#given = status === 200 ? token : undefined;
+      if (status === 200) {
+        return bytes;
+      }
+      // The token may have expired: the function is called again, once.
+      if (status !== 401 || kept === undefined || typeof this.#token !== 'function') {
+        throw refusalOf(status);
+      }
+    }
+  }
+}
+
+function refusalOf(status: number): CacheError {
+  switch (status) {
+    case 401:
+    case 403:
+      return errorOf(new ErrorReply('WRONGPASS'));
+    case 429:
+      return lockedOut();
+    case 503:
+      return busy();
+    default:
+      return connectionError(`the gateway answers requests with ${status}`);
+  }
+}
+
+/** Returns a signal that aborts when all of these have. */
+function lastOf(signals: readonly AbortSignal[]): AbortSignal {
+  const controller = new AbortController();
+  let left = signals.length;
+  for (const signal of signals) {
+    onAbort(signal, () => {
+      left--;
+      if (left === 0) {
+        controller.abort(signal.reason);
+      }
+    });
+  }
+  return controller.signal;
+}

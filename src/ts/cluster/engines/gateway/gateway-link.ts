@@ -1,0 +1,278 @@
+/**
+ * Sends commands to a gateway over one WebSocket, which is opened with the first command and again
+ * when it was lost; to the next gateway, if there are several. Reads are then sent again.
+ *
+ * A connection is used once the gateway has said which engine it has. While changes are watched, it
+ * is kept open and pinged.
+ *
+ * A silent connection may be dead, or carry a large value slowly. So it is replaced but stays open
+ * for the commands that it has, and for later ones that must not overtake its writes.
+ */
+
+import { reasonOf, within } from '../../../base/waiting.js';
+import { connectionError } from '../../links/cluster-errors.js';
+import { setIdleTimer } from '../../../base/clock.js';
+import type { WebSocketConstructor } from '../../../base/web-socket.js';
+import { CacheError } from '../../../base/errors.js';
+import type { CallSignal, EngineServer } from '../engine-store.js';
+import { Connection, isRead, type Command } from './connection.js';
+import { checkEngine, errorOf } from './refusal.js';
+import { HELLO, ErrorReply, type Reply, type Argument } from './resp.js';
+import type { GatewayTransport, GatewayAddress, Token } from './gateway-store.js';
+
+/** The shortest and the longest pause between attempts to connect. */
+const PAUSE_MIN_MS = 50;
+const PAUSE_MAX_MS = 2000;
+/** After this time an attempt to connect may be dead, and another begins beside it. */
+const ATTEMPT_MS = 2000;
+/** How often a watched connection is pinged, and how long a reply may take. */
+const ASK_MS = 15_000;
+const PATIENCE_MS = 5000;
+
+const CLOSED = 'the engine is closed';
+
+/** The connection to one of several gateways. */
+export class GatewayLink implements GatewayTransport {
+  readonly #addresses: readonly GatewayAddress[];
+  /** The gateway that was used last, and the number of the one to try next. */
+  #used: GatewayAddress;
+  #next = 0;
+  readonly #WebSocket: WebSocketConstructor;
+  #token: Token;
+  #connection: Connection | undefined;
+  readonly #retired = new Set<Connection>();
+  #opening: Promise<Connection> | undefined;
+  #openingAt = 0;
+  /** The commands that wait for a connection. */
+  #unsent: Command[] = [];
+  #failures = 0;
+  #nextAt = 0;
+  #isClosed = false;
+  #clearTimer: (() => void) | undefined;
+  #watch: { tell: (parts: readonly Reply[]) => void; lost: () => void } | undefined;
+
+  constructor(addresses: readonly GatewayAddress[], WebSocket: WebSocketConstructor, token: Token) {
+    this.#addresses = addresses;
+    this.#used = addresses[0]!;
+    this.#WebSocket = WebSocket;
+    this.#token = token;
+  }
+
+  takeToken(token: Token): void {
+    this.#token = token ?? this.#token;
+  }
+
+  ask(args: readonly Argument[], signal: CallSignal): Promise<Reply> {
+    const repeats = isRead(args) ? this.#addresses.length : 0;
+    return new Promise((resolve, reject) => {
+      this.#send({ args, signal, resolve, reject, repeats });
+    });
+  }
+
+  /** Resolves with an open connection. */
+  async open(): Promise<Connection> {
+    return this.#connection ?? this.#openAnother();
+  }
+
+  async watch(tell: (parts: readonly Reply[]) => void, lost: () => void): Promise<() => void> {
+    this.#watch = { tell, lost };
+    try {
+      await this.#startWatch(await this.open());
+    } catch (error) {
+      this.#watch = undefined;
+      throw error;
+    }
+    return () => {
+      this.#watch = undefined;
+      this.#clearTimer?.();
+    };
+  }
+
+  server(): EngineServer {
+    const isUp = this.#connection !== undefined;
+    const state = isUp ? 'up' : this.#failures > 0 ? 'down' : 'suspect';
+    return { id: this.#used.id, state, rttMs: this.#connection?.rttMs ?? 0 };
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#watch = undefined;
+    this.#clearTimer?.();
+    for (const connection of [this.#connection, ...this.#retired]) {
+      connection?.end(connectionError(CLOSED));
+    }
+  }
+
+  #send(command: Command): void {
+    let connection = this.#connection;
+    for (const retired of this.#retired) {
+      connection = retired.isAheadOf(command.args) ? retired : connection;
+    }
+    if (command.signal?.aborted === true) {
+      command.reject(reasonOf(command.signal));
+    } else if (connection === undefined) {
+      this.#unsent.push(command);
+      void this.#openAnother();
+    } else {
+      connection.send(command);
+    }
+  }
+
+  /** Opens a connection, or joins a recent attempt. The failure of the last one fails all calls. */
+  #openAnother(): Promise<Connection> {
+    if (this.#opening === undefined || performance.now() > this.#openingAt + ATTEMPT_MS) {
+      this.#unsent = this.#unsent.filter(({ signal }) => signal?.aborted !== true);
+      const opening = this.#connect();
+      [this.#opening, this.#openingAt] = [opening, performance.now()];
+      opening.catch((error: unknown) => {
+        if (this.#opening === opening) {
+          this.#opening = undefined;
+          for (const { reject } of this.#unsent.splice(0)) {
+            reject(error as Error);
+          }
+        }
+      });
+    }
+    return this.#opening;
+  }
+
+  /** Tries each gateway once; rejects with the error of the last. */
+  async #connect(): Promise<Connection> {
+    const start = performance.now();
+    if (this.#nextAt > start) {
+      await new Promise((resolve) => setTimeout(resolve, this.#nextAt - start));
+    }
+    for (let left = this.#addresses.length - 1; !this.#isClosed; left--) {
+      const address = this.#addresses[this.#next++ % this.#addresses.length]!;
+      let connection: Connection | undefined;
+      try {
+        const token = typeof this.#token === 'function' ? await this.#token() : this.#token;
+        connection = await Connection.open(address.url, token, this.#WebSocket);
+        checkEngine(await prompt(connection, connection.ask(HELLO)));
+        return this.#use(connection, address, start);
+      } catch (error) {
+        connection?.end(connectionError('the connection is given up'));
+        if (left === 0) {
+          const most = Math.min(PAUSE_MAX_MS, PAUSE_MIN_MS * 2 ** ++this.#failures);
+          this.#nextAt = performance.now() + PAUSE_MIN_MS + Math.random() * (most - PAUSE_MIN_MS);
+          throw error instanceof CacheError
+            ? error
+            : connectionError('no connection to the gateway', error);
+        }
+      }
+    }
+    throw connectionError(CLOSED);
+  }
+
+  /** Uses a new connection, unless the present one has answered since its attempt began. */
+  #use(connection: Connection, address: GatewayAddress, start: number): Connection {
+    if (this.#isClosed) {
+      throw connectionError(CLOSED);
+    }
+    [this.#opening, this.#failures, this.#nextAt] = [undefined, 0, 0];
+    if (this.#connection !== undefined && this.#connection.heardAt > start) {
+      connection.end(connectionError('the connection is given up'));
+      this.#next = this.#addresses.indexOf(this.#used) + 1;
+      return this.#connection;
+    }
+    connection.onSilence = (isRepeated) => {
+      if (isRepeated) {
+        this.#retire();
+      }
+      void this.#openAnother();
+    };
+    connection.onEnd = (commands, error) => {
+      if (!this.#retired.delete(connection)) {
+        this.#lose();
+      }
+      for (const command of commands) {
+        if (command.repeats-- > 0) {
+          this.#send(command);
+        } else {
+          command.reject(error);
+        }
+      }
+    };
+    this.#retire();
+    [this.#connection, this.#used] = [connection, address];
+    for (const command of this.#unsent.splice(0)) {
+      this.#send(command);
+    }
+    return connection;
+  }
+
+  /** Stops using a silent connection. Its reads go to the next gateway, too. */
+  #retire(): void {
+    const connection = this.#connection;
+    if (connection === undefined) {
+      return;
+    }
+    this.#retired.add(connection);
+    this.#lose();
+    for (const command of connection.retire().filter(({ repeats }) => repeats > 1)) {
+      this.#unsent.push({ ...command, repeats: command.repeats - 1 });
+      Object.assign(command, { repeats: 0, reject: () => undefined });
+    }
+  }
+
+  #lose(): void {
+    this.#connection = undefined;
+    this.#watch?.lost();
+    this.#watchAgain();
+  }
+
+  async #startWatch(connection: Connection): Promise<void> {
+    connection.onPush = (parts) => this.#watch?.tell(parts);
+    const reply = await prompt(connection, connection.ask(['TC.WATCH', 'ON']));
+    if (reply instanceof ErrorReply) {
+      throw errorOf(reply);
+    }
+    // Changes from before the watch were not reported.
+    this.#watch?.lost();
+    this.#look(connection);
+  }
+
+  /** Pings the connection when it has been silent for a while. */
+  #look(connection: Connection): void {
+    this.#clearTimer?.();
+    this.#clearTimer = setIdleTimer(() => {
+      if (this.#connection !== connection || this.#watch === undefined) {
+        return;
+      }
+      if (performance.now() - connection.heardAt < ASK_MS) {
+        this.#look(connection);
+        return;
+      }
+      prompt(connection, connection.ask(['PING'])).then(
+        () => {
+          this.#look(connection);
+        },
+        () => undefined,
+      );
+    }, ASK_MS);
+  }
+
+  /** Opens another connection and watches there. */
+  #watchAgain(): void {
+    this.#clearTimer?.();
+    if (this.#watch === undefined || this.#isClosed) {
+      return;
+    }
+    this.#clearTimer = setIdleTimer(() => {
+      this.open()
+        .then((connection) => this.#startWatch(connection))
+        .catch(() => {
+          this.#watchAgain();
+        });
+    }, PAUSE_MIN_MS);
+  }
+}
+
+/** Settles as the reply does; if it takes too long, the connection is closed. */
+function prompt(connection: Connection, reply: Promise<Reply>): Promise<Reply> {
+  return within(PATIENCE_MS, reply, () => {
+    const error = connectionError('the gateway does not answer');
+    connection.end(error);
+    throw error;
+  });
+}

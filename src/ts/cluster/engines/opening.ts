@@ -1,0 +1,106 @@
+/** What the stores of engines do alike with their connections. */
+
+import { onAbort, reasonOf } from '../../base/waiting.js';
+import { connectionError } from '../links/cluster-errors.js';
+
+/** Work that waits for a connection, in its order. What is given up leaves nothing behind. */
+export class HeldWork extends Set<(failure?: Error) => void> {
+  /** Settles as `work` does after {@link release}; rejects without it if `signal` aborts before. */
+  hold<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      signal.throwIfAborted();
+      const end = (failure?: Error): void => {
+        stop();
+        this.delete(end);
+        if (failure === undefined) {
+          work().then(resolve, reject);
+        } else {
+          reject(failure);
+        }
+      };
+      const stop = onAbort(signal, () => {
+        end(reasonOf(signal));
+      });
+      this.add(end);
+    });
+  }
+
+  /** Starts all work, or rejects it with `failure`. */
+  release(failure?: Error): void {
+    for (const end of [...this]) {
+      end(failure);
+    }
+  }
+}
+
+/** Opens a connection once; after a failure, again. */
+export class Opening<T extends object> {
+  readonly #open: () => Promise<T>;
+  readonly #held = new HeldWork();
+  #opening: Promise<T> | undefined;
+  #isClosed = false;
+  /** The connection, once it is open. */
+  opened: T | undefined;
+
+  constructor(open: () => Promise<T>) {
+    this.#open = open;
+  }
+
+  /** Resolves with the connection; rejects after {@link close}. */
+  get(): Promise<T> {
+    if (this.#isClosed) {
+      return Promise.reject(connectionError('the engine is closed'));
+    }
+    return (this.#opening ??= this.#open().then(
+      (connection) => {
+        this.opened = connection;
+        this.#held.release();
+        return connection;
+      },
+      (error: unknown) => {
+        this.#opening = undefined;
+        this.#held.release(error as Error);
+        throw error;
+      },
+    ));
+  }
+
+  /** Works with the connection, unless `signal` aborts before it is open. */
+  within<R>(signal: AbortSignal, work: (connection: T) => Promise<R>): Promise<R> {
+    if (this.#isClosed) {
+      return this.get().then(work);
+    }
+    if (this.opened !== undefined) {
+      return work(this.opened);
+    }
+    if (this.#opening === undefined) {
+      this.get().catch(() => undefined);
+    }
+    return this.#held.hold(signal, () => work(this.opened!));
+  }
+
+  /** Refuses all later use. `end` gets the connection, also one that is still being opened. */
+  close(end?: (connection: T) => void): void {
+    this.#isClosed = true;
+    if (this.opened === undefined) {
+      this.#opening?.then(end, () => undefined);
+    } else {
+      end?.(this.opened);
+    }
+  }
+}
+
+/** Returns the mean of round trips after another one, which counts for an eighth. */
+export function meanOf(beforeMs: number, tookMs: number): number {
+  return beforeMs + (tookMs - beforeMs) * (beforeMs === 0 ? 1 : 0.125);
+}
+
+/** Waits. */
+export function pause(ms: number): Promise<void> {
+  return new Promise((resolve) => {
+    setTimeout(resolve, ms);
+  });
+}
+
+/** A connection counts as silent when a small request has had no answer for so long. */
+export const SILENT_MS = 1500;

@@ -1,0 +1,275 @@
+/** Clients of node-redis: `createClient`, `createCluster`, `createSentinel`. */
+
+import { onAbort } from '../../../base/waiting.js';
+import type { EngineServer } from '../engine-store.js';
+import { pause } from '../opening.js';
+import {
+  bufferClass,
+  CHANGES,
+  nextEvent,
+  serverName,
+  toArguments,
+  type Argument,
+  type Emitter,
+  type RedisLink,
+  type RedisMaster,
+  type OwnConnection,
+} from './redis-link.js';
+
+/** What all kinds of clients have. */
+interface Connectable extends Emitter {
+  readonly isOpen: boolean;
+  /** Missing in the clusters of node-redis 5. */
+  readonly isReady?: boolean;
+  connect(): Promise<unknown>;
+  destroy(): unknown;
+}
+
+/** What is used of a client of one server. */
+export interface NodeRedisClient extends Connectable {
+  readonly options?: {
+    readonly socket?: { host?: string; port?: number; path?: string };
+    readonly disableOfflineQueue?: boolean;
+  };
+  sendCommand(args: readonly Argument[], options?: object): Promise<unknown>;
+  /** No part of its documented interface, which does not tell whether anything arrives. */
+  _getQueue?(): { readonly decoder?: { write: (chunk: unknown) => void } };
+  withCommandOptions?(options: object): NodeRedisClient;
+  duplicate(options: object): NodeRedisClient;
+  subscribe(channel: string, listener: (message: unknown) => void, raw: true): Promise<unknown>;
+}
+
+interface ClusterNode {
+  readonly address: string;
+  readonly client?: NodeRedisClient;
+}
+
+/** What is used of a client of a cluster. */
+export interface NodeRedisCluster extends Connectable {
+  readonly masters: readonly ClusterNode[];
+  readonly replicas: readonly ClusterNode[];
+  /** No part of its documented interface, which has no way to have the slots read again. */
+  readonly _slots?: { rediscover?(from: NodeRedisClient): Promise<unknown> };
+  nodeClient(node: ClusterNode): NodeRedisClient | Promise<NodeRedisClient>;
+  sendCommand(
+    key: Argument,
+    isReadonly: boolean,
+    args: readonly Argument[],
+    options: object,
+  ): Promise<unknown>;
+}
+
+/** What is used of a client that Sentinel leads to the master. */
+export interface NodeRedisSentinel extends Connectable {
+  sendCommand(isReadonly: boolean, args: readonly Argument[], options: object): Promise<unknown>;
+  duplicate(): NodeRedisSentinel;
+  /** No part of its documented interface, which does not give the client of the master. */
+  _execute?(isReadonly: boolean, use: (client: NodeRedisClient) => void): Promise<unknown>;
+}
+
+/** Returns the link of a client of one server. */
+export function clientLink(client: NodeRedisClient): RedisLink {
+  ignoreErrors(client);
+  const master = masterOf(serverName(client.options?.socket), client);
+  const endOfAttempt = nextEvent(client, ['ready', 'error', 'end']);
+  // The library merges a command's options into these, which is faster if it adds no name.
+  const sender = client.withCommandOptions?.(sending()) ?? client;
+  return {
+    canListen: true,
+    open: () =>
+      client.isOpen && client.isReady === false && client.options?.disableOfflineQueue === true
+        ? endOfAttempt()
+        : openOnce(client),
+    send: (_, args, signal) => sender.sendCommand(toArguments(args), sending(signal)),
+    masters: () => Promise.resolve([master]),
+    servers: () => [{ id: master.id, state: stateOf(client) }],
+  };
+}
+
+/** Returns the link of a client of a cluster. */
+export function clusterLink(cluster: NodeRedisCluster): RedisLink {
+  ignoreErrors(cluster);
+  return {
+    canListen: true,
+    isCluster: true,
+    open: async () => {
+      // Somebody else is connecting it. Not all versions have an event for the end of that.
+      while (cluster.isOpen && !(cluster.isReady ?? cluster.masters.length > 0)) {
+        await pause(POLL_MS);
+      }
+      await openOnce(cluster);
+    },
+    send: (key, args, signal) =>
+      cluster.sendCommand(toArguments([key])[0]!, false, toArguments(args), sending(signal)),
+    masters: () =>
+      Promise.all(
+        cluster.masters.map(async (node) => {
+          const client = await cluster.nodeClient(node);
+          const readSlots = () => void cluster._slots?.rediscover?.(client).catch(() => undefined);
+          return { ...masterOf(node.address, client), readSlots };
+        }),
+      ),
+    servers: () =>
+      cluster.isOpen
+        ? [...cluster.masters, ...cluster.replicas].map(({ address, client }) => ({
+            id: address,
+            state: client === undefined ? 'suspect' : stateOf(client),
+          }))
+        : [],
+  };
+}
+
+/** Returns the link of a client that Sentinel leads; it lends no connection to listen on. */
+export function sentinelLink(sentinel: NodeRedisSentinel): RedisLink {
+  ignoreErrors(sentinel);
+  const send = (args: readonly Argument[], signal?: AbortSignal): Promise<unknown> =>
+    sentinel.sendCommand(false, toArguments(args), sending(signal));
+  const withMaster = async (use: (client: NodeRedisClient) => void): Promise<unknown> =>
+    sentinel._execute?.(false, use).catch(() => undefined);
+  const master: RedisMaster = {
+    id: 'master',
+    send,
+    duplicate: () => {
+      const own = sentinel.duplicate();
+      ignoreErrors(own);
+      return ownConnection(own, (args) => own.sendCommand(false, args, {}));
+    },
+    onData: (listener) =>
+      void withMaster((client) => {
+        onData(client, listener);
+      }),
+    // Only this connection: `destroy` of the whole client would end the program's subscriptions.
+    reconnect: () =>
+      withMaster((client) => {
+        client.destroy();
+        client.connect().catch(() => undefined);
+      }),
+  };
+  return {
+    canListen: false,
+    open: () => openOnce(sentinel),
+    send: (_, args, signal) => send(args, signal),
+    masters: () => Promise.resolve([master]),
+    servers: () => [{ id: 'master', state: stateOf(sentinel) }],
+  };
+}
+
+/** A client without a listener for its errors ends the process with the first. */
+function ignoreErrors(client: Emitter): void {
+  client.on('error', () => undefined);
+}
+
+async function openOnce(client: Connectable): Promise<void> {
+  if (!client.isOpen) {
+    await client.connect();
+  }
+}
+
+/** How often a cluster that is connecting is looked at. */
+const POLL_MS = 10;
+
+let typeMapping: object | undefined;
+
+/**
+ * Bulk strings come as bytes; what is not sent yet when the signal aborts is not sent. That
+ * replaces the library's timeout, which costs a signal for each command.
+ */
+function sending(signal?: AbortSignal): object {
+  typeMapping ??= { [BULK]: bufferClass() };
+  return { typeMapping, timeout: undefined, abortSignal: signal && new CommandSignal(signal) };
+}
+
+/** A shared signal for one command. On the real one each further listener costs more. */
+class CommandSignal {
+  readonly #signal: AbortSignal;
+  #stop: (() => void) | undefined;
+
+  constructor(signal: AbortSignal) {
+    this.#signal = signal;
+  }
+
+  get aborted(): boolean {
+    return this.#signal.aborted;
+  }
+
+  addEventListener(_: string, listener: () => void): void {
+    this.#stop = onAbort(this.#signal, listener);
+  }
+
+  removeEventListener(): void {
+    this.#stop?.();
+  }
+}
+
+/** The type of bulk strings: `$`. */
+const BULK = 36;
+
+function stateOf(client: Connectable): EngineServer['state'] {
+  return client.isReady === true ? 'up' : client.isOpen ? 'suspect' : 'down';
+}
+
+/** Whether the last attempt of a client to connect has failed, so that it will make another. */
+const retries = new WeakMap<Connectable, boolean>();
+
+function masterOf(id: string, client: NodeRedisClient): RedisMaster {
+  if (!retries.has(client)) {
+    retries.set(client, false);
+    client.on('error', () => retries.set(client, !client.isReady));
+    client.on('connect', () => retries.set(client, false));
+  }
+  return {
+    id,
+    send: (args) => client.sendCommand(toArguments(args), sending()),
+    duplicate: (onLost) => {
+      const own = client.duplicate({
+        RESP: 2,
+        // What wants RESP3.
+        clientSideCache: undefined,
+        emitInvalidate: false,
+        maintNotifications: 'disabled',
+        socket: { ...client.options?.socket, reconnectStrategy: false },
+      });
+      own.on('error', onLost);
+      own.on('end', onLost);
+      return {
+        ...ownConnection(own, (args) => own.sendCommand(args)),
+        subscribe: (onMessage) => own.subscribe(CHANGES, onMessage, true),
+      };
+    },
+    onData: (listener) => {
+      onData(client, listener);
+    },
+    reconnect: () => reconnect(client),
+  };
+}
+
+function onData(client: NodeRedisClient, listener: () => void): void {
+  const decoder = client._getQueue?.().decoder;
+  if (decoder !== undefined) {
+    const { write } = decoder;
+    decoder.write = (chunk) => {
+      decoder.write = write;
+      listener();
+      decoder.write(chunk);
+    };
+  }
+}
+
+function ownConnection(own: Connectable, call: OwnConnection['call']): OwnConnection {
+  return {
+    connect: () => own.connect(),
+    call,
+    subscribe: () => Promise.reject(new Error('this client lends no connection to listen on')),
+    close: () => void (own.isOpen && Promise.resolve(own.destroy()).catch(() => undefined)),
+  };
+}
+
+/** Ends the connection and opens another. That rejects the program's own commands which wait. */
+async function reconnect(client: Connectable): Promise<void> {
+  if (client.isOpen && retries.get(client) !== true) {
+    await client.destroy();
+    // An attempt to connect has to see that it is over.
+    await pause(0);
+    openOnce(client).catch(() => undefined);
+  }
+}

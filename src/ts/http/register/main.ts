@@ -1,0 +1,180 @@
+/**
+ * Registers a service worker from a page, and moves all tabs to a new version together.
+ *
+ * 1. The browser installs a new version. It waits, because tabs use the old one.
+ * 2. Each tab calls its `onUpdate`. One of them calls `apply`, which posts `SKIP_WAITING`.
+ * 3. The new version takes over. The tabs of the old one get `controllerchange` and reload.
+ *
+ * A tab has no controller at the first visit and after a forced reload. It gets no
+ * `controllerchange`, and a new version does not wait for it. So it reloads only when a new version
+ * is active and some tab has called `apply`, which it hears on a `BroadcastChannel`.
+ *
+ * The user may cancel a reload, and no event says so. So a tab reloads by itself once for each
+ * version, and again whenever it calls `apply`.
+ */
+
+import { say } from '../../base/warning.js';
+
+/**
+ * Called for each new version, in each tab. Ask the user, and call `apply` if they agree: the new
+ * version takes over, and every tab reloads once. `apply` always means the newest version.
+ */
+export type UpdateCallback = (apply: () => void) => void;
+
+/** The options of `register`. */
+export interface RegisterOptions {
+  /** Called when a new version is ready. Without it, a new version waits until all tabs close. */
+  readonly onUpdate?: UpdateCallback | undefined;
+  /** Called if the browser refuses the worker. @defaultValue a warning on the console */
+  readonly onError?: ((error: unknown) => void) | undefined;
+  /** The pages that the worker controls. @defaultValue the folder of its URL */
+  readonly scope?: string;
+  /** `'module'` for a worker with `import` statements. @defaultValue `'classic'` */
+  readonly type?: 'classic' | 'module';
+}
+
+/** The platform's `ServiceWorkerRegistration`; `unknown` in a program without the types of it. */
+export type Registration = typeof globalThis extends {
+  ServiceWorkerRegistration: { prototype: infer Instance };
+}
+  ? Instance
+  : unknown;
+
+/** The version for which this tab has begun to reload. */
+let reloadedFor: ServiceWorker | null | undefined;
+
+/**
+ * Registers the service worker at `url` and watches for new versions, as `watchUpdates` does.
+ *
+ * ```ts
+ * await register('/sw.js', { onUpdate: (apply) => confirm('Load the new version?') && apply() });
+ * ```
+ *
+ * Resolves with the registration, whose `update()` looks for a new version. It never rejects: the
+ * result is `undefined` if there are no service workers, or if the browser refuses this one.
+ */
+export async function register(
+  url: string | URL,
+  options: RegisterOptions = {},
+): Promise<Registration | undefined> {
+  const { onUpdate, onError, ...rest } = options;
+  const container = findContainer();
+  if (container === undefined) {
+    return undefined;
+  }
+  reloadWithController(container);
+  try {
+    const registration = await container.register(url, rest);
+    watch(container, registration, onUpdate);
+    return registration;
+  } catch (error) {
+    if (onError === undefined) {
+      say('warn', error);
+    } else {
+      onError(error);
+    }
+    return undefined;
+  }
+}
+
+/**
+ * Calls `onUpdate` when a new version of the page's service worker is ready, also if it was ready
+ * before the page loaded. It is for a worker that other code registers, such as `tidecache/vite`.
+ *
+ * ```ts
+ * watchUpdates((apply) => confirm('Load the new version?') && apply());
+ * ```
+ *
+ * The page reloads once when a new version takes over, and never for the first version. The worker
+ * has to call `skipWaiting()` for the message `{ type: 'SKIP_WAITING' }`; `tidecache/vite` adds
+ * that. Where there are no service workers, nothing happens.
+ */
+export function watchUpdates(onUpdate: UpdateCallback): void {
+  const container = findContainer();
+  if (container !== undefined) {
+    reloadWithController(container);
+    void container.ready.then((registration) => {
+      watch(container, registration, onUpdate);
+    });
+  }
+}
+
+function findContainer(): ServiceWorkerContainer | undefined {
+  try {
+    return navigator.serviceWorker;
+  } catch {
+    // A server may have no `navigator`, and in a sandboxed frame the getter throws.
+    return undefined;
+  }
+}
+
+function reloadOnceFor(version: ServiceWorker | null): void {
+  if (reloadedFor !== version) {
+    reloadedFor = version;
+    location.reload();
+  }
+}
+
+/** Reloads when one controller replaces another. The first one comes by `clients.claim()`. */
+function reloadWithController(container: ServiceWorkerContainer): void {
+  let { controller } = container;
+  container.addEventListener('controllerchange', () => {
+    if (controller !== null) {
+      reloadOnceFor(container.controller);
+    }
+    ({ controller } = container);
+  });
+}
+
+/** Reports each new version of `registration`, and reloads a tab without a controller. */
+function watch(
+  container: ServiceWorkerContainer,
+  registration: ServiceWorkerRegistration,
+  onUpdate: UpdateCallback | undefined,
+): void {
+  const channelName = `tidecache/register/${registration.scope}`;
+  let update: ServiceWorker | undefined;
+  let accepted: ServiceWorker | undefined;
+
+  const reloadIfDue = (): void => {
+    if (accepted?.state.startsWith('activ')) {
+      reloadOnceFor(accepted);
+    }
+  };
+  const accept = (): void => {
+    // Without an update this tab already is of the version that another one has accepted.
+    accepted = update;
+    reloadIfDue();
+  };
+  const apply = (): void => {
+    const channel = new BroadcastChannel(channelName);
+    channel.postMessage('apply');
+    channel.close();
+    registration.waiting?.postMessage({ type: 'SKIP_WAITING' });
+    reloadedFor = undefined;
+    accept();
+  };
+  const follow = (worker: ServiceWorker | null): void => {
+    const look = (): void => {
+      // The first version is `installed` for a moment, too, with no other one active.
+      const isUpdate = worker?.state === 'installed' && (registration.active ?? worker) !== worker;
+      if (isUpdate && worker !== update) {
+        update = worker;
+        // Apart from this call, so that an exception does not pass for a refused worker.
+        queueMicrotask(() => onUpdate?.(apply));
+      }
+      reloadIfDue();
+    };
+    worker?.addEventListener('statechange', look);
+    look();
+  };
+
+  if (container.controller === null) {
+    new BroadcastChannel(channelName).onmessage = accept;
+  }
+  registration.addEventListener('updatefound', () => {
+    follow(registration.installing);
+  });
+  follow(registration.waiting);
+  follow(registration.installing);
+}

@@ -1,0 +1,132 @@
+/**
+ * The plugin for Vite. In a build for browsers it does this, in order:
+ *
+ * 1. `buildStart` notes what `outDir` holds from earlier builds.
+ * 2. `generateBundle` and `transformIndexHtml` add the script that registers the worker.
+ * 3. `writeBundle`, after that of other plugins, lists the files and writes the worker.
+ *
+ * In development it only answers requests for the worker.
+ */
+
+import type {
+  BuildOptions,
+  DevServer,
+  OutputFile,
+  OutputOptions,
+  PluginContext,
+  ResolvedConfig,
+  UserConfig,
+} from 'vite';
+
+import { isHashed, listFiles, type Build } from './manifest.js';
+import { path } from './node.js';
+import { readSettings, type ServiceWorkerOptions } from './options.js';
+import { registeringScript, REMOVING_WORKER } from './scripts.js';
+import { writeWorker } from './worker.js';
+
+/**
+ * Returns a plugin for Vite that builds a service worker and registers it, so that the app works
+ * offline.
+ *
+ * ```ts
+ * const config = defineConfig({ plugins: [serviceWorker()] });
+ * ```
+ *
+ * Without a source the plugin generates a worker that precaches the built files. In a source
+ * `self.__WB_MANIFEST` is their list, for `cache.precache`. The message `{ type: 'SKIP_WAITING' }`
+ * lets a new version take over. In development there is no worker, and one that is left from a
+ * build is removed. Builds for servers and of libraries stay as they are.
+ *
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: a wrong option. The build fails if `source` is
+ * missing or does not use `self.__WB_MANIFEST`, or if a page that an option names is not precached.
+ */
+export function serviceWorker(options: ServiceWorkerOptions = {}): { readonly name: string } {
+  const settings = readSettings(options);
+  const scriptName = `register-${settings.fileName}`;
+  let user: UserConfig;
+  let config: ResolvedConfig;
+  let build: Build;
+  const plugin = {
+    name: 'tidecache',
+    config(given: UserConfig): void {
+      user = given;
+    },
+    configResolved(given: ResolvedConfig): void {
+      config = given;
+    },
+    configureServer(server: DevServer): void {
+      serveRemovingWorker(server, config.base + settings.fileName);
+    },
+    buildStart(this: PluginContext): void {
+      const app = appBuildOf(this, config);
+      if (app !== undefined) {
+        const outDir = path.resolve(config.root, app.outDir);
+        build = { config, outDir, before: listFiles(outDir), bundled: new Map() };
+      }
+    },
+    generateBundle(this: PluginContext): void {
+      if (settings.register && appBuildOf(this, config) !== undefined) {
+        const source = registeringScript(settings.fileName);
+        this.emitFile({ type: 'asset', fileName: scriptName, source });
+      }
+    },
+    transformIndexHtml(_: string, page: { path: string }): object[] {
+      const attrs = { src: baseFor(page.path, config.base) + scriptName, defer: true };
+      const isWanted = settings.register && config.command === 'build';
+      return isWanted ? [{ tag: 'script', attrs, injectTo: 'head' }] : [];
+    },
+    writeBundle: {
+      order: 'post',
+      sequential: true,
+      async handler(this: PluginContext, output: OutputOptions, files: Record<string, OutputFile>) {
+        if (appBuildOf(this, config) !== undefined) {
+          for (const file of Object.values(files)) {
+            const { fileName, isEntry = false, viteMetadata } = file;
+            const imports = [...(file.imports ?? []), ...(viteMetadata?.importedCss ?? [])];
+            build.bundled.set(fileName, { isHashed: isHashed(file, output), isEntry, imports });
+          }
+          const outDir = path.resolve(config.root, output.dir ?? build.outDir);
+          const plugins = [watching(this), user.worker?.plugins?.()];
+          await writeWorker({ ...build, outDir }, settings, plugins);
+        }
+      },
+    },
+  };
+  return plugin;
+}
+
+/** Returns the options of the running build if it is that of an app for browsers. */
+function appBuildOf(context: PluginContext, config: ResolvedConfig): BuildOptions | undefined {
+  // Several environments may share one configuration.
+  const own = context.environment?.config;
+  const isForServer = own === undefined ? config.build.ssr : own.consumer === 'server';
+  const { build } = own ?? config;
+  return config.command !== 'build' || isForServer || build.lib ? undefined : build;
+}
+
+/** Returns a plugin for the worker's build, by which `--watch` of the app sees its modules. */
+function watching(app: PluginContext): object {
+  const load = (id: string): void => {
+    if (!id.startsWith('\0')) {
+      app.addWatchFile(id.split('?')[0]!);
+    }
+  };
+  return { name: 'tidecache:watch', enforce: 'pre', load };
+}
+
+/** Returns the way from the page at `pagePath` to the top of `outDir`, with a slash at its end. */
+function baseFor(pagePath: string, base: string): string {
+  const isRelative = base === '' || base === './';
+  return isRelative ? '../../'.repeat(pagePath.split('/').length - 2) || './' : base;
+}
+
+function serveRemovingWorker(server: DevServer, pathname: string): void {
+  server.middlewares.use((request, response, next) => {
+    if (request.url?.split('?')[0] === pathname) {
+      const fields = { 'content-type': 'text/javascript', 'cache-control': 'no-store' };
+      response.writeHead(200, fields).end(REMOVING_WORKER);
+    } else {
+      next();
+    }
+  });
+}

@@ -1,0 +1,211 @@
+/** Makes the precache manifest from the files that a build has left in `outDir`. */
+
+import type { OutputFile, OutputOptions, ResolvedConfig } from 'vite';
+
+import { describe, wrongType } from '../../base/errors.js';
+import type { PrecacheEntry } from '../rules/types.js';
+import { digestOf } from '../storage/digest.js';
+import { fs, hashes, path, type FileStatus } from './node.js';
+import type { Settings } from './options.js';
+
+/**
+ * Source maps, and what hosts do not serve: hidden files and their own configuration. One file that
+ * cannot be fetched fails the installation of the worker.
+ */
+const NEVER = [
+  /\.map$|(^|\/)\.|^_(headers|redirects|routes\.json|worker\.js)($|\/)/,
+  /^(CNAME|netlify\.toml|web\.config|(staticwebapp\.config|wrangler)\.json)$/,
+];
+/** The ending of a compressed copy, which a server sends under the name of the original. */
+const COMPRESSED = /\.(br|gz|zst)$/;
+/** What may arrive unpacked, or as a page that the host has made of it. It gets no digest. */
+const CONVERTED = /\.(br|gz|zst|php|htm|[sx]html)$/;
+/** Hexadecimal digits of a revision. */
+const REVISION_LENGTH = 16;
+/** Those of the digest of a file that is no page. More would enlarge the worker. */
+const DIGEST_LENGTH = 4;
+/** A tag that a page waits for. */
+const LOADING_TAG = /<script\b[^>]*>|<link\b[^>]*\b(stylesheet|modulepreload)\b[^>]*>/gi;
+const GAP = /(?:\s|<!--(?:(?!-->)[^])*-->)*/.source;
+const FIRST_TAG = /<(?:!doctype|html|head|meta\s+charset)\b(?:"[^"]*"|'[^']*'|[^"'>])*>/.source;
+/** The tags with which a page begins, up to its `charset`. A fragment of a page has none. */
+const PAGE_START = new RegExp(`^(?:\xef\xbb\xbf)?(?:${GAP}${FIRST_TAG})+`, 'i');
+const STAMP = /<meta name="tidecache" content="\w+">/;
+
+/** What is known of a build. */
+export interface Build {
+  readonly config: ResolvedConfig;
+  readonly outDir: string;
+  /** The files in `outDir` before the build. */
+  readonly before: ReadonlyMap<string, FileStatus>;
+  /** The files that the bundler has written; `imports` are the static ones. */
+  readonly bundled: Map<string, { isHashed: boolean; isEntry: boolean; imports: string[] }>;
+}
+
+/** What a worker precaches. `pages` has URLs of `entries`, for a generated worker. */
+export interface Manifest {
+  readonly entries: PrecacheEntry[];
+  readonly bytes: number;
+  readonly pages: Record<'appShell' | 'offlinePage', string | undefined>;
+}
+
+/** Returns the manifest, and stamps its pages in `outDir`. Warns of files that are missed. */
+export async function makeManifest(build: Build, settings: Settings): Promise<Manifest> {
+  const { config, outDir, bundled } = build;
+  const files = listFiles(outDir);
+  const names = [...files].flatMap(([name, status]) => {
+    const isCopy = COMPRESSED.test(name) && files.has(name.replace(COMPRESSED, ''));
+    return name === settings.fileName || isCopy || isLeftOver(build, name, status) ? [] : [name];
+  });
+  const wanted = names.filter(settings.isWanted);
+  const pages = choosePages(build, names, settings);
+  const needed = neededAtStart(build, wanted);
+  for (const name of [...needed].filter((one) => files.has(one) && !settings.isWanted(one))) {
+    config.logger.warn(`tidecache: the app needs ${name} to start; change include or exclude`);
+  }
+  const entries: PrecacheEntry[] = [];
+  let bytes = 0;
+  for (const name of wanted) {
+    const [{ size }, url] = [files.get(name)!, urlOf(name, config.base)];
+    if (size > settings.maxFileBytes && !needed.has(name) && !Object.values(pages).includes(url)) {
+      config.logger.warn(
+        `tidecache: ${name} is not precached: it has ${size} bytes, and maxFileBytes is ` +
+          `${settings.maxFileBytes}. Raise maxFileBytes, or name the file in exclude.`,
+      );
+      continue;
+    }
+    const version = await identify(path.resolve(outDir, name));
+    entries.push({ url, ...version, ...(bundled.get(name)?.isHashed && { revision: null }) });
+    bytes += size;
+  }
+  return { entries, bytes, pages };
+}
+
+/** Returns the URLs of the shell and the offline page; throws if one would not be precached. */
+function choosePages(build: Build, names: string[], settings: Settings): Manifest['pages'] {
+  const { bundled, config } = build;
+  const pages = names.filter((name) => isPage(name) && !bundled.get(name)?.isHashed);
+  const urls = pages.filter(settings.isWanted).map((name) => urlOf(name, ''));
+  const isBuilt = pages.some((name) => bundled.has(name));
+  const find = (given: string, option: string): string | undefined => {
+    const below = given.startsWith(config.base) ? given.slice(config.base.length) : given;
+    const name = below.replace(/^\.?\//, '').replace(/(^|\/)$/, '$1index.html');
+    const url = urls.find((one) => one === name || one === urlOf(name, ''));
+    // Of several outputs, as for old browsers, only the last one has the pages.
+    if (url === undefined && (isBuilt || !Array.isArray(config.build.rollupOptions.output))) {
+      throw wrongType(`${option} is ${describe(given)}; give the path of a precached HTML file`);
+    }
+    return url;
+  };
+  // A single page from `public/`, such as 404.html, is not the app. In doubt there is no shell: a
+  // wrong one hides the server's pages from returning visitors, a missing one only fails offline.
+  const { offlinePage, appShell = pages.length === 1 && isBuilt && !offlinePage && urls[0] } =
+    settings;
+  return {
+    appShell: appShell ? find(appShell, 'appShell') : undefined,
+    offlinePage: offlinePage && find(offlinePage, 'offlinePage'),
+  };
+}
+
+/**
+ * Returns the files without which a page stays blank: of the `wanted` ones the entries and what a
+ * page names as a script or style sheet, and all that these import statically.
+ */
+function neededAtStart({ bundled, outDir }: Build, wanted: string[]): Set<string> {
+  const read = (name: string): string => fs.readFileSync(path.resolve(outDir, name), 'latin1');
+  const tags = wanted.filter(isPage).flatMap((name) => read(name).match(LOADING_TAG) ?? []);
+  const text = [...new Set(tags)].join();
+  const isNamed = (name: string): boolean => text.includes(urlOf(name.split('/').pop()!, ''));
+  const entries = wanted.filter((name) => bundled.get(name)?.isEntry);
+  const needed = new Set([...entries, ...[...bundled.keys(), ...wanted].filter(isNamed)]);
+  // The loop also visits what it adds.
+  for (const name of needed) {
+    bundled.get(name)?.imports.forEach((imported) => needed.add(imported));
+  }
+  return needed;
+}
+
+/**
+ * Returns the revision of a file, and the digest by which the worker knows its content. Hosts
+ * rewrite pages, so a page gets its digest written into it.
+ */
+async function identify(file: string): Promise<{ revision: string; digest?: string }> {
+  // Latin-1 keeps the bytes of any encoding.
+  const page = isPage(file) && fs.readFileSync(file, 'latin1').replace(STAMP, '');
+  const bytes = page ? Uint8Array.from(page, (one) => one.charCodeAt(0)) : fs.readFileSync(file);
+  const hash = hashes.createHash('sha256').update(bytes).digest('hex');
+  const [revision, digest] = [hash.slice(0, REVISION_LENGTH), await digestOf(file, bytes)];
+  if (!page) {
+    return { revision, ...(!CONVERTED.test(file) && { digest: digest.slice(0, DIGEST_LENGTH) }) };
+  }
+  const stamped = page.replace(PAGE_START, `$&<meta name="tidecache" content="${digest}">`);
+  // The copy of a file in `public/` may be read-only.
+  fs.rmSync(file);
+  fs.writeFileSync(file, stamped, 'latin1');
+  return stamped === page ? { revision } : { revision, digest };
+}
+
+const isPage = (name: string): boolean => name.endsWith('.html');
+
+/** Returns the files below `root` that may be precached, by their paths with `/`, in order. */
+export function listFiles(root: string): Map<string, FileStatus> {
+  const files = new Map<string, FileStatus>();
+  const visit = (folder: string): void => {
+    const names = fs.readdirSync(path.resolve(root, folder)).map((name) => folder + name);
+    for (const name of names.filter((one) => !NEVER.some((never) => never.test(one))).sort()) {
+      const status = fs.statSync(path.resolve(root, name), { throwIfNoEntry: false });
+      if (status?.isDirectory()) {
+        visit(`${name}/`);
+      } else if (status !== undefined) {
+        files.set(name, status);
+      }
+    }
+  };
+  if (fs.existsSync(root)) {
+    visit('');
+  }
+  return files;
+}
+
+/**
+ * Whether the name of a file changes with its content. In doubt it does not: a needless revision
+ * costs a few bytes, while a missing one keeps an old file for ever.
+ */
+export function isHashed(file: OutputFile, { assetFileNames }: OutputOptions): boolean {
+  if (file.type === 'chunk') {
+    return (file.preliminaryFileName ?? file.fileName) !== file.fileName;
+  }
+  if (typeof assetFileNames !== 'string' || !assetFileNames.includes('[hash')) {
+    return false;
+  }
+  // A plugin may give an asset a name and a fixed file name.
+  const pattern = assetFileNames
+    .replace(/[.*+?^${}()|\\]/g, '\\$&')
+    .replace(/\[(\w+)(?::(\d+))?\]/g, (_, part, length?: string) =>
+      part === 'hash' ? `[\\w-]{${length ?? 8}}` : '.*',
+    );
+  return Boolean(file.names?.length) && new RegExp(`^${pattern}$`).test(file.fileName);
+}
+
+/** Whether a file is of an earlier build: Vite does not always empty `outDir`. */
+function isLeftOver({ config, before, bundled }: Build, name: string, now: FileStatus): boolean {
+  return (
+    before.get(name)?.ctimeMs === now.ctimeMs &&
+    !bundled.has(name) &&
+    !(config.publicDir !== '' && fs.existsSync(path.resolve(config.publicDir, name)))
+  );
+}
+
+/**
+ * Returns the URL by which pages ask for a file. It is relative to the worker, which holds for each
+ * `base` on the same origin. With a `base` on another origin, only the pages stay with the worker.
+ */
+function urlOf(name: string, base: string): string {
+  // Browsers leave `@`, `[` and the like as they are.
+  const url = name.replace(/[^!-~]|[%#?\\]/gu, encodeURIComponent);
+  if (/^(https?:)?\/\//.test(base) && !isPage(name)) {
+    return base + url;
+  }
+  // What stands before a colon would be read as a scheme.
+  return url.includes(':') ? `./${url}` : url;
+}

@@ -1,0 +1,128 @@
+/** Bundles the worker by a build of its own, and writes it with the manifest. */
+
+import { build, type OutputFile, type ResolvedConfig } from 'vite';
+
+import { wrongType } from '../../base/errors.js';
+import { makeManifest, type Build, type Manifest } from './manifest.js';
+import { fs, path } from './node.js';
+import type { Settings } from './options.js';
+import { SKIP_WAITING } from './scripts.js';
+
+/** The code of `http/flow/built-worker.ts` as one module. */
+declare const WORKER_RUNTIME: string;
+
+/** Where the source is looked for by default. */
+const SOURCES = ['src/sw.ts', 'src/sw.js'];
+/** What stands for the manifest in the source. */
+const PLACEHOLDER = 'self.__WB_MANIFEST';
+/** What the bundler makes of it. Unlike the placeholder, no comment or message has this text. */
+const VARIABLE = '__TIDECACHE_MANIFEST__';
+
+/** Writes the worker of a build, and logs what it does. `plugins` are for a source of the app. */
+export async function writeWorker(
+  app: Build,
+  settings: Settings,
+  plugins: unknown[],
+): Promise<void> {
+  const { config, outDir } = app;
+  const { fileName } = settings;
+  const file = path.resolve(outDir, fileName);
+  if (settings.remove) {
+    fs.writeFileSync(file, (await generate(config, 'runtime.removeWorker();')).code!);
+    config.logger.info(`tidecache: ${fileName} removes itself and its caches`);
+    return;
+  }
+  const source = findSource(config, settings);
+  const { entries, bytes, pages } = await makeManifest(app, settings);
+  const { code = '', map } = await (source === undefined
+    ? generate(config, servingScript(pages, settings))
+    : bundle(config, source, plugins));
+  if (!code.includes(VARIABLE)) {
+    throw wrongType(
+      `${source!} does not use ${PLACEHOLDER}, which stands for the files of the build; add ` +
+        `\`cache.precache(${PLACEHOLDER})\``,
+    );
+  }
+  let text = `const ${VARIABLE}=${JSON.stringify(entries)};${SKIP_WAITING}\n${code}`;
+  if (map) {
+    // The semicolon skips the line that was added.
+    const moved = { ...(JSON.parse(JSON.stringify(map)) as object), mappings: `;${map.mappings}` };
+    fs.writeFileSync(`${file}.map`, JSON.stringify({ ...moved, file: fileName }));
+    text += config.build.sourcemap === 'hidden' ? '' : `\n//# sourceMappingURL=${fileName}.map\n`;
+  }
+  fs.writeFileSync(file, text);
+  const size = `${(bytes / 1000).toFixed(1)} kB`;
+  config.logger.info(`tidecache: ${fileName} precaches ${entries.length} files, ${size}`);
+}
+
+/** Returns the whole path of the worker's source; `undefined` if the worker is to be generated. */
+function findSource({ root, publicDir }: ResolvedConfig, settings: Settings): string | undefined {
+  const { source, fileName, appShell, offlinePage } = settings;
+  const files = (source === undefined ? SOURCES : [source]).map((one) => path.resolve(root, one));
+  const found = files.find((file) => fs.existsSync(file));
+  if (found === undefined && source !== undefined) {
+    throw wrongType(`there is no service worker at ${files[0]!}; correct the option source`);
+  }
+  if (found === undefined && publicDir !== '' && fs.existsSync(path.resolve(publicDir, fileName))) {
+    throw wrongType(`${publicDir} has a ${fileName}; give it as the option source, or delete it`);
+  }
+  if (found !== undefined && (appShell || offlinePage)) {
+    throw wrongType(
+      `appShell and offlinePage are for a generated worker; give them to cache.handler in ${found}`,
+    );
+  }
+  return found;
+}
+
+/** Returns the source of a generated worker. */
+function servingScript(pages: Manifest['pages'], { except }: Settings): string {
+  const literals = except.map((one) => (typeof one === 'string' ? JSON.stringify(one) : one));
+  const matchers = literals.map((one) => `runtime.matcherOf(${String(one)})`).join();
+  const options = `{ ...${JSON.stringify(pages)}, except: [${matchers}] }`;
+  return `runtime.serveFiles(${PLACEHOLDER}, ${options});`;
+}
+
+/** Bundles a script that calls the runtime. Of the app's settings only the target applies. */
+function generate(config: ResolvedConfig, script: string): Promise<OutputFile> {
+  const resolveId = (id: string): string => (id === 'runtime' ? '\0runtime' : '\0worker');
+  const load = (id: string): string =>
+    id === '\0runtime' ? WORKER_RUNTIME : `import * as runtime from 'runtime';${script}`;
+  const options = { ...config.build, minify: true, sourcemap: false };
+  const plugin = { name: 'tidecache:runtime', enforce: 'pre', resolveId, load };
+  return bundle({ ...config, define: {}, resolve: {}, build: options }, 'worker.js', [plugin]);
+}
+
+/**
+ * Returns the source as one classic script, which every browser runs as a worker. As a library it
+ * has its assets inside, and none of Vite's helpers for pages.
+ */
+async function bundle(
+  config: ResolvedConfig,
+  entry: string,
+  plugins: unknown[],
+): Promise<OutputFile> {
+  const { root, base, mode, envDir, envPrefix, resolve } = config;
+  const { outDir, target, minify, sourcemap } = config.build;
+  const results = await build({
+    ...{ root, base, mode, envDir, envPrefix, resolve },
+    configFile: false,
+    publicDir: false,
+    logLevel: 'warn',
+    plugins,
+    define: {
+      // Vite leaves these in a library, and a worker has no `process`.
+      'process.env.NODE_ENV': JSON.stringify(config.isProduction ? 'production' : 'development'),
+      'process.env': '{}',
+      ...config.define,
+      [PLACEHOLDER]: VARIABLE,
+    },
+    build: {
+      ...{ outDir, target, minify },
+      lib: { entry, formats: ['iife'], name: 'sw', fileName: () => 'sw.js' },
+      sourcemap: sourcemap && 'hidden',
+      emptyOutDir: false,
+      write: false,
+    },
+  });
+  return [results].flat()[0]!.output[0]!;
+}

@@ -1,0 +1,30 @@
+/** The exports of the entries for bytes mode. */
+
+import type { PairStore, Storage } from '../../base/storage.js';
+import { BytePairs, copyOf } from './byte-pairs.js';
+import { byteModule } from './module.js';
+
+export { CacheError } from '../../base/errors.js';
+export { CacheSerializationError } from '../../base/serialization-error.js';
+export type { PairStore, Storage } from '../../base/storage.js';
+
+/**
+ * Returns a storage for caches of strings and `Uint8Array`s, which keeps them and their keys in
+ * WebAssembly memory.
+ *
+ * ```ts
+ * const pages = new TTLCache<Uint8Array>({ storage: bytes(), maxWeight: 64 * 2 ** 20 });
+ * ```
+ *
+ * Values are copied when they are stored and returned. Other values cause a
+ * {@link CacheSerializationError}. The weight of an entry is 8 plus the bytes of its key and value;
+ * docs/bytes.md says how much memory that needs.
+ */
+export function bytes(): Storage {
+  return {
+    startSync: byteModule.compileSync,
+    start: byteModule.compileLater,
+    open: (): PairStore => new BytePairs(),
+    copy: copyOf,
+  };
+}

@@ -1,0 +1,123 @@
+/** The public types of loading. docs/loading.md says which option takes precedence. */
+
+import type { BatchLoaderOf } from '../../base/batch.js';
+import type { Duration, Entry, Key, SetOptions } from '../../base/types.js';
+
+/** Result of `getOrSetEntry`. */
+export type Loaded<V> = { value: V; status: Status };
+
+/**
+ * The type of `this` in a signature for caches of `unknown` values: there the loader determines the
+ * type of the value.
+ */
+export type IfUnknown<V> = [V] extends [
+  object | string | number | bigint | boolean | symbol | null | undefined,
+]
+  ? never
+  : unknown;
+
+/**
+ * Where a value of `getOrSetEntry` comes from: a fresh entry (`hit`), a stale entry (`stale`), a
+ * load because there was no entry (`miss`), a load that replaced a stale one (`refreshed`), or a
+ * load by `fresh: true` (`bypass`).
+ */
+export type Status = 'hit' | 'stale' | 'miss' | 'refreshed' | 'bypass';
+
+/** Argument of a loader. */
+export interface LoaderContext<V> {
+  /** The key to load. */
+  readonly key: Key;
+  /** Aborts when no caller waits any more. */
+  readonly signal: AbortSignal;
+  /** The entry when the load began, fresh or stale. */
+  readonly stale: Entry<V> | undefined;
+  /** Whether the load began in the background, with no caller waiting. */
+  readonly background: boolean;
+  /** Sets options for storing the value; they take precedence over those of the call. */
+  setOptions(options: SetOptions): void;
+  /** Keeps the value from being stored. */
+  skip(): void;
+}
+
+/** Loads a value. `undefined` is returned to the callers and not stored. */
+export type Loader<V> = (context: LoaderContext<V>) => V | PromiseLike<V>;
+
+/** A loader with a result type of its own; `undefined` if there is no value. */
+export type LoaderOf<V, R> = (context: LoaderContext<V>) => R | PromiseLike<R>;
+
+/** Loads the values of several keys, for `getOrSetMany`. */
+export type BatchLoader<V, R = V> = BatchLoaderOf<R, LoaderContext<V>>;
+
+/** Options of a load, and of the `set` that follows. */
+export interface LoadOptions<V> extends SetOptions {
+  /** After this part of the TTL, 0 ≤ x < 1, a hit starts a load in the background. */
+  refreshAhead?: number;
+  /**
+   * Longest duration that this call waits, after which it fails with `ERR_CACHE_LOAD_TIMEOUT`.
+   * Other callers join the load for as long. @defaultValue `Infinity`
+   */
+  timeout?: Duration;
+  /** After this duration a stale entry is served, if there is one. @defaultValue `Infinity` */
+  softTimeout?: Duration;
+  /**
+   * How long an error of the loader is kept and thrown again without a load, or a function of the
+   * error that returns this (`false`: not at all). @defaultValue not at all
+   */
+  cacheErrors?: Duration | false | ((error: unknown) => Duration | false);
+  /** Whether a loaded value is stored. @defaultValue always */
+  shouldCache?(value: V): boolean;
+  /** Loads even if an entry is held, and never returns a value that was loaded before the call. */
+  fresh?: boolean;
+  /** Ends the waiting of this call. The load is aborted when all its callers have given up. */
+  signal?: AbortSignal;
+}
+
+/** Options of a load whose TTL may depend on the value. */
+export interface LoadingOptions<V> extends Omit<LoadOptions<V>, 'ttl'> {
+  /**
+   * TTL of the value, or a function of the value that returns a TTL or the `Date` of the deadline.
+   * If the deadline has passed, the value is not stored. @defaultValue the cache's `defaultTtl`
+   */
+  ttl?: Duration | ((value: V) => Duration | Date | undefined);
+}
+
+/** Last argument of `getOrSet`: options, a TTL, or the `Date` of the deadline. */
+export type LoadHow<V> = Duration | Date | LoadingOptions<V>;
+
+/** Options of a wrapped function. */
+export interface WrapOptions<A extends unknown[], R = unknown> extends LoadingOptions<R> {
+  /** Returns the key for these arguments. @defaultValue a text of all arguments */
+  key?(...args: A): Key;
+  /**
+   * Prefix of all keys. A change of what `key` returns, such as `cache.delete(key)`, removes the
+   * result as well. @defaultValue unique to each wrapped function; none with `key`
+   */
+  keyPrefix?: string;
+}
+
+/** A function whose results are cached. */
+export type Wrapped<A extends unknown[], R> = ((...args: A) => Promise<R>) & {
+  /**
+   * Removes the results for these arguments, of a method those of all instances. Resolves with
+   * whether there were any.
+   */
+  invalidate(...args: A): Promise<boolean>;
+};
+
+/** Last argument of a wrapper: options or a TTL. */
+export type WrapHow<A extends unknown[], R> = Duration | WrapOptions<A, R>;
+
+/** A method whose results can be cached. */
+export type Method<This, A extends unknown[], R> = (this: This, ...args: A) => Promise<R>;
+
+/** Result of `cached`: a decorator for both kinds of decorators in TypeScript. */
+export interface CachedDecorator<A extends unknown[], V, R> {
+  /** With `experimentalDecorators`. */
+  <M extends (...args: never) => Promise<V | undefined>>(
+    owner: object,
+    name: string | symbol,
+    descriptor: TypedPropertyDescriptor<M>,
+  ): void;
+  /** As in the ECMAScript standard. */
+  <This>(method: Method<This, A, R>, context: ClassMethodDecoratorContext): Method<This, A, R>;
+}

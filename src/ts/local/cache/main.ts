@@ -1,0 +1,49 @@
+/** The exports that all entries with `TTLCache` have in common. */
+
+// gzip saves 100 bytes if the files are in this order.
+import '../../base/options.js';
+import './transaction.js';
+import './loads.js';
+
+export { init } from '../../wasm/init.js';
+export { TTLCache } from './cache.js';
+export { TTLFIFOCache, TTLLFUCache, TTLLRUCache } from './sized-caches.js';
+export type { SizedOptions } from './sized-caches.js';
+export { duration } from '../../base/duration.js';
+export { cached, withCache } from './with-cache.js';
+export {
+  CacheConflictError,
+  CacheError,
+  CacheKeyError,
+  CacheLoadError,
+} from '../../base/errors.js';
+export type { CacheErrorCode } from '../../base/errors.js';
+export { CacheSerializationError } from '../../base/serialization-error.js';
+export { CacheConnectionError, CacheQuorumError } from '../../base/cluster-errors.js';
+export type { PairStore, Storage } from '../../base/storage.js';
+export { EvictionPolicy } from '../../base/types.js';
+export type {
+  CacheEvents,
+  CacheOptions,
+  CacheStats,
+  Clock,
+  Duration,
+  Entry,
+  Key,
+  Operations,
+  RemovalReason,
+  SetOptions,
+  SyncCache,
+  Transaction,
+  TransactionOptions,
+  Version,
+} from '../../base/types.js';
+export type {
+  BatchLoader,
+  Loader,
+  LoaderContext,
+  LoadOptions,
+  Status,
+  WrapOptions,
+  Wrapped,
+} from './load-types.js';

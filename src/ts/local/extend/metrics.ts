@@ -1,0 +1,228 @@
+/**
+ * Metrics of caches as text for Prometheus, as OpenTelemetry instruments, and on Node's diagnostics
+ * channels. The first two read the counters that each cache has anyway. The channels make reads and
+ * writes slower.
+ */
+
+import type { Counts, Metrics } from '../store/counts.js';
+import { describe, wrongType } from '../../base/errors.js';
+
+/** A cache with metrics: a `TTLCache` or one of its namespaces. */
+export interface Measured {
+  /** Returns the counters. */
+  getStats(): object;
+  /** Calls a listener at each event. Returns a function that ends this. */
+  on(event: 'hit' | 'miss', listener: (payload: object) => void): () => void;
+}
+
+/** The package `@opentelemetry/api`. */
+export interface OpenTelemetry {
+  readonly metrics: { getMeter(name: string): object };
+}
+
+/** An asynchronous instrument of OpenTelemetry. */
+interface Observable {
+  addCallback(callback: Observe): void;
+  removeCallback(callback: Observe): void;
+}
+type Observe = (result: { observe(value: number, attributes: object): void }) => void;
+type Kind = 'Counter' | 'Gauge';
+type Meter = Record<
+  `createObservable${Kind}`,
+  (name: string, options: { description: string; unit: string }) => Observable
+>;
+
+/** The module `node:diagnostics_channel`. */
+export interface Channels {
+  /** Returns a channel. */
+  channel(name: string): { readonly hasSubscribers: boolean; publish(message: unknown): void };
+}
+
+/** Counter, name, unit and description. Those in `GAUGES` are gauges. */
+const METRICS: readonly (readonly [keyof Counts, string, string, string])[] = [
+  ['hits', 'hits', '{read}', 'Reads that found an entry.'],
+  ['misses', 'misses', '{read}', 'Reads that found none.'],
+  ['staleHits', 'stale_hits', '{read}', 'Stale entries that were served.'],
+  ['loads', 'loads', '{load}', 'Calls of loaders.'],
+  ['loadErrors', 'load_errors', '{load}', 'Failed loads.'],
+  ['coalesced', 'coalesced', '{load}', 'Calls that joined a load.'],
+  ['evictions', 'evictions', '{entry}', 'Evicted entries.'],
+  ['expirations', 'expirations', '{entry}', 'Expired entries.'],
+  ['items', 'items', '{entry}', 'Entries.'],
+  ['weight', 'weight', '1', 'Total weight.'],
+  ['wasmBytes', 'wasm_bytes', 'By', 'WebAssembly memory.'],
+];
+const GAUGES: readonly (keyof Counts)[] = ['items', 'weight', 'wasmBytes'];
+
+const EVENTS = ['hit', 'miss', 'set', 'remove', 'refresh', 'error'] as const;
+
+/**
+ * Returns the metrics of caches in Prometheus' text format. `resetStats` does not affect them. If
+ * several caches have the same name, a number is added to all but the first.
+ */
+export function metricsText(...caches: readonly Measured[]): string {
+  const rows = new Map<string, Row>();
+  const names: Names = new Map();
+  for (const row of caches.flatMap((cache) => rowsOf(cache, names))) {
+    const { cache, namespace, isAsked } = row;
+    const labels = `cache="${escaped(cache)}",namespace="${escaped(namespace)}"`;
+    // A namespace that was passed itself has gauges, too.
+    if (isAsked || !rows.has(labels)) {
+      rows.set(labels, row);
+    }
+  }
+  return METRICS.map(([counter, name, , help]) => {
+    const isGauge = GAUGES.includes(counter);
+    const full = `tidecache_${name}${isGauge ? '' : '_total'}`;
+    const head = `# HELP ${full} ${help}\n# TYPE ${full} ${isGauge ? 'gauge' : 'counter'}\n`;
+    const lines = [...rows]
+      .filter(([, { isAsked }]) => !isGauge || isAsked)
+      .map(([labels, { counts }]) => `${full}{${labels}} ${counts[counter]}\n`);
+    return head + lines.join('');
+  }).join('');
+}
+
+/** Names of the caches with OpenTelemetry instruments. */
+const instrumented: Names = new Map();
+
+/**
+ * Creates OpenTelemetry instruments that read the counters of a cache. Returns a function that
+ * removes them. If several caches have the same name, a number is added to all but the first, in
+ * the order of the calls.
+ *
+ * ```ts
+ * import * as api from '@opentelemetry/api';
+ * const end = instrument(cache, api);
+ * ```
+ */
+export function instrument(cache: Measured, api: OpenTelemetry): () => void {
+  if (typeof api?.metrics?.getMeter !== 'function') {
+    throw wrongType(`the API is ${describe(api)}; give the package @opentelemetry/api`);
+  }
+  const { name, of } = metricsOf(cache);
+  const shown = nameOf(instrumented, name, of);
+  const meter = api.metrics.getMeter('tidecache') as Meter;
+  const ends = METRICS.map(([counter, name, unit, description]) => {
+    const isGauge = GAUGES.includes(counter);
+    const options = { description, unit };
+    const full = `tidecache.${name}`;
+    const instrument = isGauge
+      ? meter.createObservableGauge(full, options)
+      : meter.createObservableCounter(full, options);
+    const observe: Observe = (result) => {
+      for (const { namespace, counts, isAsked } of rowsOf(cache)) {
+        if (!isGauge || isAsked) {
+          result.observe(counts[counter], { cache: shown, namespace });
+        }
+      }
+    };
+    instrument.addCallback(observe);
+    return () => {
+      instrument.removeCallback(observe);
+    };
+  });
+  return () => {
+    instrumented.delete(shown);
+    instrumented.delete(of);
+    if (instrumented.has(name)) {
+      instrumented.set(name, 2);
+    }
+    for (const end of ends) {
+      end();
+    }
+  };
+}
+
+/**
+ * Publishes a cache's events on the channels `tidecache:hit`, `tidecache:miss` and so on. Returns a
+ * function that ends this. Until then hits are slower.
+ *
+ * @param channels `node:diagnostics_channel`; found automatically in Node from 20.16 on.
+ */
+export function publish(cache: Measured, channels = builtinChannels()): () => void {
+  const { name } = metricsOf(cache);
+  if (typeof channels?.channel !== 'function') {
+    throw wrongType('there is no diagnostics channel here; give node:diagnostics_channel');
+  }
+  const offs = EVENTS.map((event) => {
+    const channel = channels.channel(`tidecache:${event}`);
+    return cache.on(event as 'hit', (payload) => {
+      if (channel.hasSubscribers) {
+        channel.publish({ cache: name, ...payload });
+      }
+    });
+  });
+  return () => {
+    for (const off of offs) {
+      off();
+    }
+  };
+}
+
+/**
+ * Unique names of caches. Maps the object that a cache shares with its namespaces to its name, and
+ * each name to the next number for it.
+ */
+type Names = Map<unknown, unknown>;
+
+interface Row {
+  /** Whether it was passed itself, and is not a namespace of a passed cache. */
+  readonly isAsked?: true;
+  readonly cache: string;
+  readonly namespace: string;
+  readonly counts: Counts;
+}
+
+/** Returns the unique name of a cache. Amortised O(1). */
+function nameOf(names: Names, name: string, of: object): string {
+  let shown = names.get(of) as string | undefined;
+  if (shown === undefined) {
+    shown = name;
+    let next = (names.get(name) ?? 2) as number;
+    while (names.has(shown)) {
+      shown = `${name}-${next++}`;
+    }
+    names.set(shown, 2).set(name, next).set(of, shown);
+  }
+  return shown;
+}
+
+/**
+ * Returns the counters of a cache and of each of its namespaces, or only those of a namespace.
+ * Those of a closed cache are 0.
+ */
+function rowsOf(measured: Measured, names: Names = new Map()): Row[] {
+  const { name, counts, of, prefix } = metricsOf(measured);
+  const cache = nameOf(names, name, of);
+  const spaces = (prefix === '' && of.spaces?.all()) || [];
+  // A cache counts what its namespaces do: without counts it is closed, or nothing has happened.
+  const isClosed = Object.values(counts).every((count) => count === 0);
+  return [{ prefix, counts, isAsked: true as const }, ...spaces].map((row) => ({
+    ...row,
+    counts: isClosed ? counts : row.counts,
+    cache,
+    // The prefix is the path of an empty key; `slice` removes the last separator.
+    namespace: of.shown(row.prefix).slice(0, -1),
+  }));
+}
+
+function metricsOf(cache: Measured): Metrics {
+  const of = Object(cache) as Record<symbol, (() => Metrics) | undefined>;
+  const read = of[Symbol.for('tidecache.metrics')];
+  if (typeof read !== 'function') {
+    throw wrongType(`the cache is ${describe(cache)}; give a TTLCache of this package`);
+  }
+  return read.call(cache);
+}
+
+function builtinChannels(): Channels | undefined {
+  const { process } = globalThis as {
+    process?: { getBuiltinModule?(name: string): unknown };
+  };
+  return process?.getBuiltinModule?.('node:diagnostics_channel') as Channels | undefined;
+}
+
+/** Escapes the value of a label. */
+function escaped(text: string): string {
+  return text.replace(/[\\"\n]/g, (character) => (character === '\n' ? '\\n' : `\\${character}`));
+}

@@ -1,0 +1,84 @@
+/** The changes of a cache that are not stored yet. */
+
+import type { Path } from '../../../base/extension.js';
+import { textOf } from '../../../base/path-text.js';
+import { joinRemovals } from './removals.js';
+
+/** A key whose stored entry, if there is one, is out of date. */
+export interface ChangedKey {
+  readonly path: Path;
+  /** Whether it was set. Otherwise its entry only got another deadline, or was removed. */
+  isSet: boolean;
+  /** Whether the store has no entry of the key from this cache. */
+  isNew: boolean;
+  /** When the entry that was changed or removed last was set, in milliseconds since the epoch. */
+  createdAt: number;
+}
+
+/** So many keys or removals are noted before anything is done to bound them. */
+const KEYS_MIN = 10_000;
+
+/** The changes for one write. It names keys; their entries are read when the write begins. */
+export class Changes {
+  /** The changed keys, by their texts. */
+  readonly keys = new Map<string, ChangedKey>();
+  /** Removals by this cache, and those that other caches have announced. See `Removals`. */
+  removals = new Map<string, number>();
+  remoteRemovals = new Map<string, number>();
+  /** Whether a write is due. Evictions and new deadlines alone wait for the next one. */
+  isDue = false;
+  /** Whether an entry was evicted or got another deadline. */
+  hasMore = false;
+  /** Whether the cache or a namespace was cleared. */
+  isCleared = false;
+
+  /** Whether other caches have announced so many removals that these alone are worth a write. */
+  get hasManyRemote(): boolean {
+    return this.remoteRemovals.size > KEYS_MIN;
+  }
+
+  /** Returns the record of a key, which is added if necessary. */
+  of(path: Path, isNew = false): ChangedKey {
+    const text = textOf(path);
+    let key = this.keys.get(text);
+    if (key === undefined) {
+      key = { path, isSet: false, isNew, createdAt: 0 };
+      this.keys.set(text, key);
+    }
+    return key;
+  }
+
+  /**
+   * Forgets a key that was removed before it was stored, if many are noted, so that they do not
+   * pile up while nothing is written. Returns whether it has.
+   */
+  forget(path: Path): boolean {
+    const text = textOf(path);
+    return (
+      this.keys.size > KEYS_MIN && this.keys.get(text)?.isNew === true && this.keys.delete(text)
+    );
+  }
+
+  /**
+   * Adds the earlier changes of a write that has failed. If removals pile up, all changes become a
+   * `clear` of the store at `now`, which loses entries but brings none back.
+   */
+  takeBack(failed: Changes, now: number): void {
+    for (const [text, earlier] of failed.keys) {
+      const later = this.keys.get(text) ?? earlier;
+      const createdAt = Math.max(earlier.createdAt, later.createdAt);
+      this.keys.set(text, { ...earlier, isSet: earlier.isSet || later.isSet, createdAt });
+    }
+    this.removals = joinRemovals([failed.removals, this.removals]);
+    this.remoteRemovals = joinRemovals([failed.remoteRemovals, this.remoteRemovals]);
+    this.isDue ||= failed.isDue;
+    this.hasMore ||= failed.hasMore;
+    this.isCleared ||= failed.isCleared;
+    if (this.removals.size + this.remoteRemovals.size > this.keys.size + KEYS_MIN) {
+      this.keys.clear();
+      this.remoteRemovals.clear();
+      this.removals = new Map([['clear', now]]);
+      this.isCleared = true;
+    }
+  }
+}

@@ -1,0 +1,106 @@
+/** The functions that `tidecache/persist` exports. */
+
+import { once } from '../../../base/attach-once.js';
+import { nodeBuiltin } from '../../../base/platform.js';
+import { milliseconds } from '../../../base/duration.js';
+import { CacheError, describe, wrongType } from '../../../base/errors.js';
+import { HOST, type Attachable, type ExtensionHost } from '../../../base/extension.js';
+import { checkNames, readString } from '../../../base/options.js';
+import { putEntries, takeEntries } from './entries.js';
+import { FileStore, type FileSystem, type Paths } from './file.js';
+import { IndexedDbStore } from './indexed-db.js';
+import { Persistence } from './persistence.js';
+import { readSnapshot, writeSnapshot } from './snapshot.js';
+import { wholeSnapshots, type Target } from './target.js';
+import type { PersistentStore, PersistOptions } from './types.js';
+
+export { CacheError } from '../../../base/errors.js';
+export type { Attachable } from '../../../base/extension.js';
+export { CacheSerializationError } from '../../../base/serialization-error.js';
+export type { Duration } from '../../../base/types.js';
+export type { PersistentStore, PersistOptions } from './types.js';
+
+/** Argument of {@link dump} and {@link load}: a `TTLCache`. */
+export interface DumpedCache {
+  /** Whether the cache is closed. */
+  readonly closed: boolean;
+  /** How many entries it has. */
+  readonly size: number;
+}
+
+/**
+ * Resolves with the valid entries of a cache as bytes, with their deadlines, in the order of
+ * eviction.
+ * @throws {CacheSerializationError} `ERR_CACHE_SERIALIZATION`: a value cannot be encoded; the error
+ * has its `key`.
+ */
+export async function dump(cache: DumpedCache): Promise<Uint8Array> {
+  return writeSnapshot(takeEntries(await hostOf(cache)));
+}
+
+/**
+ * Stores the entries of a {@link dump} that are still valid, as sets would: surplus entries are
+ * evicted. Resolves with how many were stored.
+ * @throws {CacheSerializationError} `ERR_CACHE_SNAPSHOT`: it is damaged, of another format or of a
+ * newer version; nothing was loaded.
+ */
+export async function load(cache: DumpedCache, snapshot: Uint8Array): Promise<number> {
+  const host = await hostOf(cache);
+  return putEntries(host, readSnapshot(snapshot));
+}
+
+/**
+ * Returns a `persist` option for a store that the program provides.
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: `read` or `write` is missing, or an option is
+ * unknown.
+ */
+export function persistIn(store: PersistentStore, options?: PersistOptions): Attachable {
+  if (typeof store?.read !== 'function' || typeof store.write !== 'function') {
+    throw wrongType(`the store is ${describe(store)}; give an object with read and write`);
+  }
+  return persistTo(wholeSnapshots(store), options);
+}
+
+function persistTo(target: Target, options: PersistOptions = {}): Attachable {
+  checkNames(options, ['delay', 'loadTimeout']);
+  const delay = milliseconds(options.delay ?? '1s', 'delay');
+  const loadTimeout = milliseconds(options.loadTimeout ?? '10s', 'loadTimeout');
+  return once(() => new Persistence(target, delay, loadTimeout));
+}
+
+/**
+ * Returns a `persist` option for the browser's IndexedDB. Several tabs may share one `name`. If
+ * IndexedDB is forbidden, the cache emits `error`. If there is none, as on a server that renders
+ * the page, the entries are in memory only.
+ */
+export function indexedDb(name: string, options?: PersistOptions): Attachable {
+  return persistTo(new IndexedDbStore(readString(name, 'name')), options);
+}
+
+/**
+ * Returns a `persist` option for a file (Node, Deno, Bun). Until the cache is closed, recent
+ * changes may be in `PATH.tidecache-journal`.
+ * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: this runtime has no files.
+ */
+export function file(path: string, options?: PersistOptions): Attachable {
+  const files = nodeBuiltin('fs/promises') as FileSystem | undefined;
+  const paths = nodeBuiltin('path') as Paths | undefined;
+  if (files === undefined || paths === undefined) {
+    throw new CacheError(
+      'ERR_CACHE_UNSUPPORTED',
+      'this runtime has no files; use indexedDb(name), or persistIn(store)',
+    );
+  }
+  if (readString(path, 'path') === '') {
+    throw wrongType('path is empty; give the name of a file');
+  }
+  return persistTo(new FileStore(files, paths, path), options);
+}
+
+async function hostOf(cache: DumpedCache): Promise<ExtensionHost> {
+  const open = (Object(cache) as Record<symbol, unknown>)[HOST];
+  if (typeof open !== 'function') {
+    throw wrongType(`the cache is ${describe(cache)}; give a TTLCache of this version`);
+  }
+  return open.call(cache) as Promise<ExtensionHost>;
+}

@@ -1,0 +1,419 @@
+/**
+ * Persists the entries of a cache.
+ *
+ * The first use waits until the entries are loaded. From then on these invariants hold:
+ *
+ * 1. Each key whose stored entry differs from that in memory is in the pending changes, or in those
+ *    of the write in progress. A write that fails gives its changes back. In IndexedDB an entry
+ *    that has expired is no change, because another tab may have given it a later deadline.
+ * 2. A write stores the state of one moment, completely or not at all. Writes never overlap, and at
+ *    most one waits; all who ask for a write meanwhile share that one.
+ * 3. `flush`, and a removal in a file or in IndexedDB, resolve after a write that began after them.
+ *    A removal waits for at most `loadTimeout`, and never rejects. After a large write has failed,
+ *    the next removals report that failure instead.
+ * 4. The write after a `clear` leaves no bytes of the cleared values, in a form that older versions
+ *    of the package read. Other writes cost what has changed, amortised, except in `persistIn`.
+ * 5. Nothing is written before the store has answered or has had twice `loadTimeout` for it, and
+ *    nothing over data of a newer version or another program.
+ */
+
+import { setTimer } from '../../../base/clock.js';
+import { reason as messageOf } from '../../../base/codec.js';
+import { CacheError } from '../../../base/errors.js';
+import type {
+  ChangeKind,
+  Extension,
+  ExtensionHost,
+  Path,
+  SavedEntry,
+} from '../../../base/extension.js';
+import { isForeign } from '../../../base/format.js';
+import { textOf } from '../../../base/path-text.js';
+import { DELAY_MAX_MS, within } from '../../../base/waiting.js';
+import { Changes } from './changes.js';
+import { isAlive, putEntries, takeEntries, tombstone } from './entries.js';
+import { onLeaving } from './page-exit.js';
+import { writeSnapshot } from './snapshot.js';
+import type { Batch, Target } from './target.js';
+
+/** A timer waits at least this many times as long as the last snapshot took, before another. */
+const REST = 20;
+/** After each failed write the pause doubles, up to this many times. */
+const DOUBLINGS_MAX = 6;
+/** Removals repeat a write that has failed once for every so many of its entries and removals. */
+const ENTRIES_PER_REMOVAL = 1_000;
+const FAILED = 'the cache cannot be persisted';
+
+/** Why a write has stored nothing; `undefined` if it has succeeded. */
+type Failure = { readonly cause: unknown } | undefined;
+
+/** The extension for the option `persist`. */
+export class Persistence implements Extension {
+  readonly #target: Target;
+  readonly #delayMs: number;
+  readonly #loadTimeoutMs: number;
+  #host!: ExtensionHost;
+  /** Settles when a store that was too slow has answered, or after a second timeout. */
+  #answered: Promise<void> | undefined;
+  /** Why the store must not be overwritten. */
+  #refusal: Failure;
+  #pending = new Changes();
+  /** The changes of the write in progress. */
+  #running: Changes | undefined;
+  /** The write that began last. */
+  #written: Promise<Failure> | undefined;
+  /** The write that waits for it, and the same for removals, which wait for a limited time. */
+  #queued: Promise<Failure> | undefined;
+  #queuedWithLimit: Promise<unknown> | undefined;
+  /** Whether the next write is the last, as far as is known. */
+  #isLast = false;
+  /** Whether the write that {@link leave} has started last has failed. */
+  #hasLeft = false;
+  #isClosed = false;
+  /** Whether the cache is closed and its last write has begun, so that no other may. */
+  #isOver = false;
+  /** The entries for the last writes of a closed cache. */
+  #lastEntries: SavedEntry[] | undefined;
+  #snapshotMs = 0;
+  #failures = 0;
+  #lastCause: unknown;
+  /** The entries and removals of the last write, less a share for each removal since. */
+  #cost = 0;
+  /** Whether the listeners of `error` are running for a write that has failed. */
+  #isReporting = false;
+  /** Keys whose values are not stored because they cannot be encoded. */
+  #skipped = new Set<string>();
+  #clearTimer: (() => void) | undefined;
+  #stopListening: (() => void) | undefined;
+
+  constructor(target: Target, delayMs: number, loadTimeoutMs: number) {
+    this.#target = target;
+    this.#delayMs = delayMs;
+    this.#loadTimeoutMs = loadTimeoutMs;
+  }
+
+  async start(host: ExtensionHost): Promise<void> {
+    this.#host = host;
+    const refuse = (cause: unknown): void => {
+      host.report(`${this.#target.path ?? 'persisted data'} cannot be loaded`, cause);
+    };
+    const loaded = this.#target
+      .read((entries) => this.#load(entries), refuse)
+      .catch((cause: unknown) => {
+        this.#noteRefusal(cause);
+        refuse(cause);
+      });
+    const limit = Math.min(this.#loadTimeoutMs, DELAY_MAX_MS);
+    await within(limit, loaded, () => {
+      refuse(this.#timeoutError());
+      this.#answered = within(limit, loaded).then(() => {
+        if (this.#pending.isDue) {
+          void this.#writeSoon();
+        }
+      });
+    });
+    const removeTap = host.tap((kind, path) => {
+      this.#noteChange(kind, path);
+    });
+    host.follow((path, created, reason) => {
+      const isForgotten =
+        reason !== undefined && reason !== 'replaced' && this.#pending.forget(path);
+      if (!isForgotten && (reason !== 'expired' || this.#target.writes === 'journal')) {
+        this.#noteEntry(path, created - host.offset());
+      }
+    });
+    const stay = onLeaving(this);
+    this.#stopListening = () => {
+      removeTap();
+      host.follow();
+      stay();
+    };
+  }
+
+  async flush(): Promise<void> {
+    this.#pending.isDue ||= this.#pending.hasMore && !this.#isClosed;
+    const failure = await this.#writeAll();
+    if (failure !== undefined) {
+      throw new CacheError('ERR_CACHE_CALLBACK', `${FAILED}: ${messageOf(failure.cause)}`, failure);
+    }
+  }
+
+  afterRemoval(): Promise<unknown> | undefined {
+    // A listener that answers each failure with a removal gets one more attempt, not a loop.
+    if (this.#target.writes === 'snapshots' || (this.#isReporting && this.#failures > 1)) {
+      return undefined;
+    }
+    this.#cost -= ENTRIES_PER_REMOVAL;
+    if (this.#failures !== 0 && this.#cost > 0 && this.#isIdle()) {
+      this.#reportFailure();
+      return undefined;
+    }
+    const written = this.#writeAll();
+    return (
+      written &&
+      (this.#queuedWithLimit ??= within(this.#loadTimeoutMs, written, () => {
+        this.#queuedWithLimit = undefined;
+        this.#host.report('a removal is not persisted yet', this.#timeoutError());
+      }))
+    );
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = this.#isLast = true;
+    this.#stopListening?.();
+    this.#disarm();
+    this.#isOver = !this.#needsLastWrite();
+    if (!this.#isOver) {
+      // Now, because the entries are removed after this.
+      const keys = [...(this.#running?.keys ?? []), ...this.#pending.keys];
+      const paths = [...new Map(keys).values()].map(({ path }) => path);
+      this.#lastEntries = takeEntries(
+        this.#host,
+        this.#target.writes === 'parts' ? paths : undefined,
+      );
+      await this.#writeSoon();
+      this.#lastEntries = undefined;
+    }
+    await this.#written;
+  }
+
+  /**
+   * Writes at once, unless such a write has failed before. A Node process that would end calls this
+   * again after each attempt, so a store that fails would keep it alive.
+   */
+  leave(): void {
+    if (!this.#hasLeft && this.#needsLastWrite()) {
+      this.#isLast = true;
+      void this.#writeNow().then((failure) => (this.#hasLeft = failure !== undefined));
+    }
+  }
+
+  #needsLastWrite(): boolean {
+    const isLeft = this.#pending.isDue || this.#running !== undefined || this.#target.hasJournal;
+    return isLeft === true && this.#refusal === undefined;
+  }
+
+  /** Stores entries in the cache, unless it is in use already. Returns whether it has. */
+  #load(entries: SavedEntry[]): boolean {
+    const host = this.#host;
+    if (this.#answered !== undefined) {
+      return false;
+    }
+    try {
+      putEntries(host, entries);
+    } finally {
+      // What was evicted or refused has to leave the store, where no tag would reach it.
+      const now = this.#now();
+      for (const entry of entries) {
+        if (isAlive(entry, now) && !this.#isHeld(entry.path)) {
+          this.#noteEntry(entry.path, entry.createdAt);
+        }
+      }
+    }
+    return true;
+  }
+
+  /** Notes a set or removal, before it takes effect. */
+  #noteChange(kind: ChangeKind, path: Path): void {
+    const { elsewhere } = this.#host;
+    if (elsewhere?.kind === 'set' && kind === 'clear') {
+      // Only this cache was cleared: persisted entries stay for others.
+      return;
+    }
+    const changes = this.#pending;
+    const isHeld = kind === 'delete' && this.#isHeld(path);
+    changes.isDue = true;
+    if (kind === 'clear') {
+      changes.isCleared = true;
+      this.#cost = 0;
+    }
+    if (this.#tracksKeys()) {
+      if (kind === 'set') {
+        // A key that is held was noted just before.
+        changes.of(path, true).isSet = true;
+      } else if (isHeld) {
+        changes.of(path);
+      } else if (kind === 'clear' && path.length === 1 && elsewhere === undefined) {
+        changes.keys.clear();
+      }
+      // After a `set` in another tab the persisted entry there is newer than the one removed here.
+      if (this.#target.writes === 'parts' && kind !== 'set' && elsewhere?.kind !== 'set') {
+        const removals = elsewhere === undefined ? changes.removals : changes.remoteRemovals;
+        const name = kind + (kind === 'tag' ? path[0]! : textOf(path));
+        const at = Math.min(this.#now(), elsewhere?.at ?? Infinity);
+        removals.set(name, Math.max(at, removals.get(name) ?? at));
+      }
+    }
+    // If another cache removes a key that is not held, no write is needed for this alone.
+    if (elsewhere === undefined || kind !== 'delete' || isHeld || changes.hasManyRemote) {
+      this.#arm();
+    }
+  }
+
+  /** Notes that an entry was replaced or removed, or got another deadline. */
+  #noteEntry(path: Path, createdAt: number): void {
+    this.#pending.hasMore = true;
+    if (this.#tracksKeys()) {
+      this.#pending.of(path).createdAt = createdAt;
+    }
+  }
+
+  #tracksKeys(): boolean {
+    return this.#target.writes !== 'snapshots' && this.#refusal === undefined;
+  }
+
+  #noteRefusal(cause: unknown): void {
+    if (isForeign(cause)) {
+      this.#refusal = { cause };
+    }
+  }
+
+  /** Sets the timer for the next write, unless it is set. */
+  #arm(): void {
+    if (this.#clearTimer === undefined && this.#refusal === undefined && !this.#isClosed) {
+      const isWhole = this.#target.writes === 'snapshots' || this.#pending.isCleared;
+      const wait = Math.max(this.#delayMs, isWhole ? REST * this.#snapshotMs : 0);
+      const write = (): void => {
+        this.#hasLeft = false;
+        void this.#writeNow();
+      };
+      this.#clearTimer = setTimer(write, Math.min(wait * 2 ** this.#failures, DELAY_MAX_MS));
+    }
+  }
+
+  #disarm(): void {
+    this.#clearTimer?.();
+    this.#clearTimer = undefined;
+  }
+
+  /** Resolves when the changes that are due are written. `undefined` if there are none. */
+  #writeAll(): Promise<Failure> | undefined {
+    return this.#pending.isDue || this.#running !== undefined ? this.#writeSoon() : undefined;
+  }
+
+  /** Resolves after a write that begins after this call, in a microtask at the earliest. */
+  #writeSoon(): Promise<Failure> {
+    return (this.#queued ??= (async () => {
+      await this.#answered;
+      await this.#written;
+      this.#queued = this.#queuedWithLimit = undefined;
+      return (this.#written = this.#write());
+    })());
+  }
+
+  /** The same, but within this call if nothing is in the way: tests with fake timers expect it. */
+  #writeNow(): Promise<Failure> {
+    const isFree = this.#isIdle() && this.#answered === undefined;
+    return isFree ? (this.#written = this.#write()) : this.#writeSoon();
+  }
+
+  #isIdle(): boolean {
+    return this.#queued === undefined && this.#running === undefined;
+  }
+
+  async #write(): Promise<Failure> {
+    this.#disarm();
+    const [changes, isLast, isOver] = [this.#pending, this.#isLast, this.#isOver];
+    this.#isLast = false;
+    this.#isOver = this.#isClosed;
+    if (!changes.isDue && !(isLast && this.#target.hasJournal === true)) {
+      return undefined;
+    }
+    if (this.#refusal !== undefined || isOver) {
+      return this.#refusal ?? { cause: new Error('it was closed') };
+    }
+    this.#pending = new Changes();
+    this.#running = changes;
+    this.#cost = changes.removals.size;
+    try {
+      await this.#target.write(this.#batchOf(changes, isLast));
+      this.#failures = 0;
+      this.#hasLeft = false;
+      return undefined;
+    } catch (cause) {
+      this.#pending.takeBack(changes, this.#now());
+      this.#failures = Math.min(this.#failures + 1, DOUBLINGS_MAX);
+      this.#lastCause = cause;
+      this.#reportFailure();
+      this.#disarm();
+      this.#arm();
+      return { cause };
+    } finally {
+      this.#running = undefined;
+    }
+  }
+
+  #batchOf(changes: Changes, isLast: boolean): Batch {
+    return {
+      changes,
+      isLast,
+      now: () => this.#now(),
+      changed: () => {
+        const gone = new Map(changes.keys);
+        const paths = [...gone.values()].map(({ path }) => path);
+        const entries = this.#lastEntries ?? takeEntries(this.#host, paths);
+        const held = entries.filter(({ path }) => gone.delete(textOf(path)));
+        return [...gone.values()]
+          .map(({ path, createdAt }) => tombstone(path, createdAt))
+          .concat(held);
+      },
+      encode: (entries) => this.#encode(entries, false),
+      snapshot: (...first) => {
+        const began = Date.now();
+        // The snapshot has the keys that were set since the write began.
+        this.#pending.keys.forEach((key) => (key.isNew = false));
+        const entries = this.#lastEntries ?? takeEntries(this.#host);
+        const snapshot = this.#encode(first.concat(entries), true);
+        this.#snapshotMs = Math.max(0, Date.now() - began);
+        return snapshot;
+      },
+      report: (cause) => {
+        this.#report(cause);
+      },
+    };
+  }
+
+  /** Encodes entries, and reports each value that cannot be encoded once. */
+  #encode(entries: readonly SavedEntry[], isAll: boolean): Uint8Array {
+    this.#cost += entries.length;
+    const before = this.#skipped;
+    this.#skipped = new Set(isAll ? [] : before);
+    if (this.#skipped.size !== 0) {
+      entries.forEach(({ path }) => this.#skipped.delete(textOf(path)));
+    }
+    return writeSnapshot(entries, ({ path, createdAt }, cause) => {
+      const text = textOf(path);
+      this.#skipped.add(text);
+      if (!before.has(text)) {
+        this.#host.report('the value is not persisted', cause, path);
+      }
+      return isAll ? undefined : tombstone(path, createdAt);
+    });
+  }
+
+  #reportFailure(): void {
+    if (!this.#isReporting) {
+      this.#isReporting = true;
+      this.#report(this.#lastCause);
+      this.#isReporting = false;
+    }
+  }
+
+  #report(cause: unknown): void {
+    // Another process may have written a newer format since the last time.
+    this.#noteRefusal(cause);
+    this.#host.report(FAILED, cause);
+  }
+
+  #isHeld(path: Path): boolean {
+    return this.#host.mark(path) !== undefined;
+  }
+
+  #now(): number {
+    return this.#host.now() - this.#host.offset();
+  }
+
+  #timeoutError(): Error {
+    return new Error(`the store has not answered for ${this.#loadTimeoutMs} ms`);
+  }
+}

@@ -1,0 +1,79 @@
+/**
+ * Recent removals, so that copies elsewhere do not bring back removed entries: in the snapshot of
+ * another tab, or in a new cache that has loaded one.
+ */
+
+import type { ChangeKind, SavedEntry } from '../../../base/extension.js';
+import { textOf } from '../../../base/path-text.js';
+
+/**
+ * The time of the last removal of each key, prefix or tag, in milliseconds since the epoch. The
+ * names are the kind and the text of the change.
+ */
+export type Removals = ReadonlyMap<string, number>;
+
+/**
+ * At least so many removals are remembered, at most twice as many. Older entries count as removed.
+ */
+const REMOVALS_MIN = 10_000;
+
+/**
+ * Records a removal. Old ones are deleted in batches, because finding the first item of a `Map` is
+ * slow after many deletions. Amortised O(1).
+ */
+export function noteRemoval(
+  removals: Map<string, number>,
+  kind: ChangeKind,
+  text: string,
+  at: number,
+): void {
+  const move = (name: string, time: number): void => {
+    const last = Math.max(time, removals.get(name) ?? 0);
+    removals.delete(name);
+    removals.set(name, last);
+  };
+  move(kind + text, at);
+  if (removals.size > 2 * REMOVALS_MIN) {
+    let last = 0;
+    for (const [name, time] of [...removals].slice(0, -REMOVALS_MIN)) {
+      removals.delete(name);
+      last = Math.max(last, time);
+    }
+    // Any older entry may have been removed.
+    move('clear', last);
+  }
+}
+
+/** Whether an entry was removed after its `set`, by its key, its namespace or a tag. */
+export function isRemoved(entry: SavedEntry, removals: Removals): boolean {
+  return removedAt(entry, removals) >= entry.createdAt;
+}
+
+/** Returns when an entry's key, namespace or one of its tags was removed last, or `-Infinity`. */
+export function removedAt({ path, tags }: SavedEntry, removals: Removals): number {
+  if (removals.size === 0) {
+    return -Infinity;
+  }
+  const at = (kind: ChangeKind, text: string): number => removals.get(kind + text) ?? -Infinity;
+  const space = textOf([...path.slice(0, -1), '']);
+  const ofKey = Math.max(at('clear', ''), at('clear', space), at('delete', textOf(path)));
+  return tags.reduce((last, tag) => Math.max(last, at('tag', tag)), ofKey);
+}
+
+/** Returns the last time of each removal in any of `all`. */
+export function joinRemovals(all: readonly Removals[]): Map<string, number> {
+  const joined = new Map<string, number>();
+  for (const removals of all) {
+    removals.forEach((at, name) => joined.set(name, Math.max(at, joined.get(name) ?? at)));
+  }
+  return joined;
+}
+
+/** Returns the last `clear` and the latest removals after it; older ones count as a `clear`. */
+export function recentRemovals(removals: Removals): Removals {
+  const cleared = removals.get('clear') ?? -Infinity;
+  const later = [...removals].filter(([, at]) => at > cleared).sort(([, a], [, b]) => b - a);
+  const last = later[REMOVALS_MIN]?.[1] ?? cleared;
+  const recent = new Map(later.slice(0, REMOVALS_MIN));
+  return last === -Infinity ? recent : recent.set('clear', last);
+}

@@ -1,0 +1,246 @@
+/**
+ * The binary format of a cache's entries: a head (magic number, version, number of entries,
+ * length), the entries in the order of eviction, and a checksum. All entries are decoded before the
+ * first is stored, so a snapshot is loaded completely or not at all.
+ */
+
+import { defaultParseOperations, type ParseOptions, type StringifyOptions } from 'devalue';
+
+import {
+  decodeStructured,
+  encodeStructured,
+  READING,
+  reason,
+  WRITING,
+} from '../../../base/codec.js';
+import { describe, wrongType } from '../../../base/errors.js';
+import type { SavedEntry } from '../../../base/extension.js';
+import { CacheSerializationError } from '../../../base/serialization-error.js';
+import { plainBytes, Reader, Writer } from '../../../base/bytes-io.js';
+import { buffers, isBuffer } from '../../../base/buffers.js';
+import { checkFormat, foreign, FORMAT } from '../../../base/format.js';
+import { pathOf, textOf } from '../../../base/path-text.js';
+import { crc32 } from './crc.js';
+
+/** As in PNG: not text, and damaged by programs that convert line ends. */
+const MAGIC = Uint8Array.of(0x89, 0x54, 0x44, 0x43, 0x0d, 0x0a, 0x1a, 0x0a);
+const HEAD_BYTES = 8 + 4 + 4 + 8;
+const SUM_BYTES = 4;
+
+/**
+ * Flags of an entry's optional fields.
+ *
+ * An entry has these flags (one byte), key, times, optional fields, flags of the value (one byte,
+ * see `src/ts/base/codec.ts`), and value. Numbers are little-endian. If the value is a `Buffer`,
+ * the key is written as UTF-16 even if it needs none; commit 2e4292d can read that.
+ */
+const SLIDES = 1;
+const HAS_WINDOWS = 2;
+const HAS_TAGS = 4;
+const KNOWN = SLIDES | HAS_WINDOWS | HAS_TAGS;
+
+/**
+ * Marks a `Buffer` inside a value by a length of its memory that no other array has. Commit
+ * 2e4292d can read that.
+ */
+const MARKING: StringifyOptions = {
+  operations: {
+    ...WRITING.operations,
+    viewInfo(view: ArrayBufferView) {
+      const info = WRITING.operations!.viewInfo!(view);
+      return isBuffer(view) ? { ...info, bufferByteLength: -1 } : info;
+    },
+  },
+};
+const MARKED: ParseOptions = {
+  operations: {
+    ...READING.operations,
+    fromViewInfo(kind, buffer: ArrayBuffer, at, length) {
+      const view: unknown = defaultParseOperations.fromViewInfo(kind, buffer, at, length);
+      const wasBuffer = kind === 'Uint8Array' && at === 0 && length === buffer.byteLength;
+      return wasBuffer ? (buffers()?.from(buffer) ?? view) : view;
+    },
+  },
+};
+
+/** A value that is copied from one snapshot to another without being decoded. */
+class EncodedValue {
+  readonly flags: number;
+  readonly bytes: Uint8Array;
+  readonly isBuffer: boolean;
+
+  constructor(flags: number, bytes: Uint8Array, wasBuffer: boolean) {
+    this.flags = flags;
+    this.bytes = bytes;
+    this.isBuffer = wasBuffer;
+  }
+}
+
+/**
+ * Encodes entries. With `skip`, entries whose values cannot be encoded are left out, and `skip` is
+ * called for each; it may return an entry to write instead.
+ * @throws {CacheSerializationError} `ERR_CACHE_SERIALIZATION` with the key of the first value that
+ * cannot be encoded.
+ */
+export function writeSnapshot(
+  entries: readonly SavedEntry[],
+  skip?: (entry: SavedEntry, cause: unknown) => SavedEntry | undefined,
+): Uint8Array {
+  const body = new Writer();
+  let count = 0;
+  for (const entry of entries) {
+    const before = body.length;
+    try {
+      writeEntry(body, entry);
+      count++;
+    } catch (error) {
+      if (skip === undefined) {
+        throw error;
+      }
+      body.length = before;
+      const instead = skip(entry, error);
+      if (instead !== undefined) {
+        writeEntry(body, instead);
+        count++;
+      }
+    }
+  }
+  const all = new Writer();
+  all.raw(MAGIC);
+  all.u32(FORMAT);
+  all.u32(count);
+  all.f64(body.length);
+  all.raw(body.done());
+  const sum = crc32(all.done());
+  all.u32(sum);
+  return all.done().slice();
+}
+
+/**
+ * Decodes the entries of a snapshot, including those that have expired since. With `isCopied` the
+ * values stay encoded, and only {@link writeSnapshot} can use them.
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: it is not a `Uint8Array`.
+ * @throws {CacheSerializationError} `ERR_CACHE_SNAPSHOT`: it is damaged, of another format or of a
+ * newer version.
+ */
+export function readSnapshot(snapshot: Uint8Array, isCopied = false): SavedEntry[] {
+  const bytes = plainBytes(snapshot);
+  if (bytes === undefined) {
+    throw wrongType(`the snapshot is ${describe(snapshot)}; give the Uint8Array that dump made`);
+  }
+  try {
+    return readAll(bytes, isCopied);
+  } catch (cause) {
+    const message = `the snapshot was not loaded: ${reason(cause)}`;
+    throw new CacheSerializationError('ERR_CACHE_SNAPSHOT', message, { cause });
+  }
+}
+
+/** Returns the length that the snapshot at the start of `bytes` claims; `NaN` if there is none. */
+export function snapshotLength(bytes: Uint8Array): number {
+  const hasHead = bytes.length >= HEAD_BYTES && MAGIC.every((byte, at) => byte === bytes[at]);
+  return hasHead ? HEAD_BYTES + new Reader(bytes.subarray(HEAD_BYTES - 8)).f64() + SUM_BYTES : NaN;
+}
+
+function readAll(snapshot: Uint8Array, isCopied: boolean): SavedEntry[] {
+  // Missing bytes and zeros, as after a power failure, count as damage, not as another format.
+  if (!MAGIC.every((byte, at) => byte === (snapshot[at] || byte))) {
+    throw foreign('these bytes are no snapshot of tidecache: give others');
+  }
+  const reader = new Reader(snapshot);
+  reader.raw(MAGIC.length);
+  checkFormat(reader.u32());
+  const count = reader.u32();
+  const length = reader.f64();
+  // Checked first, so that the message for a truncated snapshot says so.
+  if (length !== snapshot.length - HEAD_BYTES - SUM_BYTES) {
+    throw new RangeError('it is truncated or too long');
+  }
+  const end = snapshot.length - SUM_BYTES;
+  if (crc32(snapshot.subarray(0, end)) !== new Reader(snapshot.subarray(end)).u32()) {
+    throw new RangeError('it is damaged');
+  }
+  const entries: SavedEntry[] = [];
+  for (let at = 0; at < count; at++) {
+    entries.push(readEntry(reader, isCopied));
+  }
+  if (reader.left !== SUM_BYTES) {
+    throw new RangeError('bytes follow its entries');
+  }
+  return entries;
+}
+
+function writeEntry(writer: Writer, entry: SavedEntry): void {
+  const { path, value, createdAt, expiresAt, slide, whileRevalidate, ifError, tags } = entry;
+  const hasWindows = whileRevalidate !== 0 || ifError !== 0;
+  const parts =
+    (slide === 0 ? 0 : SLIDES) | (hasWindows ? HAS_WINDOWS : 0) | (tags.length && HAS_TAGS);
+  writer.u8(parts);
+  const copied = value instanceof EncodedValue ? value : undefined;
+  writer.text(textOf(path), (copied?.isBuffer ?? isBuffer(value)) || undefined);
+  writer.f64(createdAt);
+  writer.f64(expiresAt);
+  if (slide !== 0) {
+    writer.f64(slide);
+  }
+  if (hasWindows) {
+    writer.f64(whileRevalidate);
+    writer.f64(ifError);
+  }
+  if (tags.length !== 0) {
+    writer.u32(tags.length);
+    tags.forEach((tag) => {
+      writer.text(tag);
+    });
+  }
+  try {
+    const { flags, bytes } = copied ?? encodeStructured(value, MARKING);
+    writer.u8(flags);
+    writer.bytes(bytes);
+  } catch (cause) {
+    const key = path.join(':');
+    throw new CacheSerializationError(
+      'ERR_CACHE_SERIALIZATION',
+      `the value for ${describe(key)} cannot be saved: ${reason(cause)}; give plain data`,
+      { key, cause },
+    );
+  }
+}
+
+function readEntry(reader: Reader, isCopied: boolean): SavedEntry {
+  const parts = reader.u8();
+  if ((parts & ~KNOWN) !== 0) {
+    throw new RangeError('an entry has fields of a newer version');
+  }
+  const key = reader.text();
+  const wasBuffer = reader.isMarked;
+  const createdAt = reader.f64();
+  const expiresAt = reader.f64();
+  const slide = (parts & SLIDES) === 0 ? 0 : reader.f64();
+  const hasWindows = (parts & HAS_WINDOWS) !== 0;
+  const whileRevalidate = hasWindows ? reader.f64() : 0;
+  const ifError = hasWindows ? reader.f64() : 0;
+  const tags: string[] = [];
+  for (let left = (parts & HAS_TAGS) === 0 ? 0 : reader.u32(); left > 0; left--) {
+    tags.push(reader.text());
+  }
+  const isSpan = (span: number): boolean => span >= 0;
+  if (!Number.isFinite(createdAt) || Number.isNaN(expiresAt) || expiresAt === -Infinity) {
+    throw new RangeError(`the time of ${describe(key)} is invalid`);
+  }
+  if (![slide, whileRevalidate, ifError].every(isSpan)) {
+    throw new RangeError(`a duration of ${describe(key)} is below 0`);
+  }
+  const encoded = new EncodedValue(reader.u8(), reader.bytes(), wasBuffer);
+  const value = isCopied ? encoded : decode(encoded);
+  if (value === undefined) {
+    throw new TypeError(`the value of ${describe(key)} is undefined`);
+  }
+  const path = pathOf(key);
+  return { path, value, createdAt, expiresAt, slide, whileRevalidate, ifError, tags };
+}
+
+function decode(encoded: EncodedValue): unknown {
+  const value = decodeStructured(encoded, MARKED);
+  return encoded.isBuffer ? (buffers()?.from((value as Uint8Array).buffer) ?? value) : value;
+}

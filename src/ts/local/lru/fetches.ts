@@ -1,0 +1,211 @@
+/**
+ * `fetch` of `LRUCache`. Concurrent calls for a key share a load.
+ *
+ * During a load the slot of the key holds the fetch with the previous value, which callers may get
+ * if they accept stale ones. The result is not stored if a set, a delete or an eviction takes the
+ * slot meanwhile.
+ */
+
+import { DELAY_MAX_MS, onAbort } from '../../base/waiting.js';
+import { unref } from '../../base/clock.js';
+import { Pending, type Entries } from './entries.js';
+import type { Fetcher, FetchOptions, LRUStatus } from './types.js';
+
+/** Returns the value of `key` if it is fresh or may be stale, else the Promise of its fetch. */
+export function fetchValue<K, V, FC>(
+  entries: Entries<K, V>,
+  method: Fetcher<K, V, FC>,
+  key: K,
+  options: FetchOptions<K, V, FC>,
+): V | Promise<V | undefined> {
+  const { status } = options;
+  const slot = entries.slots.find(key);
+  const held = slot === undefined ? undefined : entries.valueAt(slot);
+  const running = slot === undefined ? undefined : entries.pendingAt(slot);
+  const isStale = slot !== undefined && !running && entries.isStale(slot);
+  if (slot !== undefined && !running && !isStale && !options.forceRefresh) {
+    entries.use(slot, options);
+    if (status) entries.ages?.report(slot, status);
+    if (status) status.fetch = 'hit';
+    return held as V;
+  }
+  const givesStale = held !== undefined && (options.allowStale ?? entries.cache.allowStale);
+  if (status) {
+    const fetch = slot === undefined ? 'miss' : isStale ? 'stale' : 'refresh';
+    Object.assign(status, running ? { fetch: 'inflight' } : { fetch, fetchDispatched: true });
+    if (givesStale && (running ?? isStale)) status.returnedStale = true;
+  }
+  const pending = running ?? new Fetch(entries, key, held, options).begin(method, options.context!);
+  return givesStale ? held : pending.promise;
+}
+
+/** The load of one key. */
+class Fetch<K, V, FC> extends Pending<V> {
+  readonly #entries: Entries<K, V>;
+  readonly #key: K;
+  /** With all defaults. The method may change them. */
+  readonly #options: FetchOptions<K, V, FC>;
+  /** Why the callers no longer wait, so that the result is only stored. */
+  #late: 'timeout' | 'abort' | undefined;
+
+  constructor(entries: Entries<K, V>, key: K, stale: V | undefined, own: FetchOptions<K, V, FC>) {
+    super();
+    const { cache } = entries;
+    this.stale = stale;
+    this.#entries = entries;
+    this.#key = key;
+    this.#options = {
+      allowStale: own.allowStale ?? cache.allowStale,
+      updateAgeOnGet: own.updateAgeOnGet ?? cache.updateAgeOnGet,
+      noDeleteOnStaleGet: own.noDeleteOnStaleGet ?? cache.noDeleteOnStaleGet,
+      ttl: own.ttl === undefined ? cache.ttl : own.ttl,
+      noDisposeOnSet: own.noDisposeOnSet ?? cache.noDisposeOnSet,
+      size: own.size ?? 0,
+      start: own.start,
+      sizeCalculation: own.sizeCalculation ?? cache.sizeCalculation,
+      noUpdateTTL: own.noUpdateTTL ?? cache.noUpdateTTL,
+      noDeleteOnFetchRejection: own.noDeleteOnFetchRejection ?? cache.noDeleteOnFetchRejection,
+      allowStaleOnFetchRejection:
+        own.allowStaleOnFetchRejection ?? cache.allowStaleOnFetchRejection,
+      ignoreFetchAbort: own.ignoreFetchAbort ?? cache.ignoreFetchAbort,
+      allowStaleOnFetchAbort: own.allowStaleOnFetchAbort ?? cache.allowStaleOnFetchAbort,
+      staleFetchTimeout: own.staleFetchTimeout ?? cache.staleFetchTimeout,
+      signal: own.signal,
+      status: own.status,
+    } as FetchOptions<K, V, FC>;
+  }
+
+  /** Calls the method, and puts the fetch into the slot of its key. */
+  begin(method: Fetcher<K, V, FC>, context: FC): this {
+    const { controller } = this;
+    const { signal } = this.#options;
+    const abort = (): void => {
+      controller.abort(signal?.reason);
+    };
+    const stopListening = signal && onAbort(signal, abort);
+    // The signal may be used for many more fetches.
+    if (stopListening) controller.signal.addEventListener('abort', stopListening);
+    if (signal?.aborted) abort();
+    const own = { signal: controller.signal, options: this.#options, context };
+    this.promise = this.#load(async () => {
+      try {
+        return (await method.call(this.#entries.cache, this.#key, this.stale, own)) as V;
+      } finally {
+        stopListening?.();
+      }
+    });
+    // A caller that got a stale value instead does not handle the error.
+    this.promise.catch(() => undefined);
+    this.#entries.setPending(this.#key, this, this.#options.size ?? 0);
+    return this;
+  }
+
+  async #load(call: () => Promise<V | undefined>): Promise<V | undefined> {
+    const { signal } = this.controller;
+    let value: V | undefined;
+    try {
+      value = await this.#outcome(call);
+    } catch (error) {
+      this.#note({ fetchRejected: true, fetchError: error as Error });
+      return this.#fail(error);
+    }
+    if (this.#late === 'timeout') {
+      this.#note({ fetchTimedOut: true, returnedStale: true });
+      return this.stale;
+    }
+    if (signal.aborted) {
+      this.#note({ fetchAborted: true, fetchError: signal.reason as Error });
+      if (!this.#options.ignoreFetchAbort || value === undefined) {
+        return this.#fail(signal.reason);
+      }
+    }
+    this.#note(signal.aborted ? { fetchAbortIgnored: true } : { fetchResolved: true });
+    this.#settle(value);
+    return value;
+  }
+
+  /** Resolves with the result of the method, or with `undefined` once callers need not wait. */
+  #outcome(call: () => Promise<V | undefined>): Promise<V | undefined> {
+    const options = this.#options;
+    const { signal } = this.controller;
+    return new Promise((resolve, reject) => {
+      let timer: ReturnType<typeof setTimeout> | undefined;
+      const leave = (late: 'timeout' | 'abort' | undefined): void => {
+        clearTimeout(timer);
+        this.#late = late;
+        resolve(undefined);
+      };
+      const abort = (): void => {
+        if (!this.#late && (!options.ignoreFetchAbort || options.allowStaleOnFetchAbort)) {
+          leave(options.allowStaleOnFetchAbort ? 'abort' : undefined);
+        }
+      };
+      const given = call();
+      // Now, because the method has started and may have changed its options.
+      if (options.staleFetchTimeout && this.stale !== undefined) {
+        timer = setTimeout(leave, Math.min(options.staleFetchTimeout, DELAY_MAX_MS), 'timeout');
+        unref(timer);
+      }
+      signal.addEventListener('abort', abort);
+      if (signal.aborted) abort();
+      given.then((value) => {
+        clearTimeout(timer);
+        if (this.#late) {
+          this.#note({ fetchResolved: true });
+          this.#settle(value);
+        }
+        resolve(value);
+      }, reject);
+      given.catch(() => {
+        clearTimeout(timer);
+        if (this.#late) this.#withdraw();
+      });
+    });
+  }
+
+  /** Stores the result, if the fetch still has its slot. */
+  #settle(value: V | undefined): void {
+    if (value === undefined) {
+      this.#withdraw(true);
+    } else if (this.#slot() !== undefined) {
+      this.#note({ fetchUpdated: true, value });
+      this.#entries.set(this.#key, value, this.#options, this);
+    }
+  }
+
+  /** Ends the wait without a result. Returns the stale value if the options allow it, or throws. */
+  #fail(error: unknown): V | undefined {
+    // Read first, because the removal aborts the fetch.
+    const late = this.#late;
+    if (!late || (this.stale === undefined && !this.#options.ignoreFetchAbort)) {
+      this.#withdraw();
+    }
+    if (!late && !this.#options.allowStaleOnFetchRejection) {
+      throw error;
+    }
+    this.#note(this.stale === undefined ? {} : { returnedStale: true });
+    return this.stale;
+  }
+
+  /** Removes the fetch from its slot. `keeps`: restores the previous value. */
+  #withdraw(
+    keeps = this.#options.allowStaleOnFetchRejection || this.#options.noDeleteOnFetchRejection,
+  ): void {
+    const slot = this.#slot();
+    if (slot !== undefined && keeps && this.stale !== undefined) {
+      this.#entries.slots.setValueAt(slot, this.stale);
+    } else if (slot !== undefined) {
+      this.#entries.delete(this.#key, 'fetch');
+    }
+  }
+
+  /** Returns the slot of the key if it holds this fetch. */
+  #slot(): number | undefined {
+    const slot = this.#entries.slots.find(this.#key);
+    return slot !== undefined && this.#entries.pendingAt(slot) === this ? slot : undefined;
+  }
+
+  #note(facts: LRUStatus<K, V>): void {
+    Object.assign(this.#options.status ?? {}, facts);
+  }
+}

@@ -1,0 +1,166 @@
+/**
+ * The slots of an `LRUCache`, with keys of any type and without deadlines.
+ *
+ * lru-cache keeps stale entries until they are read or evicted in their turn. So
+ * `src/ts/local/lru/ages.ts` has the TTLs, and the entries in the slots never expire.
+ */
+
+import { EVICT, LRU, NO_SLOT, REMOVALS, REMOVE } from '../slots/board.js';
+import type { KeyIndex } from '../../base/key-index.js';
+import { refreshViews, words } from '../../wasm/memory.js';
+import type { Config } from '../../base/options.js';
+import { SlotTable } from '../slots/slot-table.js';
+import type { EvictionPolicy } from '../../base/types.js';
+import { AnyIndex } from './any-index.js';
+import { Order } from './order.js';
+
+/** Keys and values in slots. A slot is free if it has no value; its key may be `undefined`. */
+export class LruSlots extends SlotTable<unknown> {
+  declare index: AnyIndex;
+  /** Number of entries. */
+  held = 0;
+  /** The last key that was not found, if it was not added since; `undefined`: none. */
+  missed: unknown;
+  /** Exists from an iteration on, until its log is full. */
+  #order: Order | undefined;
+
+  /** `evicted` is called for each victim of the policy, before its key and value are dropped. */
+  constructor(max: number, maxSize: number, policy: EvictionPolicy, evicted: (at: number) => void) {
+    super({
+      policy,
+      maxSize: max || Infinity,
+      maxWeight: maxSize || Infinity,
+      // The table only asks whether there is one.
+      weigh: maxSize === 0 ? undefined : Number,
+      random: Math.random,
+    } as unknown as Config<unknown>);
+    this.onRemoval = (slot, reason) => {
+      if (reason !== 'replaced') {
+        this.#noteRemoval(slot);
+        evicted(slot);
+      }
+    };
+  }
+
+  /** Returns the slot of `key`, which may be of any type. */
+  find(key: unknown): number | undefined {
+    const { index } = this;
+    const slot = typeof key === 'string' ? index.find(key) : index.others?.get(key);
+    if (slot === undefined) {
+      this.missed = key;
+    }
+    return slot;
+  }
+
+  /** Replaces the value in `slot`. Not a use. */
+  setValueAt(slot: number, value: unknown): void {
+    this.pairs[2 * slot + 1] = value;
+  }
+
+  /** Records a use. */
+  useSlot(slot: number): void {
+    this.use(slot);
+    if (this.#order !== undefined && this.policy === LRU) {
+      this.#noteNewest(slot);
+    }
+  }
+
+  /** Stores a new entry. Returns its slot, `undefined` if the policy refuses it. */
+  add(key: unknown, value: unknown, weight: number): number | undefined {
+    this.missed = undefined;
+    const slot = this.insert(key as string, value, 0, Infinity, weight);
+    if (slot === NO_SLOT) {
+      return undefined;
+    }
+    this.held++;
+    this.#noteNewest(slot);
+    return slot;
+  }
+
+  /** Replaces the value and weight of an entry. Returns whether the policy keeps it. */
+  exchange(slot: number, value: unknown, weight: number): boolean {
+    if (this.policy === LRU && this.config.weigh === undefined) {
+      this.use(slot);
+      this.setValueAt(slot, value);
+    } else if (this.replace(this.keyAt(slot), value, slot, 0, Infinity, weight) === NO_SLOT) {
+      this.#noteRemoval(slot);
+      return false;
+    }
+    if (this.policy === LRU) {
+      this.#noteNewest(slot);
+    }
+    return true;
+  }
+
+  /** Frees `slot` without a callback. */
+  free(slot: number): void {
+    this.core.act(REMOVE, slot, 0);
+    this.index.delete(this.keyAt(slot), slot);
+    this.forgetPair(slot);
+    this.#noteRemoval(slot);
+  }
+
+  /** Frees all slots without callbacks. */
+  freeAll(): void {
+    this.clear();
+    this.#dropOrder();
+    this.held = 0;
+  }
+
+  /**
+   * Returns the used slots that `isWanted` accepts, the least recently used first. Only LRU and
+   * FIFO have an order. O(n log n).
+   */
+  inOrder(isWanted?: (slot: number) => boolean): number[] {
+    const slots: number[] = [];
+    for (let slot = 0; 2 * slot < this.pairs.length; slot++) {
+      if (this.valueAt(slot) !== undefined && (isWanted === undefined || isWanted(slot))) {
+        slots.push(slot);
+      }
+    }
+    // Slot and mark as one number: a sort without a callback is several times as fast.
+    const halves = new Uint32Array(2 * slots.length);
+    slots.forEach((slot, at) => {
+      halves[2 * at] = slot;
+      halves[2 * at + 1] = this.markOf(slot)!;
+    });
+    new BigUint64Array(halves.buffer).sort();
+    return slots.map((_, at) => halves[2 * at]!);
+  }
+
+  /** Starts an iteration: see {@link Order.walk}. */
+  walk(isNewestFirst: boolean): () => number | undefined {
+    this.#order ??= new Order(this.inOrder(), this.pairs);
+    return this.#order.walk(isNewestFirst);
+  }
+
+  /** Evicts the policy's victim and returns its value. The cache must not be empty. */
+  evict(): unknown {
+    this.core.act(EVICT, this.nextStamp(), 0);
+    refreshViews();
+    const slot = words[words[this.board + REMOVALS]! >>> 2]!;
+    const kept = this.valueAt(slot);
+    this.playRemovals();
+    return kept;
+  }
+
+  protected override makeIndex(maxSize: number): KeyIndex {
+    return new AnyIndex(maxSize, this.pairs, this.seed, this);
+  }
+
+  #noteNewest(slot: number): void {
+    if (this.#order?.append(slot) === false) {
+      this.#dropOrder();
+    }
+  }
+
+  #noteRemoval(slot: number): void {
+    this.held--;
+    this.#order?.remove(slot);
+  }
+
+  #dropOrder(): void {
+    this.#order?.close();
+    this.#order = undefined;
+  }
+}

@@ -1,0 +1,28 @@
+/** The index of a closed cache. Its methods throw, so that open caches need no check. */
+
+import { CacheError } from '../../base/errors.js';
+import type { KeyIndex } from '../../base/key-index.js';
+
+/** An index that throws at each use. */
+export class ClosedIndex implements KeyIndex {
+  find(): never {
+    throw closedError();
+  }
+
+  put(): never {
+    throw closedError();
+  }
+
+  delete(): never {
+    throw closedError();
+  }
+
+  clear(): never {
+    throw closedError();
+  }
+}
+
+/** Returns the error for the use of a closed cache. */
+export function closedError(): CacheError {
+  return new CacheError('ERR_CACHE_CLOSED', 'this cache is closed; make a new one');
+}

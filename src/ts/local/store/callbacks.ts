@@ -1,0 +1,234 @@
+/**
+ * Callbacks and events. They run after the operation, in order, and their errors do not affect it.
+ */
+
+import { CacheError, describe, wrongType } from '../../base/errors.js';
+import type { CacheEvents, Key, RemovalReason } from '../../base/types.js';
+import { setTimer } from '../../base/clock.js';
+import { needFunction, type Config } from '../../base/options.js';
+import { isError } from '../../base/realm.js';
+import { KeyWatches } from './key-watches.js';
+import { Namespace } from './namespace.js';
+import type { Namespaces } from './namespaces.js';
+
+/** Most calls in a row, so that callbacks which cause more callbacks cannot block the program. */
+const CALLS_MAX = 1000;
+
+const EVENTS = ['hit', 'miss', 'set', 'remove', 'refresh', 'error'] as const;
+type EventName = (typeof EVENTS)[number];
+type Payload = { readonly key?: Key; readonly error?: CacheError };
+
+/** A listener for all events of a kind, or for those of keys that begin with `prefix`. */
+interface Listener {
+  readonly prefix: string;
+  readonly call: (payload: never) => unknown;
+}
+
+/** What a store uses of its `Subscriptions`. */
+interface Subscribed {
+  add(key: string, listener: () => unknown): () => void;
+  note(key: string | undefined): void;
+  tell(): void;
+}
+
+/** The queue of events of a cache, and their listeners. */
+export class Callbacks<V> {
+  /** Events that were not delivered yet; `change` is for the {@link subscriptions}. */
+  readonly waiting: [event: EventName | 'change', payload: Payload][] = [];
+  /** Whether there are listeners for hits, misses or sets. */
+  heard = false;
+  /** Called when {@link heard} may have changed. */
+  onHeard: () => void = nothing;
+  /** The watched keys. They are here because wrapped functions are made before the store is. */
+  readonly watches = new KeyWatches();
+  /** The state of the cache outside of its namespaces. */
+  readonly region = new Namespace('');
+  /** The namespaces, if there are any. */
+  spaces: Namespaces | undefined;
+  /** The subscribed keys, if there are any. */
+  subscriptions: Subscribed | undefined;
+  /** The reasons for which removals are reported. */
+  #told: Pick<ReadonlySet<RemovalReason>, 'has'> | undefined;
+  readonly #config: Config<V>;
+  readonly #listeners = new Map<EventName, Set<Listener>>();
+  #running = false;
+  readonly #warn = (error: unknown): void => {
+    try {
+      (this.#config.logger ?? console).error(error);
+    } catch {
+      // Both the logger and the console may throw.
+    }
+  };
+
+  constructor(config: Config<V>) {
+    this.#config = config;
+    this.#listen();
+  }
+
+  /** Whether removals for `reason` are reported. */
+  wants(reason: RemovalReason): boolean {
+    return this.#told?.has(reason) === true;
+  }
+
+  /** Returns the names of a key's namespaces, and its name in the last one. */
+  path(key: Key): readonly string[] {
+    return this.spaces?.path(key) ?? [key];
+  }
+
+  /** Returns the key as callbacks of the cache get it, with the names of its namespaces. */
+  shown(key: Key): Key {
+    return this.spaces?.path(key).join(':') ?? key;
+  }
+
+  /**
+   * Queues the event of a removal for {@link run}, unless the entry was an error. `slot` is that of
+   * the entry, if it had one.
+   */
+  note(key: string, value: V, reason: RemovalReason, slot?: number): void {
+    if (this.wants(reason) && value !== undefined) {
+      this.waiting.push(['remove', { key, value, reason } as Payload]);
+    }
+    this.spaces?.note(key, slot, reason);
+  }
+
+  /** Queues an event for {@link run}. */
+  tell<E extends EventName>(event: E, payload: CacheEvents<V>[E]): void {
+    if (this.#listeners.has(event)) {
+      this.waiting.push([event, payload]);
+    }
+  }
+
+  /**
+   * Delivers the queued events, and those that callbacks cause meanwhile after them. After
+   * `callsMax` events a timer delivers the rest.
+   */
+  run(callsMax = CALLS_MAX): void {
+    if (this.#running) {
+      return;
+    }
+    this.#running = true;
+    let calls = 0;
+    try {
+      while (calls < this.waiting.length && calls < callsMax) {
+        const [event, payload] = this.waiting[calls++]!;
+        if (event === 'change') {
+          this.subscriptions?.tell();
+          continue;
+        }
+        if (event === 'remove') {
+          this.#tellOwner(payload as CacheEvents<V>['remove']);
+        }
+        this.#dispatch(event, payload, (cause) => {
+          this.report(`a listener of '${event}' failed`, cause, payload.key);
+        });
+      }
+    } finally {
+      this.waiting.splice(0, calls);
+      this.#running = false;
+    }
+    if (this.waiting.length !== 0) {
+      setTimer(() => {
+        this.run();
+      }, 0);
+    }
+  }
+
+  /**
+   * Adds a listener for `event` of keys that begin with `prefix`. Returns a function that removes
+   * it.
+   */
+  on(event: EventName, call: (payload: never) => unknown, prefix = ''): () => void {
+    if (!EVENTS.includes(event)) {
+      throw wrongType(`there is no event ${describe(event)}; the events are ${EVENTS.join(', ')}`);
+    }
+    needFunction(call, 'the listener');
+    const listener = { prefix, call };
+    const listeners = this.#listeners.get(event) ?? new Set();
+    this.#listeners.set(event, listeners.add(listener));
+    this.#listen();
+    return () => {
+      if (listeners.delete(listener) && listeners.size === 0) {
+        this.#listeners.delete(event);
+        this.#listen();
+      }
+    };
+  }
+
+  /** Calls a function of the program, and reports it as `what` if that throws or rejects. */
+  call(callback: () => unknown, what: string, key: string): void {
+    this.#call(callback, (cause) => {
+      this.report(what, cause, key);
+    });
+  }
+
+  /** Emits `error`; without listeners, the error goes to the logger. */
+  report(what: string, cause: unknown, key?: string): void {
+    this.#report(what, cause, key, this.#warn);
+  }
+
+  /** Emits `error` for a load in the background. Without listeners, the error is dropped. */
+  reportLoad(cause: unknown, key: string): void {
+    this.#report('the loader failed', cause, key, nothing);
+  }
+
+  #report(
+    what: string,
+    cause: unknown,
+    key: string | undefined,
+    otherwise: (error: unknown) => void,
+  ): void {
+    const shown = key && this.shown(key);
+    const where = shown === undefined ? '' : ` for ${describe(shown)}`;
+    const why = isError(cause) ? String(cause) : describe(cause);
+    const message = `${this.#config.name}: ${what}${where}: ${why}`;
+    const error = new CacheError('ERR_CACHE_CALLBACK', message, { cause, key: shown! });
+    if (!this.#listeners.has('error')) {
+      otherwise(error);
+    }
+    this.#dispatch('error', { error, ...(key !== undefined && { key }) }, this.#warn);
+  }
+
+  #tellOwner({ key, value, reason }: CacheEvents<V>['remove']): void {
+    const { onEvicted, notifyOn } = this.#config;
+    if (onEvicted !== undefined && notifyOn.has(reason)) {
+      this.call(() => onEvicted(this.shown(key), value, reason), 'onEvicted failed', key);
+    }
+  }
+
+  #dispatch(event: EventName, payload: Payload, failed: (cause: unknown) => void): void {
+    const { key } = payload;
+    for (const { prefix, call } of this.#listeners.get(event) ?? []) {
+      if (key === undefined ? prefix === '' : key.startsWith(prefix)) {
+        let told = payload;
+        if (key !== undefined) {
+          told = { ...payload, key: prefix === '' ? this.shown(key) : key.slice(prefix.length) };
+        }
+        this.#call(() => call(told as never), failed);
+      }
+    }
+  }
+
+  #call(callback: () => unknown, failed: (cause: unknown) => void): void {
+    try {
+      const work = callback();
+      if (typeof work === 'object' && work !== null && 'then' in work) {
+        const settled = Promise.resolve(work).catch(failed);
+        this.#config.waitUntil?.(settled);
+      }
+    } catch (cause) {
+      failed(cause);
+    }
+  }
+
+  #listen(): void {
+    const has = (event: EventName): boolean => this.#listeners.has(event);
+    const { onEvicted, notifyOn } = this.#config;
+    this.#told = has('remove') ? { has: () => true } : onEvicted && notifyOn;
+    this.heard = has('hit') || has('miss') || has('set');
+    this.onHeard();
+  }
+}
+
+function nothing(): void {
+  // Does nothing.
+}

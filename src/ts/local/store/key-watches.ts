@@ -1,0 +1,143 @@
+/**
+ * Counts the changes of keys while a transaction or load needs to notice them. Without watched keys
+ * this costs nothing.
+ */
+
+import type { ChangeKind } from '../../base/extension.js';
+
+/** Called with a change, its key, prefix or tag, and whether a load made it. */
+type ChangeListener = (kind: ChangeKind, text: string, isLoaded: boolean) => void;
+
+/** The changes of a key since it is watched. */
+export interface KeyWatch {
+  /** How often the key was written. */
+  writes: number;
+  /** How often the key was deleted or the cache cleared, whether or not the key was held. */
+  deletes: number;
+  /** The invalidated tags of the cache. */
+  readonly tags: TagLog;
+}
+
+/** How many invalidated tags are remembered. Beyond that, all others count as invalidated. */
+const TAGS_MAX = 10_000;
+
+/** Recently invalidated tags, for loads whose tags are not known yet. */
+export interface TagLog {
+  /** Number of invalidations. */
+  count: number;
+  /** The value of `count` at the last invalidation of each tag. */
+  readonly last: Map<string, number>;
+  /** The highest value of `count` at which any other tag may have been invalidated. */
+  others: number;
+}
+
+interface Watched extends KeyWatch {
+  watchers: number;
+}
+
+/** The watched keys of one store. */
+export class KeyWatches {
+  /** How many keys are watched. */
+  count = 0;
+  /** Whether a change of a key removes results of wrapped functions, see {@link addPrefix}. */
+  hasPrefixes = false;
+  readonly #tags: TagLog = { count: 0, last: new Map(), others: 0 };
+  readonly #watched = new Map<string, Watched>();
+  readonly #taps = new Set<ChangeListener>();
+
+  /**
+   * Adds a listener for all changes; returns a function that removes it. It counts as a watched
+   * key.
+   */
+  tap(tap: ChangeListener): () => void {
+    this.#taps.add(tap);
+    this.count++;
+    return () => {
+      this.count -= this.#taps.delete(tap) ? 1 : 0;
+    };
+  }
+
+  /**
+   * From now on a change of a key in `region` also removes `prefix` + key. All prefixes together
+   * count as one watched key.
+   */
+  addPrefix(region: { keyPrefixes: Set<string> | undefined }, prefix: string): void {
+    (region.keyPrefixes ??= new Set()).add(prefix);
+    this.count += this.hasPrefixes ? 0 : 1;
+    this.hasPrefixes = true;
+  }
+
+  /**
+   * Returns the counters of `key`. They are updated until {@link end} was called as often as this.
+   */
+  begin(key: string): Readonly<KeyWatch> {
+    let watched = this.#watched.get(key);
+    if (watched === undefined) {
+      watched = { writes: 0, deletes: 0, watchers: 0, tags: this.#tags };
+      this.#watched.set(key, watched);
+      this.count++;
+    }
+    watched.watchers++;
+    return watched;
+  }
+
+  /** Ends one {@link begin}. */
+  end(key: string): void {
+    const watched = this.#watched.get(key);
+    if (watched !== undefined && --watched.watchers === 0) {
+      this.#watched.delete(key);
+      this.count--;
+    }
+  }
+
+  /** Notes that `key` was written. */
+  noteWrite(key: string, isLoaded: boolean): void {
+    const watched = this.#watched.get(key);
+    if (watched !== undefined) {
+      watched.writes++;
+    }
+    this.#tell('set', key, isLoaded);
+  }
+
+  /** Notes that `key` was deleted, whether or not it was held. */
+  noteDelete(key: string): void {
+    this.noteGone(key);
+    this.#tell('delete', key);
+  }
+
+  /** Notes that `key` was removed through a tag, for which listeners get an event of its own. */
+  noteGone(key: string): void {
+    const watched = this.#watched.get(key);
+    if (watched !== undefined) {
+      watched.deletes++;
+    }
+  }
+
+  /** Notes that all keys with `prefix` were deleted. */
+  noteClear(prefix: string): void {
+    for (const [key, watched] of this.#watched) {
+      watched.deletes += key.startsWith(prefix) ? 1 : 0;
+    }
+    this.#tell('clear', prefix);
+  }
+
+  /** Notes that tags were invalidated. O(1) each. */
+  noteTags(tags: readonly string[]): void {
+    const log = this.#tags;
+    log.count++;
+    for (const tag of tags) {
+      if (log.last.size === TAGS_MAX) {
+        log.last.clear();
+        log.others = log.count;
+      }
+      log.last.set(tag, log.count);
+      this.#tell('tag', tag);
+    }
+  }
+
+  #tell(kind: ChangeKind, text: string, isLoaded = false): void {
+    for (const tap of this.#taps) {
+      tap(kind, text, isLoaded);
+    }
+  }
+}

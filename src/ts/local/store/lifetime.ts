@@ -1,0 +1,167 @@
+/**
+ * The options of a `set`: reads them, adds the cache's defaults, and computes jitter and weight.
+ */
+
+import { milliseconds, readWindow } from '../../base/duration.js';
+import { describe, outOfRange, wrongNumber, wrongType } from '../../base/errors.js';
+import { windowOf } from './extras.js';
+import { asOptions, spanOf } from '../../base/inputs.js';
+import type { Config } from '../../base/options.js';
+import { checkNames, readFlag } from '../../base/options.js';
+import type { Duration, SetHow, SetOptions, Version } from '../../base/types.js';
+
+/** The checked options of a `set`. Durations are in milliseconds. */
+export interface Lifetime {
+  readonly ttl: number;
+  readonly sliding: boolean;
+  readonly whileRevalidate: number;
+  readonly ifError: number;
+  readonly tags: readonly string[];
+  readonly ifAbsent: boolean;
+  readonly ifVersion: Version | undefined;
+  /** Whether there is a condition. */
+  readonly conditional: boolean;
+  /** How long the entry stays after its TTL. */
+  readonly window: number;
+  /** Whether the entry needs additional fields. */
+  readonly lasts: boolean;
+  /** Whether the value comes from a load; then copies in other caches stay valid. */
+  readonly isLoaded: boolean;
+  /** Whether the value comes from a snapshot, so that its key has not changed. */
+  readonly isRestored?: boolean;
+}
+
+/** A value that has passed all checks and can be stored. */
+export interface Prepared<V> {
+  readonly key: string;
+  readonly value: V;
+  readonly lifetime: Lifetime;
+  /** The TTL after jitter. */
+  readonly span: number;
+  readonly weight: number;
+}
+
+/** The options of a cache or namespace that apply to a `set` without them. */
+export type Defaults = Pick<
+  Config<never>,
+  'defaultTtl' | 'sliding' | 'staleWhileRevalidate' | 'staleIfError' | 'tags' | 'ifAbsent' | 'clock'
+>;
+
+/** The names of the options of `set`. */
+export const SET_NAMES = [
+  'ttl',
+  'sliding',
+  'tags',
+  'staleWhileRevalidate',
+  'staleIfError',
+  'ifAbsent',
+  'ifVersion',
+];
+
+/**
+ * Reads the third argument of `set`.
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: wrong type, unknown name.
+ * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: out of range.
+ */
+export function readLifetime(defaults: Defaults, given: SetHow | undefined): Lifetime {
+  const options = given === undefined ? given : asOptions(given);
+  if (options !== undefined) {
+    checkNames(options, SET_NAMES);
+  }
+  return lifetimeOf(defaults, options);
+}
+
+/** Returns a TTL in milliseconds; a `Date` is the deadline. */
+export function readTtl({ clock }: Defaults, ttl: Duration | Date): number {
+  return milliseconds(spanOf(ttl, clock), 'ttl');
+}
+
+/** Returns the defaults without `ifAbsent`, which applies only to `set`. */
+export function unconditional<D extends Defaults>(defaults: D): D {
+  return defaults.ifAbsent ? { ...defaults, ifAbsent: false } : defaults;
+}
+
+/** Returns a lifetime as defaults. */
+export function defaultsOf(lifetime: Lifetime): Omit<Defaults, 'clock'> {
+  const {
+    ttl: defaultTtl,
+    whileRevalidate: staleWhileRevalidate,
+    ifError: staleIfError,
+  } = lifetime;
+  return { ...lifetime, defaultTtl, staleWhileRevalidate, staleIfError };
+}
+
+/** Returns the lifetime of a `set` with `options`, whose names were checked. */
+export function lifetimeOf(
+  defaults: Defaults,
+  options: SetOptions = {},
+  isLoaded = false,
+): Lifetime {
+  const { ttl, ifVersion, sliding = defaults.sliding } = options;
+  const { ifAbsent = defaults.ifAbsent && ifVersion === undefined } = options;
+  // The tags of a namespace stay, because invalidating them has to remove all its entries.
+  const tags = options.tags === undefined ? defaults.tags : readTags(options.tags, defaults.tags);
+  const { staleWhileRevalidate: revalidate, staleIfError: error } = options;
+  const whileRevalidate =
+    readWindow(revalidate, 'staleWhileRevalidate') ?? defaults.staleWhileRevalidate;
+  const ifError = readWindow(error, 'staleIfError') ?? defaults.staleIfError;
+  const window = windowOf({ whileRevalidate, ifError });
+  return {
+    ttl: ttl === undefined ? defaults.defaultTtl : readTtl(defaults, ttl),
+    sliding: readFlag(sliding, 'sliding'),
+    whileRevalidate,
+    ifError,
+    tags,
+    ifAbsent: readFlag(ifAbsent, 'ifAbsent'),
+    ifVersion,
+    conditional: ifAbsent || ifVersion !== undefined,
+    window,
+    lasts: sliding || window !== 0 || tags.length !== 0,
+    isLoaded,
+  };
+}
+
+/** Returns the tags in `before` and `tags`, each once. */
+export function readTags(
+  tags: readonly string[],
+  before: readonly string[] = [],
+): readonly string[] {
+  if (!Array.isArray(tags)) {
+    throw wrongType(`tags is ${describe(tags)}; give an array of strings`);
+  }
+  for (const tag of tags as readonly unknown[]) {
+    if (typeof tag !== 'string') {
+      throw wrongType(`a tag is ${describe(tag)}; give strings`);
+    }
+  }
+  return Object.freeze([...new Set([...before, ...(tags as readonly string[])])]);
+}
+
+/** Returns `ttl` after jitter, at least a millisecond. `Infinity` has no jitter. */
+export function jittered<V>({ jitter, random }: Config<V>, ttl: number): number {
+  if (jitter === 0 || ttl === Infinity) {
+    return ttl;
+  }
+  const drawn = random();
+  if (typeof drawn !== 'number' || !(drawn >= 0 && drawn < 1)) {
+    throw outOfRange(`random() gave ${describe(drawn)}; it must give 0 <= x < 1`);
+  }
+  return Math.max(Math.min(ttl, 1), ttl * (1 - jitter * drawn));
+}
+
+/** Returns the weight of an entry; 0 without `weigh`. */
+export function weightOf<V>({ weigh }: Config<V>, key: string, value: V): number {
+  const weight = weigh === undefined ? 0 : weigh(value, key);
+  if (typeof weight !== 'number' || !(weight >= 0 && weight < Infinity)) {
+    throw wrongNumber(
+      weight,
+      `weigh gave ${describe(weight)} for ${describe(key)}; give a number, finite and >= 0`,
+    );
+  }
+  return weight;
+}
+
+/** Returns the total weight of values. */
+export function sumOf(prepared: readonly { readonly weight: number }[]): number {
+  return prepared.reduce((sum, { weight }) => sum + weight, 0);
+}

@@ -1,0 +1,394 @@
+/**
+ * The synchronous core of a cache, without Promises and hooks; `cache.sync` returns it. The store
+ * reads, writes and counts; its {@link EntryTable} knows what is valid.
+ *
+ * A plain hit makes no call into WebAssembly, no allocation and no clock reading. Everything else
+ * but a plain miss, and every 32nd hit, goes through `readSlowly`.
+ */
+
+import { BYTES, EVICTIONS, EXPIRATIONS, WEIGHT } from '../slots/board.js';
+import { ByteSlots } from '../slots/byte-slots.js';
+import type { Callbacks } from './callbacks.js';
+import { READINGS, coarse, platformDateNow } from '../../base/clock.js';
+import type { Counts } from './counts.js';
+import { EntryTable } from './entry-table.js';
+import { describe, wrongKey, wrongType } from '../../base/errors.js';
+import type { FoundEntry } from './extras.js';
+import { checkPair } from '../../base/inputs.js';
+import type { KeyWatch, KeyWatches } from './key-watches.js';
+import { jittered, lifetimeOf, readLifetime, type Lifetime, type Prepared } from './lifetime.js';
+import { doubles } from '../../wasm/memory.js';
+import { checkNames, readFlag, type Config } from '../../base/options.js';
+import { SlotTable } from '../slots/slot-table.js';
+import type { PairStore } from '../../base/storage.js';
+import type { Entry, RemovalReason, SetHow, SyncCache } from '../../base/types.js';
+import { Writes } from './writes.js';
+
+/** TTLs of at least this may begin at a shared clock reading, shortly before the `set`. */
+const LONG_MS = 60_000;
+
+export class Store<V> implements SyncCache<V> {
+  readonly config: Config<V>;
+  readonly callbacks: Callbacks<V>;
+  readonly slots: SlotTable<V>;
+  readonly table: EntryTable<V>;
+  /** The storage of a cache of bytes. It copies and weighs by itself. */
+  readonly place: PairStore | undefined;
+  readonly watches: KeyWatches;
+  readonly writes: Writes<V>;
+  /** The options of a `set` without a third argument. */
+  readonly lifetime: Lifetime;
+  /** Whether values are stored as they are: without weight, copy and jitter. */
+  readonly plain: boolean;
+  /** Not among the {@link counters}, because each hit adds to it. */
+  hits = 0;
+  readonly counters = { misses: 0, staleHits: 0, loads: 0, loadErrors: 0, coalesced: 0 };
+
+  constructor(config: Config<V>, callbacks: Callbacks<V>) {
+    this.config = config;
+    this.callbacks = callbacks;
+    const bytes = config.storage && new ByteSlots(config);
+    this.place = bytes?.place;
+    this.slots = bytes ?? new SlotTable(config);
+    this.table = new EntryTable(config, callbacks, this.slots);
+    this.watches = this.table.watches;
+    this.writes = new Writes(this.table, this.place);
+    this.lifetime = lifetimeOf(config);
+    this.plain = config.weigh === undefined && config.clone === undefined && config.jitter === 0;
+  }
+
+  get(key: string): V | undefined {
+    const { slots } = this;
+    const slot = slots.index.find(key);
+    if (this.table.isPlain) {
+      if (slot === undefined) {
+        this.table.missed = key;
+        this.noteMiss(key);
+        return undefined;
+      }
+      const isFresh = doubles[slots.records + 2 * slot]! > coarse;
+      if (isFresh && (slots.stamp & (READINGS - 1)) !== 0 && Date.now === platformDateNow) {
+        slots.mark(slot);
+        this.hits++;
+        return slots.pairs[2 * slot + 1] as V;
+      }
+    }
+    return this.readSlowly(key, slot);
+  }
+
+  /** A `get` that is not a plain hit or miss. */
+  readSlowly(key: string, found: number | undefined): V | undefined {
+    const { table, slots, place } = this;
+    const now = found === undefined ? 0 : place === undefined ? table.askNow() : table.now(1);
+    // The caller's clock may have used the cache.
+    const slot = table.clock === undefined ? found : slots.index.find(key);
+    if (slot === undefined) {
+      if (typeof key !== 'string') {
+        throw wrongKey(key);
+      }
+      table.missed = key;
+    } else if (!(slots.deadlineOf(slot) > now)) {
+      table.remove(slot, 'expired');
+      table.missed = key;
+    } else if (!table.extras.isLasting || table.isFresh(slot, now)) {
+      // A storage still shows the entry that was found last.
+      const value = place === undefined ? table.valueOf(slot) : (place.valueFound() as V);
+      this.noteHit(key, slot, now);
+      return this.finish(value);
+    }
+    this.noteMiss(key);
+    this.callbacks.run();
+    return undefined;
+  }
+
+  set(key: string, value: V, ttlOrOptions?: SetHow): boolean {
+    const { table, slots } = this;
+    checkPair(key, value);
+    if (!this.plain || ttlOrOptions !== undefined) {
+      const lifetime =
+        ttlOrOptions === undefined ? this.lifetime : readLifetime(this.config, ttlOrOptions);
+      const prepared =
+        this.place === undefined
+          ? this.prepare(key, value, lifetime)
+          : { key, value, lifetime, span: jittered(this.config, lifetime.ttl), weight: 0 };
+      // Bytes with a long TTL may begin at a shared clock reading, as plain values do.
+      const isLong = this.place !== undefined && lifetime.ttl >= LONG_MS;
+      return this.finish(this.writes.put(prepared, isLong ? table.now(1) : table.askNow()));
+    }
+    const { ttl } = this.lifetime;
+    // After a miss, making the value may have taken long: short TTLs need a new reading.
+    const isMissed = key === table.missed;
+    const asks = (isMissed && ttl < LONG_MS) || (slots.stamp & (READINGS - 1)) === 0;
+    const now = asks ? table.askNow() : table.now(isMissed ? READINGS / 4 : 1);
+    const slot = isMissed ? undefined : slots.index.find(key);
+    return this.finish(table.put(key, value, slot, this.lifetime, ttl, 0, now));
+  }
+
+  has(key: string): boolean {
+    return this.finish(this.holds(key));
+  }
+
+  peek(key: string): V | undefined {
+    const slot = this.table.findFresh(key);
+    return this.finish(slot === undefined ? undefined : this.table.valueOf(slot));
+  }
+
+  getEntry(
+    key: string,
+    options: Parameters<SyncCache<V>['getEntry']>[1] = {},
+  ): Entry<V> | undefined {
+    checkNames(options, ['touch', 'allowStale']);
+    const { touch = false, allowStale = false } = options;
+    return this.entry(key, readFlag(touch, 'touch'), readFlag(allowStale, 'allowStale'));
+  }
+
+  delete(key: string): boolean {
+    return this.finish(this.discard(key));
+  }
+
+  clear(): void {
+    this.clearSpace('');
+  }
+
+  /** Removes the entries of the namespace with `prefix`; `''`: all entries. */
+  clearSpace(prefix: string): void {
+    this.table.checkOpen();
+    this.table.clear(prefix);
+    this.callbacks.run();
+  }
+
+  get size(): number {
+    return this.table.size;
+  }
+
+  *keys(): IterableIterator<string> {
+    for (const [key] of this.entries()) {
+      yield key;
+    }
+  }
+
+  entries(): IterableIterator<[string, V]> {
+    return this.entriesOf('');
+  }
+
+  /** The entries of the namespace with `prefix` and their keys in it; `''`: those outside. */
+  *entriesOf(prefix: string): IterableIterator<[string, V]> {
+    this.table.checkOpen();
+    const { slots, table } = this;
+    const { spaces } = this.callbacks;
+    // A copy, because an entry that is removed and added again meanwhile would come twice.
+    for (const slot of prefix === '' ? table.created.keys() : [...spaces!.slotsOf(prefix)]) {
+      if (!slots.isFree(slot) && table.isFresh(slot, table.now())) {
+        const key = slots.keyAt(slot);
+        if ((spaces?.prefixOf(key) ?? '') === prefix) {
+          yield [key.slice(prefix.length), this.table.valueOf(slot)];
+        }
+      }
+    }
+  }
+
+  /** Removes an entry and returns its value. Counts a hit or miss. */
+  take(key: string): V | undefined {
+    const { table } = this;
+    const slot = table.findFresh(key);
+    const value = slot === undefined ? undefined : table.stored(slot);
+    if (slot === undefined) {
+      this.noteMiss(key);
+    } else {
+      this.noteHit(key, slot, table.now());
+    }
+    this.discard(key);
+    return this.finish(value);
+  }
+
+  /** Restarts the TTL of an entry with `ttl`. Returns false if no valid entry is held. */
+  touch(key: string, ttl: number): boolean {
+    const span = jittered(this.config, ttl);
+    const slot = this.table.findFresh(key);
+    if (slot !== undefined) {
+      this.table.touch(slot, span);
+    }
+    return this.finish(slot !== undefined);
+  }
+
+  /** Ends the TTL of an entry, so that its stale windows begin. Returns whether it was fresh. */
+  expire(key: string): boolean {
+    const slot = this.table.findFresh(key);
+    this.watches.noteDelete(key);
+    if (slot !== undefined) {
+      this.table.expire(slot);
+    }
+    const hadResult = this.watches.hasPrefixes && this.table.discardResults(key, 'invalidated');
+    return this.finish(slot !== undefined || hadResult);
+  }
+
+  /** Adds `by` to a number, which keeps its deadline, or to 0. Returns the value held then. */
+  adjust(key: string, by: number, lifetime: Lifetime): V {
+    const { table } = this;
+    const slot = table.findFresh(key);
+    const old = slot === undefined ? 0 : table.stored(slot);
+    if (typeof old !== 'number') {
+      throw wrongType(`the value of ${describe(key)} is ${describe(old)}; increment a number`);
+    }
+    const value = (old + by) as V;
+    const prepared = this.prepare(key, value, lifetime);
+    const now = table.askNow();
+    const isPut =
+      slot === undefined
+        ? this.writes.put(prepared, now)
+        : table.exchange(key, value, slot, lifetime, prepared.weight, now);
+    return this.finish(isPut ? value : (this.peek(key) ?? (0 as V)));
+  }
+
+  /** Removes all entries with one of these tags, fresh or stale. Returns their number. */
+  invalidateTags(tags: readonly string[]): number {
+    this.table.checkOpen();
+    const { slots, table } = this;
+    const now = table.now();
+    let count = 0;
+    this.watches.noteTags(tags);
+    for (const tag of tags) {
+      for (const slot of table.extras.slotsOf(tag)) {
+        const isHeld = slots.deadlineOf(slot) > now;
+        if (isHeld) {
+          count++;
+          this.watches.noteGone(slots.keyAt(slot));
+        }
+        table.remove(slot, isHeld ? 'invalidated' : 'expired');
+      }
+    }
+    return this.finish(count);
+  }
+
+  /** Returns an entry; only with `touch` it is counted and a use. */
+  entry(key: string, touch: boolean, allowStale = false): Entry<V> | undefined {
+    const { table } = this;
+    const slot = allowStale ? table.findHeld(key) : table.findFresh(key);
+    const value = slot === undefined ? undefined : this.table.valueOf(slot);
+    if (slot === undefined || value === undefined) {
+      if (touch) {
+        this.noteMiss(key);
+      }
+      this.callbacks.run();
+      return undefined;
+    }
+    const now = touch ? table.askNow() : table.now();
+    const state = table.isFresh(slot, now) ? 'fresh' : 'stale';
+    if (touch) {
+      this.noteHit(key, slot, now, state);
+    }
+    const offset = table.offset();
+    return this.finish({
+      key,
+      value,
+      createdAt: table.created[slot]! - offset,
+      expiresAt: table.freshUntil(slot) - offset,
+      state,
+      version: table.extras.versionOf(slot),
+      tags: table.extras.of(slot)?.tags ?? [],
+    });
+  }
+
+  /** Returns the entry that a load may use: fresh, stale, or an error. */
+  held(key: string): FoundEntry<V> | undefined {
+    return this.table.held(key);
+  }
+
+  /** Whether a valid entry is held, as {@link has}, without running callbacks. */
+  holds(key: string): boolean {
+    return this.table.findFresh(key) !== undefined;
+  }
+
+  /** Removes an entry, as {@link delete}, without running callbacks. */
+  discard(key: string, reason: RemovalReason = 'deleted'): boolean {
+    const isFresh = this.table.discard(key, reason);
+    return (this.watches.hasPrefixes && this.table.discardResults(key, reason)) || isFresh;
+  }
+
+  /** Checks and copies a value that will be stored. Changes nothing. */
+  prepare(key: string, value: V, lifetime: Lifetime): Prepared<V> {
+    return this.writes.prepare(key, value, lifetime);
+  }
+
+  /** Keeps a loader's error for `span` milliseconds. */
+  fail(key: string, error: unknown, span: number): void {
+    if (this.config.enabled) {
+      // Bytes have no `undefined`; nobody reads the empty text.
+      const weight = this.place === undefined ? 0 : this.writes.stage(key, '' as V);
+      this.table.fail(key, error, span, weight);
+      this.callbacks.run();
+    }
+  }
+
+  /** Emits `error` for a load in the background. */
+  reportLoad(key: string, error: unknown): void {
+    this.callbacks.reportLoad(error, key);
+  }
+
+  /** Watches a key until {@link unwatch}. */
+  watch(key: string): Readonly<KeyWatch> {
+    return this.watches.begin(key);
+  }
+
+  unwatch(key: string): void {
+    this.watches.end(key);
+  }
+
+  count(counter: keyof typeof this.counters): void {
+    this.counters[counter]++;
+  }
+
+  /** Counts a hit, records the use, and restarts the TTL of a sliding entry. */
+  noteHit(key: string, slot: number, now: number, state: 'fresh' | 'stale' = 'fresh'): void {
+    this.hits++;
+    const slide = this.table.extras.of(slot)?.slide ?? 0;
+    if (slide !== 0 && state === 'fresh') {
+      this.table.rearm(slot, now + slide);
+    }
+    this.slots.use(slot);
+    if (this.callbacks.heard) {
+      this.callbacks.tell('hit', { key, state });
+    }
+  }
+
+  /** Counts a miss. */
+  noteMiss(key: string): void {
+    this.counters.misses++;
+    if (this.callbacks.heard) {
+      this.callbacks.tell('miss', { key });
+    }
+  }
+
+  /** Returns the counters since the store was made. */
+  counts(): Counts {
+    this.table.checkOpen();
+    const { place, slots } = this;
+    return {
+      hits: this.hits,
+      ...this.counters,
+      // First, because this call also updates the number of evictions.
+      wasmBytes: slots.core.act(BYTES, 0, 0) + (place?.bytes() ?? 0),
+      evictions: slots.posted(EVICTIONS),
+      expirations: slots.posted(EXPIRATIONS),
+      items: this.size,
+      weight: place?.weight() ?? slots.posted(WEIGHT),
+    };
+  }
+
+  /** Delivers the events of an operation and returns its `result`. */
+  finish<R>(result: R): R {
+    if (this.callbacks.waiting.length !== 0) {
+      this.callbacks.run();
+    }
+    return result;
+  }
+
+  /** Removes all entries and frees the memory. Later use throws `ERR_CACHE_CLOSED`. */
+  close(): void {
+    if (!this.table.closed) {
+      this.table.close();
+      // Delivers all events, because no timer will.
+      this.callbacks.run(Infinity);
+    }
+  }
+}

@@ -1,0 +1,116 @@
+/**
+ * `subscribe`. The store notes the keys that an operation may have changed. After the operation
+ * each is compared with what it was, so listeners are called once, and only for a change. A timer
+ * for each key does the same when its TTL ends. Without subscribers this object does not exist.
+ */
+
+import type { Callbacks } from './callbacks.js';
+import { setIdleTimer } from '../../base/clock.js';
+import type { LazyStore } from './lazy-store.js';
+import { DELAY_MAX_MS } from '../../base/waiting.js';
+
+/** The listeners of a key, and its fresh value with the end of its TTL at the last look. */
+interface Subscription {
+  readonly key: string;
+  readonly listeners: Set<() => unknown>;
+  value?: unknown;
+  until?: number | undefined;
+  /** How many timers in a row have fired. Each waits twice as long: a test's clock may stand. */
+  early?: number;
+  clearTimer?: (() => void) | undefined;
+}
+
+/** The subscribed keys of one cache. */
+export class Subscriptions<V> {
+  readonly #root: LazyStore<V>;
+  readonly #callbacks: Callbacks<V>;
+  readonly #keys = new Map<string, Subscription>();
+  /** What may have changed, and whether it was written. */
+  readonly #due = new Map<Subscription, boolean>();
+  readonly #untap: () => void;
+
+  constructor(root: LazyStore<V>, callbacks: Callbacks<V>) {
+    this.#root = root;
+    this.#callbacks = callbacks;
+    this.#untap = callbacks.watches.tap((kind, text) => {
+      // Other removals are noted one by one.
+      this.note(kind === 'clear' && text === '' ? undefined : text, kind === 'set');
+    });
+  }
+
+  /** Adds a listener for a key of the store. Returns a function that removes it. */
+  add(key: string, listener: () => unknown): () => void {
+    const one = this.#keys.get(key) ?? { key, listeners: new Set() };
+    if (one.listeners.size === 0) {
+      this.#look(one);
+    }
+    const call = (): unknown => one.listeners.has(call) && listener();
+    one.listeners.add(call);
+    this.#keys.set(key, one);
+    return () => {
+      if (one.listeners.delete(call) && one.listeners.size === 0) {
+        one.clearTimer?.();
+        if (this.#keys.delete(key) && this.#keys.size === 0) {
+          this.#untap();
+          this.#callbacks.subscriptions = undefined;
+        }
+      }
+    };
+  }
+
+  /** Notes that a key may have changed; `undefined`: any. */
+  note(key: string | undefined, isWritten = false): void {
+    for (const one of key === undefined ? this.#keys.values() : [this.#keys.get(key)]) {
+      if (one !== undefined) {
+        if (this.#due.size === 0) {
+          this.#callbacks.waiting.push(['change', {}]);
+        }
+        this.#due.set(one, isWritten || this.#due.get(one) === true);
+      }
+    }
+  }
+
+  /** Calls the listeners of the keys that have changed. */
+  tell(): void {
+    const due = [...this.#due];
+    this.#due.clear();
+    for (const [one, isWritten] of due) {
+      const call = (work: () => unknown): void => {
+        this.#callbacks.call(work, 'a subscriber failed', one.key);
+      };
+      call(() => {
+        // An object that is set again may have other contents.
+        if (one.listeners.size !== 0 && (this.#look(one) || (isWritten && isObject(one.value)))) {
+          [...one.listeners].forEach(call);
+        }
+      });
+    }
+  }
+
+  /** Reads a key without using it, and sets its timer; returns whether it has changed. */
+  #look(one: Subscription): boolean {
+    const { value, until = Infinity, early = 0 } = one;
+    const table = this.#root.store?.table;
+    const now = table?.askNow() ?? 0;
+    const slot = table?.slots.index.find(one.key);
+    one.clearTimer?.();
+    one.value = one.until = one.clearTimer = undefined;
+    one.early = 0;
+    if (table !== undefined && slot !== undefined && table.isFresh(slot, now)) {
+      one.value = table.stored(slot);
+      one.until = table.freshUntil(slot);
+      if (one.until < Infinity && 2 ** early < DELAY_MAX_MS) {
+        const delay = Math.min(Math.max(Math.ceil(one.until - now), 2 ** early), DELAY_MAX_MS);
+        one.clearTimer = setIdleTimer(() => {
+          one.early = early + 1;
+          this.note(one.key);
+          this.#callbacks.run();
+        }, delay);
+      }
+    }
+    // Objects are not compared: a storage of bytes makes a new one for each read.
+    return until <= now || !(Object.is(value, one.value) || [value, one.value].every(isObject));
+  }
+}
+
+const isObject = (value: unknown): boolean => Object(value) === value;

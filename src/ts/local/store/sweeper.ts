@@ -1,0 +1,144 @@
+/** The timer of a cache, which frees the memory of expired entries. */
+
+import type { Callbacks } from './callbacks.js';
+import { DELAY_MAX_MS } from '../../base/waiting.js';
+import { setIdleTimer, type MonotonicClock } from '../../base/clock.js';
+import { weakly, type Weak } from '../../base/weak-reference.js';
+
+/** The cache that is swept. */
+export interface Swept {
+  readonly callbacks: Pick<Callbacks<never>, 'report'>;
+  /** The clock that the caller has provided, if any. */
+  readonly clock: MonotonicClock | undefined;
+  /** Returns the current time. */
+  askNow(): number;
+  /** Makes one step of limited length. Returns whether there may be more to free. */
+  sweep(): boolean;
+  /** Milliseconds until the first entry can expire, `Infinity` if none can. */
+  untilNextDeadline(): number;
+}
+
+/**
+ * After the timer has fired too early by the clock so many times in a row, only a write sets it
+ * again.
+ */
+const EARLY_MAX = 10;
+
+/** Clears the timers of caches that were garbage-collected. */
+const dropped =
+  typeof FinalizationRegistry === 'undefined'
+    ? undefined
+    : new FinalizationRegistry<{ stop(): void }>((sweeper) => {
+        sweeper.stop();
+      });
+
+/**
+ * Sweeps every `intervalMs`, or when the first entry can expire if that is later; never while no
+ * entry can. An entry that expires earlier than the others resets the timer. The reference to the
+ * cache is weak, and the timer keeps no process alive. With fake timers the clock may stand still;
+ * a test that runs all timers must still come to an end.
+ */
+export class Sweeper {
+  /**
+   * A write of an entry with a shorter TTL than this has to call {@link arm}. `Infinity` without a
+   * timer; 0 if none is needed, or if it fires within an interval.
+   */
+  reach: number;
+  readonly #intervalMs: number;
+  readonly #swept: Weak<Swept>;
+  #clearTimer: (() => void) | undefined;
+  #stopped = false;
+  #delayMs = 0;
+  /** When the timer last fired. */
+  #rungAt = -Infinity;
+  /** How often in a row it has fired too early. */
+  #early = 0;
+
+  constructor(swept: Swept, intervalMs: number) {
+    this.#swept = weakly(swept);
+    this.#intervalMs = intervalMs;
+    dropped?.register(swept, this);
+    this.reach = intervalMs === Infinity ? 0 : Infinity;
+  }
+
+  /** Sets the timer to the time when an entry can expire. */
+  arm(): void {
+    if (this.reach === 0) {
+      return;
+    }
+    const until = this.#swept.deref()?.untilNextDeadline() ?? Infinity;
+    if (until !== Infinity) {
+      this.#wakeIn(Math.max(this.#intervalMs, until));
+    }
+  }
+
+  /**
+   * Sets the timer to one interval, because the last entry was removed and its memory can be freed.
+   */
+  rouse(): void {
+    if (this.reach !== 0) {
+      this.#wakeIn(this.#intervalMs);
+    }
+  }
+
+  /** Resumes sweeping after {@link stop}. */
+  start(): void {
+    if (this.#stopped) {
+      this.#stopped = false;
+      this.reach = this.#intervalMs === Infinity ? 0 : Infinity;
+      this.arm();
+    }
+  }
+
+  /** Stops sweeping until {@link start}. */
+  stop(): void {
+    this.#stopped = true;
+    this.reach = 0;
+    this.#clearTimer?.();
+  }
+
+  #wakeIn(delayMs: number): void {
+    const delay = Math.min(Math.ceil(delayMs), DELAY_MAX_MS);
+    this.reach = delayMs > this.#intervalMs ? Math.floor(delayMs) : 0;
+    this.#delayMs = delay;
+    this.#clearTimer?.();
+    try {
+      this.#clearTimer = setIdleTimer(() => {
+        this.#wake();
+      }, delay);
+    } catch {
+      // workerd has no timers outside of a request; a later write sets one.
+      this.reach = Infinity;
+    }
+  }
+
+  #wake(): void {
+    // With fake timers, `stop` may have been unable to clear this one.
+    if (this.#stopped) {
+      return;
+    }
+    const swept = this.#swept.deref();
+    this.reach = 0; // An insert of a callback does not arm a second timer.
+    try {
+      const now = swept?.askNow() ?? 0;
+      // The caller's clock may stand still for any time.
+      const isEarly = now - this.#rungAt < this.#delayMs / 2 && swept?.clock === undefined;
+      this.#early = isEarly ? this.#early + 1 : 0;
+      this.#rungAt = now;
+      const more = swept?.sweep() ?? false;
+      if (this.#stopped) {
+        return;
+      }
+      this.reach = Infinity;
+      if (more) {
+        this.#wakeIn(0);
+      } else if (this.#early < EARLY_MAX) {
+        this.arm();
+      }
+    } catch (cause) {
+      // The caller's clock has thrown. The next insert sets the timer again.
+      this.reach = this.#stopped ? 0 : Infinity;
+      swept?.callbacks.report('the sweep failed', cause);
+    }
+  }
+}

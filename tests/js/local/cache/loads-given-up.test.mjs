@@ -1,0 +1,112 @@
+/** Loaders that hang: who has given up holds no load, and no key, for those who come later. */
+import assert from 'node:assert/strict';
+import test from 'node:test';
+
+import sinon from 'sinon';
+
+import { load } from '../../lib/package.mjs';
+import { deferred, turn } from '../../lib/tools.mjs';
+
+const { TTLCache } = await load();
+
+test('a load that a soft timeout left behind ends at the timeout', async (context) => {
+  const timers = sinon.useFakeTimers({ toFake: ['Date', 'setTimeout', 'clearTimeout'] });
+  context.after(() => timers.restore());
+  const work = [];
+  const cache = new TTLCache({
+    defaultTtl: 1_000,
+    staleIfError: '1h',
+    waitUntil: (promise) => work.push(promise),
+  });
+  const errors = [];
+  cache.on('error', ({ error }) => errors.push(error.cause.code));
+  const signals = [];
+  const hangs = ({ signal }) => {
+    signals.push(signal);
+    return new Promise(() => undefined);
+  };
+  await cache.set('a', 1);
+  timers.tick(1_000);
+  const controller = new AbortController();
+  const patience = { softTimeout: 50, timeout: 500, signal: controller.signal };
+  const served = cache.getOrSetEntry('a', hangs, patience);
+  await turn();
+  timers.tick(50);
+  assert.deepEqual(await served, { value: 1, status: 'stale' });
+  controller.abort();
+  timers.tick(449);
+  assert.equal(signals[0].aborted, false, 'who was served has nothing left to abort');
+  timers.tick(1);
+  assert.equal(signals[0].reason.code, 'ERR_CACHE_LOAD_TIMEOUT');
+  await Promise.all(work);
+  assert.deepEqual(errors, ['ERR_CACHE_LOAD_TIMEOUT']);
+  assert.equal(await cache.getOrSet('a', () => 2), 2);
+});
+
+/** A loader that never ends, as one of a request that the platform has cancelled. */
+const hangs = () => new Promise(() => undefined);
+
+/** Begins a load by a call whose timers never ring either, and fakes time for those after it. */
+async function cancelled(context, begin) {
+  const real = globalThis.setTimeout;
+  globalThis.setTimeout = () => undefined;
+  context.after(() => {
+    globalThis.setTimeout = real;
+  });
+  void begin();
+  await turn();
+  globalThis.setTimeout = real;
+}
+
+test('a load that died with its request is joined no longer than its timeout', async (context) => {
+  const timers = sinon.useFakeTimers({ toFake: ['Date', 'setTimeout', 'clearTimeout'] });
+  context.after(() => timers.restore());
+  const cache = new TTLCache();
+  await cancelled(context, () => cache.getOrSet('a', hangs, { timeout: 500 }));
+  timers.tick(499);
+  const joined = cache.getOrSet('a', () => 'not called', { timeout: 300 });
+  const refused = assert.rejects(joined, { code: 'ERR_CACHE_LOAD_TIMEOUT' });
+  await turn();
+  timers.tick(300);
+  await refused;
+  assert.equal(await cache.getOrSet('a', () => 2, { timeout: 500 }), 2);
+  assert.equal(await cache.get('a'), 2);
+});
+
+test('a stale entry whose load died is loaded again after the timeout', async (context) => {
+  const timers = sinon.useFakeTimers({ toFake: ['Date', 'setTimeout', 'clearTimeout'] });
+  context.after(() => timers.restore());
+  const cache = new TTLCache({ defaultTtl: 1_000, staleWhileRevalidate: '1h' });
+  await cache.set('a', 1);
+  timers.tick(1_000);
+  await cancelled(context, () => cache.getOrSet('a', hangs, { timeout: 500 }));
+  timers.tick(500);
+  assert.equal(await cache.getOrSet('a', () => 2, { timeout: 500 }), 1);
+  await turn();
+  assert.equal(await cache.get('a'), 2);
+});
+
+test('what is slower than the timeouts is stored in the end', async (context) => {
+  const timers = sinon.useFakeTimers({ toFake: ['Date', 'setTimeout', 'clearTimeout'] });
+  context.after(() => timers.restore());
+  const cache = new TTLCache();
+  const loads = [];
+  const loader = () => {
+    loads.push(deferred());
+    return loads.at(-1).promise;
+  };
+  // A call every 100 ms, and a load takes 700.
+  const calls = [];
+  for (let time = 0; time < 1_300; time += 100) {
+    loads[(time - 700) / 500]?.resolve(time);
+    await turn();
+    calls.push(cache.getOrSet('a', loader, { timeout: 500 }).catch(({ code }) => code));
+    await turn();
+    timers.tick(100);
+  }
+  assert.equal(loads.length, 2);
+  assert.equal(await cache.get('a'), 1_200);
+  const late = 'ERR_CACHE_LOAD_TIMEOUT';
+  const made = [late, late, late, 700, 700, late, late, late, ...Array(5).fill(1_200)];
+  assert.deepEqual(await Promise.all(calls), made);
+});

@@ -1,0 +1,27 @@
+/** The options that the package declares are those that have stories. */
+import assert from 'node:assert/strict';
+import test from 'node:test';
+
+import { packageFile } from '../../lib/package.mjs';
+import { AROUND } from '../../options/around.mjs';
+import { CLUSTER } from '../../options/cluster.mjs';
+import { declaredOptions } from '../../options/declared.mjs';
+import { ENGINES } from '../../options/engines.mjs';
+import { HTTP } from '../../options/http-table.mjs';
+import { LOCAL } from '../../options/local.mjs';
+import { LRU } from '../../options/lru-table.mjs';
+
+const TABLES = { ...LOCAL, ...LRU, ...HTTP, ...AROUND, ...CLUSTER, ...ENGINES };
+
+/** Options of errors, which programs do not make. */
+const isError = (name) => /^Cache\w*Error$/.test(name);
+const named = (pairs) =>
+  pairs.flatMap(([name, options]) => options.map((option) => `${name}: ${option}`)).sort();
+
+for (const [entry, table] of Object.entries(TABLES)) {
+  test(`each option of tidecache/${entry} has a story, and each story its option`, () => {
+    const declared = [...declaredOptions(packageFile(`${entry}.d.cts`))];
+    const told = Object.entries(table).map(([name, stories]) => [name, Object.keys(stories)]);
+    assert.deepEqual(named(told), named(declared.filter(([name]) => !isError(name))));
+  });
+}

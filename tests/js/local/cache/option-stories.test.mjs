@@ -1,0 +1,10 @@
+/** Each option of what works within one process makes a difference. */
+import '../../lib/untracked.mjs';
+import { AROUND } from '../../options/around.mjs';
+import { HTTP } from '../../options/http-table.mjs';
+import { testLocalStories } from '../../options/local.mjs';
+import { LRU } from '../../options/lru-table.mjs';
+import { testStories } from '../../options/table.mjs';
+
+testLocalStories();
+for (const table of Object.values({ ...LRU, ...HTTP, ...AROUND })) testStories(table);

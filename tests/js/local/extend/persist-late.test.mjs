@@ -1,0 +1,105 @@
+/** Stores that answer late, or never: what is set meanwhile is written, and what they have stays. */
+import assert from 'node:assert/strict';
+import test from 'node:test';
+
+import { load as loadPackage } from '../../lib/package.mjs';
+import { deferred, turn } from '../../lib/tools.mjs';
+
+const { TTLCache } = await loadPackage();
+const { dump, persistIn } = await loadPackage('tidecache/persist');
+
+const LIMIT = 100;
+
+/** Returns a snapshot with one entry, of this version or the next. */
+async function snapshotOf(version) {
+  const cache = new TTLCache();
+  await cache.set('theirs', 1);
+  const snapshot = await dump(cache);
+  new DataView(snapshot.buffer).setUint32(8, version, true);
+  return snapshot;
+}
+
+/** Returns a cache that has given up its store, the store's answer, and what was written. */
+async function late(t) {
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  const [asked, answered] = [deferred(), deferred()];
+  const writes = [];
+  const read = () => {
+    asked.resolve();
+    return answered.promise;
+  };
+  const store = { read, write: async (bytes) => void writes.push(bytes) };
+  const cache = new TTLCache({ persist: persistIn(store, { delay: 1, loadTimeout: LIMIT }) });
+  const errors = [];
+  cache.on('error', ({ error }) => errors.push(error.message));
+  const started = cache.start();
+  await asked.promise;
+  await turn();
+  t.mock.timers.tick(LIMIT);
+  await started;
+  assert.match(errors.join(), /the store has not answered for 100 ms$/);
+  return { cache, errors, writes, answer: answered.resolve };
+}
+
+for (const [change, version, count] of [
+  ['set', 1, 1],
+  ['delete', 1, 1],
+  ['get', 1, 0],
+  ['set', 2, 0],
+]) {
+  test(`a ${change} before a late store has version ${version} is ${count} writes`, async (t) => {
+    const { cache, errors, writes, answer } = await late(t);
+    await cache[change]('theirs', 2);
+    t.mock.timers.tick(LIMIT - 1);
+    await turn();
+    assert.deepEqual([writes.length, errors.length], [0, 1]);
+    answer(await snapshotOf(version));
+    await turn();
+    await cache.close();
+    assert.deepEqual([writes.length, errors.length], [count, version]);
+  });
+
+  test(`so is a ${change} before a close, at version ${version}`, async (t) => {
+    const { cache, writes, answer } = await late(t);
+    await cache[change]('theirs', 2);
+    const closed = cache.close();
+    await turn();
+    assert.equal(writes.length, 0);
+    answer(await snapshotOf(version));
+    await closed;
+    assert.equal(writes.length, count);
+  });
+}
+
+for (const isClosed of [false, true]) {
+  test(`a store that never answers is written in the end (closed: ${isClosed})`, async (t) => {
+    const { cache, writes } = await late(t);
+    await cache.set('mine', 2);
+    const closed = isClosed && cache.close();
+    t.mock.timers.tick(LIMIT - 1);
+    await turn();
+    assert.equal(writes.length, 0);
+    t.mock.timers.tick(1);
+    await turn();
+    assert.equal(writes.length, 1);
+    await closed;
+    const again = new TTLCache({
+      persist: persistIn({ read: async () => writes[0], write: async () => undefined }),
+    });
+    assert.equal(await again.get('mine'), 2);
+  });
+}
+
+test('a store whose error is its own cause is written', async () => {
+  const error = new Error('no read');
+  error.cause = error;
+  const writes = [];
+  const read = () => Promise.reject(error);
+  const store = { read, write: async (bytes) => void writes.push(bytes) };
+  const cache = new TTLCache({ persist: persistIn(store) });
+  const causes = [];
+  cache.on('error', (event) => causes.push(event.error.cause));
+  await cache.set('mine', 1);
+  await cache.close();
+  assert.deepEqual([causes.length, causes[0] === error, writes.length], [1, true, 1]);
+});

@@ -1,0 +1,137 @@
+/**
+ * Our `LRUCache` and lru-cache's own side by side: each operation is done to both, and all that can
+ * be seen of them is compared after it.
+ */
+import assert from 'node:assert/strict';
+
+import { LRUCache as Original } from 'lru-cache';
+import sinon from 'sinon';
+
+import { load } from '../../lib/package.mjs';
+
+const { LRUCache } = await load('tidecache/lru');
+
+/** What `ttlAutopurge` and `staleFetchTimeout` wait by, and all time there is. */
+export const timers = sinon.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+
+/** Keys of every kind, some of which a careless index would take for one another. */
+export const KEYS = [
+  ...['', 'a', 'b', '1', '__proto__', 'constructor', '\ud800', 'null'],
+  ...[0, 1, 1.5, NaN, -1, 2n, 1n, true, false, null, undefined],
+  ...[Symbol('a'), Symbol.iterator, {}, [], () => 1, new Map(), Object.freeze({ a: 1 })],
+];
+
+/** Where the options of a method are among the arguments after the first. */
+const OPTIONS_AT = { set: 1, get: 0, has: 0, peek: 0, find: 0, memo: 0 };
+
+/** Returns what a call of `cache` has written into `status`, in a form that can be compared. */
+export function statusOf(cache, status = {}) {
+  const { ttl, start, now, remainingTTL, ...rest } = status;
+  const times = start ? { ttl, start, now, remainingTTL } : {};
+  return { ...rest, ...times, cache: rest.cache === cache, fetchError: String(rest.fetchError) };
+}
+
+/** Returns what a method such as `forEach` gives to its callback. */
+function visitsOf(cache, name) {
+  const visits = [];
+  cache[name](function (value, key, self) {
+    return visits.push([value, key, self === cache, this === cache]);
+  });
+  return visits;
+}
+
+/** Returns what lru-cache's iterators and their names in lru-cache see, in order. */
+function seenOf(cache) {
+  return {
+    size: cache.size,
+    calculatedSize: cache.calculatedSize,
+    entries: [...cache.entries()],
+    rentries: [...cache.rentries()],
+    keys: [...cache.keys()],
+    rkeys: [...cache.rkeys()],
+    values: [...cache.values()],
+    rvalues: [...cache.rvalues()],
+    itself: [...cache],
+    forEach: visitsOf(cache, 'forEach'),
+    rforEach: visitsOf(cache, 'rforEach'),
+    dump: cache.dump().map(withTimes),
+  };
+}
+
+/** What has no TTL began at no time: theirs has a number for it, or none. */
+function withTimes([key, { ttl, start, ...rest }]) {
+  return [key, ttl ? { ...rest, ttl, start } : rest];
+}
+
+/** A pair of caches on one clock, which reads `start` in the beginning. */
+export class Twins {
+  constructor({ start = 1_000, ...options }) {
+    timers.reset();
+    // For `dump`; neither asks it for anything else.
+    Date.now = () => 500_000 + start + timers.now;
+    this.told = [[], []];
+    const perf = { now: () => start + timers.now };
+    [this.ours, this.theirs] = [LRUCache, Original].map((Class, at) => {
+      const note = (name) =>
+        function (...told) {
+          log.push([name, ...told, this === cache]);
+        };
+      const log = this.told[at];
+      const { isTold = true, isCopy = false, ...rest } = options;
+      let cache = new Class({
+        ttlResolution: 0,
+        perf,
+        ...rest,
+        ...(isTold && {
+          dispose: note('dispose'),
+          disposeAfter: note('after'),
+          onInsert: note('insert'),
+        }),
+      });
+      if (isCopy) cache = new Class(cache);
+      return cache;
+    });
+  }
+
+  /** Lets time pass. */
+  advance(ms) {
+    timers.tick(ms);
+  }
+
+  /** Does one thing to both and compares what came of it. */
+  apply(name, ...words) {
+    // Before 11.6.6 theirs tells nothing of a TTL that began at 0.
+    const { keyMap, starts, ttls } = Original.unsafeExposeInternals(this.theirs);
+    const at = keyMap.get(words[0]);
+    if (name === 'info' && ttls?.[at] && starts[at] === 0) return;
+    const came = [this.ours, this.theirs].map((cache) => {
+      // Theirs writes into the options.
+      const [first, ...rest] = words;
+      const own = rest.map((word, at) => (at === OPTIONS_AT[name] ? { ...word } : word));
+      const options = own[OPTIONS_AT[name]];
+      if (options?.status) options.status = {};
+      try {
+        const answer = cache[name](...(words.length === 0 ? [] : [first, ...own]));
+        const status = statusOf(cache, options?.status);
+        return { answer: answer === cache ? 'itself' : answer, status };
+      } catch (error) {
+        return { error: error.constructor };
+      }
+    });
+    assert.deepEqual(came[0], came[1], name);
+  }
+
+  /** Compares everything that shows. */
+  compare() {
+    const [ours, theirs] = [this.ours, this.theirs].map(seenOf);
+    assert.deepEqual(ours, theirs);
+    // Within one operation: ours tells of values when it is done, theirs before.
+    const sorted = this.told.map((told) => [
+      ...told.filter(([name]) => name === 'dispose'),
+      ...told.filter(([name]) => name === 'after'),
+      ...told.filter(([name]) => name === 'insert'),
+    ]);
+    assert.deepEqual(sorted[0], sorted[1]);
+    this.told.forEach((told) => void (told.length = 0));
+  }
+}

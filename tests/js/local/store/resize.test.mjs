@@ -1,0 +1,113 @@
+/** A cache that is resized while it is used, and what Node shows of one. */
+import assert from 'node:assert/strict';
+import test from 'node:test';
+import { inspect } from 'node:util';
+
+import { load } from '../../lib/package.mjs';
+import { amount, forSeeds } from '../../lib/random.mjs';
+
+const { EvictionPolicy, TTLCache } = await load();
+const { bytes } = await load('tidecache/bytes');
+
+const keysOf = (cache) => [...cache.sync.keys()].sort().join('');
+
+test('what is too many leaves at once, in the order of the policy', async () => {
+  const removed = [];
+  const cache = new TTLCache({
+    maxSize: 5,
+    onEvicted: (key, _, reason) => removed.push(key + reason),
+  });
+  for (const key of 'abcde') await cache.set(key, key);
+  await cache.get('a');
+  cache.maxSize = 2;
+  assert.equal(keysOf(cache), 'ae');
+  assert.deepEqual(removed, ['bevicted', 'cevicted', 'devicted']);
+  await cache.set('f', 'f');
+  assert.equal(keysOf(cache), 'af');
+  cache.maxSize = 4;
+  for (const key of 'gh') await cache.set(key, key);
+  assert.equal(cache.size, 4);
+  cache.maxSize = Infinity;
+  for (let at = 0; at < 100; at++) await cache.set(`${at}`, at);
+  assert.deepEqual([cache.size, cache.maxSize], [104, Infinity]);
+});
+
+test('a size before the first use counts, and a wrong one changes nothing', async () => {
+  const cache = new TTLCache({ maxSize: 5 });
+  cache.maxSize = 1;
+  for (const wrong of [0, -1, 1.5, '2', null]) {
+    assert.throws(() => (cache.maxSize = wrong), { code: 'ERR_CACHE_INVALID_ARGUMENT' });
+  }
+  await cache.setMany({ a: 1, b: 1 });
+  assert.equal(cache.size, 1);
+});
+
+test('under every policy a cache holds what it may, and its newest entry', () =>
+  forSeeds(amount(5, 20), async (chance) => {
+    for (const evictionPolicy of Object.values(EvictionPolicy)) {
+      for (const options of [{}, { storage: bytes() }]) {
+        const cache = new TTLCache({ maxSize: 8, evictionPolicy, ...options });
+        for (let step = 0; step < 300; step++) {
+          const key = `k${chance.below(60)}`;
+          if (chance.below(10) === 0) cache.maxSize = chance.below(40) + 1;
+          if (chance.below(2) === 0) await cache.get(key);
+          else await cache.set(key, key);
+          assert.ok(cache.size <= cache.maxSize, `${cache.size} of ${cache.maxSize}`);
+        }
+        for (const [key, value] of cache.sync.entries()) assert.equal(key, value);
+        await cache.close();
+      }
+    }
+  }));
+
+test('Node shows what a cache holds', async () => {
+  const cache = new TTLCache();
+  assert.equal(inspect(cache), 'TTLCache(0) Map(0) {}');
+  await cache.set('ada', { name: 'Ada' });
+  assert.equal(inspect(cache), "TTLCache(1) Map(1) { 'ada' => { name: 'Ada' } }");
+  assert.equal(cache.getStats().hits, 0);
+  for (let at = 0; at < 5_000; at++) await cache.set(`${at}`, at);
+  assert.ok(inspect(cache).length < 10_000);
+  await cache.close();
+  assert.equal(inspect(cache), 'TTLCache(0) Map(0) {}');
+});
+
+test('what inspect meets in a value, a proxy or a stub does no harm', async () => {
+  const cache = new TTLCache();
+  await cache.set('a', { cache });
+  await cache.set('b', { cache });
+  assert.ok(inspect(cache, { depth: null }).length < 200);
+  assert.equal(inspect([[[[cache]]]]), '[ [ [ [Array] ] ] ]');
+  assert.match(inspect(new Proxy(cache, {})), /TTLCache/);
+  assert.match(inspect(Object.create(cache)), /TTLCache/);
+});
+
+test('a namespace knows the size that the cache has by now', async () => {
+  const cache = new TTLCache({ maxSize: 3 });
+  const part = cache.namespace('part');
+  const sets = (count) =>
+    part.transaction(async (tx) => {
+      for (let at = 0; at < count; at++) await tx.set(`${at}`, at);
+    });
+  cache.maxSize = 10;
+  await sets(8);
+  assert.equal(part.size, 8);
+  cache.maxSize = 3;
+  await assert.rejects(sets(8), { code: 'ERR_CACHE_INVALID_ARGUMENT' });
+});
+
+test('a logger that throws fails nothing', async () => {
+  const fail = () => {
+    throw new Error('on purpose');
+  };
+  const cache = new TTLCache({ maxSize: 1, onEvicted: fail, logger: { error: fail } });
+  await cache.set('a', 1);
+  assert.equal(await cache.set('b', 1), true);
+});
+
+test('what is dead on arrival takes no place', async () => {
+  const cache = new TTLCache({ maxSize: 1 });
+  await cache.set('a', 1);
+  assert.equal(await cache.set('b', 1, new Date(0)), false);
+  assert.equal(await cache.get('a'), 1);
+});

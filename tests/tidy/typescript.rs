@@ -1,0 +1,118 @@
+//! The imports of `src/ts`: no files import one another in a circle. Imports of types count too.
+
+use std::collections::{HashMap, HashSet};
+
+use super::source::Source;
+
+/// Returns the files that a file imports, as paths below `src/`, with their lines.
+pub(crate) fn imports(source: &Source) -> Vec<(usize, String)> {
+    let path = source.path.strip_prefix("src/").unwrap_or(&source.path);
+    let folder = path.rsplit_once('/').map_or("", |(folder, _)| folder);
+    let mut found = Vec::new();
+    for (number, (line, code)) in (1..).zip(source.lines.iter().zip(&source.code)) {
+        let is_import = code.trim_start().starts_with("import ") || code.contains(" from ");
+        let quoted = line.split('\'').nth(1).filter(|name| is_import && name.starts_with('.'));
+        if let Some(file) = quoted.and_then(|name| resolve(folder, name)) {
+            found.push((number, file));
+        }
+    }
+    found
+}
+
+/// Returns the path below `src/` of what `folder` calls `name`; `None` if it lies outside.
+fn resolve(folder: &str, name: &str) -> Option<String> {
+    let mut parts: Vec<&str> = folder.split('/').filter(|part| !part.is_empty()).collect();
+    for part in name.split('/') {
+        match part {
+            "." => {}
+            ".." => drop(parts.pop()?),
+            _ => parts.push(part),
+        }
+    }
+    Some(parts.join("/").replace(".js", ".ts"))
+}
+
+/// Returns each circle of files that import one another, once.
+pub(crate) fn circles(sources: &[Source]) -> Vec<String> {
+    let files: HashMap<&str, Vec<String>> = sources
+        .iter()
+        .filter_map(|source| Some((source.path.strip_prefix("src/")?, source)))
+        .map(|(path, source)| (path, imports(source).into_iter().map(|(_, file)| file).collect()))
+        .collect();
+    let mut names: Vec<&str> = files.keys().copied().collect();
+    names.sort_unstable();
+    let mut done = HashSet::new();
+    let mut found = Vec::new();
+    for name in names {
+        follow(&files, name, &mut Vec::new(), &mut done, &mut found);
+    }
+    found
+}
+
+/// Follows the imports of `file`, which `way` has led to.
+fn follow<'a>(
+    files: &'a HashMap<&str, Vec<String>>,
+    file: &'a str,
+    way: &mut Vec<&'a str>,
+    done: &mut HashSet<&'a str>,
+    found: &mut Vec<String>,
+) {
+    if let Some(start) = way.iter().position(|one| *one == file) {
+        found.push(format!("src/{}: imported in a circle", way[start..].join(" -> ")));
+    } else if done.insert(file) {
+        way.push(file);
+        for other in files.get(file).into_iter().flatten() {
+            follow(files, other, way, done, found);
+        }
+        way.pop();
+    }
+}
+
+/// A comment that sends its reader to a file names one that is there.
+pub(crate) fn named_files(source: &Source) -> Vec<String> {
+    let mut complaints = Vec::new();
+    for (number, line) in (1..).zip(&source.lines).take(source.tests_from) {
+        for name in line.split('`').skip(1).step_by(2).filter(|name| names_a_file(name)) {
+            if !std::path::Path::new(name).exists() {
+                complaints.push(format!("{number}: there is no `{name}`"));
+            }
+        }
+    }
+    complaints
+}
+
+/// Whether a text in backticks is the path of a file of the project, without placeholders.
+fn names_a_file(name: &str) -> bool {
+    let is_plain = |char: char| char.is_alphanumeric() || "/._-".contains(char);
+    let is_placeholder = |part: &str| part.len() > 1 && part.chars().all(char::is_uppercase);
+    ["src/", "tests/", "xtask/", "docs/"].iter().any(|root| name.starts_with(root))
+        && name.chars().all(is_plain)
+        && !name.split('/').any(is_placeholder)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn source(path: &str, text: &str) -> Source {
+        Source::new(path, text).expect("a known language")
+    }
+
+    #[test]
+    fn a_circle_is_caught_once() {
+        let file = |name: &str, other: &str| {
+            let text = format!("import type {{ A }} from './{other}.js';");
+            source(&format!("src/ts/base/{name}.ts"), &text)
+        };
+        let all = [file("a", "b"), file("b", "c"), file("c", "b")];
+        assert_eq!(circles(&all), ["src/ts/base/b.ts -> ts/base/c.ts: imported in a circle"]);
+        assert!(circles(&all[..2]).is_empty());
+    }
+
+    #[test]
+    fn a_file_that_is_not_there_is_caught_in_comments() {
+        let named = |text| named_files(&source("src/a.rs", text)).len();
+        assert_eq!(named("// see `src/ts/nowhere.ts`"), 1);
+        assert_eq!(named("// see `src/lib.rs` and `src/ts/*.ts`, not `nowhere.rs`"), 0);
+    }
+}
