@@ -127,7 +127,7 @@ for (const evictionPolicy of ['lru', 'sieve', 'adaptive']) {
 }
 
 test('removals that are remembered for other tabs are seldom looked through', async () => {
-  const { isRemoved, noteRemoval } = await loadSource('extend/persist/removals.ts');
+  const { isRemoved, noteRemoval } = await loadSource('local/extend/persist/removals.ts');
   let walks = 0;
   class Walked extends Map {
     [Symbol.iterator]() {
