@@ -6,8 +6,7 @@
  * build has prerendered is in files, which answer where the cache has nothing.
  */
 
-import { buffers, isBuffer } from '../base/buffers.js';
-import { isA } from '../base/realm.js';
+import { buffers, isA, isBuffer } from '../base/platform.js';
 import type { CacheLike } from './cache-like.js';
 import { builtPages, outside, type BuiltPages } from './next-server.js';
 

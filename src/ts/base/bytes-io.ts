@@ -1,9 +1,9 @@
 /** Writing and reading of binary data. Reads check every length. */
 
-import { isA } from './realm.js';
+import { isA } from './platform.js';
 
-const encoder = new TextEncoder();
-const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+const encoder = /* @__PURE__ */ new TextEncoder();
+const decoder = /* @__PURE__ */ new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 const LONE_SURROGATE = /\p{Surrogate}/u;
 /** Added to the length of a text that is written as UTF-16 instead of UTF-8. */
 const WIDE = 2 ** 31;
@@ -152,4 +152,16 @@ export class Reader {
     this.#at += count;
     return at;
   }
+}
+
+/**
+ * Returns the UTF-8 of a text in Base64 with the characters of URLs, without padding. It uses
+ * `btoa`, because Node 20 has no `Uint8Array.toBase64`.
+ */
+export function base64url(text: string): string {
+  // ASCII is its own UTF-8.
+  const letters = /^[ -~]*$/.test(text)
+    ? text
+    : Array.from(encoder.encode(text), (byte) => String.fromCharCode(byte)).join('');
+  return btoa(letters).replace(/\+/g, '-').replace(/\//g, '_').replace(/=+$/, '');
 }

@@ -1,6 +1,6 @@
 /** The copies of `clone: true`: `structuredClone`, corrected where it loses something. */
 
-import { buffers, isBuffer } from './buffers.js';
+import { buffers, isBuffer } from './platform.js';
 import { warnOnce } from './warning.js';
 
 /** An object or array, with the name of its class. */

@@ -34,10 +34,13 @@ export function named(of: { readonly prototype: object }, name: string): void {
   });
 }
 
-/** Sets the name of an error class and the symbol by which `instanceof` recognises its errors. */
-export function branded(of: { readonly prototype: CacheError }, name: string): void {
-  Object.defineProperty(of, 'name', { value: name });
+/**
+ * Sets the `name` of a class's errors and the symbol by which `instanceof` recognises them, and
+ * returns `name`. Static fields call it, because bundlers keep an unused class with a static block.
+ */
+export function branded(of: { readonly prototype: CacheError }, name: string): string {
   Object.assign(of.prototype, { name, [brandOf(name)]: true });
+  return name;
 }
 
 const brandOf = (name: string): symbol => Symbol.for(`tidecache.${name}`);
@@ -78,23 +81,20 @@ export class CacheError extends Error {
       : super[Symbol.hasInstance](error);
   }
 
-  static {
-    branded(this, 'CacheError');
-  }
+  /** @internal */
+  static override readonly name = /* @__PURE__ */ branded(this, 'CacheError');
 }
 
 /** The key is not a string (`ERR_CACHE_INVALID_KEY`) or not held (`ERR_CACHE_KEY_NOT_FOUND`). */
 export class CacheKeyError extends CacheError {
-  static {
-    branded(this, 'CacheKeyError');
-  }
+  /** @internal */
+  static override readonly name = /* @__PURE__ */ branded(this, 'CacheKeyError');
 }
 
 /** A key that a transaction has read was changed; nothing was applied (`ERR_CACHE_CONFLICT`). */
 export class CacheConflictError extends CacheError {
-  static {
-    branded(this, 'CacheConflictError');
-  }
+  /** @internal */
+  static override readonly name = /* @__PURE__ */ branded(this, 'CacheConflictError');
 }
 
 /**
@@ -102,9 +102,60 @@ export class CacheConflictError extends CacheError {
  * on as they are.
  */
 export class CacheLoadError extends CacheError {
-  static {
-    branded(this, 'CacheLoadError');
-  }
+  /** @internal */
+  static override readonly name = /* @__PURE__ */ branded(this, 'CacheLoadError');
+}
+
+/**
+ * A value that cannot be encoded, bytes that cannot be decoded (`ERR_CACHE_SERIALIZATION`), or a
+ * snapshot that is damaged or of another format (`ERR_CACHE_SNAPSHOT`).
+ */
+export class CacheSerializationError extends CacheError {
+  /** @internal */
+  static override readonly name = /* @__PURE__ */ branded(this, 'CacheSerializationError');
+}
+
+/** Why the answer of a node did not count. */
+export interface NodeCause {
+  /** The id of the node. */
+  readonly node: string;
+  /**
+   * `timeout`: no answer in time; `pending`: no answer yet when the operation failed; `refused`: it
+   * refused the command; `busy`: it is overloaded; `auth`: it does not accept the token; `clock`:
+   * its clock is too far off; `epoch`: it is in another epoch; `open`: there is no connection to
+   * it.
+   */
+  readonly state: 'timeout' | 'pending' | 'refused' | 'busy' | 'auth' | 'clock' | 'epoch' | 'open';
+  /** Milliseconds from the request until this was known. */
+  readonly ms: number;
+  /** The node's own explanation, if it has refused this client; or why TLS has failed. */
+  readonly reason?: string;
+}
+
+/** Of `tidecache/cluster`: a node or an engine cannot be reached or refuses an operation. */
+export class CacheConnectionError extends CacheError {
+  /** The id of the node, if it is about one. */
+  declare readonly node?: string;
+
+  /** @internal */
+  static override readonly name = /* @__PURE__ */ branded(this, 'CacheConnectionError');
+}
+
+/** Of `tidecache/cluster`: too few nodes answered. */
+export class CacheQuorumError extends CacheConnectionError {
+  /** The operation that failed. */
+  declare readonly operation: 'read' | 'write';
+  /** How many answers were needed. */
+  declare readonly required: number;
+  /** How many answers there were. */
+  declare readonly received: number;
+  /** Whether the operation may still have taken effect, or may yet: true for writes. */
+  declare readonly indeterminate: boolean;
+  /** Why the answer of each node did not count. */
+  declare readonly causes: readonly NodeCause[];
+
+  /** @internal */
+  static override readonly name = /* @__PURE__ */ branded(this, 'CacheQuorumError');
 }
 
 /** Returns the `TypeError` for an argument of the wrong type. */

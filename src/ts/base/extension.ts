@@ -1,8 +1,9 @@
 /**
  * The interface between a cache and its extensions (`tidecache/persist`, `tidecache/channel`). An
- * extension is in another file of the package and imports nothing of the cache at run time, so the
- * build keeps the names in this file the same everywhere.
+ * extension is another entry of the package and imports nothing of the cache at run time.
  */
+
+import { wrongType } from './errors.js';
 
 /** The names of a key's namespaces and the key; or a prefix of keys, whose last part is `''`. */
 export type Path = readonly string[];
@@ -121,3 +122,56 @@ export interface Attachable {
 
 /** Name of the method by which other files of the package get the host of a cache. */
 export const HOST = Symbol.for('tidecache.host');
+
+/** Returns a value that can be attached to one cache only. */
+export function once(make: () => Extension): Attachable {
+  let isTaken = false;
+  return {
+    attach(): Extension {
+      if (isTaken) {
+        throw wrongType('this persist or channel belongs to a cache already; make another one');
+      }
+      isTaken = true;
+      return make();
+    },
+  };
+}
+
+/** Begins the text of a path; the length and name of each namespace, a dot and the key follow. */
+const MARK = '\0';
+
+/**
+ * Returns a text that is unique to a path. That of a key outside of namespaces is the key itself,
+ * unless it begins with {@link MARK}.
+ */
+export function textOf(path: Path): string {
+  const key = path.at(-1)!;
+  if (path.length === 1 && !key.startsWith(MARK)) {
+    return key;
+  }
+  const names = path.slice(0, -1).map((name) => `${name.length}:${name}`);
+  return `${MARK}${names.join('')}.${key}`;
+}
+
+/**
+ * Returns the path that a text stands for.
+ * @throws {RangeError} The text stands for no path.
+ */
+export function pathOf(text: string): Path {
+  if (!text.startsWith(MARK)) {
+    return [text];
+  }
+  const path: string[] = [];
+  let at = 1;
+  while (text[at] !== '.') {
+    const [head, length] = /^(\d+):/.exec(text.slice(at, at + 20)) ?? [];
+    if (head === undefined || at + head.length + Number(length) >= text.length) {
+      throw new RangeError('a key has no valid path');
+    }
+    const start = at + head.length;
+    at = start + Number(length);
+    path.push(text.slice(start, at));
+  }
+  path.push(text.slice(at + 1));
+  return path;
+}

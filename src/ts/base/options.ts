@@ -1,7 +1,7 @@
 /** Checks the options of a cache once and converts them for the store. */
 
 import { MonotonicClock } from './clock.js';
-import { milliseconds, readWindow } from './duration.js';
+import { milliseconds, readWindow } from './inputs.js';
 import { describe, wrongNumber, wrongType } from './errors.js';
 import type { Attachable, Extension } from './extension.js';
 import type { Storage } from './storage.js';

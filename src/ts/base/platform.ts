@@ -1,7 +1,10 @@
 /**
- * Access to modules of Node without `import()`, `require` and `import.meta`, which bundles, service
- * workers or CommonJS lack or handle differently.
+ * What differs between runtimes: Node's modules and `Buffer`, type checks across realms, weak
+ * references and WebSockets. Modules are loaded without `import()`, `require` and `import.meta`,
+ * which bundles, service workers or CommonJS lack or handle differently.
  */
+
+import { kindOf, wrongType } from './errors.js';
 
 /** The part of Node's `module` that is used here. */
 interface ModuleBuiltin {
@@ -42,4 +45,122 @@ export function optionalPackage(name: string): unknown {
     }
   }
   return undefined;
+}
+
+/** The types that can be checked. */
+interface Kinds {
+  ArrayBuffer: ArrayBuffer;
+  Date: Date;
+  Map: Map<unknown, unknown>;
+  RegExp: RegExp;
+  Request: Request;
+  Response: Response;
+  Set: Set<unknown>;
+  URL: URL;
+  Uint8Array: Uint8Array;
+  'WebAssembly.Module': WebAssembly.Module;
+}
+
+/**
+ * Whether `value` has this type, in any realm: another frame, a `vm`, or Node under Jest. There
+ * `instanceof` fails, as it does for a `Date` under fake timers.
+ */
+export function isA<K extends keyof Kinds>(value: unknown, kind: K): value is Kinds[K] {
+  return Object.prototype.toString.call(value) === `[object ${kind}]`;
+}
+
+/** Whether a value is an error, or has a message like one. */
+export function isError(cause: unknown): cause is Error {
+  return typeof (Object(cause) as { message?: unknown }).message === 'string';
+}
+
+/** A reference that may be weak. */
+export interface Weak<T> {
+  deref(): T | undefined;
+}
+
+/** Returns a weak reference to `target`, or a strong one where there is no `WeakRef`. */
+export function weakly<T extends object>(target: T): Weak<T> {
+  return typeof WeakRef === 'undefined' ? { deref: () => target } : new WeakRef(target);
+}
+
+/** A set that keeps none of its members in memory, in engines that have weak references. */
+export class WeakMembers<T extends object> {
+  readonly #references = new WeakMap<T, Weak<T>>();
+  readonly #members = new Set<Weak<T>>();
+  /** At which size the references to members that were collected are removed. */
+  #sizeMax = 64;
+
+  add(member: T): void {
+    const reference = weakly(member);
+    this.#references.set(member, reference);
+    this.#members.add(reference);
+    if (this.#members.size > this.#sizeMax) {
+      for (const one of this.#members) {
+        if (one.deref() === undefined) {
+          this.#members.delete(one);
+        }
+      }
+      this.#sizeMax = Math.max(64, 2 * this.#members.size);
+    }
+  }
+
+  /** Removes a member; returns whether it was one. */
+  delete(member: T): boolean {
+    return this.#members.delete(this.#references.get(member)!);
+  }
+
+  *[Symbol.iterator](): Generator<T> {
+    for (const one of this.#members) {
+      const member = one.deref();
+      if (member !== undefined) {
+        yield member;
+      }
+    }
+  }
+}
+
+/** The constructor of a WebSocket, as in browsers or in the package `ws`. */
+export type WebSocketConstructor = new (url: string, protocols?: string | string[]) => object;
+
+/**
+ * Returns `given`, else the platform's constructor, else that of the package `ws`. Returns
+ * `undefined` if there is none, as in Node 20 without `ws`, and in Cloudflare's workers, where a
+ * socket closes with the request that opened it.
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: `given` is not a function.
+ */
+export function findWebSocket(given?: WebSocketConstructor): WebSocketConstructor | undefined {
+  if (given !== undefined && typeof given !== 'function') {
+    throw wrongType(`WebSocket is ${kindOf(given)}; give the constructor, such as that of 'ws'`);
+  }
+  return given ?? platformSocket() ?? packageSocket();
+}
+
+function platformSocket(): WebSocketConstructor | undefined {
+  const { navigator, WebSocket } = globalThis as {
+    navigator?: { readonly userAgent?: string };
+    WebSocket?: WebSocketConstructor;
+  };
+  return navigator?.userAgent === 'Cloudflare-Workers' ? undefined : WebSocket;
+}
+
+function packageSocket(): WebSocketConstructor | undefined {
+  const found = optionalPackage('ws') as { WebSocket?: WebSocketConstructor } | undefined;
+  return found?.WebSocket;
+}
+
+interface BufferClass {
+  /** Returns a `Buffer` over the same memory. */
+  from(buffer: ArrayBufferLike, offset?: number, length?: number): Uint8Array;
+  isBuffer(value: unknown): boolean;
+}
+
+/** Returns Node's class `Buffer`, `undefined` in runtimes without it. */
+export function buffers(): BufferClass | undefined {
+  return (globalThis as { Buffer?: BufferClass }).Buffer;
+}
+
+/** Whether a value is a `Buffer`. */
+export function isBuffer(value: unknown): boolean {
+  return buffers()?.isBuffer(value) === true;
 }

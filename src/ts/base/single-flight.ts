@@ -2,7 +2,7 @@
  * Single-flight: many callers, one run of each key.
  *
  * Each caller may leave, by a signal or after a time. When the last one has left, the run's signal
- * aborts.
+ * aborts. {@link KeyedQueue} is the opposite: a run for each caller, one after the other.
  */
 
 import { setTimer } from './clock.js';
@@ -98,4 +98,30 @@ export function endFlight<K, F>(
 export function lateLoad(key: string, ms: number): CacheLoadError {
   const message = `the loader of ${describe(key)} took longer than ${ms} ms`;
   return new CacheLoadError('ERR_CACHE_LOAD_TIMEOUT', message, { key });
+}
+
+/** Runs asynchronous work for each key in the order of the calls, one after the other. */
+export class KeyedQueue {
+  #last: Map<string, Promise<unknown>> | undefined;
+
+  /** Runs `work` after all earlier work for `key` has settled. Settles as `work` does. */
+  run<T>(key: string, work: () => Promise<T>): Promise<T> {
+    const last = (this.#last ??= new Map<string, Promise<unknown>>());
+    const before = last.get(key);
+    const result = before === undefined ? work() : before.then(work);
+    const settled = result.then(ignore, ignore).then(() => {
+      endFlight(last, key, settled);
+    });
+    last.set(key, settled);
+    return result;
+  }
+
+  /** Resolves when all earlier work for `key` has settled, and before later work starts. */
+  turn(key: string): Promise<void> {
+    return this.run(key, async () => undefined);
+  }
+}
+
+function ignore(): void {
+  // The caller of `run` handles the error.
 }

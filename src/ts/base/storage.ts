@@ -1,11 +1,4 @@
-/**
- * The interface between a cache and a storage for its keys and values.
- *
- * A storage is another entry of the package with code of its own, so the build keeps the names in
- * this file the same everywhere.
- */
-
-import type { KeyIndex } from './key-index.js';
+/** The interfaces of the index from keys to slots, and of a storage for keys and values. */
 
 /** Where a cache keeps keys and values: the result of `bytes()` of `tidecache/bytes`. Opaque. */
 export interface Storage {
@@ -42,4 +35,23 @@ export interface PairStore extends KeyIndex {
   bytes(): number;
   /** Frees its memory. */
   free(): void;
+}
+
+/** An index of keys. */
+export interface KeyIndex {
+  /** Returns the slot of `key`, `undefined` if it is not held. */
+  find(key: string): number | undefined;
+  /**
+   * Adds `key`, which must not be in the index. `pairs[2 * slot]` is already the key. A caller that
+   * has its `hash` passes it to save work.
+   */
+  put(key: string, slot: number, hash?: number): void;
+  /** Returns the hash of `key`, if the index uses one. */
+  hash?(key: string): number;
+  /** Returns the hash by which a policy recognises `key`, also after its entry has left. */
+  policyHash?(key: string): number;
+  /** Removes `key`. `pairs[2 * slot]` still is the key; `hash` is that of the slot's record. */
+  delete(key: string, slot: number, hash?: number): void;
+  /** Removes all keys. */
+  clear(): void;
 }

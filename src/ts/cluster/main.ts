@@ -1,14 +1,18 @@
 /** What every entry of the cluster exports. */
 
-export { CacheError, CacheKeyError, CacheLoadError } from '../base/errors.js';
+export {
+  CacheError,
+  CacheKeyError,
+  CacheLoadError,
+  CacheSerializationError,
+} from '../base/errors.js';
 export { EvictionPolicy } from '../base/types.js';
 export type { Duration, Entry, Key, Operations, Version } from '../base/types.js';
-export { CacheSerializationError } from '../base/serialization-error.js';
 export { CacheConnectionError, CacheQuorumError } from './links/cluster-errors.js';
-export type { NodeCause } from '../base/cluster-errors.js';
+export type { NodeCause } from '../base/errors.js';
 export type { QuorumFailure } from './links/cluster-errors.js';
 export type { Codec } from '../base/codec.js';
-export type { WebSocketConstructor } from '../base/web-socket.js';
+export type { WebSocketConstructor } from '../base/platform.js';
 export { CacheNode } from './node/cache-node.js';
 export type { CacheNodeStats, PlatformResponse } from './node/cache-node.js';
 export type { Engine, EngineOptions } from './client/engine.js';

@@ -3,7 +3,7 @@
  */
 
 import { CacheError, describe, wrongType } from '../base/errors.js';
-import { isA } from '../base/realm.js';
+import { isA } from '../base/platform.js';
 import type { ModuleSource } from './wasm-module.js';
 
 /**

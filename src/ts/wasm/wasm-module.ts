@@ -3,7 +3,7 @@
  */
 
 import { CacheError } from '../base/errors.js';
-import { isA } from '../base/realm.js';
+import { isA } from '../base/platform.js';
 
 /** A module, or its bytes. */
 export type ModuleSource = WebAssembly.Module | BufferSource;

@@ -14,8 +14,7 @@ import { elapse, virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');
 const { TTLCache } = await load();
-const { findWebSocket } = await loadSource('base/web-socket.ts');
-const { optionalPackage } = await loadSource('base/platform.ts');
+const { findWebSocket, optionalPackage } = await loadSource('base/platform.ts');
 
 /** Runs `work` with three nodes that listen, and ends them and the clients that it made. */
 function withServers(options, work) {

@@ -1,15 +1,13 @@
 /** Checks the options of a client of nodes. */
 
-import { milliseconds } from '../../base/duration.js';
+import { milliseconds, plainToken, readInteger } from '../../base/inputs.js';
 import { CacheError, describe, kindOf, outOfRange, wrongType } from '../../base/errors.js';
 import { checkNames, readFlag } from '../../base/options.js';
-import { plainToken } from '../../base/token.js';
 import type { Duration } from '../../base/types.js';
 import { readNodes, type ClusterMember } from '../links/addresses.js';
 import type { Codec } from '../../base/codec.js';
 import type { DistributedOptions, NearStore } from '../links/types.js';
-import { findWebSocket } from '../../base/web-socket.js';
-import { readInteger } from '../../base/integer.js';
+import { findWebSocket } from '../../base/platform.js';
 
 /** How many replicas there are, and how many have to answer. */
 export interface Quorums {

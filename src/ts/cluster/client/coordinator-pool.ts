@@ -7,7 +7,7 @@
  * under way on it. If its request was cancelled before, it is never used again.
  */
 
-import { WeakMembers } from '../../base/weak-reference.js';
+import { WeakMembers } from '../../base/platform.js';
 import type { ClusterMember } from '../links/addresses.js';
 import { hasPushes } from '../links/link-requests.js';
 import type { DistributedStats } from '../links/types.js';

@@ -1,8 +1,7 @@
 /** Values as JSON in UTF-8, for entries that programs in other languages share. */
 
 import { reason } from '../../base/codec.js';
-import { describe } from '../../base/errors.js';
-import { CacheSerializationError } from '../../base/serialization-error.js';
+import { CacheSerializationError, describe } from '../../base/errors.js';
 
 /**
  * A `codec` that stores values as JSON in UTF-8, and reads the JSON that other programs stored.

@@ -6,7 +6,7 @@
  */
 
 import { endFlight, Flight, lateLoad } from '../../base/single-flight.js';
-import { WeakMembers } from '../../base/weak-reference.js';
+import { WeakMembers } from '../../base/platform.js';
 import { checkAborted, within } from '../../base/waiting.js';
 import type { Duration, Key } from '../../base/types.js';
 import type { Loading } from './calls.js';

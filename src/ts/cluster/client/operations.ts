@@ -8,8 +8,7 @@
 
 import { Flight } from '../../base/single-flight.js';
 import { abortable, within } from '../../base/waiting.js';
-import { decode, encode, STRUCTURED, TEXT } from '../../base/codec.js';
-import { encodeKey } from '../../base/encoded-key.js';
+import { decode, encode, encodeKey, STRUCTURED, TEXT } from '../../base/codec.js';
 import { checkPair } from '../../base/inputs.js';
 import type { Key } from '../../base/types.js';
 import { CacheConnectionError } from '../links/cluster-errors.js';

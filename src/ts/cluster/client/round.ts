@@ -5,7 +5,7 @@
  */
 
 import { Batch } from '../../base/batch.js';
-import { KeyedQueue } from '../../base/keyed-queue.js';
+import { KeyedQueue } from '../../base/single-flight.js';
 import { checkAborted } from '../../base/waiting.js';
 import type { LoaderContext } from '../links/types.js';
 import { isAway } from './breaker.js';

@@ -2,7 +2,7 @@
 
 import type { FoundEntry } from '../client/backend.js';
 import { FORMAT, newer } from '../../base/format.js';
-import { CacheSerializationError } from '../../base/serialization-error.js';
+import { CacheSerializationError } from '../../base/errors.js';
 
 /** How long the header is. */
 export const HEADER_BYTES = 20;

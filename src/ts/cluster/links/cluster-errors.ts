@@ -6,9 +6,9 @@ import {
   describe,
   outOfRange,
   type CacheErrorOptions,
+  type NodeCause,
 } from '../../base/errors.js';
-import type { NodeCause } from '../../base/cluster-errors.js';
-import { isError } from '../../base/realm.js';
+import { isError } from '../../base/platform.js';
 
 /** One node does not do what it is asked for; the `code` says why. */
 export class CacheConnectionError extends CacheError {
@@ -26,9 +26,8 @@ export class CacheConnectionError extends CacheError {
     }
   }
 
-  static {
-    branded(this, 'CacheConnectionError');
-  }
+  /** @internal */
+  static override readonly name = /* @__PURE__ */ branded(this, 'CacheConnectionError');
 }
 
 /** What a quorum error is made of. */
@@ -76,9 +75,8 @@ export class CacheQuorumError extends CacheConnectionError {
     this.causes = causes;
   }
 
-  static {
-    branded(this, 'CacheQuorumError');
-  }
+  /** @internal */
+  static override readonly name = /* @__PURE__ */ branded(this, 'CacheQuorumError');
 }
 
 /** The code of each state, what it means, and what to do. */

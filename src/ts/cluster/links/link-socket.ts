@@ -5,7 +5,7 @@
  * carries no header, and a URL would end up in logs. The server selects the first protocol only.
  */
 
-import { base64url } from '../../base/base64url.js';
+import { base64url } from '../../base/bytes-io.js';
 import type { Endpoint } from './addresses.js';
 import { tlsFailure } from './cluster-errors.js';
 import { askToken, HANDSHAKE_MS, lockedOut, ORDERED, type Session } from './link-session.js';

@@ -3,7 +3,7 @@
 import type { Duration, Entry, Key, Version } from '../../base/types.js';
 import type { BatchLoaderOf } from '../../base/batch.js';
 import type { Codec } from '../../base/codec.js';
-import type { WebSocketConstructor } from '../../base/web-socket.js';
+import type { WebSocketConstructor } from '../../base/platform.js';
 
 /**
  * How many replicas a read asks: `one` (fast, may be outdated), a `quorum` (never older than a

@@ -5,7 +5,7 @@ import { checkNames, readString } from '../../base/options.js';
 import { connectionError } from '../links/cluster-errors.js';
 import { respond } from './node-fetch.js';
 import type { NodeHost } from './node-host.js';
-import { readInteger } from '../../base/integer.js';
+import { readInteger } from '../../base/inputs.js';
 import {
   listenOnNode,
   type HttpModule,

@@ -1,11 +1,10 @@
 /** Checks the options of a node once and converts them for the module. */
 
 import type { NodeSettings } from '../../../../target/wasm/node/node.js';
-import { milliseconds } from '../../base/duration.js';
+import { milliseconds, readInteger } from '../../base/inputs.js';
 import { describe, outOfRange, wrongType } from '../../base/errors.js';
 import { checkNames, readString } from '../../base/options.js';
 import type { Duration, EvictionPolicy } from '../../base/types.js';
-import { readInteger } from '../../base/integer.js';
 import { POLICIES } from '../../wasm/numbers/policies.js';
 
 /** Options of a node. An unknown name is a `TypeError`. */

@@ -1,6 +1,6 @@
 /** Assigns requests to strategies. */
 
-import { isA } from '../../base/realm.js';
+import { isA } from '../../base/platform.js';
 import { describe, wrongType } from '../../base/errors.js';
 import { matcherOf } from './matchers.js';
 import { planOf, Strategy } from './strategies.js';

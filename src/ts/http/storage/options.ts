@@ -1,6 +1,6 @@
 /** Checks the options of caches and strategies once and converts them. */
 
-import { milliseconds } from '../../base/duration.js';
+import { milliseconds } from '../../base/inputs.js';
 import { describe, outOfRange, wrongNumber, wrongType } from '../../base/errors.js';
 import { checkFunction, checkNames, readFlag, readString } from '../../base/options.js';
 import { warnOnce } from '../../base/warning.js';

@@ -4,7 +4,7 @@ import { createFilter } from 'vite';
 
 import { describe, wrongType } from '../../base/errors.js';
 import { checkNames, readFlag, readString } from '../../base/options.js';
-import { isA } from '../../base/realm.js';
+import { isA } from '../../base/platform.js';
 import type { ByteSize } from '../rules/types.js';
 import { readBytes } from '../storage/options.js';
 

@@ -7,8 +7,7 @@
  */
 
 import { ByteCore } from '../../../../target/wasm/bytes/bytes.js';
-import { CacheError, describe, wrongKey } from '../../base/errors.js';
-import { CacheSerializationError } from '../../base/serialization-error.js';
+import { CacheError, CacheSerializationError, describe, wrongKey } from '../../base/errors.js';
 import type { PairStore } from '../../base/storage.js';
 import {
   KEY_LENGTH,

@@ -4,8 +4,7 @@ import type { PairStore, Storage } from '../../base/storage.js';
 import { BytePairs, copyOf } from './byte-pairs.js';
 import { byteModule } from './module.js';
 
-export { CacheError } from '../../base/errors.js';
-export { CacheSerializationError } from '../../base/serialization-error.js';
+export { CacheError, CacheSerializationError } from '../../base/errors.js';
 export type { PairStore, Storage } from '../../base/storage.js';
 
 /**

@@ -1,6 +1,6 @@
 /** Converts arguments to a key: equal for equal arguments, different for different ones. */
 
-import { isA } from '../../base/realm.js';
+import { isA } from '../../base/platform.js';
 import { describe, wrongType } from '../../base/errors.js';
 
 /**

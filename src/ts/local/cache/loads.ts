@@ -6,13 +6,12 @@
 
 import { Batch } from '../../base/batch.js';
 import { checkAborted, reasonOf } from '../../base/waiting.js';
-import { milliseconds, readWindow } from '../../base/duration.js';
+import { asOptions, checkSignal, milliseconds, readWindow } from '../../base/inputs.js';
 import type { FoundEntry } from '../store/extras.js';
 import { CacheLoadError } from '../../base/errors.js';
 import { endFlight } from '../../base/single-flight.js';
 import { SharedLoad, TooSlow, type Patience } from '../store/shared-load.js';
 import type { Host } from './hooks.js';
-import { asOptions, checkSignal } from '../../base/inputs.js';
 import {
   defaultsOf,
   lifetimeOf,

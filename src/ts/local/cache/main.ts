@@ -9,17 +9,18 @@ export { init } from '../../wasm/init.js';
 export { TTLCache } from './cache.js';
 export { TTLFIFOCache, TTLLFUCache, TTLLRUCache } from './sized-caches.js';
 export type { SizedOptions } from './sized-caches.js';
-export { duration } from '../../base/duration.js';
+export { duration } from '../../base/inputs.js';
 export { cached, withCache } from './with-cache.js';
 export {
   CacheConflictError,
+  CacheConnectionError,
   CacheError,
   CacheKeyError,
   CacheLoadError,
+  CacheQuorumError,
+  CacheSerializationError,
 } from '../../base/errors.js';
 export type { CacheErrorCode } from '../../base/errors.js';
-export { CacheSerializationError } from '../../base/serialization-error.js';
-export { CacheConnectionError, CacheQuorumError } from '../../base/cluster-errors.js';
 export type { PairStore, Storage } from '../../base/storage.js';
 export { EvictionPolicy } from '../../base/types.js';
 export type {

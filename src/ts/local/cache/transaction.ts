@@ -8,7 +8,7 @@
 
 import { DELAY_MAX_MS } from '../../base/waiting.js';
 import { setTimer } from '../../base/clock.js';
-import { milliseconds } from '../../base/duration.js';
+import { checkPair, milliseconds } from '../../base/inputs.js';
 import {
   CacheConflictError,
   CacheError,
@@ -17,8 +17,7 @@ import {
   wrongType,
 } from '../../base/errors.js';
 import type { Host } from './hooks.js';
-import { checkPair } from '../../base/inputs.js';
-import { KeyedQueue } from '../../base/keyed-queue.js';
+import { KeyedQueue } from '../../base/single-flight.js';
 import { readLifetime, sumOf } from '../store/lifetime.js';
 import { checkCount, checkNames } from '../../base/options.js';
 import type { StoreView } from './namespace-store.js';

@@ -6,7 +6,7 @@
  */
 
 import { EVICT, LRU, NO_SLOT, REMOVALS, REMOVE } from '../slots/board.js';
-import type { KeyIndex } from '../../base/key-index.js';
+import type { KeyIndex } from '../../base/storage.js';
 import { refreshViews, words } from '../../wasm/memory.js';
 import type { Config } from '../../base/options.js';
 import { SlotTable } from '../slots/slot-table.js';

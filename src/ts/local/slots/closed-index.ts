@@ -1,7 +1,7 @@
 /** The index of a closed cache. Its methods throw, so that open caches need no check. */
 
 import { CacheError } from '../../base/errors.js';
-import type { KeyIndex } from '../../base/key-index.js';
+import type { KeyIndex } from '../../base/storage.js';
 
 /** An index that throws at each use. */
 export class ClosedIndex implements KeyIndex {

@@ -4,7 +4,7 @@
 
 import { wrongKey } from '../../base/errors.js';
 import { hashOf } from '../../base/hash.js';
-import type { KeyIndex } from '../../base/key-index.js';
+import type { KeyIndex } from '../../base/storage.js';
 import { ADAPTIVE, LFU } from './board.js';
 import { MapIndex } from './map-index.js';
 import { refreshViews, words } from '../../wasm/memory.js';

@@ -1,6 +1,6 @@
 /** An index from keys to slots that uses `Map`. */
 
-import type { KeyIndex } from '../../base/key-index.js';
+import type { KeyIndex } from '../../base/storage.js';
 
 /** Most entries of a JavaScript `Map`. The next one throws a `RangeError`. */
 const MAP_SIZE_MAX = 1 << 24;

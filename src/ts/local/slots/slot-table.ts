@@ -36,7 +36,7 @@ import {
 import { ClosedIndex } from './closed-index.js';
 import { hashOf } from '../../base/hash.js';
 import { HashIndex } from './hash-index.js';
-import type { KeyIndex } from '../../base/key-index.js';
+import type { KeyIndex } from '../../base/storage.js';
 import { doubles, refreshViews, words } from '../../wasm/memory.js';
 import type { Config } from '../../base/options.js';
 import type { RemovalReason } from '../../base/types.js';

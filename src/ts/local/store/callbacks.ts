@@ -6,7 +6,7 @@ import { CacheError, describe, wrongType } from '../../base/errors.js';
 import type { CacheEvents, Key, RemovalReason } from '../../base/types.js';
 import { setTimer } from '../../base/clock.js';
 import { needFunction, type Config } from '../../base/options.js';
-import { isError } from '../../base/realm.js';
+import { isError } from '../../base/platform.js';
 import { KeyWatches } from './key-watches.js';
 import { Namespace } from './namespace.js';
 import type { Namespaces } from './namespaces.js';

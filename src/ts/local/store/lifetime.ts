@@ -2,10 +2,9 @@
  * The options of a `set`: reads them, adds the cache's defaults, and computes jitter and weight.
  */
 
-import { milliseconds, readWindow } from '../../base/duration.js';
+import { asOptions, milliseconds, readWindow, spanOf } from '../../base/inputs.js';
 import { describe, outOfRange, wrongNumber, wrongType } from '../../base/errors.js';
 import { windowOf } from './extras.js';
-import { asOptions, spanOf } from '../../base/inputs.js';
 import type { Config } from '../../base/options.js';
 import { checkNames, readFlag } from '../../base/options.js';
 import type { Duration, SetHow, SetOptions, Version } from '../../base/types.js';

@@ -2,8 +2,8 @@
 
 import { NO_COUNTS, type Counts } from './counts.js';
 import type { SharedLoad } from './shared-load.js';
-import { KeyedQueue } from '../../base/keyed-queue.js';
-import type { Weak } from '../../base/weak-reference.js';
+import { KeyedQueue } from '../../base/single-flight.js';
+import type { Weak } from '../../base/platform.js';
 
 /** The state that all `TTLCache` objects of a namespace share. */
 export class Namespace {

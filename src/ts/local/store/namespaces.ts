@@ -2,7 +2,7 @@
 
 import { Namespace } from './namespace.js';
 import type { Key, RemovalReason } from '../../base/types.js';
-import { weakly, type Weak } from '../../base/weak-reference.js';
+import { weakly, type Weak } from '../../base/platform.js';
 
 /** How many namespaces are always kept. */
 const FEW = 1000;

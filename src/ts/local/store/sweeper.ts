@@ -3,7 +3,7 @@
 import type { Callbacks } from './callbacks.js';
 import { DELAY_MAX_MS } from '../../base/waiting.js';
 import { setIdleTimer, type MonotonicClock } from '../../base/clock.js';
-import { weakly, type Weak } from '../../base/weak-reference.js';
+import { weakly, type Weak } from '../../base/platform.js';
 
 /** The cache that is swept. */
 export interface Swept {

@@ -1,11 +1,10 @@
 /** Checks, weighs and copies values before they are stored. */
 
 import { LRU, WEIGHT } from '../slots/board.js';
-import { describe, wrongType } from '../../base/errors.js';
+import { CacheSerializationError, describe, wrongType } from '../../base/errors.js';
 import type { EntryTable } from './entry-table.js';
 import { checkPair } from '../../base/inputs.js';
 import { jittered, sumOf, weightOf, type Lifetime, type Prepared } from './lifetime.js';
-import { CacheSerializationError } from '../../base/serialization-error.js';
 import type { PairStore } from '../../base/storage.js';
 
 /** The writes of one cache. */

@@ -6,8 +6,8 @@
 
 import { joinBytes } from '../../links/bytes.js';
 import { connectionError } from '../../links/cluster-errors.js';
-import { base64url } from '../../../base/base64url.js';
-import type { WebSocketConstructor } from '../../../base/web-socket.js';
+import { base64url } from '../../../base/bytes-io.js';
+import type { WebSocketConstructor } from '../../../base/platform.js';
 import { setIdleTimer } from '../../../base/clock.js';
 import { DELAY_MAX_MS } from '../../../base/waiting.js';
 import type { CallSignal } from '../engine-store.js';

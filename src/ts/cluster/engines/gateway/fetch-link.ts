@@ -13,7 +13,7 @@ import { checkAborted, onAbort, within } from '../../../base/waiting.js';
 import { joinBytes } from '../../links/bytes.js';
 import { connectionError } from '../../links/cluster-errors.js';
 import { CacheError } from '../../../base/errors.js';
-import { plainToken } from '../../../base/token.js';
+import { plainToken } from '../../../base/inputs.js';
 import type { CallSignal, EngineServer } from '../engine-store.js';
 import { isRead, patienceOf } from './connection.js';
 import { busy, checkEngine, errorOf, lockedOut } from './refusal.js';

@@ -1,7 +1,6 @@
 /** `redisEngine({ url })`: an engine by a gateway, which may also stand before NATS. */
 
-import { findWebSocket } from '../../../base/web-socket.js';
-import type { WebSocketConstructor } from '../../../base/web-socket.js';
+import { findWebSocket, type WebSocketConstructor } from '../../../base/platform.js';
 import { describe, kindOf, wrongType } from '../../../base/errors.js';
 import { checkNames } from '../../../base/options.js';
 import type { EngineCapabilities } from '../engine-store.js';

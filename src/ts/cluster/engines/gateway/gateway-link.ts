@@ -12,7 +12,7 @@
 import { reasonOf, within } from '../../../base/waiting.js';
 import { connectionError } from '../../links/cluster-errors.js';
 import { setIdleTimer } from '../../../base/clock.js';
-import type { WebSocketConstructor } from '../../../base/web-socket.js';
+import type { WebSocketConstructor } from '../../../base/platform.js';
 import { CacheError } from '../../../base/errors.js';
 import type { CallSignal, EngineServer } from '../engine-store.js';
 import { Connection, isRead, type Command } from './connection.js';

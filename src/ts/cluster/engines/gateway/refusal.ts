@@ -1,8 +1,7 @@
 /** Turns error replies of a gateway into errors of this package. */
 
 import { CacheConnectionError, connectionError } from '../../links/cluster-errors.js';
-import { CacheError } from '../../../base/errors.js';
-import { CacheSerializationError } from '../../../base/serialization-error.js';
+import { CacheError, CacheSerializationError } from '../../../base/errors.js';
 import { ErrorReply, type Reply } from './resp.js';
 
 /** Returns the error for an error reply. */

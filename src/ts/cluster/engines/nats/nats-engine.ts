@@ -3,8 +3,7 @@
 import { connectionError } from '../../links/cluster-errors.js';
 import { wsconnect } from '@nats-io/nats-core';
 
-import { findWebSocket } from '../../../base/web-socket.js';
-import type { WebSocketConstructor } from '../../../base/web-socket.js';
+import { findWebSocket, type WebSocketConstructor } from '../../../base/platform.js';
 import { describe, kindOf, outOfRange, wrongType } from '../../../base/errors.js';
 import type { Engine } from '../../client/engine.js';
 import type { EngineCapabilities } from '../engine-store.js';

@@ -3,7 +3,7 @@
  * `=` never stands: what begins with it is ours.
  */
 
-import { base64url } from '../../../base/base64url.js';
+import { base64url } from '../../../base/bytes-io.js';
 
 /** The subjects of one bucket. */
 export class NatsSubjects {

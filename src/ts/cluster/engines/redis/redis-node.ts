@@ -12,7 +12,7 @@ import { checkNames } from '../../../base/options.js';
 import type { NodeOptions, Transport } from '../../links/types.js';
 import { joinBytes } from '../../links/bytes.js';
 import { readSpan, TTL_MS_MAX } from '../../node/node-options.js';
-import { readInteger } from '../../../base/integer.js';
+import { readInteger } from '../../../base/inputs.js';
 import type { Duration } from '../../../base/types.js';
 import { ioredisLink, type IoredisClient } from './ioredis.js';
 import { clientLink, type NodeRedisClient } from './node-redis.js';

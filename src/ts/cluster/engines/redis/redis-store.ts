@@ -8,8 +8,7 @@
 import type { FoundEntry } from '../../client/backend.js';
 import { connectionError } from '../../links/cluster-errors.js';
 import { abortable, within } from '../../../base/waiting.js';
-import { CacheError } from '../../../base/errors.js';
-import { CacheSerializationError } from '../../../base/serialization-error.js';
+import { CacheError, CacheSerializationError } from '../../../base/errors.js';
 import {
   GUARD_MS,
   type EngineServer,

@@ -1,9 +1,8 @@
 /** The functions that `tidecache/channel` exports. */
 
-import { once } from '../../../base/attach-once.js';
-import { milliseconds } from '../../../base/duration.js';
+import { once, type Attachable } from '../../../base/extension.js';
+import { milliseconds } from '../../../base/inputs.js';
 import { describe, wrongType } from '../../../base/errors.js';
-import type { Attachable } from '../../../base/extension.js';
 import { checkNames, readFlag, readString } from '../../../base/options.js';
 import { openBroadcast } from './broadcast.js';
 import { Member } from './member.js';

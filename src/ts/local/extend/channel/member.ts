@@ -1,11 +1,13 @@
 /** A cache that exchanges changes with others. */
 
-import type {
-  ChangeKind,
-  Extension,
-  ExtensionHost,
-  RemoteChange,
-  SavedEntry,
+import {
+  pathOf,
+  textOf,
+  type ChangeKind,
+  type Extension,
+  type ExtensionHost,
+  type RemoteChange,
+  type SavedEntry,
 } from '../../../base/extension.js';
 import { putEntries, takeEntries } from '../persist/entries.js';
 import { isRemoved, noteRemoval, type Removals } from '../persist/removals.js';
@@ -18,7 +20,6 @@ import {
   type OfferMessage,
   type StateMessage,
 } from './messages.js';
-import { pathOf, textOf } from '../../../base/path-text.js';
 import type { CacheChannel } from './types.js';
 import { momentOf, Versions } from './versions.js';
 

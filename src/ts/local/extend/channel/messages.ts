@@ -4,8 +4,7 @@
  */
 
 import { plainBytes, Reader, Writer } from '../../../base/bytes-io.js';
-import type { ChangeKind } from '../../../base/extension.js';
-import { pathOf } from '../../../base/path-text.js';
+import { pathOf, type ChangeKind } from '../../../base/extension.js';
 import type { Removals } from '../persist/removals.js';
 
 /** `TDC` and the version of the format. */

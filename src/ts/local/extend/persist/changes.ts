@@ -1,7 +1,6 @@
 /** The changes of a cache that are not stored yet. */
 
-import type { Path } from '../../../base/extension.js';
-import { textOf } from '../../../base/path-text.js';
+import { textOf, type Path } from '../../../base/extension.js';
 import { joinRemovals } from './removals.js';
 
 /** A key whose stored entry, if there is one, is out of date. */

@@ -9,9 +9,8 @@
  */
 
 import { Reader, Writer } from '../../../base/bytes-io.js';
-import type { SavedEntry } from '../../../base/extension.js';
+import { textOf, type SavedEntry } from '../../../base/extension.js';
 import { checkFormat, FORMAT } from '../../../base/format.js';
-import { textOf } from '../../../base/path-text.js';
 import { isTombstone, tombstone } from './entries.js';
 import { readSnapshot, snapshotLength, writeSnapshot } from './snapshot.js';
 

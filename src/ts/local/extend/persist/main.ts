@@ -1,10 +1,9 @@
 /** The functions that `tidecache/persist` exports. */
 
-import { once } from '../../../base/attach-once.js';
+import { HOST, once, type Attachable, type ExtensionHost } from '../../../base/extension.js';
 import { nodeBuiltin } from '../../../base/platform.js';
-import { milliseconds } from '../../../base/duration.js';
+import { milliseconds } from '../../../base/inputs.js';
 import { CacheError, describe, wrongType } from '../../../base/errors.js';
-import { HOST, type Attachable, type ExtensionHost } from '../../../base/extension.js';
 import { checkNames, readString } from '../../../base/options.js';
 import { putEntries, takeEntries } from './entries.js';
 import { FileStore, type FileSystem, type Paths } from './file.js';
@@ -14,9 +13,8 @@ import { readSnapshot, writeSnapshot } from './snapshot.js';
 import { wholeSnapshots, type Target } from './target.js';
 import type { PersistentStore, PersistOptions } from './types.js';
 
-export { CacheError } from '../../../base/errors.js';
+export { CacheError, CacheSerializationError } from '../../../base/errors.js';
 export type { Attachable } from '../../../base/extension.js';
-export { CacheSerializationError } from '../../../base/serialization-error.js';
 export type { Duration } from '../../../base/types.js';
 export type { PersistentStore, PersistOptions } from './types.js';
 

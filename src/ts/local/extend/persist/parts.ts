@@ -7,9 +7,8 @@
  * raised above earlier writes if the clock has stood still or gone back.
  */
 
-import type { SavedEntry } from '../../../base/extension.js';
+import { textOf, type SavedEntry } from '../../../base/extension.js';
 import { isForeign } from '../../../base/format.js';
-import { textOf } from '../../../base/path-text.js';
 import { isAlive, isTombstone, tombstone } from './entries.js';
 import { isRemoved, joinRemovals, recentRemovals, removedAt, type Removals } from './removals.js';
 import { readSnapshot, writeSnapshot } from './snapshot.js';

@@ -20,15 +20,15 @@
 import { setTimer } from '../../../base/clock.js';
 import { reason as messageOf } from '../../../base/codec.js';
 import { CacheError } from '../../../base/errors.js';
-import type {
-  ChangeKind,
-  Extension,
-  ExtensionHost,
-  Path,
-  SavedEntry,
+import {
+  textOf,
+  type ChangeKind,
+  type Extension,
+  type ExtensionHost,
+  type Path,
+  type SavedEntry,
 } from '../../../base/extension.js';
 import { isForeign } from '../../../base/format.js';
-import { textOf } from '../../../base/path-text.js';
 import { DELAY_MAX_MS, within } from '../../../base/waiting.js';
 import { Changes } from './changes.js';
 import { isAlive, putEntries, takeEntries, tombstone } from './entries.js';

@@ -3,8 +3,7 @@
  * another tab, or in a new cache that has loaded one.
  */
 
-import type { ChangeKind, SavedEntry } from '../../../base/extension.js';
-import { textOf } from '../../../base/path-text.js';
+import { textOf, type ChangeKind, type SavedEntry } from '../../../base/extension.js';
 
 /**
  * The time of the last removal of each key, prefix or tag, in milliseconds since the epoch. The

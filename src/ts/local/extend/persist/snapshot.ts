@@ -13,13 +13,11 @@ import {
   reason,
   WRITING,
 } from '../../../base/codec.js';
-import { describe, wrongType } from '../../../base/errors.js';
-import type { SavedEntry } from '../../../base/extension.js';
-import { CacheSerializationError } from '../../../base/serialization-error.js';
+import { CacheSerializationError, describe, wrongType } from '../../../base/errors.js';
+import { pathOf, textOf, type SavedEntry } from '../../../base/extension.js';
 import { plainBytes, Reader, Writer } from '../../../base/bytes-io.js';
-import { buffers, isBuffer } from '../../../base/buffers.js';
+import { buffers, isBuffer } from '../../../base/platform.js';
 import { checkFormat, foreign, FORMAT } from '../../../base/format.js';
-import { pathOf, textOf } from '../../../base/path-text.js';
 import { crc32 } from './crc.js';
 
 /** As in PNG: not text, and damaged by programs that convert line ends. */
