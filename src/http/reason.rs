@@ -38,45 +38,6 @@ pub enum Reason {
 }
 
 impl Reason {
-    /// Every reason, in the order of their numbers.
-    const ALL: [Self; 30] = [
-        Self::Fresh,
-        Self::Stale,
-        Self::MaxStale,
-        Self::StaleWhileRevalidate,
-        Self::StaleIfError,
-        Self::MustRevalidate,
-        Self::RequestNoCache,
-        Self::RequestMaxAge,
-        Self::RequestMinFresh,
-        Self::ResponseNoCache,
-        Self::OnlyIfCached,
-        Self::OtherMethod,
-        Self::VaryMismatch,
-        Self::VaryAll,
-        Self::OutsideRange,
-        Self::ForOrigin,
-        Self::TooLong,
-        Self::Storable,
-        Self::Method,
-        Self::Status,
-        Self::NotUnderstood,
-        Self::RequestNoStore,
-        Self::ResponseNoStore,
-        Self::Private,
-        Self::Authorization,
-        Self::NoFreshness,
-        Self::Partial,
-        Self::PostWithoutFreshness,
-        Self::SetCookie,
-        Self::Credentials,
-    ];
-
-    /// Returns the reason with the number `reason as u32`.
-    pub fn from_number(number: u32) -> Option<Self> {
-        Self::ALL.get(number as usize).copied()
-    }
-
     /// Returns the reason as text.
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -115,19 +76,5 @@ impl Reason {
                 "no lifetime, made for a request with credentials, and the cache is shared"
             }
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_reason_has_its_number() {
-        for (number, reason) in (0..).zip(Reason::ALL) {
-            assert_eq!(reason as u32, number);
-            assert_eq!(Reason::from_number(number), Some(reason));
-        }
-        assert_eq!(Reason::from_number(30), None);
     }
 }

@@ -35,7 +35,7 @@ impl ByteSlots {
     /// Returns empty slots with the policy of this number in [`PolicyKind::ALL`].
     #[wasm_bindgen(constructor)]
     pub fn new(policy: u32, max_bytes: f64, max_entries: u32) -> Self {
-        let kind = PolicyKind::ALL[(policy as usize).min(PolicyKind::ALL.len() - 1)];
+        let kind = PolicyKind::ALL[policy as usize];
         let entries = max_entries.min(Capacity::UNLIMITED.entries);
         let capacity = Capacity { entries, weight: max_bytes as u64 };
         Self { index: ByteIndex::new(kind, capacity, Millis(0.0)) }
@@ -59,7 +59,7 @@ impl ByteSlots {
                 let victim = self.index.victims().get(slot as usize);
                 return f64::from(victim.map_or(NO_SLOT, |removal| removal.slot));
             }
-            _ => {}
+            _ => unreachable!("unknown action"),
         }
         0.0
     }

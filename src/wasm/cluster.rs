@@ -5,8 +5,7 @@
 //! end of the turn of its event loop.
 //!
 //! The result of a call has the outcomes of requests ([`TurnWriter`]), then:
-//! 1. flags: close this connection (1), the node has accepted the greeting (2), close all
-//!    connections because the other clients have other nodes configured (4);
+//! 1. the flags [`IS_OVER`], [`IS_PROVEN`] and [`IS_APART`];
 //! 2. the time of the next call;
 //! 3. the longest timeout of an operation;
 //! 4. the nodes to connect to at once, and those whose links need a check, one bit each;
@@ -22,12 +21,62 @@ use crate::cluster::coordinator::link::{
 };
 use crate::cluster::wire::{self, KnownNodes, Version};
 use crate::cluster::{
-    Action, ClientRequest, Config, Consistency, Coordinator, Input, LoadLease, Now, Output, Purpose,
+    Action, ClientRequest, Config, Consistency, Coordinator, Input, LoadLease, NodeConfig, Now,
+    Output, Purpose, Quorum, ReadRepair, Stats,
 };
 use crate::time::Instant;
 
-use super::client_config;
 use super::turn_writer::{DROP, END, NANOS_PER_MS, TurnWriter};
+
+// The requests of `ClientCore::ask`.
+
+/// Reads from one replica.
+const READ_ONE: u32 = 0;
+/// Reads from a quorum.
+const READ_QUORUM: u32 = 1;
+/// Reads from all replicas.
+const READ_ALL: u32 = 2;
+const PUT: u32 = 3;
+const DELETE: u32 = 4;
+const TOUCH: u32 = 5;
+/// Clears the namespace `key`.
+const CLEAR: u32 = 6;
+/// Reads, or gets the lease to load. With `flags`, it is a miss if another client has the lease.
+const LOAD: u32 = 7;
+/// Stores a loaded value. From here on, `key` starts with the version of the lease.
+const FILL: u32 = 8;
+const RELEASE: u32 = 9;
+const RENEW: u32 = 10;
+
+// The events of `ClientCore::tell`.
+
+/// Only time has passed.
+const WAKE: u32 = 0;
+/// The connection is open. `number` is its kind, `status` the nodes at its address, one bit each.
+const UP: u32 = 1;
+/// It was lost or has failed. If `number` is 1, it is restored on request.
+const DOWN: u32 = 2;
+/// The node refuses the token.
+const REFUSED: u32 = 3;
+/// The send buffer is full (`number` is 1), or no longer.
+const FULL: u32 = 4;
+/// Bytes have arrived in order.
+const RECEIVED: u32 = 5;
+/// Pushes have arrived separately.
+const PUSHED: u32 = 6;
+/// The frame `number` has the result `status`.
+const FRAME_DONE: u32 = 7;
+
+/// Flag: close this connection.
+const IS_OVER: u8 = 1;
+/// Flag: the node has accepted the greeting.
+const IS_PROVEN: u8 = 2;
+/// Flag: close all connections, because other clients have other nodes configured.
+const IS_APART: u8 = 4;
+
+const REPAIR_BLOCKING: u64 = 0;
+const REPAIR_ASYNC: u64 = 1;
+const REPAIR_OFF: u64 = 2;
 
 /// A client of a cluster, without its connections.
 #[wasm_bindgen]
@@ -44,9 +93,9 @@ pub struct ClientCore {
 
 #[wasm_bindgen]
 impl ClientCore {
-    /// Returns a client with this configuration (`client_config.rs`); `None` if it is invalid.
+    /// Returns a client with this configuration ([`read_config`]); `None` if it is invalid.
     pub fn open(numbers: &[f64], names: &[u8]) -> Option<Self> {
-        let config = client_config::read(numbers, names);
+        let config = read_config(numbers, names);
         let (links, epoch, is_near) = (links_of(&config), config.epoch, config.near > 0);
         let mut coordinator = Coordinator::new(config).ok()?;
         coordinator.excuse_stalls();
@@ -63,7 +112,7 @@ impl ClientCore {
         numbers: &[f64],
         names: &[u8],
     ) -> Vec<u8> {
-        let (now, config) = (now(instant_ms, wall_ms), client_config::read(numbers, names));
+        let (now, config) = (now(instant_ms, wall_ms), read_config(numbers, names));
         let (links, epoch, is_near) = (links_of(&config), config.epoch, config.near > 0);
         if self.coordinator.reconfigure(now, config).is_err() {
             return Vec::new();
@@ -73,10 +122,7 @@ impl ClientCore {
         self.turn(now, LinkReport::default())
     }
 
-    /// Starts a request. The values of `kind` are: 0 to 2 read from one replica, a quorum or all; 3
-    /// store; 4 delete; 5 touch; 6 clear a namespace; 7 read or get the lease to load; 8 store a
-    /// loaded value; 9 return the lease; 10 renew it. For 8 to 10, `key` starts with the version of
-    /// the lease. With `flags`, 7 ends with a miss if another client has the lease.
+    /// Starts a request; `kind` is one of the constants above.
     #[expect(clippy::too_many_arguments, reason = "numbers cost nothing in a call, objects do")]
     pub fn ask(
         &mut self,
@@ -93,28 +139,25 @@ impl ClientCore {
         let now = now(instant_ms, wall_ms);
         let ttl = millis(ttl_ms);
         let action = match kind {
-            0 => Action::Get { key, consistency: Consistency::One },
-            1 => Action::Get { key, consistency: Consistency::Quorum },
-            2 => Action::Get { key, consistency: Consistency::All },
-            3 => Action::Put { key, value, flags, ttl },
-            4 => Action::Delete { key },
-            5 => Action::Touch { key, ttl },
-            6 => Action::Clear { namespace: key },
-            7 => Action::Load { key },
-            8 => Action::Fill { ticket: ticket(&key), value, flags, ttl },
-            9 => Action::Release { key: ticket(&key).key },
-            _ => Action::Renew { key: ticket(&key).key },
+            READ_ONE => Action::Get { key, consistency: Consistency::One },
+            READ_QUORUM => Action::Get { key, consistency: Consistency::Quorum },
+            READ_ALL => Action::Get { key, consistency: Consistency::All },
+            PUT => Action::Put { key, value, flags, ttl },
+            DELETE => Action::Delete { key },
+            TOUCH => Action::Touch { key, ttl },
+            CLEAR => Action::Clear { namespace: key },
+            LOAD => Action::Load { key },
+            FILL => Action::Fill { ticket: lease(&key), value, flags, ttl },
+            RELEASE => Action::Release { key: lease(&key).key },
+            RENEW => Action::Renew { key: lease(&key).key },
+            _ => unreachable!("unknown request"),
         };
         let request = ClientRequest { id: id as u64, timeout: millis(timeout_ms), action };
         self.coordinator.handle_as(now, Input::Request(request), flags == 0);
         self.turn(now, LinkReport::default())
     }
 
-    /// Reports an event of the connection to `node`. The values of `kind` are: 0 only time has
-    /// passed; 1 it is open, `number` is its kind and `status` the nodes with its address, one bit
-    /// each; 2 it was lost or failed, and is restored on request if `number` is 1; 3 the node
-    /// refuses the token; 4 the send buffer is full (`number` 1) or no longer; 5 bytes arrived in
-    /// order; 6 pushes arrived separately; 7 the frame `number` has the result `status`.
+    /// Reports an event of the connection to `node`; `kind` is one of the constants above.
     #[expect(clippy::too_many_arguments, reason = "numbers cost nothing in a call, objects do")]
     pub fn tell(
         &mut self,
@@ -132,24 +175,25 @@ impl ClientCore {
         if let Some(link) = links.get_mut(node as usize) {
             let mut reader = ReplyReader { node, now, coordinator };
             match kind {
-                1 => {
+                UP => {
                     let pushes = *is_near && number == ALONE_WITH_PUSHES;
                     let greeting = wire::Request::Hello { epoch: *epoch, pushes };
                     link.connect(number, status, (number != ORDERED).then_some(greeting));
                     coordinator.handle(now, Input::Up { node });
                 }
-                2 => {
+                DOWN => {
                     *link = NodeLink::new();
                     let is_kept = number == 1;
                     let lost = if is_kept { Input::Lost { node } } else { Input::Down { node } };
                     coordinator.handle(now, lost);
                 }
-                3 => coordinator.handle(now, Input::Stranger { node }),
-                4 => coordinator.handle(now, Input::Congested { node, is_full: number == 1 }),
-                5 => report = link.receive(&mut reader, bytes),
-                6 => reader.pushes(bytes),
-                7 => report = link.take_answer(&mut reader, number, status, bytes),
-                _ => coordinator.handle(now, Input::Wake),
+                REFUSED => coordinator.handle(now, Input::Stranger { node }),
+                FULL => coordinator.handle(now, Input::Congested { node, is_full: number == 1 }),
+                RECEIVED => report = link.receive(&mut reader, bytes),
+                PUSHED => reader.pushes(bytes),
+                FRAME_DONE => report = link.take_answer(&mut reader, number, status, bytes),
+                WAKE => coordinator.handle(now, Input::Wake),
+                _ => unreachable!("unknown event"),
             }
         }
         self.turn(now, report)
@@ -198,21 +242,10 @@ impl ClientCore {
         health
     }
 
-    /// Returns the statistics in the order of `Stats`; exact up to 2⁵³.
+    /// Returns the numbers of read repairs, failovers, hedges and hints.
     pub fn stats(&self) -> Vec<f64> {
-        let stats = self.coordinator.stats();
-        let counts = [
-            stats.reads,
-            stats.widened,
-            stats.repairs,
-            stats.blocking_repairs,
-            stats.failovers,
-            stats.hedges,
-            stats.hints,
-            stats.second_rounds,
-            stats.busy,
-        ];
-        counts.iter().map(|&count| count as f64).collect()
+        let Stats { repairs, failovers, hedges, hints, .. } = self.coordinator.stats();
+        [repairs, failovers, hedges, hints].map(|count| count as f64).to_vec()
     }
 }
 
@@ -247,9 +280,11 @@ impl ClientCore {
             }
         }
         writer.byte(END);
-        let is_apart = self.coordinator.is_apart();
-        let flags = [report.is_over(), report.is_proven, is_apart];
-        writer.byte((0..).zip(flags).fold(0, |bits, (at, flag)| bits | u8::from(flag) << at));
+        writer.byte(
+            (u8::from(report.is_over()) * IS_OVER)
+                | (u8::from(report.is_proven) * IS_PROVEN)
+                | (u8::from(self.coordinator.is_apart()) * IS_APART),
+        );
         writer.number(self.coordinator.deadline().map_or(f64::INFINITY, to_ms));
         writer.span(self.coordinator.longest());
         writer.word(self.coordinator.take_dials());
@@ -282,7 +317,53 @@ fn millis(ms: f64) -> Duration {
 }
 
 /// Returns the lease in `bytes`: its version, then its key.
-fn ticket(bytes: &[u8]) -> LoadLease {
+fn lease(bytes: &[u8]) -> LoadLease {
     let (version, key) = bytes.split_first_chunk().unwrap_or((&[0; 16], &[]));
     LoadLease { key: key.to_vec(), version: Version::from_bytes(*version) }
+}
+
+/// Returns the configuration. The numbers are: four random words; epoch, replicas, read quorum,
+/// write quorum, type of read repair, whether to hedge, size of the near cache; the timeout and the
+/// maximum TTL in milliseconds; then for each node its weight and the lengths of its id and zone,
+/// which follow each other in `names`.
+///
+/// Missing numbers are read as zero, which [`Config::check`] refuses.
+fn read_config(numbers: &[f64], mut names: &[u8]) -> Config {
+    let mut numbers = numbers.iter().copied();
+    let mut next = || numbers.next().unwrap_or(0.0) as u64;
+    let writer = next() << 32 | next();
+    let seed = next() << 32 | next();
+    let (epoch, replicas, read, write) = (next(), next() as u32, next() as u32, next() as u32);
+    let (repair, hedges, near) = (next(), next(), next() as u32);
+    let (timeout, max_ttl) = (Duration::from_millis(next()), Duration::from_millis(next()));
+    let mut name = |len: u64| {
+        let (name, rest) = names.split_at_checked(len as usize).unwrap_or_default();
+        names = rest;
+        name.to_vec()
+    };
+    let mut nodes = Vec::new();
+    loop {
+        let (weight, id, zone) = (next() as u32, next(), next());
+        if weight == 0 {
+            break;
+        }
+        nodes.push(NodeConfig { id: name(id), weight, zone: name(zone) });
+    }
+    let defaults = Config::new(nodes, writer);
+    Config {
+        epoch,
+        quorum: Quorum { replicas, read, write },
+        seed,
+        read_repair: match repair {
+            REPAIR_BLOCKING => ReadRepair::Blocking,
+            REPAIR_ASYNC => ReadRepair::Async,
+            REPAIR_OFF => ReadRepair::Off,
+            _ => unreachable!("unknown read repair"),
+        },
+        hedge: hedges != 0,
+        near,
+        max_ttl,
+        max_op: defaults.max_op.max(timeout),
+        ..defaults
+    }
 }

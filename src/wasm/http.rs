@@ -24,11 +24,11 @@ use crate::http::{
 
 /// Adds the names of targeted fields (RFC 9213). Text: the names, one a line.
 const TARGETS: u32 = 0;
-/// Returns 1 and the text of a reason. Number: the reason.
+/// Returns the text of the reason for the last `MAY_STORE` or `PLAN`.
 const REASON: u32 = 1;
-/// Decides whether a response may be stored: bit 0 of the result, the reason above it. Texts:
-/// method, URL, request header block, response header block. Numbers: status, now.
-const STORABLE: u32 = 2;
+/// Returns the reason why a response may be stored or not. Texts: method, URL, request header
+/// block, response header block. Numbers: status, now.
+const MAY_STORE: u32 = 2;
 /// Returns 1 and the variant key of a request, or 0 if no stored response can match. Texts: the
 /// value of Vary, request header block.
 const VARIANT_KEY: u32 = 3;
@@ -41,9 +41,8 @@ const INVALIDATES: u32 = 5;
 /// header block, response header block. Numbers: index, status, when it was requested and received.
 const KEEP: u32 = 6;
 /// Decides how to use the response at an index. Texts: method, request header block. Numbers:
-/// index, now. Result: the verdict in bits 0 to 2, whether it may be served on an error in bit 3
-/// and without a connection in bit 4, the reason above them. The board has the age, the lifetime
-/// and the header lines for revalidation.
+/// index, now. Returns the bits below. The board has the age, the lifetime and the header lines for
+/// revalidation.
 const PLAN: u32 = 7;
 /// Writes the age of the response at an index to the board. Numbers: index, now.
 const AGE: u32 = 8;
@@ -59,10 +58,23 @@ const HEAD: u32 = 11;
 /// Returns 1 if the request's conditions allow to answer 304 for the response at an index. Texts:
 /// method, request header block. Number: index.
 const VALIDATES: u32 = 12;
-/// Returns which part of the body at an index a request selects: 0 all of it, 1 the part whose
-/// start and end are on the board, 2 none. Texts: method, request header block. Numbers: index,
-/// length of the body.
+/// Returns which part of the body at an index a request selects: `WHOLE`, `PART` or
+/// `UNSATISFIABLE`. Texts: method, request header block. Numbers: index, length of the body.
 const RANGE: u32 = 13;
+
+/// The bits of a plan that hold its verdict.
+const VERDICT_MASK: u32 = 7;
+/// The response may be served in place of an error.
+const ON_ERROR: u32 = 8;
+/// The response may be served without a connection.
+const DISCONNECTED: u32 = 16;
+/// The first bit of a plan's reason.
+const REASON_SHIFT: u32 = 5;
+
+const WHOLE: u32 = 0;
+/// The start and the end are on the board.
+const PART: u32 = 1;
+const UNSATISFIABLE: u32 = 2;
 
 /// Further results of the last call, which TypeScript reads through views.
 #[repr(C)]
@@ -85,6 +97,8 @@ pub struct HttpRules {
     options: Options,
     input: Vec<u8>,
     output: String,
+    /// The reason for the last decision.
+    reason: Reason,
     kept: Vec<ParsedResponse>,
     board: Box<Board>,
 }
@@ -119,6 +133,7 @@ impl HttpRules {
             options,
             input: Vec::new(),
             output: String::new(),
+            reason: Reason::Fresh,
             kept: Vec::new(),
             board: Box::default(),
         }
@@ -176,11 +191,11 @@ impl HttpRules {
                 }
                 None
             }
-            REASON => Reason::from_number(a as u32).map(|reason| String::from(reason.as_str())),
-            STORABLE => {
+            REASON => Some(String::from(self.reason.as_str())),
+            MAY_STORE => {
                 let (request, response) = ((one, two, three), (a as u16, four));
-                let reason = storable::storable(request, response, &self.options, b as i64);
-                return (reason as u32) << 1 | u32::from(reason == Reason::Storable);
+                self.reason = storable::storable(request, response, &self.options, b as i64);
+                return self.reason as u32;
             }
             VARIANT_KEY => vary::variant_key(one, two),
             TO_STORE => Some(update::headers_to_store(one, &self.options)),
@@ -190,7 +205,7 @@ impl HttpRules {
                 lines.push_str(own.unwrap_or_default());
                 lines
             }),
-            _ => None,
+            _ => unreachable!("unknown operation"),
         };
         let is_there = text.is_some();
         self.output = text.unwrap_or_default();
@@ -227,11 +242,11 @@ impl HttpRules {
                 let plan = kept.plan((one, two), &self.options, b as i64);
                 self.board.first = plan.age_ms as f64;
                 self.board.second = plan.lifetime_ms as f64;
-                self.output = plan.conditional;
-                plan.verdict as u32
-                    | u32::from(plan.may_serve_on_error) << 3
-                    | u32::from(plan.may_serve_disconnected) << 4
-                    | (plan.reason as u32) << 5
+                (self.output, self.reason) = (plan.conditional, plan.reason);
+                (plan.verdict as u32 & VERDICT_MASK)
+                    | (u32::from(plan.may_serve_on_error) * ON_ERROR)
+                    | (u32::from(plan.may_serve_disconnected) * DISCONNECTED)
+                    | (plan.reason as u32) << REASON_SHIFT
             }
             AGE => {
                 self.board.first = serve::age_ms(headers, stored.times, b as i64) as f64;
@@ -248,26 +263,19 @@ impl HttpRules {
                 let validation = conditional::validates((one, two), stored, received_at_ms);
                 u32::from(validation == conditional::Validation::NotModified)
             }
-            RANGE => {
-                let range = range::range((one, two), (stored.status, headers), b as u64);
-                Self::write_range(&mut self.board, &mut self.output, range)
-            }
-            _ => 0,
-        }
-    }
-
-    fn write_range(board: &mut Board, output: &mut String, range: Range) -> u32 {
-        match range {
-            Range::Whole => 0,
-            Range::Part { start, end, content_range } => {
-                (board.first, board.second) = (start as f64, end as f64);
-                *output = content_range;
-                1
-            }
-            Range::Unsatisfiable { content_range } => {
-                *output = content_range;
-                2
-            }
+            RANGE => match range::range((one, two), (stored.status, headers), b as u64) {
+                Range::Whole => WHOLE,
+                Range::Part { start, end, content_range } => {
+                    (self.board.first, self.board.second) = (start as f64, end as f64);
+                    self.output = content_range;
+                    PART
+                }
+                Range::Unsatisfiable { content_range } => {
+                    self.output = content_range;
+                    UNSATISFIABLE
+                }
+            },
+            _ => unreachable!("unknown operation"),
         }
     }
 }

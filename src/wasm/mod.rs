@@ -22,8 +22,6 @@ mod bare;
 #[cfg(feature = "js-slots")]
 mod bytes;
 #[cfg(feature = "js-client")]
-mod client_config;
-#[cfg(feature = "js-client")]
 mod cluster;
 #[cfg(all(feature = "js-digits", target_arch = "wasm32"))]
 mod digits;

@@ -59,13 +59,27 @@ extern "C" {
     pub type NodeCounters;
 }
 
+/// Trust: the client has no token.
+const ANONYMOUS: u32 = 0;
+/// Trust: it has a valid token, or needs none.
+const AUTHENTICATED: u32 = 1;
+/// Trust: it has a wrong token.
+const REJECTED: u32 = 2;
+
+/// Status: the connection waits for input.
+const OPEN: u32 = 0;
+/// Status: there are more replies; call `receive` without bytes.
+const MORE: u32 = 1;
+/// Status: send what was returned, and close the connection.
+const ENDED: u32 = 2;
+
 /// A connection, and its input that has not been processed.
 #[derive(Debug)]
 struct Connection {
     session: Session,
     input: Vec<u8>,
     taken: usize,
-    standing: SessionStatus,
+    status: SessionStatus,
 }
 
 /// A node, without its sockets.
@@ -99,20 +113,20 @@ impl NodeCore {
         self.host.permits(token)
     }
 
-    /// Returns the number for a new connection; 0 if there are too many. `trust` is 0 without a
-    /// token, 1 with a valid one or if none is needed, 2 with a wrong one.
+    /// Returns the number for a new connection; 0 if there are too many.
     pub fn open(&mut self, wall_ms: f64, trust: u32) -> f64 {
         let trust = match trust {
-            1 => Trust::Known,
-            2 => Trust::Refused,
-            _ => Trust::Stranger,
+            ANONYMOUS => Trust::Stranger,
+            AUTHENTICATED => Trust::Known,
+            REJECTED => Trust::Refused,
+            _ => unreachable!("unknown trust"),
         };
         let Some(session) = self.host.open(wall_ms as u64, trust, Protocol::Resp3) else {
             return 0.0;
         };
         let id = session.id();
-        let (input, standing) = (Vec::new(), SessionStatus::Open);
-        self.connections.push(id, Connection { session, input, taken: 0, standing });
+        let (input, status) = (Vec::new(), SessionStatus::Open);
+        self.connections.push(id, Connection { session, input, taken: 0, status });
         id as f64
     }
 
@@ -137,16 +151,12 @@ impl NodeCore {
         out
     }
 
-    /// Returns the state of a connection: 0 open; 1 there are more replies, call [`receive`]
-    /// without bytes; 2 ended, send what was returned and close it.
-    ///
-    /// [`receive`]: Self::receive
+    /// Returns the status of a connection, one of the constants above.
     pub fn standing(&self, connection: f64) -> u32 {
-        let standing = self.connections.get(connection as u64).map(|one| one.standing);
-        match standing {
-            Some(SessionStatus::Open) => 0,
-            Some(SessionStatus::More) => 1,
-            Some(SessionStatus::Ended) | None => 2,
+        match self.connections.get(connection as u64).map(|one| one.status) {
+            Some(SessionStatus::Open) => OPEN,
+            Some(SessionStatus::More) => MORE,
+            Some(SessionStatus::Ended) | None => ENDED,
         }
     }
 
@@ -220,9 +230,9 @@ impl Connection {
         }
         let mut rest = &self.input[self.taken..];
         let mut out = Vec::new();
-        self.standing = self.session.receive(host, wall_ms, &mut rest, &mut out);
+        self.status = self.session.receive(host, wall_ms, &mut rest, &mut out);
         self.taken = self.input.len() - rest.len();
-        if self.standing == SessionStatus::Ended || rest.is_empty() {
+        if self.status == SessionStatus::Ended || rest.is_empty() {
             (self.input, self.taken) = (Vec::new(), 0);
         }
         out
@@ -234,12 +244,12 @@ fn host_config(settings: &JsValue) -> Option<HostConfig> {
     let number = |name| object::number(settings, name);
     let words = object::list(settings, "random", |word| word.as_f64().map(|it| it as u64))?;
     let [key0, key1, key2, key3, writer0, writer1] = <[u64; 6]>::try_from(words).ok()?;
-    let policy = PolicyKind::ALL.get(number("policy")? as usize).copied();
+    let policy = *PolicyKind::ALL.get(number("policy")? as usize)?;
     let replica = ReplicaConfig {
         epoch: number("epoch")? as u64,
         entries: number("maxEntries")? as u32,
         weight: number("maxWeightBytes")? as u64,
-        policy: policy.unwrap_or(PolicyKind::S3Fifo),
+        policy,
         max_ttl_ms: number("maxTtlMs")? as u64,
         max_op_ms: number("maxOpMs")? as u64,
         max_drift_ms: number("maxDriftMs")? as u64,

@@ -38,7 +38,7 @@ const TIMEOUT: u8 = 10;
 const TOO_MANY: u8 = 11;
 
 impl TurnWriter {
-    /// Returns one with room for a turn without outcomes.
+    /// Returns a writer with the capacity for a result without outcomes.
     pub(super) fn new() -> Self {
         Self(Vec::with_capacity(64))
     }
@@ -81,36 +81,44 @@ impl TurnWriter {
         outcome: &Outcome,
         is_pushed_to: impl Fn(u32) -> bool,
     ) {
-        let tag = match outcome {
-            Outcome::Miss | Outcome::Released => MISS,
-            Outcome::NotStored | Outcome::Touched(false) => FALSE,
-            Outcome::Touched(true) => TRUE,
-            Outcome::Hit(_) => HIT,
-            Outcome::Load(_) => LEASE,
-            Outcome::Stored { .. } => STORED,
-            Outcome::Failed(Error::Quorum(_)) => QUORUM,
-            Outcome::Failed(Error::TtlTooLong { .. }) => TTL,
-            Outcome::Failed(Error::TimeoutTooLong { .. }) => TIMEOUT,
-            Outcome::Failed(Error::TooMany { .. }) => TOO_MANY,
+        let mut begin = |tag| {
+            self.byte(tag);
+            self.number(id as f64);
         };
-        self.byte(tag);
-        self.number(id as f64);
         match outcome {
-            Outcome::Hit(hit) => self.hit(hit, is_pushed_to(hit.node)),
-            Outcome::Load(ticket) => {
-                self.version(ticket.version);
-                self.bytes(&ticket.key);
+            Outcome::Miss | Outcome::Released => begin(MISS),
+            Outcome::NotStored | Outcome::Touched(false) => begin(FALSE),
+            Outcome::Touched(true) => begin(TRUE),
+            Outcome::Hit(hit) => {
+                begin(HIT);
+                self.hit(hit, is_pushed_to(hit.node));
+            }
+            Outcome::Load(lease) => {
+                begin(LEASE);
+                self.version(lease.version);
+                self.bytes(&lease.key);
             }
             Outcome::Stored { version, removed, .. } => {
+                begin(STORED);
                 self.version(*version);
                 self.byte(u8::from(*removed));
             }
-            Outcome::Failed(Error::Quorum(error)) => self.quorum(error),
-            Outcome::Failed(Error::TtlTooLong { longest } | Error::TimeoutTooLong { longest }) => {
+            Outcome::Failed(Error::Quorum(error)) => {
+                begin(QUORUM);
+                self.quorum(error);
+            }
+            Outcome::Failed(Error::TtlTooLong { longest }) => {
+                begin(TTL);
                 self.span(*longest);
             }
-            Outcome::Failed(Error::TooMany { most }) => self.number(f64::from(*most)),
-            _ => {}
+            Outcome::Failed(Error::TimeoutTooLong { longest }) => {
+                begin(TIMEOUT);
+                self.span(*longest);
+            }
+            Outcome::Failed(Error::TooMany { most }) => {
+                begin(TOO_MANY);
+                self.number(f64::from(*most));
+            }
         }
     }
 

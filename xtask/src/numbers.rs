@@ -28,7 +28,7 @@ enum Source {
 use Source::{Board, Constants, Names, Policies, Variants};
 
 /// The files in TypeScript, and what stands in each.
-const FILES: [(&str, &[(&str, Source)]); 6] = [
+const FILES: [(&str, &[(&str, Source)]); 7] = [
     (
         "local",
         &[
@@ -62,17 +62,24 @@ const FILES: [(&str, &[(&str, Source)]); 6] = [
             ("src/http/head.rs", Names("HeadVerdict", "HEAD_VERDICTS")),
             (
                 "src/http/reason.rs",
-                Variants("Reason", &["Private", "Authorization", "SetCookie", "Credentials"]),
+                Variants(
+                    "Reason",
+                    &["Storable", "Private", "Authorization", "SetCookie", "Credentials"],
+                ),
             ),
         ],
     ),
     (
         "client",
         &[
+            ("src/wasm/cluster.rs", Constants(&[])),
             ("src/wasm/turn_writer.rs", Constants(&[])),
+            ("src/cluster/coordinator/event.rs", Names("Cause", "CAUSES")),
+            ("src/cluster/coordinator/health.rs", Names("NodeState", "NODE_STATES")),
             ("src/cluster/coordinator/link.rs", Constants(&LINK_NUMBERS)),
         ],
     ),
+    ("node", &[("src/wasm/node.rs", Constants(&[]))]),
     ("policies", &[("src/policy/mod.rs", Policies("ALL", "POLICIES"))]),
 ];
 

@@ -5,6 +5,7 @@ import { describe, wrongType } from '../../base/errors.js';
 import { asOptions, checkSignal, spanOf } from '../../base/inputs.js';
 import { checkFunction, checkNames, readFlag } from '../../base/options.js';
 import type { Duration } from '../../base/types.js';
+import { READ_ALL, READ_ONE, READ_QUORUM } from '../../wasm/numbers/client.js';
 import { finite, readTtl, unsupported, type ClusterConfig } from './cluster-options.js';
 import type { CallOptions, LoadOptions, ReadOptions, WriteOptions } from '../links/types.js';
 import type { Round } from './round.js';
@@ -17,7 +18,7 @@ export interface Call {
 
 /** A checked read: 0 for one replica, 1 for a quorum, 2 for all. */
 export interface Reading extends Call {
-  readonly consistency: 0 | 1 | 2;
+  readonly consistency: number;
 }
 
 /** A checked write. */
@@ -64,8 +65,11 @@ const UNSUPPORTED = [
 /** Options that only engines support. */
 const CONDITIONS = ['ifAbsent', 'ifVersion'];
 
-const CONSISTENCIES = ['one', 'quorum', 'all'] as const;
-const QUORUM = 1;
+const READS = new Map([
+  ['one', READ_ONE],
+  ['quorum', READ_QUORUM],
+  ['all', READ_ALL],
+]);
 
 /** Returns the checked options of a call that neither reads a value nor writes one. */
 export function readCall(defaults: Defaults, options: CallOptions = {}): Call {
@@ -76,16 +80,16 @@ export function readCall(defaults: Defaults, options: CallOptions = {}): Call {
 /** Returns the checked options of a read. */
 export function readReading(defaults: Defaults, options?: ReadOptions): Reading {
   if (options === undefined) {
-    return { timeout: defaults.timeout, signal: undefined, consistency: QUORUM };
+    return { timeout: defaults.timeout, signal: undefined, consistency: READ_QUORUM };
   }
   checkNames(options, ['consistency', 'timeout', 'signal']);
   const { consistency = 'quorum' } = options;
-  const at = CONSISTENCIES.indexOf(consistency);
-  if (at < 0) {
+  const kind = READS.get(consistency);
+  if (kind === undefined) {
     throw wrongType(`consistency is ${describe(consistency)}; give 'one', 'quorum' or 'all'`);
   }
   const { timeout, signal } = callOf(defaults, options);
-  return { timeout, signal, consistency: at as 0 | 1 | 2 };
+  return { timeout, signal, consistency: kind };
 }
 
 /**

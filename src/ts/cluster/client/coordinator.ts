@@ -13,26 +13,23 @@
 import { ClientCore } from '../../../../target/wasm/client/client.js';
 import { unref } from '../../base/clock.js';
 import { DELAY_MAX_MS } from '../../base/waiting.js';
-import { rejected, type Failure } from '../links/cluster-errors.js';
-import type { SessionListener, Session } from '../links/link-session.js';
-import type { DistributedStats } from '../links/types.js';
-import type { ClusterConfig, Membership } from './cluster-options.js';
 import {
-  ANSWERED,
   DOWN,
-  encodeOptions,
   FILL,
+  FRAME_DONE,
   FULL,
   PUSHED,
-  readTurn,
   RECEIVED,
   REFUSED,
   RELEASE,
   UP,
   WAKE,
-  type Result,
-  type TurnOutput,
-} from './module-messages.js';
+} from '../../wasm/numbers/client.js';
+import { rejected, type Failure } from '../links/cluster-errors.js';
+import type { SessionListener, Session } from '../links/link-session.js';
+import type { DistributedStats } from '../links/types.js';
+import type { ClusterConfig, Membership } from './cluster-options.js';
+import { encodeOptions, readTurn, type Result, type TurnOutput } from './module-messages.js';
 import type { StatesListener } from './node-events.js';
 import { healthOf, PendingConnects, type Health } from './node-health.js';
 import { withReasons, FrameSender, NodeLink, type FrameSource } from './node-links.js';
@@ -229,7 +226,7 @@ export class Coordinator implements SessionListener, FrameSource {
 
   /** Returns what the module has counted that users see. */
   counts(): Partial<DistributedStats> {
-    const [, , repairs, , failovers, hedges, hints] = this.#core.stats();
+    const [repairs, failovers, hedges, hints] = this.#core.stats();
     return { repairs, failovers, hedges, hints } as Partial<DistributedStats>;
   }
 
@@ -243,7 +240,7 @@ export class Coordinator implements SessionListener, FrameSource {
   }
 
   answered(session: Session, frame: number, status: number, bytes: Uint8Array): void {
-    this.#judge(session, this.#turn(ANSWERED, session.node, frame, status, bytes));
+    this.#judge(session, this.#turn(FRAME_DONE, session.node, frame, status, bytes));
   }
 
   pushed(node: number, bytes: Uint8Array): void {
@@ -327,7 +324,7 @@ export class Coordinator implements SessionListener, FrameSource {
     }
     const [now, wall] = [performance.now(), Date.now()];
     const output = this.#core.tell(now, wall, kind, node, number, status, bytes);
-    if (this.links[node]?.hear(bytes, kind === ANSWERED) === true) {
+    if (this.links[node]?.hear(bytes, kind === FRAME_DONE) === true) {
       this.links[node].noteConflict(this.#ids[node]!, this.#core.conflict(node));
     }
     return this.#play(output);

@@ -1,15 +1,22 @@
 /**
  * What the coordinator's module is given when it is opened, and what each of its turns returns:
- * little-endian bytes for `src/wasm/client_config.rs` and from `src/wasm/turn_writer.rs`.
+ * little-endian bytes for `src/wasm/cluster.rs` and from `src/wasm/turn_writer.rs`.
  */
 
 import {
+  CAUSES,
   DROP,
   END,
   HIT,
+  IS_APART,
+  IS_OVER,
+  IS_PROVEN,
   LEASE,
   MISS,
   QUORUM,
+  REPAIR_ASYNC,
+  REPAIR_BLOCKING,
+  REPAIR_OFF,
   STORED,
   TIMEOUT,
   TRUE,
@@ -18,26 +25,6 @@ import {
 import type { Failure } from '../links/cluster-errors.js';
 import type { FoundEntry, Lease } from './backend.js';
 import type { ClusterConfig, Membership } from './cluster-options.js';
-
-/** The events of the module: the numbers of `ClientCore.tell`. */
-export const WAKE = 0;
-export const UP = 1;
-export const DOWN = 2;
-export const REFUSED = 3;
-export const FULL = 4;
-export const RECEIVED = 5;
-export const PUSHED = 6;
-export const ANSWERED = 7;
-
-/** The kinds of requests; 0 to 2 read from one replica, from a quorum, from all. */
-export const PUT = 3;
-export const DELETE = 4;
-export const TOUCH = 5;
-export const CLEAR = 6;
-export const LOAD = 7;
-export const FILL = 8;
-export const RELEASE = 9;
-export const RENEW = 10;
 
 /** An entry that a read has found on the nodes. */
 export interface NodeEntry extends FoundEntry {
@@ -86,19 +73,14 @@ export interface TurnOutput {
   readonly pending: number[];
 }
 
-/** Why a node did not count, in the order of `Cause`. */
-export const CAUSES = [
-  'timeout',
-  'pending',
-  'open',
-  'busy',
-  'epoch',
-  'auth',
-  'refused',
-  'clock',
-  'refused',
-  'nodes',
-] as const;
+/** Returns why a node did not count, by the name that errors give it. */
+export function causeOf(number: number): NodeCause {
+  const cause = CAUSES[number]!;
+  return cause === 'down' ? 'open' : cause === 'conflict' ? 'refused' : cause;
+}
+
+/** Why a node did not count. */
+export type NodeCause = Exclude<(typeof CAUSES)[number], 'down' | 'conflict'> | 'open';
 
 const VERSION_BYTES = 16;
 const BUFFER_BYTES = 2 ** 16;
@@ -127,7 +109,9 @@ export function readTurn(bytes: Uint8Array, ids: readonly string[]): TurnOutput 
   while (pending.length < ids.length) {
     pending.push(reader.word());
   }
-  const [isOver, isProven, isApart] = [(flags & 1) > 0, (flags & 2) > 0, (flags & 4) > 0];
+  const isOver = (flags & IS_OVER) > 0;
+  const isProven = (flags & IS_PROVEN) > 0;
+  const isApart = (flags & IS_APART) > 0;
   return { drops, outcomes, isOver, isProven, isApart, wakeAt, longestMs, dials, checks, pending };
 }
 
@@ -168,7 +152,7 @@ function readFailure(reader: Reader, tag: number, ids: readonly string[]): Failu
   const [required, received] = [reader.byte(), reader.byte()];
   const causes = Array.from({ length: reader.byte() }, () => ({
     node: ids[reader.byte()] ?? '',
-    state: CAUSES[reader.byte()]!,
+    state: causeOf(reader.byte()),
     ms: reader.number(),
   }));
   return { kind: 'quorum', isWrite, required, received, causes };
@@ -228,7 +212,7 @@ class Reader {
   }
 }
 
-const REPAIRS = ['blocking', 'async', 'off'];
+const REPAIRS = { blocking: REPAIR_BLOCKING, async: REPAIR_ASYNC, off: REPAIR_OFF };
 /** How many near copies the coordinator keeps track of; each costs it 100 bytes and its key. */
 const NEAR_COPIES_MAX = 65_536;
 
@@ -242,7 +226,7 @@ export function encodeOptions(
   return [
     Float64Array.of(
       ...randomWords(),
-      ...[epoch, replicas, read, write, REPAIRS.indexOf(readRepair), Number(hedge)],
+      ...[epoch, replicas, read, write, REPAIRS[readRepair], Number(hedge)],
       ...[near === undefined ? 0 : NEAR_COPIES_MAX, timeout, maxTtl],
       ...nodes.flatMap(({ weight }, at) => [
         weight,

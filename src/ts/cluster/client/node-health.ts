@@ -1,19 +1,18 @@
 /** The nodes' states as the coordinator knows them, and calls that wait for enough nodes. */
 
 import type { ClientCore } from '../../../../target/wasm/client/client.js';
+import { NODE_STATES } from '../../wasm/numbers/client.js';
 import type { Failure } from '../links/cluster-errors.js';
 import { startTimeout } from '../links/timeout.js';
 import type { NodeHealth } from '../links/types.js';
-import { CAUSES } from './module-messages.js';
+import { causeOf, type NodeCause } from './module-messages.js';
 
 /** What the coordinator knows of all nodes. */
 export interface Health {
   /** When the nodes that are up will take every write; 0 if they do now. */
   readonly warmAt: number;
-  readonly nodes: (NodeHealth & { readonly cause: (typeof CAUSES)[number] })[];
+  readonly nodes: (NodeHealth & { readonly cause: NodeCause })[];
 }
-
-const STATES = ['up', 'suspect', 'down'] as const;
 
 /** How many numbers the module returns for each node. */
 const FIELDS = 3;
@@ -23,7 +22,7 @@ export function healthOf(core: ClientCore, ids: readonly string[], now: number):
   const numbers = core.health(now, Date.now());
   const nodes = ids.map((id, node) => {
     const [state, cause, rttMs] = numbers.subarray(1 + node * FIELDS);
-    return { id, state: STATES[state!]!, rttMs: rttMs!, cause: CAUSES[cause!]! };
+    return { id, state: NODE_STATES[state!]!, rttMs: rttMs!, cause: causeOf(cause!) };
   });
   return { warmAt: numbers[0]!, nodes };
 }

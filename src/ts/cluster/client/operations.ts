@@ -11,6 +11,7 @@ import { abortable, within } from '../../base/waiting.js';
 import { decode, encode, encodeKey, STRUCTURED, TEXT } from '../../base/codec.js';
 import { checkPair } from '../../base/inputs.js';
 import type { Key } from '../../base/types.js';
+import { READ_ONE } from '../../wasm/numbers/client.js';
 import { CacheConnectionError } from '../links/cluster-errors.js';
 import { closedError, tooLarge } from '../links/cluster-errors.js';
 import type { BatchLoader, DistributedStats, Loader, NearStore } from '../links/types.js';
@@ -66,7 +67,11 @@ export class CacheOperations<V> {
   async get(key: Key, reading: Reading): Promise<V | undefined> {
     const encoded = encodedKey(key);
     const near = this.#near;
-    if (reading.consistency === 0 && near !== undefined && this.backend.hasValidCopy(encoded)) {
+    if (
+      reading.consistency === READ_ONE &&
+      near !== undefined &&
+      this.backend.hasValidCopy(encoded)
+    ) {
       const copy = await near.get(key);
       if (copy !== undefined) {
         this.#counts.nearHits++;

@@ -4,6 +4,7 @@
 
 import { unref } from '../../base/clock.js';
 import type { Key } from '../../base/types.js';
+import { CLEAR, DELETE, FILL, LOAD, PUT, RENEW, TOUCH } from '../../wasm/numbers/client.js';
 import { closedError, errorOf } from '../links/cluster-errors.js';
 import type { DistributedStats, NodeHealth, Transport } from '../links/types.js';
 import type { Backend, EncodedEntry, EncodedKey, FoundEntry, Lookup } from './backend.js';
@@ -13,19 +14,7 @@ import { openPool } from './client-source.js';
 import type { ClusterConfig, Membership } from './cluster-options.js';
 import type { CoordinatorPool } from './coordinator-pool.js';
 import { Coordinator, VALUE_BYTES_MAX, type NodeRequest } from './coordinator.js';
-import {
-  CLEAR,
-  DELETE,
-  FILL,
-  LOAD,
-  PUT,
-  RENEW,
-  TOUCH,
-  type NodeEntry,
-  type NodeLease,
-  type Result,
-  type WriteResult,
-} from './module-messages.js';
+import type { NodeEntry, NodeLease, Result, WriteResult } from './module-messages.js';
 import { NodeEvents } from './node-events.js';
 
 /** A lease with the coordinator that has it: nodes know the one by the other. */

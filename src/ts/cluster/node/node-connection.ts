@@ -9,6 +9,7 @@
 
 import type { NodeCore } from '../../../../target/wasm/node/node.js';
 import { unref } from '../../base/clock.js';
+import { ENDED, MORE } from '../../wasm/numbers/node.js';
 
 /** Sends the frames of one connection. No method calls back synchronously. */
 export interface FrameSocket {
@@ -27,18 +28,6 @@ export interface FrameSocket {
   /** Sends a ping; its pong is to call {@link ClientConnection.note}. */
   ping?(): void;
 }
-
-/** How a connection was authenticated, by the numbers of the module: not yet. */
-export const ANONYMOUS = 0;
-/** With a valid token, or as part of the same program. */
-export const AUTHENTICATED = 1;
-/** With a wrong token. */
-export const REJECTED = 2;
-
-/** The state of a connection, by the numbers of the module: there are more replies. */
-export const MORE = 1;
-/** It is to be closed. */
-export const ENDED = 2;
 
 /** The longest frame: the longest value, its key, and the rest of the command. */
 export const FRAME_BYTES_MAX = (1 << 20) + 4096;

@@ -1,8 +1,8 @@
 /** The commands of one HTTP request; their replies are made as fast as they are sent. */
 
 import type { NodeCore } from '../../../../target/wasm/node/node.js';
+import { ENDED, MORE } from '../../wasm/numbers/node.js';
 import { joinBytes } from '../links/bytes.js';
-import { ENDED, MORE } from './node-connection.js';
 
 /** What an exchange needs of its node. */
 export interface ExchangeHost {

@@ -3,13 +3,13 @@
 import { NodeCore, type NodeCounters } from '../../../../target/wasm/node/node.js';
 import { unref } from '../../base/clock.js';
 import { CacheError } from '../../base/errors.js';
+import { AUTHENTICATED } from '../../wasm/numbers/node.js';
 import { closedError } from '../links/cluster-errors.js';
 import { nodeModule } from './node-module.js';
 import { Exchange } from './node-exchange.js';
 import {
   BROKEN,
   GOING_AWAY,
-  AUTHENTICATED,
   ClientConnection,
   TRY_LATER,
   type FrameSocket,

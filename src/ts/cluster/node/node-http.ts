@@ -11,9 +11,10 @@
  * upgrade; 503: too many connections. The dots stand for the path below which the node is mounted.
  */
 
+import { ANONYMOUS, AUTHENTICATED, REJECTED } from '../../wasm/numbers/node.js';
 import type { Exchange } from './node-exchange.js';
 import type { NodeHost } from './node-host.js';
-import { FRAME_BYTES_MAX, AUTHENTICATED, REJECTED, ANONYMOUS } from './node-connection.js';
+import { FRAME_BYTES_MAX } from './node-connection.js';
 
 /** A request of any platform. */
 export interface HttpRequest {

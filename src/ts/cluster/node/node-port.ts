@@ -6,8 +6,9 @@
  */
 
 import { kindOf, wrongType } from '../../base/errors.js';
+import { AUTHENTICATED } from '../../wasm/numbers/node.js';
 import type { NodeHost } from './node-host.js';
-import { AUTHENTICATED, type ClientConnection } from './node-connection.js';
+import type { ClientConnection } from './node-connection.js';
 import { listen, type ListenablePort } from '../links/link-port.js';
 import type { PortLike } from '../links/types.js';
 

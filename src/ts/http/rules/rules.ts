@@ -20,15 +20,20 @@ import {
   AGE,
   AUTHORIZATION,
   CREDENTIALS,
+  DISCONNECTED,
   FRESHEN,
   HEAD,
   HEAD_VERDICTS,
   INVALIDATES,
   KEEP,
+  MAY_STORE,
+  ON_ERROR,
+  PART,
   PLAN,
   PRIVATE,
   RANGE,
   REASON,
+  REASON_SHIFT,
   SELECTS,
   SET_COOKIE,
   STORABLE,
@@ -37,7 +42,9 @@ import {
   TO_STORE,
   VALIDATES,
   VARIANT_KEY,
+  VERDICT_MASK,
   VERDICTS,
+  WHOLE,
 } from '../../wasm/numbers/http.js';
 
 export * from './blocks.js';
@@ -79,9 +86,9 @@ export class Rules {
   storable(request: RequestHead, response: ResponseHead, now: number): Storable {
     const { method, url, headers } = request;
     const texts = [method, url, headers, response.headers];
-    const code = this.#ask(STORABLE, texts, response.status, now);
-    const isOfUser = OF_USER.includes(code >> 1);
-    return { storable: (code & 1) === 1, isOfUser, reason: this.#reason(code >> 1) };
+    const code = this.#ask(MAY_STORE, texts, response.status, now);
+    const isOfUser = OF_USER.includes(code);
+    return { storable: code === STORABLE, isOfUser, reason: this.#reason(code) };
   }
 
   /**
@@ -98,12 +105,12 @@ export class Rules {
     const [ageMs, lifetimeMs] = this.#numbers as unknown as [number, number];
     const conditional = isDirect ? this.#answer() : '';
     return {
-      verdict: VERDICTS[code & 7]!,
-      reason: this.#reason(code >> 5),
+      verdict: VERDICTS[code & VERDICT_MASK]!,
+      reason: this.#reason(code >> REASON_SHIFT),
       ageMs,
       lifetimeMs,
-      mayServeOnError: (code & 8) !== 0,
-      mayServeDisconnected: (code & 16) !== 0,
+      mayServeOnError: (code & ON_ERROR) !== 0,
+      mayServeDisconnected: (code & DISCONNECTED) !== 0,
       conditional,
     };
   }
@@ -169,13 +176,13 @@ export class Rules {
   range({ method, headers }: RequestHead, stored: StoredHead, length: number): RangePlan {
     const kind = /^range:/m.test(headers)
       ? this.#ask(RANGE, [method, headers], this.#keep(stored), length)
-      : 0;
-    if (kind === 0) {
+      : WHOLE;
+    if (kind === WHOLE) {
       return { kind: 'whole' };
     }
     const [start, end] = this.#numbers as unknown as [number, number];
     const contentRange = this.#answer();
-    return kind === 1
+    return kind === PART
       ? { kind: 'part', start, end, contentRange }
       : { kind: 'unsatisfiable', contentRange };
   }
@@ -239,10 +246,11 @@ export class Rules {
       : decoder.decode(new Uint8Array(httpModule.linearMemory!.buffer, at, length));
   }
 
+  /** Returns the text of the reason for the last decision, whose number is `code`. */
   #reason(code: number): string {
     let reason = reasons[code];
     if (reason === undefined) {
-      this.#ask(REASON, [], code);
+      this.#ask(REASON, []);
       reason = reasons[code] = this.#answer();
     }
     return reason;

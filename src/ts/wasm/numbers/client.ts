@@ -1,6 +1,52 @@
 // Written by `cargo xtask numbers`.
-// Change src/wasm/turn_writer.rs,
+// Change src/wasm/cluster.rs,
+// src/wasm/turn_writer.rs,
+// src/cluster/coordinator/event.rs,
+// src/cluster/coordinator/health.rs,
 // src/cluster/coordinator/link.rs.
+
+/** Reads from one replica. */
+export const READ_ONE = 0;
+/** Reads from a quorum. */
+export const READ_QUORUM = 1;
+/** Reads from all replicas. */
+export const READ_ALL = 2;
+export const PUT = 3;
+export const DELETE = 4;
+export const TOUCH = 5;
+/** Clears the namespace `key`. */
+export const CLEAR = 6;
+/** Reads, or gets the lease to load. With `flags`, it is a miss if another client has the lease. */
+export const LOAD = 7;
+/** Stores a loaded value. From here on, `key` starts with the version of the lease. */
+export const FILL = 8;
+export const RELEASE = 9;
+export const RENEW = 10;
+/** Only time has passed. */
+export const WAKE = 0;
+/** The connection is open. `number` is its kind, `status` the nodes at its address, one bit each. */
+export const UP = 1;
+/** It was lost or has failed. If `number` is 1, it is restored on request. */
+export const DOWN = 2;
+/** The node refuses the token. */
+export const REFUSED = 3;
+/** The send buffer is full (`number` is 1), or no longer. */
+export const FULL = 4;
+/** Bytes have arrived in order. */
+export const RECEIVED = 5;
+/** Pushes have arrived separately. */
+export const PUSHED = 6;
+/** The frame `number` has the result `status`. */
+export const FRAME_DONE = 7;
+/** Flag: close this connection. */
+export const IS_OVER = 1;
+/** Flag: the node has accepted the greeting. */
+export const IS_PROVEN = 2;
+/** Flag: close all connections, because other clients have other nodes configured. */
+export const IS_APART = 4;
+export const REPAIR_BLOCKING = 0;
+export const REPAIR_ASYNC = 1;
+export const REPAIR_OFF = 2;
 
 /** A near copy to drop; the key follows. */
 export const DROP = 1;
@@ -26,6 +72,21 @@ export const TTL = 9;
 export const TIMEOUT = 10;
 /** Too many requests are waiting. */
 export const TOO_MANY = 11;
+
+export const CAUSES = [
+  'timeout',
+  'pending',
+  'down',
+  'busy',
+  'epoch',
+  'auth',
+  'refused',
+  'clock',
+  'conflict',
+  'nodes',
+] as const;
+
+export const NODE_STATES = ['up', 'suspect', 'down'] as const;
 
 /** Replies arrive in the order of all messages of the connection, with pushes between them. */
 export const ORDERED = 0;

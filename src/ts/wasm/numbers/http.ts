@@ -6,13 +6,13 @@
 
 /** Adds the names of targeted fields (RFC 9213). Text: the names, one a line. */
 export const TARGETS = 0;
-/** Returns 1 and the text of a reason. Number: the reason. */
+/** Returns the text of the reason for the last `MAY_STORE` or `PLAN`. */
 export const REASON = 1;
 /**
- * Decides whether a response may be stored: bit 0 of the result, the reason above it. Texts:
- * method, URL, request header block, response header block. Numbers: status, now.
+ * Returns the reason why a response may be stored or not. Texts: method, URL, request header
+ * block, response header block. Numbers: status, now.
  */
-export const STORABLE = 2;
+export const MAY_STORE = 2;
 /**
  * Returns 1 and the variant key of a request, or 0 if no stored response can match. Texts: the
  * value of Vary, request header block.
@@ -32,9 +32,8 @@ export const INVALIDATES = 5;
 export const KEEP = 6;
 /**
  * Decides how to use the response at an index. Texts: method, request header block. Numbers:
- * index, now. Result: the verdict in bits 0 to 2, whether it may be served on an error in bit 3
- * and without a connection in bit 4, the reason above them. The board has the age, the lifetime
- * and the header lines for revalidation.
+ * index, now. Returns the bits below. The board has the age, the lifetime and the header lines for
+ * revalidation.
  */
 export const PLAN = 7;
 /** Writes the age of the response at an index to the board. Numbers: index, now. */
@@ -60,11 +59,22 @@ export const HEAD = 11;
  */
 export const VALIDATES = 12;
 /**
- * Returns which part of the body at an index a request selects: 0 all of it, 1 the part whose
- * start and end are on the board, 2 none. Texts: method, request header block. Numbers: index,
- * length of the body.
+ * Returns which part of the body at an index a request selects: `WHOLE`, `PART` or
+ * `UNSATISFIABLE`. Texts: method, request header block. Numbers: index, length of the body.
  */
 export const RANGE = 13;
+/** The bits of a plan that hold its verdict. */
+export const VERDICT_MASK = 7;
+/** The response may be served in place of an error. */
+export const ON_ERROR = 8;
+/** The response may be served without a connection. */
+export const DISCONNECTED = 16;
+/** The first bit of a plan's reason. */
+export const REASON_SHIFT = 5;
+export const WHOLE = 0;
+/** The start and the end are on the board. */
+export const PART = 1;
+export const UNSATISFIABLE = 2;
 
 /** The first number: an age, or the start of a part. */
 export const FIRST = 0;
@@ -86,6 +96,7 @@ export const VERDICTS = [
 
 export const HEAD_VERDICTS = ['none', 'update', 'invalidate'] as const;
 
+export const STORABLE = 17;
 export const PRIVATE = 23;
 export const AUTHORIZATION = 24;
 export const SET_COOKIE = 28;
