@@ -7,10 +7,9 @@ use tidecache::http::conditional::validates;
 use tidecache::http::fields::Fields;
 use tidecache::http::head::head;
 use tidecache::http::invalidation::invalidates;
-use tidecache::http::partial::{combines, is_complete};
 use tidecache::http::plan::plan;
 use tidecache::http::range::{Range, range};
-use tidecache::http::serve::headers_to_serve;
+use tidecache::http::serve::age_ms;
 use tidecache::http::storable::storable;
 use tidecache::http::update::{freshen, headers_to_store};
 use tidecache::http::validation::selects;
@@ -38,7 +37,7 @@ fuzz_target!(|input: (&str, &str, &str, u16, bool, [i32; 3])| {
     let kept = headers_to_store(response, &options);
     assert!(kept.len() <= response.len() + 1);
     assert_eq!(headers_to_store(&kept, &options), kept, "what is kept is kept again");
-    assert!(headers_to_serve(response, times, now_ms).len() <= response.len() + 32);
+    assert!(age_ms(response, times, now_ms) >= 0);
     let fresh = freshen(response, update, &options);
     assert!(fresh.len() <= response.len() + update.len() + 2);
     assert!(Fields::new(&fresh).iter().all(|(name, _)| !name.is_empty()));
@@ -47,7 +46,5 @@ fuzz_target!(|input: (&str, &str, &str, u16, bool, [i32; 3])| {
         assert_eq!(variant_key(vary, &key), Some(key), "a key is its own key");
     }
     selects(response, update);
-    combines(response, update);
-    is_complete(response, 5);
     head(response, status, update);
 });

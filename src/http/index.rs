@@ -7,29 +7,11 @@ use crate::index::{Moment, NO_SLOT};
 use crate::local::store::{Capacity, Removal, Slots};
 use crate::policy::{AnyPolicy, Policies, PolicyKind, STAMP_LIMIT};
 
-/// Hits, misses and evictions since the start.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct ByteCounts {
-    /// Requests that were answered from the cache.
-    pub hits: u64,
-    /// Requests that were not answered from the cache.
-    pub misses: u64,
-    /// The total size of the hits, in bytes.
-    pub hit_bytes: u64,
-    /// The total size of the misses, in bytes.
-    pub miss_bytes: u64,
-    /// Entries that were evicted.
-    pub evictions: u64,
-    /// Entries that the policy refused.
-    pub refusals: u64,
-}
-
 /// The slots of stored responses, by size.
 #[derive(Debug)]
 pub struct ByteIndex<T, P = AnyPolicy> {
     slots: Slots<T, P>,
     stamp: u32,
-    counts: ByteCounts,
     /// A constant: entries here have no deadlines.
     now: T,
 }
@@ -37,8 +19,7 @@ pub struct ByteIndex<T, P = AnyPolicy> {
 impl<T: Moment, P: Policies> ByteIndex<T, P> {
     /// Returns an empty index; `origin` may be any moment. Allocates nothing.
     pub fn new(kind: PolicyKind, capacity: Capacity, origin: T) -> Self {
-        let slots = Slots::new(kind, capacity);
-        Self { slots, stamp: 0, counts: ByteCounts::default(), now: origin }
+        Self { slots: Slots::new(kind, capacity), stamp: 0, now: origin }
     }
 
     /// Adds an entry of `bytes` whose key has the hash `hash`. If `held` is not [`NO_SLOT`],
@@ -48,14 +29,11 @@ impl<T: Moment, P: Policies> ByteIndex<T, P> {
     pub fn put(&mut self, held: u32, hash: u32, bytes: u64) -> Option<u32> {
         self.slots.forget_removals();
         let stamp = self.next_stamp();
-        let slot = if held == NO_SLOT {
+        if held == NO_SLOT {
             self.slots.insert_hashed(hash, stamp, self.now, T::NEVER, bytes)
         } else {
             self.slots.replace(held, stamp, self.now, T::NEVER, bytes).then_some(held)
-        };
-        self.counts.evictions += self.slots.removals().len() as u64;
-        self.counts.refusals += u64::from(slot.is_none());
-        slot
+        }
     }
 
     /// Returns the slots that the last [`ByteIndex::put`] or [`ByteIndex::resize`] evicted. The
@@ -64,18 +42,10 @@ impl<T: Moment, P: Policies> ByteIndex<T, P> {
         self.slots.removals()
     }
 
-    /// Counts a hit of `bytes` on the entry in `slot`. O(1).
-    pub fn touch(&mut self, slot: u32, bytes: u64) {
+    /// Counts a hit on the entry in `slot`. O(1).
+    pub fn touch(&mut self, slot: u32) {
         let stamp = self.next_stamp();
         self.slots.touch(slot, stamp);
-        self.counts.hits += 1;
-        self.counts.hit_bytes += bytes;
-    }
-
-    /// Counts a miss of `bytes`. O(1).
-    pub fn miss(&mut self, bytes: u64) {
-        self.counts.misses += 1;
-        self.counts.miss_bytes += bytes;
     }
 
     /// Removes the entry in `slot`. O(1).
@@ -83,33 +53,16 @@ impl<T: Moment, P: Policies> ByteIndex<T, P> {
         self.slots.remove(slot);
     }
 
-    /// Removes all entries and keeps the statistics.
-    pub fn clear(&mut self) {
-        self.slots.clear();
-        self.stamp = 0;
-    }
-
     /// Changes the capacity in bytes; [`ByteIndex::victims`] returns the evicted entries.
     pub fn resize(&mut self, bytes: u64) {
         self.slots.forget_removals();
         let stamp = self.next_stamp();
         self.slots.limit_weight(bytes, stamp, self.now);
-        self.counts.evictions += self.slots.removals().len() as u64;
     }
 
     /// Returns the size of all entries in bytes. O(1).
     pub fn bytes(&self) -> u64 {
         self.slots.weight()
-    }
-
-    /// Returns the number of entries. O(1).
-    pub fn held(&self) -> u32 {
-        self.slots.held()
-    }
-
-    /// Returns the statistics. O(1).
-    pub fn counts(&self) -> ByteCounts {
-        self.counts
     }
 
     fn next_stamp(&mut self) -> u32 {

@@ -8,7 +8,6 @@
 //! |---|---|
 //! | [`storable`] | RFC 9111 3, 3.5: which responses may be stored |
 //! | [`update`] | RFC 9111 3.1, 3.2: which fields are stored, and their updates |
-//! | [`partial`] | RFC 9111 3.3, 3.4: incomplete responses, and joining parts |
 //! | [`plan`] | RFC 9111 4: what to do with a stored response |
 //! | [`serve`] | RFC 9111 4, 5.1: the header fields of a served response |
 //! | [`vary`] | RFC 9111 4.1 |
@@ -22,7 +21,6 @@
 //! | [`conditional`], `tag` | RFC 9110 13, 8.8.3 |
 //! | [`range`] | RFC 9110 14 |
 //! | [`date`], [`fields`] | RFC 9110 5 |
-//! | [`status`] | RFC 9211 |
 
 pub mod age;
 pub mod conditional;
@@ -36,14 +34,12 @@ mod index;
 pub mod invalidation;
 mod options;
 mod parsed_response;
-pub mod partial;
 pub mod plan;
 pub mod range;
 mod reason;
 mod request;
 mod response;
 pub mod serve;
-pub mod status;
 pub mod storable;
 mod structured;
 mod tag;
@@ -54,7 +50,7 @@ pub mod vary;
 #[allow(deprecated)]
 pub use crate::deprecated::{Kept, Stored};
 pub use age::Times;
-pub use index::{ByteCounts, ByteIndex};
+pub use index::ByteIndex;
 pub use options::Options;
 pub use parsed_response::ParsedResponse;
 pub use plan::{Plan, StoredResponse, Verdict};

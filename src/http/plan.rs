@@ -126,11 +126,6 @@ pub(super) fn plan_parsed(
     plan
 }
 
-/// Whether a request for which nothing is stored must be answered with 504 (5.2.1.7).
-pub fn is_only_if_cached(request: &str) -> bool {
-    RequestHead::read("GET", Fields::new(request)).directives.has(flag::ONLY_IF_CACHED)
-}
-
 /// Returns why the stored response does not answer the request at any age.
 fn mismatch(
     request: &RequestHead<'_>,

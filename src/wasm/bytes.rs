@@ -49,11 +49,10 @@ impl ByteSlots {
 
     /// Runs `action`, one of the constants above.
     pub fn act(&mut self, action: u32, slot: u32, bytes: f64) -> f64 {
-        let weight = bytes as u64;
         match action {
-            TOUCH => self.index.touch(slot, weight),
+            TOUCH => self.index.touch(slot),
             REMOVE => self.index.remove(slot),
-            RESIZE => self.index.resize(weight),
+            RESIZE => self.index.resize(bytes as u64),
             BYTES => return self.index.bytes() as f64,
             VICTIM => {
                 let victim = self.index.victims().get(slot as usize);

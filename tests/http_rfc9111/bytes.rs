@@ -18,7 +18,7 @@ fn bytes_are_never_more_than_allowed_and_victims_are_told() {
         let mut index = index(kind, 10_000);
         // What the owner knows: the weight of each slot that is taken.
         let mut held = std::collections::HashMap::<u32, u64>::new();
-        let mut state = 1_u64;
+        let (mut state, mut evictions) = (1_u64, 0);
         let mut draw = |below: u64| {
             state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
             (state >> 33) % below
@@ -30,18 +30,19 @@ fn bytes_are_never_more_than_allowed_and_victims_are_told() {
             if let Some(old) = old {
                 held.remove(&old);
             }
+            evictions += index.victims().len();
             for victim in index.victims() {
                 assert!(held.remove(&victim.slot).is_some(), "{kind:?}: a victim that was held");
             }
             if let Some(slot) = slot {
                 assert_eq!(held.insert(slot, weight), None, "{kind:?}: a slot is one entry's");
-                index.touch(slot, weight);
+                index.touch(slot);
             }
             assert!(index.bytes() <= 10_000, "{kind:?}");
             assert_eq!(index.bytes(), held.values().sum::<u64>(), "{kind:?}");
             index.validate();
         }
-        assert!(index.counts().evictions > 0, "{kind:?}");
+        assert!(evictions > 0, "{kind:?}");
     }
 }
 
@@ -57,21 +58,8 @@ fn a_smaller_limit_evicts_what_is_too_much() {
         assert_eq!((index.bytes(), index.victims().len()), (400, 6), "{kind:?}");
         assert_eq!(index.put(NO_SLOT, 99, 451), None, "{kind:?}: heavier than all");
         index.resize(0);
-        assert_eq!((index.bytes(), index.held()), (0, 0), "{kind:?}");
+        assert_eq!((index.bytes(), index.victims().len()), (0, 4), "{kind:?}");
         index.resize(1_000);
         assert!(index.put(NO_SLOT, 99, 100).is_some(), "{kind:?}");
     }
-}
-
-#[test]
-fn hits_and_misses_are_counted_in_bytes() {
-    let mut index = index(PolicyKind::Lru, 1_000);
-    let slot = index.put(NO_SLOT, 1, 300).expect("it fits");
-    index.touch(slot, 300);
-    index.miss(100);
-    let counts = index.counts();
-    assert_eq!((counts.hits, counts.misses), (1, 1));
-    assert_eq!((counts.hit_bytes, counts.miss_bytes), (300, 100));
-    index.clear();
-    assert_eq!((index.bytes(), index.counts()), (0, counts));
 }

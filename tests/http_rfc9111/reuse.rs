@@ -1,7 +1,6 @@
 //! RFC 9111, 4 and 5: reusing what is stored.
 
-use tidecache::http::plan::is_only_if_cached;
-use tidecache::http::serve::headers_to_serve;
+use tidecache::http::serve::age_ms;
 use tidecache::http::vary::variant_key;
 use tidecache::http::{Options, Reason, Times, Verdict};
 
@@ -66,8 +65,8 @@ fn an_age_is_the_larger_of_what_is_said_and_what_is_seen() {
     assert_eq!(age("date: Sun, 06 Nov 1994 09:48:37 GMT|age: 10", 5_000), 15_000);
     assert_eq!(age("age: 10", -5_000), 10_000, "a clock that was set back");
     let times = Times { requested_at_ms: NOW - 3_000, received_at_ms: NOW };
-    let served = headers_to_serve(&lines("a:1|age:10"), times, NOW + 2_500);
-    assert_eq!(served, "a:1\nage:15\n", "the delay of the response counts");
+    let age = age_ms(&lines("a:1|age:10"), times, NOW + 2_500);
+    assert_eq!(age, 15_500, "the delay of the response counts");
 }
 
 #[test]
@@ -199,8 +198,6 @@ fn the_table_of_requests_that_meet_a_stored_response() {
     let both =
         planned("pragma: no-cache|cache-control: a", "cache-control: max-age=9", &shared(), 0);
     assert_eq!(both.reason, Reason::Fresh);
-    assert!(is_only_if_cached(&lines("cache-control: only-if-cached")));
-    assert!(!is_only_if_cached(&lines("cache-control: max-stale")));
 }
 
 #[test]

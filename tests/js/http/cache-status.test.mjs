@@ -1,4 +1,4 @@
-/** Cache-Status as TypeScript writes it, by the rules that `src/http/status.rs` has too. */
+/** Cache-Status (RFC 9211). */
 import assert from 'node:assert/strict';
 
 import { load } from '../lib/package.mjs';

@@ -1,4 +1,4 @@
-/** Writes the field `Cache-Status` (RFC 9211), as `src/http/status.rs` does for Rust. */
+/** Writes the field `Cache-Status` (RFC 9211). */
 
 import type { CacheStatusParts } from './rule-types.js';
 
