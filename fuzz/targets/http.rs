@@ -3,13 +3,13 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use tidecache::http::conditional::validates;
+use tidecache::http::validation::validates;
 use tidecache::http::fields::Fields;
-use tidecache::http::head::head;
+use tidecache::http::validation::head;
 use tidecache::http::invalidation::invalidates;
 use tidecache::http::plan::plan;
 use tidecache::http::range::{Range, range};
-use tidecache::http::serve::age_ms;
+use tidecache::http::freshness::age_ms;
 use tidecache::http::storable::storable;
 use tidecache::http::update::{freshen, headers_to_store};
 use tidecache::http::validation::selects;

@@ -5,8 +5,7 @@
 //! message. Several lines form one list. If a duration is repeated, the shorter one counts, and an
 //! invalid number counts as 0, so unclear directives lead to revalidation (4.2.1).
 
-use super::delta::{DELTA_MAX, delta_seconds};
-use super::fields::{Fields, argument, members, trim};
+use super::fields::{Fields, TokenList, argument, members, trim};
 use super::structured::{BareItem, dictionary};
 
 /// Directives without an argument, as bits.
@@ -202,4 +201,27 @@ fn apply(directives: &mut Directives, key: &str, value: BareItem<'_>) {
         }
         None => {}
     }
+}
+
+/// Larger numbers are read as this one.
+pub const DELTA_MAX: i64 = 1 << 31;
+
+/// Parses `text`; larger numbers become [`DELTA_MAX`]. `None` unless all characters are digits.
+pub(super) fn delta_seconds(text: &str) -> Option<i64> {
+    let mut seconds = 0_i64;
+    for byte in text.bytes() {
+        let digit = byte.wrapping_sub(b'0');
+        if digit > 9 {
+            return None;
+        }
+        seconds = (seconds * 10 + i64::from(digit)).min(DELTA_MAX);
+    }
+    (!text.is_empty()).then_some(seconds)
+}
+
+/// Returns the age that a line of Age gives: that of its first member, or 0 if that is invalid
+/// (RFC 9111, 5.1). `None` if the line has no member.
+pub(super) fn age_value_ms(line: &str) -> Option<i64> {
+    let first = TokenList::of(line).next()?;
+    Some(delta_seconds(first).unwrap_or(0) * 1_000)
 }

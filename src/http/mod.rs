@@ -22,36 +22,27 @@
 //! | [`range`] | RFC 9110 14 |
 //! | [`date`], [`fields`] | RFC 9110 5 |
 
-pub mod age;
-pub mod conditional;
 pub mod date;
-pub mod delta;
 mod directive;
 pub mod fields;
-mod freshness;
-pub mod head;
+pub mod freshness;
 mod index;
 pub mod invalidation;
+mod message;
 mod options;
-mod parsed_response;
 pub mod plan;
 pub mod range;
 mod reason;
-mod request;
-mod response;
-pub mod serve;
 pub mod storable;
 mod structured;
-mod tag;
 pub mod update;
 pub mod validation;
 pub mod vary;
 
 #[allow(deprecated)]
 pub use crate::deprecated::{Kept, Stored};
-pub use age::Times;
+pub use freshness::Times;
 pub use index::ByteIndex;
 pub use options::Options;
-pub use parsed_response::ParsedResponse;
-pub use plan::{Plan, StoredResponse, Verdict};
+pub use plan::{ParsedResponse, Plan, StoredResponse, Verdict};
 pub use reason::Reason;

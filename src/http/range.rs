@@ -7,10 +7,9 @@
 use alloc::string::String;
 
 use super::fields::{Fields, push_number, split_at_byte, trim};
+use super::message::{RequestHead, ResponseHead};
 use super::options::Options;
-use super::request::RequestHead;
-use super::response::ResponseHead;
-use super::tag::Tag;
+use super::validation::Tag;
 
 /// The answer to a range request.
 #[derive(Debug, Clone, PartialEq, Eq)]

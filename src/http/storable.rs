@@ -3,11 +3,10 @@
 use super::directive::{DurationDirective, flag};
 use super::fields::{Fields, split_at_byte};
 use super::freshness::{is_heuristically_cacheable, lifetime_ms};
+use super::message::{DateField, RequestHead, ResponseHead};
 use super::options::Options;
 use super::range::ContentRange;
 use super::reason::Reason;
-use super::request::RequestHead;
-use super::response::{DateField, ResponseHead};
 use super::update::sets_own_cookie;
 
 /// Returns [`Reason::Storable`], or why the response may not be stored. `url` is that of the

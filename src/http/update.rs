@@ -5,8 +5,8 @@ use alloc::vec::Vec;
 
 use super::directive::flag;
 use super::fields::{Fields, TokenList, argument, field, members, number_of};
+use super::message::ParsedHead;
 use super::options::Options;
-use super::response::ParsedHead;
 use super::validation::push_line;
 
 /// Returns the header fields of a response that may be stored. Excluded are those of the

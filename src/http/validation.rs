@@ -2,9 +2,10 @@
 
 use alloc::string::String;
 
-use super::fields::Fields;
-use super::response::ResponseHead;
-use super::tag::Tag;
+use super::date::http_date;
+use super::fields::{Fields, trim};
+use super::message::{RequestHead, ResponseHead};
+use super::options::Options;
 
 /// Appends the lines that make a request conditional: If-None-Match with the stored tag, and
 /// If-Modified-Since with the stored date for origins without tags. Partial responses are not
@@ -44,4 +45,131 @@ pub(super) fn push_line(lines: &mut String, name: &str, value: &str) {
     lines.push(':');
     lines.push_str(value);
     lines.push('\n');
+}
+
+/// The answer to a conditional request.
+///
+/// Requests with If-Match or If-Unmodified-Since never get here: [`plan`](super::plan::plan) sends
+/// them to the origin.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Validation {
+    /// The stored response, whole.
+    Full,
+    /// Status 304: the client has the response already.
+    NotModified,
+}
+
+/// Evaluates the request's conditions on a stored response that may be served.
+pub fn validates(
+    (method, request): (&str, &str),
+    (status, stored): (u16, &str),
+    received_at_ms: i64,
+) -> Validation {
+    let request = RequestHead::read(method, Fields::new(request));
+    if !request.is_get_or_head() || status != 200 {
+        return Validation::Full;
+    }
+    let response =
+        ResponseHead::read(status, Fields::new(stored), &Options::default(), received_at_ms);
+    let is_not_modified = if request.if_none_match {
+        let own = response.etag().map(Tag::read);
+        request.fields.values("if-none-match").any(|line| matches_tag(line, own))
+    } else {
+        request.if_modified_since.is_some_and(|text| {
+            // Last-Modified, or else Date, or else the time of receipt (4.3.2).
+            let modified =
+                response.last_modified.moment().unwrap_or(response.date_ms(received_at_ms));
+            http_date(text, received_at_ms).is_some_and(|since| modified <= since)
+        })
+    };
+    if is_not_modified { Validation::NotModified } else { Validation::Full }
+}
+
+/// Whether a line of If-None-Match matches the tag `own` or is `*`.
+fn matches_tag(line: &str, own: Option<Tag<'_>>) -> bool {
+    let mut rest = line;
+    while let Some(tag) = next_tag(&mut rest) {
+        if line == "*" || own.is_some_and(|own| own.is_like(tag)) {
+            return true;
+        }
+    }
+    false
+}
+
+/// What to do with the stored response.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum HeadVerdict {
+    /// Leave it unchanged: the HEAD did not succeed.
+    None,
+    /// Update its header fields as after a 304.
+    Update,
+    /// It has changed at the origin: revalidate it before the next use.
+    Invalidate,
+}
+
+/// Compares the response to a HEAD with a stored response to a GET of the same variant.
+pub fn head(stored: &str, status: u16, update: &str) -> HeadVerdict {
+    if status != 200 {
+        return HeadVerdict::None;
+    }
+    let (stored, update) = (Fields::new(stored), Fields::new(update));
+    let is_same = |name: &str| match (stored.first(name), update.first(name)) {
+        (Some(stored), Some(update)) if name == "etag" => {
+            Tag::read(stored).is_like(Tag::read(update))
+        }
+        (Some(stored), Some(update)) => stored == update,
+        // A field that only one of them has is no difference.
+        _ => true,
+    };
+    let are_same = ["etag", "last-modified", "content-length"].into_iter().all(is_same);
+    if are_same { HeadVerdict::Update } else { HeadVerdict::Invalidate }
+}
+
+/// Entity tags (RFC 9110, 8.8.3). Tags without quotation marks are accepted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Tag<'a> {
+    is_weak: bool,
+    opaque: &'a str,
+}
+
+impl<'a> Tag<'a> {
+    pub(super) fn read(text: &'a str) -> Self {
+        let text = trim(text);
+        match text.strip_prefix("W/") {
+            Some(opaque) => Self { is_weak: true, opaque },
+            None => Self { is_weak: false, opaque: text },
+        }
+    }
+
+    pub(super) const fn is_strong(self) -> bool {
+        !self.is_weak
+    }
+
+    /// The weak comparison (8.8.3.2).
+    pub(super) fn is_like(self, other: Self) -> bool {
+        self.opaque == other.opaque
+    }
+
+    /// The strong comparison (8.8.3.2).
+    pub(super) fn is(self, other: Self) -> bool {
+        !self.is_weak && self == other
+    }
+}
+
+/// Removes and returns the first tag of a list. Tags may contain commas.
+pub(super) fn next_tag<'a>(rest: &mut &'a str) -> Option<Tag<'a>> {
+    while let Some(after) = rest.strip_prefix([',', ' ', '\t']) {
+        *rest = after;
+    }
+    if rest.is_empty() {
+        return None;
+    }
+    let mut is_quoted = false;
+    let end = rest.bytes().position(|byte| {
+        is_quoted ^= byte == b'"';
+        byte == b',' && !is_quoted
+    });
+    let (tag, after) = rest.split_at_checked(end.unwrap_or(rest.len()))?;
+    *rest = after;
+    Some(Tag::read(tag))
 }

@@ -16,8 +16,8 @@ use wasm_bindgen::prelude::wasm_bindgen;
 
 use crate::http::range::Range;
 use crate::http::{
-    Options, ParsedResponse, Reason, StoredResponse, Times, conditional, head, invalidation, range,
-    serve, storable, update, validation, vary,
+    Options, ParsedResponse, Reason, StoredResponse, Times, freshness, invalidation, range,
+    storable, update, validation, vary,
 };
 
 // The operations of `HttpRules::ask`.
@@ -249,7 +249,7 @@ impl HttpRules {
                     | (plan.reason as u32) << REASON_SHIFT
             }
             AGE => {
-                self.board.first = serve::age_ms(headers, stored.times, b as i64) as f64;
+                self.board.first = freshness::age_ms(headers, stored.times, b as i64) as f64;
                 0
             }
             FRESHEN => {
@@ -257,11 +257,11 @@ impl HttpRules {
                 0
             }
             SELECTS => u32::from(validation::selects(headers, one)),
-            HEAD => head::head(headers, b as u16, one) as u32,
+            HEAD => validation::head(headers, b as u16, one) as u32,
             VALIDATES => {
                 let stored = (stored.status, headers);
-                let validation = conditional::validates((one, two), stored, received_at_ms);
-                u32::from(validation == conditional::Validation::NotModified)
+                let validation = validation::validates((one, two), stored, received_at_ms);
+                u32::from(validation == validation::Validation::NotModified)
             }
             RANGE => match range::range((one, two), (stored.status, headers), b as u64) {
                 Range::Whole => WHOLE,

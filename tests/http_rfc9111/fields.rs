@@ -1,7 +1,7 @@
 //! RFC 9110: conditions and ranges.
 
-use tidecache::http::conditional::{Validation, validates};
 use tidecache::http::range::{Range, range};
+use tidecache::http::validation::{Validation, validates};
 use tidecache::http::{Reason, Verdict};
 
 use super::samples::{NOW, lines, planned_as, shared};

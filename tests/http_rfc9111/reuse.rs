@@ -1,6 +1,6 @@
 //! RFC 9111, 4 and 5: reusing what is stored.
 
-use tidecache::http::serve::age_ms;
+use tidecache::http::freshness::age_ms;
 use tidecache::http::vary::variant_key;
 use tidecache::http::{Options, Reason, Times, Verdict};
 

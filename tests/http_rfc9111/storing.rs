@@ -1,9 +1,9 @@
 //! RFC 9111, 3: storing, updating, invalidating.
 
-use tidecache::http::head::{HeadVerdict, head};
 use tidecache::http::invalidation::invalidates;
 use tidecache::http::update::{freshen, headers_to_store};
 use tidecache::http::validation::selects;
+use tidecache::http::validation::{HeadVerdict, head};
 use tidecache::http::{Options, Reason};
 
 use super::samples::{lines, private, shared, stored, stored_as};

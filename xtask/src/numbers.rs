@@ -59,7 +59,7 @@ const FILES: [(&str, &[(&str, Source)]); 7] = [
             ("src/wasm/http.rs", Constants(&[])),
             ("src/wasm/http.rs", Board),
             ("src/http/plan.rs", Names("Verdict", "VERDICTS")),
-            ("src/http/head.rs", Names("HeadVerdict", "HEAD_VERDICTS")),
+            ("src/http/validation.rs", Names("HeadVerdict", "HEAD_VERDICTS")),
             (
                 "src/http/reason.rs",
                 Variants(

@@ -1,7 +1,7 @@
 // Written by `cargo xtask numbers`.
 // Change src/wasm/http.rs,
 // src/http/plan.rs,
-// src/http/head.rs,
+// src/http/validation.rs,
 // src/http/reason.rs.
 
 /** Adds the names of targeted fields (RFC 9213). Text: the names, one a line. */
