@@ -3,18 +3,15 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use tidecache::http::validation::validates;
 use tidecache::http::fields::Fields;
-use tidecache::http::validation::head;
-use tidecache::http::invalidation::invalidates;
-use tidecache::http::plan::plan;
-use tidecache::http::range::{Range, range};
 use tidecache::http::freshness::age_ms;
+use tidecache::http::invalidation::invalidates;
+use tidecache::http::range::{Range, range};
 use tidecache::http::storable::storable;
 use tidecache::http::update::{freshen, headers_to_store};
-use tidecache::http::validation::selects;
+use tidecache::http::validation::{head, selects, validates};
 use tidecache::http::vary::variant_key;
-use tidecache::http::{Options, StoredResponse, Times};
+use tidecache::http::{Options, ParsedResponse, StoredResponse, Times};
 
 fuzz_target!(|input: (&str, &str, &str, u16, bool, [i32; 3])| {
     let (request, response, update, status, is_shared, seconds) = input;
@@ -25,7 +22,7 @@ fuzz_target!(|input: (&str, &str, &str, u16, bool, [i32; 3])| {
     for method in ["GET", "HEAD", "POST"] {
         storable((method, request, request), (status, response), &options, now_ms);
         let stored = StoredResponse { method, request: update, status, headers: response, times };
-        let plan = plan((method, request), stored, &options, now_ms);
+        let plan = ParsedResponse::new(stored, &options).plan((method, request), &options, now_ms);
         assert!(plan.age_ms >= 0 && plan.lifetime_ms >= 0);
         assert!(plan.conditional.len() <= response.len() + 64);
         validates((method, request), (status, response), received_at_ms);

@@ -8,7 +8,8 @@
 //!
 //! The parser is strict, because an invalid date in Expires means "already expired". Spaces must
 //! match, and the day must exist in its month. The weekday must be a valid name, but may be the
-//! wrong day. Letters match in any case (RFC 9111, 4.2).
+//! wrong day. Letters match in any case (RFC 9111, 4.2). No dependency of the WebAssembly module
+//! parses dates, and `Date.parse` of JavaScript accepts invalid ones.
 
 const DAYS: [&str; 7] =
     ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
@@ -137,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_else_is_no_date() {
+    fn other_texts_are_no_dates() {
         for text in [
             "",
             "0",

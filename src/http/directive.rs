@@ -5,7 +5,7 @@
 //! message. Several lines form one list. If a duration is repeated, the shorter one counts, and an
 //! invalid number counts as 0, so unclear directives lead to revalidation (4.2.1).
 
-use super::fields::{Fields, TokenList, argument, members, trim};
+use super::fields::{Fields, argument, members, trim};
 use super::structured::{BareItem, dictionary};
 
 /// Directives without an argument, as bits.
@@ -21,8 +21,6 @@ pub(super) mod flag {
     pub(crate) const IMMUTABLE: u32 = 1 << 8;
     pub(crate) const PRE_CHECK: u32 = 1 << 9;
     pub(crate) const POST_CHECK: u32 = 1 << 10;
-    /// `no-cache` or `private` lists fields, which are not stored with the response.
-    pub(crate) const NAMES_FIELDS: u32 = 1 << 11;
 }
 
 /// Directives with a duration; the number is the index in `Directives::spans`.
@@ -36,21 +34,11 @@ pub(super) enum DurationDirective {
     StaleIfError,
 }
 
-const SPANS: usize = 6;
-
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Directives {
     flags: u32,
-    /// In seconds, [`NONE`] if absent.
-    spans: [i64; SPANS],
-}
-
-const NONE: i64 = -1;
-
-impl Default for Directives {
-    fn default() -> Self {
-        Self { flags: 0, spans: [NONE; SPANS] }
-    }
+    /// In seconds.
+    spans: [Option<i64>; 6],
 }
 
 impl Directives {
@@ -67,13 +55,7 @@ impl Directives {
     }
 
     pub(super) fn span_ms(&self, span: DurationDirective) -> Option<i64> {
-        let seconds = self.spans[span as usize];
-        (seconds != NONE).then_some(seconds * 1_000)
-    }
-
-    /// Sets a duration and replaces an earlier one.
-    pub(super) fn set_span(&mut self, span: DurationDirective, seconds: i64) {
-        self.spans[span as usize] = seconds;
+        self.spans[span as usize].map(|seconds| seconds * 1_000)
     }
 
     #[inline(never)]
@@ -105,10 +87,12 @@ impl Directives {
 
     fn raise(&mut self, flags: u32, argument: Option<&str>) {
         let may_name = flags & (flag::NO_CACHE | flag::PRIVATE) != 0;
-        // With an empty list of fields, the directive applies to the whole response, which is
-        // safer.
+        // With a list of fields, the directive applies only to those, and they are not stored. With
+        // an empty list it applies to the whole response, which is safer.
         let names = argument.is_some_and(|list| !trim(list).is_empty());
-        self.set(if may_name && names { flag::NAMES_FIELDS } else { flags }, true);
+        if !(may_name && names) {
+            self.set(flags, true);
+        }
     }
 
     fn lower(&mut self, span: DurationDirective, argument: Option<&str>) {
@@ -120,16 +104,13 @@ impl Directives {
             None => 0,
         };
         // For `min-fresh` the longer duration is the safer one.
-        let is_safer =
-            if span == DurationDirective::MinFresh { seconds > *held } else { seconds < *held };
-        if *held == NONE || is_safer {
-            *held = seconds;
-        }
+        let safer = if span == DurationDirective::MinFresh { i64::max } else { i64::min };
+        *held = Some(safer(held.unwrap_or(seconds), seconds));
     }
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(super) enum DirectiveKind {
+enum DirectiveKind {
     Flag(u32),
     Span(DurationDirective),
 }
@@ -155,13 +136,13 @@ const NAMES: [(&str, DirectiveKind); 17] = [
 ];
 
 /// Returns the meaning of `name`, in upper or lower case; `None` if it is unknown.
-pub(super) fn meaning(name: &str) -> Option<DirectiveKind> {
+fn meaning(name: &str) -> Option<DirectiveKind> {
     NAMES.iter().find(|(known, _)| known.eq_ignore_ascii_case(name)).map(|&(_, meaning)| meaning)
 }
 
-/// Returns the directives of the field `name`, unless it is absent, invalid or empty.
+/// Returns the directives of a targeted field (RFC 9213), unless it is absent, invalid or empty.
 ///
-/// Their values are dictionaries of structured fields. The first field of `Options::targets` that
+/// Its value is a dictionary of structured fields. The first field of `Options::targets` that
 /// is present, valid and not empty replaces Cache-Control and Expires (2.2). Invalid ones are
 /// ignored (2.1).
 pub(super) fn targeted(fields: Fields<'_>, name: &str) -> Option<Directives> {
@@ -181,32 +162,27 @@ pub(super) fn targeted(fields: Fields<'_>, name: &str) -> Option<Directives> {
 fn apply(directives: &mut Directives, key: &str, value: BareItem<'_>) {
     match meaning(key) {
         Some(DirectiveKind::Span(span)) => {
-            let seconds = match value {
-                BareItem::Integer(seconds) => seconds.clamp(0, DELTA_MAX),
-                _ => 0,
-            };
-            directives.set_span(span, seconds);
+            let seconds = if let BareItem::Integer(seconds) = value { seconds } else { 0 };
+            directives.spans[span as usize] = Some(seconds.clamp(0, DELTA_MAX));
         }
         Some(DirectiveKind::Flag(flags)) => {
             directives.set(flags, false);
             match value {
                 BareItem::Boolean(is_set) => directives.set(flags, is_set),
-                BareItem::String(names) if flags & (flag::NO_CACHE | flag::PRIVATE) != 0 => {
-                    let is_named = !trim(names).is_empty();
-                    directives.set(if is_named { flag::NAMES_FIELDS } else { flags }, true);
-                }
                 // An invalid value never permits anything, as in `public=1`.
-                _ => directives.set(flags, flags != flag::PUBLIC),
+                _ if flags == flag::PUBLIC => {}
+                BareItem::String(names) => directives.raise(flags, Some(names)),
+                BareItem::Integer(_) | BareItem::Other => directives.raise(flags, None),
             }
         }
         None => {}
     }
 }
 
-/// Larger numbers are read as this one.
-pub const DELTA_MAX: i64 = 1 << 31;
+/// Longer durations are read as this many seconds.
+const DELTA_MAX: i64 = 1 << 31;
 
-/// Parses `text`; larger numbers become [`DELTA_MAX`]. `None` unless all characters are digits.
+/// Parses delta-seconds (RFC 9111, 1.2.2); `None` unless all characters are digits.
 pub(super) fn delta_seconds(text: &str) -> Option<i64> {
     let mut seconds = 0_i64;
     for byte in text.bytes() {
@@ -217,11 +193,4 @@ pub(super) fn delta_seconds(text: &str) -> Option<i64> {
         seconds = (seconds * 10 + i64::from(digit)).min(DELTA_MAX);
     }
     (!text.is_empty()).then_some(seconds)
-}
-
-/// Returns the age that a line of Age gives: that of its first member, or 0 if that is invalid
-/// (RFC 9111, 5.1). `None` if the line has no member.
-pub(super) fn age_value_ms(line: &str) -> Option<i64> {
-    let first = TokenList::of(line).next()?;
-    Some(delta_seconds(first).unwrap_or(0) * 1_000)
 }

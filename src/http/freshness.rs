@@ -1,4 +1,4 @@
-//! The freshness lifetime of a response (RFC 9111, 4.2.1 and 4.2.2).
+//! The lifetime and the age of a response, and the use of a stale one (RFC 9111, 4.2; RFC 5861).
 
 use super::directive::{DurationDirective, flag};
 use super::fields::Fields;
@@ -102,8 +102,8 @@ pub struct Times {
     pub received_at_ms: i64,
 }
 
-/// Returns the current age in milliseconds. If the clock was set back, the age is at least that at
-/// the time of receipt.
+/// Returns the current age in milliseconds (4.2.3). If the clock was set back, the age is at least
+/// that at the time of receipt.
 pub(super) fn current_age_ms(response: &ResponseHead<'_>, times: Times, now_ms: i64) -> i64 {
     let Times { requested_at_ms, received_at_ms } = times;
     let since = |later: i64, earlier: i64| later.saturating_sub(earlier).max(0);
@@ -113,7 +113,7 @@ pub(super) fn current_age_ms(response: &ResponseHead<'_>, times: Times, now_ms: 
     apparent.max(corrected).saturating_add(since(now_ms, received_at_ms))
 }
 
-/// Returns the current age of the response, in milliseconds.
+/// Returns the current age of the response with this header block, in milliseconds.
 pub fn age_ms(headers: &str, times: Times, now_ms: i64) -> i64 {
     let fields = Fields::new(headers);
     let response = ResponseHead::read(200, fields, &Options::default(), times.received_at_ms);

@@ -1,15 +1,16 @@
-//! Parses the fields of a response that the rules use, in one pass.
+//! Parses the fields of a request or a response that the rules use, in one pass.
 
 use core::ops::Deref;
 
 use super::date::http_date;
-use super::directive::{Directives, age_value_ms, flag, targeted};
-use super::fields::{Fields, field, number_of};
+use super::directive::{Directives, delta_seconds, flag, targeted};
+use super::fields::{Fields, tokens};
 use super::options::Options;
 use super::vary;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum DateField {
+    #[default]
     Absent,
     /// The field is not a valid date, or has several values.
     Invalid,
@@ -29,7 +30,7 @@ impl DateField {
 }
 
 /// The parsed fields of a response. Rarely used texts are read from the block when needed.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 pub(super) struct ParsedHead {
     pub(super) status: u16,
     pub(super) directives: Directives,
@@ -37,7 +38,6 @@ pub(super) struct ParsedHead {
     pub(super) date: DateField,
     pub(super) last_modified: DateField,
     pub(super) age_ms: Option<i64>,
-    pub(super) has_etag: bool,
     pub(super) varies: bool,
     pub(super) varies_by_all: bool,
 }
@@ -57,32 +57,27 @@ impl Deref for ResponseHead<'_> {
 }
 
 impl ParsedHead {
-    /// Parses a block; `None` if it is too long.
-    pub(super) fn read_short(
-        status: u16,
-        fields: Fields<'_>,
-        options: &Options,
-        now_ms: i64,
-    ) -> Option<Self> {
-        (!fields.is_too_long()).then(|| Self::read(status, fields, options, now_ms))
-    }
-
     /// Parses a block; `now_ms` determines the century of dates with two-digit years.
     #[inline(never)]
     pub(super) fn read(status: u16, fields: Fields<'_>, options: &Options, now_ms: i64) -> Self {
-        let mut parsed = Self {
-            status,
-            directives: Directives::default(),
-            expires: DateField::Absent,
-            date: DateField::Absent,
-            last_modified: DateField::Absent,
-            age_ms: None,
-            has_etag: false,
-            varies: false,
-            varies_by_all: false,
-        };
-        for (name, value) in fields {
-            parsed.note(number_of(name), value, now_ms);
+        let mut parsed = Self { status, ..Self::default() };
+        for (name, value) in fields.iter() {
+            match name {
+                "cache-control" => parsed.directives.read(value),
+                "expires" => parsed.expires.note(value, now_ms),
+                "date" => parsed.date.note(value, now_ms),
+                "last-modified" => parsed.last_modified.note(value, now_ms),
+                "age" if parsed.age_ms.is_none() => {
+                    // The first member counts, as 0 if it is invalid (RFC 9111, 5.1).
+                    let first = tokens(value).next();
+                    parsed.age_ms = first.map(|first| delta_seconds(first).unwrap_or(0) * 1_000);
+                }
+                "vary" => {
+                    parsed.varies = true;
+                    parsed.varies_by_all |= vary::is_by_all(value);
+                }
+                _ => {}
+            }
         }
         if options.ignores_cargo_cult && parsed.directives.drop_cargo_cult() {
             parsed.expires = DateField::Absent;
@@ -95,29 +90,9 @@ impl ParsedHead {
         parsed
     }
 
-    fn note(&mut self, field: usize, value: &str, now_ms: i64) {
-        match field {
-            field::CACHE_CONTROL => self.directives.read(value),
-            field::EXPIRES => self.expires.note(value, now_ms),
-            field::DATE => self.date.note(value, now_ms),
-            field::LAST_MODIFIED => self.last_modified.note(value, now_ms),
-            field::ETAG => self.has_etag = true,
-            field::AGE if self.age_ms.is_none() => self.age_ms = age_value_ms(value),
-            field::VARY => {
-                self.varies = true;
-                self.varies_by_all |= vary::is_by_all(value);
-            }
-            _ => {}
-        }
-    }
-
     /// Returns the Date, or the time of receipt if there is none (RFC 9110, 6.6.1).
     pub(super) fn date_ms(&self, received_at_ms: i64) -> i64 {
         self.date.moment().unwrap_or(received_at_ms)
-    }
-
-    pub(super) fn has_validator(&self) -> bool {
-        self.has_etag || self.last_modified.moment().is_some()
     }
 }
 
@@ -141,8 +116,7 @@ impl<'a> ResponseHead<'a> {
     }
 }
 
-/// Parses the fields of a request that the rules use, in one pass.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 pub(super) struct RequestHead<'a> {
     pub(super) fields: Fields<'a>,
     pub(super) method: &'a str,
@@ -159,33 +133,23 @@ pub(super) struct RequestHead<'a> {
 impl<'a> RequestHead<'a> {
     #[inline(never)]
     pub(super) fn read(method: &'a str, fields: Fields<'a>) -> Self {
-        let mut request = Self {
-            fields,
-            method,
-            directives: Directives::default(),
-            is_authorized: false,
-            range: None,
-            if_range: None,
-            if_none_match: false,
-            if_modified_since: None,
-            is_for_origin: false,
-        };
+        let mut request = Self { fields, method, ..Self::default() };
         let mut has_cache_control = false;
         let mut is_pragma = false;
-        for (name, value) in fields {
-            match number_of(name) {
-                field::CACHE_CONTROL => {
+        for (name, value) in fields.iter() {
+            match name {
+                "cache-control" => {
                     has_cache_control = true;
                     request.directives.read(value);
                 }
-                field::PRAGMA => is_pragma |= value.eq_ignore_ascii_case("no-cache"),
-                field::AUTHORIZATION => request.is_authorized = true,
+                "pragma" => is_pragma |= value.eq_ignore_ascii_case("no-cache"),
+                "authorization" => request.is_authorized = true,
                 // Of several lines the last one counts.
-                field::RANGE => request.range = Some(value),
-                field::IF_RANGE => request.if_range = Some(value),
-                field::IF_NONE_MATCH => request.if_none_match = true,
-                field::IF_MODIFIED_SINCE => request.if_modified_since = Some(value),
-                field::IF_MATCH | field::IF_UNMODIFIED_SINCE => request.is_for_origin = true,
+                "range" => request.range = Some(value),
+                "if-range" => request.if_range = Some(value),
+                "if-none-match" => request.if_none_match = true,
+                "if-modified-since" => request.if_modified_since = Some(value),
+                "if-match" | "if-unmodified-since" => request.is_for_origin = true,
                 _ => {}
             }
         }

@@ -9,18 +9,13 @@
 //! | [`storable`] | RFC 9111 3, 3.5: which responses may be stored |
 //! | [`update`] | RFC 9111 3.1, 3.2: which fields are stored, and their updates |
 //! | [`plan`] | RFC 9111 4: what to do with a stored response |
-//! | [`serve`] | RFC 9111 4, 5.1: the header fields of a served response |
-//! | [`vary`] | RFC 9111 4.1 |
-//! | `freshness` | RFC 9111 4.2.1, 4.2.2, 4.2.4, RFC 5861 |
-//! | [`age`] | RFC 9111 4.2.3, 5.1 |
-//! | [`validation`] | RFC 9111 4.3.1, 4.3.4 |
-//! | [`head`] | RFC 9111 4.3.5 |
-//! | [`invalidation`] | RFC 9111 4.4 |
-//! | `directive`, [`delta`] | RFC 9111 5.2, 1.2.2, RFC 9213 |
-//! | `structured` | RFC 8941 |
-//! | [`conditional`], `tag` | RFC 9110 13, 8.8.3 |
-//! | [`range`] | RFC 9110 14 |
-//! | [`date`], [`fields`] | RFC 9110 5 |
+//! | [`vary`] | RFC 9111 4.1: variants |
+//! | [`freshness`] | RFC 9111 4.2, RFC 5861: lifetime, age, stale responses |
+//! | [`validation`] | RFC 9111 4.3, RFC 9110 13: conditional requests, 304 and HEAD |
+//! | [`invalidation`] | RFC 9111 4.4: unsafe methods |
+//! | [`range`] | RFC 9110 14, RFC 9111 3.3: byte ranges |
+//! | `directive`, `structured` | RFC 9111 5.2, RFC 9213, RFC 8941: directives |
+//! | [`fields`], [`date`], `message` | RFC 9110 5: parsing |
 
 pub mod date;
 mod directive;

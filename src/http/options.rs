@@ -29,7 +29,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// Whether responses for one user are not shared, although the standard allows it.
+    /// Whether personal responses are kept out of the cache, although the standard allows them.
     pub(super) const fn is_careful(&self) -> bool {
         self.is_shared && !self.is_permissive
     }

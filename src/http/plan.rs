@@ -67,60 +67,81 @@ pub struct Plan {
     pub conditional: String,
 }
 
-/// Decides how to use `stored` for a request at `now_ms`. Allocates only for [`Plan::conditional`].
-/// For repeated decisions about one response, a [`ParsedResponse`](super::ParsedResponse) is
-/// faster.
-pub fn plan(
-    request: (&str, &str),
-    stored: StoredResponse<'_>,
-    options: &Options,
-    now_ms: i64,
-) -> Plan {
-    let fields = Fields::new(stored.headers);
-    let received_at_ms = stored.times.received_at_ms;
-    let parsed = ParsedHead::read_short(stored.status, fields, options, received_at_ms);
-    plan_parsed(request, stored, parsed, options, now_ms)
+/// A stored response that is parsed once, for repeated decisions.
+#[derive(Debug, Clone)]
+pub struct ParsedResponse {
+    method: String,
+    request: String,
+    status: u16,
+    headers: String,
+    times: Times,
+    /// `None` if the header block is too long.
+    parsed: Option<ParsedHead>,
 }
 
-/// As [`plan`], for a parsed response; `None` if its header block is too long.
-pub(super) fn plan_parsed(
-    (method, request): (&str, &str),
-    stored: StoredResponse<'_>,
-    parsed: Option<ParsedHead>,
-    options: &Options,
-    now_ms: i64,
-) -> Plan {
-    let request = Fields::new(request);
-    let mut plan = Plan {
-        verdict: Verdict::Miss,
-        reason: Reason::TooLong,
-        age_ms: 0,
-        lifetime_ms: 0,
-        may_serve_on_error: false,
-        may_serve_disconnected: false,
-        conditional: String::new(),
-    };
-    if let Some(parsed) = parsed.filter(|_| !request.is_too_long()) {
-        let request = RequestHead::read(method, request);
-        let response = ResponseHead { fields: Fields::new(stored.headers), parsed };
-        plan.age_ms = current_age_ms(&response, stored.times, now_ms);
-        plan.lifetime_ms = lifetime_ms(&response, options, stored.times.received_at_ms);
-        match mismatch(&request, &response, &stored) {
-            Some(reason) => plan.reason = reason,
-            None => decide(&mut plan, &request, &response, options),
-        }
-        let asks = !matches!(plan.verdict, Verdict::Fresh | Verdict::Miss);
-        let only_if_cached = request.directives.has(flag::ONLY_IF_CACHED);
-        if only_if_cached && plan.verdict == Verdict::StaleWhileRevalidate {
-            plan.verdict = Verdict::Fresh;
-        } else if only_if_cached && plan.verdict != Verdict::Fresh {
-            plan.verdict = Verdict::OnlyIfCached;
-            plan.reason = Reason::OnlyIfCached;
-        } else if asks {
-            push_conditions(&mut plan.conditional, &response);
+impl ParsedResponse {
+    /// Copies and parses `stored`. Use the same `options` in [`ParsedResponse::plan`].
+    pub fn new(stored: StoredResponse<'_>, options: &Options) -> Self {
+        let fields = Fields::new(stored.headers);
+        let received_at_ms = stored.times.received_at_ms;
+        let parsed = (!fields.is_too_long())
+            .then(|| ParsedHead::read(stored.status, fields, options, received_at_ms));
+        Self {
+            method: String::from(stored.method),
+            request: String::from(stored.request),
+            status: stored.status,
+            headers: String::from(stored.headers),
+            times: stored.times,
+            parsed,
         }
     }
-    plan
+
+    /// Returns the stored response.
+    pub fn stored(&self) -> StoredResponse<'_> {
+        StoredResponse {
+            method: &self.method,
+            request: &self.request,
+            status: self.status,
+            headers: &self.headers,
+            times: self.times,
+        }
+    }
+
+    /// Decides how to use the response for a request at `now_ms`. Allocates only for
+    /// [`Plan::conditional`].
+    pub fn plan(&self, (method, request): (&str, &str), options: &Options, now_ms: i64) -> Plan {
+        let (request, stored) = (Fields::new(request), self.stored());
+        let mut plan = Plan {
+            verdict: Verdict::Miss,
+            reason: Reason::TooLong,
+            age_ms: 0,
+            lifetime_ms: 0,
+            may_serve_on_error: false,
+            may_serve_disconnected: false,
+            conditional: String::new(),
+        };
+        if let Some(parsed) = self.parsed.filter(|_| !request.is_too_long()) {
+            let request = RequestHead::read(method, request);
+            let response = ResponseHead { fields: Fields::new(stored.headers), parsed };
+            plan.age_ms = current_age_ms(&response, stored.times, now_ms);
+            plan.lifetime_ms = lifetime_ms(&response, options, stored.times.received_at_ms);
+            match mismatch(&request, &response, &stored) {
+                Some(reason) => plan.reason = reason,
+                None => decide(&mut plan, &request, &response, options),
+            }
+            let asks = !matches!(plan.verdict, Verdict::Fresh | Verdict::Miss);
+            let only_if_cached = request.directives.has(flag::ONLY_IF_CACHED);
+            if only_if_cached && plan.verdict == Verdict::StaleWhileRevalidate {
+                plan.verdict = Verdict::Fresh;
+            } else if only_if_cached && plan.verdict != Verdict::Fresh {
+                plan.verdict = Verdict::OnlyIfCached;
+                plan.reason = Reason::OnlyIfCached;
+            } else if asks {
+                push_conditions(&mut plan.conditional, &response);
+            }
+        }
+        plan
+    }
 }
 
 /// Returns why the stored response does not answer the request at any age.
@@ -217,48 +238,4 @@ fn too_old_for(
     let is_wanted =
         asked.span_ms(DurationDirective::MinFresh).is_none_or(|wanted| fresh_for_ms >= wanted);
     (!is_wanted).then_some(Reason::RequestMinFresh)
-}
-
-/// A stored response with its parsed head.
-#[derive(Debug, Clone)]
-pub struct ParsedResponse {
-    method: String,
-    request: String,
-    status: u16,
-    headers: String,
-    times: Times,
-    parsed: Option<ParsedHead>,
-}
-
-impl ParsedResponse {
-    /// Copies and parses `stored`. Use the same `options` in [`ParsedResponse::plan`].
-    pub fn new(stored: StoredResponse<'_>, options: &Options) -> Self {
-        let fields = Fields::new(stored.headers);
-        let received_at_ms = stored.times.received_at_ms;
-        let parsed = ParsedHead::read_short(stored.status, fields, options, received_at_ms);
-        Self {
-            method: String::from(stored.method),
-            request: String::from(stored.request),
-            status: stored.status,
-            headers: String::from(stored.headers),
-            times: stored.times,
-            parsed,
-        }
-    }
-
-    /// Returns the stored response.
-    pub fn stored(&self) -> StoredResponse<'_> {
-        StoredResponse {
-            method: &self.method,
-            request: &self.request,
-            status: self.status,
-            headers: &self.headers,
-            times: self.times,
-        }
-    }
-
-    /// Returns the same as [`plan`](super::plan::plan), faster.
-    pub fn plan(&self, request: (&str, &str), options: &Options, now_ms: i64) -> Plan {
-        plan_parsed(request, self.stored(), self.parsed, options, now_ms)
-    }
 }

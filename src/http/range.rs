@@ -127,7 +127,9 @@ fn wanted(request: &RequestHead<'_>, status: u16, stored: &str) -> Option<Reques
 /// Last-Modified if that is strong, that is, at least a second before Date (8.8.2.2).
 fn is_same(if_range: &str, response: &ResponseHead<'_>) -> bool {
     if if_range.starts_with(['"', 'W']) && if_range.ends_with('"') {
-        return response.etag().is_some_and(|etag| Tag::read(etag).is(Tag::read(if_range)));
+        return response
+            .etag()
+            .is_some_and(|etag| Tag::read(etag).matches_strongly(Tag::read(if_range)));
     }
     let is_strong = match (response.last_modified.moment(), response.date.moment()) {
         (Some(modified), Some(date)) => date - modified >= 1_000,

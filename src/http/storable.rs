@@ -68,7 +68,7 @@ fn forbidden(
     if options.is_shared && request.is_authorized && !may_store_authorized(response) {
         return Some(Reason::Authorization);
     }
-    if let Some(reason) = made_for_one(request, response, options, now_ms) {
+    if let Some(reason) = personal(request, response, options, now_ms) {
         return Some(reason);
     }
     let range = response.content_range().and_then(ContentRange::read);
@@ -79,7 +79,7 @@ fn forbidden(
 }
 
 /// Returns why a response seems to be for one user, although the standard allows to store it.
-fn made_for_one(
+fn personal(
     request: &RequestHead<'_>,
     response: &ResponseHead<'_>,
     options: &Options,
@@ -109,7 +109,7 @@ fn may_store_authorized(response: &ResponseHead<'_>) -> bool {
 }
 
 /// Whether the response has an explicit lifetime, which may be 0.
-pub(super) fn has_lifetime(response: &ResponseHead<'_>, options: &Options) -> bool {
+fn has_lifetime(response: &ResponseHead<'_>, options: &Options) -> bool {
     response.directives.span_ms(DurationDirective::MaxAge).is_some()
         || (options.is_shared && response.directives.span_ms(DurationDirective::SMaxAge).is_some())
         || response.expires != DateField::Absent

@@ -1,5 +1,6 @@
 //! Parses dictionaries of structured fields (RFC 8941, 3.2) and rejects invalid ones. Members are
-//! returned in their order; for repeated names, the caller uses the last one.
+//! returned in their order; for repeated names, the caller uses the last one. It needs no
+//! allocation and no std, and so keeps the WebAssembly module small.
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum BareItem<'a> {
@@ -213,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_is_none_is_refused() {
+    fn an_invalid_dictionary_is_refused() {
         for line in [
             "MaX-aGe=3600",
             "max-age =3600",

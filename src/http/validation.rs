@@ -1,9 +1,10 @@
-//! Revalidates stored responses with the origin (RFC 9111, 4.3.1 and 4.3.4).
+//! Validation (RFC 9111, 4.3): conditional requests to the origin and from clients, and what a 304
+//! or the response to a HEAD means for a stored response.
 
 use alloc::string::String;
 
 use super::date::http_date;
-use super::fields::{Fields, trim};
+use super::fields::{Fields, push_line, trim};
 use super::message::{RequestHead, ResponseHead};
 use super::options::Options;
 
@@ -11,7 +12,7 @@ use super::options::Options;
 /// If-Modified-Since with the stored date for origins without tags. Partial responses are not
 /// revalidated but requested again.
 pub(super) fn push_conditions(lines: &mut String, response: &ResponseHead<'_>) {
-    if response.status == 206 || !response.has_validator() {
+    if response.status == 206 {
         return;
     }
     if let Some(etag) = response.etag() {
@@ -29,49 +30,31 @@ pub fn selects(stored: &str, not_modified: &str) -> bool {
     let etag = (stored.first("etag").map(Tag::read), update.first("etag").map(Tag::read));
     let modified = (stored.first("last-modified"), update.first("last-modified"));
     match (etag, modified) {
-        ((stored, Some(update)), _) if update.is_strong() => {
-            stored.is_some_and(|stored| stored.is(update))
+        ((stored, Some(update)), _) if !update.is_weak => {
+            stored.is_some_and(|stored| stored.matches_strongly(update))
         }
-        ((Some(stored), Some(update)), _) => stored.is_like(update),
+        ((Some(stored), Some(update)), _) => stored.matches_weakly(update),
         (_, (Some(stored), Some(update))) => stored == update,
         ((None, Some(_)), _) | (_, (None, Some(_))) => false,
         ((_, None), (_, None)) => true,
     }
 }
 
-#[inline(never)] // For size: many callers.
-pub(super) fn push_line(lines: &mut String, name: &str, value: &str) {
-    lines.push_str(name);
-    lines.push(':');
-    lines.push_str(value);
-    lines.push('\n');
-}
-
-/// The answer to a conditional request.
-///
-/// Requests with If-Match or If-Unmodified-Since never get here: [`plan`](super::plan::plan) sends
-/// them to the origin.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Validation {
-    /// The stored response, whole.
-    Full,
-    /// Status 304: the client has the response already.
-    NotModified,
-}
-
-/// Evaluates the request's conditions on a stored response that may be served.
+/// Whether the conditions of a client's request allow to answer 304 for a stored response that may
+/// be served (4.3.2; RFC 9110, 13.2.2). Requests with If-Match or If-Unmodified-Since never get
+/// here: their plan sends them to the origin.
 pub fn validates(
     (method, request): (&str, &str),
     (status, stored): (u16, &str),
     received_at_ms: i64,
-) -> Validation {
+) -> bool {
     let request = RequestHead::read(method, Fields::new(request));
     if !request.is_get_or_head() || status != 200 {
-        return Validation::Full;
+        return false;
     }
     let response =
         ResponseHead::read(status, Fields::new(stored), &Options::default(), received_at_ms);
-    let is_not_modified = if request.if_none_match {
+    if request.if_none_match {
         let own = response.etag().map(Tag::read);
         request.fields.values("if-none-match").any(|line| matches_tag(line, own))
     } else {
@@ -81,15 +64,14 @@ pub fn validates(
                 response.last_modified.moment().unwrap_or(response.date_ms(received_at_ms));
             http_date(text, received_at_ms).is_some_and(|since| modified <= since)
         })
-    };
-    if is_not_modified { Validation::NotModified } else { Validation::Full }
+    }
 }
 
 /// Whether a line of If-None-Match matches the tag `own` or is `*`.
 fn matches_tag(line: &str, own: Option<Tag<'_>>) -> bool {
     let mut rest = line;
     while let Some(tag) = next_tag(&mut rest) {
-        if line == "*" || own.is_some_and(|own| own.is_like(tag)) {
+        if line == "*" || own.is_some_and(|own| own.matches_weakly(tag)) {
             return true;
         }
     }
@@ -107,7 +89,7 @@ pub enum HeadVerdict {
     Invalidate,
 }
 
-/// Compares the response to a HEAD with a stored response to a GET of the same variant.
+/// Compares the response to a HEAD with a stored response to a GET of the same variant (4.3.5).
 pub fn head(stored: &str, status: u16, update: &str) -> HeadVerdict {
     if status != 200 {
         return HeadVerdict::None;
@@ -115,7 +97,7 @@ pub fn head(stored: &str, status: u16, update: &str) -> HeadVerdict {
     let (stored, update) = (Fields::new(stored), Fields::new(update));
     let is_same = |name: &str| match (stored.first(name), update.first(name)) {
         (Some(stored), Some(update)) if name == "etag" => {
-            Tag::read(stored).is_like(Tag::read(update))
+            Tag::read(stored).matches_weakly(Tag::read(update))
         }
         (Some(stored), Some(update)) => stored == update,
         // A field that only one of them has is no difference.
@@ -125,7 +107,7 @@ pub fn head(stored: &str, status: u16, update: &str) -> HeadVerdict {
     if are_same { HeadVerdict::Update } else { HeadVerdict::Invalidate }
 }
 
-/// Entity tags (RFC 9110, 8.8.3). Tags without quotation marks are accepted.
+/// An entity tag (RFC 9110, 8.8.3). Tags without quotation marks are accepted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Tag<'a> {
     is_weak: bool,
@@ -141,23 +123,19 @@ impl<'a> Tag<'a> {
         }
     }
 
-    pub(super) const fn is_strong(self) -> bool {
-        !self.is_weak
-    }
-
     /// The weak comparison (8.8.3.2).
-    pub(super) fn is_like(self, other: Self) -> bool {
+    pub(super) fn matches_weakly(self, other: Self) -> bool {
         self.opaque == other.opaque
     }
 
     /// The strong comparison (8.8.3.2).
-    pub(super) fn is(self, other: Self) -> bool {
+    pub(super) fn matches_strongly(self, other: Self) -> bool {
         !self.is_weak && self == other
     }
 }
 
 /// Removes and returns the first tag of a list. Tags may contain commas.
-pub(super) fn next_tag<'a>(rest: &mut &'a str) -> Option<Tag<'a>> {
+fn next_tag<'a>(rest: &mut &'a str) -> Option<Tag<'a>> {
     while let Some(after) = rest.strip_prefix([',', ' ', '\t']) {
         *rest = after;
     }

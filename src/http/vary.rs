@@ -6,9 +6,8 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::cmp::Ordering;
 
-use super::fields::{Fields, TokenList};
+use super::fields::{Fields, tokens};
 
 /// A Vary with more names than this matches no request.
 const NAMES_MAX: usize = 64;
@@ -17,7 +16,7 @@ const MEMBERS_MAX: usize = 64;
 
 /// Whether a line of Vary contains `*`.
 pub(super) fn is_by_all(line: &str) -> bool {
-    TokenList::of(line).any(|token| token == "*")
+    tokens(line).any(|token| token == "*")
 }
 
 /// Returns the request fields that `vary` names, in a normal form: two requests for the same
@@ -27,7 +26,7 @@ pub fn variant_key(vary: &str, request: &str) -> Option<String> {
     if is_by_all(vary) {
         return None;
     }
-    let names = collect(TokenList::of(vary), true);
+    let names = collect(tokens(vary), true);
     if names.len() > NAMES_MAX {
         return None;
     }
@@ -109,18 +108,15 @@ fn collect<'a>(members: impl Iterator<Item = &'a str>, is_sorted: bool) -> Vec<&
 fn sort(list: &mut [&str]) {
     for end in 1..list.len() {
         let mut at = end;
-        while at > 0 && compare_by_case(list[at - 1], list[at]).is_gt() {
+        while at > 0 && lower_case(list[at - 1]).gt(lower_case(list[at])) {
             list.swap(at - 1, at);
             at -= 1;
         }
     }
 }
 
-fn compare_by_case(a: &str, b: &str) -> Ordering {
-    let lower = |text: &str, at: usize| text.as_bytes()[at].to_ascii_lowercase();
-    let shared = a.len().min(b.len());
-    let differs = (0..shared).map(|at| lower(a, at).cmp(&lower(b, at))).find(|order| order.is_ne());
-    differs.unwrap_or(a.len().cmp(&b.len()))
+fn lower_case(text: &str) -> impl Iterator<Item = u8> {
+    text.bytes().map(|byte| byte.to_ascii_lowercase())
 }
 
 /// Whether both have the same members in any order. O(n²), hence limited to [`MEMBERS_MAX`].

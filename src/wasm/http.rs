@@ -260,8 +260,7 @@ impl HttpRules {
             HEAD => validation::head(headers, b as u16, one) as u32,
             VALIDATES => {
                 let stored = (stored.status, headers);
-                let validation = validation::validates((one, two), stored, received_at_ms);
-                u32::from(validation == validation::Validation::NotModified)
+                u32::from(validation::validates((one, two), stored, received_at_ms))
             }
             RANGE => match range::range((one, two), (stored.status, headers), b as u64) {
                 Range::Whole => WHOLE,

@@ -4,9 +4,8 @@ use std::time::{Duration, SystemTime};
 
 use http::{Request, Response};
 use http_cache_semantics::{BeforeRequest, CacheOptions, CachePolicy};
-use tidecache::http::plan::plan;
 use tidecache::http::storable::storable;
-use tidecache::http::{Options, Reason, StoredResponse, Times, Verdict};
+use tidecache::http::{Options, ParsedResponse, Reason, StoredResponse, Times, Verdict};
 
 use super::case::{Case, Lines, RECEIVED_AT};
 
@@ -41,12 +40,13 @@ pub(crate) fn ours(case: &Case) -> Answer {
         times: Times { requested_at_ms: received_at_ms, received_at_ms },
     };
     let now_ms = received_at_ms + case.after.cast_signed() * 1_000;
-    let plan = plan((case.later_method, &later), stored, &options, now_ms);
+    let plan =
+        ParsedResponse::new(stored, &options).plan((case.later_method, &later), &options, now_ms);
     let storable = reason == Reason::Storable;
     // A lifetime that must not be used is none, whatever the later request is.
     let accept: Lines = case.request.iter().filter(|line| line.0 == "accept").cloned().collect();
     let of_itself =
-        tidecache::http::plan::plan(("HEAD", &block(&accept)), stored, &options, now_ms);
+        ParsedResponse::new(stored, &options).plan(("HEAD", &block(&accept)), &options, now_ms);
     let is_usable = storable && of_itself.reason != Reason::ResponseNoCache;
     let fresh_for = (plan.lifetime_ms - plan.age_ms).max(0) as u64 / 1_000;
     Answer {

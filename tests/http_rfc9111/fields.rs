@@ -1,7 +1,7 @@
 //! RFC 9110: conditions and ranges.
 
 use tidecache::http::range::{Range, range};
-use tidecache::http::validation::{Validation, validates};
+use tidecache::http::validation::validates;
 use tidecache::http::{Reason, Verdict};
 
 use super::samples::{NOW, lines, planned_as, shared};
@@ -31,11 +31,10 @@ fn the_table_of_conditions() {
     for &(request, response, is_not_modified) in rows {
         let request = lines(request);
         let check = |method, status| validates((method, &request), (status, &lines(response)), NOW);
-        let expected = if is_not_modified { Validation::NotModified } else { Validation::Full };
-        assert_eq!(check("GET", 200), expected, "{request} / {response}");
-        assert_eq!(check("HEAD", 200), expected, "{request} / {response}");
-        assert_eq!(check("GET", 404), Validation::Full);
-        assert_eq!(check("POST", 200), Validation::Full);
+        assert_eq!(check("GET", 200), is_not_modified, "{request} / {response}");
+        assert_eq!(check("HEAD", 200), is_not_modified, "{request} / {response}");
+        assert!(!check("GET", 404));
+        assert!(!check("POST", 200));
     }
 }
 

@@ -1,16 +1,15 @@
 //! Whatever a stranger sends is read or ignored.
 
 use tidecache::http::fields::{Fields, HEAD_BYTES_MAX, HEAD_LINES_MAX};
-use tidecache::http::plan::plan;
 use tidecache::http::storable::storable;
 use tidecache::http::update::{freshen, headers_to_store};
-use tidecache::http::{Options, Reason, StoredResponse, Times, Verdict};
+use tidecache::http::{Options, ParsedResponse, Reason, StoredResponse, Times, Verdict};
 
 fn reasons(request: &str, response: &str) -> (Reason, Reason) {
     let times = Times { requested_at_ms: i64::MIN / 4, received_at_ms: i64::MAX / 4 };
     let stored = StoredResponse { method: "GET", request, status: 200, headers: response, times };
     let options = Options { targets: vec!["cdn-cache-control".into()], ..Options::default() };
-    let plan = plan(("GET", request), stored, &options, 0);
+    let plan = ParsedResponse::new(stored, &options).plan(("GET", request), &options, 0);
     (storable(("GET", "", request), (200, response), &options, 0), plan.reason)
 }
 
@@ -96,6 +95,10 @@ fn a_clock_at_its_end_decides_something() {
     let times = Times { requested_at_ms: i64::MAX, received_at_ms: i64::MIN };
     let stored =
         StoredResponse { method: "GET", request: "", status: 200, headers: "age:1\n", times };
-    let plan = plan(("GET", ""), stored, &Options::default(), i64::MAX);
+    let plan = ParsedResponse::new(stored, &Options::default()).plan(
+        ("GET", ""),
+        &Options::default(),
+        i64::MAX,
+    );
     assert_ne!(plan.verdict, Verdict::Fresh);
 }

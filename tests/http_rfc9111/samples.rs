@@ -1,6 +1,6 @@
 //! Messages that the tables are written with.
 
-use tidecache::http::{Options, Plan, Reason, StoredResponse, Times, plan, storable};
+use tidecache::http::{Options, ParsedResponse, Plan, Reason, StoredResponse, Times, storable};
 
 /// Sun, 06 Nov 1994 08:49:37 GMT.
 pub(crate) const NOW: i64 = 784_111_777_000;
@@ -57,5 +57,5 @@ pub(crate) fn planned_as(
         headers: &lines(response),
         times: Times { requested_at_ms: NOW, received_at_ms: NOW },
     };
-    plan::plan((method, &lines(request)), stored, options, NOW + after_ms)
+    ParsedResponse::new(stored, options).plan((method, &lines(request)), options, NOW + after_ms)
 }

@@ -2,8 +2,7 @@
 
 use tidecache::http::invalidation::invalidates;
 use tidecache::http::update::{freshen, headers_to_store};
-use tidecache::http::validation::selects;
-use tidecache::http::validation::{HeadVerdict, head};
+use tidecache::http::validation::{HeadVerdict, head, selects};
 use tidecache::http::{Options, Reason};
 
 use super::samples::{lines, private, shared, stored, stored_as};
