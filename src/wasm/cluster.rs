@@ -52,7 +52,7 @@ const RENEW: u32 = 10;
 
 /// Only time has passed.
 const WAKE: u32 = 0;
-/// The connection is open. `number` is its kind, `status` the nodes at its address, one bit each.
+/// The connection is open. `number` is its kind, `status` has a bit for each of its nodes.
 const UP: u32 = 1;
 /// It was lost or has failed. If `number` is 1, it is restored on request.
 const DOWN: u32 = 2;

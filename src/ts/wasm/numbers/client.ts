@@ -24,7 +24,7 @@ export const RELEASE = 9;
 export const RENEW = 10;
 /** Only time has passed. */
 export const WAKE = 0;
-/** The connection is open. `number` is its kind, `status` the nodes at its address, one bit each. */
+/** The connection is open. `number` is its kind, `status` has a bit for each of its nodes. */
 export const UP = 1;
 /** It was lost or has failed. If `number` is 1, it is restored on request. */
 export const DOWN = 2;
