@@ -104,11 +104,11 @@ impl Session {
         input: &mut &[u8],
         out: &mut Vec<u8>,
     ) -> SessionStatus {
-        self.receive_apart(host, wall_ms, input, out, &mut NoInterceptor)
+        self.receive_with(host, wall_ms, input, out, &mut NoInterceptor)
     }
 
     /// As [`receive`](Self::receive), with an interceptor that may answer commands instead.
-    pub fn receive_apart(
+    pub fn receive_with(
         &mut self,
         host: &mut Host,
         wall_ms: u64,
@@ -327,7 +327,7 @@ impl SessionState {
             Command::Engine(_) => encoder.error(NO_ENGINE),
             Command::Client(client) => info::client(host, wall_ms, self.id, client, encoder),
             Command::Info { sections } => {
-                info::info(host, &host.tally(), wall_ms, info::sections(sections), encoder);
+                info::info(host, &host.totals(), wall_ms, info::sections(sections), encoder);
             }
             Command::Catalog { query } => info::catalog(query, encoder),
             Command::Select => {

@@ -73,7 +73,7 @@ impl ShardExecutor {
                     remote.protocol = protocol.unwrap_or(remote.protocol);
                     continue;
                 }
-                Ok(Command::Info { .. }) => out.bulk(&host.tally().to_bytes()),
+                Ok(Command::Info { .. }) => out.bulk(&host.totals().to_bytes()),
                 Ok(Command::Client(Client::List)) => out.bulk(info::list(host, wall_ms).as_bytes()),
                 Ok(command) => commands::run(host, from, wall_ms, &command, out),
                 Err(error) => error.encode(out),
@@ -119,7 +119,7 @@ impl Replies {
 impl Host {
     /// Makes this host one of several that share the keys of a node, with unique session numbers.
     /// Call this before the first session is opened.
-    pub fn share_out(&mut self, place: ShardPlacement) {
+    pub fn set_shard(&mut self, place: ShardPlacement) {
         self.shard.place = place;
     }
 
@@ -150,29 +150,29 @@ impl Host {
     }
 
     /// Sets whether sessions of other hosts have subscribed to changes.
-    pub const fn set_heard_elsewhere(&mut self, is_heard: bool) {
-        self.shard.is_heard_elsewhere = is_heard;
+    pub const fn set_remote_subscribers(&mut self, exist: bool) {
+        self.shard.has_remote_subscribers = exist;
     }
 
     /// Whether there are changes for other hosts.
-    pub const fn has_tidings(&self) -> bool {
-        !self.shard.tidings.is_empty()
+    pub const fn has_changes(&self) -> bool {
+        !self.shard.changes.is_empty()
     }
 
     /// Returns the changes for other hosts since the last call.
-    pub fn take_tidings(&mut self) -> Invalidations {
-        core::mem::take(&mut self.shard.tidings)
+    pub fn take_changes(&mut self) -> Invalidations {
+        core::mem::take(&mut self.shard.changes)
     }
 
     /// Sends the changes of another host to the sessions of this one.
-    pub fn hear(&mut self, wall_ms: u64, tidings: &Invalidations) {
-        for (from, change) in &tidings.0 {
+    pub fn push_changes(&mut self, wall_ms: u64, changes: &Invalidations) {
+        for (from, change) in &changes.0 {
             self.tell(*from, wall_ms, Some(change));
         }
     }
 
     /// Tells the sessions of this host that changes were lost.
-    pub fn miss(&mut self, wall_ms: u64) {
+    pub fn push_gap(&mut self, wall_ms: u64) {
         self.tell(0, wall_ms, None);
     }
 
@@ -181,9 +181,9 @@ impl Host {
         info::sections(names)
     }
 
-    /// Answers `INFO` for all hosts of a node, whose sum is `tally`, with these
+    /// Answers `INFO` for all hosts of a node, whose sum is `totals`, with these
     /// [sections](Self::sections).
-    pub fn info(&self, wall_ms: u64, tally: &HostTotals, sections: u8, out: &mut Encoder<'_>) {
-        info::info(self, tally, wall_ms, sections, out);
+    pub fn info(&self, wall_ms: u64, totals: &HostTotals, sections: u8, out: &mut Encoder<'_>) {
+        info::info(self, totals, wall_ms, sections, out);
     }
 }

@@ -169,7 +169,7 @@ impl Host {
     }
 
     /// Returns the statistics and the number of entries, at the cost of [`counts`](Self::counts).
-    pub fn tally(&self) -> HostTotals {
+    pub fn totals(&self) -> HostTotals {
         let (held, gone) = self.counts();
         let config = self.replica_config();
         HostTotals {
@@ -343,7 +343,7 @@ impl Host {
     /// Whether any session has subscribed to changes.
     const fn is_heard(&self) -> bool {
         #[cfg(feature = "node")]
-        if self.shard.is_heard_elsewhere {
+        if self.shard.has_remote_subscribers {
             return true;
         }
         self.subscribers > 0
@@ -353,8 +353,8 @@ impl Host {
     fn publish(&mut self, from: u64, wall_ms: u64, change: &Invalidation) {
         self.tell(from, wall_ms, Some(change));
         #[cfg(feature = "node")]
-        if self.shard.is_heard_elsewhere {
-            self.shard.tidings.push(from, change.clone());
+        if self.shard.has_remote_subscribers {
+            self.shard.changes.push(from, change.clone());
         }
     }
 
@@ -507,10 +507,10 @@ impl HostTotals {
 
     /// Returns the totals from their bytes.
     pub fn from_bytes(bytes: &[u8]) -> Self {
-        let mut tally = Self::default();
-        for (number, bytes) in tally.numbers().into_iter().zip(bytes.as_chunks().0) {
+        let mut totals = Self::default();
+        for (number, bytes) in totals.numbers().into_iter().zip(bytes.as_chunks().0) {
             *number = u64::from_le_bytes(*bytes);
         }
-        tally
+        totals
     }
 }

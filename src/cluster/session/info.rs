@@ -109,10 +109,10 @@ pub(super) fn sections(names: Words<'_>) -> u8 {
     wanted.fold(0, |bits, (at, _)| bits | 1 << at)
 }
 
-/// Answers `INFO` with these sections. `tally` has the totals of the node.
+/// Answers `INFO` with these sections. `totals` has the totals of the node.
 pub(super) fn info(
     host: &Host,
-    tally: &HostTotals,
+    totals: &HostTotals,
     wall_ms: u64,
     sections: u8,
     out: &mut Encoder<'_>,
@@ -121,7 +121,7 @@ pub(super) fn info(
     for (at, (name, section)) in SECTIONS.into_iter().enumerate() {
         if sections >> at & 1 == 1 {
             let gap = if text.is_empty() { "" } else { "\r\n" };
-            let _ = write!(text, "{gap}# {name}\r\n{}", section(host, tally, wall_ms));
+            let _ = write!(text, "{gap}# {name}\r\n{}", section(host, totals, wall_ms));
         }
     }
     out.verbatim(*b"txt", text.as_bytes());
@@ -133,7 +133,7 @@ type InfoSection = fn(&Host, &HostTotals, u64) -> String;
 const SECTIONS: [(&str, InfoSection); 4] =
     [("Server", server), ("Clients", clients), ("Stats", stats), ("Keyspace", keyspace)];
 
-fn server(host: &Host, tally: &HostTotals, wall_ms: u64) -> String {
+fn server(host: &Host, totals: &HostTotals, wall_ms: u64) -> String {
     let config = host.replica_config();
     format!(
         "tidecache_version:{VERSION}\r\n{REDIS_VERSION}node_id:{}\r\nepoch:{}\r\n\
@@ -145,17 +145,17 @@ fn server(host: &Host, tally: &HostTotals, wall_ms: u64) -> String {
         config.max_ttl_ms,
         config.max_op_ms,
         config.max_drift_ms,
-        tally.entries,
-        tally.weight,
+        totals.entries,
+        totals.weight,
     )
 }
 
-fn clients(_: &Host, tally: &HostTotals, _: u64) -> String {
-    format!("connected_clients:{}\r\n", tally.stats.sessions)
+fn clients(_: &Host, totals: &HostTotals, _: u64) -> String {
+    format!("connected_clients:{}\r\n", totals.stats.sessions)
 }
 
-fn stats(_: &Host, tally: &HostTotals, _: u64) -> String {
-    let stats = &tally.stats;
+fn stats(_: &Host, totals: &HostTotals, _: u64) -> String {
+    let stats = &totals.stats;
     format!(
         "total_connections_received:{}\r\nrejected_connections:{}\r\n\
          total_commands_processed:{}\r\nwrong_logins:{}\r\nkeyspace_hits:{}\r\n\
@@ -171,8 +171,8 @@ fn stats(_: &Host, tally: &HostTotals, _: u64) -> String {
     )
 }
 
-fn keyspace(_: &Host, tally: &HostTotals, _: u64) -> String {
-    let HostTotals { held, gone, .. } = tally;
+fn keyspace(_: &Host, totals: &HostTotals, _: u64) -> String {
+    let HostTotals { held, gone, .. } = totals;
     format!("db0:keys={held},expires={held}\r\nknown_without_value:{gone}\r\n")
 }
 

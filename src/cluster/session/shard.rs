@@ -35,8 +35,8 @@ impl ShardPlacement {
 #[derive(Debug)]
 pub(super) struct Shard {
     pub(super) place: ShardPlacement,
-    pub(super) is_heard_elsewhere: bool,
-    pub(super) tidings: Invalidations,
+    pub(super) has_remote_subscribers: bool,
+    pub(super) changes: Invalidations,
     /// The agreement on nodes that all hosts share.
     pub(super) agreement: Option<Arc<Mutex<Agreement>>>,
 }
@@ -47,8 +47,8 @@ impl Default for Shard {
         let place = ShardPlacement { at: 0, hosts: 1, hash_key: [0; 2] };
         Self {
             place,
-            is_heard_elsewhere: false,
-            tidings: Invalidations::default(),
+            has_remote_subscribers: false,
+            changes: Invalidations::default(),
             agreement: None,
         }
     }

@@ -153,6 +153,30 @@ pub(crate) struct Access<'a> {
     pub(crate) reads: bool,
     /// Whether entries may change.
     pub(crate) writes: bool,
+    #[cfg_attr(not(feature = "node"), expect(dead_code, reason = "only the server has threads"))]
+    pub(crate) merge: Merge<'a>,
+}
+
+/// How the replies of several threads become one, if a command concerns more than one.
+#[derive(Debug, Clone, Copy)]
+#[cfg_attr(not(feature = "node"), expect(dead_code, reason = "only the server has threads"))]
+pub(crate) enum Merge<'a> {
+    /// One thread answers.
+    None,
+    /// The sum of the numbers.
+    Sum,
+    /// `OK`, if all are.
+    Ok,
+    /// `OK`, or the newest version that a thread has reported.
+    Clear,
+    /// The values in the order of their keys.
+    Values,
+    /// The elements of all arrays.
+    Concat,
+    /// `INFO` with these sections.
+    Info(Words<'a>),
+    /// The lines of all texts.
+    Lines,
 }
 
 /// What a command is about.
@@ -274,41 +298,49 @@ impl<'a> Command<'a> {
         }
     }
 
-    /// Returns the keys of the command, and whether it reads or writes them. O(1).
+    /// Returns the keys of the command, whether it reads or writes them, and how the replies of
+    /// several threads are merged. O(1).
     #[deny(clippy::wildcard_enum_match_arm)]
     #[inline]
     pub(crate) fn access(&self) -> Access<'_> {
-        let reading = |target| Access { target, reads: true, writes: false };
-        let writing = |target| Access { target, reads: false, writes: true };
-        let about = |target| Access { target, reads: false, writes: false };
+        let reading = |target, merge| Access { target, reads: true, writes: false, merge };
+        let writing = |target, merge| Access { target, reads: false, writes: true, merge };
+        let about = |target, merge| Access { target, reads: false, writes: false, merge };
         match self {
-            Self::Get { key } | Self::Ttl { key } | Self::PTtl { key } => reading(Target::Key(key)),
-            Self::Set { key, .. } | Self::Expire { key, .. } => writing(Target::Key(key)),
-            Self::MGet { keys } | Self::Exists { keys } => reading(Target::Keys(*keys, 1)),
-            Self::Del { keys } => writing(Target::Keys(*keys, 1)),
-            Self::MSet { pairs } => writing(Target::Keys(*pairs, 2)),
-            Self::DbSize => reading(Target::Prefix(b"")),
-            Self::FlushDb => writing(Target::Prefix(b"")),
+            Self::Get { key } | Self::Ttl { key } | Self::PTtl { key } => {
+                reading(Target::Key(key), Merge::None)
+            }
+            Self::Set { key, .. } | Self::Expire { key, .. } => {
+                writing(Target::Key(key), Merge::None)
+            }
+            Self::MGet { keys } => reading(Target::Keys(*keys, 1), Merge::Values),
+            Self::Exists { keys } => reading(Target::Keys(*keys, 1), Merge::Sum),
+            Self::Del { keys } => writing(Target::Keys(*keys, 1), Merge::Sum),
+            Self::MSet { pairs } => writing(Target::Keys(*pairs, 2), Merge::Ok),
+            Self::DbSize => reading(Target::Prefix(b""), Merge::Sum),
+            Self::FlushDb => writing(Target::Prefix(b""), Merge::Ok),
             #[cfg(feature = "node")]
-            Self::Scan(scan) | Self::Keys(scan) => reading(Target::Pattern(scan)),
+            Self::Scan(scan) => reading(Target::Pattern(scan), Merge::None),
+            #[cfg(feature = "node")]
+            Self::Keys(scan) => reading(Target::Pattern(scan), Merge::Concat),
             #[cfg(feature = "node")]
             Self::Update(update) => {
                 let (reads, writes) = (update.reads(), update.writes());
-                Access { target: Target::Key(update.key), reads, writes }
+                Access { target: Target::Key(update.key), reads, writes, merge: Merge::None }
             }
-            Self::Request(request) => match request {
-                Request::Hello { .. } => about(Target::Server),
-                Request::Get { key, .. } => reading(Target::Key(key)),
-                Request::Put { key, .. }
-                | Request::Touch { key, .. }
-                | Request::Lease { key, .. } => writing(Target::Key(key)),
-                Request::Clear { namespace, .. } => writing(Target::Namespace(namespace)),
-            },
+            Self::Request(Request::Hello { .. }) => about(Target::Server, Merge::None),
+            Self::Request(Request::Get { key, .. }) => reading(Target::Key(key), Merge::None),
+            Self::Request(
+                Request::Put { key, .. } | Request::Touch { key, .. } | Request::Lease { key, .. },
+            ) => writing(Target::Key(key), Merge::None),
+            Self::Request(Request::Clear { namespace, .. }) => {
+                writing(Target::Namespace(namespace), Merge::Clear)
+            }
             #[cfg(feature = "node")]
             Self::Engine(command) => match *command {
-                EngineCommand::Hello { .. } => about(Target::Server),
-                EngineCommand::Watch { .. } => reading(Target::Server),
-                EngineCommand::Fetch { keys } => reading(Target::Keys(keys, 1)),
+                EngineCommand::Hello { .. } => about(Target::Server, Merge::None),
+                EngineCommand::Watch { .. } => reading(Target::Server, Merge::None),
+                EngineCommand::Fetch { keys } => reading(Target::Keys(keys, 1), Merge::None),
                 EngineCommand::Store { key, .. }
                 | EngineCommand::Extend { key, .. }
                 | EngineCommand::Claim { key, .. }
@@ -316,11 +348,11 @@ impl<'a> Command<'a> {
                 | EngineCommand::Guard { key }
                 | EngineCommand::Fill { key, .. }
                 | EngineCommand::Unguard { key, .. }
-                | EngineCommand::Yield { key, .. } => writing(Target::Key(key)),
-                EngineCommand::Wipe { prefix } => writing(Target::Prefix(prefix)),
+                | EngineCommand::Yield { key, .. } => writing(Target::Key(key), Merge::None),
+                EngineCommand::Wipe { prefix } => writing(Target::Prefix(prefix), Merge::None),
             },
-            Self::Info { .. } => about(Target::Server),
-            Self::Client(Client::List) => about(Target::Clients),
+            Self::Info { sections } => about(Target::Server, Merge::Info(*sections)),
+            Self::Client(Client::List) => about(Target::Clients, Merge::Lines),
             Self::Client(
                 Client::Id
                 | Client::Info
@@ -334,9 +366,9 @@ impl<'a> Command<'a> {
             | Self::Catalog { .. }
             | Self::Select
             | Self::Quit
-            | Self::Nodes(_) => about(Target::Connection),
+            | Self::Nodes(_) => about(Target::Connection, Merge::None),
             #[cfg(feature = "node")]
-            Self::Time | Self::Transaction(_) => about(Target::Connection),
+            Self::Time | Self::Transaction(_) => about(Target::Connection, Merge::None),
         }
     }
 

@@ -86,6 +86,14 @@ impl<'a> Encoder<'a> {
         self.string(b'$', bytes);
     }
 
+    /// Writes a string, or null.
+    pub fn bulk_or_null(&mut self, bytes: Option<&[u8]>) {
+        match bytes {
+            Some(bytes) => self.bulk(bytes),
+            None => self.null(),
+        }
+    }
+
     /// Writes a text for people in the format `txt` or `mkd`.
     pub fn verbatim(&mut self, format: [u8; 3], text: &[u8]) {
         if self.protocol == Protocol::Resp2 {
@@ -149,7 +157,7 @@ impl<'a> Encoder<'a> {
         self.header(if self.protocol == Protocol::Resp3 { b'>' } else { b'*' }, len);
     }
 
-    /// Writes a command: its name and its arguments.
+    /// Writes an array of strings, such as a command with its arguments.
     pub fn command(&mut self, words: &[&[u8]]) {
         self.array(words.len());
         for word in words {

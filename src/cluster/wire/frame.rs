@@ -142,6 +142,11 @@ impl<'a> Words<'a> {
         (0..words.len()).map_while(move |at| words.get(at))
     }
 
+    /// Returns the first and second word, the third and fourth, and so on.
+    pub fn pairs(&self) -> impl Iterator<Item = (&'a [u8], &'a [u8])> + use<'a> {
+        self.iter().step_by(2).zip(self.iter().skip(1).step_by(2))
+    }
+
     /// Returns the first word and the others.
     pub(super) fn split_first(self) -> Option<(&'a [u8], Self)> {
         let first = self.get(0)?;

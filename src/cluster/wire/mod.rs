@@ -36,6 +36,8 @@ mod version;
 #[allow(deprecated)]
 pub use crate::deprecated::Held;
 pub use batch::Batch;
+#[cfg(feature = "node")]
+pub(crate) use command::Merge;
 pub(crate) use command::{Access, Target};
 pub use command::{Client, Command, Login};
 pub use encode::{Encoder, Protocol};

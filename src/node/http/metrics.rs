@@ -8,7 +8,7 @@ use crate::node::shards::worker::Worker;
 /// Returns all metrics.
 pub(crate) async fn text(worker: &Worker) -> String {
     let figures = |host: &mut Host| {
-        (host.tally(), host.replica_mut().usage().weight, host.replica_mut().evictions())
+        (host.totals(), host.replica_mut().usage().weight, host.replica_mut().evictions())
     };
     let (mut totals, mut weight, mut evictions) = worker.with(figures);
     if let Some(shards) = &worker.shards {

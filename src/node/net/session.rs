@@ -136,7 +136,7 @@ impl ClientSession {
         match (&worker.engine, &worker.shards) {
             (None, None) => worker.with(|host| {
                 let mut collector = Collector { transaction, inner: &mut NoInterceptor };
-                session.receive_apart(host, wall_ms(), input, out, &mut collector)
+                session.receive_with(host, wall_ms(), input, out, &mut collector)
             }),
             (None, Some(shards)) => {
                 let status;
@@ -158,7 +158,7 @@ impl ClientSession {
                 let status = worker.with(|host| {
                     let now = wall_ms();
                     let mut collector = Collector { transaction, inner: &mut dispatcher };
-                    let status = session.receive_apart(host, now, input, &mut own, &mut collector);
+                    let status = session.receive_with(host, now, input, &mut own, &mut collector);
                     if let Some(is_on) = dispatcher.watches {
                         session.watch(host, is_on);
                     }

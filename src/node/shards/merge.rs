@@ -46,7 +46,7 @@ impl ReplyMerger {
         let (mut splitter, start) = (CommandSplitter::of(shards, session.id()), out.len());
         let status = worker.with(|host| {
             let mut collector = Collector { transaction, inner: &mut splitter };
-            session.receive_apart(host, wall_ms(), input, out, &mut collector)
+            session.receive_with(host, wall_ms(), input, out, &mut collector)
         });
         (status, Self::begin(splitter, responses, out, start))
     }

@@ -140,10 +140,10 @@ impl<T> Shards<T> {
             self.has_subscribers.set(host.has_subscribers());
             self.subscriptions.subscribed.fetch_xor(1 << self.place.at, Ordering::SeqCst);
         }
-        if !host.has_tidings() {
+        if !host.has_changes() {
             return;
         }
-        let changes = Arc::new(host.take_tidings());
+        let changes = Arc::new(host.take_changes());
         let subscribed = self.subscriptions.subscribed.load(Ordering::SeqCst);
         for OtherThread { to, .. } in
             self.other_threads().filter(|thread| subscribed >> thread.to & 1 == 1)

@@ -12,7 +12,7 @@ use crate::cluster::session::{
     CommandContext, CommandInterceptor, Host, Intercepted, RemoteSession, Replies,
 };
 use crate::cluster::wire::limits::FRAME_BYTES_MAX;
-use crate::cluster::wire::{Client, Command, Encoder, Frame, Protocol, Request, Target, Words};
+use crate::cluster::wire::{Access, Command, Encoder, Frame, Merge, Protocol, Target, Words};
 
 /// The commands that were taken out of one batch.
 pub(crate) struct CommandSplitter<'a> {
@@ -64,36 +64,17 @@ pub(crate) enum MergeRule {
 
 impl MergeRule {
     /// Returns the rule for a command; `None` if one shard or the session answers it.
-    #[deny(clippy::wildcard_enum_match_arm)]
-    fn of(command: &Command<'_>) -> Option<Self> {
-        match *command {
-            Command::Del { .. } | Command::Exists { .. } | Command::DbSize => Some(Self::Count),
-            Command::MSet { .. } | Command::FlushDb => Some(Self::Done),
-            Command::MGet { .. } => Some(Self::Values(Vec::new())),
-            Command::Keys(_) => Some(Self::Keys),
-            Command::Info { sections } => Some(Self::Info(Host::sections(sections))),
-            Command::Client(Client::List) => Some(Self::Names),
-            Command::Request(Request::Clear { .. }) => Some(Self::Clear),
-            Command::Get { .. }
-            | Command::Set { .. }
-            | Command::Expire { .. }
-            | Command::Ttl { .. }
-            | Command::PTtl { .. }
-            | Command::Update(_)
-            | Command::Scan(_)
-            | Command::Request(_)
-            | Command::Engine(_)
-            | Command::Nodes(_)
-            | Command::Ping { .. }
-            | Command::Hello { .. }
-            | Command::Auth(_)
-            | Command::Transaction(_)
-            | Command::Time
-            | Command::Catalog { .. }
-            | Command::Client(_)
-            | Command::Select
-            | Command::Quit => None,
-        }
+    fn of(merge: Merge<'_>) -> Option<Self> {
+        Some(match merge {
+            Merge::None => return None,
+            Merge::Sum => Self::Count,
+            Merge::Ok => Self::Done,
+            Merge::Clear => Self::Clear,
+            Merge::Values => Self::Values(Vec::new()),
+            Merge::Concat => Self::Keys,
+            Merge::Info(sections) => Self::Info(Host::sections(sections)),
+            Merge::Lines => Self::Names,
+        })
     }
 }
 
@@ -232,11 +213,11 @@ impl CommandInterceptor for CommandSplitter<'_> {
         if is_refused {
             return Intercepted::No;
         }
-        let target = command.access().target;
+        let Access { target, merge, .. } = command.access();
         if let Target::Key(key) = target {
             return self.forward(place.of_key(key), context.frame, out);
         }
-        match (target, MergeRule::of(command)) {
+        match (target, MergeRule::of(merge)) {
             (Target::Keys(words, step), Some(rule)) => {
                 self.split((host, context, out), (words, step), rule)
             }

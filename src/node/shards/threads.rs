@@ -128,9 +128,9 @@ impl Worker {
 
     /// Passes changes of other shards to this thread's subscribers.
     fn receive_changes(&self, shards: &Shards<Self>, changes: &Invalidations) {
-        self.with(|host| host.hear(wall_ms(), changes));
+        self.with(|host| host.push_changes(wall_ms(), changes));
         if shards.finish_changes(changes.len()) {
-            self.with(|host| host.miss(wall_ms()));
+            self.with(|host| host.push_gap(wall_ms()));
         }
     }
 

@@ -95,7 +95,7 @@ impl Worker {
         host.identity = shared.writer(0) >> 1;
         host.share_agreement(Arc::clone(&shared.agreement));
         if let Some(place) = place {
-            host.share_out(place);
+            host.set_shard(place);
         }
         let engine = config.engine.clone().map(|address| {
             let (limit, this) = (Duration::from_millis(config.max_timeout_ms), Weak::clone(this));
@@ -140,7 +140,7 @@ impl Worker {
     pub(crate) fn with<T>(&self, task: impl FnOnce(&mut Host) -> T) -> T {
         let mut host = self.host.borrow_mut();
         if let Some(shards) = &self.shards {
-            host.set_heard_elsewhere(shards.has_remote_subscribers());
+            host.set_remote_subscribers(shards.has_remote_subscribers());
         }
         let done = task(&mut host);
         if host.replica_mut().is_sweeping() {

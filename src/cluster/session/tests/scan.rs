@@ -96,7 +96,7 @@ fn hosts_that_share_out_the_keys_are_gone_through_one_after_the_other() {
         visit.receive(host, &mut guest, NOW, &mut input, usize::MAX).take().to_vec()
     };
     for (at, host) in hosts.iter_mut().enumerate() {
-        host.share_out(place(at));
+        host.set_shard(place(at));
         for number in 0..10 {
             said(host, &format!("SET {at}-{number} v\r\n"));
         }

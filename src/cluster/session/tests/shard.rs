@@ -6,7 +6,7 @@ use crate::cluster::session::{HostTotals, RemoteSession, Replies, ShardExecutor,
 /// Returns the second of two hosts.
 fn second() -> Host {
     let mut host = host();
-    host.share_out(ShardPlacement { at: 1, hosts: 2, hash_key: [1, 2] });
+    host.set_shard(ShardPlacement { at: 1, hosts: 2, hash_key: [1, 2] });
     host
 }
 
@@ -46,7 +46,7 @@ fn a_visit_stops_where_its_replies_have_no_room() {
 #[test]
 fn sessions_of_different_hosts_have_different_numbers() {
     let (mut one, mut other) = (host(), second());
-    one.share_out(ShardPlacement { at: 0, hosts: 2, hash_key: [1, 2] });
+    one.set_shard(ShardPlacement { at: 0, hosts: 2, hash_key: [1, 2] });
     let number = |host: &mut Host| {
         let session = host.open(NOW, Trust::Known, Protocol::Resp3);
         session.expect("there is room").id()
@@ -67,7 +67,7 @@ fn keys_are_shared_out_evenly_and_each_host_knows_its_own() {
     let mut host = host();
     let mut keys: Vec<&[u8]> = names.iter().map(String::as_bytes).collect();
     assert_eq!(host.own_first(&mut keys), 3_000, "one by itself has all");
-    host.share_out(place);
+    host.set_shard(place);
     let own = host.own_first(&mut keys);
     assert_eq!(own, counts[1]);
     assert!(keys[..own].iter().all(|key| place.of_key(key) == 1));
@@ -77,16 +77,16 @@ fn keys_are_shared_out_evenly_and_each_host_knows_its_own() {
 fn listeners_hear_of_changes_elsewhere_and_that_they_have_missed_some() {
     let (mut one, mut other) = (host(), second());
     let listener = peer(&mut one, true);
-    other.set_heard_elsewhere(true);
+    other.set_remote_subscribers(true);
     let mut visit = ShardExecutor::default();
     visit.receive(&mut other, &mut { GUEST }, NOW, &mut &b"SET a 1\r\nGET a\r\n"[..], usize::MAX);
-    let tidings = other.take_tidings();
-    assert!(tidings.len() == 1 && !other.has_tidings());
-    one.hear(NOW, &tidings);
+    let changes = other.take_changes();
+    assert!(changes.len() == 1 && !other.has_changes());
+    one.push_changes(NOW, &changes);
     assert_eq!(one.pop_waiting(), Some(listener.id()));
     let told = String::from_utf8_lossy(&one.pushes(&listener)).into_owned();
     assert!(told.contains("invalidate") && told.ends_with(":1\r\n"), "{told}");
-    one.miss(NOW);
+    one.push_gap(NOW);
     assert_eq!(one.pop_waiting(), Some(listener.id()));
     let told = String::from_utf8_lossy(&one.pushes(&listener)).into_owned();
     assert!(told.ends_with(":3\r\n"), "number 2 is missing: {told}");
@@ -103,7 +103,7 @@ fn tallies_add_up_and_travel_as_bytes() {
     }
     let bytes = replies.take().strip_prefix(b"$104\r\n").expect("13 numbers").to_vec();
     let mut sum = HostTotals::from_bytes(&bytes);
-    assert_eq!(sum, host.tally());
-    sum.add(host.tally());
+    assert_eq!(sum, host.totals());
+    sum.add(host.totals());
     assert_eq!((sum.held, sum.stats.hits, sum.stats.misses, sum.entries), (2, 2, 2, 128));
 }
