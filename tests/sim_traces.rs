@@ -1,9 +1,10 @@
-//! The tests of the simulator's traces in WebAssembly, in Node; natively `tests/sim.rs` has them.
+//! The tests of the simulator's traces in WebAssembly, in Node; natively `tests/cluster/sim.rs` has
+//! them.
 #![cfg(target_arch = "wasm32")]
 
 #[path = "lib/search.rs"]
 mod search;
-#[path = "sim/mod.rs"]
+#[path = "cluster/sim/mod.rs"]
 mod sim;
-#[path = "sim/traces.rs"]
+#[path = "cluster/sim/traces.rs"]
 mod traces;

@@ -21,8 +21,8 @@
 
 // Each node holds a `Replica`, and each client has a `Coordinator` that asks several of them.
 // Neither does I/O or reads a clock: `Coordinator::handle` takes events, `poll` returns what to do,
-// and `deadline` says when to call it again. `tests/sim` checks the guarantees against faults of
-// network and clocks; `Rule` lists the rules that they depend on.
+// and `deadline` says when to call it again. `tests/cluster/sim` checks the guarantees against
+// faults of network and clocks; `Rule` lists the rules that they depend on.
 
 #[cfg(feature = "client")]
 mod client;

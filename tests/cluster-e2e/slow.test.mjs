@@ -53,8 +53,8 @@ e2e(
       // A read asks two nodes, so fewer than half of the reads have waited for the late one.
       assert.ok(b < (a + b + c) / 4, `the nodes were asked ${a}, ${b} and ${c} times`);
     }
-    // On a busy machine all nodes are late, and nobody asks another because of one: tests/cluster.rs
-    // counts them in a time of its own.
+    // On a busy machine all nodes are late, and nobody asks another because of one:
+    // tests/cluster/coordinator.rs counts them in a time of its own.
     const isBusy = Math.max(told.false.p50, told.true.p50) > 20;
     assert.ok(isBusy || told.true.hedges > 0, 'nobody has hedged');
   },

@@ -1,6 +1,6 @@
 /**
  * What `DistributedCache` guarantees on every backend (docs/cluster.md), and on every engine. Each
- * rule runs on all backends. tests/client/guarantees.rs has the rules for the Rust client.
+ * rule runs on all backends. tests/cluster/client/guarantees.rs has the rules for the Rust client.
  */
 import assert from 'node:assert/strict';
 import process from 'node:process';

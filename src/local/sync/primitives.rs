@@ -1,5 +1,5 @@
 //! Locks, atomic words and threads: those of the standard library, or those of shuttle, with which
-//! a test tries many schedules (`tests/sync_schedules.rs`).
+//! a test tries many schedules (`tests/local/sync_schedules.rs`).
 
 #[cfg(feature = "shuttle")]
 pub(crate) use shuttle::{

@@ -1,6 +1,6 @@
 /**
  * One client that uses a cluster at random, one operation after the other, and writes down what it
- * asked and was told; tests/history/record.rs says how.
+ * asked and was told; tests/cluster/history/record.rs says how.
  */
 import process from 'node:process';
 

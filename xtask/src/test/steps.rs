@@ -38,9 +38,8 @@ pub(super) const STEPS: &[Step] = &[
         commands: &[
             // The dependencies stay those of `cargo test`.
             "cargo test --quiet --no-fail-fast --config profile.test.package.tidecache.opt-level=1 \
-             --test sim --test cluster_model --test store_model --test bytes_model --test wire \
-             --test policies_twins --test policies_adaptive --test http_oracle --test expiry \
-             --test native_bytes --test panics --test cluster",
+             --test sim --test cluster_model --test cluster --test wire --test store \
+             --test policies_twins --test policies_adaptive --test http_oracle",
         ],
     },
     Step {
@@ -159,7 +158,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "schedules", about: "threads share a Rust cache under many schedules",
         tier: Wide, counting: Libtest, needs: &[Cargo],
-        from: &[RUST, &["tests/sync_schedules.rs", "tests/sync_schedules"]],
+        from: &[RUST, &["tests/local"]],
         commands: &["cargo test --quiet --features shuttle --test sync_schedules"],
     },
     Step {
@@ -216,7 +215,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "cluster", about: "three nodes and 32 clients in processes of their own, and faults",
         tier: Wide, counting: NodeTest, needs: &[Package, Programs],
-        from: &[PACKAGE, RUST, &["tests/cluster-e2e", "tests/history", "tests/history.rs"]],
+        from: &[PACKAGE, RUST, &["tests/cluster-e2e", "tests/cluster"]],
         commands: &["{node-test} --test-concurrency=3 {tests:tests/cluster-e2e}"],
     },
     Step {
@@ -246,7 +245,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "rust-client", about: "cluster::Client with real nodes, engines and the package",
         tier: Wide, counting: Libtest, needs: &[Package, Programs, ENGINES],
-        from: &[PACKAGE, RUST, &["tests/client", "tests/client.rs", "docs/rust-cluster.md"]],
+        from: &[PACKAGE, RUST, &["tests/cluster", "docs/rust-cluster.md"]],
         commands: &["{linted} cargo test --quiet {programs} --test client"],
     },
     Step {

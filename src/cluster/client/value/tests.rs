@@ -1,4 +1,4 @@
-//! Round trips within Rust. `tests/client/values.rs` has those with JavaScript.
+//! Round trips within Rust. `tests/cluster/client/values.rs` has those with JavaScript.
 
 mod untrusted;
 

@@ -4,8 +4,8 @@
  * It is told of an operation after the cache has done it, says what the answer has to be, and judges
  * what `onEvicted` was told meanwhile: a swept entry must be dead, a victim must be the policy's
  * choice among all held (among the newer policies, whose choice has twins of its own in
- * tests/policies_twins.rs: anybody held), and room must have been needed. In which order one step of the sweep
- * reports the dead is the cache's own affair.
+ * tests/policy/twins.rs: anybody held), and room must have been needed. In which order one step of
+ * the sweep reports the dead is the cache's own affair.
  */
 import assert from 'node:assert/strict';
 

@@ -7,7 +7,8 @@
 //! cluster promises, with `memory` for the replicas, `near` for the copies and `trouble` for what
 //! fails. `overload` floods narrow links.
 //! `mutants` aims at each rule and `cost` measures what the rules cost.
-//! `tests/sim.rs` runs thousands of seeds; `tests/cluster.rs` tells short stories by hand.
+//! `tests/cluster/sim.rs` runs thousands of seeds; `tests/cluster/coordinator.rs` tells short
+//! stories by hand.
 // Each of the two programs uses a part of it.
 #![allow(dead_code)]
 // What can go wrong is there or not.

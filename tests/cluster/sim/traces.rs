@@ -14,7 +14,7 @@ use crate::sim::life::run;
 use crate::sim::plan::Plan;
 
 /// One line a seed: how it is drawn, its number, its trace.
-const GOLDEN: &str = include_str!("../golden/traces.txt");
+const GOLDEN: &str = include_str!("../../golden/traces.txt");
 
 const SEEDS: u64 = 12;
 

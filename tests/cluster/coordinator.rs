@@ -1,44 +1,44 @@
 //! The cluster's rules, one short story each: three nodes A, B and C, three clients.
 //!
-//! `tests/sim.rs` looks for what nobody thought of; here stands what everybody should know. Time is
-//! virtual and nothing goes wrong but what the story says.
+//! `tests/cluster/sim.rs` looks for what nobody thought of; here stands what everybody should know.
+//! Time is virtual and nothing goes wrong but what the story says.
 #![cfg(not(target_arch = "wasm32"))]
 
-#[path = "cluster/alone.rs"]
+#[path = "coordinator/alone.rs"]
 mod alone;
-#[path = "cluster/clocks.rs"]
+#[path = "coordinator/clocks.rs"]
 mod clocks;
-#[path = "cluster/crowds.rs"]
+#[path = "coordinator/crowds.rs"]
 mod crowds;
-#[path = "cluster/dials.rs"]
+#[path = "coordinator/dials.rs"]
 mod dials;
-#[path = "cluster/epochs.rs"]
+#[path = "coordinator/epochs.rs"]
 mod epochs;
-#[path = "cluster/limits.rs"]
+#[path = "coordinator/limits.rs"]
 mod limits;
-#[path = "cluster/links.rs"]
+#[path = "coordinator/links.rs"]
 mod links;
-#[path = "cluster/loads.rs"]
+#[path = "coordinator/loads.rs"]
 mod loads;
-#[path = "cluster/long_commands.rs"]
+#[path = "coordinator/long_commands.rs"]
 mod long_commands;
-#[path = "cluster/near.rs"]
+#[path = "coordinator/near.rs"]
 mod near;
-#[path = "cluster/overload.rs"]
+#[path = "coordinator/overload.rs"]
 mod overload;
-#[path = "cluster/refusals.rs"]
+#[path = "coordinator/refusals.rs"]
 mod refusals;
-#[path = "cluster/rights.rs"]
+#[path = "coordinator/rights.rs"]
 mod rights;
-#[path = "cluster/rules.rs"]
+#[path = "coordinator/rules.rs"]
 mod rules;
-#[path = "lib/search.rs"]
+#[path = "../lib/search.rs"]
 mod search;
-#[path = "cluster/silent.rs"]
+#[path = "coordinator/silent.rs"]
 mod silent;
 #[path = "sim/mod.rs"]
 mod sim;
-#[path = "cluster/touches.rs"]
+#[path = "coordinator/touches.rs"]
 mod touches;
 
 use std::time::Duration;

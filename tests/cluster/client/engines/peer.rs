@@ -19,7 +19,9 @@ pub(crate) struct Peer {
 impl Peer {
     pub(crate) fn new() -> Self {
         let mut node = Command::new("node");
-        node.arg("tests/client/engines/peer.mjs").stdin(Stdio::piped()).stdout(Stdio::piped());
+        node.arg("tests/cluster/client/engines/peer.mjs")
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped());
         let mut child = node.spawn().expect("Node is installed");
         let answers = BufReader::new(child.stdout.take().expect("a pipe"));
         Self { child, answers, url: String::new() }

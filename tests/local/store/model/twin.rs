@@ -2,7 +2,7 @@
 //!
 //! It holds what the cache should hold, dead entries that were not freed yet included, and judges
 //! the removals: a swept entry must be dead, a victim must be the policy's choice among all held
-//! (for the newer policies, whose choice `tests/policies_twins.rs` judges, it must be held at all),
+//! (for the newer policies, whose choice `tests/policy/twins.rs` judges, it must be held at all),
 //! room must have been needed, and in a small cache no dead entry may be left when a living one
 //! goes. In which order one step of the sweep reports the dead is the cache's own affair.
 

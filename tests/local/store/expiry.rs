@@ -1,13 +1,10 @@
 //! When entries die, when they are freed, and when somebody has to look: virtual time only.
-#![cfg(not(target_arch = "wasm32"))]
-
-#[path = "lib/search.rs"]
-mod search;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use crate::search::amount;
 use tidecache::store::SWEEP_SLOTS;
 use tidecache::{Cache, CacheBuilder, Clock, Instant, ManualClock, PolicyKind, Timer};
 
@@ -304,7 +301,7 @@ fn a_pass_ends_though_entries_die_meanwhile() {
 
 #[test]
 fn very_many_entries_are_freed_without_being_read_again() {
-    let entries: u32 = search::amount(50_000, 1_000_000);
+    let entries: u32 = amount(50_000, 1_000_000);
     let mut bench = Bench::new(CacheBuilder::new());
     for key in 0..entries {
         let ttl = SECOND + Duration::from_nanos(scramble(key) % (DAY * 30).as_nanos() as u64);

@@ -1,6 +1,5 @@
 //! The native cache as a Rust program uses it: what it returns, who gets what leaves, what is
 //! refused, what counts as a use.
-#![cfg(not(target_arch = "wasm32"))]
 
 use std::collections::hash_map::RandomState;
 use std::error::Error;

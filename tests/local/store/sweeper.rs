@@ -1,5 +1,4 @@
 //! The task that frees the dead of a shared cache, polled by hand in virtual time.
-#![cfg(not(target_arch = "wasm32"))]
 
 use std::cell::RefCell;
 use std::pin::Pin;

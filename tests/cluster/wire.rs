@@ -14,7 +14,7 @@ mod hostile;
 mod random;
 #[path = "wire/released.rs"]
 mod released;
-#[path = "lib/search.rs"]
+#[path = "../lib/search.rs"]
 mod search;
 
 use proptest::collection::vec;

@@ -1,15 +1,10 @@
 //! Pairs as bytes against a `HashMap`: the same random operations, everything looked at after each.
 
-#![cfg(not(target_arch = "wasm32"))]
-
-#[path = "lib/search.rs"]
-mod search;
-
 use std::collections::HashMap;
 
 use tidecache::bytes::{BytePairs, CLASSES, PAGE, PIECE_HEADER, PIECE_MAX};
 
-use search::{amount, seeds};
+use crate::search::{amount, seeds};
 
 /// `SplitMix64`.
 struct Random(u64);

@@ -1,14 +1,11 @@
 //! User code that panics in the middle of an operation: the cache is whole afterwards.
-#![cfg(not(target_arch = "wasm32"))]
-
-#[path = "lib/search.rs"]
-mod search;
 
 use std::cell::Cell;
 use std::hash::{Hash, Hasher};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
+use crate::search::amount;
 use tidecache::{CacheBuilder, ManualClock, PolicyKind};
 
 thread_local! {
@@ -58,7 +55,7 @@ fn a_cache_is_whole_after_a_hash_or_a_drop_that_panicked() {
             let builder = CacheBuilder::new().policy(kind).max_entries(40);
             let mut cache = builder.build_with_clock(clock.clone()).unwrap();
             let mut count = 0;
-            for number in 0..search::amount(250_u32, 2_000) {
+            for number in 0..amount(250_u32, 2_000) {
                 let (key, ttl) =
                     (Key(number * 7 % 90), Duration::from_millis(1 + u64::from(number % 60)));
                 count += u32::from(panics(fuse, || match number % 8 {

@@ -4,7 +4,7 @@
 //! are what it sets. A failure prints the one command that replays it.
 #![cfg(not(target_arch = "wasm32"))]
 
-#[path = "lib/search.rs"]
+#[path = "../lib/search.rs"]
 mod search;
 #[path = "sim/mod.rs"]
 mod sim;

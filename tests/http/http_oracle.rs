@@ -11,7 +11,7 @@ mod http_oracle {
     pub(crate) mod exceptions;
     pub(crate) mod verdicts;
 }
-#[path = "lib/search.rs"]
+#[path = "../lib/search.rs"]
 mod search;
 
 use std::collections::BTreeMap;

@@ -13,7 +13,8 @@ use tidecache::cluster::{Client, ClientError, Codec, JsBytes, JsDate, JsMap, JsS
 
 use crate::support::{Node, connected, javascript, options};
 
-const PAGE: &str = concat!(include_str!("../../docs/rust-cluster.md"), include_str!("values.md"));
+const PAGE: &str =
+    concat!(include_str!("../../../docs/rust-cluster.md"), include_str!("values.md"));
 
 #[derive(Debug, Serialize, Deserialize)]
 struct User {

@@ -5,13 +5,13 @@
 //! `Coordinator::handle` and `Replica::handle` as the actors. A rule that is left out must show.
 #![cfg(not(target_arch = "wasm32"))]
 
-#[path = "cluster_model/history.rs"]
+#[path = "model/history.rs"]
 mod history;
-#[path = "cluster_model/parts.rs"]
+#[path = "model/parts.rs"]
 mod parts;
-#[path = "lib/search.rs"]
+#[path = "../lib/search.rs"]
 mod search;
-#[path = "cluster_model/world.rs"]
+#[path = "model/world.rs"]
 mod world;
 
 use std::env;

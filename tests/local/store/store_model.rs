@@ -1,12 +1,7 @@
 //! The cache against a naive twin: two million random operations, every answer, victim, reason and
 //! counter compared, every invariant checked after each step, in virtual time.
 //!
-//! A failure prints its seed; `SEED=7 cargo test --test store_model` runs that one alone.
-#![cfg(not(target_arch = "wasm32"))]
-
-mod model;
-#[path = "lib/search.rs"]
-mod search;
+//! A failure prints its seed; `SEED=7 cargo test --test store store_model` runs that one alone.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
@@ -14,8 +9,8 @@ use proptest::collection::vec;
 use proptest::prelude::{ProptestConfig, any, proptest};
 use tidecache::PolicyKind;
 
-use model::{INSERT, Limits, Op, Pair, Rng, Setup};
-use search::{amount, chosen_seed, seeds};
+use crate::model::{INSERT, Limits, Op, Pair, Rng, Setup};
+use crate::search::{amount, chosen_seed, seeds};
 
 /// Returns how many scripts a policy runs, and how many steps each has.
 fn scripts() -> (u64, u32) {

@@ -4,17 +4,17 @@
 //! A failure prints its seed; `SEED=7 cargo test --test policies_twins` runs that one alone.
 #![cfg(not(target_arch = "wasm32"))]
 
-#[path = "policies_twins/adaptive/mod.rs"]
+#[path = "twins/adaptive/mod.rs"]
 mod adaptive;
-#[path = "policies_twins/pair.rs"]
+#[path = "twins/pair.rs"]
 mod pair;
-#[path = "policies_twins/s3fifo.rs"]
+#[path = "twins/s3fifo.rs"]
 mod s3fifo;
-#[path = "lib/search.rs"]
+#[path = "../lib/search.rs"]
 mod search;
-#[path = "policies_twins/sieve.rs"]
+#[path = "twins/sieve.rs"]
 mod sieve;
-#[path = "policies_twins/tinylfu.rs"]
+#[path = "twins/tinylfu.rs"]
 mod tinylfu;
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};

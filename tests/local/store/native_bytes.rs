@@ -1,14 +1,10 @@
 //! What an entry costs beside its key and value: the range in docs/benchmarks.md.
-#![cfg(not(target_arch = "wasm32"))]
-
-#[path = "lib/search.rs"]
-mod search;
 
 use std::time::Duration;
 
 use tidecache::{Cache, ManualClock, PolicyKind};
 
-use search::amount;
+use crate::search::amount;
 
 /// Returns the bytes beside key and value of each entry of a full cache that has evicted.
 fn beside(kind: PolicyKind, entries: usize) -> f64 {

@@ -10,13 +10,13 @@ import path from 'node:path';
 import process from 'node:process';
 import { createInterface } from 'node:readline';
 
-import { Line } from '../../../benches/js/links-line.mjs';
-import { DistributedCache } from '../../../pkg/cluster.js';
-import { freeze } from '../../engines/lib/freeze.mjs';
-import { NatsServers } from '../../engines/lib/nats-servers.mjs';
-import { PROGRAMS, RedisServers } from '../../engines/lib/redis-servers.mjs';
-import { reservePorts } from '../../lib/ports.mjs';
-import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
+import { Line } from '../../../../benches/js/links-line.mjs';
+import { DistributedCache } from '../../../../pkg/cluster.js';
+import { freeze } from '../../../engines/lib/freeze.mjs';
+import { NatsServers } from '../../../engines/lib/nats-servers.mjs';
+import { PROGRAMS, RedisServers } from '../../../engines/lib/redis-servers.mjs';
+import { reservePorts } from '../../../lib/ports.mjs';
+import { LONG_TIMEOUT_MS } from '../../../lib/wait.mjs';
 
 const hosts = (servers) => servers.map(({ port }) => `127.0.0.1:${port}`).join(',');
 
@@ -68,13 +68,13 @@ const peer = {
   async connect({ gateway, nodes } = {}) {
     let engine;
     if (gateway !== undefined) {
-      const { redisEngine } = await import('../../../pkg/redis.js');
+      const { redisEngine } = await import('../../../../pkg/redis.js');
       engine = redisEngine({ url: gateway });
     } else if (this.kind === 'nats') {
-      const { natsEngine } = await import('../../../pkg/nats.js');
+      const { natsEngine } = await import('../../../../pkg/nats.js');
       engine = natsEngine({ servers: this.server.url, bucket: 'tidecache' });
     } else if (nodes === undefined) {
-      const { redisEngine } = await import('../../../pkg/redis.js');
+      const { redisEngine } = await import('../../../../pkg/redis.js');
       const { Cluster, Redis } = await import('ioredis');
       const at = { host: '127.0.0.1', port: this.server.port };
       const client = this.kind === 'cluster' ? new Cluster([at]) : new Redis(at);

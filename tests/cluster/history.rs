@@ -35,7 +35,7 @@ use tidecache::wire::Version;
 #[test]
 fn real_clients_saw_what_is_promised() {
     let path = env::var("HISTORY").unwrap_or_else(|_| {
-        concat!(env!("CARGO_MANIFEST_DIR"), "/tests/history/restarts.txt").to_string()
+        concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/history/restarts.txt").to_string()
     });
     let text = fs::read_to_string(&path).expect("HISTORY names a file");
     let record = Record::parse(&text);

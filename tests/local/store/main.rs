@@ -1,0 +1,14 @@
+//! The cache of one thread, `tidecache::Cache`, and the stores below it.
+#![cfg(not(target_arch = "wasm32"))]
+
+mod bytes_model;
+mod expiry;
+mod model;
+mod native_bytes;
+#[cfg(feature = "std")]
+mod native_cache;
+mod panics;
+#[path = "../../lib/search.rs"]
+mod search;
+mod store_model;
+mod sweeper;
