@@ -15,7 +15,8 @@ fuzz_target!(|input: &[u8]| {
         entries: if entries == 0 { Capacity::UNLIMITED.entries } else { u32::from(entries) },
         weight: if weight == 0 { u64::MAX } else { u64::from(weight) * 4 },
     };
-    let mut slots: Slots<Instant> = Slots::new(PolicyKind::ALL[usize::from(kind) % PolicyKind::ALL.len()], capacity);
+    let mut slots: Slots<Instant> =
+        Slots::new(PolicyKind::ALL[usize::from(kind) % PolicyKind::ALL.len()], capacity);
     let (mut slot_of, mut key_of) = (HashMap::new(), HashMap::new());
     let (mut stamp, mut now) = (0, Instant::ORIGIN);
     for &[what, key] in script.as_chunks().0 {
@@ -71,5 +72,5 @@ fn give_up(
         let key = key_of.remove(&removal.slot).expect("it was held");
         slot_of.remove(&key);
     }
-    slots.forget_removals();
+    slots.clear_removals();
 }

@@ -14,7 +14,7 @@ fn main() -> ExitCode {
     };
     let result = match action {
         CliAction::Help => {
-            print!("{}", node::HELP);
+            print!("{}", node::help());
             Ok(())
         }
         CliAction::Version => {

@@ -4,19 +4,19 @@
 //! Entries do not expire, since a stale response can still be revalidated.
 
 use crate::index::{Moment, NO_SLOT};
-use crate::local::store::{Capacity, Removal, Slots};
-use crate::policy::{AnyPolicy, Policies, PolicyKind, STAMP_LIMIT};
+use crate::local::store::{Capacity, FOR_SPEED, Removal, Slots};
+use crate::policy::{PolicyKind, STAMP_LIMIT};
 
 /// The slots of stored responses, by size.
 #[derive(Debug)]
-pub struct ByteIndex<T, P = AnyPolicy> {
-    slots: Slots<T, P>,
+pub struct ByteIndex<T, const IS_FAST: bool = FOR_SPEED> {
+    slots: Slots<T, IS_FAST>,
     stamp: u32,
     /// A constant: entries here have no deadlines.
     now: T,
 }
 
-impl<T: Moment, P: Policies> ByteIndex<T, P> {
+impl<T: Moment, const IS_FAST: bool> ByteIndex<T, IS_FAST> {
     /// Returns an empty index; `origin` may be any moment. Allocates nothing.
     pub fn new(kind: PolicyKind, capacity: Capacity, origin: T) -> Self {
         Self { slots: Slots::new(kind, capacity), stamp: 0, now: origin }
@@ -27,7 +27,7 @@ impl<T: Moment, P: Policies> ByteIndex<T, P> {
     /// refused; then `held` is free. [`ByteIndex::victims`] returns the evicted entries. Amortised
     /// O(1).
     pub fn put(&mut self, held: u32, hash: u32, bytes: u64) -> Option<u32> {
-        self.slots.forget_removals();
+        self.slots.clear_removals();
         let stamp = self.next_stamp();
         if held == NO_SLOT {
             self.slots.insert_hashed(hash, stamp, self.now, T::NEVER, bytes)
@@ -55,7 +55,7 @@ impl<T: Moment, P: Policies> ByteIndex<T, P> {
 
     /// Changes the capacity in bytes; [`ByteIndex::victims`] returns the evicted entries.
     pub fn resize(&mut self, bytes: u64) {
-        self.slots.forget_removals();
+        self.slots.clear_removals();
         let stamp = self.next_stamp();
         self.slots.limit_weight(bytes, stamp, self.now);
     }

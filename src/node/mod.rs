@@ -52,7 +52,7 @@ pub(crate) mod state_file;
 pub use crate::cluster::engine::address::Address;
 pub use config::Config;
 pub use config::error::ConfigError;
-pub use config::flags::{CliAction, HELP, parse};
+pub use config::flags::{CliAction, help, parse};
 pub use config::pem::Pem;
 pub use log::Level;
 pub use server::{ServerError, check, run, warnings};

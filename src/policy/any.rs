@@ -1,54 +1,13 @@
-//! The choice of a policy at run time, compiled for speed ([`AnyPolicy`]) or size
-//! ([`SmallPolicy`]).
+//! The choice of a policy at run time.
 
 use crate::index::Moment;
 
-use super::{Adaptive, Fifo, Lfu, Lru, Policy, PolicyKind, S3Fifo, Share, Sieve, WTinyLfu};
+use super::{Adaptive, Capacity, Fifo, Lfu, Lru, Policy, PolicyKind, S3Fifo, Sieve, WTinyLfu};
 
-/// A policy that is chosen by its [`PolicyKind`] when a cache is made.
-pub trait Policies: core::fmt::Debug {
-    /// Whether code is duplicated for speed: hot functions are compiled once for each policy, and a
-    /// full cache has a separate path for new entries.
-    const IS_FAST: bool;
-
-    /// Returns the policy `kind` for a cache with the capacity `room`. Allocates nothing.
-    fn new(kind: PolicyKind, room: Share) -> Self;
-
-    /// Changes the entry limit, which is not less than the number of entries. S3-FIFO keeps the
-    /// size of its small queue.
-    fn resize(&mut self, _entries: u32) {}
-
-    /// Returns the policy if it is `adaptive`, whose hot calls have their own fast path.
-    #[doc(hidden)]
-    fn adaptive(&mut self) -> Option<&mut Adaptive> {
-        None
-    }
-
-    /// Returns the policy for calls that do not change it.
-    fn get<T: Moment>(&self) -> &dyn Policy<T>;
-
-    /// Returns the policy for calls that change it.
-    fn get_mut<T: Moment>(&mut self) -> &mut dyn Policy<T>;
-
-    /// Runs `visitor` with the policy.
-    fn welcome<T: Moment, V: Visitor<T>>(&mut self, visitor: V) -> V::Answer;
-}
-
-/// A hot function over a policy. [`AnyPolicy`] compiles it once for each policy, [`SmallPolicy`]
-/// once for all.
-pub trait Visitor<T: Moment> {
-    /// The result of the function.
-    type Answer;
-
-    /// Runs the function.
-    fn visit<P: Policy<T> + ?Sized>(self, policy: &mut P) -> Self::Answer;
-}
-
-/// Any of the policies, called directly.
+/// Any of the policies, chosen by its [`PolicyKind`] when a cache is made.
 #[derive(Debug, Clone)]
-#[allow(missing_docs)] // The variants have the names of the policies.
 #[allow(clippy::large_enum_variant)] // A box would add an indirection to each call.
-pub enum AnyPolicy {
+pub(crate) enum AnyPolicy {
     Lru(Lru),
     Lfu(Lfu),
     Fifo(Fifo),
@@ -57,10 +16,6 @@ pub enum AnyPolicy {
     WTinyLfu(WTinyLfu),
     Adaptive(Adaptive),
 }
-
-/// Any of the policies, called by dynamic dispatch. This gives smaller WebAssembly modules.
-#[derive(Debug)]
-pub struct SmallPolicy(AnyPolicy);
 
 /// Evaluates an expression with the policy that an [`AnyPolicy`] holds.
 macro_rules! with_policy {
@@ -77,11 +32,10 @@ macro_rules! with_policy {
     };
 }
 
-impl Policies for AnyPolicy {
-    const IS_FAST: bool = true;
-
+impl AnyPolicy {
+    /// Returns the policy `kind` for a cache of this capacity. Allocates nothing.
     #[inline(never)] // For size: two callers.
-    fn new(kind: PolicyKind, room: Share) -> Self {
+    pub(crate) fn new(kind: PolicyKind, room: Capacity) -> Self {
         match kind {
             PolicyKind::Lru => Self::Lru(Lru::default()),
             PolicyKind::Lfu => Self::Lfu(Lfu::default()),
@@ -93,59 +47,51 @@ impl Policies for AnyPolicy {
         }
     }
 
-    fn resize(&mut self, entries: u32) {
+    /// Changes the entry limit, which is not less than the number of entries. S3-FIFO keeps the
+    /// size of its small queue.
+    pub(crate) fn resize(&mut self, entries: u32) {
         match self {
             Self::WTinyLfu(policy) => policy.resize(entries),
             Self::Adaptive(policy) => policy.resize(entries),
-            _ => {}
+            Self::Lru(_) | Self::Lfu(_) | Self::Fifo(_) | Self::Sieve(_) | Self::S3Fifo(_) => {}
         }
     }
 
+    /// Returns the policy if it is `adaptive`, whose hot calls have their own fast path.
     #[inline]
-    fn adaptive(&mut self) -> Option<&mut Adaptive> {
+    pub(crate) fn adaptive(&mut self) -> Option<&mut Adaptive> {
         if let Self::Adaptive(policy) = self { Some(policy) } else { None }
     }
 
+    /// Returns the policy for calls that do not change it.
     #[inline(never)] // For size: inlining would copy each call for each policy.
-    fn get<T: Moment>(&self) -> &dyn Policy<T> {
+    pub(crate) fn get<T: Moment>(&self) -> &dyn Policy<T> {
         with_policy!(self, policy => policy)
     }
 
+    /// Returns the policy for calls that change it.
     #[inline(never)]
-    fn get_mut<T: Moment>(&mut self) -> &mut dyn Policy<T> {
+    pub(crate) fn get_mut<T: Moment>(&mut self) -> &mut dyn Policy<T> {
         with_policy!(self, policy => policy)
     }
 
-    fn welcome<T: Moment, V: Visitor<T>>(&mut self, visitor: V) -> V::Answer {
-        with_policy!(self, policy => visitor.visit(policy))
+    /// Runs `visitor` with the policy. If `IS_FAST`, it is compiled once for each policy; otherwise
+    /// once for all, with dynamic dispatch.
+    pub(crate) fn accept<const IS_FAST: bool, T: Moment, V: Visitor<T>>(
+        &mut self,
+        visitor: V,
+    ) -> V::Output {
+        if IS_FAST {
+            with_policy!(self, policy => visitor.visit(policy))
+        } else {
+            visitor.visit(self.get_mut())
+        }
     }
 }
 
-impl Policies for SmallPolicy {
-    const IS_FAST: bool = false;
+/// A hot function over a policy, for [`AnyPolicy::accept`].
+pub(crate) trait Visitor<T: Moment> {
+    type Output;
 
-    fn new(kind: PolicyKind, room: Share) -> Self {
-        Self(AnyPolicy::new(kind, room))
-    }
-
-    fn resize(&mut self, entries: u32) {
-        self.0.resize(entries);
-    }
-
-    #[inline]
-    fn adaptive(&mut self) -> Option<&mut Adaptive> {
-        self.0.adaptive()
-    }
-
-    fn get<T: Moment>(&self) -> &dyn Policy<T> {
-        self.0.get()
-    }
-
-    fn get_mut<T: Moment>(&mut self) -> &mut dyn Policy<T> {
-        self.0.get_mut()
-    }
-
-    fn welcome<T: Moment, V: Visitor<T>>(&mut self, visitor: V) -> V::Answer {
-        visitor.visit(self.0.get_mut::<T>())
-    }
+    fn visit<P: Policy<T> + ?Sized>(self, policy: &mut P) -> Self::Output;
 }

@@ -9,10 +9,9 @@
 //! # What a hit does
 //!
 //! Each `on_*` call has the *stamp* of its operation, a number that grows by one with every
-//! operation of the cache. On a hit, LRU only writes the stamp into the slot's mark, SIEVE a bit,
-//! and S3-FIFO a count up to three, so JavaScript can do the same without a call. LFU, W-TinyLFU
-//! and `adaptive` need the call. An owner may log the slots instead and report them later, in order
-//! and before any other call: the result is the same.
+//! operation of the cache. On a hit, LRU only writes the stamp into the slot's mark and SIEVE a
+//! bit, so JavaScript does the same without a call. For the other policies it logs the slots and
+//! reports them later, in order and before any other call: the result is the same.
 //!
 //! # What they cost
 //!
@@ -26,6 +25,12 @@
 //! | `adaptive` | 14 for ghosts, and 7 kB; 19 at 1,000 entries | 10 to 15 |
 //!
 //! These are the figures at the entry limit; arrays that still grow have spare capacity.
+//!
+//! # Adding a policy
+//!
+//! Implement [`Policy`] in a new file and add a variant to [`PolicyKind`] and [`PolicyKind::ALL`];
+//! the compiler asks for the rest. Then run `cargo xtask numbers`, and add the name to
+//! `src/ts/base/types.ts`.
 
 mod adaptive;
 mod any;
@@ -45,10 +50,9 @@ use crate::index::{Moment, Slab};
 #[allow(deprecated)]
 pub use crate::deprecated::Newcomer;
 pub use adaptive::Adaptive;
-pub use any::{AnyPolicy, Policies, SmallPolicy, Visitor};
+pub(crate) use any::{AnyPolicy, Visitor};
 pub use lfu::Lfu;
 pub(crate) use oldest::sort_by_mark;
-pub use region::Share;
 pub use s3fifo::S3Fifo;
 pub use sieve::Sieve;
 pub use stamped::{Fifo, Lru};
@@ -81,7 +85,7 @@ pub enum PolicyKind {
 }
 
 impl PolicyKind {
-    /// Every policy; LRU, LFU and FIFO first.
+    /// Every policy. Its index here is the number by which TypeScript names it.
     pub const ALL: [Self; 7] = [
         Self::Lru,
         Self::Lfu,
@@ -112,8 +116,43 @@ impl PolicyKind {
 
     /// Whether the policy needs the hashes of keys, and remembers those of evicted entries.
     pub const fn knows_hashes(self) -> bool {
-        matches!(self, Self::S3Fifo | Self::WTinyLfu | Self::Adaptive)
+        match self {
+            Self::Lru | Self::Lfu | Self::Fifo | Self::Sieve => false,
+            Self::S3Fifo | Self::WTinyLfu | Self::Adaptive => true,
+        }
     }
+
+    /// Whether JavaScript logs each hit for the policy, instead of writing the mark itself.
+    #[doc(hidden)]
+    pub const fn logs_hits(self) -> bool {
+        match self {
+            Self::Lru | Self::Fifo | Self::Sieve => false,
+            Self::Lfu | Self::S3Fifo | Self::WTinyLfu | Self::Adaptive => true,
+        }
+    }
+
+    /// Whether the policy lists its next victims, so that JavaScript can evict without a call.
+    #[doc(hidden)]
+    pub const fn lists_victims(self) -> bool {
+        match self {
+            Self::Lru | Self::Fifo | Self::Sieve => true,
+            Self::Lfu | Self::S3Fifo | Self::WTinyLfu | Self::Adaptive => false,
+        }
+    }
+}
+
+/// The limits of a cache, or of a part of it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Capacity {
+    /// The maximum number of entries.
+    pub entries: u32,
+    /// The maximum total weight, [`u64::MAX`] for no limit. A heavier entry is refused.
+    pub weight: u64,
+}
+
+impl Capacity {
+    /// The largest supported capacity.
+    pub const UNLIMITED: Self = Self { entries: ENTRIES_MAX, weight: u64::MAX };
 }
 
 /// What a policy learns of a new entry before it has a slot.
@@ -173,16 +212,11 @@ pub trait Policy<T: Moment> {
     }
 
     /// Fills the queue of candidates, for policies that do so only on request. Bounded work.
-    fn name_candidates(&mut self) {}
+    fn refill_candidates(&mut self) {}
 
     /// Removes all candidates but the first `left`: the owner has evicted or skipped the others.
     /// Amortised O(1).
-    fn leave_candidates(&mut self, _left: u32) {}
-
-    /// Returns which hits the owner need not report: none, under every policy of this crate.
-    fn settled(&self) -> Settled {
-        Settled::NONE
-    }
+    fn truncate_candidates(&mut self, _left: u32) {}
 
     /// Returns the number of ghosts. O(n). Only with the feature `std`: in a WebAssembly module
     /// this method would take space although nothing calls it.
@@ -220,27 +254,9 @@ pub struct Candidates<'a> {
     pub cut: u32,
 }
 
-/// Unused by the policies of this crate; kept for compatibility.
-///
-/// Describes hits that an owner need not report: those on an entry whose mark has all
-/// [`Settled::BITS`] and [`Settled::period`] above [`Settled::SHIFT`], before [`Settled::until`].
-#[derive(Debug, Clone, Copy)]
-pub struct Settled {
-    /// The upper bits of such marks; `u32::MAX` if there are none.
-    pub period: u32,
-    /// From this stamp on, the owner has to call [`Policy::settled`] again.
-    pub until: u32,
-}
-
-impl Settled {
-    /// Every hit has to be reported.
-    pub const NONE: Self = Self { period: u32::MAX, until: u32::MAX };
-    /// The bits that are set in such marks.
-    pub const BITS: u32 = 3 << 4;
-    /// The shift of the period in a mark.
-    pub const SHIFT: u32 = 13;
-}
-
 /// Stamps are below this, so that every JavaScript engine stores them as small integers. The owner
 /// renumbers them before they reach it.
 pub const STAMP_LIMIT: u32 = 1 << 30;
+
+/// The highest entry limit: half the range of stamps, so that renumbering is rare.
+const ENTRIES_MAX: u32 = STAMP_LIMIT / 2;

@@ -2,14 +2,7 @@
 
 use crate::index::{Links, List, NO_SLOT};
 
-/// The limits of a cache or of a part of it: a number of entries and a weight.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Share {
-    /// The maximum number of entries.
-    pub entries: u32,
-    /// The maximum weight; [`u64::MAX`] if weight is not limited.
-    pub weight: u64,
-}
+use super::Capacity;
 
 /// A list of slots; the one that was added last is in front.
 #[derive(Debug, Clone, Copy, Default)]
@@ -20,7 +13,7 @@ pub(super) struct Region {
     pub(super) weight: u64,
 }
 
-impl Share {
+impl Capacity {
     /// Returns `percent` of the share, with at least `entries_min` entries.
     pub(super) fn part(self, percent: u32, entries_min: u32) -> Self {
         let entries = u64::from(self.entries) * u64::from(percent) / 100;
@@ -56,7 +49,7 @@ impl Share {
 }
 
 impl Region {
-    pub(super) fn exceeds(&self, share: Share) -> bool {
+    pub(super) fn exceeds(&self, share: Capacity) -> bool {
         share.is_exceeded_by(self.entries, self.weight)
     }
 

@@ -26,8 +26,8 @@
 use crate::index::{Links, Moment, NO_SLOT, Slab};
 
 use super::ghost::Ghosts;
-use super::region::{Region, Share};
-use super::{NewEntry, Policy};
+use super::region::Region;
+use super::{Capacity, NewEntry, Policy};
 
 /// Evicts entries with a single use early, and the others by age and use count.
 #[derive(Debug, Clone)]
@@ -36,7 +36,7 @@ pub struct S3Fifo {
     small: Region,
     main: Region,
     ghosts: Ghosts,
-    small_share: Share,
+    small_share: Capacity,
     /// Whether the key of the new entry was a ghost.
     returns: bool,
     /// Whether nothing has been evicted yet.
@@ -54,7 +54,7 @@ const USES_TO_STAY: u32 = 2;
 
 impl S3Fifo {
     /// Returns the policy of a cache with the capacity `room`. Allocates nothing.
-    pub(super) fn new(room: Share) -> Self {
+    pub(super) fn new(room: Capacity) -> Self {
         Self {
             links: Links::new(),
             small: Region::default(),
@@ -154,7 +154,7 @@ impl<T: Moment> Policy<T> for S3Fifo {
 
 impl S3Fifo {
     fn is_small_full(&self) -> bool {
-        let Share { entries, weight } = self.small_share;
+        let Capacity { entries, weight } = self.small_share;
         self.small.entries >= entries || weight != u64::MAX && self.small.weight >= weight
     }
 

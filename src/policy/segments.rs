@@ -2,7 +2,8 @@
 
 use crate::index::{Links, Moment, NO_SLOT, Slab};
 
-use super::region::{Region, Share};
+use super::Capacity;
+use super::region::Region;
 
 /// The region of new entries.
 pub(super) const WINDOW: u32 = 0;
@@ -58,7 +59,7 @@ impl Segments {
     }
 
     /// Whether the window, with a new entry that will enter it, is above `share`.
-    pub(super) fn is_window_over(&self, share: Share) -> bool {
+    pub(super) fn is_window_over(&self, share: Capacity) -> bool {
         let window = &self.lists[WINDOW as usize];
         let coming = self.coming.filter(|coming| coming.region == WINDOW);
         let entries = window.entries + u32::from(coming.is_some());

@@ -96,7 +96,7 @@ impl<T: Moment> Policy<T> for Sieve {
         Candidates { slots: &self.ahead, cut: UNUSED }
     }
 
-    fn name_candidates(&mut self) {
+    fn refill_candidates(&mut self) {
         self.ahead.clear();
         let mut at = if self.hand == NO_SLOT { self.queue.back } else { self.hand };
         while at != NO_SLOT && self.ahead.len() < AHEAD {
@@ -106,7 +106,7 @@ impl<T: Moment> Policy<T> for Sieve {
         self.ahead.reverse();
     }
 
-    fn leave_candidates(&mut self, left: u32) {
+    fn truncate_candidates(&mut self, left: u32) {
         while self.ahead.len() > left as usize {
             let Some(passed) = self.ahead.pop() else { return };
             // A complemented slot was skipped. Any other was evicted and holds a new entry now.

@@ -23,7 +23,7 @@
 use alloc::vec;
 use alloc::vec::Vec;
 
-use super::STAMP_LIMIT;
+use super::ENTRIES_MAX;
 
 /// A count-min sketch over the hashes of keys.
 #[derive(Debug, Clone)]
@@ -48,8 +48,6 @@ pub(super) const COUNT_MAX: u32 = 15;
 const ENTRIES_PER_BLOCK: u32 = 6;
 /// How many entries a block counts before the sketch of a cache without an entry limit grows.
 const ENTRIES_PER_BLOCK_MAX: u32 = 11;
-/// A cache without an entry limit may hold this many entries.
-const NO_LIMIT: u32 = STAMP_LIMIT / 2;
 /// The counters are halved after this many requests for each entry.
 const ADDITIONS_PER_ENTRY: u64 = 10;
 /// Clears the bits that the shift moves from one counter into the next.
@@ -64,7 +62,7 @@ impl Sketch {
             first_blocks = first_blocks.div_ceil(2);
         }
         let entries_per_block =
-            if entries < NO_LIMIT { ENTRIES_PER_BLOCK } else { ENTRIES_PER_BLOCK_MAX };
+            if entries < ENTRIES_MAX { ENTRIES_PER_BLOCK } else { ENTRIES_PER_BLOCK_MAX };
         Self { blocks: Vec::new(), additions: 0, first_blocks, entries_per_block }
     }
 

@@ -48,7 +48,7 @@ impl<T: Moment, const RENEWS: bool> Policy<T> for Stamped<RENEWS> {
         self.oldest.candidates()
     }
 
-    fn leave_candidates(&mut self, left: u32) {
+    fn truncate_candidates(&mut self, left: u32) {
         self.oldest.leave(left);
     }
 

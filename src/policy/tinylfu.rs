@@ -28,21 +28,21 @@
 
 use crate::index::{Moment, NO_SLOT, Slab};
 
-use super::region::{Region, Share};
+use super::region::Region;
 use super::segments::{
     IncomingEntry, PROBATION, PROTECTED, Segments, SlotRegions, TESTED_FIRST, WINDOW,
 };
 use super::sketch::Sketch;
-use super::{NewEntry, Policy};
+use super::{Capacity, NewEntry, Policy};
 
 /// Evicts the less popular of two entries: the last of the window and the last of the main region.
 #[derive(Debug, Clone)]
 pub struct WTinyLfu {
     sketch: Sketch,
     segments: Segments,
-    room: Share,
-    window_share: Share,
-    protected_share: Share,
+    room: Capacity,
+    window_share: Capacity,
+    protected_share: Capacity,
 }
 
 /// The window's part of the capacity.
@@ -52,7 +52,7 @@ const PROTECTED_PERCENT: u32 = 80;
 
 impl WTinyLfu {
     /// Returns the policy of a cache with the capacity `room`. Allocates nothing.
-    pub(super) fn new(room: Share) -> Self {
+    pub(super) fn new(room: Capacity) -> Self {
         let sketch = Sketch::new(room.entries);
         let (window_share, protected_share) = (room, room);
         let mut policy =

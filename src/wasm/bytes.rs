@@ -5,8 +5,8 @@ use wasm_bindgen::prelude::wasm_bindgen;
 
 use crate::http::ByteIndex;
 use crate::index::NO_SLOT;
-use crate::local::store::Capacity;
-use crate::policy::{PolicyKind, SmallPolicy};
+use crate::local::store::{Capacity, FOR_SIZE};
+use crate::policy::PolicyKind;
 
 use super::Millis;
 
@@ -27,7 +27,7 @@ const VICTIM: u32 = 4;
 #[wasm_bindgen]
 #[derive(Debug)]
 pub struct ByteSlots {
-    index: ByteIndex<Millis, SmallPolicy>,
+    index: ByteIndex<Millis, FOR_SIZE>,
 }
 
 #[wasm_bindgen]

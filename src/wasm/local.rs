@@ -11,8 +11,8 @@ use alloc::boxed::Box;
 use wasm_bindgen::prelude::wasm_bindgen;
 
 use crate::index::NO_SLOT;
-use crate::local::store::{Capacity, Slots};
-use crate::policy::{PolicyKind, SmallPolicy};
+use crate::local::store::{Capacity, FOR_SIZE, Slots};
+use crate::policy::PolicyKind;
 
 use super::Millis;
 
@@ -21,19 +21,6 @@ const HIT_LOG: usize = 64;
 
 /// Up to this entry limit, memory for all entries is reserved once a 32nd of them are held.
 const RESERVED_MAX: u32 = 1 << 20;
-
-/// The policies in the order of the numbers for [`LocalCore::new`].
-const KINDS: [PolicyKind; 7] = [
-    PolicyKind::Lru,
-    PolicyKind::Fifo,
-    PolicyKind::Sieve,
-    PolicyKind::Lfu,
-    PolicyKind::S3Fifo,
-    PolicyKind::WTinyLfu,
-    PolicyKind::Adaptive,
-];
-/// The first policy that needs to be told of every hit. Those before it read the marks.
-const FIRST_LOGGED: u32 = 3;
 
 /// Removes the entry in the slot.
 const REMOVE: u32 = 0;
@@ -101,7 +88,7 @@ struct Board {
 #[wasm_bindgen]
 #[derive(Debug)]
 pub struct LocalCore {
-    slots: Slots<Millis, SmallPolicy>,
+    slots: Slots<Millis, FOR_SIZE>,
     max_entries: u32,
     board: Box<Board>,
     log: Box<[u32]>,
@@ -111,12 +98,13 @@ pub struct LocalCore {
 
 #[wasm_bindgen]
 impl LocalCore {
-    /// Returns the slots of a cache with this policy, at most `max_entries` entries (`u32::MAX` for
-    /// no limit) and the weight `max_weight` (infinity for no limit).
+    /// Returns the slots of a cache with the policy of this index in [`PolicyKind::ALL`], at most
+    /// `max_entries` entries (`u32::MAX` for no limit) and the weight `max_weight` (infinity for no
+    /// limit).
     #[wasm_bindgen(constructor)]
     pub fn new(policy: u32, max_entries: u32, max_weight: f64) -> Self {
-        let kind = KINDS[(policy as usize).min(KINDS.len() - 1)];
-        let log = if policy >= FIRST_LOGGED { HIT_LOG } else { 0 };
+        let kind = PolicyKind::ALL[(policy as usize).min(PolicyKind::ALL.len() - 1)];
+        let log = if kind.logs_hits() { HIT_LOG } else { 0 };
         let scale = scale_for(max_weight);
         let capacity = Capacity {
             entries: max_entries.min(Capacity::UNLIMITED.entries),
@@ -140,8 +128,8 @@ impl LocalCore {
 
     /// Returns a slot for an entry of `weight` that expires at `deadline`. The board lists the
     /// entries that were removed for it. Returns [`NO_SLOT`], and changes nothing, if the entry is
-    /// heavier than the limit, or if the policy refuses it because of its weight. Policies from 4
-    /// on need the hash of the key.
+    /// heavier than the limit, or if the policy refuses it because of its weight. Only policies
+    /// that [know hashes](PolicyKind::knows_hashes) use `hash`.
     pub fn insert(&mut self, hash: u32, stamp: u32, now: f64, deadline: f64, weight: f64) -> u32 {
         self.begin();
         let weight = self.scaled(weight);
@@ -153,7 +141,7 @@ impl LocalCore {
         }
         let slot = self.slots.insert_hashed(hash, stamp, now, deadline, weight);
         if self.log.is_empty() && !self.slots.removals().is_empty() {
-            self.slots.name_candidates();
+            self.slots.refill_candidates();
         }
         self.post();
         slot.unwrap_or(NO_SLOT)
@@ -165,7 +153,7 @@ impl LocalCore {
     #[wasm_bindgen(js_name = passOn)]
     pub fn pass_on(&mut self, hash: u32) -> u32 {
         self.drain();
-        self.slots.pass_on(hash).unwrap_or(NO_SLOT)
+        self.slots.replace_adaptive_victim(hash).unwrap_or(NO_SLOT)
     }
 
     /// Changes the deadline and weight of the entry in `slot`. Returns false if the entry became
@@ -193,9 +181,9 @@ impl LocalCore {
             CLEAR => self.slots.clear(),
             RENUMBER => answer = self.slots.renumber(),
             SET_SWEEPING => self.slots.set_sweeping(slot != 0),
-            ALIVE => answer = self.slots.alive(moment),
+            ALIVE => answer = self.slots.count_unexpired(moment),
             BYTES => answer = self.bytes(),
-            EVICT => self.slots.give_up(slot, moment),
+            EVICT => self.slots.evict_victim(slot, moment),
             _ => {}
         }
         self.post();
@@ -208,7 +196,7 @@ impl LocalCore {
     /// JavaScript has recorded since.
     #[inline(never)] // For size: several callers.
     fn begin(&mut self) {
-        self.slots.forget_removals();
+        self.slots.clear_removals();
         let evicted = core::mem::take(&mut self.board.evicted);
         self.slots.note_evicted(evicted, self.board.left);
         self.drain();

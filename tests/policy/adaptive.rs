@@ -193,7 +193,7 @@ impl Replay {
 
     fn resize(&mut self, entries: u32) {
         while self.slots.held() > entries {
-            self.slots.give_up(self.stamp, Instant::ORIGIN);
+            self.slots.evict_victim(self.stamp, Instant::ORIGIN);
         }
         self.forget_removed();
         self.slots.resize(entries);
@@ -203,7 +203,7 @@ impl Replay {
         for removal in self.slots.removals() {
             self.held.remove(&self.ids[removal.slot as usize]);
         }
-        self.slots.forget_removals();
+        self.slots.clear_removals();
     }
 }
 

@@ -154,7 +154,7 @@ fn after_a_scan(kind: PolicyKind, size: u32) -> Slots<Instant> {
     for stamp in 0..size * 4 {
         let hash = stamp.wrapping_mul(0x85eb_ca6b);
         slots.insert_hashed(hash, stamp, Instant::ORIGIN, Instant::NEVER, 0);
-        slots.forget_removals();
+        slots.clear_removals();
     }
     slots
 }

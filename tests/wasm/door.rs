@@ -11,9 +11,9 @@ pub(crate) use view::memory_bytes;
 use view::{read_double, read_word, write_word};
 
 pub(crate) const LRU: u32 = 0;
-pub(crate) const LFU: u32 = 3;
-pub(crate) const FIFO: u32 = 1;
-pub(crate) const SIEVE: u32 = 2;
+pub(crate) const LFU: u32 = 1;
+pub(crate) const FIFO: u32 = 2;
+pub(crate) const SIEVE: u32 = 3;
 pub(crate) const NO_SLOT: u32 = u32::MAX;
 pub(crate) const UNLIMITED: u32 = u32::MAX;
 /// No deadline, or no limit.

@@ -21,8 +21,8 @@ enum Source {
     Names(&'static str, &'static str),
     /// The numbers of some variants of an enum.
     Variants(&'static str, &'static [&'static str]),
-    /// The names of the policies in the order of a list of them, and what that is called.
-    Policies(&'static str, &'static str),
+    /// The names and numbers of the policies, and a table for each of these `const fn`s.
+    Policies(&'static [&'static str]),
 }
 
 use Source::{Board, Constants, Names, Policies, Variants};
@@ -33,10 +33,8 @@ const FILES: [(&str, &[(&str, Source)]); 7] = [
         "local",
         &[
             ("src/index/slab.rs", Constants(&["NO_SLOT"])),
-            ("src/policy/mod.rs", Constants(&["STAMP_LIMIT"])),
-            ("src/local/store/config.rs", Constants(&["ENTRIES_MAX"])),
+            ("src/policy/mod.rs", Constants(&["STAMP_LIMIT", "ENTRIES_MAX"])),
             ("src/wasm/local.rs", Constants(&[])),
-            ("src/wasm/local.rs", Policies("KINDS", "POLICIES")),
             ("src/wasm/local.rs", Board),
         ],
     ),
@@ -80,7 +78,10 @@ const FILES: [(&str, &[(&str, Source)]); 7] = [
         ],
     ),
     ("node", &[("src/wasm/node.rs", Constants(&[]))]),
-    ("policies", &[("src/policy/mod.rs", Policies("ALL", "POLICIES"))]),
+    (
+        "policies",
+        &[("src/policy/mod.rs", Policies(&["knows_hashes", "logs_hits", "lists_victims"]))],
+    ),
 ];
 
 const LINK_NUMBERS: [&str; 10] = [
@@ -108,7 +109,6 @@ pub(crate) fn run(project: &Project) -> Result<(), Failure> {
 /// Returns the files by their paths, as they have to be.
 fn files(project: &Project) -> Vec<(String, String)> {
     let read = |path: &str| project.read(path).expect("the source is there");
-    let policies = read("src/policy/mod.rs");
     let file = |(name, parts): &(&str, &[(&str, Source)])| {
         let mut sources: Vec<&str> = parts.iter().map(|(path, _)| *path).collect();
         sources.dedup();
@@ -126,14 +126,7 @@ fn files(project: &Project) -> Vec<(String, String)> {
                     array(list, &variants(&read(path), name).map(kebab).collect::<Vec<_>>())
                 }
                 Variants(name, chosen) => numbers(&read(path), name, chosen),
-                Policies(name, list) => {
-                    let names = policy_names(&read(path), name, &policies);
-                    let number = |(at, name): (usize, &String)| {
-                        declaration(&[], &name.replace('-', "_").to_uppercase(), at)
-                    };
-                    let numbers: String = names.iter().enumerate().map(number).collect();
-                    array(list, &names) + &numbers
-                }
+                Policies(properties) => policies(&read(path), properties),
             });
         }
         (format!("src/ts/wasm/numbers/{name}.ts"), text)
@@ -249,21 +242,37 @@ fn kebab(name: &str) -> String {
     name.chars().enumerate().map(letter).collect()
 }
 
-/// Returns the names of the policies in the list `name`, as `PolicyKind::name` has them.
-fn policy_names(rust: &str, name: &str, policies: &str) -> Vec<String> {
-    let kinds = block(rust, &format!("const {name}: [")).collect::<Vec<_>>();
-    let kinds = if kinds.is_empty() {
-        block(rust, &format!("pub const {name}: [")).collect()
-    } else {
-        kinds
-    };
-    let name_of = |kind: &str| {
-        let variant = kind.trim_end_matches(',').rsplit("::").next().unwrap_or_default();
-        let start = format!("Self::{variant} => \"");
-        let found = policies.lines().find_map(|line| line.trim().strip_prefix(&start));
-        found.expect("each policy has a name").trim_end_matches("\",").to_owned()
-    };
-    kinds.into_iter().map(name_of).collect()
+/// Returns the names and numbers of `PolicyKind::ALL`, and the values of `properties` by number.
+fn policies(rust: &str, properties: &[&str]) -> String {
+    let kinds: Vec<&str> = variants(rust, "PolicyKind").collect();
+    let all = block(rust, "pub const ALL: [").map(|line| line.trim_end_matches(','));
+    let is_complete = all.eq(kinds.iter().map(|kind| format!("Self::{kind}")));
+    assert!(is_complete, "PolicyKind::ALL must list all variants in their order");
+    let names = match_arms(rust, "name", &kinds).map(|name| name.trim_matches('"').to_owned());
+    let names: Vec<String> = names.collect();
+    let mut text = array("POLICIES", &names);
+    for (number, name) in names.iter().enumerate() {
+        text += &declaration(&[], &name.replace('-', "_").to_uppercase(), number);
+    }
+    for property in properties {
+        let comment = [format!("`PolicyKind::{property}`, by the number of the policy.")];
+        let values: Vec<&str> = match_arms(rust, property, &kinds).collect();
+        text +=
+            &declaration(&comment, &property.to_uppercase(), format!("[{}]", values.join(", ")));
+    }
+    text
+}
+
+/// Returns what the `match` of a `const fn` gives for each of `variants`.
+fn match_arms<'a>(rust: &'a str, name: &str, variants: &[&str]) -> impl Iterator<Item = &'a str> {
+    let start = format!("pub const fn {name}(self)");
+    let (_, body) = rust.split_once(&start).expect("the function is there");
+    let words = body.split([' ', '\n', ',', '{']).filter(|word| !word.is_empty());
+    variants.iter().map(move |variant| {
+        let pattern = format!("Self::{variant}");
+        let arm = words.clone().skip_while(|word| *word != pattern);
+        arm.skip_while(|word| *word != "=>").nth(1).expect("the match is exhaustive")
+    })
 }
 
 /// Returns a list of names, laid out as prettier does.

@@ -345,7 +345,7 @@ impl KeyTable {
             let at = self.owners[removal.slot as usize];
             self.drop_value(at, removal.reason == RemovalReason::Expired);
         }
-        self.slots.forget_removals();
+        self.slots.clear_removals();
     }
 
     /// Removes the value and the slot of the key at `found`, if it has them.

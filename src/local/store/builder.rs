@@ -6,9 +6,9 @@ use core::time::Duration;
 
 use hashbrown::DefaultHashBuilder;
 
-use crate::policy::{PolicyKind, STAMP_LIMIT};
+use crate::policy::{Capacity, PolicyKind, STAMP_LIMIT};
 
-use super::config::{Capacity, ConfigError};
+use super::config::ConfigError;
 use super::exclusive::Weigher;
 use super::removal::RemovalReason;
 

@@ -260,7 +260,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
             let Removal { slot, reason, hash } = self.slots.removals()[at];
             self.give_up(slot, hash, reason);
         }
-        self.slots.forget_removals();
+        self.slots.clear_removals();
     }
 
     pub(super) fn give_up(&mut self, slot: u32, hash: u32, reason: RemovalReason) {

@@ -2,30 +2,7 @@
 
 use core::fmt;
 
-use crate::policy::STAMP_LIMIT;
-
-/// The limits of a cache: at least one entry, at most [`Capacity::UNLIMITED`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Capacity {
-    /// At most this many entries.
-    pub entries: u32,
-    /// The maximum total weight. An entry that exceeds it on its own is refused.
-    pub weight: u64,
-}
-
-/// Half the range of stamps, so that renumbering all entries is rare enough to be negligible.
-const ENTRIES_MAX: u32 = STAMP_LIMIT / 2;
-
-impl Capacity {
-    /// The largest supported capacity.
-    pub const UNLIMITED: Self = Self { entries: ENTRIES_MAX, weight: u64::MAX };
-}
-
-impl Default for Capacity {
-    fn default() -> Self {
-        Self::UNLIMITED
-    }
-}
+use crate::policy::Capacity;
 
 /// Why a cache could not be built. Nothing was allocated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -53,7 +53,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         if self.clock.is_before(self.slots.next_deadline()) {
             return self.slots.held() as usize;
         }
-        self.slots.alive(self.clock.now()) as usize
+        self.slots.count_unexpired(self.clock.now()) as usize
     }
 
     /// Whether there is no unexpired entry. O(1), plus the slots before the first unexpired one.

@@ -31,10 +31,10 @@ mod stats;
 mod sweep;
 mod use_log;
 
+#[doc(hidden)]
+pub use crate::policy::Capacity;
 pub use builder::CacheBuilder;
 pub use cache::Cache;
-#[doc(hidden)]
-pub use config::Capacity;
 pub use config::ConfigError;
 pub use entry::Entry;
 #[doc(hidden)]
@@ -45,7 +45,7 @@ pub use refused::TooHeavy;
 pub use removal::Removal;
 pub use removal::RemovalReason;
 #[doc(hidden)]
-pub use slots::Slots;
+pub use slots::{FOR_SIZE, FOR_SPEED, Slots};
 pub use stats::Stats;
 #[doc(hidden)]
 pub use sweep::NextSweep;

@@ -90,7 +90,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         if let &[left] = self.slots.removals()
             && left.slot == slot
         {
-            self.slots.forget_removals();
+            self.slots.clear_removals();
             let limit = self.slots.trim(slot);
             return self.exchange(left, pair, limit);
         }

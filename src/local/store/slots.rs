@@ -7,18 +7,16 @@
 //! - no deadline is earlier than [`Slots::next_deadline`].
 //!
 //! Evicted and swept slots are listed in [`Slots::removals`]. The owner, which stores the keys and
-//! values, drops those and then calls [`Slots::forget_removals`]. A listed slot may already have
+//! values, drops those and then calls [`Slots::clear_removals`]. A listed slot may already have
 //! been reused for the entry that caused the removal.
 
 use alloc::vec::Vec;
 
 use crate::index::{FREE, Moment, NO_SLOT, Slab};
 use crate::policy::{
-    AnyPolicy, Candidates, NewEntry, Policies, PolicyKind, STAMP_LIMIT, Settled, Share,
-    sort_by_mark,
+    AnyPolicy, Candidates, Capacity, NewEntry, PolicyKind, STAMP_LIMIT, sort_by_mark,
 };
 
-use super::config::Capacity;
 use super::expiry::Expiry;
 use super::removal::Removal;
 use super::stats::Stats;
@@ -26,13 +24,18 @@ use super::stats::Stats;
 mod batch;
 mod compact;
 
-/// The slots of a cache, with an eviction policy from the set `P`.
+/// Hot functions are compiled once for each policy, and a full cache has its own insert path.
+pub const FOR_SPEED: bool = true;
+/// All policies are called by dynamic dispatch, which gives smaller WebAssembly modules.
+pub const FOR_SIZE: bool = false;
+
+/// The slots of a cache with its eviction policy, compiled [`FOR_SPEED`] or [`FOR_SIZE`].
 #[derive(Debug, Clone)]
-pub struct Slots<T, P = AnyPolicy> {
+pub struct Slots<T, const IS_FAST: bool = FOR_SPEED> {
     slab: Slab<T>,
-    policy: P,
+    policy: AnyPolicy,
     /// The policy's constructor arguments, for rebuilding it.
-    made_from: (PolicyKind, Share),
+    made_from: (PolicyKind, Capacity),
     capacity: Capacity,
     expiry: Expiry<T>,
     removals: Vec<Removal>,
@@ -41,15 +44,14 @@ pub struct Slots<T, P = AnyPolicy> {
     sweeping: bool,
 }
 
-impl<T: Moment, P: Policies> Slots<T, P> {
+impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
     /// Returns an empty set of slots. Allocates nothing.
     pub fn new(kind: PolicyKind, mut capacity: Capacity) -> Self {
         capacity.entries = capacity.entries.clamp(1, Capacity::UNLIMITED.entries);
-        let room = Share { entries: capacity.entries, weight: capacity.weight };
         Self {
             slab: Slab::new(),
-            policy: P::new(kind, room),
-            made_from: (kind, room),
+            policy: AnyPolicy::new(kind, capacity),
+            made_from: (kind, capacity),
             capacity,
             expiry: Expiry::new(),
             removals: Vec::new(),
@@ -91,7 +93,7 @@ impl<T: Moment, P: Policies> Slots<T, P> {
         }
         self.sweep_on_the_way(now);
         let newcomer = NewEntry { hash, weight, stamp };
-        if P::IS_FAST && self.is_only_full(weight) {
+        if IS_FAST && self.is_only_full(weight) {
             return self.take_over(newcomer, now, deadline);
         }
         if !self.policy.get_mut().admit(&self.slab, newcomer) {
@@ -175,7 +177,7 @@ impl<T: Moment, P: Policies> Slots<T, P> {
     pub fn clear(&mut self) {
         self.slab.clear();
         let (kind, room) = self.made_from;
-        self.policy = P::new(kind, Share { entries: self.capacity.entries, ..room });
+        self.policy = AnyPolicy::new(kind, Capacity { entries: self.capacity.entries, ..room });
         self.expiry = Expiry::new();
         self.removals = Vec::new();
     }
@@ -216,7 +218,7 @@ impl<T: Moment, P: Policies> Slots<T, P> {
     }
 
     /// Evicts the policy's victim, to make room for a batch of entries. Amortised O(1).
-    pub fn give_up(&mut self, stamp: u32, now: T) {
+    pub fn evict_victim(&mut self, stamp: u32, now: T) {
         self.give_up_one(NO_SLOT, stamp, now);
     }
 
@@ -231,7 +233,7 @@ impl<T: Moment, P: Policies> Slots<T, P> {
     }
 
     /// Returns the number of unexpired entries at `now`. O(1), or O(n) while a sweep is due.
-    pub fn alive(&self, now: T) -> u32 {
+    pub fn count_unexpired(&self, now: T) -> u32 {
         if !self.expiry.is_due(now) {
             return self.slab.len();
         }
@@ -265,19 +267,14 @@ impl<T: Moment, P: Policies> Slots<T, P> {
     }
 
     /// Refills [`Slots::candidates`] if it is empty and the policy can do so. Bounded work.
-    pub fn name_candidates(&mut self) {
-        self.policy.get_mut::<T>().name_candidates();
-    }
-
-    /// Returns which hits the owner need not report through [`Slots::touch`]. O(1).
-    pub fn settled(&self) -> Settled {
-        self.policy.get::<T>().settled()
+    pub fn refill_candidates(&mut self) {
+        self.policy.get_mut::<T>().refill_candidates();
     }
 
     /// Records that the owner evicted `evicted` candidates itself and that the first `left` remain.
     pub fn note_evicted(&mut self, evicted: u32, left: u32) {
         self.stats.evictions += u64::from(evicted);
-        self.policy.get_mut::<T>().leave_candidates(left);
+        self.policy.get_mut::<T>().truncate_candidates(left);
     }
 
     /// Returns how many keys of removed entries the policy remembers: at most four times the peak
@@ -327,7 +324,7 @@ impl<T: Moment, P: Policies> Slots<T, P> {
     }
 
     /// Clears the reported removals, after the owner has dropped their keys and values.
-    pub fn forget_removals(&mut self) {
+    pub fn clear_removals(&mut self) {
         self.removals.clear();
     }
 

@@ -3,6 +3,8 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
+use crate::policy::PolicyKind;
+
 use super::error::ConfigError;
 use super::names::{self, NAMES};
 use super::pem;
@@ -105,8 +107,12 @@ fn check_open(name: &str, value: &str) -> Result<(), ConfigError> {
 const ENGINE: &str = "engine: everybody on the machine can read the command line; set the password \
     with TIDECACHE_ENGINE_PASSWORD or in the file";
 
-/// The text of `--help`.
-pub const HELP: &str = "\
+/// Returns the text of `--help`.
+pub fn help() -> String {
+    HELP.replace("{policies}", &PolicyKind::ALL.map(PolicyKind::name).join(", "))
+}
+
+const HELP: &str = "\
 tidecache-node: a node of a Tidecache cluster, or a cache server of its own
 
 usage: tidecache-node [--config FILE] [--check] [--SETTING VALUE]...
@@ -123,7 +129,7 @@ file. Flags override variables, and variables override the file.
   --origins LIST         origins whose pages may connect, such as https://app.example
   --max-weight SIZE      capacity in bytes (256MiB)
   --max-entries NUMBER   capacity in entries (1048576)
-  --policy NAME          eviction: lru, lfu, fifo, sieve, s3-fifo, w-tinylfu, adaptive (s3-fifo)
+  --policy NAME          eviction: {policies} (s3-fifo)
   --max-ttl TIME         longest lifetime of an entry (24h)
   --max-timeout TIME     longest timeout of a client's operation (5s)
   --max-drift TIME       largest difference between clocks of the cluster (500ms)

@@ -155,8 +155,7 @@ impl RawSettings {
                 as u32,
             max_weight: self
                 .read_or("max_weight", 256 << 20, |it| text::bytes(it, 1 << 16, 1 << 42))?,
-            policy: self
-                .read_or("policy", PolicyKind::S3Fifo, |it| text::choice(it, &text::POLICIES))?,
+            policy: self.read_or("policy", PolicyKind::S3Fifo, text::policy)?,
             max_ttl_ms: self.duration("max_ttl", 24 * 3_600_000)?,
             max_timeout_ms: self.duration("max_timeout", 5_000)?,
             max_drift_ms: self.duration("max_drift", 500)?,

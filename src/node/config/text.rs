@@ -184,15 +184,10 @@ fn shown(text: &str) -> String {
     if is_plain(text) || is_usual && is_open { format!("`{text}`") } else { "this".into() }
 }
 
-pub(crate) const POLICIES: [(&str, PolicyKind); 7] = [
-    ("lru", PolicyKind::Lru),
-    ("lfu", PolicyKind::Lfu),
-    ("fifo", PolicyKind::Fifo),
-    ("sieve", PolicyKind::Sieve),
-    ("s3-fifo", PolicyKind::S3Fifo),
-    ("w-tinylfu", PolicyKind::WTinyLfu),
-    ("adaptive", PolicyKind::Adaptive),
-];
+/// Parses the name of an eviction policy.
+pub(crate) fn policy(text: &str) -> Result<PolicyKind, String> {
+    choice(text, &PolicyKind::ALL.map(|kind| (kind.name(), kind)))
+}
 
 #[cfg(test)]
 mod tests {
@@ -241,8 +236,8 @@ mod tests {
 
     #[test]
     fn names_may_have_capitals() {
-        assert_eq!(choice("LRU", &POLICIES), Ok(PolicyKind::Lru));
-        assert!(choice("LR", &POLICIES).is_err());
+        assert_eq!(policy("LRU"), Ok(PolicyKind::Lru));
+        assert!(policy("LR").is_err());
     }
 
     #[test]

@@ -48,9 +48,8 @@ use self::newcomers::Newcomers;
 use self::ranks::logarithm;
 use self::uses::{COUNT_MAX, NEW, count};
 
-use super::region::Share;
 use super::segments::TESTED_FIRST;
-use super::{NewEntry, Policy};
+use super::{Capacity, ENTRIES_MAX, NewEntry, Policy};
 
 /// Evicts the kind of entry that has recently yielded the fewest hits for the space it takes.
 #[derive(Debug, Clone)]
@@ -58,7 +57,7 @@ pub struct Adaptive {
     learner: Learner,
     newcomers: Newcomers,
     hand: Hand,
-    room: Share,
+    room: Capacity,
     /// The number of entries at the last eviction; 0 before the first.
     full_at: u32,
     /// The estimated number of entries in the full cache, as of the last tick or step.
@@ -82,15 +81,13 @@ const NO_RANK: i32 = 1 << 16;
 const SEARCH: u32 = 16;
 /// The hand also visits two slots once in this many evictions.
 const EVICTIONS_A_MOVE: u32 = 4;
-/// An entry limit of at least this means no limit.
-const NO_LIMIT: u32 = super::STAMP_LIMIT / 2;
 /// A key's worth is divided by this root of its weight. Dividing by the weight itself would
 /// maximise the hit ratio, but lower the byte hit ratio.
 const WEIGHT_ROOT: i32 = 4;
 
 impl Adaptive {
     /// Returns the policy of a cache with the capacity `room`. Allocates nothing.
-    pub(super) fn new(room: Share) -> Self {
+    pub(super) fn new(room: Capacity) -> Self {
         Self {
             learner: Learner::new(),
             newcomers: Newcomers::default(),
@@ -145,12 +142,12 @@ impl Adaptive {
             // The cache was not full at the last eviction, or holds lighter entries now.
             self.full_at = 0;
         }
-        let Share { entries: limit, weight } = self.room;
+        let Capacity { entries: limit, weight } = self.room;
         let (len, held) = (slots.len() as f32, slots.weight_held() as u64 as f32);
         let fitting = if held > 0.0 { len * (weight as f32 / held) + 0.5 } else { f32::MAX };
         let entries =
             if self.full_at == 0 { less(fitting, limit as f32) as u32 } else { self.full_at };
-        self.entries = if entries < NO_LIMIT { entries } else { slots.len() }.max(1);
+        self.entries = if entries < ENTRIES_MAX { entries } else { slots.len() }.max(1);
         self.is_weighed = weight != u64::MAX && self.entries < limit;
         self.learner.advance(slots, self.entries);
     }

@@ -260,7 +260,7 @@ impl Pair {
                 }
             }
         }
-        self.slots.forget_removals();
+        self.slots.clear_removals();
         self.evicted += evicted.len() as u64;
         evicted
     }

@@ -1,18 +1,22 @@
 //! Fast paths that dispatch on the policy once for several steps.
 
 use crate::index::{Moment, NO_SLOT, Slab};
-use crate::policy::{NewEntry, Policies, Policy, Visitor};
+use crate::policy::{NewEntry, Policy, Visitor};
 
 use super::super::removal::{Removal, RemovalReason};
 use super::Slots;
 
-impl<T: Moment, P: Policies> Slots<T, P> {
+impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
     /// Records uses of `slots` in order, the first at `stamp`, and counts the hits. O(1) each.
     pub fn touch_all(&mut self, slots: &[u32], stamp: u32) {
         self.stats.hits += slots.len() as u64;
         match self.policy.adaptive() {
             Some(policy) => policy.on_hits(&mut self.slab, slots),
-            None => self.policy.welcome(RecordUses { slab: &mut self.slab, slots, stamp }),
+            None => self.policy.accept::<IS_FAST, _, _>(RecordUses {
+                slab: &mut self.slab,
+                slots,
+                stamp,
+            }),
         }
     }
 
@@ -22,7 +26,7 @@ impl<T: Moment, P: Policies> Slots<T, P> {
     #[cfg(feature = "js-core")]
     #[allow(clippy::inline_always)] // It has one caller.
     #[inline(always)]
-    pub(crate) fn pass_on(&mut self, hash: u32) -> Option<u32> {
+    pub(crate) fn replace_adaptive_victim(&mut self, hash: u32) -> Option<u32> {
         let (policy, slab) = (self.policy.adaptive()?, &mut self.slab);
         policy.admit(slab, NewEntry { hash, weight: 0, stamp: 0 });
         let slot = policy.victim(slab, NO_SLOT, 0)?;
@@ -40,7 +44,7 @@ impl<T: Moment, P: Policies> Slots<T, P> {
     /// policy does not admit the new entry. Amortised O(1).
     pub(super) fn take_over(&mut self, newcomer: NewEntry, now: T, deadline: T) -> Option<u32> {
         let passing = ReplaceVictim { slab: &mut self.slab, newcomer, deadline };
-        let Victim { slot, deadline: died, hash } = self.policy.welcome(passing)?;
+        let Victim { slot, deadline: died, hash } = self.policy.accept::<IS_FAST, _, _>(passing)?;
         self.report(slot, hash, died <= now);
         self.expiry.note(deadline);
         Some(slot)
@@ -61,7 +65,7 @@ impl<T: Moment, P: Policies> Slots<T, P> {
         deadline: T,
     ) -> Option<Removal> {
         let passing = ReplaceVictim { slab: &mut self.slab, newcomer: new, deadline };
-        let Victim { slot, hash, .. } = self.policy.welcome(passing)?;
+        let Victim { slot, hash, .. } = self.policy.accept::<IS_FAST, _, _>(passing)?;
         self.stats.evictions += 1;
         self.expiry.note(deadline);
         Some(Removal { slot, reason: RemovalReason::Evicted, hash })
@@ -88,7 +92,7 @@ struct RecordUses<'a, T> {
 }
 
 impl<T: Moment> Visitor<T> for RecordUses<'_, T> {
-    type Answer = ();
+    type Output = ();
 
     fn visit<P: Policy<T> + ?Sized>(self, policy: &mut P) {
         for (stamp, &slot) in (self.stamp..).zip(self.slots) {
@@ -113,7 +117,7 @@ struct Victim<T> {
 
 impl<T: Moment> Visitor<T> for ReplaceVictim<'_, T> {
     /// `None` if the policy does not admit the new entry.
-    type Answer = Option<Victim<T>>;
+    type Output = Option<Victim<T>>;
 
     fn visit<P: Policy<T> + ?Sized>(self, policy: &mut P) -> Option<Victim<T>> {
         let Self { slab, newcomer, deadline } = self;

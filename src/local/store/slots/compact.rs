@@ -3,13 +3,13 @@
 use alloc::vec::Vec;
 
 use crate::index::{FREE, Moment};
-use crate::policy::{NewEntry, Policies, Share};
+use crate::policy::{AnyPolicy, Capacity, NewEntry};
 
 use super::super::SWEEP_SLOTS;
 use super::super::expiry::Expiry;
 use super::Slots;
 
-impl<T: Moment, P: Policies> Slots<T, P> {
+impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
     /// Whether enough slots are free to make compaction worthwhile. O(1).
     pub fn is_sparse(&self) -> bool {
         let extent = self.slab.extent();
@@ -30,7 +30,7 @@ impl<T: Moment, P: Policies> Slots<T, P> {
             order.sort_by_key(|&slot| age(slot));
         }
         let (kind, room) = self.made_from;
-        self.policy = P::new(kind, Share { entries: self.capacity.entries, ..room });
+        self.policy = AnyPolicy::new(kind, Capacity { entries: self.capacity.entries, ..room });
         self.expiry = Expiry::new();
         for (stamp, &from) in (0..).zip(&order) {
             let (hash, weight, deadline) = (old.hash(from), old.weight(from), old.deadline(from));

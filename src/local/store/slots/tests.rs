@@ -34,7 +34,7 @@ fn a_slot_may_be_reported_and_taken_again_by_one_operation() {
     let first = slots.insert(0, at(0), Instant::NEVER, 0);
     assert_eq!(slots.insert(1, at(0), Instant::NEVER, 0), first);
     assert_eq!(given_up(&slots), [(0, RemovalReason::Evicted)]);
-    slots.forget_removals();
+    slots.clear_removals();
     assert!(slots.removals().is_empty());
 }
 
@@ -77,7 +77,7 @@ fn a_stopped_cache_sweeps_only_when_asked() {
     slots.set_sweeping(false);
     slots.insert(0, at(0), at(1), 0);
     slots.insert(1, at(2), at(3), 0);
-    assert_eq!((slots.held(), slots.alive(at(2))), (2, 1));
+    assert_eq!((slots.held(), slots.count_unexpired(at(2))), (2, 1));
     slots.sweep(at(2));
     assert_eq!(slots.held(), 1);
 }
@@ -132,7 +132,7 @@ fn a_policy_goes_on_in_other_room() {
         let mut stamp = 0;
         for entries in [100, 7, 1, 400, 60] {
             while slots.held() > entries {
-                slots.give_up(stamp, at(0));
+                slots.evict_victim(stamp, at(0));
                 stamp += 1;
             }
             slots.resize(entries);
@@ -140,7 +140,7 @@ fn a_policy_goes_on_in_other_room() {
             for hash in 0..500_u32 {
                 let hash = hash.wrapping_mul(77);
                 let slot = slots.insert_hashed(hash, stamp, at(0), Instant::NEVER, 0);
-                slots.forget_removals();
+                slots.clear_removals();
                 if let Some(slot) = slot {
                     slots.touch(slot, stamp + 1);
                     slots.touch(slot, stamp + 2);

@@ -5,7 +5,7 @@
 import { wrongKey } from '../../base/errors.js';
 import { hashOf } from '../../base/hash.js';
 import type { KeyIndex } from '../../base/storage.js';
-import { ADAPTIVE, LFU } from './board.js';
+import { ADAPTIVE, KNOWS_HASHES } from './board.js';
 import { MapIndex } from './map-index.js';
 import { refreshViews, words } from '../../wasm/memory.js';
 
@@ -113,7 +113,7 @@ export class HashIndex implements KeyIndex {
     this.seed = seed;
     const isAdaptive = keeper?.policy === ADAPTIVE;
     this.doubtStep = isAdaptive ? KEYS_A_DOUBT_ADAPTIVE : KEYS_A_DOUBT;
-    this.#keeper = keeper && (isAdaptive || keeper.policy <= LFU) ? keeper : undefined;
+    this.#keeper = keeper && (isAdaptive || !KNOWS_HASHES[keeper.policy]) ? keeper : undefined;
     if (this.#planned > SAMPLED_PLACES_MAX) {
       this.least = Infinity;
     }

@@ -15,10 +15,12 @@ import {
   FIFO,
   HELD,
   HIT_LOG,
+  KNOWS_HASHES,
   LEFT,
-  LFU,
+  LISTS_VICTIMS,
   LOG,
   LOGGED,
+  LOGS_HITS,
   NEXT_DEADLINE,
   NO_SLOT,
   POLICIES,
@@ -62,6 +64,10 @@ export class SlotTable<V> {
   onRemoval!: (slot: number, reason: RemovalReason) => void;
   /** Its number in {@link POLICIES}. */
   readonly policy: number;
+  /** Whether hits go to the log, instead of being written to the marks. */
+  readonly logsHits: boolean;
+  /** Whether the policy needs the hashes of keys. */
+  readonly knowsHashes: boolean;
   /** The index from keys to slots. */
   index: KeyIndex;
   readonly pairs: unknown[] = [];
@@ -81,15 +87,17 @@ export class SlotTable<V> {
   constructor(config: Config<V>) {
     this.config = config;
     this.policy = POLICIES.indexOf(config.policy);
+    this.logsHits = LOGS_HITS[this.policy]!;
+    this.knowsHashes = KNOWS_HASHES[this.policy]!;
     this.core = new LocalCore(this.policy, Math.min(config.maxSize, NO_SLOT), config.maxWeight);
     this.board = this.core.board() >>> 2;
     // Hashes affect these policies, so the same `random` has to give the same results.
-    const random = this.policy > LFU ? config.random : Math.random;
+    const random = this.knowsHashes ? config.random : Math.random;
     this.seed = (random() * 2 ** 32) | 0;
     const { storage, maxSize } = config;
     this.index = storage?.open() ?? this.makeIndex(maxSize);
     const isWeighed = config.weigh !== undefined || storage !== undefined;
-    const namesVictims = this.policy <= SIEVE || this.policy === ADAPTIVE;
+    const namesVictims = LISTS_VICTIMS[this.policy]! || this.policy === ADAPTIVE;
     this.takesOver = namesVictims && !isWeighed && maxSize !== Infinity;
     refreshViews();
     this.log = words[this.board + LOG]! >>> 2;
@@ -118,7 +126,7 @@ export class SlotTable<V> {
   /** The same for plain hits: the views are fresh, and the stamp is below its limit. */
   mark(slot: number): void {
     const stamp = this.stamp++;
-    if (this.policy >= LFU) {
+    if (this.logsHits) {
       this.#noteInLog(slot);
     } else if (this.policy !== FIFO) {
       words[2 * (this.records + 2 * slot) + 2] = stamp;
@@ -141,8 +149,9 @@ export class SlotTable<V> {
       const stamp = this.nextStamp();
       const own = this.index.hash?.(key);
       // The record keeps the hash for the policy or for the index.
-      const hash =
-        this.policy > LFU ? (this.index.policyHash?.(key) ?? hashOf(key, this.seed)) : (own ?? 0);
+      const hash = this.knowsHashes
+        ? (this.index.policyHash?.(key) ?? hashOf(key, this.seed))
+        : (own ?? 0);
       slot = this.core.insert(hash, stamp, now, deadline, weight);
       this.playRemovals();
       if (slot !== NO_SLOT) {

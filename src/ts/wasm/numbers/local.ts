@@ -1,7 +1,6 @@
 // Written by `cargo xtask numbers`.
 // Change src/index/slab.rs,
 // src/policy/mod.rs,
-// src/local/store/config.rs,
 // src/wasm/local.rs.
 
 /** No slot: marks the end of a list or an absent result. */
@@ -12,16 +11,13 @@ export const NO_SLOT = 4294967295;
  * renumbers them before they reach it.
  */
 export const STAMP_LIMIT = 1073741824;
-
-/** Half the range of stamps, so that renumbering all entries is rare enough to be negligible. */
+/** The highest entry limit: half the range of stamps, so that renumbering is rare. */
 export const ENTRIES_MAX = 536870912;
 
 /** The maximum number of hits in the log. */
 export const HIT_LOG = 64;
 /** Up to this entry limit, memory for all entries is reserved once a 32nd of them are held. */
 export const RESERVED_MAX = 1048576;
-/** The first policy that needs to be told of every hit. Those before it read the marks. */
-export const FIRST_LOGGED = 3;
 /** Removes the entry in the slot. */
 export const REMOVE = 0;
 /** Removes the entry in the slot, which was found expired. */
@@ -46,23 +42,6 @@ export const EVICT = 9;
 export const RESIZE = 10;
 /** Only processes the hit log, as every call does. */
 export const DRAIN = 11;
-
-export const POLICIES = [
-  'lru',
-  'fifo',
-  'sieve',
-  'lfu',
-  's3-fifo',
-  'w-tinylfu',
-  'adaptive',
-] as const;
-export const LRU = 0;
-export const FIFO = 1;
-export const SIEVE = 2;
-export const LFU = 3;
-export const S3_FIFO = 4;
-export const W_TINYLFU = 5;
-export const ADAPTIVE = 6;
 
 /** The address of the first record: 16 bytes each, the deadline (f64, ms) and the mark (u32). */
 export const RECORDS = 0;
