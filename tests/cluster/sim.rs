@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::Instant;
 
-use search::amount;
+use search::{amount, longer};
 use sim::cost::{Cost, Load, at_capacity};
 use sim::life::{Report, run};
 use sim::mutants::scenario;
@@ -29,7 +29,7 @@ use tidecache::cluster::{Action, Quorum, ReplicaConfig, Rule, Rules};
 #[test]
 fn no_seed_breaks_a_promise() {
     let first = number("SEED").unwrap_or(1);
-    let usual = if number("SEED").is_some() { 1 } else { amount(3, 300) };
+    let usual = if number("SEED").is_some() { 1 } else { amount(3, longer(100, 300)) };
     let seeds = number("SEEDS").unwrap_or(usual);
     let started = Instant::now();
     let (next, virtual_ms) = (AtomicU64::new(first), AtomicU64::new(0));
@@ -79,7 +79,7 @@ fn seeds_that_found_faults_break_no_promise() {
 /// Swarm testing finds what a mixture of all faults hides.
 #[test]
 fn no_swarm_breaks_a_promise() {
-    for seed in 1..=amount(3, 200) {
+    for seed in 1..=amount(3, longer(50, 200)) {
         let mut plan = Plan::of_swarm(seed, Rules::ALL);
         plan.faults.warm_restart_ppm = 0;
         let violations = run(plan).violations;
@@ -90,7 +90,7 @@ fn no_swarm_breaks_a_promise() {
 /// Whatever is evicted, and whatever is asked for.
 #[test]
 fn as_many_nodes_as_may_be_fall_silent_and_nothing_fails() {
-    for seed in 1..=amount(3, 200) {
+    for seed in 1..=amount(3, longer(50, 200)) {
         let violations = run(Plan::of_silence(seed, Rules::ALL)).violations;
         assert!(violations.is_empty(), "seed {seed}: {violations:#?}");
     }
@@ -132,7 +132,7 @@ fn every_rule_is_missed_within_200_seeds_when_it_is_left_out() {
 #[test]
 fn every_aimed_scenario_is_right_with_all_rules() {
     for (name, rule) in Rule::NAMES {
-        for seed in 1..=amount(1, 20) {
+        for seed in 1..=amount(1, longer(5, 20)) {
             let violations = scenario(rule, seed, Rules::ALL);
             assert!(violations.is_empty(), "{name}, seed {seed}: {violations:#?}");
         }
@@ -145,7 +145,7 @@ fn the_memory_of_forgotten_keys_costs_little() {
     let policy = ReplicaConfig::default().policy;
     let zipf = [0.7, 0.9, 1.1].map(|exponent| (policy, Load::Zipf(exponent)));
     let others = [(policy, Load::Drift), (policy, Load::Scan), (PolicyKind::Lru, Load::Zipf(0.9))];
-    let reads = amount(4_000, 60_000);
+    let reads = amount(4_000, longer(12_000, 60_000));
     for case in zipf.into_iter().chain(others).take(amount(1, usize::MAX)) {
         for (down, points) in [(None, 0.3), (Some(2), 0.5)] {
             let Cost { hit_rate, requests, stats } = at_capacity(case, Rules::ALL, reads, down);

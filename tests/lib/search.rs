@@ -10,6 +10,11 @@ pub(crate) fn amount<T>(few: T, all: T) -> T {
     if env::var("ALL_SEEDS").is_ok_and(|value| value == "1") { all } else { few }
 }
 
+/// Returns `long` with `LONG_SEARCHES=1`, which `cargo xtask soak seeds` sets, and otherwise `usual`.
+pub(crate) fn longer<T>(usual: T, long: T) -> T {
+    if env::var("LONG_SEARCHES").is_ok_and(|value| value == "1") { long } else { usual }
+}
+
 /// Returns the seed that `SEED=` names.
 pub(crate) fn chosen_seed() -> Option<u64> {
     env::var("SEED").ok().map(|seed| seed.parse().expect("SEED is a number"))

@@ -25,7 +25,7 @@ use tidecache::{Instant, PolicyKind};
 use adaptive::AdaptiveTwin;
 use pair::{Dice, Pair, Twin};
 use s3fifo::S3FifoTwin;
-use search::{amount, chosen_seed, seeds};
+use search::{amount, chosen_seed, seeds, longer};
 use sieve::SieveTwin;
 use tinylfu::WTinyLfuTwin;
 
@@ -53,7 +53,7 @@ fn adaptive_chooses_as_its_plain_twin_does() {
 /// several newcomers. Where entries become heavier, most slots are free.
 #[test]
 fn adaptive_chooses_as_its_plain_twin_does_while_the_load_changes() {
-    for seed in seeds(0..amount(1, 8)) {
+    for seed in seeds(0..amount(1, longer(3, 8))) {
         println!("SEED={seed}");
         let mut dice = Dice(seed);
         let entries = [20, 150, 700, 1_600][seed as usize % 4] + dice.below(20);
@@ -84,7 +84,7 @@ fn adaptive_chooses_as_its_plain_twin_does_while_the_load_changes() {
 fn as_many_entries_of_weight_one_do_as_so_many_entries() {
     for kind in [PolicyKind::Sieve, PolicyKind::S3Fifo, PolicyKind::WTinyLfu, PolicyKind::Adaptive]
     {
-        for seed in seeds(0..amount(1, 8)) {
+        for seed in seeds(0..amount(1, longer(3, 8))) {
             let mut dice = Dice(seed);
             let size = dice.below(400) + 8;
             let by_entries = Capacity { entries: size, weight: u64::MAX };

@@ -80,6 +80,7 @@ fn run(command: &str, arguments: &[String]) -> Result<bool, Failure> {
         "soak" if arguments == ["matrix"] => {
             return test::run(&project, &["--only".into(), test::matrix()]);
         }
+        "soak" if arguments == ["seeds"] => soak::seeds(&project)?,
         "soak" => soak::run(&project, arguments)?,
         "help" | "--help" | "-h" => println!("{USAGE}"),
         unknown => return Err(Failure::new(format!("no command `{unknown}`\n{USAGE}"))),
@@ -106,7 +107,8 @@ package        the same for npm's `prepare`, without the playground
 bench [ARGUMENTS OF benches/js/main.mjs]
 sim [--seeds N] [--seed S] [--without RULE] [--swarm] | --states
 soak http|persist [--kills N] [--seed S] | loads [--loads N] | node [--minutes N] [--seed S]
-soak links [--only PATTERN] | deploy [--sequences N] [--seed S] | calls [--seeds N] | matrix
+soak links [--only PATTERN] | deploy [--sequences N] [--seed S] | calls [--seeds N]
+soak seeds | matrix
 hit-ratio --traces DIR | --generate all | --help
 numbers        writes the constants of Rust that TypeScript needs
 docs           builds the site of the documentation in target/docs

@@ -2,7 +2,7 @@
 //! kill workers, pages and processes while they write; `loads` loads, and `node` keeps
 //! `tidecache-node` busy, and both look at the memory. `links` gives every link every fault.
 //! `deploy` deploys an app with a service worker while it is used. `calls` draws calls on persisted
-//! caches. `matrix` is a tier of the test steps.
+//! caches. `seeds` runs the searches at their full length. `matrix` is a tier of the test steps.
 
 use crate::build::{self, Flavour};
 use crate::progress::at_once;
@@ -108,6 +108,12 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure
     Ok(())
 }
 
+/// Runs the steps that search, at the length that CI has no time for.
+pub(crate) fn seeds(project: &Project) -> Result<(), Failure> {
+    let steps = ["xtask", "test", "--all", "--only", "searches,js,js-twins,js-http"];
+    Tool::new(project, "cargo").args(steps).env("LONG_SEARCHES", "1").inherited()
+}
+
 #[derive(Debug, PartialEq, Eq)]
 struct Options<'a> {
     soak: &'static Soak,
@@ -120,7 +126,7 @@ fn parse(arguments: &[String]) -> Result<Options<'_>, Failure> {
     let what = rest.next();
     let Some(soak) = SOAKS.iter().find(|soak| Some(soak.what) == what) else {
         let all: Vec<&str> = SOAKS.iter().map(|soak| soak.what).collect();
-        return Err(Failure::new(format!("soak: say what: {}, matrix", all.join(", "))));
+        return Err(Failure::new(format!("soak: say what: {}, seeds, matrix", all.join(", "))));
     };
     let mut options = Options { soak, times: soak.times, seed: "1" };
     while let Some(argument) = rest.next() {

@@ -9,12 +9,12 @@ use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use tidecache::wire::limits::{DEPTH_MAX, KEY_BYTES_MAX};
 use tidecache::wire::{Encoder, Protocol, Push, ReplicaRecord, Reply, Request, Value, Version};
 
-use crate::search::{amount, chosen_seed};
+use crate::search::{amount, chosen_seed, longer};
 
-/// Runs `rule` on `cases` random inputs, or on a fortieth of them. A failure prints the shortest
+/// Runs `rule` on `cases` random inputs, or on a part of them. A failure prints the shortest
 /// input that fails and the seed; `SEED=7 cargo test --test wire` runs that one.
 pub(crate) fn check<S: Strategy>(cases: u32, inputs: S, rule: impl Fn(S::Value)) {
-    let (seed, cases) = (chosen_seed().unwrap_or(1), amount(cases / 40, cases));
+    let (seed, cases) = (chosen_seed().unwrap_or(1), amount(cases / 40, longer(cases / 4, cases)));
     let mut bytes = [0; 32];
     bytes[..8].copy_from_slice(&seed.to_le_bytes());
     let config = Config { cases, failure_persistence: None, ..Config::default() };

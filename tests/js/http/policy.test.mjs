@@ -11,7 +11,7 @@ import TheirPolicy from 'http-cache-semantics';
 import { load } from '../lib/package.mjs';
 import { EXCEPTIONS } from '../lib/policy-exceptions.mjs';
 import { drawCase, START } from '../lib/policy-cases.mjs';
-import { amount, Random } from '../lib/random.mjs';
+import { amount, longer, Random } from '../lib/random.mjs';
 
 const { CachePolicy } = await load('tidecache/http');
 
@@ -29,7 +29,7 @@ class Theirs extends TheirPolicy {
 
 /** So many cases find each exception at work; `CASES=60000` takes two minutes. */
 const ENOUGH = 12_000;
-const CASES = Number(process.env.CASES ?? amount(1_000, ENOUGH));
+const CASES = Number(process.env.CASES ?? amount(1_000, longer(3_000, ENOUGH)));
 
 /** Returns what a policy answers to everything that can be asked. */
 function answers(Policy, { request, response, options, later, update, afterMs }) {
@@ -99,7 +99,7 @@ test('every difference from http-cache-semantics has a name and a section', () =
 
 test('a policy survives JSON, and reads what http-cache-semantics has written', () => {
   const random = new Random(2);
-  for (let number = 0; number < amount(200, 2_000); number++) {
+  for (let number = 0; number < amount(200, longer(500, 2_000)); number++) {
     const drawn = drawCase(random);
     clock = START;
     const ours = new Ours(drawn.request, drawn.response, drawn.options);

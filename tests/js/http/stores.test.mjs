@@ -7,7 +7,7 @@ import path from 'node:path';
 import '../lib/untracked.mjs';
 import { reply, startOrigin } from '../lib/origin.mjs';
 import { load } from '../lib/package.mjs';
-import { amount, Random, seeds } from '../lib/random.mjs';
+import { amount, longer, Random, seeds } from '../lib/random.mjs';
 import { virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { CacheFirst, createCache, HttpSemantics } = await load('tidecache/http');
@@ -35,7 +35,7 @@ test('thousands of responses never weigh more than maxBytes', async () => {
   const cache = createCache({ storage: 'memory', maxBytes });
   const get = cache.fetch(network);
   let most = 0;
-  for (let at = 0; at < amount(1_000, 10_000); at += 10) {
+  for (let at = 0; at < amount(1_000, longer(3_000, 10_000)); at += 10) {
     const ask = async () => {
       const url = `http://origin.test/${Math.floor(chance.next() ** 2 * 4_000)}`;
       const text = await (await get(url)).text();
@@ -47,7 +47,7 @@ test('thousands of responses never weigh more than maxBytes', async () => {
   }
   const { hits, evictions } = cache.stats();
   const seen = JSON.stringify({ hits, evictions, most });
-  const least = amount(50, 500);
+  const least = amount(50, longer(150, 500));
   assert.ok(hits > least && evictions > least && most > maxBytes * 0.9, seen);
 });
 

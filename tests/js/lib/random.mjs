@@ -5,6 +5,11 @@ export function amount(few, all) {
   return process.env.ALL_SEEDS === '1' ? all : few;
 }
 
+/** Returns `long` with `LONG_SEARCHES=1`, which `cargo xtask soak seeds` sets, else `usual`. */
+export function longer(usual, long) {
+  return process.env.LONG_SEARCHES === '1' ? long : usual;
+}
+
 /** Returns the seeds to run: the first `count`, the one that `SEED=` names, or `SEEDS=` from it on. */
 export function seeds(count) {
   const { SEED, SEEDS = SEED === undefined ? count : 1 } = process.env;

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use tidecache::bytes::{BytePairs, CLASSES, PAGE, PIECE_HEADER, PIECE_MAX};
 
-use crate::search::{amount, seeds};
+use crate::search::{amount, seeds, longer};
 
 /// `SplitMix64`.
 struct Random(u64);
@@ -144,7 +144,7 @@ fn pairs_are_what_a_map_holds() {
 
 #[test]
 fn pages_serve_another_size_as_soon_as_they_are_empty() {
-    for seed in seeds(1..=amount(1, 4)) {
+    for seed in seeds(1..=amount(1, longer(1, 4))) {
         let mut random = Random(seed);
         let mut pairs = BytePairs::new([seed, 0]);
         let (mut slots, mut peak) = (Vec::new(), 0);

@@ -10,11 +10,11 @@ use proptest::prelude::{ProptestConfig, any, proptest};
 use tidecache::PolicyKind;
 
 use crate::model::{INSERT, Limits, Op, Pair, Rng, Setup};
-use crate::search::{amount, chosen_seed, seeds};
+use crate::search::{amount, chosen_seed, seeds, longer};
 
 /// Returns how many scripts a policy runs, and how many steps each has.
 fn scripts() -> (u64, u32) {
-    amount((2, 1_000), (32, 10_000))
+    amount((2, 1_000), (longer(8, 32), 10_000))
 }
 
 /// Returns how many entries must leave in those scripts.
@@ -60,11 +60,11 @@ fn a_cache_without_limits_does_as_its_twin() {
 #[test]
 fn a_cache_larger_than_one_step_of_the_sweep_does_as_its_twin() {
     for kind in PolicyKind::ALL.into_iter().take(amount(1, usize::MAX)) {
-        let [evictions, expirations] = run_seeds(kind, amount((1, 100), (2, 4_000)), |rng| {
+        let [evictions, expirations] = run_seeds(kind, amount((1, 100), (longer(1, 2), 4_000)), |rng| {
             let limits = Limits { entries: Some(4_500), weight: None };
             Setup { keys: 9_000, filled: 5_000, weights: 1, ..Setup::draw(limits, rng) }
         });
-        saw_enough(evictions.min(expirations), amount(100, 1_000));
+        saw_enough(evictions.min(expirations), amount(100, longer(500, 1_000)));
     }
 }
 

@@ -52,13 +52,14 @@ pub(super) const STEPS: &[Step] = &[
         ],
     },
     Step {
-        name: "rust-features", about: "the Rust tests with all features; those of xtask and axum",
+        name: "rust-features", about: "the Rust tests that features change; those of xtask and axum",
         tier: Wide, counting: Libtest, needs: &[Programs, Cargo],
         from: &[RUST, &["*.rs", "docs/rust*", "tests/golden", "tests/released"]],
         commands: &[
-            "ALL_SEEDS=0 {linted} cargo test --quiet --no-fail-fast {programs}",
-            // The server's feature adds commands.
-            "{linted} cargo test --quiet {programs} --test wire",
+            // Only the programs that a feature changes: the server's adds commands to `wire`.
+            "{linted} cargo test --quiet --no-fail-fast {programs} --lib --bins \
+             --test released --test wire",
+            "{linted} cargo test --quiet {programs} --doc",
         ],
     },
     Step {

@@ -8,7 +8,7 @@ import test from 'node:test';
 import '../../lib/untracked.mjs';
 import { byteSetup, makeText } from '../../lib/byte-values.mjs';
 import { load } from '../../lib/package.mjs';
-import { amount, forSeeds } from '../../lib/random.mjs';
+import { amount, forSeeds, longer } from '../../lib/random.mjs';
 import { ManualTime, Pair, runScript } from '../model/pair.mjs';
 import { drawSetup, POLICIES, REASONS } from '../model/script.mjs';
 
@@ -29,19 +29,19 @@ async function runScripts(seedCount, steps, drawLimits) {
 }
 
 test('a cache of bytes limited by entries does as its twin', () =>
-  runScripts(amount(3, 60), 2_000, (random) => ({ maxSize: random.below(24) + 1 })));
+  runScripts(amount(3, longer(15, 60)), 2_000, (random) => ({ maxSize: random.below(24) + 1 })));
 
 test('a cache limited by bytes does as its twin', () =>
-  runScripts(amount(3, 60), 2_000, (random) => ({ maxWeight: random.below(600) + 40 })));
+  runScripts(amount(3, longer(15, 60)), 2_000, (random) => ({ maxWeight: random.below(600) + 40 })));
 
 test('a cache of bytes limited by both does as its twin', () =>
-  runScripts(amount(2, 20), 2_000, (random) => ({
+  runScripts(amount(2, longer(5, 20)), 2_000, (random) => ({
     maxSize: random.below(12) + 1,
     maxWeight: 300,
   })));
 
 test('a cache of bytes without limits does as its twin', () =>
-  runScripts(amount(1, 12), 2_000, () => ({})));
+  runScripts(amount(1, longer(3, 12)), 2_000, () => ({})));
 
 test('a full cache of 16,400 byte entries does as its twin', () =>
   forSeeds(amount(1, POLICIES.length), async (random, seed) => {
@@ -61,12 +61,12 @@ test('a full cache of 16,400 byte entries does as its twin', () =>
       pair.cache.sync.set(key, set.value, ttl);
       pair.model.append(set);
     }
-    const [near, fresh] = amount([100, 250], [300, 500]);
+    const [near, fresh] = longer([100, 250], [300, 500]);
     await runScript(pair, { ...setup, keys: 400 }, random, near, near);
     for (let at = 0; at < fresh; at++) {
       const set = { kind: 'set', sync: true, key: `new${at}`, value: makeText(at % 40, 'new') };
       await pair.apply(set, at === fresh - 1);
     }
-    assert.ok(pair.left.evicted > amount(100, 300), `only ${pair.left.evicted} were evicted`);
+    assert.ok(pair.left.evicted > longer(100, 300), `only ${pair.left.evicted} were evicted`);
     await pair.cache.close();
   }));

@@ -6,9 +6,9 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
 import { project } from '../../lib/package.mjs';
-import { amount } from '../../lib/random.mjs';
+import { longer } from '../../lib/random.mjs';
 
-const LOADS = Number(process.env.LOADS ?? amount(20_000, 100_000));
+const LOADS = Number(process.env.LOADS ?? longer(20_000, 100_000));
 /** What a heap may differ by from one collection to the next. */
 const SLACK_BYTES = 700_000;
 const child = fileURLToPath(new URL('../../children/many-loads.mjs', import.meta.url));

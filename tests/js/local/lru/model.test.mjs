@@ -10,7 +10,7 @@ import test from 'node:test';
 import fc from 'fast-check';
 
 import { load } from '../../lib/package.mjs';
-import { amount } from '../../lib/random.mjs';
+import { amount, longer } from '../../lib/random.mjs';
 import { KEYS, Twins } from './twins.mjs';
 
 const { SEED = 1 } = process.env;
@@ -130,11 +130,11 @@ function check(runs, options, setOptions) {
   assert.ok(left > runs, `only ${left} have left`);
 }
 
-test('a cache limited by entries does as lru-cache', () => check(amount(50, 500), byCount, put));
+test('a cache limited by entries does as lru-cache', () => check(amount(50, longer(150, 500)), byCount, put));
 
 test('a cache limited by sizes does as lru-cache', () =>
   check(
-    amount(50, 500),
+    amount(50, longer(150, 500)),
     bySize,
     some({ ttl, size: fc.constantFrom(1, 3, 0, -1, 1.5, 30), noUpdateTTL: flag, status }),
   ));

@@ -12,7 +12,7 @@ import fc from 'fast-check';
 
 import '../../lib/untracked.mjs';
 import { load } from '../../lib/package.mjs';
-import { amount, forSeeds, Random } from '../../lib/random.mjs';
+import { amount, forSeeds, longer, Random } from '../../lib/random.mjs';
 import { ManualTime, Pair, runScript } from './pair.mjs';
 import { drawOperation, drawSetup, makeValue, POLICIES, REASONS } from './script.mjs';
 
@@ -31,18 +31,18 @@ async function runScripts(seedCount, steps, drawLimits) {
 }
 
 test('a cache limited by entries does as its twin', () =>
-  runScripts(amount(4, 125), 3_000, (random) => ({ maxSize: random.below(24) + 1 })));
+  runScripts(amount(4, longer(32, 125)), 3_000, (random) => ({ maxSize: random.below(24) + 1 })));
 
 test('a cache limited by weight does as its twin', () =>
-  runScripts(amount(3, 70), 3_000, (random) => ({ maxWeight: random.below(100) + 1 })));
+  runScripts(amount(3, longer(18, 70)), 3_000, (random) => ({ maxWeight: random.below(100) + 1 })));
 
 test('a cache limited by both does as its twin', () =>
-  runScripts(amount(2, 30), 3_000, (random) => ({ maxSize: random.below(12) + 1, maxWeight: 60 })));
+  runScripts(amount(2, longer(8, 30)), 3_000, (random) => ({ maxSize: random.below(12) + 1, maxWeight: 60 })));
 
-test('a cache without limits does as its twin', () => runScripts(amount(1, 20), 3_000, () => ({})));
+test('a cache without limits does as its twin', () => runScripts(amount(1, longer(5, 20)), 3_000, () => ({})));
 
 test('a cache with a table of its own for keys does as its twin', () =>
-  runScripts(amount(1, 24), 3_000, (random) => ({
+  runScripts(amount(1, longer(6, 24)), 3_000, (random) => ({
     maxSize: 16_384,
     maxWeight: random.below(100) + 1,
   })));
@@ -68,14 +68,14 @@ test('a full cache of 16,400 entries does as its twin', () =>
       pair.model.append(set);
     }
     // Those that are about to leave are used and set again, others go; then new ones come.
-    const [near, far, fresh] = amount([150, 50, 300], [700, 400, 800]);
+    const [near, far, fresh] = longer([150, 50, 300], [700, 400, 800]);
     await runScript(pair, { ...setup, keys: 400 }, random, near, near);
     await runScript(pair, setup, random, far, far);
     for (let at = 0; at < fresh; at++) {
       const set = { kind: 'set', sync: true, key: `new${at}`, value: makeValue(at % 7) };
       await pair.apply(set, at === fresh - 1);
     }
-    assert.ok(pair.left.evicted > amount(100, 300), `only ${pair.left.evicted} were evicted`);
+    assert.ok(pair.left.evicted > longer(100, 300), `only ${pair.left.evicted} were evicted`);
   }));
 
 /** One operation, as fast-check wants to have it. */

@@ -7,7 +7,7 @@ import test from 'node:test';
 
 import '../../lib/untracked.mjs';
 import { load } from '../../lib/package.mjs';
-import { amount, forSeeds } from '../../lib/random.mjs';
+import { amount, forSeeds, longer } from '../../lib/random.mjs';
 import { VirtualPlatform } from '../../lib/virtual-platform.mjs';
 import { Pair, runScript } from './pair.mjs';
 import { drawSetup, REASONS } from './script.mjs';
@@ -36,7 +36,7 @@ function runScripts(seedCount, steps, drawLimits) {
 }
 
 test('hits without a clock of their own do as their twins', () =>
-  runScripts(amount(2, 30), 3_000, (random) => ({
+  runScripts(amount(2, longer(8, 30)), 3_000, (random) => ({
     policy: 'lru',
     sliding: false,
     maxSize: random.below(24) + 1,
@@ -44,13 +44,13 @@ test('hits without a clock of their own do as their twins', () =>
   })));
 
 test('caches of every kind on the coarse clock do as their twins', () =>
-  runScripts(amount(2, 15), 3_000, (random) => ({
+  runScripts(amount(2, longer(4, 15)), 3_000, (random) => ({
     maxWeight: 60,
     cleanupInterval: random.pick([7, false]),
   })));
 
 test('the sweeper frees each dead entry within its interval', () =>
-  runScripts(amount(2, 15), 3_000, (random) => ({
+  runScripts(amount(2, longer(4, 15)), 3_000, (random) => ({
     maxSize: random.pick([Infinity, 20]),
     defaultTtl: random.pick([20, 100, 5_000]),
     cleanupInterval: random.pick([1, 25, 90]),
