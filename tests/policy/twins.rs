@@ -25,7 +25,7 @@ use tidecache::{Instant, PolicyKind};
 use adaptive::AdaptiveTwin;
 use pair::{Dice, Pair, Twin};
 use s3fifo::S3FifoTwin;
-use search::{amount, chosen_seed, seeds, longer};
+use search::{amount, chosen_seed, longer, seeds};
 use sieve::SieveTwin;
 use tinylfu::WTinyLfuTwin;
 

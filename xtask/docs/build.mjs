@@ -34,7 +34,7 @@ export async function build() {
   await cp(own('config.mjs'), settings('config.mjs'));
   await cp(own('theme'), settings('theme'), { recursive: true });
   await cp(inRoot('www/style/palette.css'), settings('theme/palette.css'));
-  const rust = ['doc', '--quiet', '--no-deps', '--lib', '--features', 'redis'];
+  const rust = ['doc', '--quiet', '--no-deps', '--lib', '--features', 'client'];
   await run('cargo', rust, { env: { RUSTDOCFLAGS: '-Dwarnings' } });
   await writeFile(settings('sidebar.json'), JSON.stringify(sidebar(await writePages(pages))));
   await writeFile(settings('theme/first-example.md'), await firstExample());

@@ -9,6 +9,7 @@
  * modules, minified code, declarations and `tidecache/js`.
  */
 import { execFile } from 'node:child_process';
+import { createHash, randomUUID } from 'node:crypto';
 import { copyFile, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import path from 'node:path';
@@ -192,9 +193,11 @@ const CJS_NAMES = /0 ?&& ?\(module\.exports ?= ?\{[^}]*\}\);?/;
 /** Annotations that no bundler needs. */
 const KNOWN_AS_PURE = /\/\* @__PURE__ \*\/ ?(?=new (?:Weak)?(?:Map|Set)\b)/g;
 
-/** Makes a bundle smaller by what esbuild leaves. */
+/**
+ * Makes a bundle smaller by what esbuild leaves. That is most of a release's time, so the result is
+ * kept for the next build.
+ */
 async function minifyMore(code) {
-  const { minify } = await import('terser');
   // A function put where it is called from grows that one beyond what V8 inlines: a get of 57 ns
   // instead of 67.
   const compress = {
@@ -208,7 +211,7 @@ async function minifyMore(code) {
     // One statement a line: Node shows the line in which an uncaught error was thrown.
     sequences: false,
   };
-  const { code: small } = await minify(code.replace(KNOWN_AS_PURE, ''), {
+  const options = {
     compress,
     ecma: 2022,
     format: {
@@ -220,7 +223,19 @@ async function minifyMore(code) {
       quote_style: 1,
     },
     module: true,
-  });
+  };
+  const terser = createRequire(import.meta.url)('terser/package.json').version;
+  const hash = createHash('sha256').update(JSON.stringify([terser, options, code]));
+  const file = inRoot('target/minified', hash.digest('hex'));
+  const kept = await readFile(file, 'utf8').catch(() => undefined);
+  if (kept !== undefined) return kept;
+  const { minify } = await import('terser');
+  const { code: small } = await minify(code, options);
+  await mkdir(path.dirname(file), { recursive: true });
+  // Entries can have the same code, and a build can be interrupted.
+  const draft = `${file}.${randomUUID()}`;
+  await writeFile(draft, small);
+  await rename(draft, file);
   return small;
 }
 
@@ -264,7 +279,7 @@ async function bundleCode({ entry, outputs, variants = [], hasNoWasm }) {
   if (/\bimport\.meta\b|\bimport\s*\(/.test(code)) {
     throw new Error(`pkg/${outputs[0]} holds import.meta or import()`);
   }
-  return isRelease ? minifyMore(code) : code;
+  return isRelease ? minifyMore(code.replace(KNOWN_AS_PURE, '')) : code;
 }
 
 /** Returns an ES module as CommonJS. */

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use tidecache::bytes::{BytePairs, CLASSES, PAGE, PIECE_HEADER, PIECE_MAX};
 
-use crate::search::{amount, seeds, longer};
+use crate::search::{amount, longer, seeds};
 
 /// `SplitMix64`.
 struct Random(u64);

@@ -10,7 +10,7 @@ use proptest::prelude::{ProptestConfig, any, proptest};
 use tidecache::PolicyKind;
 
 use crate::model::{INSERT, Limits, Op, Pair, Rng, Setup};
-use crate::search::{amount, chosen_seed, seeds, longer};
+use crate::search::{amount, chosen_seed, longer, seeds};
 
 /// Returns how many scripts a policy runs, and how many steps each has.
 fn scripts() -> (u64, u32) {
@@ -60,10 +60,11 @@ fn a_cache_without_limits_does_as_its_twin() {
 #[test]
 fn a_cache_larger_than_one_step_of_the_sweep_does_as_its_twin() {
     for kind in PolicyKind::ALL.into_iter().take(amount(1, usize::MAX)) {
-        let [evictions, expirations] = run_seeds(kind, amount((1, 100), (longer(1, 2), 4_000)), |rng| {
-            let limits = Limits { entries: Some(4_500), weight: None };
-            Setup { keys: 9_000, filled: 5_000, weights: 1, ..Setup::draw(limits, rng) }
-        });
+        let [evictions, expirations] =
+            run_seeds(kind, amount((1, 100), (longer(1, 2), 4_000)), |rng| {
+                let limits = Limits { entries: Some(4_500), weight: None };
+                Setup { keys: 9_000, filled: 5_000, weights: 1, ..Setup::draw(limits, rng) }
+            });
         saw_enough(evictions.min(expirations), amount(100, longer(500, 1_000)));
     }
 }

@@ -6,8 +6,8 @@ import { after, before } from 'node:test';
 
 import { inRoot, root, run, write } from './project.mjs';
 
-/** The modules that are built already, and what they were made from: nobody compiles them again. */
-const BUILT = ['target/wasm', 'target/xtask/stamps'];
+/** What is compiled or minified already, and what it was made from: that is not done again. */
+const BUILT = ['target/wasm', 'target/minified', 'target/xtask/stamps'];
 const BINDGEN = 'target/xtask/tools/bin/bind';
 
 /** Makes it before the tests of the calling file. Returns their folder, its URL, cargo's variables. */

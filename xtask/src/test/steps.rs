@@ -166,7 +166,7 @@ pub(super) const STEPS: &[Step] = &[
         name: "rustdoc", about: "the crate's documentation has no broken link",
         tier: Wide, counting: ExitCode, needs: &[Cargo],
         from: &[RUST],
-        commands: &["RUSTDOCFLAGS=-Dwarnings cargo doc --quiet --no-deps --lib --features redis"],
+        commands: &["RUSTDOCFLAGS=-Dwarnings cargo doc --quiet --no-deps --lib --features client"],
     },
     Step {
         name: "no-std", about: "the crate links without std (xtask/no-std)",

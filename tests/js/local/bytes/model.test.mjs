@@ -32,7 +32,9 @@ test('a cache of bytes limited by entries does as its twin', () =>
   runScripts(amount(3, longer(15, 60)), 2_000, (random) => ({ maxSize: random.below(24) + 1 })));
 
 test('a cache limited by bytes does as its twin', () =>
-  runScripts(amount(3, longer(15, 60)), 2_000, (random) => ({ maxWeight: random.below(600) + 40 })));
+  runScripts(amount(3, longer(15, 60)), 2_000, (random) => ({
+    maxWeight: random.below(600) + 40,
+  })));
 
 test('a cache of bytes limited by both does as its twin', () =>
   runScripts(amount(2, longer(5, 20)), 2_000, (random) => ({

@@ -130,7 +130,8 @@ function check(runs, options, setOptions) {
   assert.ok(left > runs, `only ${left} have left`);
 }
 
-test('a cache limited by entries does as lru-cache', () => check(amount(50, longer(150, 500)), byCount, put));
+test('a cache limited by entries does as lru-cache', () =>
+  check(amount(50, longer(150, 500)), byCount, put));
 
 test('a cache limited by sizes does as lru-cache', () =>
   check(

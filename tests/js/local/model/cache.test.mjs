@@ -37,9 +37,13 @@ test('a cache limited by weight does as its twin', () =>
   runScripts(amount(3, longer(18, 70)), 3_000, (random) => ({ maxWeight: random.below(100) + 1 })));
 
 test('a cache limited by both does as its twin', () =>
-  runScripts(amount(2, longer(8, 30)), 3_000, (random) => ({ maxSize: random.below(12) + 1, maxWeight: 60 })));
+  runScripts(amount(2, longer(8, 30)), 3_000, (random) => ({
+    maxSize: random.below(12) + 1,
+    maxWeight: 60,
+  })));
 
-test('a cache without limits does as its twin', () => runScripts(amount(1, longer(5, 20)), 3_000, () => ({})));
+test('a cache without limits does as its twin', () =>
+  runScripts(amount(1, longer(5, 20)), 3_000, () => ({})));
 
 test('a cache with a table of its own for keys does as its twin', () =>
   runScripts(amount(1, longer(6, 24)), 3_000, (random) => ({
