@@ -1,7 +1,6 @@
 /**
- * The pictures of docs/screens, taken of the panels at work. With SCREENS=write they are written
- * there; without, they are taken and must hold more than an empty page. What work
- * has drawn by then is shown to axe, too.
+ * Each panel at work, wide and light, narrow and dark: what axe finds, what fits, what the keyboard
+ * reaches. With SCREENS=write its pictures go to docs/screens; they must hold more than an empty page.
  */
 import assert from 'node:assert/strict';
 import { mkdir, writeFile } from 'node:fs/promises';
@@ -10,6 +9,7 @@ import { test } from 'node:test';
 import { letTimePass } from '../lib/wait.mjs';
 import {
   assertAccessible,
+  assertKeyboardReachesAll,
   nextDrawing,
   preferColours,
   slide,
@@ -61,8 +61,21 @@ async function keep(picture, name) {
   }
 }
 
+/** Returns the text of the elements that are too narrow for it. Runs in the page. */
+const cutOff = (elements) =>
+  elements.filter((one) => one.scrollWidth > one.clientWidth).map((one) => one.textContent);
+
+async function assertFitsAllWidths(page) {
+  for (const width of [2560, 768, 320, 1280]) {
+    await page.setViewportSize({ width, height: 900 });
+    const content = await page.evaluate(() => document.documentElement.scrollWidth);
+    assert.ok(content <= width, `${content} at ${width}`);
+    assert.deepEqual(await page.$$eval('nav, pre, td:has(button)', cutOff), [], `at ${width}`);
+  }
+}
+
 for (const [panel, act] of Object.entries(ACTS)) {
-  test(`pictures of ${panel}, wide and light, narrow and dark`, async () => {
+  test(`${panel}: axe finds nothing, 320 to 2560 pixels fit, the keyboard reaches all`, async () => {
     const work = async (page) => {
       await act(page);
       for (const [name, colorScheme, width, height] of [
@@ -80,6 +93,8 @@ for (const [panel, act] of Object.entries(ACTS)) {
           await keep(await page.locator('.places').screenshot(), `places-${name}`);
         }
       }
+      await assertFitsAllWidths(page);
+      await assertKeyboardReachesAll(page);
     };
     const options = {
       bypassCSP: true,

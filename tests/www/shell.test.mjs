@@ -1,44 +1,14 @@
-/** The page around the panels: fits, themes, keyboard, first load, no network. */
+/** The page around the panels: layout, themes, first load, no network. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
 import { firstLoad, gzipBytes } from '../../xtask/js/www.mjs';
-import {
-  assertAccessible,
-  assertKeyboardReachesAll,
-  preferColours,
-  untilFilled,
-  visit,
-} from './visit.mjs';
+import { untilFilled, visit } from './visit.mjs';
 
 const PANELS = ['', 'live', 'policies', 'cluster', 'response', 'benchmarks'];
 const FIRST_LOAD_BYTES_MAX = 50_600;
 /** What browsers' makers call good is 0.1; only digits that change their width are allowed here. */
 const LAYOUT_SHIFT_MAX = 0.01;
-
-/** Returns the text of the elements that are too narrow for it. Runs in the page. */
-const cutOff = (elements) =>
-  elements.filter((one) => one.scrollWidth > one.clientWidth).map((one) => one.textContent);
-
-for (const panel of PANELS) {
-  test(`#/${panel}: axe finds nothing, all is reached by keyboard, 320 to 2560 pixels fit`, async () => {
-    const work = async (page) => {
-      // What is drawn later is looked at too.
-      await untilFilled(page, panel);
-      for (const width of [2560, 768, 320, 1280]) {
-        await page.setViewportSize({ width, height: 900 });
-        const content = await page.evaluate(() => document.documentElement.scrollWidth);
-        assert.ok(content <= width, `${content} at ${width}`);
-        assert.deepEqual(await page.$$eval('nav, pre, td:has(button)', cutOff), [], `at ${width}`);
-      }
-      await assertAccessible(page);
-      await preferColours(page, 'dark');
-      await assertAccessible(page);
-      await assertKeyboardReachesAll(page);
-    };
-    await visit(panel, work, { colorScheme: 'light', bypassCSP: true });
-  });
-}
 
 test('the first load is small and holds no panel but the first', async () => {
   const files = firstLoad();
