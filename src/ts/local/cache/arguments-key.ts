@@ -28,13 +28,13 @@ function write(value: unknown, above: readonly object[]): string {
       return value === null ? '0' : writeObject(value, above);
     case 'function':
     case 'symbol':
-      throw cannotTell(`${describe(value)} is among the arguments`);
+      throw unsupported(`${describe(value)} is among the arguments`);
   }
 }
 
 function writeObject(value: object, above: readonly object[]): string {
   if (above.includes(value)) {
-    throw cannotTell('the arguments contain themselves');
+    throw unsupported('the arguments contain themselves');
   }
   const path = [...above, value];
   const inner = (part: unknown): string => write(part, path);
@@ -45,7 +45,7 @@ function writeObject(value: object, above: readonly object[]): string {
   // The prototype of plain objects, also of another realm.
   if (prototype === null || Object.hasOwn(prototype, 'isPrototypeOf')) {
     if (Object.getOwnPropertySymbols(value).length !== 0) {
-      throw cannotTell('an object with symbols for names is among the arguments');
+      throw unsupported('an object with symbols for names is among the arguments');
     }
     const fields = Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1));
     return `{${fields.map(([name, part]) => inner(name) + inner(part)).join('')}}`;
@@ -67,9 +67,9 @@ function writeObject(value: object, above: readonly object[]): string {
     }
   }
   const { constructor: Class } = value as { constructor?: { name?: string } };
-  throw cannotTell(`an instance of ${Class?.name ?? 'a class'} is among the arguments`);
+  throw unsupported(`an instance of ${Class?.name ?? 'a class'} is among the arguments`);
 }
 
-function cannotTell(reason: string): TypeError {
+function unsupported(reason: string): TypeError {
   return wrongType(`${reason}, which default keys do not support; give the option 'key'`);
 }

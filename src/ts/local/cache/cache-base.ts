@@ -40,12 +40,12 @@ export let insideOf: <V>(cache: CacheBase<V>) => Inside<V>;
 export class View<V> {
   readonly of: Inside<V>;
   readonly config: Config<V>;
-  readonly region: Namespace;
+  readonly namespace: Namespace;
 
-  constructor(of: Inside<V>, config: Config<V>, region: Namespace) {
+  constructor(of: Inside<V>, config: Config<V>, namespace: Namespace) {
     this.of = of;
     this.config = config;
-    this.region = region;
+    this.namespace = namespace;
   }
 }
 
@@ -151,11 +151,11 @@ export abstract class CacheBase<V> implements AsyncDisposable {
     }
     const callbacks = view?.of.callbacks ?? new Callbacks(config);
     const root = view?.of.root ?? new LazyStore(config, callbacks);
-    const region = view?.region ?? callbacks.region;
-    const lazy = view === undefined ? root : new LazyNamespace(root, region, config);
+    const namespace = view?.namespace ?? callbacks.namespace;
+    const lazy = view === undefined ? root : new LazyNamespace(root, namespace, config);
     const host: Host<V> = {
       config,
-      shared: region,
+      shared: namespace,
       atOnce: () => lazy.atOnce(),
       ready: () => lazy.ready(),
       afterRemoval: (result) => root.afterRemoval(result),
@@ -166,7 +166,7 @@ export abstract class CacheBase<V> implements AsyncDisposable {
       },
       postGet: async (key, value) => this.postGet(key, value),
     };
-    const { prefix } = region;
+    const { prefix } = namespace;
     // A spread would give each cache a shape of its own.
     this.#inside = Object.assign(host, { callbacks, lazy, root, prefix, hooks: new Hooks(host) });
   }

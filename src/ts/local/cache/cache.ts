@@ -196,7 +196,7 @@ export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V>
     }
     const ready = pairs.map(([key, value]) => store.prepare(key, value, lifetime));
     store.writes.reserve(ready);
-    store.writes.putAll(ready, store.table.askNow());
+    store.writes.putAll(ready, store.table.exactNow());
     store.callbacks.run();
   }
 
@@ -322,7 +322,7 @@ export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V>
       // Earlier sets whose hooks still run come first.
       await this.#inside.shared.sets.turn(key);
     }
-    return store.adjust(key, by, lifetime);
+    return store.increment(key, by, lifetime);
   }
 
   /** Stores a value if the entry still has this version; resolves with whether it was stored. */
@@ -355,7 +355,7 @@ export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V>
       warnOnce('ifVersion is not for a namespace');
     }
     const { callbacks, prefix, root } = this.#inside;
-    const region = namespacesOf(callbacks).of(prefix, readString(name, 'name'));
+    const namespace = namespacesOf(callbacks).of(prefix, readString(name, 'name'));
     const config = {
       ...this.#inside.config,
       ...defaultsOf(lifetime),
@@ -364,7 +364,7 @@ export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V>
         return root.maxSize;
       },
     };
-    const view = new TTLCache<V>(new View(this.#inside, config, region) as object);
+    const view = new TTLCache<V>(new View(this.#inside, config, namespace) as object);
     if (this.#inside.isHooked()) {
       view.preSet = this.preSet.bind(this);
       view.postGet = this.postGet.bind(this);

@@ -27,12 +27,12 @@ named(NamespaceStore, 'SyncCache');
 export class LazyNamespace<V> implements Lazy<V> {
   #store: NamespaceStore<V> | undefined;
   readonly #lazy: LazyStore<V>;
-  readonly #region: Namespace;
+  readonly #namespace: Namespace;
   readonly #config: Config<V>;
 
-  constructor(lazy: LazyStore<V>, region: Namespace, config: Config<V>) {
+  constructor(lazy: LazyStore<V>, namespace: Namespace, config: Config<V>) {
     this.#lazy = lazy;
-    this.#region = region;
+    this.#namespace = namespace;
     this.#config = config;
   }
 
@@ -73,6 +73,6 @@ export class LazyNamespace<V> implements Lazy<V> {
   }
 
   #of<S extends Store<V> | undefined>(store: S): NamespaceStore<V> | (S & undefined) {
-    return store && (this.#store ??= new NamespaceStore(store, this.#region, this.#config));
+    return store && (this.#store ??= new NamespaceStore(store, this.#namespace, this.#config));
   }
 }

@@ -107,9 +107,9 @@ export class Loads<V> {
       store.callbacks.run();
     }
     let flight = this.#flights.get(key);
-    if (load.fresh || flight?.isJoined(load.lifetime.tags) !== true) {
+    if (load.fresh || flight?.canJoin(load.lifetime.tags) !== true) {
       if (!load.fresh && held !== undefined && held.until > store.table.now()) {
-        return this.#rescue(store, key, held, load, held.error);
+        return this.#staleOrThrow(store, key, held, load, held.error);
       }
       flight = this.#start(store, key, held, loader, load, false);
     } else {
@@ -140,12 +140,12 @@ export class Loads<V> {
     }
     const { refreshAhead: ahead } = load;
     const isDue = ahead !== undefined && now - held.created >= ahead * (held.fresh - held.created);
-    const isBusy = this.#flights.get(key)?.isJoined(load.lifetime.tags) === true;
+    const isBusy = this.#flights.get(key)?.canJoin(load.lifetime.tags) === true;
     store.noteHit(key, held.slot, now, isFresh ? 'fresh' : 'stale');
     if ((!isFresh || isDue) && !isBusy && !(held.until > now)) {
       const flight = this.#start(store, key, held, loader, load, true);
       const work = flight.wait(key, { timeout: load.timeout, signal: undefined }, Infinity);
-      this.#behind(store, key, work);
+      this.#inBackground(store, key, work);
     }
     store.callbacks.run();
     if (!isFresh) {
@@ -169,19 +169,19 @@ export class Loads<V> {
         const own = flight.waiting > 1 ? copyOf(store, value) : value;
         return { value: own, status: load.fresh ? 'bypass' : status };
       }
-      this.#behind(store, key, value.rest);
+      this.#inBackground(store, key, value.rest);
     } catch (error) {
       if (load.fresh || (load.signal?.aborted === true && error === reasonOf(load.signal))) {
         throw error;
       }
-      return this.#rescue(store, key, flight.isUntouched() ? held : undefined, load, error);
+      return this.#staleOrThrow(store, key, flight.isUntouched() ? held : undefined, load, error);
     }
     store.count('staleHits');
     return { value: store.table.copy(held!.value!), status: 'stale' };
   }
 
   /** Returns the stale entry that may be served instead of `error`, or throws `error`. */
-  #rescue(
+  #staleOrThrow(
     store: StoreView<V>,
     key: string,
     before: FoundEntry<V> | undefined,
@@ -199,7 +199,7 @@ export class Loads<V> {
   }
 
   /** Reports the error of a load in the background, and passes the load to `waitUntil`. */
-  #behind(store: StoreView<V>, key: string, work: Promise<unknown>): void {
+  #inBackground(store: StoreView<V>, key: string, work: Promise<unknown>): void {
     const settled = work.catch((error: unknown) => {
       store.reportLoad(key, error);
     });
@@ -263,7 +263,7 @@ export class Loads<V> {
     let { ttl } = load.given;
     let isSkipped = false;
     let hasFailed = true;
-    const begun = store.table.askNow();
+    const begun = store.table.exactNow();
     try {
       const value = await loader({
         key,
@@ -296,16 +296,16 @@ export class Loads<V> {
           ? await sets.run(key, () => this.#host.preSet(key, value))
           : value;
         if (flight.isCurrent(lifetime.tags)) {
-          const told = typeof ttl === 'function' ? ttl(value) : ttl;
-          if (told !== undefined) {
+          const given = typeof ttl === 'function' ? ttl(value) : ttl;
+          if (given !== undefined) {
             // The deadline may have passed already.
-            const late = typeof told === 'number' ? Math.max(told, Number.MIN_VALUE) : told;
+            const late = typeof given === 'number' ? Math.max(given, Number.MIN_VALUE) : given;
             lifetime = { ...lifetime, ttl: readTtl(this.#host.config, late) };
           }
           const prepared = store.prepare(key, stored, lifetime);
-          const now = store.table.askNow();
+          const now = store.table.exactNow();
           if (store.writes.put(prepared, now) && stale !== undefined) {
-            store.callbacks.tell('refresh', { key: prepared.key, durationMs: now - begun });
+            store.callbacks.emit('refresh', { key: prepared.key, durationMs: now - begun });
           }
         }
       }

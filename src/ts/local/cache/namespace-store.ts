@@ -17,18 +17,18 @@ import type { Entry, RemovalReason, SetHow } from '../../base/types.js';
 /** The synchronous methods that stores of caches and namespaces share. */
 export type StoreView<V> = Pick<
   Store<V>,
-  Exclude<keyof NamespaceStore<V>, 'region' | 'store' | 'config' | 'inside'>
+  Exclude<keyof NamespaceStore<V>, 'namespace' | 'store' | 'config' | 'inside'>
 >;
 
 /** The store of a namespace. */
 export class NamespaceStore<V> {
   readonly store: Store<V>;
-  readonly region: Namespace;
+  readonly namespace: Namespace;
   readonly config: Config<V>;
 
-  constructor(store: Store<V>, region: Namespace, config: Config<V>) {
+  constructor(store: Store<V>, namespace: Namespace, config: Config<V>) {
     this.store = store;
-    this.region = region;
+    this.namespace = namespace;
     this.config = config;
   }
 
@@ -59,7 +59,7 @@ export class NamespaceStore<V> {
 
   set(key: string, value: V, ttlOrOptions?: SetHow): boolean {
     const lifetime = readLifetime(this.config, ttlOrOptions);
-    const isSet = this.writes.put(this.prepare(key, value, lifetime), this.table.askNow());
+    const isSet = this.writes.put(this.prepare(key, value, lifetime), this.table.exactNow());
     this.callbacks.run();
     return isSet;
   }
@@ -82,7 +82,7 @@ export class NamespaceStore<V> {
   }
 
   clear(): void {
-    this.store.clearSpace(this.region.prefix);
+    this.store.clearNamespace(this.namespace.prefix);
   }
 
   *keys(): IterableIterator<string> {
@@ -92,7 +92,7 @@ export class NamespaceStore<V> {
   }
 
   entries(): IterableIterator<[string, V]> {
-    return this.store.entriesOf(this.region.prefix);
+    return this.store.entriesOf(this.namespace.prefix);
   }
 
   touch(key: string, ttl: number): boolean {
@@ -115,8 +115,8 @@ export class NamespaceStore<V> {
     return this.store.invalidateTags(tags);
   }
 
-  adjust(key: string, by: number, lifetime: Lifetime): V {
-    return this.store.adjust(this.inside(key), by, lifetime);
+  increment(key: string, by: number, lifetime: Lifetime): V {
+    return this.store.increment(this.inside(key), by, lifetime);
   }
 
   holds(key: string): boolean {
@@ -153,17 +153,17 @@ export class NamespaceStore<V> {
   }
 
   noteHit(key: string, slot: number, now: number, state: 'fresh' | 'stale'): void {
-    this.region.counts.hits++;
+    this.namespace.counts.hits++;
     this.store.noteHit(this.inside(key), slot, now, state);
   }
 
   noteMiss(key: string): void {
-    this.region.counts.misses++;
+    this.namespace.counts.misses++;
     this.store.noteMiss(this.inside(key));
   }
 
   count(counter: Parameters<Store<V>['count']>[0]): void {
-    this.region.counts[counter]++;
+    this.namespace.counts[counter]++;
     this.store.count(counter);
   }
 
@@ -173,12 +173,12 @@ export class NamespaceStore<V> {
     for (const [key, value] of this.entries()) {
       weight += this.writes.weigh(this.inside(key), value);
     }
-    return { ...this.region.counts, items: this.size, weight, wasmBytes };
+    return { ...this.namespace.counts, items: this.size, weight, wasmBytes };
   }
 
   /** Counts a read with the result `found`, and returns it. */
   private counted<T>(found: T): T {
-    this.region.counts[found === undefined ? 'misses' : 'hits']++;
+    this.namespace.counts[found === undefined ? 'misses' : 'hits']++;
     return found;
   }
 
@@ -187,6 +187,6 @@ export class NamespaceStore<V> {
     if (typeof key !== 'string') {
       throw wrongKey(key);
     }
-    return this.region.prefix + key;
+    return this.namespace.prefix + key;
   }
 }

@@ -18,7 +18,7 @@ import {
 } from '../../base/errors.js';
 import type { Host } from './hooks.js';
 import { KeyedQueue } from '../../base/single-flight.js';
-import { readLifetime, sumOf } from '../store/lifetime.js';
+import { readLifetime, totalWeight } from '../store/lifetime.js';
 import { checkCount, checkNames } from '../../base/options.js';
 import type { StoreView } from './namespace-store.js';
 import type { Prepared } from '../store/lifetime.js';
@@ -227,7 +227,7 @@ export class StoreTransaction<V> implements Transaction<V> {
         `this transaction sets ${sets.length} keys and the cache holds at most ${maxSize}`,
       );
     }
-    const weight = sumOf(sets);
+    const weight = totalWeight(sets);
     if (weight > maxWeight) {
       throw outOfRange(
         `this transaction sets a weight of ${weight} and the cache holds at most ${maxWeight}`,
@@ -253,7 +253,7 @@ export class StoreTransaction<V> implements Transaction<V> {
 
   /** Deletes come first, so that no set evicts an entry although a delete frees a place. */
   #apply(store: StoreView<V>): void {
-    const now = store.table.askNow();
+    const now = store.table.exactNow();
     for (const [key, write] of this.#writes) {
       if (write === undefined) {
         store.discard(key);

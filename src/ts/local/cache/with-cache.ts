@@ -51,33 +51,33 @@ export function withCache<A extends unknown[], V, R extends V | undefined>(
   how?: WrapHow<A, R>,
 ): Wrapped<A, R> {
   const options: WrapOptions<A, R> = asOptions(how);
-  const { load, prefix, meant, keyOf } = readWrap(cache, fn, options);
+  const { load, prefix, ownArgs, keyOf } = readWrap(cache, fn, options);
   // With `key`, instances share their results.
   const methods = new Methods(options.key === undefined ? fn : '');
   const start = options.key === undefined ? prefix : '';
-  const { config, prefix: place } = insideOf(cache);
+  const { config, prefix: namespacePrefix } = insideOf(cache);
   async function wrapped(this: unknown, ...given: A): Promise<R> {
-    const args = meant(given, wrapped);
+    const args = ownArgs(given, wrapped);
     const loader = async (): Promise<V> => fn.apply(this, args) as V;
-    const told = keyOf(args);
+    const ownKey = keyOf(args);
     if (!methods.has(this, wrapped)) {
       // The cache rejects a key that is not a string.
-      const key = start === '' ? told : start + told;
+      const key = start === '' ? ownKey : start + ownKey;
       return cache.getOrSet(key, loader, load as LoadHow<V>) as Promise<R>;
     }
     if (config.extensions.length !== 0) {
       warnOnce(`give ${fn.name || 'a method'} a key, or a restart loses its results`);
     }
     // `invalidate` removes the results of all instances by this tag.
-    const tags = [...(load.tags ?? []), place + start + told];
-    const key = `${start}@${instanceId(this)}${told}`;
+    const tags = [...(load.tags ?? []), namespacePrefix + start + ownKey];
+    const key = `${start}@${instanceId(this)}${ownKey}`;
     return cache.getOrSet(key, loader, { ...(load as LoadingOptions<V>), tags }) as Promise<R>;
   }
   noteWrap(fn, wrapped);
   const invalidate = async (...given: A): Promise<boolean> => {
-    const told = keyOf(meant(given, invalidate));
-    const key = start === '' ? told : start + told;
-    const others = methods.usesThis ? cache.invalidateTags(place + key) : 0;
+    const ownKey = keyOf(ownArgs(given, invalidate));
+    const key = start === '' ? ownKey : start + ownKey;
+    const others = methods.usesThis ? cache.invalidateTags(namespacePrefix + key) : 0;
     const [isHeld, count] = await Promise.all([cache.delete(key), others]);
     return isHeld || count !== 0;
   };
@@ -101,11 +101,11 @@ export function cached<A extends unknown[], V, R extends V | undefined>(
 ): CachedDecorator<A, V, R> {
   const options: WrapOptions<A, R> = asOptions(how);
   const wrap = <This>(method: Method<This, A, R>, name: string | symbol): Method<This, A, R> => {
-    const { load, prefix, meant, keyOf } = readWrap(cache, method, options, name);
+    const { load, prefix, ownArgs, keyOf } = readWrap(cache, method, options, name);
     const own: Method<This, A, R> = async function (...given) {
-      const args = meant(given, own);
-      const told = keyOf(args, this);
-      const key = options.key === undefined ? `${prefix}@${instanceId(this)}${told}` : told;
+      const args = ownArgs(given, own);
+      const ownKey = keyOf(args, this);
+      const key = options.key === undefined ? `${prefix}@${instanceId(this)}${ownKey}` : ownKey;
       const loader = async (): Promise<V> => (await method.apply(this, args)) as V;
       return cache.getOrSet(key, loader, load as LoadHow<V>) as Promise<R>;
     };
@@ -133,7 +133,7 @@ export function cached<A extends unknown[], V, R extends V | undefined>(
  * Returns a function that removes the arguments that `ids.map(user)` adds. If `fn` or `key` may use
  * them, they stay, and a warning is logged.
  */
-function meantBy<A extends unknown[], R>(
+function withoutAdded<A extends unknown[], R>(
   fn: { readonly length: number },
   { key }: WrapOptions<A, R>,
 ): (args: A, called: unknown) => A {
@@ -157,7 +157,7 @@ interface Wrap<A extends unknown[], R> {
   readonly load: LoadingOptions<R>;
   /** Prefix of default keys. */
   readonly prefix: string;
-  readonly meant: ReturnType<typeof meantBy<A, R>>;
+  readonly ownArgs: ReturnType<typeof withoutAdded<A, R>>;
   /** Returns the key for arguments. The cache rejects it if it is not a string. */
   keyOf(args: A, self?: unknown): string;
 }
@@ -189,10 +189,10 @@ function readWrap<A extends unknown[], R>(
   return {
     load,
     prefix: keyPrefix ?? `${String(method ?? fn.name)}#${++wraps}`,
-    meant: meantBy(fn, options),
+    ownArgs: withoutAdded(fn, options),
     keyOf(args, self = options) {
-      const told = key === undefined ? argumentsKey(args) : key.apply(self, args);
-      return key !== undefined && typeof told === 'string' ? (keyPrefix ?? '') + told : told;
+      const ownKey = key === undefined ? argumentsKey(args) : key.apply(self, args);
+      return key !== undefined && typeof ownKey === 'string' ? (keyPrefix ?? '') + ownKey : ownKey;
     },
   };
 }

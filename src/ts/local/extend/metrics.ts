@@ -194,15 +194,15 @@ function nameOf(names: Names, name: string, of: object): string {
 function rowsOf(measured: Measured, names: Names = new Map()): Row[] {
   const { name, counts, of, prefix } = metricsOf(measured);
   const cache = nameOf(names, name, of);
-  const spaces = (prefix === '' && of.spaces?.all()) || [];
+  const namespaces = (prefix === '' && of.namespaces?.all()) || [];
   // A cache counts what its namespaces do: without counts it is closed, or nothing has happened.
   const isClosed = Object.values(counts).every((count) => count === 0);
-  return [{ prefix, counts, isAsked: true as const }, ...spaces].map((row) => ({
+  return [{ prefix, counts, isAsked: true as const }, ...namespaces].map((row) => ({
     ...row,
     counts: isClosed ? counts : row.counts,
     cache,
     // The prefix is the path of an empty key; `slice` removes the last separator.
-    namespace: of.shown(row.prefix).slice(0, -1),
+    namespace: of.displayKey(row.prefix).slice(0, -1),
   }));
 }
 

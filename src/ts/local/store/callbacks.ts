@@ -28,27 +28,27 @@ interface Listener {
 interface Subscribed {
   add(key: string, listener: () => unknown): () => void;
   note(key: string | undefined): void;
-  tell(): void;
+  notify(): void;
 }
 
 /** The queue of events of a cache, and their listeners. */
 export class Callbacks<V> {
   /** Events that were not delivered yet; `change` is for the {@link subscriptions}. */
-  readonly waiting: [event: EventName | 'change', payload: Payload][] = [];
+  readonly queue: [event: EventName | 'change', payload: Payload][] = [];
   /** Whether there are listeners for hits, misses or sets. */
-  heard = false;
-  /** Called when {@link heard} may have changed. */
-  onHeard: () => void = nothing;
+  hasListeners = false;
+  /** Called when {@link hasListeners} may have changed. */
+  onListenersChange: () => void = nothing;
   /** The watched keys. They are here because wrapped functions are made before the store is. */
   readonly watches = new KeyWatches();
   /** The state of the cache outside of its namespaces. */
-  readonly region = new Namespace('');
+  readonly namespace = new Namespace('');
   /** The namespaces, if there are any. */
-  spaces: Namespaces | undefined;
+  namespaces: Namespaces | undefined;
   /** The subscribed keys, if there are any. */
   subscriptions: Subscribed | undefined;
   /** The reasons for which removals are reported. */
-  #told: Pick<ReadonlySet<RemovalReason>, 'has'> | undefined;
+  #reportedReasons: Pick<ReadonlySet<RemovalReason>, 'has'> | undefined;
   readonly #config: Config<V>;
   readonly #listeners = new Map<EventName, Set<Listener>>();
   #running = false;
@@ -66,35 +66,35 @@ export class Callbacks<V> {
   }
 
   /** Whether removals for `reason` are reported. */
-  wants(reason: RemovalReason): boolean {
-    return this.#told?.has(reason) === true;
+  reports(reason: RemovalReason): boolean {
+    return this.#reportedReasons?.has(reason) === true;
   }
 
   /** Returns the names of a key's namespaces, and its name in the last one. */
   path(key: Key): readonly string[] {
-    return this.spaces?.path(key) ?? [key];
+    return this.namespaces?.path(key) ?? [key];
   }
 
   /** Returns the key as callbacks of the cache get it, with the names of its namespaces. */
-  shown(key: Key): Key {
-    return this.spaces?.path(key).join(':') ?? key;
+  displayKey(key: Key): Key {
+    return this.namespaces?.path(key).join(':') ?? key;
   }
 
   /**
    * Queues the event of a removal for {@link run}, unless the entry was an error. `slot` is that of
    * the entry, if it had one.
    */
-  note(key: string, value: V, reason: RemovalReason, slot?: number): void {
-    if (this.wants(reason) && value !== undefined) {
-      this.waiting.push(['remove', { key, value, reason } as Payload]);
+  noteRemoval(key: string, value: V, reason: RemovalReason, slot?: number): void {
+    if (this.reports(reason) && value !== undefined) {
+      this.queue.push(['remove', { key, value, reason } as Payload]);
     }
-    this.spaces?.note(key, slot, reason);
+    this.namespaces?.note(key, slot, reason);
   }
 
   /** Queues an event for {@link run}. */
-  tell<E extends EventName>(event: E, payload: CacheEvents<V>[E]): void {
+  emit<E extends EventName>(event: E, payload: CacheEvents<V>[E]): void {
     if (this.#listeners.has(event)) {
-      this.waiting.push([event, payload]);
+      this.queue.push([event, payload]);
     }
   }
 
@@ -109,24 +109,24 @@ export class Callbacks<V> {
     this.#running = true;
     let calls = 0;
     try {
-      while (calls < this.waiting.length && calls < callsMax) {
-        const [event, payload] = this.waiting[calls++]!;
+      while (calls < this.queue.length && calls < callsMax) {
+        const [event, payload] = this.queue[calls++]!;
         if (event === 'change') {
-          this.subscriptions?.tell();
+          this.subscriptions?.notify();
           continue;
         }
         if (event === 'remove') {
-          this.#tellOwner(payload as CacheEvents<V>['remove']);
+          this.#callOnEvicted(payload as CacheEvents<V>['remove']);
         }
         this.#dispatch(event, payload, (cause) => {
           this.report(`a listener of '${event}' failed`, cause, payload.key);
         });
       }
     } finally {
-      this.waiting.splice(0, calls);
+      this.queue.splice(0, calls);
       this.#running = false;
     }
-    if (this.waiting.length !== 0) {
+    if (this.queue.length !== 0) {
       setTimer(() => {
         this.run();
       }, 0);
@@ -177,7 +177,7 @@ export class Callbacks<V> {
     key: string | undefined,
     otherwise: (error: unknown) => void,
   ): void {
-    const shown = key && this.shown(key);
+    const shown = key && this.displayKey(key);
     const where = shown === undefined ? '' : ` for ${describe(shown)}`;
     const why = isError(cause) ? String(cause) : describe(cause);
     const message = `${this.#config.name}: ${what}${where}: ${why}`;
@@ -188,10 +188,10 @@ export class Callbacks<V> {
     this.#dispatch('error', { error, ...(key !== undefined && { key }) }, this.#warn);
   }
 
-  #tellOwner({ key, value, reason }: CacheEvents<V>['remove']): void {
+  #callOnEvicted({ key, value, reason }: CacheEvents<V>['remove']): void {
     const { onEvicted, notifyOn } = this.#config;
     if (onEvicted !== undefined && notifyOn.has(reason)) {
-      this.call(() => onEvicted(this.shown(key), value, reason), 'onEvicted failed', key);
+      this.call(() => onEvicted(this.displayKey(key), value, reason), 'onEvicted failed', key);
     }
   }
 
@@ -199,11 +199,11 @@ export class Callbacks<V> {
     const { key } = payload;
     for (const { prefix, call } of this.#listeners.get(event) ?? []) {
       if (key === undefined ? prefix === '' : key.startsWith(prefix)) {
-        let told = payload;
+        let shown = payload;
         if (key !== undefined) {
-          told = { ...payload, key: prefix === '' ? this.shown(key) : key.slice(prefix.length) };
+          shown = { ...payload, key: prefix === '' ? this.displayKey(key) : key.slice(prefix.length) };
         }
-        this.#call(() => call(told as never), failed);
+        this.#call(() => call(shown as never), failed);
       }
     }
   }
@@ -223,9 +223,9 @@ export class Callbacks<V> {
   #listen(): void {
     const has = (event: EventName): boolean => this.#listeners.has(event);
     const { onEvicted, notifyOn } = this.#config;
-    this.#told = has('remove') ? { has: () => true } : onEvicted && notifyOn;
-    this.heard = has('hit') || has('miss') || has('set');
-    this.onHeard();
+    this.#reportedReasons = has('remove') ? { has: () => true } : onEvicted && notifyOn;
+    this.hasListeners = has('hit') || has('miss') || has('set');
+    this.onListenersChange();
   }
 }
 

@@ -17,8 +17,8 @@ export interface Metrics {
   readonly counts: Counts;
   /** Shared by a cache and its namespaces: lists them, and returns keys as users see them. */
   readonly of: {
-    readonly spaces: { all(): readonly MeasuredSpace[] } | undefined;
-    shown(key: string): string;
+    readonly namespaces: { all(): readonly MeasuredSpace[] } | undefined;
+    displayKey(key: string): string;
   };
   /** The prefix of the namespace whose metrics were requested, `''` for a cache. */
   readonly prefix: string;

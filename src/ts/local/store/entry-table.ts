@@ -54,23 +54,23 @@ export class EntryTable<V> implements Swept {
     this.clock = config.clock;
     this.sweeper = new Sweeper(this, config.cleanupInterval);
     slots.onRemoval = (slot, reason) => {
-      if (callbacks.spaces !== undefined || callbacks.wants(reason)) {
+      if (callbacks.namespaces !== undefined || callbacks.reports(reason)) {
         // An entry with a new value keeps its slot, and its place in the order of its namespace.
         const left = reason === 'replaced' && !slots.isFree(slot) ? undefined : slot;
-        callbacks.note(slots.keyAt(slot), this.stored(slot), reason, left);
+        callbacks.noteRemoval(slots.keyAt(slot), this.stored(slot), reason, left);
       }
       callbacks.subscriptions?.note(slots.keyAt(slot));
       this.onChange?.(slot, reason);
       this.extras.drop(slot);
     };
-    callbacks.onHeard = this.#tune.bind(this);
-    this.#tune();
+    callbacks.onListenersChange = this.#updateIsPlain.bind(this);
+    this.#updateIsPlain();
   }
 
   /** Updates {@link isPlain}. */
-  #tune(): void {
+  #updateIsPlain(): void {
     const isSimple = this.clock === undefined && this.config.clone === undefined && !this.closed;
-    this.isPlain = isSimple && !this.extras.isLasting && !this.callbacks.heard;
+    this.isPlain = isSimple && !this.extras.affectsHits && !this.callbacks.hasListeners;
   }
 
   /** Returns the current time. `spent` is that of the platform's `now`. */
@@ -79,7 +79,7 @@ export class EntryTable<V> implements Swept {
   }
 
   /** Returns the current time without using a shared reading, so that a TTL begins exactly now. */
-  askNow(): number {
+  exactNow(): number {
     return this.clock === undefined ? askPlatform() : this.clock.now();
   }
 
@@ -95,7 +95,7 @@ export class EntryTable<V> implements Swept {
     }
     const now = this.now();
     let size = this.slots.core.act(ALIVE, 0, now);
-    if (this.extras.lingers) {
+    if (this.extras.hasStale) {
       this.extras.all.forEach((extra, slot) => {
         const isStale = extra !== undefined && !(extra.fresh > now);
         size -= isStale && this.slots.deadlineOf(slot) > now ? 1 : 0;
@@ -107,8 +107,8 @@ export class EntryTable<V> implements Swept {
   /** Returns the slot of a fresh entry. Removes the entry if its stale windows have ended. */
   findFresh(key: string): number | undefined {
     const slot = this.findHeld(key);
-    const { isLasting } = this.extras;
-    return isLasting && slot !== undefined && !this.isFresh(slot, this.now()) ? undefined : slot;
+    const { affectsHits } = this.extras;
+    return affectsHits && slot !== undefined && !this.isFresh(slot, this.now()) ? undefined : slot;
   }
 
   /** Returns the slot of a fresh or stale entry. Removes the entry if it is neither. */
@@ -191,7 +191,7 @@ export class EntryTable<V> implements Swept {
       this.remove(slot, 'expired');
       slot = undefined;
     }
-    if (lifetime.conditional && !this.#isWanted(slot, lifetime, now)) {
+    if (lifetime.conditional && !this.#meetsConditions(slot, lifetime, now)) {
       return false;
     }
     if (this.watches.count !== 0) {
@@ -210,24 +210,24 @@ export class EntryTable<V> implements Swept {
         ? slots.insert(key, value, now, deadline, weight)
         : slots.replace(key, value, slot, now, deadline, weight);
     if (placed === NO_SLOT) {
-      callbacks.note(key, value, 'refused', slot);
+      callbacks.noteRemoval(key, value, 'refused', slot);
       return this.#written(key, lifetime, false);
     }
     this.created[placed] = now;
-    callbacks.spaces?.note(key, placed);
-    if (extras.isUsed || lifetime.lasts) {
+    callbacks.namespaces?.note(key, placed);
+    if (extras.isUsed || lifetime.needsExtra) {
       extras.renew(placed);
-      if (lifetime.lasts) {
+      if (lifetime.needsExtra) {
         const { sliding, tags, whileRevalidate, ifError } = lifetime;
         const slide = sliding ? span : 0;
         const fresh = now + span;
         this.addExtra(placed, { ...PLAIN, slide, fresh, whileRevalidate, ifError, tags });
       }
     }
-    if (callbacks.heard) {
-      callbacks.tell('set', { key, version: extras.versionOf(placed) });
+    if (callbacks.hasListeners) {
+      callbacks.emit('set', { key, version: extras.versionOf(placed) });
     }
-    if (span < this.sweeper.reach) {
+    if (span < this.sweeper.armBelowMs) {
       this.sweeper.arm();
     }
     return this.#written(key, lifetime, true);
@@ -250,7 +250,7 @@ export class EntryTable<V> implements Swept {
     if (slot === undefined) {
       return false;
     }
-    const isFresh = !this.extras.isLasting || this.isFresh(slot, this.now());
+    const isFresh = !this.extras.affectsHits || this.isFresh(slot, this.now());
     this.remove(slot, reason);
     return isFresh;
   }
@@ -260,17 +260,17 @@ export class EntryTable<V> implements Swept {
    * it was fresh. O(number of prefixes).
    */
   discardResults(key: string, reason: RemovalReason): boolean {
-    const { spaces, region } = this.callbacks;
-    const place = spaces?.prefixOf(key) ?? '';
+    const { namespaces, namespace } = this.callbacks;
+    const place = namespaces?.prefixOf(key) ?? '';
     let isAny = false;
-    for (const prefix of (place === '' ? region : spaces!.find(place))?.keyPrefixes ?? []) {
+    for (const prefix of (place === '' ? namespace : namespaces!.find(place))?.keyPrefixes ?? []) {
       isAny = this.discard(place + prefix + key.slice(place.length), reason) || isAny;
     }
     return isAny;
   }
 
   /** Replaces the value of an entry, which keeps its deadline, stale windows and tags. */
-  exchange(
+  replaceValue(
     key: string,
     value: V,
     slot: number,
@@ -279,7 +279,7 @@ export class EntryTable<V> implements Swept {
     now: number,
   ): boolean {
     const extra = this.extras.of(slot);
-    const kept = { ...lifetime, window: windowOf(extra), lasts: false };
+    const kept = { ...lifetime, window: windowOf(extra), needsExtra: false };
     const isPut = this.put(key, value, slot, kept, this.freshUntil(slot) - now, weight, now);
     if (extra !== undefined && isPut) {
       this.addExtra(slot, extra);
@@ -287,7 +287,7 @@ export class EntryTable<V> implements Swept {
     return isPut;
   }
 
-  #isWanted(slot: number | undefined, { ifAbsent, ifVersion }: Lifetime, now: number): boolean {
+  #meetsConditions(slot: number | undefined, { ifAbsent, ifVersion }: Lifetime, now: number): boolean {
     return slot === undefined || !this.isFresh(slot, now)
       ? ifVersion === undefined
       : !ifAbsent && (ifVersion === undefined || this.extras.versionOf(slot) === ifVersion);
@@ -295,7 +295,7 @@ export class EntryTable<V> implements Swept {
 
   /** Keeps a loader's error for `span` milliseconds, in the key's entry or in a new one. */
   fail(key: string, error: unknown, span: number, weight: number): void {
-    const now = this.askNow();
+    const now = this.exactNow();
     const until = now + span;
     this.missed = undefined;
     let slot = this.findHeld(key);
@@ -305,12 +305,12 @@ export class EntryTable<V> implements Swept {
         return;
       }
       this.created[slot] = now;
-      this.callbacks.spaces?.note(key, slot);
+      this.callbacks.namespaces?.note(key, slot);
       this.addExtra(slot, { ...PLAIN, fresh: -Infinity, until, error });
     } else {
       const fresh = this.freshUntil(slot);
       this.addExtra(slot, { ...PLAIN, ...this.extras.of(slot), fresh, until, error });
-      this.#hold(slot, Math.max(this.slots.deadlineOf(slot), until));
+      this.#setDeadline(slot, Math.max(this.slots.deadlineOf(slot), until));
     }
     this.sweeper.arm();
   }
@@ -318,7 +318,7 @@ export class EntryTable<V> implements Swept {
   addExtra(slot: number, extra: Extra): void {
     this.extras.put(slot, extra);
     if (this.isPlain) {
-      this.#tune();
+      this.#updateIsPlain();
     }
   }
 
@@ -328,7 +328,7 @@ export class EntryTable<V> implements Swept {
     if (extra !== undefined) {
       extra.fresh = deadline;
     }
-    this.#hold(slot, deadline + windowOf(extra));
+    this.#setDeadline(slot, deadline + windowOf(extra));
     this.callbacks.subscriptions?.note(this.slots.keyAt(slot));
     this.onChange?.(slot);
   }
@@ -339,8 +339,8 @@ export class EntryTable<V> implements Swept {
     if (extra !== undefined && extra.slide !== 0) {
       extra.slide = span;
     }
-    this.rearm(slot, this.askNow() + span);
-    if (span < this.sweeper.reach) {
+    this.rearm(slot, this.exactNow() + span);
+    if (span < this.sweeper.armBelowMs) {
       this.sweeper.arm();
     }
   }
@@ -350,20 +350,20 @@ export class EntryTable<V> implements Swept {
     if (windowOf(this.extras.of(slot)) === 0) {
       this.remove(slot, 'expired');
     } else {
-      this.rearm(slot, this.askNow());
+      this.rearm(slot, this.exactNow());
       this.sweeper.arm();
     }
   }
 
   /** Changes the deadline in the record of an entry. */
-  #hold(slot: number, deadline: number): void {
+  #setDeadline(slot: number, deadline: number): void {
     this.slots.core.act(REARM, slot, deadline);
   }
 
   remove(slot: number, reason: RemovalReason): void {
     this.slots.remove(slot, reason);
     if (this.slots.size === 0) {
-      this.sweeper.rouse();
+      this.sweeper.armForEmpty();
     }
   }
 
@@ -372,15 +372,15 @@ export class EntryTable<V> implements Swept {
     const { callbacks, slots } = this;
     this.watches.noteClear(prefix);
     if (prefix !== '') {
-      for (const slot of callbacks.spaces!.slotsOf(prefix)) {
+      for (const slot of callbacks.namespaces!.slotsOf(prefix)) {
         this.remove(slot, 'cleared');
       }
       return;
     }
     // Includes expired entries, whose removal was not reported yet.
-    for (const slot of callbacks.wants('cleared') ? this.created.keys() : []) {
+    for (const slot of callbacks.reports('cleared') ? this.created.keys() : []) {
       if (!slots.isFree(slot)) {
-        callbacks.note(slots.keyAt(slot), this.stored(slot), 'cleared');
+        callbacks.noteRemoval(slots.keyAt(slot), this.stored(slot), 'cleared');
       }
     }
     this.#forgetAll();
@@ -390,7 +390,7 @@ export class EntryTable<V> implements Swept {
     this.slots.clear();
     this.created = [];
     this.extras.clear();
-    this.callbacks.spaces?.noteClear();
+    this.callbacks.namespaces?.noteClear();
   }
 
   /** Makes one step of the sweep for the timer. Returns whether there may be more to free. */
@@ -409,7 +409,7 @@ export class EntryTable<V> implements Swept {
 
   /** Applies a new `maxSize`: evicts surplus entries. */
   resize(): void {
-    this.slots.resize(this.askNow());
+    this.slots.resize(this.exactNow());
     this.callbacks.run();
   }
 
@@ -432,7 +432,7 @@ export class EntryTable<V> implements Swept {
     this.sweeper.stop();
     this.clear();
     this.closed = true;
-    this.#tune();
+    this.#updateIsPlain();
     this.missed = undefined;
     this.slots.close();
   }

@@ -11,14 +11,14 @@ export function hostOf(store: Store<unknown>): ExtensionHost {
   const { callbacks, slots, table } = store;
   const find = (path: Path): number | undefined => slots.index.find(keyOf(callbacks, path));
   return {
-    now: () => table.askNow(),
+    now: () => table.exactNow(),
     offset: () => table.offset(),
     rows: (paths) =>
       rowsOf(store, paths?.flatMap((path) => find(path) ?? []) ?? table.created.keys()),
     mark: (path) => slots.markOf(find(path)),
     load: (rows) => load(store, rows),
     drop(kind, path) {
-      const text = path.length === 1 ? path[0] : callbacks.spaces?.inside(path);
+      const text = path.length === 1 ? path[0] : callbacks.namespaces?.keyOf(path);
       if (text === undefined) {
         // The cache has no namespaces.
       } else if (kind === 'tag') {
@@ -27,7 +27,7 @@ export function hostOf(store: Store<unknown>): ExtensionHost {
         store.discard(text, 'invalidated');
         callbacks.run();
       } else {
-        store.clearSpace(text);
+        store.clearNamespace(text);
       }
     },
     tap: (tap) =>
@@ -72,7 +72,7 @@ function rowsOf<V>({ callbacks, slots, table }: Store<V>, wanted: Iterable<numbe
 
 /** Stores entries after all of them have passed all checks. Returns how many were not refused. */
 function load<V>(store: Store<V>, rows: readonly Row<V>[]): number {
-  const now = store.table.askNow();
+  const now = store.table.exactNow();
   const ready = rows.map(
     ([path, value, created, fresh, , slide, staleWhileRevalidate, staleIfError, tags]) => {
       const own = { sliding: slide !== 0, staleWhileRevalidate, staleIfError, tags };

@@ -47,9 +47,9 @@ export class Extras {
   /** Whether any entry has ever had fields or a version here. */
   isUsed = false;
   /** Whether an entry has ever had a stale window or an error. */
-  lingers = false;
-  /** Whether an entry has ever been sliding, or {@link lingers}. Then hits look here. */
-  isLasting = false;
+  hasStale = false;
+  /** Whether an entry has ever been sliding, or {@link hasStale}. Then hits look here. */
+  affectsHits = false;
   /** A sparse array. */
   all: (Extra | undefined)[] = [];
   #tagged: Map<string, Set<number>> | undefined;
@@ -66,8 +66,8 @@ export class Extras {
     this.drop(slot);
     this.isUsed = true;
     this.all[slot] = extra;
-    this.lingers ||= extra.until !== 0 || windowOf(extra) !== 0;
-    this.isLasting ||= this.lingers || extra.slide !== 0;
+    this.hasStale ||= extra.until !== 0 || windowOf(extra) !== 0;
+    this.affectsHits ||= this.hasStale || extra.slide !== 0;
     for (const tag of extra.tags) {
       this.#tagged ??= new Map();
       this.#tagged.set(tag, (this.#tagged.get(tag) ?? new Set()).add(slot));

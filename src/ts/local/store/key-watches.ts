@@ -58,11 +58,11 @@ export class KeyWatches {
   }
 
   /**
-   * From now on a change of a key in `region` also removes `prefix` + key. All prefixes together
+   * From now on a change of a key in `namespace` also removes `prefix` + key. All prefixes together
    * count as one watched key.
    */
-  addPrefix(region: { keyPrefixes: Set<string> | undefined }, prefix: string): void {
-    (region.keyPrefixes ??= new Set()).add(prefix);
+  addPrefix(namespace: { keyPrefixes: Set<string> | undefined }, prefix: string): void {
+    (namespace.keyPrefixes ??= new Set()).add(prefix);
     this.count += this.hasPrefixes ? 0 : 1;
     this.hasPrefixes = true;
   }
@@ -96,17 +96,17 @@ export class KeyWatches {
     if (watched !== undefined) {
       watched.writes++;
     }
-    this.#tell('set', key, isLoaded);
+    this.#notify('set', key, isLoaded);
   }
 
   /** Notes that `key` was deleted, whether or not it was held. */
   noteDelete(key: string): void {
-    this.noteGone(key);
-    this.#tell('delete', key);
+    this.noteInvalidated(key);
+    this.#notify('delete', key);
   }
 
   /** Notes that `key` was removed through a tag, for which listeners get an event of its own. */
-  noteGone(key: string): void {
+  noteInvalidated(key: string): void {
     const watched = this.#watched.get(key);
     if (watched !== undefined) {
       watched.deletes++;
@@ -118,7 +118,7 @@ export class KeyWatches {
     for (const [key, watched] of this.#watched) {
       watched.deletes += key.startsWith(prefix) ? 1 : 0;
     }
-    this.#tell('clear', prefix);
+    this.#notify('clear', prefix);
   }
 
   /** Notes that tags were invalidated. O(1) each. */
@@ -131,11 +131,11 @@ export class KeyWatches {
         log.others = log.count;
       }
       log.last.set(tag, log.count);
-      this.#tell('tag', tag);
+      this.#notify('tag', tag);
     }
   }
 
-  #tell(kind: ChangeKind, text: string, isLoaded = false): void {
+  #notify(kind: ChangeKind, text: string, isLoaded = false): void {
     for (const tap of this.#taps) {
       tap(kind, text, isLoaded);
     }

@@ -53,7 +53,7 @@ export class LazyStore<V> {
         );
       }
       this.#compile();
-      this.#show(this.#make());
+      this.#publish(this.#make());
     }
     return this.store!;
   }
@@ -106,7 +106,7 @@ export class LazyStore<V> {
       // `maxSize` may have changed meanwhile.
       store.table.resize();
       if (!this.closed) {
-        this.#show(store);
+        this.#publish(store);
         // Only now can subscribers read what was restored.
         this.#callbacks.subscriptions?.note(undefined);
         this.#callbacks.run();
@@ -125,7 +125,7 @@ export class LazyStore<V> {
     return this.#config.extensions.length !== 0;
   }
 
-  #show(store: Store<V>): void {
+  #publish(store: Store<V>): void {
     this.store = store;
     if (this.#stopped) {
       store.table.stopSweeping();

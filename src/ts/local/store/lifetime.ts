@@ -23,7 +23,7 @@ export interface Lifetime {
   /** How long the entry stays after its TTL. */
   readonly window: number;
   /** Whether the entry needs additional fields. */
-  readonly lasts: boolean;
+  readonly needsExtra: boolean;
   /** Whether the value comes from a load; then copies in other caches stay valid. */
   readonly isLoaded: boolean;
   /** Whether the value comes from a snapshot, so that its key has not changed. */
@@ -115,7 +115,7 @@ export function lifetimeOf(
     ifVersion,
     conditional: ifAbsent || ifVersion !== undefined,
     window,
-    lasts: sliding || window !== 0 || tags.length !== 0,
+    needsExtra: sliding || window !== 0 || tags.length !== 0,
     isLoaded,
   };
 }
@@ -161,6 +161,6 @@ export function weightOf<V>({ weigh }: Config<V>, key: string, value: V): number
 }
 
 /** Returns the total weight of values. */
-export function sumOf(prepared: readonly { readonly weight: number }[]): number {
+export function totalWeight(prepared: readonly { readonly weight: number }[]): number {
   return prepared.reduce((sum, { weight }) => sum + weight, 0);
 }

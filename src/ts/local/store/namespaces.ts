@@ -5,19 +5,19 @@ import type { Key, RemovalReason } from '../../base/types.js';
 import { weakly, type Weak } from '../../base/platform.js';
 
 /** How many namespaces are always kept. */
-const FEW = 1000;
+const KEPT_MAX = 1000;
 
 /** An object shared by a cache and its namespaces, usually its callbacks. */
-type Telling = { spaces: Namespaces | undefined };
+type Owner = { namespaces: Namespaces | undefined };
 
 /** Returns the namespaces of a cache; creates the object at its first use. */
-export function namespacesOf(callbacks: Telling): Namespaces {
-  return (callbacks.spaces ??= new Namespaces());
+export function namespacesOf(callbacks: Owner): Namespaces {
+  return (callbacks.namespaces ??= new Namespaces());
 }
 
 /** Returns the key in the store for a path. */
-export function keyOf(callbacks: Telling, path: readonly string[]): Key {
-  return path.length === 1 ? path[0]! : namespacesOf(callbacks).inside(path);
+export function keyOf(callbacks: Owner, path: readonly string[]): Key {
+  return path.length === 1 ? path[0]! : namespacesOf(callbacks).keyOf(path);
 }
 
 /**
@@ -25,29 +25,29 @@ export function keyOf(callbacks: Telling, path: readonly string[]): Key {
  *
  * In the store, the key of a namespace has a prefix: a random token, so that no other key can have
  * the same prefix, and the names of the namespaces. So its keys can be found without a list of
- * namespaces. Above {@link FEW} namespaces, those without entries and users are dropped with their
+ * namespaces. Above {@link KEPT_MAX} namespaces, those without entries and users are dropped with their
  * counters.
  */
 export class Namespaces {
   readonly #token = `\0${Math.random()}`;
   /** The namespaces by prefix. */
-  readonly #regions = new Map<string, Weak<Namespace>>();
+  readonly #byPrefix = new Map<string, Weak<Namespace>>();
   /** Removes the references to namespaces that were collected, in engines that tell of them. */
   readonly #collected =
     typeof FinalizationRegistry === 'undefined'
       ? undefined
       : new FinalizationRegistry(this.#forget.bind(this));
   /** At which size all references are checked, for the other engines. */
-  #most = FEW;
+  #pruneAt = KEPT_MAX;
 
   /** Returns the namespace `name` inside the one with `prefix`; `''` is the cache. */
   of(prefix: string, name: string): Namespace {
-    return this.#keep(this.#at(this.inside([...this.path(prefix).slice(0, -1), name, ''])));
+    return this.#keep(this.#at(this.keyOf([...this.path(prefix).slice(0, -1), name, ''])));
   }
 
   /** Returns the namespace with `prefix`, unless it was dropped. */
   find(prefix: string): Namespace | undefined {
-    return this.#regions.get(prefix)?.deref();
+    return this.#byPrefix.get(prefix)?.deref();
   }
 
   /** Returns the slots of the namespace with `prefix`, none if it was dropped. */
@@ -57,15 +57,15 @@ export class Namespaces {
 
   /** Returns all namespaces. */
   all(): Namespace[] {
-    return [...this.#regions.values()].flatMap((region) => region.deref() ?? []);
+    return [...this.#byPrefix.values()].flatMap((namespace) => namespace.deref() ?? []);
   }
 
   /** Notes that an entry was stored in a slot or, with a `reason`, removed from it. */
   note(key: Key, slot: number | undefined, reason?: RemovalReason): void {
     const prefix = this.prefixOf(key);
     if (prefix !== '') {
-      const region = this.#at(prefix);
-      const { counts, slots } = region;
+      const namespace = this.#at(prefix);
+      const { counts, slots } = namespace;
       if (reason === undefined) {
         slots.add(slot!);
       } else {
@@ -73,15 +73,15 @@ export class Namespaces {
       }
       counts.evictions += reason === 'evicted' ? 1 : 0;
       counts.expirations += reason === 'expired' ? 1 : 0;
-      this.#keep(region);
+      this.#keep(namespace);
     }
   }
 
   /** Notes that all entries were removed. */
   noteClear(): void {
-    for (const region of this.all()) {
-      region.slots.clear();
-      this.#keep(region);
+    for (const namespace of this.all()) {
+      namespace.slots.clear();
+      this.#keep(namespace);
     }
   }
 
@@ -100,36 +100,36 @@ export class Namespaces {
   }
 
   /** Returns the key in the store for a path of a namespace. */
-  inside(path: readonly string[]): Key {
+  keyOf(path: readonly string[]): Key {
     return `${this.#token}${JSON.stringify(path.slice(0, -1))}\0${path.at(-1)}`;
   }
 
   /** Returns the namespace with `prefix`, or a new one for {@link #keep}. Amortised O(1). */
   #at(prefix: string): Namespace {
-    if (this.#regions.size >= this.#most) {
-      for (const known of this.#regions.keys()) {
+    if (this.#byPrefix.size >= this.#pruneAt) {
+      for (const known of this.#byPrefix.keys()) {
         this.#forget(known);
       }
-      this.#most = FEW + 2 * this.#regions.size;
+      this.#pruneAt = KEPT_MAX + 2 * this.#byPrefix.size;
     }
     return this.find(prefix) ?? new Namespace(prefix);
   }
 
   /** Refers to a namespace: weakly if it is empty and one of many, so that it can be collected. */
-  #keep(region: Namespace): Namespace {
-    const isSpare = region.slots.size === 0 && this.#regions.size > FEW;
-    if (isSpare && region.weak === undefined) {
-      region.weak = weakly(region);
-      this.#collected?.register(region, region.prefix);
+  #keep(namespace: Namespace): Namespace {
+    const isSpare = namespace.slots.size === 0 && this.#byPrefix.size > KEPT_MAX;
+    if (isSpare && namespace.weak === undefined) {
+      namespace.weak = weakly(namespace);
+      this.#collected?.register(namespace, namespace.prefix);
     }
-    this.#regions.set(region.prefix, isSpare ? region.weak! : region);
-    return region;
+    this.#byPrefix.set(namespace.prefix, isSpare ? namespace.weak! : namespace);
+    return namespace;
   }
 
   /** Removes the reference to a namespace if that was collected. */
   #forget(prefix: string): void {
     if (this.find(prefix) === undefined) {
-      this.#regions.delete(prefix);
+      this.#byPrefix.delete(prefix);
     }
   }
 }

@@ -71,7 +71,7 @@ export class SharedLoad<V> extends Flight<V> {
   }
 
   /** Whether a call with these tags may join. */
-  isJoined(tags: readonly string[]): boolean {
+  canJoin(tags: readonly string[]): boolean {
     return this.isCurrent(tags) && !this.isLate();
   }
 

@@ -33,7 +33,7 @@ export class Store<V> implements SyncCache<V> {
   readonly slots: SlotTable<V>;
   readonly table: EntryTable<V>;
   /** The storage of a cache of bytes. It copies and weighs by itself. */
-  readonly place: PairStore | undefined;
+  readonly storage: PairStore | undefined;
   readonly watches: KeyWatches;
   readonly writes: Writes<V>;
   /** The options of a `set` without a third argument. */
@@ -48,11 +48,11 @@ export class Store<V> implements SyncCache<V> {
     this.config = config;
     this.callbacks = callbacks;
     const bytes = config.storage && new ByteSlots(config);
-    this.place = bytes?.place;
+    this.storage = bytes?.place;
     this.slots = bytes ?? new SlotTable(config);
     this.table = new EntryTable(config, callbacks, this.slots);
     this.watches = this.table.watches;
-    this.writes = new Writes(this.table, this.place);
+    this.writes = new Writes(this.table, this.storage);
     this.lifetime = lifetimeOf(config);
     this.plain = config.weigh === undefined && config.clone === undefined && config.jitter === 0;
   }
@@ -78,8 +78,8 @@ export class Store<V> implements SyncCache<V> {
 
   /** A `get` that is not a plain hit or miss. */
   readSlowly(key: string, found: number | undefined): V | undefined {
-    const { table, slots, place } = this;
-    const now = found === undefined ? 0 : place === undefined ? table.askNow() : table.now(1);
+    const { table, slots, storage } = this;
+    const now = found === undefined ? 0 : storage === undefined ? table.exactNow() : table.now(1);
     // The caller's clock may have used the cache.
     const slot = table.clock === undefined ? found : slots.index.find(key);
     if (slot === undefined) {
@@ -90,9 +90,9 @@ export class Store<V> implements SyncCache<V> {
     } else if (!(slots.deadlineOf(slot) > now)) {
       table.remove(slot, 'expired');
       table.missed = key;
-    } else if (!table.extras.isLasting || table.isFresh(slot, now)) {
+    } else if (!table.extras.affectsHits || table.isFresh(slot, now)) {
       // A storage still shows the entry that was found last.
-      const value = place === undefined ? table.valueOf(slot) : (place.valueFound() as V);
+      const value = storage === undefined ? table.valueOf(slot) : (storage.valueFound() as V);
       this.noteHit(key, slot, now);
       return this.finish(value);
     }
@@ -108,18 +108,18 @@ export class Store<V> implements SyncCache<V> {
       const lifetime =
         ttlOrOptions === undefined ? this.lifetime : readLifetime(this.config, ttlOrOptions);
       const prepared =
-        this.place === undefined
+        this.storage === undefined
           ? this.prepare(key, value, lifetime)
           : { key, value, lifetime, span: jittered(this.config, lifetime.ttl), weight: 0 };
       // Bytes with a long TTL may begin at a shared clock reading, as plain values do.
-      const isLong = this.place !== undefined && lifetime.ttl >= LONG_MS;
-      return this.finish(this.writes.put(prepared, isLong ? table.now(1) : table.askNow()));
+      const isLong = this.storage !== undefined && lifetime.ttl >= LONG_MS;
+      return this.finish(this.writes.put(prepared, isLong ? table.now(1) : table.exactNow()));
     }
     const { ttl } = this.lifetime;
     // After a miss, making the value may have taken long: short TTLs need a new reading.
     const isMissed = key === table.missed;
     const asks = (isMissed && ttl < LONG_MS) || (slots.stamp & (READINGS - 1)) === 0;
-    const now = asks ? table.askNow() : table.now(isMissed ? READINGS / 4 : 1);
+    const now = asks ? table.exactNow() : table.now(isMissed ? READINGS / 4 : 1);
     const slot = isMissed ? undefined : slots.index.find(key);
     return this.finish(table.put(key, value, slot, this.lifetime, ttl, 0, now));
   }
@@ -147,11 +147,11 @@ export class Store<V> implements SyncCache<V> {
   }
 
   clear(): void {
-    this.clearSpace('');
+    this.clearNamespace('');
   }
 
   /** Removes the entries of the namespace with `prefix`; `''`: all entries. */
-  clearSpace(prefix: string): void {
+  clearNamespace(prefix: string): void {
     this.table.checkOpen();
     this.table.clear(prefix);
     this.callbacks.run();
@@ -175,12 +175,12 @@ export class Store<V> implements SyncCache<V> {
   *entriesOf(prefix: string): IterableIterator<[string, V]> {
     this.table.checkOpen();
     const { slots, table } = this;
-    const { spaces } = this.callbacks;
+    const { namespaces } = this.callbacks;
     // A copy, because an entry that is removed and added again meanwhile would come twice.
-    for (const slot of prefix === '' ? table.created.keys() : [...spaces!.slotsOf(prefix)]) {
+    for (const slot of prefix === '' ? table.created.keys() : [...namespaces!.slotsOf(prefix)]) {
       if (!slots.isFree(slot) && table.isFresh(slot, table.now())) {
         const key = slots.keyAt(slot);
-        if ((spaces?.prefixOf(key) ?? '') === prefix) {
+        if ((namespaces?.prefixOf(key) ?? '') === prefix) {
           yield [key.slice(prefix.length), this.table.valueOf(slot)];
         }
       }
@@ -223,7 +223,7 @@ export class Store<V> implements SyncCache<V> {
   }
 
   /** Adds `by` to a number, which keeps its deadline, or to 0. Returns the value held then. */
-  adjust(key: string, by: number, lifetime: Lifetime): V {
+  increment(key: string, by: number, lifetime: Lifetime): V {
     const { table } = this;
     const slot = table.findFresh(key);
     const old = slot === undefined ? 0 : table.stored(slot);
@@ -232,11 +232,11 @@ export class Store<V> implements SyncCache<V> {
     }
     const value = (old + by) as V;
     const prepared = this.prepare(key, value, lifetime);
-    const now = table.askNow();
+    const now = table.exactNow();
     const isPut =
       slot === undefined
         ? this.writes.put(prepared, now)
-        : table.exchange(key, value, slot, lifetime, prepared.weight, now);
+        : table.replaceValue(key, value, slot, lifetime, prepared.weight, now);
     return this.finish(isPut ? value : (this.peek(key) ?? (0 as V)));
   }
 
@@ -252,7 +252,7 @@ export class Store<V> implements SyncCache<V> {
         const isHeld = slots.deadlineOf(slot) > now;
         if (isHeld) {
           count++;
-          this.watches.noteGone(slots.keyAt(slot));
+          this.watches.noteInvalidated(slots.keyAt(slot));
         }
         table.remove(slot, isHeld ? 'invalidated' : 'expired');
       }
@@ -272,7 +272,7 @@ export class Store<V> implements SyncCache<V> {
       this.callbacks.run();
       return undefined;
     }
-    const now = touch ? table.askNow() : table.now();
+    const now = touch ? table.exactNow() : table.now();
     const state = table.isFresh(slot, now) ? 'fresh' : 'stale';
     if (touch) {
       this.noteHit(key, slot, now, state);
@@ -314,7 +314,7 @@ export class Store<V> implements SyncCache<V> {
   fail(key: string, error: unknown, span: number): void {
     if (this.config.enabled) {
       // Bytes have no `undefined`; nobody reads the empty text.
-      const weight = this.place === undefined ? 0 : this.writes.stage(key, '' as V);
+      const weight = this.storage === undefined ? 0 : this.writes.stage(key, '' as V);
       this.table.fail(key, error, span, weight);
       this.callbacks.run();
     }
@@ -346,38 +346,38 @@ export class Store<V> implements SyncCache<V> {
       this.table.rearm(slot, now + slide);
     }
     this.slots.use(slot);
-    if (this.callbacks.heard) {
-      this.callbacks.tell('hit', { key, state });
+    if (this.callbacks.hasListeners) {
+      this.callbacks.emit('hit', { key, state });
     }
   }
 
   /** Counts a miss. */
   noteMiss(key: string): void {
     this.counters.misses++;
-    if (this.callbacks.heard) {
-      this.callbacks.tell('miss', { key });
+    if (this.callbacks.hasListeners) {
+      this.callbacks.emit('miss', { key });
     }
   }
 
   /** Returns the counters since the store was made. */
   counts(): Counts {
     this.table.checkOpen();
-    const { place, slots } = this;
+    const { storage, slots } = this;
     return {
       hits: this.hits,
       ...this.counters,
       // First, because this call also updates the number of evictions.
-      wasmBytes: slots.core.act(BYTES, 0, 0) + (place?.bytes() ?? 0),
+      wasmBytes: slots.core.act(BYTES, 0, 0) + (storage?.bytes() ?? 0),
       evictions: slots.posted(EVICTIONS),
       expirations: slots.posted(EXPIRATIONS),
       items: this.size,
-      weight: place?.weight() ?? slots.posted(WEIGHT),
+      weight: storage?.weight() ?? slots.posted(WEIGHT),
     };
   }
 
   /** Delivers the events of an operation and returns its `result`. */
   finish<R>(result: R): R {
-    if (this.callbacks.waiting.length !== 0) {
+    if (this.callbacks.queue.length !== 0) {
       this.callbacks.run();
     }
     return result;

@@ -42,7 +42,7 @@ export class Subscriptions<V> {
   add(key: string, listener: () => unknown): () => void {
     const one = this.#keys.get(key) ?? { key, listeners: new Set() };
     if (one.listeners.size === 0) {
-      this.#look(one);
+      this.#refresh(one);
     }
     const call = (): unknown => one.listeners.has(call) && listener();
     one.listeners.add(call);
@@ -63,7 +63,7 @@ export class Subscriptions<V> {
     for (const one of key === undefined ? this.#keys.values() : [this.#keys.get(key)]) {
       if (one !== undefined) {
         if (this.#due.size === 0) {
-          this.#callbacks.waiting.push(['change', {}]);
+          this.#callbacks.queue.push(['change', {}]);
         }
         this.#due.set(one, isWritten || this.#due.get(one) === true);
       }
@@ -71,7 +71,7 @@ export class Subscriptions<V> {
   }
 
   /** Calls the listeners of the keys that have changed. */
-  tell(): void {
+  notify(): void {
     const due = [...this.#due];
     this.#due.clear();
     for (const [one, isWritten] of due) {
@@ -80,7 +80,7 @@ export class Subscriptions<V> {
       };
       call(() => {
         // An object that is set again may have other contents.
-        if (one.listeners.size !== 0 && (this.#look(one) || (isWritten && isObject(one.value)))) {
+        if (one.listeners.size !== 0 && (this.#refresh(one) || (isWritten && isObject(one.value)))) {
           [...one.listeners].forEach(call);
         }
       });
@@ -88,10 +88,10 @@ export class Subscriptions<V> {
   }
 
   /** Reads a key without using it, and sets its timer; returns whether it has changed. */
-  #look(one: Subscription): boolean {
+  #refresh(one: Subscription): boolean {
     const { value, until = Infinity, early = 0 } = one;
     const table = this.#root.store?.table;
-    const now = table?.askNow() ?? 0;
+    const now = table?.exactNow() ?? 0;
     const slot = table?.slots.index.find(one.key);
     one.clearTimer?.();
     one.value = one.until = one.clearTimer = undefined;

@@ -11,7 +11,7 @@ export interface Swept {
   /** The clock that the caller has provided, if any. */
   readonly clock: MonotonicClock | undefined;
   /** Returns the current time. */
-  askNow(): number;
+  exactNow(): number;
   /** Makes one step of limited length. Returns whether there may be more to free. */
   sweep(): boolean;
   /** Milliseconds until the first entry can expire, `Infinity` if none can. */
@@ -43,14 +43,14 @@ export class Sweeper {
    * A write of an entry with a shorter TTL than this has to call {@link arm}. `Infinity` without a
    * timer; 0 if none is needed, or if it fires within an interval.
    */
-  reach: number;
+  armBelowMs: number;
   readonly #intervalMs: number;
   readonly #swept: Weak<Swept>;
   #clearTimer: (() => void) | undefined;
   #stopped = false;
   #delayMs = 0;
   /** When the timer last fired. */
-  #rungAt = -Infinity;
+  #firedAt = -Infinity;
   /** How often in a row it has fired too early. */
   #early = 0;
 
@@ -58,12 +58,12 @@ export class Sweeper {
     this.#swept = weakly(swept);
     this.#intervalMs = intervalMs;
     dropped?.register(swept, this);
-    this.reach = intervalMs === Infinity ? 0 : Infinity;
+    this.armBelowMs = intervalMs === Infinity ? 0 : Infinity;
   }
 
   /** Sets the timer to the time when an entry can expire. */
   arm(): void {
-    if (this.reach === 0) {
+    if (this.armBelowMs === 0) {
       return;
     }
     const until = this.#swept.deref()?.untilNextDeadline() ?? Infinity;
@@ -75,8 +75,8 @@ export class Sweeper {
   /**
    * Sets the timer to one interval, because the last entry was removed and its memory can be freed.
    */
-  rouse(): void {
-    if (this.reach !== 0) {
+  armForEmpty(): void {
+    if (this.armBelowMs !== 0) {
       this.#wakeIn(this.#intervalMs);
     }
   }
@@ -85,7 +85,7 @@ export class Sweeper {
   start(): void {
     if (this.#stopped) {
       this.#stopped = false;
-      this.reach = this.#intervalMs === Infinity ? 0 : Infinity;
+      this.armBelowMs = this.#intervalMs === Infinity ? 0 : Infinity;
       this.arm();
     }
   }
@@ -93,13 +93,13 @@ export class Sweeper {
   /** Stops sweeping until {@link start}. */
   stop(): void {
     this.#stopped = true;
-    this.reach = 0;
+    this.armBelowMs = 0;
     this.#clearTimer?.();
   }
 
   #wakeIn(delayMs: number): void {
     const delay = Math.min(Math.ceil(delayMs), DELAY_MAX_MS);
-    this.reach = delayMs > this.#intervalMs ? Math.floor(delayMs) : 0;
+    this.armBelowMs = delayMs > this.#intervalMs ? Math.floor(delayMs) : 0;
     this.#delayMs = delay;
     this.#clearTimer?.();
     try {
@@ -108,7 +108,7 @@ export class Sweeper {
       }, delay);
     } catch {
       // workerd has no timers outside of a request; a later write sets one.
-      this.reach = Infinity;
+      this.armBelowMs = Infinity;
     }
   }
 
@@ -118,18 +118,18 @@ export class Sweeper {
       return;
     }
     const swept = this.#swept.deref();
-    this.reach = 0; // An insert of a callback does not arm a second timer.
+    this.armBelowMs = 0; // An insert of a callback does not arm a second timer.
     try {
-      const now = swept?.askNow() ?? 0;
+      const now = swept?.exactNow() ?? 0;
       // The caller's clock may stand still for any time.
-      const isEarly = now - this.#rungAt < this.#delayMs / 2 && swept?.clock === undefined;
+      const isEarly = now - this.#firedAt < this.#delayMs / 2 && swept?.clock === undefined;
       this.#early = isEarly ? this.#early + 1 : 0;
-      this.#rungAt = now;
+      this.#firedAt = now;
       const more = swept?.sweep() ?? false;
       if (this.#stopped) {
         return;
       }
-      this.reach = Infinity;
+      this.armBelowMs = Infinity;
       if (more) {
         this.#wakeIn(0);
       } else if (this.#early < EARLY_MAX) {
@@ -137,7 +137,7 @@ export class Sweeper {
       }
     } catch (cause) {
       // The caller's clock has thrown. The next insert sets the timer again.
-      this.reach = this.#stopped ? 0 : Infinity;
+      this.armBelowMs = this.#stopped ? 0 : Infinity;
       swept?.callbacks.report('the sweep failed', cause);
     }
   }

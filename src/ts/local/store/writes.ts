@@ -4,18 +4,18 @@ import { LRU, WEIGHT } from '../slots/board.js';
 import { CacheSerializationError, describe, wrongType } from '../../base/errors.js';
 import type { EntryTable } from './entry-table.js';
 import { checkPair } from '../../base/inputs.js';
-import { jittered, sumOf, weightOf, type Lifetime, type Prepared } from './lifetime.js';
+import { jittered, totalWeight, weightOf, type Lifetime, type Prepared } from './lifetime.js';
 import type { PairStore } from '../../base/storage.js';
 
 /** The writes of one cache. */
 export class Writes<V> {
   readonly #table: EntryTable<V>;
   /** The storage of a cache of bytes. It copies and weighs by itself. */
-  readonly #place: PairStore | undefined;
+  readonly #storage: PairStore | undefined;
 
-  constructor(table: EntryTable<V>, place: PairStore | undefined) {
+  constructor(table: EntryTable<V>, storage: PairStore | undefined) {
     this.#table = table;
-    this.#place = place;
+    this.#storage = storage;
   }
 
   /** Checks and copies a value that will be stored. Changes nothing. */
@@ -38,7 +38,7 @@ export class Writes<V> {
       if (this.#table.config.hasOwnClone || (cause as Error).name !== 'DataCloneError') {
         throw cause;
       }
-      const shown = this.#table.callbacks.shown(key);
+      const shown = this.#table.callbacks.displayKey(key);
       throw new CacheSerializationError(
         'ERR_CACHE_SERIALIZATION',
         `clone cannot copy the value of ${describe(shown)}; store plain data, or give a function`,
@@ -51,26 +51,26 @@ export class Writes<V> {
   weigh(key: string, value: V): number {
     const { callbacks, config } = this.#table;
     this.#table.checkOpen();
-    return this.#place === undefined
-      ? weightOf(config, callbacks.shown(key), value)
-      : this.#place.stage(key, value);
+    return this.#storage === undefined
+      ? weightOf(config, callbacks.displayKey(key), value)
+      : this.#storage.stage(key, value);
   }
 
   /** Reserves memory for prepared values. */
   reserve(prepared: readonly Prepared<V>[]): void {
     this.#table.checkOpen();
-    this.#place?.reserve(prepared.map(({ weight }) => weight));
+    this.#storage?.reserve(prepared.map(({ weight }) => weight));
   }
 
   /** Stores a prepared value; false if a condition failed or it is too heavy. */
   put({ key, value, lifetime, span, weight }: Prepared<V>, now: number): boolean {
     const table = this.#table;
-    const place = this.#place;
-    if (place === undefined) {
+    const storage = this.#storage;
+    if (storage === undefined) {
       return table.put(key, value, table.slots.index.find(key), lifetime, span, weight, now);
     }
     const staged = this.stage(key, value);
-    return table.put(key, value, place.found, lifetime, span, staged, now);
+    return table.put(key, value, storage.found, lifetime, span, staged, now);
   }
 
   /** Stages bytes. Returns their weight for the core, which needs it only if there is a limit. */
@@ -99,7 +99,7 @@ export class Writes<V> {
     const { maxSize, maxWeight } = config;
     const isRoomFor = (entries: number, weight: number): boolean =>
       slots.posted(WEIGHT) + weight <= maxWeight && slots.size + entries <= maxSize;
-    if (isRoomFor(prepared.length, sumOf(prepared))) {
+    if (isRoomFor(prepared.length, totalWeight(prepared))) {
       return prepared;
     }
     // Each key once, with its last value.
@@ -109,7 +109,7 @@ export class Writes<V> {
       last.set(each.key, each);
     }
     const sets = [...last.values()];
-    const weight = sumOf(sets);
+    const weight = totalWeight(sets);
     if (sets.length > maxSize || weight > maxWeight) {
       return prepared;
     }
