@@ -40,24 +40,6 @@ export interface RemoteChange {
  */
 export type ChangeListener = (kind: ChangeKind, path: Path, byLoad: boolean) => void;
 
-/** An entry as the store has it. Times are those of the cache's clock. */
-export type Row<V = unknown> = readonly [
-  path: Path,
-  value: V,
-  created: number,
-  /** When its TTL ends. */
-  fresh: number,
-  /**
-   * Order of eviction by {@link ExtensionHost.mark}: the lowest first, if the policy has an order.
-   */
-  order: number,
-  /** As in {@link SavedEntry}. */
-  slide: number,
-  whileRevalidate: number,
-  ifError: number,
-  tags: readonly string[],
-];
-
 /** A cache as its extensions see it. */
 export interface ExtensionHost<V = unknown> {
   /**
@@ -65,12 +47,13 @@ export interface ExtensionHost<V = unknown> {
    * reads it.
    */
   elsewhere?: RemoteChange | undefined;
-  /** Returns the current time. */
+  /** Returns the current time in milliseconds since the epoch. */
   now(): number;
-  /** Returns what to subtract from a time of the cache to get milliseconds since the epoch. */
-  offset(): number;
-  /** Returns the entries of these keys, by default all entries, fresh or stale. */
-  rows(paths?: readonly Path[]): Row<V>[];
+  /**
+   * Returns the fresh and stale entries of these keys, by default of all. They are in the order of
+   * eviction, as far as the policy has one.
+   */
+  entries(paths?: readonly Path[]): SavedEntry<V>[];
   /**
    * Returns the policy's mark of a key's entry, `undefined` if there is none. Not a use.
    * - LRU and FIFO: the number of the last use or of the insertion; the lowest is evicted first.
@@ -84,20 +67,20 @@ export interface ExtensionHost<V = unknown> {
    */
   mark(path: Path): number | undefined;
   /**
-   * Stores entries that are fresh or stale, ordered with the first to be evicted first. Returns how
-   * many were not too heavy. If it throws, nothing has changed.
+   * Stores entries in the order of eviction, except those whose stale windows have ended. Returns
+   * how many were stored; some may have been evicted again. If it throws, nothing has changed.
    */
-  load(rows: readonly Row<V>[]): number;
+  load(entries: readonly SavedEntry<V>[]): number;
   /** Removes a key, every key that begins with a prefix, or every entry with a tag. */
   drop(kind: ChangeKind, path: Path): void;
   /** Adds a listener; returns a function that removes it. */
   tap(tap: ChangeListener): () => void;
   /**
    * Sets the one listener for entries that get another deadline or are about to be set again, and
-   * with a `reason` for those that are removed, except by a `clear` of the whole cache. `created`
-   * is the time of their `set`. It must not look keys up, nor may a listener of a `set`.
+   * with a `reason` for those that are removed, except by a `clear` of the whole cache. `createdAt`
+   * is the time of their `set`. Neither this listener nor a tap for a `set` may look up keys.
    */
-  follow(listener?: (path: Path, created: number, reason?: string) => void): void;
+  follow(listener?: (path: Path, createdAt: number, reason?: string) => void): void;
   /** Emits `error` with what failed, its cause, and the key if it is known. */
   report(what: string, cause: unknown, path?: Path): void;
 }

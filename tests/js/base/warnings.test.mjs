@@ -21,7 +21,7 @@ async function warningsOf(work) {
 
 /** Steps that end in a warning, by what it says. */
 const WARNINGS = {
-  'not for a namespace': async ({ TTLCache }) => {
+  'as a default of a namespace': async ({ TTLCache }) => {
     const cache = new TTLCache();
     await cache.set('a', 1);
     const { version: ifVersion } = await cache.getEntry('a');

@@ -1,35 +1,70 @@
 /**
- * `TTLCache`: the store behind Promises, with hooks. `await cache.get(key)` calls the store at
- * once, unless a subclass overrides a hook. Then the hooks of one key run one after the other, in
- * the order of the calls, so that a slow one cannot reorder two sets. A `delete` or `clear` does
- * not wait for them, and cancels the sets of its keys whose hooks still run.
+ * `TTLCache`: the store behind Promises, with hooks, namespaces, loads and transactions.
+ *
+ * A method calls the store before its first `await`, so calls take effect in their order. It waits
+ * only while the store is not ready (see {@link LazyStore}), or if a subclass overrides a hook. The
+ * hooks of one key run one after the other, so that a slow one cannot reorder two sets. A `delete`
+ * or `clear` does not wait for them, and cancels the sets of its keys whose hooks still run.
  */
 
-import { CacheBase, insideOf, plainPostGet, plainPreSet, View } from './cache-base.js';
-import { CacheKeyError, describe, named, wrongNumber } from '../../base/errors.js';
+import { copyOf } from '../../base/clone.js';
+import {
+  CacheError,
+  CacheKeyError,
+  describe,
+  named,
+  wrongNumber,
+  wrongType,
+} from '../../base/errors.js';
+import { HOST, type ExtensionHost } from '../../base/extension.js';
 import { asOptions, checkPair, readKeys, readPairs } from '../../base/inputs.js';
-import { defaultsOf, lifetimeOf, readLifetime, unconditional } from '../store/lifetime.js';
-import type { BatchLoader, IfUnknown, Loaded, Loader } from './load-types.js';
-import type { LoaderOf, LoadHow, LoadOptions } from './load-types.js';
-import { Loads } from './loads.js';
-import { checkNames, needFunction, readString } from '../../base/options.js';
-import type { StoreView } from './namespace-store.js';
-import { namespacesOf } from '../store/namespaces.js';
-import { runTransaction, StoreTransaction } from './transaction.js';
+import { isAdded, stackOf, unlessAdded } from '../../base/mapped-calls.js';
+import { checkNames, needFunction, readOptions, readString } from '../../base/options.js';
 import type {
+  CacheEvents,
   CacheOptions,
+  CacheStats,
   Duration,
   Entry,
   Key,
   Operations,
   SetHow,
   SetOptions,
+  SyncCache,
   Transaction,
   TransactionOptions,
   Version,
 } from '../../base/types.js';
-import { isAdded, unlessAdded } from '../../base/mapped-calls.js';
 import { warnOnce } from '../../base/warning.js';
+import { hostOf, LazyStore } from '../store/lazy-store.js';
+import {
+  defaultsOf,
+  lifetimeOf,
+  readLifetime,
+  readTags,
+  unconditional,
+} from '../store/lifetime.js';
+import { Namespaces, NO_COUNTS, statsSince } from '../store/namespaces.js';
+import { Subscriptions } from '../store/subscriptions.js';
+import type { BatchLoader, IfUnknown, Loaded, Loader } from './load-types.js';
+import type { LoaderOf, LoadHow, LoadOptions } from './load-types.js';
+import { Loads } from './loads.js';
+import { Scope, type Metrics, type StoreView } from './scope.js';
+import { runTransaction, StoreTransaction } from './transaction.js';
+
+/** How many entries `console.log` shows of a cache: as many as Node shows of a Map. */
+const SHOWN_MAX = 100;
+/** The caches that are being shown, to detect cycles. */
+const shown = new Set<unknown>();
+
+/** The hooks of a class that does not override them. */
+let plainPreSet: unknown;
+let plainPostGet: unknown;
+
+const NOT_SYNC = 'this iterator is asynchronous; iterate with for await, or use cache.sync';
+
+/** Returns the internals of a cache to modules of this package; not exported to users. */
+export let scopeOf: <V>(cache: TTLCache<V>) => Scope<V>;
 
 /**
  * A cache with lifetimes and a limited capacity.
@@ -44,14 +79,90 @@ import { warnOnce } from '../../base/warning.js';
  * other wrong arguments a `TypeError` or `RangeError` with `code: 'ERR_CACHE_INVALID_ARGUMENT'`;
  * both change nothing. After {@link close} all methods reject with `ERR_CACHE_CLOSED`.
  */
-export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V> {
-  readonly #inside = insideOf<V>(this);
-  /** The store, after the first `get`. Reading it here is faster than through `#inside`. */
-  #store: StoreView<V> | undefined;
+export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
+  readonly #scope: Scope<V>;
+  readonly #root: LazyStore<V>;
+  /** The store, after the first `get`. Reading it here is faster than through `#root`. */
+  #view: StoreView<V> | undefined;
   #loads: Loads<V> | undefined;
 
   static {
     named(this, 'TTLCache');
+    scopeOf = (cache) => cache.#scope;
+    plainPreSet = this.prototype.preSet;
+    plainPostGet = this.prototype.postGet;
+    // For `tidecache/metrics`, which does not import this class.
+    const metrics = function (this: TTLCache): Metrics {
+      const { config, namespace, root } = this.#scope;
+      const counts = root.closed ? NO_COUNTS : this.#scope.counts();
+      return { name: config.name, counts, of: root.callbacks, prefix: namespace.prefix };
+    };
+    // For `tidecache/persist`, which does not import this class.
+    const host = async function (this: TTLCache): Promise<ExtensionHost> {
+      if (this.#scope.namespace.prefix !== '') {
+        throw wrongType('the cache is a namespace; give the cache that it is a part of');
+      }
+      return hostOf(await this.#root.ready());
+    };
+    // For adapters: the TTL of an entry that the framework gives none; `undefined`: `defaultTtl`.
+    const forEver = function (this: object): number | undefined {
+      // `this` may be an object that only inherits from a cache.
+      if (!(#scope in this) || this.#scope.config.hasOwnTtl) {
+        return undefined;
+      }
+      const { maxSize, maxWeight } = this.#root.config;
+      if (Math.min(maxSize, maxWeight) < Infinity) {
+        return Infinity;
+      }
+      warnOnce('entries without a TTL end after 5 minutes; give maxSize, maxWeight or defaultTtl');
+      return undefined;
+    };
+    // For `console.log` in Node, Deno and Bun.
+    const show = function (
+      this: TTLCache,
+      depth: number | null,
+      options: object,
+      inspect: (shown: unknown, options: object) => string,
+    ): string {
+      // A Proxy, or an object that only inherits from a cache.
+      if (!(#scope in this)) {
+        return inspect(this, { ...options, customInspect: false });
+      }
+      const title = `${this.constructor.name}(${this.size})`;
+      // A value may refer to the cache that holds it.
+      if (shown.has(this) || (depth !== null && depth < 0)) {
+        return `[${title}]`;
+      }
+      shown.add(this);
+      try {
+        const held = new Map<string, unknown>();
+        for (const [key, value] of this.#existingView()?.entries() ?? []) {
+          if (held.set(key, value).size === SHOWN_MAX) {
+            break;
+          }
+        }
+        return `${title} ${inspect(held, { ...options, depth })}`;
+      } finally {
+        shown.delete(this);
+      }
+    };
+    Object.defineProperties(this.prototype, {
+      // Not an accessor of the class, so that a subclass may have a field of this name.
+      maxSize: {
+        get(this: TTLCache) {
+          return this.#root.config.maxSize;
+        },
+        set(this: TTLCache, maxSize: number | undefined) {
+          if (maxSize !== undefined) {
+            this.#root.resize(maxSize);
+          }
+        },
+      },
+      [Symbol.for('nodejs.util.inspect.custom')]: { value: show },
+      [Symbol.for('tidecache.metrics')]: { value: metrics },
+      [Symbol.for('tidecache.forEver')]: { value: forEver },
+      [HOST]: { value: host },
+    });
   }
 
   /**
@@ -60,7 +171,24 @@ export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V>
    * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: an option is out of range.
    */
   constructor(options: CacheOptions<V> = {}) {
-    super(options);
+    // `namespace` passes the scope of the new object in place of options.
+    const scope =
+      options instanceof Scope
+        ? (options as Scope<V>)
+        : new Scope(new LazyStore(readOptions(options, copyOf)));
+    if (scope.config.storage !== undefined && typeof options.clone === 'function') {
+      warnOnce('storage: bytes() copies values itself and never calls clone; leave clone out');
+    }
+    scope.hooks = {
+      areOverridden: () => this.preSet !== plainPreSet || this.postGet !== plainPostGet,
+      preSet: async (key, value) => {
+        const changed = await this.preSet(key, value);
+        return changed === undefined ? value : changed;
+      },
+      postGet: async (key, value) => this.postGet(key, value),
+    };
+    this.#scope = scope;
+    this.#root = scope.root;
   }
 
   /** Resolves with the value, or `undefined` on a miss. Counts a hit or miss, and is a use. */
@@ -70,12 +198,12 @@ export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V>
   /** Resolves with the value, or `defaultValue` on a miss. Counts a hit or miss, and is a use. */
   get<D>(key: Key, defaultValue: D): Promise<V | D>;
   async get<D>(key: Key, defaultValue?: D, list?: unknown): Promise<V | D | undefined> {
-    const store = this.#store ?? this.#atOnce();
-    if (store === undefined || this.postGet !== plainPostGet) {
+    const view = this.#view ?? this.#openView();
+    if (view === undefined || this.postGet !== plainPostGet) {
       // Without `await`, which would make the function slower even where it is not reached.
       return this.#getSlowly(key, defaultValue, list);
     }
-    const value = store.get(key);
+    const value = view.get(key);
     return value === undefined && defaultValue !== undefined
       ? unlessAdded(key, defaultValue, list, TTLCache.prototype.get)
       : value;
@@ -103,7 +231,8 @@ export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V>
     key: Key,
     options: { touch?: boolean; allowStale?: boolean } = {},
   ): Promise<Entry<V> | undefined> {
-    return (this.#atOnce() ?? (await this.#ready())).getEntry(key, options);
+    const store = this.#root.atOnce() ?? (await this.#root.ready());
+    return this.#scope.view(store).getEntry(key, options);
   }
 
   /**
@@ -113,22 +242,22 @@ export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V>
    * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: the TTL is not more than 0.
    */
   async set(key: Key, value: V, ttlOrOptions?: SetHow): Promise<boolean> {
-    const store = this.#atOnce() ?? (await this.#ready());
+    const store = this.#root.atOnce() ?? (await this.#root.ready());
     return this.preSet === plainPreSet
-      ? store.set(key, value, ttlOrOptions)
-      : this.#inside.hooks.set(store, key, value, ttlOrOptions);
+      ? this.#scope.view(store).set(key, value, ttlOrOptions)
+      : this.#scope.setWithHook(store, key, value, ttlOrOptions);
   }
 
   /** Whether a valid entry is held. Neither counted nor a use. */
   async has(key: Key): Promise<boolean> {
-    const store = this.#atOnce() ?? (await this.#ready());
-    return store.has(key);
+    const store = this.#root.atOnce() ?? (await this.#root.ready());
+    return store.has(this.#scope.keyOf(key));
   }
 
   /** Removes an entry; resolves with whether a valid one was held. */
   async delete(key: Key): Promise<boolean> {
-    const store = this.#atOnce() ?? (await this.#ready());
-    return this.#inside.root.afterRemoval(store.delete(key));
+    const store = this.#root.atOnce() ?? (await this.#root.ready());
+    return this.#root.afterRemoval(store.delete(this.#scope.keyOf(key)));
   }
 
   /**
@@ -139,15 +268,15 @@ export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V>
   async touch(key: Key, ttl?: SetHow, list?: unknown): Promise<boolean> {
     const given = asOptions(unlessAdded(key, ttl, list, TTLCache.prototype.touch));
     checkNames(given, ['ttl']);
-    const span = lifetimeOf(this.#inside.config, given).ttl;
-    const store = this.#atOnce() ?? (await this.#ready());
-    return store.touch(key, span);
+    const span = lifetimeOf(this.#scope.config, given).ttl;
+    const store = this.#root.atOnce() ?? (await this.#root.ready());
+    return store.touch(this.#scope.keyOf(key), span);
   }
 
   /** Removes an entry and resolves with its value, or `undefined`. Counts a hit or miss. */
   async take(key: Key): Promise<V | undefined> {
-    const store = this.#atOnce() ?? (await this.#ready());
-    return this.#inside.root.afterRemoval(store.take(key));
+    const store = this.#root.atOnce() ?? (await this.#root.ready());
+    return this.#root.afterRemoval(this.#scope.view(store).take(key));
   }
 
   /** Resolves with a value or `undefined` for each key, in the order of the keys. */
@@ -161,15 +290,15 @@ export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V>
   ): Promise<Map<Key, V | D | undefined>> {
     const defaultValue = unlessAdded(keys, given, list, TTLCache.prototype.getMany);
     const wanted = readKeys(keys);
-    const store = this.#atOnce() ?? (await this.#ready());
+    const view = this.#scope.view(this.#root.atOnce() ?? (await this.#root.ready()));
     const found = new Map<Key, V | D | undefined>();
-    if (this.#inside.isHooked()) {
+    if (this.#scope.hooks.areOverridden()) {
       const values = await Promise.all(wanted.map((key) => this.get(key, defaultValue)));
       wanted.forEach((key, at) => found.set(key, values[at]));
       return found;
     }
     for (const key of wanted) {
-      const value = store.get(key);
+      const value = view.get(key);
       found.set(key, value === undefined ? defaultValue : value);
     }
     return found;
@@ -184,27 +313,28 @@ export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V>
     entries: Iterable<readonly [Key, V]> | Readonly<Record<string, V>>,
     ttlOrOptions?: SetHow,
   ): Promise<void> {
+    const scope = this.#scope;
     const pairs = readPairs(entries);
-    const store = this.#atOnce() ?? (await this.#ready());
-    const lifetime = readLifetime(this.#inside.config, ttlOrOptions);
-    if (this.#inside.isHooked()) {
-      for (const [key, value] of pairs) {
-        checkPair(key, value);
-      }
+    const store = this.#root.atOnce() ?? (await this.#root.ready());
+    const lifetime = readLifetime(scope.config, ttlOrOptions);
+    for (const [key, value] of pairs) {
+      checkPair(key, value);
+    }
+    if (this.#scope.hooks.areOverridden()) {
       await Promise.all(pairs.map(([key, value]) => this.set(key, value, ttlOrOptions)));
       return;
     }
-    const ready = pairs.map(([key, value]) => store.prepare(key, value, lifetime));
-    store.writes.reserve(ready);
-    store.writes.putAll(ready, store.table.exactNow());
+    const ready = pairs.map(([key, value]) => store.prepare(scope.keyOf(key), value, lifetime));
+    store.reserve(ready);
+    store.putAll(ready, store.table.exactNow());
     store.callbacks.run();
   }
 
   /** Removes several entries; resolves with how many valid ones were held. */
   async deleteMany(keys: Iterable<Key>): Promise<number> {
     const wanted = readKeys(keys);
-    const store = this.#atOnce() ?? (await this.#ready());
-    return this.#inside.root.afterRemoval(wanted.filter((key) => store.delete(key)).length);
+    const view = this.#scope.view(this.#root.atOnce() ?? (await this.#root.ready()));
+    return this.#root.afterRemoval(wanted.filter((key) => view.delete(key)).length);
   }
 
   /**
@@ -236,7 +366,7 @@ export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V>
   // eslint-disable-next-line @typescript-eslint/unified-signatures
   getOrSet(key: Key, loader: Loader<V>, options?: LoadOptions<V>): Promise<V>;
   async getOrSet(key: Key, loader: Loader<V>, options?: LoadHow<V>): Promise<V> {
-    return (await this.#load(key, loader, options)).value;
+    return (await (this.#loads ??= new Loads(this.#scope)).run(key, loader, options)).value;
   }
 
   /** The same as {@link getOrSet}, with the source of the value. */
@@ -255,7 +385,7 @@ export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V>
   // eslint-disable-next-line @typescript-eslint/unified-signatures
   getOrSetEntry(key: Key, loader: Loader<V>, options?: LoadOptions<V>): Promise<Loaded<V>>;
   async getOrSetEntry(key: Key, loader: Loader<V>, options?: LoadHow<V>): Promise<Loaded<V>> {
-    return this.#load(key, loader, options);
+    return (this.#loads ??= new Loads(this.#scope)).run(key, loader, options);
   }
 
   /**
@@ -282,7 +412,7 @@ export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V>
     loader: BatchLoader<V>,
     options?: LoadHow<V>,
   ): Promise<Map<Key, V | undefined>> {
-    return (this.#loads ??= new Loads(this.#inside)).runMany(readKeys(keys), loader, options);
+    return (this.#loads ??= new Loads(this.#scope)).runMany(readKeys(keys), loader, options);
   }
 
   /**
@@ -295,15 +425,16 @@ export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V>
     options?: SetHow,
   ): Promise<V | undefined> {
     needFunction(updater, 'the updater');
-    readLifetime(this.#inside.config, options);
+    readLifetime(this.#scope.config, options);
     // The namespace's `ifAbsent` applies to `set` only.
-    const how = this.#inside.config.ifAbsent ? { ifAbsent: false, ...asOptions(options) } : options;
-    const store = this.#atOnce() ?? (await this.#ready());
-    if (this.#inside.isHooked()) {
-      return this.#inside.hooks.update(store, key, updater, how);
+    const how = this.#scope.config.ifAbsent ? { ifAbsent: false, ...asOptions(options) } : options;
+    const store = this.#root.atOnce() ?? (await this.#root.ready());
+    if (this.#scope.hooks.areOverridden()) {
+      return this.#scope.updateWithHooks(store, key, updater, how);
     }
-    const value = updater(store.peek(key));
-    return store.set(key, value, how) ? value : store.peek(key);
+    const view = this.#scope.view(store);
+    const value = updater(view.peek(key));
+    return view.set(key, value, how) ? value : view.peek(key);
   }
 
   /**
@@ -313,16 +444,16 @@ export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V>
    */
   async increment(this: TTLCache<number>, key: Key, by = 1, options?: SetHow): Promise<number> {
     if (!Number.isFinite(by)) {
-      throw wrongNumber(by, `by is ${describe(by)}; give a number that is finite`);
+      throw wrongNumber(by, `by is ${describe(by)}; give a finite number`);
     }
     isAdded(key, by, undefined, TTLCache.prototype.increment);
-    const lifetime = readLifetime(unconditional(this.#inside.config), options);
-    const store = this.#atOnce() ?? (await this.#ready());
-    if (this.#inside.isHooked()) {
+    const lifetime = readLifetime(unconditional(this.#scope.config), options);
+    const store = this.#root.atOnce() ?? (await this.#root.ready());
+    if (this.#scope.hooks.areOverridden()) {
       // Earlier sets whose hooks still run come first.
-      await this.#inside.shared.sets.turn(key);
+      await this.#scope.namespace.sets.turn(key);
     }
-    return store.increment(key, by, lifetime);
+    return store.increment(this.#scope.keyOf(key), by, lifetime);
   }
 
   /** Stores a value if the entry still has this version; resolves with whether it was stored. */
@@ -341,8 +472,8 @@ export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V>
 
   /** Ends the TTL of an entry; its stale windows begin. Resolves with whether it was fresh. */
   async expire(key: Key): Promise<boolean> {
-    const store = this.#atOnce() ?? (await this.#ready());
-    return this.#inside.root.afterRemoval(store.expire(key));
+    const store = this.#root.atOnce() ?? (await this.#root.ready());
+    return this.#root.afterRemoval(store.expire(this.#scope.keyOf(key)));
   }
 
   /**
@@ -350,22 +481,23 @@ export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V>
    * entries have these `defaults`. Capacity, policy, timer and `close` are those of this cache.
    */
   namespace<W extends V = V>(name: string, defaults: Duration | SetOptions = {}): TTLCache<W> {
-    const lifetime = readLifetime(this.#inside.config, defaults);
+    const lifetime = readLifetime(this.#scope.config, defaults);
     if (lifetime.ifVersion !== undefined) {
-      warnOnce('ifVersion is not for a namespace');
+      warnOnce('ifVersion has no effect as a default of a namespace; give it to set');
     }
-    const { callbacks, prefix, root } = this.#inside;
-    const namespace = namespacesOf(callbacks).of(prefix, readString(name, 'name'));
+    const root = this.#root;
+    const namespaces = (root.callbacks.namespaces ??= new Namespaces());
+    const namespace = namespaces.of(this.#scope.namespace.prefix, readString(name, 'name'));
     const config = {
-      ...this.#inside.config,
+      ...this.#scope.config,
       ...defaultsOf(lifetime),
-      hasOwnTtl: this.#inside.config.hasOwnTtl || asOptions(defaults).ttl !== undefined,
+      hasOwnTtl: this.#scope.config.hasOwnTtl || asOptions(defaults).ttl !== undefined,
       get maxSize() {
-        return root.maxSize;
+        return root.config.maxSize;
       },
     };
-    const view = new TTLCache<V>(new View(this.#inside, config, namespace) as object);
-    if (this.#inside.isHooked()) {
+    const view = new TTLCache<V>(new Scope(root, namespace, config) as object);
+    if (this.#scope.hooks.areOverridden()) {
       view.preSet = this.preSet.bind(this);
       view.postGet = this.postGet.bind(this);
     }
@@ -397,27 +529,208 @@ export class TTLCache<V = unknown> extends CacheBase<V> implements Operations<V>
     options?: TransactionOptions,
   ): Transaction<V> | Promise<R> {
     return typeof work === 'function'
-      ? runTransaction(this.#inside, work, options)
-      : new StoreTransaction(this.#inside, work);
+      ? runTransaction(this.#scope, work, options)
+      : new StoreTransaction(this.#scope, work);
   }
 
-  #atOnce(): StoreView<V> | undefined {
-    return (this.#store = this.#inside.lazy.atOnce());
+  /**
+   * The same cache without Promises.
+   * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: the class overrides `preSet` or `postGet`, which
+   * may be asynchronous. `ERR_CACHE_WASM`: the module is not compiled yet; `await init()` first.
+   */
+  get sync(): SyncCache<V> {
+    if (this.#scope.hooks.areOverridden()) {
+      throw new CacheError(
+        'ERR_CACHE_UNSUPPORTED',
+        `${this.constructor.name} overrides preSet or postGet, which may wait; await its methods`,
+      );
+    }
+    return this.#scope.view(this.#root.open());
   }
 
-  #ready(): Promise<StoreView<V>> {
-    return this.#inside.ready();
+  /**
+   * Most entries that the cache holds, those of all namespaces included. Set it to resize the
+   * cache: surplus entries are evicted at once.
+   * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: neither a whole number of at least 1 nor
+   * `Infinity`.
+   */
+  declare maxSize: number;
+
+  /**
+   * Number of valid entries; 0 once closed. O(1) unless some have expired since the last sweep,
+   * then O(n).
+   */
+  get size(): number {
+    return this.#existingView()?.size ?? 0;
   }
 
-  #load(key: Key, loader: Loader<V>, options?: LoadHow<V>): ReturnType<Loads<V>['run']> {
-    return (this.#loads ??= new Loads(this.#inside)).run(key, loader, options);
+  /** Whether {@link close} was called. */
+  get closed(): boolean {
+    return this.#root.closed;
+  }
+
+  /** Returns the counters, frozen. @throws {CacheError} `ERR_CACHE_CLOSED`, `ERR_CACHE_WASM` */
+  getStats(): CacheStats {
+    return statsSince(this.#scope.counts(), this.#scope.namespace.atReset);
+  }
+
+  /** Sets the counters to zero. @throws {CacheError} `ERR_CACHE_CLOSED` */
+  resetStats(): void {
+    this.#scope.namespace.atReset = this.#scope.counts();
+  }
+
+  /** Calls `listener` at each event. Returns a function that ends this. */
+  on<E extends keyof CacheEvents<V>>(
+    event: E,
+    listener: (payload: CacheEvents<V>[E]) => void,
+  ): () => void {
+    return this.#root.callbacks.on(event, listener, this.#scope.namespace.prefix);
+  }
+
+  /**
+   * Calls `listener` after the value of `key` has come, changed or gone, for whatever reason, also
+   * when its TTL ends. Returns a function that ends this. It fits React's `useSyncExternalStore`.
+   *
+   * ```ts
+   * const end = users.subscribe('ada', () => show(users.sync.peek('ada')));
+   * ```
+   */
+  subscribe(key: Key, listener: () => void): () => void {
+    const storeKey = this.#scope.keyOf(key);
+    needFunction(listener, 'the listener');
+    const subscriptions = (this.#root.callbacks.subscriptions ??= new Subscriptions(this.#root));
+    return subscriptions.add(storeKey, listener);
+  }
+
+  /** Removes all entries in one step. Counters stay. */
+  async clear(): Promise<void> {
+    this.#scope.view(this.#root.atOnce() ?? (await this.#root.ready())).clear();
+    return this.#root.afterRemoval(undefined);
+  }
+
+  /** Removes all entries with one of these tags, in all namespaces; resolves with their number. */
+  async invalidateTags(...tags: string[]): Promise<number> {
+    const wanted = readTags(tags);
+    const store = this.#root.atOnce() ?? (await this.#root.ready());
+    return this.#root.afterRemoval(store.invalidateTags(wanted));
+  }
+
+  /** Resolves with all valid entries, in no particular order. `postGet` is not called. */
+  async items(): Promise<[Key, V][]> {
+    const store = this.#root.atOnce() ?? (await this.#root.ready());
+    return [...this.#scope.view(store).entries()];
+  }
+
+  /**
+   * Iterates over the valid entries. Entries that are added or removed meanwhile may be missing.
+   */
+  entries(): AsyncIterableIterator<[Key, V]> {
+    return this.#walk((store) => store.entries());
+  }
+
+  /** Iterates over the keys of valid entries. */
+  keys(): AsyncIterableIterator<Key> {
+    return this.#walk((store) => store.keys());
+  }
+
+  /** The same as {@link entries}. */
+  [Symbol.asyncIterator](): AsyncIterableIterator<[Key, V]> {
+    return this.entries();
+  }
+
+  /** Loads the cache, as the first use does, and resumes sweeping after {@link stop}. */
+  async start(): Promise<void> {
+    await this.#root.start();
+  }
+
+  /** Stops sweeping until {@link start}. Entries stay, and expired ones are still misses. */
+  async stop(): Promise<void> {
+    this.#root.stop();
+  }
+
+  /**
+   * Resolves when `persist` has stored all changes so far, those of all namespaces included;
+   * without `persist`, at once.
+   *
+   * ```ts
+   * await settings.set('language', 'de');
+   * await settings.flush();
+   * location.reload();
+   * ```
+   * @throws {CacheError} `ERR_CACHE_CALLBACK`: the store has failed; its error is the `cause`.
+   */
+  async flush(): Promise<void> {
+    await this.#root.flush();
+  }
+
+  /**
+   * Closes the cache: removes its entries (reason `cleared`) and frees its timer and WebAssembly
+   * memory.
+   */
+  async close(): Promise<void> {
+    // A namespace is closed only with its cache.
+    if (this.#scope.namespace.prefix === '') {
+      await this.#root.close();
+    }
+  }
+
+  /** The same as {@link close}, for `await using`. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+
+  /**
+   * Called with each value before it is stored; the result is stored instead, unless it is
+   * `undefined`. Override it in a subclass. It runs for `set`, `setMany`, transactions and wrapped
+   * functions, and for one key in the order of the calls.
+   */
+  protected preSet(key: Key, value: V): V | void | Promise<V | void>;
+  protected preSet(): undefined {
+    return undefined;
+  }
+
+  /**
+   * Called with the value of each `get` and `getMany`; the result is returned instead, `undefined`
+   * as a miss. Override it in a subclass. For one key it runs in the order of the calls.
+   */
+  protected postGet(_key: Key, value: V | undefined): V | undefined | Promise<V | undefined> {
+    return value;
+  }
+
+  /** Returns an asynchronous iterator. A synchronous loop over it gets an error or a warning. */
+  #walk<T>(of: (store: StoreView<V>) => Iterable<T>): AsyncIterableIterator<T> {
+    const scope = this.#scope;
+    const walk = (async function* () {
+      yield* of(scope.view(scope.root.atOnce() ?? (await scope.root.ready())));
+    })();
+    const refuse = (): Iterator<T> => {
+      // Released versions gave `Array.from` no entries, so it gets a warning and no error. The same
+      // goes for every caller where the runtime has no stack traces.
+      if (/^.*(?:$|\n.*from \()/.test(stackOf(refuse))) {
+        warnOnce(NOT_SYNC);
+        return [].values();
+      }
+      throw wrongType(NOT_SYNC);
+    };
+    return Object.assign(walk, { [Symbol.iterator]: refuse });
+  }
+
+  /** Returns the store if it exists and is not closed. */
+  #existingView(): StoreView<V> | undefined {
+    return this.#root.store && this.#scope.view(this.#root.store);
+  }
+
+  /** Returns the store if it can be created at once, and keeps it for further reads. */
+  #openView(): StoreView<V> | undefined {
+    const store = this.#root.atOnce();
+    return (this.#view = store && this.#scope.view(store));
   }
 
   /** A read that has to wait for a hook or for the module. */
   async #getSlowly<D>(key: Key, defaultValue: D, list: unknown): Promise<V | D | undefined> {
-    const store = this.#atOnce() ?? (await this.#ready());
+    const view = this.#scope.view(this.#root.atOnce() ?? (await this.#root.ready()));
     const isPlain = this.postGet === plainPostGet;
-    const value = isPlain ? store.get(key) : await this.#inside.hooks.get(store, key);
+    const value = isPlain ? view.get(key) : await this.#scope.getWithHook(key, () => view.get(key));
     return value === undefined ? unlessAdded(key, defaultValue, list, undefined) : value;
   }
 }

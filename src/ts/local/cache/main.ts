@@ -1,10 +1,5 @@
 /** The exports that all entries with `TTLCache` have in common. */
 
-// gzip saves 100 bytes if the files are in this order.
-import '../../base/options.js';
-import './transaction.js';
-import './loads.js';
-
 export { init } from '../../wasm/init.js';
 export { TTLCache } from './cache.js';
 export { TTLFIFOCache, TTLLFUCache, TTLLRUCache } from './sized-caches.js';

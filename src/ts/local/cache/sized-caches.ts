@@ -3,9 +3,9 @@
  * bundlers keep an unused class if it has a static block.
  */
 
-import { TTLCache } from './cache.js';
 import { wrongType } from '../../base/errors.js';
 import { EvictionPolicy, type CacheOptions } from '../../base/types.js';
+import { TTLCache } from './cache.js';
 
 /** Options of a cache with a fixed policy. One of `maxSize` and `maxWeight` is required. */
 export type SizedOptions<V> = Omit<CacheOptions<V>, 'evictionPolicy'> &
@@ -54,7 +54,7 @@ function sized<V>(
     throw wrongType(`${name} needs maxSize or maxWeight`);
   }
   if (options.evictionPolicy !== undefined) {
-    throw wrongType(`${name} names its policy; leave evictionPolicy out`);
+    throw wrongType(`${name} has a fixed policy; leave evictionPolicy out`);
   }
   return { ...options, evictionPolicy };
 }

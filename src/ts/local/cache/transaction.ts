@@ -6,9 +6,7 @@
  * step, so no other call comes between them.
  */
 
-import { DELAY_MAX_MS } from '../../base/waiting.js';
 import { setTimer } from '../../base/clock.js';
-import { checkPair, milliseconds } from '../../base/inputs.js';
 import {
   CacheConflictError,
   CacheError,
@@ -16,16 +14,17 @@ import {
   outOfRange,
   wrongType,
 } from '../../base/errors.js';
-import type { Host } from './hooks.js';
-import { KeyedQueue } from '../../base/single-flight.js';
-import { readLifetime, totalWeight } from '../store/lifetime.js';
-import { checkCount, checkNames } from '../../base/options.js';
-import type { StoreView } from './namespace-store.js';
-import type { Prepared } from '../store/lifetime.js';
-import type { SetHow, Transaction, TransactionOptions } from '../../base/types.js';
+import { checkPair, milliseconds } from '../../base/inputs.js';
 import { unlessAdded } from '../../base/mapped-calls.js';
+import { checkCount, checkNames } from '../../base/options.js';
+import { KeyedQueue } from '../../base/single-flight.js';
+import type { SetHow, Transaction, TransactionOptions } from '../../base/types.js';
+import { DELAY_MAX_MS } from '../../base/waiting.js';
 import { warnOnce } from '../../base/warning.js';
 import type { KeyWatch } from '../store/key-watches.js';
+import { readLifetime, totalWeight, type Prepared } from '../store/lifetime.js';
+import type { Store } from '../store/store.js';
+import type { Scope } from './scope.js';
 
 /** The state of a key at its first read. */
 interface Read {
@@ -36,8 +35,11 @@ interface Read {
 
 /** A transaction on one store. */
 export class StoreTransaction<V> implements Transaction<V> {
-  readonly #host: Host<V>;
-  readonly #deadline: Deadline;
+  /** Rejects when the timeout has passed. */
+  readonly timedOut: Promise<never>;
+  readonly #scope: Scope<V>;
+  /** When the timeout ends, by `Date.now`. */
+  readonly #deadline: number;
   readonly #reads = new Map<string, Read>();
   /** The last write of each key; `undefined` for a delete. */
   readonly #writes = new Map<string, Prepared<V> | undefined>();
@@ -45,18 +47,29 @@ export class StoreTransaction<V> implements Transaction<V> {
   readonly #calls = new KeyedQueue();
   /** Calls in progress; the commit waits for them. */
   readonly #pending = new Set<Promise<unknown>>();
-  #store: StoreView<V> | undefined;
+  #store: Store<V> | undefined;
+  #clearTimer: (() => void) | undefined;
+  #isLate = false;
   #ended: 'committed' | 'rolled back' | undefined;
 
-  constructor(host: Host<V>, options: TransactionOptions = {}) {
-    this.#host = host;
+  constructor(scope: Scope<V>, options: TransactionOptions = {}) {
+    this.#scope = scope;
     const { retries, timeout } = readOptions(options);
     if (retries !== 0) {
       warnOnce('retries needs a function: transaction(work, { retries })');
     }
-    this.#deadline = new Deadline(timeout, () => {
-      this.#end('rolled back');
+    this.#deadline = Date.now() + timeout;
+    this.timedOut = new Promise((_, reject) => {
+      // No timer can be set for a longer timeout; later calls notice its end.
+      if (timeout <= DELAY_MAX_MS) {
+        this.#clearTimer = setTimer(() => {
+          this.#isLate = true;
+          this.#end('rolled back');
+          reject(timeoutError());
+        }, timeout);
+      }
     });
+    this.timedOut.catch(() => undefined);
   }
 
   /** Whether it was committed or rolled back. */
@@ -69,11 +82,8 @@ export class StoreTransaction<V> implements Transaction<V> {
     const given = unlessAdded(key, defaultValue, list, StoreTransaction.prototype.get) as D;
     return this.#call(key, async (store) => {
       const value = this.#writes.has(key)
-        ? this.#ownValue(key)
-        : await this.#host.postGet(
-            key,
-            this.#read(store, key, () => store.get(key)),
-          );
+        ? store.table.copy(this.#writes.get(key)?.value as V)
+        : await this.#scope.hooks.postGet(key, this.#read(store, key, 'get'));
       return value === undefined ? given : value;
     });
   }
@@ -84,7 +94,7 @@ export class StoreTransaction<V> implements Transaction<V> {
 
   set(key: string, value: V, ttlOrOptions?: SetHow): Promise<boolean> {
     return this.#call(key, async (store) => {
-      const lifetime = readLifetime(this.#host.config, ttlOrOptions);
+      const lifetime = readLifetime(this.#scope.config, ttlOrOptions);
       if (lifetime.ifVersion !== undefined) {
         throw wrongType(
           'a transaction checks versions by itself: read the key instead of ifVersion',
@@ -94,14 +104,10 @@ export class StoreTransaction<V> implements Transaction<V> {
       if (lifetime.ifAbsent && this.#holds(store, key)) {
         return false;
       }
-      const stored = await this.#host.preSet(key, value);
+      const stored = await this.#scope.hooks.preSet(key, value);
       this.#checkOpen();
-      const prepared = store.prepare(key, stored, {
-        ...lifetime,
-        ifAbsent: false,
-        conditional: false,
-      });
-      this.#writes.set(key, prepared);
+      const always = { ...lifetime, ifAbsent: false, conditional: false };
+      this.#writes.set(key, store.prepare(this.#scope.keyOf(key), stored, always));
       return true;
     });
   }
@@ -121,7 +127,7 @@ export class StoreTransaction<V> implements Transaction<V> {
       this.#checkOpen();
       this.#checkRoom();
       this.#checkReads(store);
-      store.writes.reserve(this.#sets());
+      store.reserve(this.#sets());
       this.#apply(store);
     } catch (error) {
       this.#end('rolled back');
@@ -131,7 +137,7 @@ export class StoreTransaction<V> implements Transaction<V> {
     this.#end('committed');
     store.callbacks.run();
     if (this.#sets().length < this.#writes.size) {
-      return this.#host.afterRemoval(undefined);
+      return this.#scope.root.afterRemoval(undefined);
     }
   }
 
@@ -144,7 +150,7 @@ export class StoreTransaction<V> implements Transaction<V> {
   }
 
   /** Runs `work` after earlier calls for `key`. The commit waits for it. */
-  #call<R>(key: string, work: (store: StoreView<V>) => Promise<R>): Promise<R> {
+  #call<R>(key: string, work: (store: Store<V>) => Promise<R>): Promise<R> {
     const call = this.#calls.run(key, async () => work(await this.#open()));
     const settled = (): void => {
       this.#pending.delete(call);
@@ -154,38 +160,36 @@ export class StoreTransaction<V> implements Transaction<V> {
     return call;
   }
 
-  /**
-   * Resolves after all calls of this transaction, and after earlier sets of its keys in the cache.
-   */
+  /** Resolves after the calls of this transaction and earlier sets of its keys in the cache. */
   async #settled(): Promise<void> {
     await Promise.all(this.#pending);
-    for (const [key, write] of this.#host.isHooked() ? this.#writes : []) {
+    for (const [key, write] of this.#scope.hooks.areOverridden() ? this.#writes : []) {
       if (write !== undefined) {
-        await this.#host.shared.sets.turn(key);
+        await this.#scope.namespace.sets.turn(key);
       }
     }
   }
 
-  #holds(store: StoreView<V>, key: string): boolean {
+  #holds(store: Store<V>, key: string): boolean {
     return this.#writes.has(key)
       ? this.#writes.get(key) !== undefined
-      : this.#read(store, key, () => store.peek(key)) !== undefined;
+      : this.#read(store, key, 'peek') !== undefined;
   }
 
-  /** Rejects when the timeout has passed. */
-  get timedOut(): Promise<never> {
-    return this.#deadline.passed;
-  }
-
-  async #open(): Promise<StoreView<V>> {
+  async #open(): Promise<Store<V>> {
     this.#checkOpen();
-    this.#store ??= this.#host.atOnce() ?? (await this.#host.ready());
+    this.#store ??= this.#scope.root.atOnce() ?? (await this.#scope.root.ready());
     this.#checkOpen();
     return this.#store;
   }
 
   #checkOpen(): void {
-    this.#deadline.check();
+    // The program may have been too busy for the timer to fire.
+    this.#isLate ||= Date.now() >= this.#deadline;
+    if (this.#isLate) {
+      this.#end('rolled back');
+      throw timeoutError();
+    }
     if (this.#ended !== undefined) {
       throw new CacheError(
         'ERR_CACHE_CLOSED',
@@ -194,33 +198,19 @@ export class StoreTransaction<V> implements Transaction<V> {
     }
   }
 
-  /** Reads a key with `look`. The commit compares the key with the state at its first read. */
-  #read(store: StoreView<V>, key: string, look: () => V | undefined): V | undefined {
+  /** Reads a key. The commit compares it with its state at the first read. */
+  #read(store: Store<V>, key: string, method: 'get' | 'peek'): V | undefined {
     this.#checkOpen();
-    const watch = this.#reads.has(key) ? undefined : store.watch(key);
-    try {
-      const value = look();
-      if (watch !== undefined) {
-        this.#reads.set(key, { watch, writes: watch.writes, held: value !== undefined });
-      }
-      return value;
-    } catch (error) {
-      if (watch !== undefined) {
-        store.unwatch(key);
-      }
-      throw error;
+    const value = this.#scope.view(store)[method](key);
+    if (!this.#reads.has(key)) {
+      const watch = store.table.watches.begin(this.#scope.keyOf(key));
+      this.#reads.set(key, { watch, writes: watch.writes, held: value !== undefined });
     }
-  }
-
-  /** Returns the value that this transaction will write: a copy if the cache copies values. */
-  #ownValue(key: string): V | undefined {
-    const { clone } = this.#host.config;
-    const value = this.#writes.get(key)?.value;
-    return value === undefined || clone === undefined ? value : clone(value);
+    return value;
   }
 
   #checkRoom(): void {
-    const { maxSize, maxWeight, enabled } = this.#host.config;
+    const { maxSize, maxWeight, enabled } = this.#scope.config;
     const sets = enabled ? this.#sets() : [];
     if (sets.length > maxSize) {
       throw outOfRange(
@@ -239,9 +229,9 @@ export class StoreTransaction<V> implements Transaction<V> {
     return [...this.#writes.values()].filter((write) => write !== undefined);
   }
 
-  #checkReads(store: StoreView<V>): void {
+  #checkReads(store: Store<V>): void {
     for (const [key, { watch, writes, held }] of this.#reads) {
-      if (watch.writes !== writes || store.holds(key) !== held) {
+      if (watch.writes !== writes || store.holds(this.#scope.keyOf(key)) !== held) {
         throw new CacheConflictError(
           'ERR_CACHE_CONFLICT',
           `${describe(key)} has changed since this transaction read it; nothing was applied`,
@@ -251,23 +241,23 @@ export class StoreTransaction<V> implements Transaction<V> {
     }
   }
 
-  /** Deletes come first, so that no set evicts an entry although a delete frees a place. */
-  #apply(store: StoreView<V>): void {
+  /** Deletes come first, so that the sets can use the room that they free. */
+  #apply(store: Store<V>): void {
     const now = store.table.exactNow();
     for (const [key, write] of this.#writes) {
       if (write === undefined) {
-        store.discard(key);
+        store.discard(this.#scope.keyOf(key));
       }
     }
-    store.writes.putAll(this.#sets(), now);
+    store.putAll(this.#sets(), now);
   }
 
   #end(how: 'committed' | 'rolled back'): void {
     if (this.#ended === undefined) {
       this.#ended = how;
-      this.#deadline.clear();
+      this.#clearTimer?.();
       for (const key of this.#reads.keys()) {
-        this.#store?.unwatch(key);
+        this.#store?.table.watches.end(this.#scope.keyOf(key));
       }
     }
   }
@@ -275,7 +265,7 @@ export class StoreTransaction<V> implements Transaction<V> {
 
 /** Runs `work` in transactions until one commits, up to `retries` more times after conflicts. */
 export async function runTransaction<V, R>(
-  host: Host<V>,
+  scope: Scope<V>,
   work: (tx: Transaction<V>) => R | PromiseLike<R>,
   options: TransactionOptions = {},
 ): Promise<R> {
@@ -287,7 +277,7 @@ export async function runTransaction<V, R>(
     if (left <= 0) {
       throw timeoutError();
     }
-    const tx = new StoreTransaction(host, { timeout: left });
+    const tx = new StoreTransaction(scope, { timeout: left });
     try {
       const result = await Promise.race([work(tx), tx.timedOut]);
       if (!tx.hasEnded) {
@@ -300,47 +290,6 @@ export async function runTransaction<V, R>(
         throw error;
       }
     }
-  }
-}
-
-/** The timeout of a transaction. */
-class Deadline {
-  readonly passed: Promise<never>;
-  readonly #onPassed: () => void;
-  /** End of the timeout, on `Date.now`. */
-  readonly #until: number;
-  #clearTimer: (() => void) | undefined;
-  #isOver = false;
-
-  constructor(timeout: number, onPassed: () => void) {
-    this.#onPassed = onPassed;
-    this.#until = Date.now() + timeout;
-    this.passed = new Promise((_, reject) => {
-      // No timer can be set for a longer timeout; later calls notice its end.
-      if (timeout <= DELAY_MAX_MS) {
-        this.#clearTimer = setTimer(() => {
-          this.#isOver = true;
-          onPassed();
-          reject(timeoutError());
-        }, timeout);
-      }
-    });
-    this.passed.catch(() => undefined);
-  }
-
-  /** Throws if the timeout has passed, even if the program was too busy for the timer to fire. */
-  check(): void {
-    if (!this.#isOver && Date.now() >= this.#until) {
-      this.#isOver = true;
-      this.#onPassed();
-    }
-    if (this.#isOver) {
-      throw timeoutError();
-    }
-  }
-
-  clear(): void {
-    this.#clearTimer?.();
   }
 }
 

@@ -6,12 +6,13 @@
  * set meanwhile, the callers get the result, but it is not stored, and later calls start a new run.
  */
 
-import { argumentsKey } from './arguments-key.js';
-import { insideOf } from './cache-base.js';
-import { TTLCache } from './cache.js';
 import { describe, wrongType } from '../../base/errors.js';
-import { instanceId, Methods, noteWrap } from './instances.js';
 import { asOptions } from '../../base/inputs.js';
+import { isAdded, seesMore } from '../../base/mapped-calls.js';
+import { checkFunction, needFunction, readString } from '../../base/options.js';
+import { isA } from '../../base/platform.js';
+import { warnOnce } from '../../base/warning.js';
+import { scopeOf, TTLCache } from './cache.js';
 import type {
   CachedDecorator,
   LoadHow,
@@ -22,9 +23,6 @@ import type {
   Wrapped,
 } from './load-types.js';
 import { readLoad } from './loads.js';
-import { checkFunction, needFunction, readString } from '../../base/options.js';
-import { warnOnce } from '../../base/warning.js';
-import { isAdded, seesMore } from '../../base/mapped-calls.js';
 
 /** Number of wrapped functions so far, which makes default keys unique. */
 let wraps = 0;
@@ -55,29 +53,29 @@ export function withCache<A extends unknown[], V, R extends V | undefined>(
   // With `key`, instances share their results.
   const methods = new Methods(options.key === undefined ? fn : '');
   const start = options.key === undefined ? prefix : '';
-  const { config, prefix: namespacePrefix } = insideOf(cache);
+  const { config, namespace } = scopeOf(cache);
   async function wrapped(this: unknown, ...given: A): Promise<R> {
     const args = ownArgs(given, wrapped);
     const loader = async (): Promise<V> => fn.apply(this, args) as V;
     const ownKey = keyOf(args);
     if (!methods.has(this, wrapped)) {
-      // The cache rejects a key that is not a string.
+      // No concatenation with '', so that the cache can reject a key that is not a string.
       const key = start === '' ? ownKey : start + ownKey;
       return cache.getOrSet(key, loader, load as LoadHow<V>) as Promise<R>;
     }
     if (config.extensions.length !== 0) {
-      warnOnce(`give ${fn.name || 'a method'} a key, or a restart loses its results`);
+      warnOnce(`the results of ${fn.name || 'a method'} are lost at a restart; give it a key`);
     }
     // `invalidate` removes the results of all instances by this tag.
-    const tags = [...(load.tags ?? []), namespacePrefix + start + ownKey];
+    const tags = [...(load.tags ?? []), namespace.prefix + start + ownKey];
     const key = `${start}@${instanceId(this)}${ownKey}`;
     return cache.getOrSet(key, loader, { ...(load as LoadingOptions<V>), tags }) as Promise<R>;
   }
-  noteWrap(fn, wrapped);
+  wrappers.set(fn, wrapped);
   const invalidate = async (...given: A): Promise<boolean> => {
     const ownKey = keyOf(ownArgs(given, invalidate));
     const key = start === '' ? ownKey : start + ownKey;
-    const others = methods.usesThis ? cache.invalidateTags(namespacePrefix + key) : 0;
+    const others = methods.usesThis ? cache.invalidateTags(namespace.prefix + key) : 0;
     const [isHeld, count] = await Promise.all([cache.delete(key), others]);
     return isHeld || count !== 0;
   };
@@ -115,18 +113,15 @@ export function cached<A extends unknown[], V, R extends V | undefined>(
     Reflect.deleteProperty(own, 'length');
     return Object.setPrototypeOf(own, method) as Method<This, A, R>;
   };
-  return (<This>(
+  const decorate = <This>(
     method: Method<This, A, R>,
     context: ClassMethodDecoratorContext | string | symbol,
     descriptor?: TypedPropertyDescriptor<Method<This, A, R>>,
   ) =>
     typeof context === 'object'
       ? wrap(method, context.name)
-      : { ...descriptor, value: wrap(descriptor?.value as never, context) }) as CachedDecorator<
-    A,
-    V,
-    R
-  >;
+      : { ...descriptor, value: wrap(descriptor?.value as never, context) };
+  return decorate as CachedDecorator<A, V, R>;
 }
 
 /**
@@ -145,7 +140,7 @@ function withoutAdded<A extends unknown[], R>(
       return args;
     }
     if (mayUseMore) {
-      warnOnce('map gives f an index besides, which counts; write (key) => f(key)');
+      warnOnce('map(f) passes an index, which becomes part of the key; write (key) => f(key)');
       return args;
     }
     return args.slice(0, count) as A;
@@ -178,21 +173,166 @@ function readWrap<A extends unknown[], R>(
   readString(keyPrefix === undefined ? '' : keyPrefix, 'keyPrefix');
   // Ids of instances and wrapped functions differ between processes.
   const isStable = key !== undefined || (keyPrefix !== undefined && method === undefined);
-  const { callbacks, config, shared } = insideOf(cache);
+  const { config, namespace, root } = scopeOf(cache);
   if (!isStable && config.extensions.length !== 0) {
-    throw wrongType('with persist or channel give key; a function may have a keyPrefix');
+    throw wrongType(
+      'default keys differ between processes; with persist or channel give the option key, or ' +
+        'keyPrefix for a function',
+    );
   }
   readLoad(config, load);
   if (key !== undefined && keyPrefix) {
-    callbacks.watches.addPrefix(shared, keyPrefix);
+    root.callbacks.watches.addPrefix(namespace, keyPrefix);
   }
   return {
     load,
     prefix: keyPrefix ?? `${String(method ?? fn.name)}#${++wraps}`,
     ownArgs: withoutAdded(fn, options),
     keyOf(args, self = options) {
-      const ownKey = key === undefined ? argumentsKey(args) : key.apply(self, args);
+      const ownKey = key === undefined ? defaultKey(args) : key.apply(self, args);
       return key !== undefined && typeof ownKey === 'string' ? (keyPrefix ?? '') + ownKey : ownKey;
     },
   };
+}
+
+/**
+ * Returns the default key for arguments. Each value is written with its type and its length or an
+ * end mark, so that different values never give the same key. `above` has the enclosing objects.
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: functions, symbols, class instances, cycles.
+ */
+function defaultKey(value: unknown, above: readonly object[] = []): string {
+  switch (typeof value) {
+    case 'string':
+      return `s${value.length}:${value}`;
+    case 'number':
+      return `n${Object.is(value, -0) ? '-0' : String(value)};`;
+    case 'bigint':
+      return `b${String(value)};`;
+    case 'boolean':
+      return value ? 't' : 'f';
+    case 'undefined':
+      return 'u';
+    case 'object':
+      return value === null ? '0' : objectKey(value, above);
+    case 'function':
+    case 'symbol':
+      throw unsupported(`${describe(value)} is among the arguments`);
+  }
+}
+
+function objectKey(value: object, above: readonly object[]): string {
+  if (above.includes(value)) {
+    throw unsupported('the arguments contain a cycle');
+  }
+  const path = [...above, value];
+  const inner = (part: unknown): string => defaultKey(part, path);
+  if (Array.isArray(value)) {
+    return `[${Array.from(value, (_, at) => (at in value ? inner(value[at]) : '_')).join('')}]`;
+  }
+  const prototype = Object.getPrototypeOf(value) as object | null;
+  // The prototype of plain objects, also of another realm.
+  if (prototype === null || Object.hasOwn(prototype, 'isPrototypeOf')) {
+    if (Object.getOwnPropertySymbols(value).length !== 0) {
+      throw unsupported('an object with symbol keys is among the arguments');
+    }
+    const fields = Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1));
+    return `{${fields.map(([name, part]) => inner(name) + inner(part)).join('')}}`;
+  }
+  // Instances of a subclass may differ in further fields. Fake timers replace the class `Date`, so
+  // its name is compared.
+  if (isA(value, 'Date') && value.constructor.name === 'Date') {
+    return `d${value.getTime()};`;
+  }
+  if (Object.hasOwn(prototype, Symbol.toStringTag)) {
+    if (isA(value, 'Map')) {
+      return `(${[...value].map(inner).join('')})`;
+    }
+    if (isA(value, 'Set')) {
+      return `<${[...value].map(inner).join('')}>`;
+    }
+    if (isA(value, 'URL')) {
+      return `l${inner(value.href)}`;
+    }
+  }
+  const { constructor: Class } = value as { constructor?: { name?: string } };
+  throw unsupported(`an instance of ${Class?.name ?? 'a class'} is among the arguments`);
+}
+
+function unsupported(reason: string): TypeError {
+  return wrongType(`${reason}, which default keys do not support; give the option 'key'`);
+}
+
+let instances = 0;
+const ids = new WeakMap<object, string>();
+
+/**
+ * Returns an id of an instance. It is also unique among processes, because another process may read
+ * the persisted entries. It does not keep the instance alive.
+ */
+function instanceId(instance: unknown): string {
+  if (Object(instance) !== instance) {
+    return '0';
+  }
+  const key = instance as object;
+  let id = ids.get(key);
+  if (id === undefined) {
+    id = `${++instances}${Math.random().toString(36).slice(1)}`;
+    ids.set(key, id);
+  }
+  return id;
+}
+
+/** Parts of a function's source that may use `this`, and sources that cannot be read. */
+const THIS = /\b(?:this|super|eval)\b|\[(?:native |byte)code/;
+
+/** The wrapper of each function, to find a method that wraps a wrapped function again. */
+const wrappers = new WeakMap<object, object>();
+
+/** Marks a prototype that has the function. */
+const HAS = -1;
+
+/** Finds out whether a wrapped function is called as a method of a class. */
+class Methods {
+  /** Whether the results may differ between instances. */
+  readonly usesThis: boolean;
+  /** `HAS` for a prototype with the function, else its number of properties at the last search. */
+  #known: WeakMap<object, number> | undefined;
+
+  /** `fn` is the function that is wrapped. */
+  constructor(fn: unknown) {
+    this.usesThis = THIS.test(String(fn));
+  }
+
+  /** Whether `self` inherits `wrapped` from its class or from another prototype. */
+  has(self: unknown, wrapped: object): boolean {
+    const prototype = this.usesThis && Object(self) === self ? prototypeOf(self as object) : null;
+    if (prototype === null) {
+      return false;
+    }
+    this.#known ??= new WeakMap();
+    const known = this.#known.get(prototype);
+    const count = known === HAS ? HAS : Reflect.ownKeys(prototype).length;
+    if (known === count) {
+      return known === HAS;
+    }
+    let one: object | undefined = wrapped;
+    while (one !== undefined && !isOn(prototype, one)) {
+      one = wrappers.get(one);
+    }
+    this.#known.set(prototype, one === undefined ? count : HAS);
+    return one !== undefined;
+  }
+}
+
+const prototypeOf: (of: object) => object | null = Object.getPrototypeOf;
+
+/** Whether a prototype, or one that it inherits from, has the property value `value`. */
+function isOn(prototype: object | null, value: unknown): boolean {
+  return (
+    prototype !== null &&
+    (Reflect.ownKeys(prototype).some(
+      (name) => Object.getOwnPropertyDescriptor(prototype, name)!.value === value,
+    ) ||
+      isOn(prototypeOf(prototype), value))
+  );
 }

@@ -4,7 +4,8 @@
  * writes slower.
  */
 
-import type { Counts, Metrics } from '../store/counts.js';
+import type { Metrics } from '../cache/scope.js';
+import type { Counts } from '../store/namespaces.js';
 import { describe, wrongType } from '../../base/errors.js';
 
 /** A cache with metrics: a `TTLCache` or one of its namespaces. */

@@ -1,15 +1,15 @@
 /**
  * Callbacks and events. They run after the operation, in order, and their errors do not affect it.
+ * This object exists before the store does, so it also holds the namespaces and the watched keys.
  */
 
-import { CacheError, describe, wrongType } from '../../base/errors.js';
-import type { CacheEvents, Key, RemovalReason } from '../../base/types.js';
 import { setTimer } from '../../base/clock.js';
+import { CacheError, describe, wrongType } from '../../base/errors.js';
 import { needFunction, type Config } from '../../base/options.js';
 import { isError } from '../../base/platform.js';
+import type { CacheEvents, Key, RemovalReason } from '../../base/types.js';
 import { KeyWatches } from './key-watches.js';
-import { Namespace } from './namespace.js';
-import type { Namespaces } from './namespaces.js';
+import { Namespace, Namespaces } from './namespaces.js';
 
 /** Most calls in a row, so that callbacks which cause more callbacks cannot block the program. */
 const CALLS_MAX = 1000;
@@ -24,7 +24,7 @@ interface Listener {
   readonly call: (payload: never) => unknown;
 }
 
-/** What a store uses of its `Subscriptions`. */
+/** The methods of `Subscriptions`, which this file cannot import. */
 interface Subscribed {
   add(key: string, listener: () => unknown): () => void;
   note(key: string | undefined): void;
@@ -38,11 +38,10 @@ export class Callbacks<V> {
   /** Whether there are listeners for hits, misses or sets. */
   hasListeners = false;
   /** Called when {@link hasListeners} may have changed. */
-  onListenersChange: () => void = nothing;
-  /** The watched keys. They are here because wrapped functions are made before the store is. */
+  onListenersChange: (() => void) | undefined;
   readonly watches = new KeyWatches();
   /** The state of the cache outside of its namespaces. */
-  readonly namespace = new Namespace('');
+  readonly topLevel = new Namespace('');
   /** The namespaces, if there are any. */
   namespaces: Namespaces | undefined;
   /** The subscribed keys, if there are any. */
@@ -75,7 +74,12 @@ export class Callbacks<V> {
     return this.namespaces?.path(key) ?? [key];
   }
 
-  /** Returns the key as callbacks of the cache get it, with the names of its namespaces. */
+  /** Returns the key in the store for a {@link path}. */
+  keyOf(path: readonly string[]): Key {
+    return path.length === 1 ? path[0]! : (this.namespaces ??= new Namespaces()).keyOf(path);
+  }
+
+  /** Returns a key as users see it: after the names of its namespaces, joined by colons. */
   displayKey(key: Key): Key {
     return this.namespaces?.path(key).join(':') ?? key;
   }
@@ -133,10 +137,7 @@ export class Callbacks<V> {
     }
   }
 
-  /**
-   * Adds a listener for `event` of keys that begin with `prefix`. Returns a function that removes
-   * it.
-   */
+  /** Adds a listener for keys that begin with `prefix`; returns a function that removes it. */
   on(event: EventName, call: (payload: never) => unknown, prefix = ''): () => void {
     if (!EVENTS.includes(event)) {
       throw wrongType(`there is no event ${describe(event)}; the events are ${EVENTS.join(', ')}`);
@@ -161,29 +162,20 @@ export class Callbacks<V> {
     });
   }
 
-  /** Emits `error`; without listeners, the error goes to the logger. */
-  report(what: string, cause: unknown, key?: string): void {
-    this.#report(what, cause, key, this.#warn);
-  }
-
   /** Emits `error` for a load in the background. Without listeners, the error is dropped. */
   reportLoad(cause: unknown, key: string): void {
-    this.#report('the loader failed', cause, key, nothing);
+    this.report('the loader failed', cause, key, false);
   }
 
-  #report(
-    what: string,
-    cause: unknown,
-    key: string | undefined,
-    otherwise: (error: unknown) => void,
-  ): void {
+  /** Emits `error`. Without listeners the error goes to the logger, if `isLogged`. */
+  report(what: string, cause: unknown, key?: string, isLogged = true): void {
     const shown = key && this.displayKey(key);
     const where = shown === undefined ? '' : ` for ${describe(shown)}`;
     const why = isError(cause) ? String(cause) : describe(cause);
     const message = `${this.#config.name}: ${what}${where}: ${why}`;
     const error = new CacheError('ERR_CACHE_CALLBACK', message, { cause, key: shown! });
-    if (!this.#listeners.has('error')) {
-      otherwise(error);
+    if (isLogged && !this.#listeners.has('error')) {
+      this.#warn(error);
     }
     this.#dispatch('error', { error, ...(key !== undefined && { key }) }, this.#warn);
   }
@@ -199,11 +191,9 @@ export class Callbacks<V> {
     const { key } = payload;
     for (const { prefix, call } of this.#listeners.get(event) ?? []) {
       if (key === undefined ? prefix === '' : key.startsWith(prefix)) {
-        let shown = payload;
-        if (key !== undefined) {
-          shown = { ...payload, key: prefix === '' ? this.displayKey(key) : key.slice(prefix.length) };
-        }
-        this.#call(() => call(shown as never), failed);
+        const shown = key && (prefix === '' ? this.displayKey(key) : key.slice(prefix.length));
+        const own = key === undefined ? payload : { ...payload, key: shown };
+        this.#call(() => call(own as never), failed);
       }
     }
   }
@@ -225,10 +215,6 @@ export class Callbacks<V> {
     const { onEvicted, notifyOn } = this.#config;
     this.#reportedReasons = has('remove') ? { has: () => true } : onEvicted && notifyOn;
     this.hasListeners = has('hit') || has('miss') || has('set');
-    this.onListenersChange();
+    this.onListenersChange?.();
   }
-}
-
-function nothing(): void {
-  // Does nothing.
 }

@@ -1,29 +1,28 @@
 /**
- * The entries of a cache: which are valid and until when.
+ * Decides which entries of a cache are valid, and until when.
  *
- * The deadline in an entry's record is the end of its last stale window; the extras have the end of
- * its TTL. An error of a loader is kept as an entry without a value that is never fresh. It takes
- * up capacity like others, and a write or delete of its key removes it.
+ * An entry is fresh until its TTL ends, stale until its last stale window ends, and then expired.
+ * Its record in WebAssembly memory has only the last of these times, the deadline. The few entries
+ * with a sliding TTL, stale windows or tags also have an {@link Extra}.
+ *
+ * A loader's cached error is an entry that has no value and is never fresh. It takes up capacity
+ * like any other, and a write or delete of its key removes it.
  */
 
-import { ALIVE, NEXT_DEADLINE, NO_SLOT, REARM, SET_SWEEPING } from '../slots/board.js';
-import type { Callbacks } from './callbacks.js';
-import {
-  askPlatform,
-  now as platformNow,
-  platformOffset,
-  type MonotonicClock,
-} from '../../base/clock.js';
-import { closedError } from '../slots/closed-index.js';
+import { askPlatform, now as platformNow, platformOffset } from '../../base/clock.js';
+import type { MonotonicClock } from '../../base/clock.js';
 import { wrongKey } from '../../base/errors.js';
-import { Extras, PLAIN, windowOf, type Extra, type FoundEntry } from './extras.js';
-import type { KeyWatches } from './key-watches.js';
-import type { Lifetime } from './lifetime.js';
 import type { Config } from '../../base/options.js';
+import type { RemovalReason, Version } from '../../base/types.js';
+import { ALIVE, NEXT_DEADLINE, NO_SLOT, REARM, SET_SWEEPING } from '../slots/board.js';
+import { closedError } from '../slots/closed-index.js';
 import type { SlotTable } from '../slots/slot-table.js';
+import type { Callbacks } from './callbacks.js';
+import type { KeyWatches } from './key-watches.js';
+import { windowOf, type Lifetime } from './lifetime.js';
 import { Sweeper, type Swept } from './sweeper.js';
-import type { RemovalReason } from '../../base/types.js';
 
+/** The lifetimes of the entries in a {@link SlotTable}. */
 export class EntryTable<V> implements Swept {
   readonly config: Config<V>;
   readonly callbacks: Callbacks<V>;
@@ -34,8 +33,8 @@ export class EntryTable<V> implements Swept {
   /** The clock that the caller has provided, if any. */
   readonly clock: MonotonicClock | undefined;
   /**
-   * Whether a hit only does what its policy needs: the platform's clock, no copies, no sliding or
-   * stale entries, and no listeners for hits.
+   * Whether hits may take the fast path: the cache uses the platform's clock, and has no `clone`,
+   * no sliding or stale entries and no listeners for hits.
    */
   isPlain = false;
   /** The time of each slot's `set`. */
@@ -73,7 +72,7 @@ export class EntryTable<V> implements Swept {
     this.isPlain = isSimple && !this.extras.affectsHits && !this.callbacks.hasListeners;
   }
 
-  /** Returns the current time. `spent` is that of the platform's `now`. */
+  /** Returns the current time; counts as `spent` uses of a shared clock reading. */
   now(spent?: number): number {
     return this.clock === undefined ? platformNow(spent) : this.clock.now();
   }
@@ -88,7 +87,7 @@ export class EntryTable<V> implements Swept {
     return this.clock?.offset ?? platformOffset();
   }
 
-  /** O(1) unless entries have expired since the last sweep or may be stale; then O(n). */
+  /** Number of fresh entries. O(n) if some may be stale or are not swept yet, else O(1). */
   get size(): number {
     if (this.closed) {
       return 0;
@@ -160,7 +159,7 @@ export class EntryTable<V> implements Swept {
     }
   }
 
-  /** Returns the entry that a load may use: fresh, stale, or an error. */
+  /** Returns the entry of a key for `getOrSet`: fresh, stale, or a cached error. */
   held(key: string): FoundEntry<V> | undefined {
     const slot = this.findHeld(key);
     if (slot === undefined) {
@@ -233,7 +232,10 @@ export class EntryTable<V> implements Swept {
     return this.#written(key, lifetime, true);
   }
 
-  /** The end of a write, when a storage of bytes may search again. Returns `isStored`. */
+  /**
+   * Removes the results of wrapped functions that a write has outdated, and returns `isStored`.
+   * This comes last, because a search would overwrite the pair that a storage has staged.
+   */
   #written(key: string, lifetime: Lifetime, isStored: boolean): boolean {
     if (this.watches.hasPrefixes && !lifetime.isLoaded && lifetime.isRestored !== true) {
       this.discardResults(key, 'invalidated');
@@ -256,15 +258,18 @@ export class EntryTable<V> implements Swept {
   }
 
   /**
-   * Removes what wrapped functions with a `keyPrefix` have stored for `key`. Returns whether any of
-   * it was fresh. O(number of prefixes).
+   * Removes the results that wrapped functions with a `keyPrefix` have stored for `key`. Returns
+   * whether one of them was fresh. O(number of prefixes).
    */
   discardResults(key: string, reason: RemovalReason): boolean {
-    const { namespaces, namespace } = this.callbacks;
-    const place = namespaces?.prefixOf(key) ?? '';
+    if (!this.watches.hasPrefixes) {
+      return false;
+    }
+    const { namespaces, topLevel } = this.callbacks;
+    const start = namespaces?.prefixOf(key) ?? '';
     let isAny = false;
-    for (const prefix of (place === '' ? namespace : namespaces!.find(place))?.keyPrefixes ?? []) {
-      isAny = this.discard(place + prefix + key.slice(place.length), reason) || isAny;
+    for (const prefix of (start === '' ? topLevel : namespaces!.find(start))?.keyPrefixes ?? []) {
+      isAny = this.discard(start + prefix + key.slice(start.length), reason) || isAny;
     }
     return isAny;
   }
@@ -287,7 +292,11 @@ export class EntryTable<V> implements Swept {
     return isPut;
   }
 
-  #meetsConditions(slot: number | undefined, { ifAbsent, ifVersion }: Lifetime, now: number): boolean {
+  #meetsConditions(
+    slot: number | undefined,
+    { ifAbsent, ifVersion }: Lifetime,
+    now: number,
+  ): boolean {
     return slot === undefined || !this.isFresh(slot, now)
       ? ifVersion === undefined
       : !ifAbsent && (ifVersion === undefined || this.extras.versionOf(slot) === ifVersion);
@@ -393,7 +402,7 @@ export class EntryTable<V> implements Swept {
     this.callbacks.namespaces?.noteClear();
   }
 
-  /** Makes one step of the sweep for the timer. Returns whether there may be more to free. */
+  /** Makes one step of the sweep. Returns whether there may be more to free. */
   sweep(): boolean {
     const more = this.slots.sweep(this.now());
     if (this.slots.size === 0) {
@@ -435,5 +444,111 @@ export class EntryTable<V> implements Swept {
     this.#updateIsPlain();
     this.missed = undefined;
     this.slots.close();
+  }
+}
+
+/** The additional fields of an entry. Times and durations are in milliseconds. */
+interface Extra {
+  /** The TTL that each use restarts; 0: none. */
+  slide: number;
+  /** When its TTL ends. The deadline in its record is later, at the end of its stale windows. */
+  fresh: number;
+  /** How long after `fresh` it may be served while a value is loaded; 0: not at all. */
+  readonly whileRevalidate: number;
+  /** How long after `fresh` it may be served when a load fails; 0: not at all. */
+  readonly ifError: number;
+  readonly tags: readonly string[];
+  /** No loader is called before this time, because the last one failed with {@link error}. */
+  until: number;
+  error: unknown;
+}
+
+/** An entry as `getOrSet` sees it: a fresh value, a stale value, or only an error. */
+export interface FoundEntry<V> extends Omit<Extra, 'slide' | 'tags'> {
+  readonly slot: number;
+  /** The stored value, not a copy; `undefined` for an error. */
+  readonly value: V | undefined;
+  /** When it was set. */
+  readonly created: number;
+}
+
+/** The additional fields of an entry that has none, except `fresh`. */
+export const PLAIN: Readonly<Omit<Extra, 'fresh'>> = {
+  slide: 0,
+  whileRevalidate: 0,
+  ifError: 0,
+  tags: [],
+  until: 0,
+  error: undefined,
+};
+
+/** The additional fields and versions of a cache's entries, by slot. */
+class Extras {
+  /** Whether an entry has ever had additional fields or a version. */
+  isUsed = false;
+  /** Whether an entry has ever had a stale window or a cached error. */
+  hasStale = false;
+  /** Whether hits have to read the fields: {@link hasStale}, or an entry has ever been sliding. */
+  affectsHits = false;
+  /** A sparse array. */
+  all: (Extra | undefined)[] = [];
+  #tagged: Map<string, Set<number>> | undefined;
+  /** `undefined` until a version was read. */
+  #versions: (number | undefined)[] | undefined;
+  #version = 0;
+
+  /** Returns the fields of the entry in `slot`, `undefined` if it has none. */
+  of(slot: number): Extra | undefined {
+    return this.isUsed ? this.all[slot] : undefined;
+  }
+
+  put(slot: number, extra: Extra): void {
+    this.drop(slot);
+    this.isUsed = true;
+    this.all[slot] = extra;
+    this.hasStale ||= extra.until !== 0 || windowOf(extra) !== 0;
+    this.affectsHits ||= this.hasStale || extra.slide !== 0;
+    for (const tag of extra.tags) {
+      this.#tagged ??= new Map();
+      this.#tagged.set(tag, (this.#tagged.get(tag) ?? new Set()).add(slot));
+    }
+  }
+
+  drop(slot: number): void {
+    const extra = this.of(slot);
+    if (extra !== undefined) {
+      this.all[slot] = undefined;
+      for (const tag of extra.tags) {
+        const slots = this.#tagged!.get(tag);
+        if (slots?.delete(slot) === true && slots.size === 0) {
+          this.#tagged!.delete(tag);
+        }
+      }
+    }
+  }
+
+  clear(): void {
+    this.all = [];
+    this.#tagged?.clear();
+    this.#versions &&= [];
+  }
+
+  /** Returns the slots of the entries with `tag`. */
+  slotsOf(tag: string): Iterable<number> {
+    return this.#tagged?.get(tag) ?? [];
+  }
+
+  /** Returns the version of the entry in `slot`. */
+  versionOf(slot: number): Version {
+    this.isUsed = true;
+    this.#versions ??= [];
+    return (this.#versions[slot] ??= ++this.#version) as unknown as Version;
+  }
+
+  /** Gives the entry in `slot` a new version, if versions are used. */
+  renew(slot: number): void {
+    if (this.#versions !== undefined) {
+      this.#versions[slot] = ++this.#version;
+    }
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Counts the changes of keys while a transaction or load needs to notice them. Without watched keys
- * this costs nothing.
+ * Counts the changes of the keys that a transaction or load is watching, and passes all changes to
+ * the taps of extensions and subscriptions. Writes check only `count` while there are neither.
  */
 
 import type { ChangeKind } from '../../base/extension.js';
@@ -14,6 +14,8 @@ export interface KeyWatch {
   writes: number;
   /** How often the key was deleted or the cache cleared, whether or not the key was held. */
   deletes: number;
+  /** How many transactions and loads watch it. */
+  watchers: number;
   /** The invalidated tags of the cache. */
   readonly tags: TagLog;
 }
@@ -22,7 +24,7 @@ export interface KeyWatch {
 const TAGS_MAX = 10_000;
 
 /** Recently invalidated tags, for loads whose tags are not known yet. */
-export interface TagLog {
+interface TagLog {
   /** Number of invalidations. */
   count: number;
   /** The value of `count` at the last invalidation of each tag. */
@@ -31,24 +33,17 @@ export interface TagLog {
   others: number;
 }
 
-interface Watched extends KeyWatch {
-  watchers: number;
-}
-
 /** The watched keys of one store. */
 export class KeyWatches {
-  /** How many keys are watched. */
+  /** The number of watched keys and taps, plus one if {@link hasPrefixes}. */
   count = 0;
   /** Whether a change of a key removes results of wrapped functions, see {@link addPrefix}. */
   hasPrefixes = false;
   readonly #tags: TagLog = { count: 0, last: new Map(), others: 0 };
-  readonly #watched = new Map<string, Watched>();
+  readonly #watched = new Map<string, KeyWatch>();
   readonly #taps = new Set<ChangeListener>();
 
-  /**
-   * Adds a listener for all changes; returns a function that removes it. It counts as a watched
-   * key.
-   */
+  /** Adds a listener for all changes; returns a function that removes it. */
   tap(tap: ChangeListener): () => void {
     this.#taps.add(tap);
     this.count++;
@@ -57,19 +52,14 @@ export class KeyWatches {
     };
   }
 
-  /**
-   * From now on a change of a key in `namespace` also removes `prefix` + key. All prefixes together
-   * count as one watched key.
-   */
+  /** From now on a change of a key in `namespace` also removes `prefix` + key. */
   addPrefix(namespace: { keyPrefixes: Set<string> | undefined }, prefix: string): void {
     (namespace.keyPrefixes ??= new Set()).add(prefix);
     this.count += this.hasPrefixes ? 0 : 1;
     this.hasPrefixes = true;
   }
 
-  /**
-   * Returns the counters of `key`. They are updated until {@link end} was called as often as this.
-   */
+  /** Returns the counters of `key`, which are updated until the matching call of {@link end}. */
   begin(key: string): Readonly<KeyWatch> {
     let watched = this.#watched.get(key);
     if (watched === undefined) {
@@ -105,7 +95,7 @@ export class KeyWatches {
     this.#notify('delete', key);
   }
 
-  /** Notes that `key` was removed through a tag, for which listeners get an event of its own. */
+  /** Notes that `key` was removed by a tag. Taps get the tag from {@link noteTags} instead. */
   noteInvalidated(key: string): void {
     const watched = this.#watched.get(key);
     if (watched !== undefined) {

@@ -1,18 +1,21 @@
-/** Creates the store of a cache at its first use, because that compiles the module. */
+/**
+ * Creates the store of a cache at its first use, because that compiles the WebAssembly module, and
+ * starts and ends its extensions. Until these have loaded, calls wait and keep their order.
+ */
 
-import type { Callbacks } from './callbacks.js';
-import { closedError } from '../slots/closed-index.js';
-import { NO_COUNTS, type Counts } from './counts.js';
 import { CacheError, named } from '../../base/errors.js';
-import type { Extension } from '../../base/extension.js';
-import { hostOf } from './extension-host.js';
+import type { Extension, ExtensionHost, Path, SavedEntry } from '../../base/extension.js';
 import { checkCount, type Config } from '../../base/options.js';
-import { Store } from './store.js';
 import { core, startCore } from '../../wasm/core.js';
+import { closedError } from '../slots/closed-index.js';
+import { Callbacks } from './callbacks.js';
+import { PLAIN } from './entry-table.js';
+import { lifetimeOf, windowOf } from './lifetime.js';
+import { Store } from './store.js';
 
 named(Store, 'SyncCache');
 
-/** More microtasks than a call needs to continue after the store was loaded. */
+/** More microtasks than a waiting call needs to take effect once the store is loaded. */
 const STEPS = 8;
 
 /** Resolves when the calls that have waited for the store have taken effect. */
@@ -27,16 +30,16 @@ export class LazyStore<V> {
   /** The store, from its creation until it is closed. */
   store: Store<V> | undefined;
   closed = false;
-  readonly #config: Config<V>;
-  readonly #callbacks: Callbacks<V>;
+  readonly config: Config<V>;
+  readonly callbacks: Callbacks<V>;
   /** The extension of the option `persist`. */
   readonly #persist: Extension | undefined;
   #stopped = false;
   #starting: Promise<Store<V>> | undefined;
 
-  constructor(config: Config<V>, callbacks: Callbacks<V>) {
-    this.#config = config;
-    this.#callbacks = callbacks;
+  constructor(config: Config<V>) {
+    this.config = config;
+    this.callbacks = new Callbacks(config);
     this.#persist = config.extensions.find((extension) => 'flush' in extension);
   }
 
@@ -49,18 +52,18 @@ export class LazyStore<V> {
       if (this.#isExtended()) {
         throw new CacheError(
           'ERR_CACHE_UNSUPPORTED',
-          'sync has to wait until the cache is loaded; await cache.start() first',
+          'sync cannot be used until the cache is loaded; await cache.start() first',
         );
       }
       this.#compile();
-      this.#publish(this.#make());
+      this.#publish(new Store(this.config, this.callbacks));
     }
     return this.store!;
   }
 
   /**
    * Returns the store if it can be created synchronously, so that calls take effect in their order.
-   * Returns `undefined` if extensions have to load first, or if the engine compiles only
+   * Returns `undefined` if extensions have to load first, or if the runtime compiles only
    * asynchronously: then use {@link ready}.
    */
   atOnce(): Store<V> | undefined {
@@ -98,9 +101,9 @@ export class LazyStore<V> {
   async #extend(): Promise<Store<V>> {
     try {
       await this.#compileLater();
-      const store = this.#make();
+      const store = new Store(this.config, this.callbacks);
       const host = hostOf(store as Store<unknown>);
-      for (const extension of this.#config.extensions) {
+      for (const extension of this.config.extensions) {
         await extension.start(host);
       }
       // `maxSize` may have changed meanwhile.
@@ -108,8 +111,8 @@ export class LazyStore<V> {
       if (!this.closed) {
         this.#publish(store);
         // Only now can subscribers read what was restored.
-        this.#callbacks.subscriptions?.note(undefined);
-        this.#callbacks.run();
+        this.callbacks.subscriptions?.note(undefined);
+        this.callbacks.run();
       }
       return store;
     } finally {
@@ -117,12 +120,8 @@ export class LazyStore<V> {
     }
   }
 
-  #make(): Store<V> {
-    return new Store(this.#config, this.#callbacks);
-  }
-
   #isExtended(): boolean {
-    return this.#config.extensions.length !== 0;
+    return this.config.extensions.length !== 0;
   }
 
   #publish(store: Store<V>): void {
@@ -132,20 +131,11 @@ export class LazyStore<V> {
     }
   }
 
-  /** Most entries that the cache holds. Surplus entries are evicted at once. */
-  get maxSize(): number {
-    return this.#config.maxSize;
-  }
-
-  set maxSize(maxSize: number) {
+  /** Changes `maxSize`. Surplus entries are evicted at once. */
+  resize(maxSize: number): void {
     checkCount(maxSize, 'maxSize', 1);
-    this.#config.maxSize = maxSize;
+    this.config.maxSize = maxSize;
     this.store?.table.resize();
-  }
-
-  /** Returns the counters. Creates no store for that. */
-  counts(): Counts {
-    return this.isUnused() ? NO_COUNTS : this.open().counts();
   }
 
   /** Creates the store if necessary, and resumes sweeping. */
@@ -187,24 +177,110 @@ export class LazyStore<V> {
         store = await this.#starting.catch(() => undefined);
         await afterWaitingCalls();
       }
-      const ends = this.#config.extensions.map((extension) => extension.close());
+      const ends = this.config.extensions.map((extension) => extension.close());
       store?.close();
       await Promise.all(ends);
     }
   }
 
-  /** Whether the store was neither created nor closed. */
-  isUnused(): boolean {
-    return this.store === undefined && !this.closed;
-  }
-
   async #compileLater(): Promise<void> {
     await startCore();
-    await this.#config.storage?.start();
+    await this.config.storage?.start();
   }
 
   #compile(): void {
     core.compileSync();
-    this.#config.storage?.startSync();
+    this.config.storage?.startSync();
   }
+}
+
+/** Returns the interface of a store for extensions. */
+export function hostOf(store: Store<unknown>): ExtensionHost {
+  const { callbacks, slots, table } = store;
+  const find = (path: Path): number | undefined => slots.index.find(callbacks.keyOf(path));
+  return {
+    now: () => table.exactNow() - table.offset(),
+    entries: (paths) =>
+      savedEntries(store, paths?.flatMap((path) => find(path) ?? []) ?? table.created.keys()),
+    mark: (path) => slots.markOf(find(path)),
+    load: (entries) => load(store, entries),
+    drop(kind, path) {
+      const text = path.length === 1 ? path[0] : callbacks.namespaces?.keyOf(path);
+      if (text === undefined) {
+        // The cache has no namespaces.
+      } else if (kind === 'tag') {
+        store.invalidateTags([text]);
+      } else if (kind !== 'clear') {
+        store.discard(text, 'invalidated');
+        callbacks.run();
+      } else {
+        store.clearNamespace(text);
+      }
+    },
+    tap: (tap) =>
+      table.watches.tap((kind, text, isLoaded) => {
+        tap(kind, kind === 'tag' ? [text] : callbacks.path(text), isLoaded);
+      }),
+    follow(listener) {
+      table.onChange =
+        listener &&
+        ((slot, reason) => {
+          listener(
+            callbacks.path(slots.keyAt(slot)),
+            table.created[slot]! - table.offset(),
+            reason,
+          );
+        });
+    },
+    report(what, cause, path) {
+      callbacks.report(what, cause, path && callbacks.keyOf(path));
+    },
+  };
+}
+
+/** Returns the fresh and stale entries in the `wanted` slots, in the order of eviction. */
+function savedEntries<V>(store: Store<V>, wanted: Iterable<number>): SavedEntry<V>[] {
+  const { callbacks, slots, table } = store;
+  const [offset, now] = [table.offset(), table.now()];
+  const found: { mark: number; entry: SavedEntry<V> }[] = [];
+  for (const slot of wanted) {
+    const value = slots.isFree(slot) ? undefined : table.stored(slot);
+    if (value !== undefined && slots.deadlineOf(slot) > now) {
+      const { slide, whileRevalidate, ifError, tags } = table.extras.of(slot) ?? PLAIN;
+      const path = callbacks.path(slots.keyAt(slot));
+      const createdAt = table.created[slot]! - offset;
+      const expiresAt = table.freshUntil(slot) - offset;
+      const entry = { path, value, createdAt, expiresAt, slide, whileRevalidate, ifError, tags };
+      found.push({ mark: slots.markOf(slot)!, entry });
+    }
+  }
+  found.sort((a, b) => a.mark - b.mark || a.entry.createdAt - b.entry.createdAt);
+  return found.map(({ entry }) => entry);
+}
+
+/** Stores the entries that have not expired, after all have passed all checks. */
+function load<V>(store: Store<V>, entries: readonly SavedEntry<V>[]): number {
+  const { callbacks, table } = store;
+  const [now, offset] = [table.exactNow(), table.offset()];
+  const alive = entries.filter((entry) => entry.expiresAt + offset + windowOf(entry) > now);
+  const ready = alive.map(({ path, value, createdAt, expiresAt, slide, tags, ...windows }) => {
+    const { whileRevalidate: staleWhileRevalidate, ifError: staleIfError } = windows;
+    const own = { sliding: slide !== 0, staleWhileRevalidate, staleIfError, tags };
+    const lifetime = { ...lifetimeOf({ ...store.config, ...own }), isRestored: true };
+    const prepared = store.prepare(callbacks.keyOf(path), value, lifetime);
+    return { ...prepared, span: expiresAt + offset - now, created: createdAt + offset, slide };
+  });
+  store.reserve(ready);
+  let count = 0;
+  for (const prepared of ready) {
+    if (store.put(prepared, now)) {
+      const slot = store.slots.index.find(prepared.key)!;
+      table.created[slot] = prepared.created;
+      if (prepared.slide !== 0) {
+        table.extras.of(slot)!.slide = prepared.slide;
+      }
+      count++;
+    }
+  }
+  return store.finish(count);
 }

@@ -1,12 +1,8 @@
-/**
- * The options of a `set`: reads them, adds the cache's defaults, and computes jitter and weight.
- */
+/** Reads the options of a `set`, adds the defaults, and computes jitter and weight. */
 
-import { asOptions, milliseconds, readWindow, spanOf } from '../../base/inputs.js';
 import { describe, outOfRange, wrongNumber, wrongType } from '../../base/errors.js';
-import { windowOf } from './extras.js';
-import type { Config } from '../../base/options.js';
-import { checkNames, readFlag } from '../../base/options.js';
+import { asOptions, milliseconds, readWindow, spanOf } from '../../base/inputs.js';
+import { checkNames, readFlag, type Config } from '../../base/options.js';
 import type { Duration, SetHow, SetOptions, Version } from '../../base/types.js';
 
 /** The checked options of a `set`. Durations are in milliseconds. */
@@ -18,11 +14,11 @@ export interface Lifetime {
   readonly tags: readonly string[];
   readonly ifAbsent: boolean;
   readonly ifVersion: Version | undefined;
-  /** Whether there is a condition. */
+  /** Whether `ifAbsent` or `ifVersion` applies. */
   readonly conditional: boolean;
   /** How long the entry stays after its TTL. */
   readonly window: number;
-  /** Whether the entry needs additional fields. */
+  /** Whether the entry has a sliding TTL, a stale window or tags. */
   readonly needsExtra: boolean;
   /** Whether the value comes from a load; then copies in other caches stay valid. */
   readonly isLoaded: boolean;
@@ -80,7 +76,7 @@ export function unconditional<D extends Defaults>(defaults: D): D {
   return defaults.ifAbsent ? { ...defaults, ifAbsent: false } : defaults;
 }
 
-/** Returns a lifetime as defaults. */
+/** Converts a lifetime to the defaults for further options. */
 export function defaultsOf(lifetime: Lifetime): Omit<Defaults, 'clock'> {
   const {
     ttl: defaultTtl,
@@ -118,6 +114,11 @@ export function lifetimeOf(
     needsExtra: sliding || window !== 0 || tags.length !== 0,
     isLoaded,
   };
+}
+
+/** Returns how long an entry stays in the cache after its TTL. */
+export function windowOf(of: Pick<Lifetime, 'whileRevalidate' | 'ifError'> | undefined): number {
+  return of === undefined ? 0 : Math.max(of.whileRevalidate, of.ifError);
 }
 
 /** Returns the tags in `before` and `tags`, each once. */

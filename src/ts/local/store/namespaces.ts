@@ -1,43 +1,29 @@
-/** The namespaces of a cache. */
+/** The namespaces of a cache, and the counters of both. */
 
-import { Namespace } from './namespace.js';
-import type { Key, RemovalReason } from '../../base/types.js';
 import { weakly, type Weak } from '../../base/platform.js';
+import { KeyedQueue } from '../../base/single-flight.js';
+import type { CacheStats, Key, RemovalReason } from '../../base/types.js';
 
 /** How many namespaces are always kept. */
 const KEPT_MAX = 1000;
 
-/** An object shared by a cache and its namespaces, usually its callbacks. */
-type Owner = { namespaces: Namespaces | undefined };
-
-/** Returns the namespaces of a cache; creates the object at its first use. */
-export function namespacesOf(callbacks: Owner): Namespaces {
-  return (callbacks.namespaces ??= new Namespaces());
-}
-
-/** Returns the key in the store for a path. */
-export function keyOf(callbacks: Owner, path: readonly string[]): Key {
-  return path.length === 1 ? path[0]! : namespacesOf(callbacks).keyOf(path);
-}
-
 /**
  * The namespaces of one cache.
  *
- * In the store, the key of a namespace has a prefix: a random token, so that no other key can have
- * the same prefix, and the names of the namespaces. So its keys can be found without a list of
- * namespaces. Above {@link KEPT_MAX} namespaces, those without entries and users are dropped with their
- * counters.
+ * All of them share one store, in which their keys have a prefix: a random token that no other key
+ * has, then the names of the namespaces. So a key shows its namespace without a lookup. Beyond
+ * {@link KEPT_MAX} namespaces, those without entries and users are dropped with their counters.
  */
 export class Namespaces {
   readonly #token = `\0${Math.random()}`;
   /** The namespaces by prefix. */
   readonly #byPrefix = new Map<string, Weak<Namespace>>();
-  /** Removes the references to namespaces that were collected, in engines that tell of them. */
+  /** Removes the references to garbage-collected namespaces, where the runtime reports those. */
   readonly #collected =
     typeof FinalizationRegistry === 'undefined'
       ? undefined
       : new FinalizationRegistry(this.#forget.bind(this));
-  /** At which size all references are checked, for the other engines. */
+  /** The size at which all references are checked, for the other runtimes. */
   #pruneAt = KEPT_MAX;
 
   /** Returns the namespace `name` inside the one with `prefix`; `''` is the cache. */
@@ -87,7 +73,7 @@ export class Namespaces {
 
   /** Returns the namespace's prefix of a key, `''` for a key of the cache. */
   prefixOf(key: Key): string {
-    // JSON contains no such character.
+    // The names are JSON, which never contains U+0000.
     return key.slice(0, key.startsWith(this.#token) ? key.indexOf('\0', 1) + 1 : 0);
   }
 
@@ -115,7 +101,7 @@ export class Namespaces {
     return this.find(prefix) ?? new Namespace(prefix);
   }
 
-  /** Refers to a namespace: weakly if it is empty and one of many, so that it can be collected. */
+  /** Stores a namespace: by a weak reference if it is empty and one of many. */
   #keep(namespace: Namespace): Namespace {
     const isSpare = namespace.slots.size === 0 && this.#byPrefix.size > KEPT_MAX;
     if (isSpare && namespace.weak === undefined) {
@@ -132,4 +118,64 @@ export class Namespaces {
       this.#byPrefix.delete(prefix);
     }
   }
+}
+
+/** The state that all `TTLCache` objects of a namespace share. */
+export class Namespace {
+  /** Prefix of its keys in the store; `''` for a cache. */
+  readonly prefix: string;
+  /** Loads in progress, by key. */
+  readonly flights = new Map<string, unknown>();
+  /** The queues that run `preSet` and `postGet` of each key in the order of the calls. */
+  readonly sets = new KeyedQueue();
+  readonly gets = new KeyedQueue();
+  /** The counters at the last `resetStats`. */
+  atReset = NO_COUNTS;
+  /** The counters of a namespace. Those of the whole cache are in its store. */
+  readonly counts: { -readonly [K in keyof Counts]: Counts[K] } = { ...NO_COUNTS };
+  /** The slots of a namespace's entries, including expired ones that were not swept yet. */
+  readonly slots = new Set<number>();
+  /** The `keyPrefix` of each of its wrapped functions that also has a `key`. */
+  keyPrefixes: Set<string> | undefined;
+  /** A weak reference to itself, once one was needed. */
+  weak: Weak<Namespace> | undefined;
+
+  constructor(prefix: string) {
+    this.prefix = prefix;
+  }
+
+  /** Returns itself, so that it can stand in place of a `WeakRef`. */
+  deref(): this {
+    return this;
+  }
+}
+
+/** Counters since the cache was made, and its current size. */
+export type Counts = Omit<CacheStats, 'hitRate'>;
+
+/** The counters of an unused cache. */
+export const NO_COUNTS: Counts = {
+  hits: 0,
+  misses: 0,
+  staleHits: 0,
+  loads: 0,
+  loadErrors: 0,
+  coalesced: 0,
+  evictions: 0,
+  expirations: 0,
+  items: 0,
+  weight: 0,
+  wasmBytes: 0,
+};
+
+/** Returns the counters since `before`, frozen. */
+export function statsSince(counts: Counts, before: Counts): CacheStats {
+  const since = { ...counts, hitRate: 0 };
+  // The last three are sizes, not counters.
+  for (const name of Object.keys(NO_COUNTS).slice(0, -3) as (keyof Counts)[]) {
+    since[name] -= before[name];
+  }
+  const { hits, misses } = since;
+  since.hitRate = hits === 0 ? 0 : hits / (hits + misses);
+  return Object.freeze(since);
 }

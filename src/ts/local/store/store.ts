@@ -1,46 +1,48 @@
 /**
- * The synchronous core of a cache, without Promises and hooks; `cache.sync` returns it. The store
- * reads, writes and counts; its {@link EntryTable} knows what is valid.
+ * The synchronous core of a cache, without Promises and hooks; `cache.sync` returns it.
  *
- * A plain hit makes no call into WebAssembly, no allocation and no clock reading. Everything else
- * but a plain miss, and every 32nd hit, goes through `readSlowly`.
+ * - {@link Store} checks arguments, copies and weighs values, and counts hits and misses.
+ * - {@link EntryTable} decides which entries are fresh, stale or expired, and keeps their tags.
+ * - {@link SlotTable} holds keys and values, and lets the policy choose victims.
+ * - {@link Callbacks} queues the events of an operation. The store delivers them at its end, so a
+ *   callback always finds the cache in a consistent state.
+ *
+ * A plain hit makes no call into WebAssembly, no allocation and no clock reading. Every 32nd hit,
+ * and every read that is neither a plain hit nor a plain miss, goes through `readSlowly`.
  */
 
-import { BYTES, EVICTIONS, EXPIRATIONS, WEIGHT } from '../slots/board.js';
-import { ByteSlots } from '../slots/byte-slots.js';
-import type { Callbacks } from './callbacks.js';
 import { READINGS, coarse, platformDateNow } from '../../base/clock.js';
-import type { Counts } from './counts.js';
-import { EntryTable } from './entry-table.js';
-import { describe, wrongKey, wrongType } from '../../base/errors.js';
-import type { FoundEntry } from './extras.js';
+import { CacheSerializationError, describe, wrongKey, wrongType } from '../../base/errors.js';
 import { checkPair } from '../../base/inputs.js';
-import type { KeyWatch, KeyWatches } from './key-watches.js';
-import { jittered, lifetimeOf, readLifetime, type Lifetime, type Prepared } from './lifetime.js';
-import { doubles } from '../../wasm/memory.js';
 import { checkNames, readFlag, type Config } from '../../base/options.js';
-import { SlotTable } from '../slots/slot-table.js';
 import type { PairStore } from '../../base/storage.js';
 import type { Entry, RemovalReason, SetHow, SyncCache } from '../../base/types.js';
-import { Writes } from './writes.js';
+import { doubles } from '../../wasm/memory.js';
+import { BYTES, EVICTIONS, EXPIRATIONS, LRU, WEIGHT } from '../slots/board.js';
+import { ByteSlots } from '../slots/byte-slots.js';
+import { SlotTable } from '../slots/slot-table.js';
+import type { Callbacks } from './callbacks.js';
+import { EntryTable } from './entry-table.js';
+import { jittered, lifetimeOf, readLifetime, totalWeight, weightOf } from './lifetime.js';
+import type { Lifetime, Prepared } from './lifetime.js';
+import type { Counts } from './namespaces.js';
 
-/** TTLs of at least this may begin at a shared clock reading, shortly before the `set`. */
+/** A TTL of at least this length may begin at a shared clock reading, shortly before the `set`. */
 const LONG_MS = 60_000;
 
+/** The entries and counters of a cache. No member is `#private`, so a Proxy may wrap it. */
 export class Store<V> implements SyncCache<V> {
   readonly config: Config<V>;
   readonly callbacks: Callbacks<V>;
   readonly slots: SlotTable<V>;
   readonly table: EntryTable<V>;
-  /** The storage of a cache of bytes. It copies and weighs by itself. */
+  /** The storage of bytes mode, which copies and weighs the values itself. */
   readonly storage: PairStore | undefined;
-  readonly watches: KeyWatches;
-  readonly writes: Writes<V>;
   /** The options of a `set` without a third argument. */
   readonly lifetime: Lifetime;
   /** Whether values are stored as they are: without weight, copy and jitter. */
   readonly plain: boolean;
-  /** Not among the {@link counters}, because each hit adds to it. */
+  /** A field of its own, because each hit would otherwise have to read {@link counters}. */
   hits = 0;
   readonly counters = { misses: 0, staleHits: 0, loads: 0, loadErrors: 0, coalesced: 0 };
 
@@ -51,8 +53,6 @@ export class Store<V> implements SyncCache<V> {
     this.storage = bytes?.place;
     this.slots = bytes ?? new SlotTable(config);
     this.table = new EntryTable(config, callbacks, this.slots);
-    this.watches = this.table.watches;
-    this.writes = new Writes(this.table, this.storage);
     this.lifetime = lifetimeOf(config);
     this.plain = config.weigh === undefined && config.clone === undefined && config.jitter === 0;
   }
@@ -91,7 +91,7 @@ export class Store<V> implements SyncCache<V> {
       table.remove(slot, 'expired');
       table.missed = key;
     } else if (!table.extras.affectsHits || table.isFresh(slot, now)) {
-      // A storage still shows the entry that was found last.
+      // The storage still points to the entry that `find` has just found.
       const value = storage === undefined ? table.valueOf(slot) : (storage.valueFound() as V);
       this.noteHit(key, slot, now);
       return this.finish(value);
@@ -113,13 +113,13 @@ export class Store<V> implements SyncCache<V> {
           : { key, value, lifetime, span: jittered(this.config, lifetime.ttl), weight: 0 };
       // Bytes with a long TTL may begin at a shared clock reading, as plain values do.
       const isLong = this.storage !== undefined && lifetime.ttl >= LONG_MS;
-      return this.finish(this.writes.put(prepared, isLong ? table.now(1) : table.exactNow()));
+      return this.finish(this.put(prepared, isLong ? table.now(1) : table.exactNow()));
     }
     const { ttl } = this.lifetime;
     // After a miss, making the value may have taken long: short TTLs need a new reading.
     const isMissed = key === table.missed;
-    const asks = (isMissed && ttl < LONG_MS) || (slots.stamp & (READINGS - 1)) === 0;
-    const now = asks ? table.exactNow() : table.now(isMissed ? READINGS / 4 : 1);
+    const needsReading = (isMissed && ttl < LONG_MS) || (slots.stamp & (READINGS - 1)) === 0;
+    const now = needsReading ? table.exactNow() : table.now(isMissed ? READINGS / 4 : 1);
     const slot = isMissed ? undefined : slots.index.find(key);
     return this.finish(table.put(key, value, slot, this.lifetime, ttl, 0, now));
   }
@@ -139,7 +139,33 @@ export class Store<V> implements SyncCache<V> {
   ): Entry<V> | undefined {
     checkNames(options, ['touch', 'allowStale']);
     const { touch = false, allowStale = false } = options;
-    return this.entry(key, readFlag(touch, 'touch'), readFlag(allowStale, 'allowStale'));
+    readFlag(touch, 'touch');
+    readFlag(allowStale, 'allowStale');
+    const { table } = this;
+    const slot = allowStale ? table.findHeld(key) : table.findFresh(key);
+    const value = slot === undefined ? undefined : table.valueOf(slot);
+    if (slot === undefined || value === undefined) {
+      if (touch) {
+        this.noteMiss(key);
+      }
+      this.callbacks.run();
+      return undefined;
+    }
+    const now = touch ? table.exactNow() : table.now();
+    const state = table.isFresh(slot, now) ? 'fresh' : 'stale';
+    if (touch) {
+      this.noteHit(key, slot, now, state);
+    }
+    const offset = table.offset();
+    return this.finish({
+      key,
+      value,
+      createdAt: table.created[slot]! - offset,
+      expiresAt: table.freshUntil(slot) - offset,
+      state,
+      version: table.extras.versionOf(slot),
+      tags: table.extras.of(slot)?.tags ?? [],
+    });
   }
 
   delete(key: string): boolean {
@@ -171,17 +197,17 @@ export class Store<V> implements SyncCache<V> {
     return this.entriesOf('');
   }
 
-  /** The entries of the namespace with `prefix` and their keys in it; `''`: those outside. */
+  /** Yields the entries of one namespace without its `prefix`; `''`: those in no namespace. */
   *entriesOf(prefix: string): IterableIterator<[string, V]> {
     this.table.checkOpen();
     const { slots, table } = this;
     const { namespaces } = this.callbacks;
-    // A copy, because an entry that is removed and added again meanwhile would come twice.
+    // A copy, because an entry that is removed and added again meanwhile would be yielded twice.
     for (const slot of prefix === '' ? table.created.keys() : [...namespaces!.slotsOf(prefix)]) {
       if (!slots.isFree(slot) && table.isFresh(slot, table.now())) {
         const key = slots.keyAt(slot);
         if ((namespaces?.prefixOf(key) ?? '') === prefix) {
-          yield [key.slice(prefix.length), this.table.valueOf(slot)];
+          yield [key.slice(prefix.length), table.valueOf(slot)];
         }
       }
     }
@@ -214,28 +240,30 @@ export class Store<V> implements SyncCache<V> {
   /** Ends the TTL of an entry, so that its stale windows begin. Returns whether it was fresh. */
   expire(key: string): boolean {
     const slot = this.table.findFresh(key);
-    this.watches.noteDelete(key);
+    this.table.watches.noteDelete(key);
     if (slot !== undefined) {
       this.table.expire(slot);
     }
-    const hadResult = this.watches.hasPrefixes && this.table.discardResults(key, 'invalidated');
+    const hadResult = this.table.discardResults(key, 'invalidated');
     return this.finish(slot !== undefined || hadResult);
   }
 
-  /** Adds `by` to a number, which keeps its deadline, or to 0. Returns the value held then. */
+  /** Adds `by` to a number, which keeps its deadline, or to 0. Returns the value then held. */
   increment(key: string, by: number, lifetime: Lifetime): V {
     const { table } = this;
     const slot = table.findFresh(key);
     const old = slot === undefined ? 0 : table.stored(slot);
     if (typeof old !== 'number') {
-      throw wrongType(`the value of ${describe(key)} is ${describe(old)}; increment a number`);
+      throw wrongType(
+        `the value of ${describe(key)} is ${describe(old)}; increment needs a number`,
+      );
     }
     const value = (old + by) as V;
     const prepared = this.prepare(key, value, lifetime);
     const now = table.exactNow();
     const isPut =
       slot === undefined
-        ? this.writes.put(prepared, now)
+        ? this.put(prepared, now)
         : table.replaceValue(key, value, slot, lifetime, prepared.weight, now);
     return this.finish(isPut ? value : (this.peek(key) ?? (0 as V)));
   }
@@ -246,52 +274,18 @@ export class Store<V> implements SyncCache<V> {
     const { slots, table } = this;
     const now = table.now();
     let count = 0;
-    this.watches.noteTags(tags);
+    this.table.watches.noteTags(tags);
     for (const tag of tags) {
       for (const slot of table.extras.slotsOf(tag)) {
         const isHeld = slots.deadlineOf(slot) > now;
         if (isHeld) {
           count++;
-          this.watches.noteInvalidated(slots.keyAt(slot));
+          this.table.watches.noteInvalidated(slots.keyAt(slot));
         }
         table.remove(slot, isHeld ? 'invalidated' : 'expired');
       }
     }
     return this.finish(count);
-  }
-
-  /** Returns an entry; only with `touch` it is counted and a use. */
-  entry(key: string, touch: boolean, allowStale = false): Entry<V> | undefined {
-    const { table } = this;
-    const slot = allowStale ? table.findHeld(key) : table.findFresh(key);
-    const value = slot === undefined ? undefined : this.table.valueOf(slot);
-    if (slot === undefined || value === undefined) {
-      if (touch) {
-        this.noteMiss(key);
-      }
-      this.callbacks.run();
-      return undefined;
-    }
-    const now = touch ? table.exactNow() : table.now();
-    const state = table.isFresh(slot, now) ? 'fresh' : 'stale';
-    if (touch) {
-      this.noteHit(key, slot, now, state);
-    }
-    const offset = table.offset();
-    return this.finish({
-      key,
-      value,
-      createdAt: table.created[slot]! - offset,
-      expiresAt: table.freshUntil(slot) - offset,
-      state,
-      version: table.extras.versionOf(slot),
-      tags: table.extras.of(slot)?.tags ?? [],
-    });
-  }
-
-  /** Returns the entry that a load may use: fresh, stale, or an error. */
-  held(key: string): FoundEntry<V> | undefined {
-    return this.table.held(key);
   }
 
   /** Whether a valid entry is held, as {@link has}, without running callbacks. */
@@ -302,40 +296,126 @@ export class Store<V> implements SyncCache<V> {
   /** Removes an entry, as {@link delete}, without running callbacks. */
   discard(key: string, reason: RemovalReason = 'deleted'): boolean {
     const isFresh = this.table.discard(key, reason);
-    return (this.watches.hasPrefixes && this.table.discardResults(key, reason)) || isFresh;
+    return this.table.discardResults(key, reason) || isFresh;
   }
 
   /** Checks and copies a value that will be stored. Changes nothing. */
   prepare(key: string, value: V, lifetime: Lifetime): Prepared<V> {
-    return this.writes.prepare(key, value, lifetime);
+    checkPair(key, value);
+    const [weight, span] = [this.weigh(key, value), jittered(this.config, lifetime.ttl)];
+    const stored = this.copy(key, value);
+    if (stored === undefined) {
+      throw wrongType(`clone gave undefined for ${describe(key)}, which is a miss; give a copy`);
+    }
+    return { key, value: stored, lifetime, span, weight };
+  }
+
+  /** Returns the value to store. Errors of the program's own `clone` are rethrown. */
+  private copy(key: string, value: V): V {
+    try {
+      return this.table.copy(value);
+    } catch (cause) {
+      if (this.config.hasOwnClone || (cause as Error).name !== 'DataCloneError') {
+        throw cause;
+      }
+      const shown = this.callbacks.displayKey(key);
+      throw new CacheSerializationError(
+        'ERR_CACHE_SERIALIZATION',
+        `clone cannot copy the value of ${describe(shown)}; store plain data, or give a function`,
+        { cause, key: shown },
+      );
+    }
+  }
+
+  /** Returns the weight of an entry; 0 without `weigh`. Bytes are staged for the next write. */
+  weigh(key: string, value: V): number {
+    this.table.checkOpen();
+    return this.storage === undefined
+      ? weightOf(this.config, this.callbacks.displayKey(key), value)
+      : this.storage.stage(key, value);
+  }
+
+  /** Reserves memory for prepared values. */
+  reserve(prepared: readonly Prepared<V>[]): void {
+    this.table.checkOpen();
+    this.storage?.reserve(prepared.map(({ weight }) => weight));
+  }
+
+  /** Stores a prepared value; false if a condition failed or it is too heavy. */
+  put({ key, value, lifetime, span, weight }: Prepared<V>, now: number): boolean {
+    const { storage, table } = this;
+    if (storage === undefined) {
+      return table.put(key, value, table.slots.index.find(key), lifetime, span, weight, now);
+    }
+    const staged = this.stage(key, value);
+    return table.put(key, value, storage.found, lifetime, span, staged, now);
+  }
+
+  /** Stages bytes. Returns their weight for the core, which needs it only if there is a limit. */
+  private stage(key: string, value: V): number {
+    const weight = this.weigh(key, value);
+    return this.config.maxWeight === Infinity ? 0 : weight;
+  }
+
+  /**
+   * Stores prepared values with the same conditions. If they have none and fit into the cache
+   * together, none of them evicts another or is refused.
+   */
+  putAll(prepared: readonly Prepared<V>[], now: number): void {
+    const isConditional = prepared[0]?.lifetime.conditional === true;
+    for (const each of isConditional ? prepared : this.makeRoom(prepared, now)) {
+      this.put(each, now);
+    }
+  }
+
+  /**
+   * Makes room for all of `prepared`, if they fit into the cache together. Returns the values to
+   * store. O(1) if there is room, else O(n).
+   */
+  private makeRoom(prepared: readonly Prepared<V>[], now: number): readonly Prepared<V>[] {
+    const { slots } = this;
+    const { maxSize, maxWeight } = this.config;
+    const isRoomFor = (entries: number, weight: number): boolean =>
+      slots.posted(WEIGHT) + weight <= maxWeight && slots.size + entries <= maxSize;
+    if (isRoomFor(prepared.length, totalWeight(prepared))) {
+      return prepared;
+    }
+    // Each key once, with its last value.
+    const last = new Map<string, Prepared<V>>();
+    for (const each of prepared) {
+      last.delete(each.key);
+      last.set(each.key, each);
+    }
+    const sets = [...last.values()];
+    const weight = totalWeight(sets);
+    if (sets.length > maxSize || weight > maxWeight) {
+      return prepared;
+    }
+    const replaced = sets.flatMap(({ key }) => slots.index.find(key) ?? []);
+    // LRU never evicts the entries that were just written.
+    const isKept = slots.policy === LRU && replaced.length === 0;
+    if (isKept || isRoomFor(sets.length - replaced.length, weight)) {
+      return sets;
+    }
+    // Entries that will be replaced are removed first, so that they do not count.
+    for (const slot of replaced) {
+      slots.remove(slot, slots.deadlineOf(slot) > now ? 'replaced' : 'expired');
+    }
+    slots.sweep(now);
+    while (!isRoomFor(sets.length, weight)) {
+      slots.evictNext(now);
+    }
+    return sets;
   }
 
   /** Keeps a loader's error for `span` milliseconds. */
   fail(key: string, error: unknown, span: number): void {
     if (this.config.enabled) {
-      // Bytes have no `undefined`; nobody reads the empty text.
-      const weight = this.storage === undefined ? 0 : this.writes.stage(key, '' as V);
+      // The storage cannot hold `undefined`, so it gets an empty string that is never read.
+      const weight = this.storage === undefined ? 0 : this.stage(key, '' as V);
       this.table.fail(key, error, span, weight);
       this.callbacks.run();
     }
-  }
-
-  /** Emits `error` for a load in the background. */
-  reportLoad(key: string, error: unknown): void {
-    this.callbacks.reportLoad(error, key);
-  }
-
-  /** Watches a key until {@link unwatch}. */
-  watch(key: string): Readonly<KeyWatch> {
-    return this.watches.begin(key);
-  }
-
-  unwatch(key: string): void {
-    this.watches.end(key);
-  }
-
-  count(counter: keyof typeof this.counters): void {
-    this.counters[counter]++;
   }
 
   /** Counts a hit, records the use, and restarts the TTL of a sliding entry. */

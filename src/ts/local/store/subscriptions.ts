@@ -1,21 +1,20 @@
 /**
  * `subscribe`. The store notes the keys that an operation may have changed. After the operation
- * each is compared with what it was, so listeners are called once, and only for a change. A timer
- * for each key does the same when its TTL ends. Without subscribers this object does not exist.
+ * each is compared with its last state, so listeners are called once, and only for a change. Each
+ * key has a timer that does the same when its TTL ends. This object exists only with subscribers.
  */
 
-import type { Callbacks } from './callbacks.js';
 import { setIdleTimer } from '../../base/clock.js';
-import type { LazyStore } from './lazy-store.js';
 import { DELAY_MAX_MS } from '../../base/waiting.js';
+import type { LazyStore } from './lazy-store.js';
 
-/** The listeners of a key, and its fresh value with the end of its TTL at the last look. */
+/** The listeners of a key; its fresh value and the end of its TTL when it was last read. */
 interface Subscription {
   readonly key: string;
   readonly listeners: Set<() => unknown>;
   value?: unknown;
   until?: number | undefined;
-  /** How many timers in a row have fired. Each waits twice as long: a test's clock may stand. */
+  /** How many timers in a row fired too early, as with a fake clock. Each doubles the delay. */
   early?: number;
   clearTimer?: (() => void) | undefined;
 }
@@ -23,16 +22,14 @@ interface Subscription {
 /** The subscribed keys of one cache. */
 export class Subscriptions<V> {
   readonly #root: LazyStore<V>;
-  readonly #callbacks: Callbacks<V>;
   readonly #keys = new Map<string, Subscription>();
-  /** What may have changed, and whether it was written. */
+  /** The keys that may have changed, and whether each was written. */
   readonly #due = new Map<Subscription, boolean>();
   readonly #untap: () => void;
 
-  constructor(root: LazyStore<V>, callbacks: Callbacks<V>) {
+  constructor(root: LazyStore<V>) {
     this.#root = root;
-    this.#callbacks = callbacks;
-    this.#untap = callbacks.watches.tap((kind, text) => {
+    this.#untap = root.callbacks.watches.tap((kind, text) => {
       // Other removals are noted one by one.
       this.note(kind === 'clear' && text === '' ? undefined : text, kind === 'set');
     });
@@ -52,7 +49,7 @@ export class Subscriptions<V> {
         one.clearTimer?.();
         if (this.#keys.delete(key) && this.#keys.size === 0) {
           this.#untap();
-          this.#callbacks.subscriptions = undefined;
+          this.#root.callbacks.subscriptions = undefined;
         }
       }
     };
@@ -63,7 +60,7 @@ export class Subscriptions<V> {
     for (const one of key === undefined ? this.#keys.values() : [this.#keys.get(key)]) {
       if (one !== undefined) {
         if (this.#due.size === 0) {
-          this.#callbacks.queue.push(['change', {}]);
+          this.#root.callbacks.queue.push(['change', {}]);
         }
         this.#due.set(one, isWritten || this.#due.get(one) === true);
       }
@@ -76,11 +73,14 @@ export class Subscriptions<V> {
     this.#due.clear();
     for (const [one, isWritten] of due) {
       const call = (work: () => unknown): void => {
-        this.#callbacks.call(work, 'a subscriber failed', one.key);
+        this.#root.callbacks.call(work, 'a subscriber failed', one.key);
       };
       call(() => {
         // An object that is set again may have other contents.
-        if (one.listeners.size !== 0 && (this.#refresh(one) || (isWritten && isObject(one.value)))) {
+        if (
+          one.listeners.size !== 0 &&
+          (this.#refresh(one) || (isWritten && isObject(one.value)))
+        ) {
           [...one.listeners].forEach(call);
         }
       });
@@ -104,11 +104,11 @@ export class Subscriptions<V> {
         one.clearTimer = setIdleTimer(() => {
           one.early = early + 1;
           this.note(one.key);
-          this.#callbacks.run();
+          this.#root.callbacks.run();
         }, delay);
       }
     }
-    // Objects are not compared: a storage of bytes makes a new one for each read.
+    // Objects are not compared: bytes mode makes a new one for each read.
     return until <= now || !(Object.is(value, one.value) || [value, one.value].every(isObject));
   }
 }

@@ -1,9 +1,9 @@
 /** The timer of a cache, which frees the memory of expired entries. */
 
-import type { Callbacks } from './callbacks.js';
-import { DELAY_MAX_MS } from '../../base/waiting.js';
 import { setIdleTimer, type MonotonicClock } from '../../base/clock.js';
 import { weakly, type Weak } from '../../base/platform.js';
+import { DELAY_MAX_MS } from '../../base/waiting.js';
+import type { Callbacks } from './callbacks.js';
 
 /** The cache that is swept. */
 export interface Swept {
@@ -18,10 +18,7 @@ export interface Swept {
   untilNextDeadline(): number;
 }
 
-/**
- * After the timer has fired too early by the clock so many times in a row, only a write sets it
- * again.
- */
+/** After the timer has fired too early so many times in a row, only a write sets it again. */
 const EARLY_MAX = 10;
 
 /** Clears the timers of caches that were garbage-collected. */
@@ -33,10 +30,10 @@ const dropped =
       });
 
 /**
- * Sweeps every `intervalMs`, or when the first entry can expire if that is later; never while no
- * entry can. An entry that expires earlier than the others resets the timer. The reference to the
- * cache is weak, and the timer keeps no process alive. With fake timers the clock may stand still;
- * a test that runs all timers must still come to an end.
+ * Sweeps after `intervalMs` or at the earliest deadline, whichever is later. There is no timer
+ * while no entry expires, and a write with an earlier deadline resets it. The reference to the
+ * cache is weak, and the timer keeps no process alive. With fake timers the clock may stand still,
+ * so {@link EARLY_MAX} ends a test that runs all timers.
  */
 export class Sweeper {
   /**
@@ -72,9 +69,7 @@ export class Sweeper {
     }
   }
 
-  /**
-   * Sets the timer to one interval, because the last entry was removed and its memory can be freed.
-   */
+  /** Sets the timer to one interval, to free the memory of a cache that has become empty. */
   armForEmpty(): void {
     if (this.armBelowMs !== 0) {
       this.#wakeIn(this.#intervalMs);
@@ -118,7 +113,7 @@ export class Sweeper {
       return;
     }
     const swept = this.#swept.deref();
-    this.armBelowMs = 0; // An insert of a callback does not arm a second timer.
+    this.armBelowMs = 0; // So that a write by a callback sets no second timer.
     try {
       const now = swept?.exactNow() ?? 0;
       // The caller's clock may stand still for any time.

@@ -370,5 +370,5 @@ test('no watch is left when all hooks are done', async () => {
     }
   };
   await Promise.allSettled([cache.set('a', 1), cache.set('a', 'fail'), cache.set('b', 'fail')]);
-  assert.equal(sync.watches.count, 0);
+  assert.equal(sync.table.watches.count, 0);
 });

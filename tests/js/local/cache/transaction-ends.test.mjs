@@ -239,7 +239,7 @@ test('no timer is left when a transaction has ended', () =>
 
 test('no watch is left when a transaction has ended, however it did', async () => {
   const cache = new TTLCache({ maxSize: 5 });
-  const { watches } = cache.sync;
+  const { watches } = cache.sync.table;
   await cache.transaction((tx) => Promise.all([tx.get('a'), tx.has('b'), tx.get('a')]));
   await cache.transaction(async (tx) => {
     await tx.get('a');

@@ -279,5 +279,5 @@ test('no watch and no run is left behind', async () => {
   runs[2].resolve(undefined);
   await Promise.allSettled(calls);
   await turn();
-  assert.equal(cache.sync.watches.count, 0);
+  assert.equal(cache.sync.table.watches.count, 0);
 });

@@ -9,7 +9,6 @@ import {
   type RemoteChange,
   type SavedEntry,
 } from '../../../base/extension.js';
-import { putEntries, takeEntries } from '../persist/entries.js';
 import { isRemoved, noteRemoval, type Removals } from '../persist/removals.js';
 import { readSnapshot, writeSnapshot } from '../persist/snapshot.js';
 import {
@@ -68,7 +67,7 @@ export class Member implements Extension {
 
   async start(host: ExtensionHost): Promise<void> {
     this.#host = host;
-    this.#versions = new Versions(() => host.now() - host.offset());
+    this.#versions = new Versions(() => host.now());
     try {
       this.#channel = this.#open();
       this.#listen(this.#channel);
@@ -78,7 +77,7 @@ export class Member implements Extension {
     }
     if (this.#warmMs > 0) {
       await this.#warm();
-    } else if (host.rows().length > 0) {
+    } else if (host.entries().length > 0) {
       // The persisted entries may include some that others have removed.
       this.#post({ type: 'hello', from: this.#self });
     }
@@ -184,7 +183,7 @@ export class Member implements Extension {
         this.#post({ type: 'past', from: this.#self, removals: this.#removals });
       }
       // Caches that wait for a state, and empty ones, have nothing to offer.
-      if (this.#onState === undefined && this.#host.rows().length > 0) {
+      if (this.#onState === undefined && this.#host.entries().length > 0) {
         this.#post({ type: 'offer', from: this.#self, to: message.from });
       }
     } else if (message.type === 'past') {
@@ -210,7 +209,7 @@ export class Member implements Extension {
   }
 
   #hearOfPast(removals: Removals): void {
-    for (const entry of takeEntries(this.#host)) {
+    for (const entry of this.#host.entries()) {
       if (isRemoved(entry, removals)) {
         this.#apply({ kind: 'delete', at: entry.createdAt }, () => {
           this.#host.drop('delete', entry.path);
@@ -259,7 +258,7 @@ export class Member implements Extension {
           versions.set(entry, version);
         }
       });
-      this.#apply(SET, () => putEntries(this.#host, [...versions.keys()]));
+      this.#apply(SET, () => this.#host.load([...versions.keys()]));
       for (const [{ path }, version] of versions) {
         if (this.#versions.hear(version)) {
           this.#versions.remember(textOf(path), version);
@@ -273,7 +272,7 @@ export class Member implements Extension {
   #giveState(to: number): void {
     // Changes that were not sent yet come first.
     this.#tell();
-    let entries = takeEntries(this.#host);
+    let entries = this.#host.entries();
     let snapshot = writeSnapshot(entries, pass);
     while (snapshot.length > STATE_BYTES_MAX) {
       // Keeps the half that would be evicted last.

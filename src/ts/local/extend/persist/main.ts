@@ -5,7 +5,6 @@ import { nodeBuiltin } from '../../../base/platform.js';
 import { milliseconds } from '../../../base/inputs.js';
 import { CacheError, describe, wrongType } from '../../../base/errors.js';
 import { checkNames, readString } from '../../../base/options.js';
-import { putEntries, takeEntries } from './entries.js';
 import { FileStore, type FileSystem, type Paths } from './file.js';
 import { IndexedDbStore } from './indexed-db.js';
 import { Persistence } from './persistence.js';
@@ -33,7 +32,7 @@ export interface DumpedCache {
  * has its `key`.
  */
 export async function dump(cache: DumpedCache): Promise<Uint8Array> {
-  return writeSnapshot(takeEntries(await hostOf(cache)));
+  return writeSnapshot((await hostOf(cache)).entries());
 }
 
 /**
@@ -44,7 +43,7 @@ export async function dump(cache: DumpedCache): Promise<Uint8Array> {
  */
 export async function load(cache: DumpedCache, snapshot: Uint8Array): Promise<number> {
   const host = await hostOf(cache);
-  return putEntries(host, readSnapshot(snapshot));
+  return host.load(readSnapshot(snapshot));
 }
 
 /**

@@ -31,7 +31,7 @@ import {
 import { isForeign } from '../../../base/format.js';
 import { DELAY_MAX_MS, within } from '../../../base/waiting.js';
 import { Changes } from './changes.js';
-import { isAlive, putEntries, takeEntries, tombstone } from './entries.js';
+import { isAlive, tombstone } from './entries.js';
 import { onLeaving } from './page-exit.js';
 import { writeSnapshot } from './snapshot.js';
 import type { Batch, Target } from './target.js';
@@ -115,11 +115,11 @@ export class Persistence implements Extension {
     const removeTap = host.tap((kind, path) => {
       this.#noteChange(kind, path);
     });
-    host.follow((path, created, reason) => {
+    host.follow((path, createdAt, reason) => {
       const isForgotten =
         reason !== undefined && reason !== 'replaced' && this.#pending.forget(path);
       if (!isForgotten && (reason !== 'expired' || this.#target.writes === 'journal')) {
-        this.#noteEntry(path, created - host.offset());
+        this.#noteEntry(path, createdAt);
       }
     });
     const stay = onLeaving(this);
@@ -167,10 +167,7 @@ export class Persistence implements Extension {
       // Now, because the entries are removed after this.
       const keys = [...(this.#running?.keys ?? []), ...this.#pending.keys];
       const paths = [...new Map(keys).values()].map(({ path }) => path);
-      this.#lastEntries = takeEntries(
-        this.#host,
-        this.#target.writes === 'parts' ? paths : undefined,
-      );
+      this.#lastEntries = this.#host.entries(this.#target.writes === 'parts' ? paths : undefined);
       await this.#writeSoon();
       this.#lastEntries = undefined;
     }
@@ -200,10 +197,10 @@ export class Persistence implements Extension {
       return false;
     }
     try {
-      putEntries(host, entries);
+      host.load(entries);
     } finally {
       // What was evicted or refused has to leave the store, where no tag would reach it.
-      const now = this.#now();
+      const now = this.#host.now();
       for (const entry of entries) {
         if (isAlive(entry, now) && !this.#isHeld(entry.path)) {
           this.#noteEntry(entry.path, entry.createdAt);
@@ -240,7 +237,7 @@ export class Persistence implements Extension {
       if (this.#target.writes === 'parts' && kind !== 'set' && elsewhere?.kind !== 'set') {
         const removals = elsewhere === undefined ? changes.removals : changes.remoteRemovals;
         const name = kind + (kind === 'tag' ? path[0]! : textOf(path));
-        const at = Math.min(this.#now(), elsewhere?.at ?? Infinity);
+        const at = Math.min(this.#host.now(), elsewhere?.at ?? Infinity);
         removals.set(name, Math.max(at, removals.get(name) ?? at));
       }
     }
@@ -331,7 +328,7 @@ export class Persistence implements Extension {
       this.#hasLeft = false;
       return undefined;
     } catch (cause) {
-      this.#pending.takeBack(changes, this.#now());
+      this.#pending.takeBack(changes, this.#host.now());
       this.#failures = Math.min(this.#failures + 1, DOUBLINGS_MAX);
       this.#lastCause = cause;
       this.#reportFailure();
@@ -347,11 +344,11 @@ export class Persistence implements Extension {
     return {
       changes,
       isLast,
-      now: () => this.#now(),
+      now: () => this.#host.now(),
       changed: () => {
         const gone = new Map(changes.keys);
         const paths = [...gone.values()].map(({ path }) => path);
-        const entries = this.#lastEntries ?? takeEntries(this.#host, paths);
+        const entries = this.#lastEntries ?? this.#host.entries(paths);
         const held = entries.filter(({ path }) => gone.delete(textOf(path)));
         return [...gone.values()]
           .map(({ path, createdAt }) => tombstone(path, createdAt))
@@ -362,7 +359,7 @@ export class Persistence implements Extension {
         const began = Date.now();
         // The snapshot has the keys that were set since the write began.
         this.#pending.keys.forEach((key) => (key.isNew = false));
-        const entries = this.#lastEntries ?? takeEntries(this.#host);
+        const entries = this.#lastEntries ?? this.#host.entries();
         const snapshot = this.#encode(first.concat(entries), true);
         this.#snapshotMs = Math.max(0, Date.now() - began);
         return snapshot;
@@ -407,10 +404,6 @@ export class Persistence implements Extension {
 
   #isHeld(path: Path): boolean {
     return this.#host.mark(path) !== undefined;
-  }
-
-  #now(): number {
-    return this.#host.now() - this.#host.offset();
   }
 
   #timeoutError(): Error {

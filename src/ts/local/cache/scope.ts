@@ -1,0 +1,207 @@
+/**
+ * A cache or one of its namespaces, as `TTLCache`, loads and transactions work with it.
+ *
+ * All namespaces of a cache share its store. Each has its own defaults and counters, and a prefix
+ * for its keys. Hooks of a subclass run for each key in the order of the calls.
+ */
+
+import { named, wrongKey } from '../../base/errors.js';
+import { checkPair } from '../../base/inputs.js';
+import type { Config } from '../../base/options.js';
+import type { Entry, SetHow, SyncCache } from '../../base/types.js';
+import type { Callbacks } from '../store/callbacks.js';
+import type { LazyStore } from '../store/lazy-store.js';
+import { readLifetime } from '../store/lifetime.js';
+import { NO_COUNTS, type Counts, type Namespace } from '../store/namespaces.js';
+import type { Store } from '../store/store.js';
+
+/** The store of a cache, or the part of it that belongs to a namespace. */
+export type StoreView<V> = SyncCache<V> & Pick<Store<V>, 'take' | 'counts'>;
+
+/** The hooks of a `TTLCache`. */
+interface Hooks<V> {
+  /** Whether a subclass overrides one. */
+  areOverridden(): boolean;
+  /** Resolves with the value to store. */
+  preSet(key: string, value: V): Promise<V>;
+  /** Resolves with the value to return. */
+  postGet(key: string, value: V | undefined): Promise<V | undefined>;
+}
+
+/** The data that a cache passes to `tidecache/metrics`. */
+export interface Metrics {
+  readonly name: string;
+  readonly counts: Counts;
+  /** Shared by a cache and its namespaces. */
+  readonly of: Pick<Callbacks<unknown>, 'namespaces' | 'displayKey'>;
+  /** The prefix of the namespace whose metrics were requested, `''` for a cache. */
+  readonly prefix: string;
+}
+
+/** The internals of one `TTLCache` object. */
+export class Scope<V> {
+  /** The store of the whole cache. */
+  readonly root: LazyStore<V>;
+  readonly namespace: Namespace;
+  /** The options of the cache, with the defaults of the namespace. */
+  readonly config: Config<V>;
+  /** Set by the constructor of `TTLCache`. */
+  hooks!: Hooks<V>;
+  #view: NamespaceStore<V> | undefined;
+
+  constructor(root: LazyStore<V>, namespace = root.callbacks.topLevel, config = root.config) {
+    this.root = root;
+    this.namespace = namespace;
+    this.config = config;
+  }
+
+  /** Returns the key in the store. Throws if `key` is not a string. */
+  keyOf(key: string): string {
+    if (typeof key !== 'string') {
+      throw wrongKey(key);
+    }
+    return this.namespace.prefix + key;
+  }
+
+  /** Returns the part of the store that belongs to this cache or namespace. */
+  view(store: Store<V>): StoreView<V> {
+    return this.namespace.prefix === '' ? store : (this.#view ??= new NamespaceStore(store, this));
+  }
+
+  /** Returns the counters, without creating the store for that. */
+  counts(): Counts {
+    const { root } = this;
+    return root.store === undefined && !root.closed ? NO_COUNTS : this.view(root.open()).counts();
+  }
+
+  /** Resolves with the result of `postGet` for the value that `read` returns in its turn. */
+  getWithHook(key: string, read: () => V | undefined): Promise<V | undefined> {
+    return this.namespace.gets.run(key, async () => this.hooks.postGet(key, read()));
+  }
+
+  /** Stores the result of `preSet`, unless the key is deleted meanwhile. */
+  async setWithHook(store: Store<V>, key: string, value: V, how?: SetHow): Promise<boolean> {
+    readLifetime(this.config, how);
+    checkPair(key, value);
+    const watch = store.table.watches.begin(this.keyOf(key));
+    const { deletes } = watch;
+    try {
+      return await this.namespace.sets.run(key, async () => {
+        const stored = await this.hooks.preSet(key, value);
+        return watch.deletes === deletes && this.view(store).set(key, stored, how);
+      });
+    } finally {
+      store.table.watches.end(this.keyOf(key));
+    }
+  }
+
+  /** Stores the result of `updater`. Repeats this if the key is written meanwhile. */
+  updateWithHooks(
+    store: Store<V>,
+    key: string,
+    updater: (old: V | undefined) => V,
+    how: SetHow | undefined,
+  ): Promise<V | undefined> {
+    const view = this.view(store);
+    return this.namespace.sets.run(key, async () => {
+      const watch = store.table.watches.begin(this.keyOf(key));
+      try {
+        for (;;) {
+          const { writes, deletes } = watch;
+          const made = updater(await this.hooks.postGet(key, view.peek(key)));
+          checkPair(key, made);
+          const stored = await this.hooks.preSet(key, made);
+          if (watch.writes === writes && watch.deletes === deletes) {
+            const isStored = view.set(key, stored, how);
+            return isStored ? stored : await this.hooks.postGet(key, view.peek(key));
+          }
+        }
+      } finally {
+        store.table.watches.end(this.keyOf(key));
+      }
+    });
+  }
+}
+
+/** `sync` of a namespace. No member is `#private`, so a Proxy may wrap it. */
+class NamespaceStore<V> implements StoreView<V> {
+  private readonly store: Store<V>;
+  private readonly scope: Scope<V>;
+
+  constructor(store: Store<V>, scope: Scope<V>) {
+    this.store = store;
+    this.scope = scope;
+  }
+
+  /** O(n) in the number of its entries. */
+  get size(): number {
+    return this.store.table.closed ? 0 : [...this.keys()].length;
+  }
+
+  get(key: string): V | undefined {
+    return this.counted(this.store.get(this.scope.keyOf(key)));
+  }
+
+  take(key: string): V | undefined {
+    return this.counted(this.store.take(this.scope.keyOf(key)));
+  }
+
+  set(key: string, value: V, ttlOrOptions?: SetHow): boolean {
+    const { scope, store } = this;
+    const lifetime = readLifetime(scope.config, ttlOrOptions);
+    checkPair(key, value);
+    const prepared = store.prepare(scope.keyOf(key), value, lifetime);
+    return store.finish(store.put(prepared, store.table.exactNow()));
+  }
+
+  has(key: string): boolean {
+    return this.store.has(this.scope.keyOf(key));
+  }
+
+  peek(key: string): V | undefined {
+    return this.store.peek(this.scope.keyOf(key));
+  }
+
+  getEntry(key: string, options?: Parameters<Store<V>['getEntry']>[1]): Entry<V> | undefined {
+    const entry = this.store.getEntry(this.scope.keyOf(key), options);
+    if (options?.touch === true) {
+      this.counted(entry);
+    }
+    return entry && { ...entry, key };
+  }
+
+  delete(key: string): boolean {
+    return this.store.delete(this.scope.keyOf(key));
+  }
+
+  clear(): void {
+    this.store.clearNamespace(this.scope.namespace.prefix);
+  }
+
+  *keys(): IterableIterator<string> {
+    for (const [key] of this.entries()) {
+      yield key;
+    }
+  }
+
+  entries(): IterableIterator<[string, V]> {
+    return this.store.entriesOf(this.scope.namespace.prefix);
+  }
+
+  counts(): Counts {
+    const { wasmBytes } = this.store.counts();
+    let weight = 0;
+    for (const [key, value] of this.entries()) {
+      weight += this.store.weigh(this.scope.keyOf(key), value);
+    }
+    return { ...this.scope.namespace.counts, items: this.size, weight, wasmBytes };
+  }
+
+  /** Counts a read with the result `found`, and returns it. */
+  private counted<T>(found: T): T {
+    this.scope.namespace.counts[found === undefined ? 'misses' : 'hits']++;
+    return found;
+  }
+}
+
+named(NamespaceStore, 'SyncCache');
