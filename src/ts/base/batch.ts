@@ -1,5 +1,5 @@
 /**
- * `getOrSetMany`. Each key takes the way of `getOrSet`, with a load of its own that others may
+ * `getOrSetMany`. Each key goes through `getOrSet`, with a load of its own that other calls may
  * join. The loads that one call starts share one call of its loader.
  */
 
@@ -25,11 +25,11 @@ export type BatchLoaderOf<V, C> = (
   context: BatchContext<C>,
 ) => Found<V> | PromiseLike<Found<V>>;
 
-/** One call of a loader, for those of some keys whose loads need it. */
+/** Collects the keys of one `getOrSetMany` that need a load, and calls the loader for them. */
 export class Batch<V, C extends { readonly key: Key; readonly signal: AbortSignal }> {
-  /** Has the loader called without waiting for more keys. Those take a further call. */
+  /** Calls the loader without waiting for more keys; those get a second call. */
   open!: () => void;
-  /** Resolves when all keys have passed. Then the loader is called. */
+  /** Resolves when {@link pass} was called for all keys. Then the loader is called. */
   readonly ready = new Promise<void>((resolve) => (this.open = resolve));
   readonly #keys: readonly Key[];
   readonly #loader: BatchLoaderOf<V, C>;
@@ -89,7 +89,7 @@ export class Batch<V, C extends { readonly key: Key; readonly signal: AbortSigna
   }
 }
 
-/** Returns what a loader has found. Throws for what could only be misses, such as a Response. */
+/** Returns a loader's result as a Map. Throws if it has no values by key, such as a Response. */
 function readFound<V>(given: Found<V>): Map<Key, V | undefined> {
   const isRecord = Object.prototype.toString.call(given) === '[object Object]';
   const isList = Symbol.iterator in Object(given);
@@ -104,7 +104,7 @@ function readFound<V>(given: Found<V>): Map<Key, V | undefined> {
   return found;
 }
 
-/** Returns a signal that aborts with the last of `signals`. */
+/** Returns a signal that aborts when all `signals` have. */
 function allAborted(signals: AbortSignal[]): AbortSignal {
   const all = new AbortController();
   const watch = (): void => {

@@ -4,7 +4,6 @@ import { isA } from './platform.js';
 
 const encoder = /* @__PURE__ */ new TextEncoder();
 const decoder = /* @__PURE__ */ new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
-const LONE_SURROGATE = /\p{Surrogate}/u;
 /** Added to the length of a text that is written as UTF-16 instead of UTF-8. */
 const WIDE = 2 ** 31;
 
@@ -20,6 +19,11 @@ export function plainBytes(data: unknown): Uint8Array | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** Whether a string contains half of a surrogate pair, which UTF-8 cannot express. */
+export function hasLoneSurrogate(text: string): boolean {
+  return /\p{Surrogate}/u.test(text);
 }
 
 /** Writes numbers in little-endian order, and texts and bytes after their length. */
@@ -54,11 +58,8 @@ export class Writer {
     this.#bytes.set(value, at);
   }
 
-  /**
-   * Writes a text as UTF-8, or as UTF-16 if it contains a lone surrogate, which UTF-8 cannot
-   * express.
-   */
-  text(value: string, isWide = LONE_SURROGATE.test(value)): void {
+  /** Writes a text as UTF-8, or as UTF-16 if it has a lone surrogate. */
+  text(value: string, isWide = hasLoneSurrogate(value)): void {
     if (!isWide) {
       this.bytes(encoder.encode(value));
       return;
@@ -94,7 +95,7 @@ export class Reader {
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
   #at = 0;
-  /** Whether the last text was written as UTF-16 without need, which callers use as a mark. */
+  /** Whether the last text was UTF-16 without a lone surrogate; snapshots use this as a flag. */
   isMarked = false;
 
   constructor(bytes: Uint8Array) {
@@ -140,8 +141,17 @@ export class Reader {
     for (let at = 0; at < units.length; at += 2) {
       text += String.fromCharCode(units[at]! | (units[at + 1]! << 8));
     }
-    this.isMarked = !LONE_SURROGATE.test(text);
+    this.isMarked = !hasLoneSurrogate(text);
     return text;
+  }
+
+  /** Reads a count, and that many items with `read`. */
+  list<T>(read: () => T): T[] {
+    const items: T[] = [];
+    for (let left = this.u32(); left > 0; left--) {
+      items.push(read());
+    }
+    return items;
   }
 
   #take(count: number): number {

@@ -39,7 +39,7 @@ let readings = 0;
 let steady = 0;
 /** Whether `forget` will run at the end of this turn. */
 let armed = false;
-/** The function `Date.now` of the last call. */
+/** The function that was `Date.now` at the last call; fake timers replace it. */
 let asked: unknown;
 /**
  * The latest time, its offset from `Date.now`, and the last result of `Date.now`. Writing to a
@@ -59,7 +59,7 @@ export function now(spent = 1): number {
   return askPlatform();
 }
 
-/** Calls `Date.now` and returns the current time; shares the reading if the clock stands still. */
+/** Calls `Date.now` and returns the current time; shares the reading during a burst of calls. */
 export function askPlatform(): number {
   const dateNow = Date.now;
   const read = Date.now();
@@ -81,7 +81,7 @@ export function askPlatform(): number {
 function advance(dateNow: () => number, read: number): void {
   const before = times[LATEST]!;
   if (dateNow !== asked) {
-    // Another clock: its time counts, unless it is behind.
+    // `Date.now` was replaced: its time applies, unless it is behind.
     times[OFFSET] = asked === undefined ? 0 : Math.max(0, before - read);
     asked = dateNow;
   } else if (read + times[OFFSET]! < before) {
@@ -106,9 +106,10 @@ function nativeDateNow(): (() => number) | undefined {
 const settled = /* @__PURE__ */ Promise.resolve();
 let atEndOfTurn: (callback: () => void) => unknown = (callback) => settled.then(callback);
 
-/** Sets the function that calls back at the end of a turn of the event loop. */
-export function setEndOfTurn(call: typeof atEndOfTurn): void {
-  atEndOfTurn = call;
+/** Lets a shared reading last until the end of the turn, in runtimes with `setImmediate`. */
+export function shareReadingsForTurns(): void {
+  const { setImmediate } = globalThis as { setImmediate?: typeof atEndOfTurn };
+  atEndOfTurn = typeof setImmediate === 'function' ? setImmediate : atEndOfTurn;
 }
 
 function keep(latest: number): void {

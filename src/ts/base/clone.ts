@@ -16,7 +16,7 @@ interface Parts {
  */
 export function copyOf<V>(value: V): V {
   const seen = new Set<unknown>();
-  const mend = (from: Parts | undefined, to: Parts): unknown => {
+  const correct = (from: Parts | undefined, to: Parts): unknown => {
     if (typeof to !== 'object' || to === null || seen.has(to)) {
       return to;
     }
@@ -33,10 +33,10 @@ export function copyOf<V>(value: V): V {
     for (const name of Array.isArray(to) ? to.keys() : Object.keys(to)) {
       const part = to[name];
       if (typeof part === 'object') {
-        to[name] = mend(from?.[name] as Parts | undefined, part as Parts);
+        to[name] = correct(from?.[name] as Parts | undefined, part as Parts);
       }
     }
     return to;
   };
-  return mend(value as Parts, structuredClone(value) as Parts) as V;
+  return correct(value as Parts, structuredClone(value) as Parts) as V;
 }

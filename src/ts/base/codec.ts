@@ -3,7 +3,6 @@
  * prototypes, no regular expressions.
  */
 
-import { isA, isError } from './platform.js';
 import {
   defaultParseOperations,
   stringify,
@@ -11,7 +10,10 @@ import {
   type ParseOptions,
   type StringifyOptions,
 } from 'devalue';
+
+import { hasLoneSurrogate } from './bytes-io.js';
 import { CacheKeyError, CacheSerializationError, describe, wrongKey } from './errors.js';
+import { isA, isError } from './platform.js';
 
 /** Converts values to bytes and back. */
 export interface Codec<V> {
@@ -193,7 +195,7 @@ export function decodeStructured({ bytes, flags }: Encoded, reading = READING): 
   }
 }
 
-/** Returns the text about a cause for a message. */
+/** Returns a description of an error for a message, with the path in the value if it has one. */
 export function reason(cause: unknown): string {
   const path = (cause as { path?: unknown } | undefined)?.path;
   const where = typeof path === 'string' && path !== '' ? ` at ${describe(path)}` : '';
@@ -299,7 +301,7 @@ export function encodeKey(key: unknown): Uint8Array {
   return bytes;
 }
 
-/** Returns a short text of ASCII as bytes, for which `TextEncoder` costs most. */
+/** Returns the bytes of a short ASCII text, which is faster than a call of `TextEncoder`. */
 function shortAscii(text: string): Uint8Array | undefined {
   // V8 keeps arrays up to this length on its own heap.
   const bytes = text.length <= 64 ? new Uint8Array(text.length) : undefined;
@@ -308,11 +310,4 @@ function shortAscii(text: string): Uint8Array | undefined {
     all |= bytes[at] = text.charCodeAt(at);
   }
   return all < 0x80 ? bytes : undefined;
-}
-
-const LONE_SURROGATE = /\p{Surrogate}/u;
-
-/** Whether a string contains half of a surrogate pair, which UTF-8 cannot express. */
-export function hasLoneSurrogate(text: string): boolean {
-  return LONE_SURROGATE.test(text);
 }

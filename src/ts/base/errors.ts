@@ -177,7 +177,7 @@ export function wrongNumber(value: unknown, message: string): TypeError | RangeE
 export function wrongKey(key: unknown): CacheKeyError {
   return new CacheKeyError(
     'ERR_CACHE_INVALID_KEY',
-    `a key is a string, and this is ${describe(key)}; make it one, for example by String(id)`,
+    `the key is ${describe(key)}; give a string, for example String(id)`,
   );
 }
 

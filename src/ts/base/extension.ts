@@ -35,10 +35,10 @@ export interface RemoteChange {
 
 /**
  * Called for each write and removal by a user; not for evictions, expirations and `touch`. The path
- * is that of a key or a prefix, or only the tag. A `set` may still be refused. `byLoad`: the value
- * comes from a load without the option `fresh`.
+ * is that of a key or a prefix, or only the tag. A `set` may still be refused. `isLoaded`: the
+ * value comes from a load without the option `fresh`.
  */
-export type ChangeListener = (kind: ChangeKind, path: Path, byLoad: boolean) => void;
+type ChangeListener = (kind: ChangeKind, path: Path, isLoaded: boolean) => void;
 
 /** A cache as its extensions see it. */
 export interface ExtensionHost<V = unknown> {
@@ -61,7 +61,7 @@ export interface ExtensionHost<V = unknown> {
    * - S3-FIFO: bits 0 and 1 its credit for uses, bit 2 whether it is in the main queue.
    * - W-TinyLFU: bits 0 and 1 the region: 0 window, 1 probation, 2 protected.
    * - `adaptive`: bits 2 to 4 how often its key was used again, up to 7 (uses in quick succession
-   *   count once, and a long pause halves the count); bit 6 whether it is a newcomer.
+   *   count once, and a long pause halves the count); bit 6 whether it is new.
    *
    * Up to 64 recent hits may be missing, because the policy receives them in batches.
    */

@@ -1,14 +1,14 @@
 /** Checks and conversions of what callers pass: keys, pairs, durations, numbers and tokens. */
 
-import { describe, outOfRange, wrongKey, wrongType } from './errors.js';
 import type { MonotonicClock } from './clock.js';
+import { describe, outOfRange, wrongKey, wrongType } from './errors.js';
 import type { Duration, Key } from './types.js';
 import { warnOnce, warnUnlessPlain } from './warning.js';
 
 /**
  * Returns the options of a call. A TTL or the `Date` of the deadline may stand in their place. An
- * object that can hardly be meant as options, such as a Promise or a Map, counts as empty options
- * and causes a warning, because earlier versions accepted it.
+ * object that is probably a mistake, such as a Promise or a Map, counts as empty options and causes
+ * a warning, because released versions accept it.
  */
 export function asOptions<O extends object>(
   given: Duration | Date | O = {} as O,
@@ -64,7 +64,7 @@ export function readPairs<V>(
       throw wrongType(`${describe(pair)} is among the entries; give pairs like ['key', value]`);
     }
     if (pair.length > 2) {
-      warnOnce('a pair has a key and a value; give setMany(pairs, ttl)');
+      warnOnce('the third item of a pair is ignored; give a TTL as in setMany(pairs, ttl)');
     }
   }
   return pairs;
@@ -101,8 +101,8 @@ export function readInteger(number: number, name: string, min: number, max: numb
 
 /**
  * Returns a token without surrounding white space, such as the line end of a file; `undefined` if
- * it cannot stand in a header. Then no token is sent and the server reports that it is missing,
- * whereas the error of the platform might show the token.
+ * it is not valid in a header. Then no token is sent and the server reports that it is missing,
+ * whereas the platform's error might show the token.
  */
 export function plainToken(token: unknown): string | undefined {
   const text = typeof token === 'string' ? token.trim() : '';

@@ -2,14 +2,14 @@
  * Detects calls by `keys.map(f)` and similar functions, which pass an index and the list to `f`.
  *
  * A list as third argument proves such a call. `Array.from(keys, f)` adds only the index, which may
- * also be an argument that the caller means. It counts as one, and a warning is logged if the stack
+ * also be a deliberate argument. It is treated as one, and a warning is logged if the stack
  * shows that a built-in function made the call.
  */
 
 import { warnOnce } from './warning.js';
 
 /** How many more stacks are examined. Each takes some microseconds. */
-let looksLeft = 100;
+let stacksLeft = 100;
 let last = 0;
 
 /**
@@ -26,9 +26,9 @@ export function isAdded(value: unknown, at: unknown, list: unknown, called: unkn
         : typeof at === 'number' && (list as ArrayLike<unknown>)[at] === value;
   }
   if (typeof at === 'number') {
-    // An index grows with each call. A number that the caller means seldom does.
-    if (at > last && looksLeft-- > 0 && /^.*\n *at .*\(<anonymous>\)/.test(stackOf(called))) {
-      warnOnce('Array.from(keys, f) gives f an index besides, which counts; write (key) => f(key)');
+    // An index grows with each call, which a deliberate argument seldom does.
+    if (at > last && stacksLeft-- > 0 && /^.*\n *at .*\(<anonymous>\)/.test(stackOf(called))) {
+      warnOnce('Array.from(keys, f) passes an index as second argument; write (key) => f(key)');
     }
     last = at;
   }

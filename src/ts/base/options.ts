@@ -1,9 +1,9 @@
 /** Checks the options of a cache once and converts them for the store. */
 
 import { MonotonicClock } from './clock.js';
-import { milliseconds, readWindow } from './inputs.js';
 import { describe, wrongNumber, wrongType } from './errors.js';
 import type { Attachable, Extension } from './extension.js';
+import { milliseconds, readWindow } from './inputs.js';
 import type { Storage } from './storage.js';
 import { EvictionPolicy, type CacheOptions, type RemovalReason } from './types.js';
 import { warnUnlessPlain } from './warning.js';
@@ -45,42 +45,42 @@ export interface Config<V> {
   readonly enabled: boolean;
 }
 
-const REASONS: readonly RemovalReason[] = [
-  'evicted',
-  'expired',
-  'deleted',
-  'replaced',
-  'cleared',
-  'invalidated',
-  'refused',
-];
+const REASONS = /* @__PURE__ */ Object.keys({
+  evicted: true,
+  expired: true,
+  deleted: true,
+  replaced: true,
+  cleared: true,
+  invalidated: true,
+  refused: true,
+} satisfies Record<RemovalReason, true>);
 
 const NOTIFIED = /* @__PURE__ */ new Set<RemovalReason>(['evicted', 'expired']);
 
-const NAMES: readonly (keyof CacheOptions<unknown>)[] = [
-  'defaultTtl',
-  'maxSize',
-  'maxWeight',
-  'weigh',
-  'cleanupInterval',
-  'evictionPolicy',
-  'onEvicted',
-  'notifyOn',
-  'sliding',
-  'staleWhileRevalidate',
-  'staleIfError',
-  'jitter',
-  'clone',
-  'clock',
-  'random',
-  'waitUntil',
-  'name',
-  'storage',
-  'persist',
-  'channel',
-  'enabled',
-  'logger',
-];
+const NAMES = /* @__PURE__ */ Object.keys({
+  defaultTtl: true,
+  maxSize: true,
+  maxWeight: true,
+  weigh: true,
+  cleanupInterval: true,
+  evictionPolicy: true,
+  onEvicted: true,
+  notifyOn: true,
+  sliding: true,
+  staleWhileRevalidate: true,
+  staleIfError: true,
+  jitter: true,
+  clone: true,
+  clock: true,
+  random: true,
+  waitUntil: true,
+  name: true,
+  storage: true,
+  persist: true,
+  channel: true,
+  enabled: true,
+  logger: true,
+} satisfies Record<keyof CacheOptions<unknown>, true>);
 
 /**
  * The options of a cache that is switched off: every entry is too heavy, and persisted data is not
@@ -97,8 +97,7 @@ export function readOptions<V>(options: CacheOptions<V>, copy?: (value: V) => V)
   checkNames(options, NAMES);
   const { maxSize = Infinity, jitter = 0, cleanupInterval = 60_000 } = options;
   const { defaultTtl = 300_000, evictionPolicy = EvictionPolicy.LRU, name = 'cache' } = options;
-  const { notifyOn, sliding = false, clone = false } = options;
-  const { enabled = true } = options;
+  const { notifyOn, sliding = false, clone = false, enabled = true } = options;
   checkCount(maxSize, 'maxSize', 1);
   checkWeights(options);
   const storage = readStorage(options);
@@ -123,7 +122,7 @@ export function readOptions<V>(options: CacheOptions<V>, copy?: (value: V) => V)
     tags: [],
     ifAbsent: false,
     jitter,
-    // A storage of bytes copies by itself.
+    // Bytes mode makes its own copies.
     clone: storage?.copy ?? readClone(clone, copy),
     hasOwnClone: typeof clone === 'function',
     clock: options.clock === undefined ? undefined : new MonotonicClock(options.clock),
@@ -185,7 +184,7 @@ export function needFunction(given: unknown, name: string): void {
   }
 }
 
-/** Throws a `TypeError` unless `options` is an object with no other names than these. */
+/** Throws a `TypeError` unless `options` is an object that has only these names. */
 export function checkNames(options: object, names: readonly string[]): void {
   if (typeof options !== 'object' || options === null) {
     // The value is not shown: a string may be an address with a password.
@@ -207,9 +206,7 @@ export function checkNames(options: object, names: readonly string[]): void {
   }
 }
 
-/**
- * Returns the extensions in the order in which they start. Called last, because it attaches them.
- */
+/** Returns the extensions in the order of their start. Called last, because it attaches them. */
 function readExtensions<V>({ persist, channel }: CacheOptions<V>): Extension[] {
   const given = [persist, channel].filter((one) => one !== undefined);
   for (const one of given) {
@@ -241,14 +238,14 @@ function readStorage<V>({ storage = 'values', weigh }: CacheOptions<V>): Storage
     throw wrongType(`storage is ${describe(storage)}; give bytes() of tidecache/bytes`);
   }
   if (weigh !== undefined) {
-    throw wrongType('a storage of bytes weighs by itself; leave weigh out');
+    throw wrongType('storage: bytes() weighs entries itself; leave weigh out');
   }
   return storage;
 }
 
 function readLogger<L extends CacheOptions<unknown>['logger']>(logger: L): L {
   if (logger !== undefined && typeof (logger as typeof logger | null)?.error !== 'function') {
-    throw wrongType(`logger is ${describe(logger)}; give console, pino() or their like`);
+    throw wrongType(`logger is ${describe(logger)}; give an object with error(), such as console`);
   }
   return logger;
 }

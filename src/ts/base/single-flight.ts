@@ -32,7 +32,7 @@ export class Flight<T> {
 
   /**
    * Settles as the run does, or earlier when the caller leaves: rejects with the reason of
-   * `signal`, or settles as `limit` says, which {@link after} makes.
+   * `signal`, or settles at the `limit` that {@link after} has made.
    */
   join<L = never>(signal?: AbortSignal, limit?: TimeLimit): Promise<T | L> {
     this.waiting++;
@@ -67,12 +67,12 @@ export class Flight<T> {
 /** Ends the waiting of a caller: it gets `reason` as an error or, with `isSoft`, as its result. */
 type Leave = (reason: unknown, isSoft?: boolean) => void;
 
-/** Has a caller leave in time; returns what prevents that. */
+/** Sets the timer that makes a caller leave; returns a function that clears it. */
 type TimeLimit = (leave: Leave) => () => void;
 
 /**
- * Returns the limit of a caller that leaves after `ms` milliseconds with what `late` returns;
- * `undefined` if it waits as long as the run takes.
+ * Returns a limit that makes a caller leave after `ms` milliseconds with the result of `late`;
+ * `undefined` if no timer can be set for so long.
  */
 export function after(ms: number, late: () => unknown, isSoft?: boolean): TimeLimit | undefined {
   return ms > DELAY_MAX_MS
@@ -109,6 +109,8 @@ export class KeyedQueue {
     const last = (this.#last ??= new Map<string, Promise<unknown>>());
     const before = last.get(key);
     const result = before === undefined ? work() : before.then(work);
+    // The caller handles the error.
+    const ignore = (): undefined => undefined;
     const settled = result.then(ignore, ignore).then(() => {
       endFlight(last, key, settled);
     });
@@ -120,8 +122,4 @@ export class KeyedQueue {
   turn(key: string): Promise<void> {
     return this.run(key, async () => undefined);
   }
-}
-
-function ignore(): void {
-  // The caller of `run` handles the error.
 }

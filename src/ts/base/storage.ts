@@ -16,10 +16,7 @@ export interface Storage {
 export interface PairStore extends KeyIndex {
   /** The slot of the key that was staged last, `undefined` if it was not held. */
   found: number | undefined;
-  /**
-   * Prepares a pair for the next `put`: reserves memory for it, sets `found`, and returns its
-   * weight.
-   */
+  /** Reserves memory for the pair of the next `put`, sets `found`, and returns its weight. */
   stage(key: string, value: unknown): number;
   /** Reserves memory for pairs of these weights. */
   reserve(weights: readonly number[]): void;

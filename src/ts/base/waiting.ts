@@ -60,7 +60,7 @@ export function abortable<T>(work: Promise<T>, signal: AbortSignal | undefined):
   });
 }
 
-/** The longest delay of a timer: 24 days. Timers take a longer one for none. */
+/** The longest delay of a timer: 24 days. With a longer one, timers fire at once. */
 export const DELAY_MAX_MS = 2 ** 31 - 1;
 
 /**

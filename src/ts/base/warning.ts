@@ -13,26 +13,21 @@ export function warnOnce(message: string): void {
   }
 }
 
-/** Warns of an object that can hardly be meant as options: a Promise, a Map or an invalid Date. */
+/** Warns if the options are a Promise, a Map or an invalid Date. */
 export function warnUnlessPlain(options: object): void {
   const { getTime, then, forEach } = options as Partial<Date & Promise<0> & Map<0, 0>>;
   if (then !== undefined) {
-    warnOnce('options are a plain object; await the Promise');
+    warnOnce('options must be a plain object; await the Promise');
   } else if ((getTime ?? forEach) !== undefined) {
-    warnOnce('options are a plain object; map.forEach(f) gives f the value first');
+    warnOnce('options must be a plain object; note that map.forEach(f) calls f(value, key, map)');
   }
 }
 
 /** Logs a message or an error. */
 export function say(how: 'error' | 'warn', what: unknown): void {
   try {
-    (globalThis as { console?: Console }).console?.[how](what);
+    (globalThis as Partial<typeof globalThis>).console?.[how](what);
   } catch {
     // The console of a test may throw.
   }
-}
-
-interface Console {
-  error(what: unknown): void;
-  warn(what: unknown): void;
 }

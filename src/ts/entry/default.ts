@@ -4,9 +4,10 @@
 
 import { text } from '../../../target/wasm/core/inline.js';
 import { readModuleText } from '../wasm/module-text.js';
-import '../base/end-of-turn.js';
+import { shareReadingsForTurns } from '../base/clock.js';
 import { core } from '../wasm/core.js';
 
 core.moduleSource = () => readModuleText(text);
+shareReadingsForTurns();
 
 export * from '../local/cache/main.js';

@@ -1,5 +1,7 @@
 /** `tidecache` without its WebAssembly module, which `await init(source)` loads. */
 
-import '../base/end-of-turn.js';
+import { shareReadingsForTurns } from '../base/clock.js';
+
+shareReadingsForTurns();
 
 export * from '../local/cache/main.js';

@@ -31,14 +31,14 @@ const WARNINGS = {
     const tx = new TTLCache().transaction({ retries: 3 });
     assert.equal(await tx.set('a', 1), true);
   },
-  'forEach\\(f\\) gives f the value first': async ({ TTLCache }) => {
+  'forEach\\(f\\) calls f\\(value, key': async ({ TTLCache }) => {
     const cache = new TTLCache();
     new Set(['key']).forEach(cache.set, cache);
     assert.equal(await cache.get('key'), 'key');
     new Map([['key', 'value']]).forEach(cache.set, cache);
     assert.equal(await cache.get('value'), 'key');
   },
-  'options are a plain object': async ({ TTLCache }) => {
+  'options must be a plain object': async ({ TTLCache }) => {
     const cache = new TTLCache({ defaultTtl: '1h' });
     for (const given of [new Map([['ttl', 1]]), new Date(NaN), []]) {
       await cache.set('a', 1, given);
@@ -57,7 +57,7 @@ const WARNINGS = {
     await cache.set('a', 1);
     assert.deepEqual(Array.from(cache.keys()), [], 'as ever');
   },
-  'a pair has a key and a value': async ({ TTLCache }) => {
+  'third item of a pair': async ({ TTLCache }) => {
     const cache = new TTLCache();
     await cache.setMany([['a', 1, 5]]);
     assert.deepEqual(await cache.items(), [['a', 1]]);
