@@ -1,7 +1,7 @@
 /** `tidecache/bytes`. It contains its WebAssembly module, which is compiled at the first use. */
 
 import { text } from '../../../target/wasm/bytes/inline.js';
-import { byteModule } from '../local/bytes/module.js';
+import { byteModule } from '../local/bytes/byte-pairs.js';
 import { readModuleText } from '../wasm/module-text.js';
 
 byteModule.moduleSource = () => readModuleText(text);

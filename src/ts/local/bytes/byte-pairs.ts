@@ -6,7 +6,7 @@
  * memory may have grown.
  */
 
-import { ByteCore } from '../../../../target/wasm/bytes/bytes.js';
+import { ByteCore, initSync } from '../../../../target/wasm/bytes/bytes.js';
 import { CacheError, CacheSerializationError, describe, wrongKey } from '../../base/errors.js';
 import type { PairStore } from '../../base/storage.js';
 import {
@@ -22,13 +22,30 @@ import {
   TAG,
   VALUE_LENGTH,
 } from '../../wasm/numbers/pairs.js';
-import { bytes, refreshViews, words } from './module.js';
+import { wasmModule } from '../../wasm/wasm-module.js';
 import { bytesOfText, readText, writeText } from './text.js';
 
-/** Longer pairs have no lengths. */
+/** The module of bytes mode, whose only instance all caches share. */
+export const byteModule = /* @__PURE__ */ wasmModule(initSync);
+
+/** WebAssembly memory as bytes. Empty after the memory has grown, until {@link refreshViews}. */
+let bytes = new Uint8Array(0);
+/** WebAssembly memory as 32-bit words, likewise. */
+let words = new Uint32Array(0);
+
+/** Creates new views if the memory has grown. */
+function refreshViews(): void {
+  if (words.length === 0) {
+    const { buffer } = byteModule.linearMemory!;
+    bytes = new Uint8Array(buffer);
+    words = new Uint32Array(buffer);
+  }
+}
+
+/** The longest pair whose length the module can store. */
 const LENGTH_MAX = 2 ** 31 - 32;
 
-/** What a value was. */
+/** The tags for the type of a value. */
 const IS_BYTES = 0;
 const IS_TEXT = 1;
 
@@ -84,7 +101,7 @@ export class BytePairs implements PairStore {
   put(_key: string, slot: number): void {
     const large = this.#large;
     this.#large = undefined;
-    const { length } = large ?? { length: this.#valueLength };
+    const length = large?.length ?? this.#valueLength;
     const isHeld =
       large === undefined
         ? this.#core.put(slot, this.#keyLength, length, this.#tag)
@@ -256,7 +273,7 @@ function notBytes(value: unknown, key?: string): CacheSerializationError {
 function noMemory(length: number): CacheError {
   return new CacheError(
     'ERR_CACHE_MEMORY',
-    `there is no WebAssembly memory for ${length} bytes more; nothing was stored`,
+    `WebAssembly memory cannot grow by ${length} bytes, so nothing was stored; lower maxWeight`,
   );
 }
 

@@ -1,8 +1,7 @@
 /** The exports of the entries for bytes mode. */
 
 import type { PairStore, Storage } from '../../base/storage.js';
-import { BytePairs, copyOf } from './byte-pairs.js';
-import { byteModule } from './module.js';
+import { byteModule, BytePairs, copyOf } from './byte-pairs.js';
 
 export { CacheError, CacheSerializationError } from '../../base/errors.js';
 export type { PairStore, Storage } from '../../base/storage.js';

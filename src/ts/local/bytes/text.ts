@@ -4,6 +4,8 @@
  * bytes.
  */
 
+import { hasLoneSurrogate } from '../../base/bytes-io.js';
+
 const encoder = new TextEncoder();
 /** Keeps U+FEFF at the beginning of a string. */
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
@@ -33,7 +35,7 @@ export function writeText(text: string, target: Uint8Array, at: number, room: nu
     return -1;
   }
   const { written } = encoder.encodeInto(text, target.subarray(at, at + room));
-  if (written === length || !isIllFormed(text)) {
+  if (written === length || !hasLoneSurrogate(text)) {
     return written;
   }
   const bytes = twoBytes(text);
@@ -44,7 +46,7 @@ export function writeText(text: string, target: Uint8Array, at: number, room: nu
 /** Returns `text` as a new array of bytes. */
 export function bytesOfText(text: string): Uint8Array {
   const bytes = encoder.encode(text);
-  return bytes.length === text.length || !isIllFormed(text) ? bytes : twoBytes(text);
+  return bytes.length === text.length || !hasLoneSurrogate(text) ? bytes : twoBytes(text);
 }
 
 /** Returns the string of `bytes`. */
@@ -59,10 +61,6 @@ export function readText(bytes: Uint8Array): string {
     return text;
   }
   return length === 0 ? '' : decoder.decode(bytes);
-}
-
-function isIllFormed(text: string): boolean {
-  return /\p{Surrogate}/u.test(text);
 }
 
 function twoBytes(text: string): Uint8Array {

@@ -4,9 +4,10 @@
  * writes slower.
  */
 
+import { describe, wrongType } from '../../base/errors.js';
+import { nodeBuiltin } from '../../base/platform.js';
 import type { Metrics } from '../cache/scope.js';
 import type { Counts } from '../store/namespaces.js';
-import { describe, wrongType } from '../../base/errors.js';
 
 /** A cache with metrics: a `TTLCache` or one of its namespaces. */
 export interface Measured {
@@ -65,10 +66,10 @@ export function metricsText(...caches: readonly Measured[]): string {
   const rows = new Map<string, Row>();
   const names: Names = new Map();
   for (const row of caches.flatMap((cache) => rowsOf(cache, names))) {
-    const { cache, namespace, isAsked } = row;
+    const { cache, namespace, hasGauges } = row;
     const labels = `cache="${escaped(cache)}",namespace="${escaped(namespace)}"`;
     // A namespace that was passed itself has gauges, too.
-    if (isAsked || !rows.has(labels)) {
+    if (hasGauges || !rows.has(labels)) {
       rows.set(labels, row);
     }
   }
@@ -77,7 +78,7 @@ export function metricsText(...caches: readonly Measured[]): string {
     const full = `tidecache_${name}${isGauge ? '' : '_total'}`;
     const head = `# HELP ${full} ${help}\n# TYPE ${full} ${isGauge ? 'gauge' : 'counter'}\n`;
     const lines = [...rows]
-      .filter(([, { isAsked }]) => !isGauge || isAsked)
+      .filter(([, { hasGauges }]) => !isGauge || hasGauges)
       .map(([labels, { counts }]) => `${full}{${labels}} ${counts[counter]}\n`);
     return head + lines.join('');
   }).join('');
@@ -111,8 +112,8 @@ export function instrument(cache: Measured, api: OpenTelemetry): () => void {
       ? meter.createObservableGauge(full, options)
       : meter.createObservableCounter(full, options);
     const observe: Observe = (result) => {
-      for (const { namespace, counts, isAsked } of rowsOf(cache)) {
-        if (!isGauge || isAsked) {
+      for (const { namespace, counts, hasGauges } of rowsOf(cache)) {
+        if (!isGauge || hasGauges) {
           result.observe(counts[counter], { cache: shown, namespace });
         }
       }
@@ -140,7 +141,10 @@ export function instrument(cache: Measured, api: OpenTelemetry): () => void {
  *
  * @param channels `node:diagnostics_channel`; found automatically in Node from 20.16 on.
  */
-export function publish(cache: Measured, channels = builtinChannels()): () => void {
+export function publish(
+  cache: Measured,
+  channels = nodeBuiltin('diagnostics_channel') as Channels | undefined,
+): () => void {
   const { name } = metricsOf(cache);
   if (typeof channels?.channel !== 'function') {
     throw wrongType('there is no diagnostics channel here; give node:diagnostics_channel');
@@ -167,8 +171,8 @@ export function publish(cache: Measured, channels = builtinChannels()): () => vo
 type Names = Map<unknown, unknown>;
 
 interface Row {
-  /** Whether it was passed itself, and is not a namespace of a passed cache. */
-  readonly isAsked?: true;
+  /** True for the caches and namespaces that were passed, not for the namespaces in them. */
+  readonly hasGauges: boolean;
   readonly cache: string;
   readonly namespace: string;
   readonly counts: Counts;
@@ -196,10 +200,10 @@ function rowsOf(measured: Measured, names: Names = new Map()): Row[] {
   const { name, counts, of, prefix } = metricsOf(measured);
   const cache = nameOf(names, name, of);
   const namespaces = (prefix === '' && of.namespaces?.all()) || [];
-  // A cache counts what its namespaces do: without counts it is closed, or nothing has happened.
+  // A cache's counters include those of its namespaces. If all are 0, it is closed or unused.
   const isClosed = Object.values(counts).every((count) => count === 0);
-  return [{ prefix, counts, isAsked: true as const }, ...namespaces].map((row) => ({
-    ...row,
+  return [{ prefix, counts }, ...namespaces].map((row, at) => ({
+    hasGauges: at === 0,
     counts: isClosed ? counts : row.counts,
     cache,
     // The prefix is the path of an empty key; `slice` removes the last separator.
@@ -214,13 +218,6 @@ function metricsOf(cache: Measured): Metrics {
     throw wrongType(`the cache is ${describe(cache)}; give a TTLCache of this package`);
   }
   return read.call(cache);
-}
-
-function builtinChannels(): Channels | undefined {
-  const { process } = globalThis as {
-    process?: { getBuiltinModule?(name: string): unknown };
-  };
-  return process?.getBuiltinModule?.('node:diagnostics_channel') as Channels | undefined;
 }
 
 /** Escapes the value of a label. */

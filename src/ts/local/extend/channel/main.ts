@@ -1,17 +1,26 @@
 /** The functions that `tidecache/channel` exports. */
 
+import { CacheError, describe, wrongType } from '../../../base/errors.js';
 import { once, type Attachable } from '../../../base/extension.js';
 import { milliseconds } from '../../../base/inputs.js';
-import { describe, wrongType } from '../../../base/errors.js';
 import { checkNames, readFlag, readString } from '../../../base/options.js';
-import { openBroadcast } from './broadcast.js';
-import { Member } from './member.js';
-import type { CacheChannel, ChannelOptions } from './types.js';
+import type { Duration } from '../../../base/types.js';
+import { Member, type CacheChannel } from './member.js';
 
 export { CacheError } from '../../../base/errors.js';
 export type { Attachable } from '../../../base/extension.js';
 export type { Duration } from '../../../base/types.js';
-export type { CacheChannel, ChannelOptions } from './types.js';
+export type { CacheChannel };
+
+/** Options of a channel. */
+export interface ChannelOptions {
+  /**
+   * Whether a new cache copies the entries of those that are there already. @defaultValue `false`
+   */
+  warm?: boolean;
+  /** Longest duration that the first use waits for these entries. @defaultValue `'500ms'` */
+  warmTimeout?: Duration;
+}
 
 /**
  * Returns a `channel` option for tabs, workers and threads. Caches with the same `name` in an
@@ -36,7 +45,33 @@ export function joinBy(channel: CacheChannel, options?: ChannelOptions): Attacha
 
 function join(open: () => CacheChannel, options: ChannelOptions = {}): Attachable {
   checkNames(options, ['warm', 'warmTimeout']);
-  const wait = Math.min(milliseconds(options.warmTimeout ?? '500ms', 'warmTimeout'), 2 ** 31 - 1);
+  const wait = milliseconds(options.warmTimeout ?? '500ms', 'warmTimeout');
   const warmMs = readFlag(options.warm ?? false, 'warm') ? wait : 0;
   return once(() => new Member(open, warmMs));
+}
+
+/**
+ * Opens the channel `name`. It closes when its listener is removed, and keeps no process alive.
+ * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: the runtime has no BroadcastChannel.
+ */
+function openBroadcast(name: string): CacheChannel {
+  if (typeof BroadcastChannel === 'undefined') {
+    throw new CacheError('ERR_CACHE_UNSUPPORTED', 'this runtime has no BroadcastChannel');
+  }
+  const channel = new BroadcastChannel(name);
+  return {
+    post(message) {
+      channel.postMessage(message);
+    },
+    onMessage(listener) {
+      channel.onmessage = ({ data }) => {
+        listener(data as Uint8Array);
+      };
+      // After the listener was set, because that makes the channel keep a Node process alive.
+      (channel as BroadcastChannel & { unref?(): void }).unref?.();
+      return () => {
+        channel.close();
+      };
+    },
+  };
 }

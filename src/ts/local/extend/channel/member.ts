@@ -1,4 +1,4 @@
-/** A cache that exchanges changes with others. */
+/** The extension for the option `channel`, and the versions that order its changes. */
 
 import {
   pathOf,
@@ -9,18 +9,18 @@ import {
   type RemoteChange,
   type SavedEntry,
 } from '../../../base/extension.js';
+import { DELAY_MAX_MS, within } from '../../../base/waiting.js';
 import { isRemoved, noteRemoval, type Removals } from '../persist/removals.js';
 import { readSnapshot, writeSnapshot } from '../persist/snapshot.js';
-import {
-  readMessage,
-  writeMessage,
-  type Change,
-  type Message,
-  type OfferMessage,
-  type StateMessage,
-} from './messages.js';
-import type { CacheChannel } from './types.js';
-import { momentOf, Versions } from './versions.js';
+import { readMessage, writeMessage, type Change, type Message, type State } from './messages.js';
+
+/** Carries messages between caches. Messages may be reordered or lost. */
+export interface CacheChannel {
+  /** Sends a message to all other caches. It may also come back to the sender. */
+  post(message: Uint8Array): void;
+  /** Calls `listener` with each message of others. Returns a function that ends this. */
+  onMessage(listener: (message: Uint8Array) => void): () => void;
+}
 
 /** Most changes in one message. */
 const CHANGES_MAX = 1_000;
@@ -33,9 +33,9 @@ const SET: RemoteChange = { kind: 'set', at: 0 };
 type Scope = Partial<Pick<typeof globalThis, 'addEventListener' | 'removeEventListener'>>;
 
 /**
- * The extension for the option `channel`.
+ * One cache on a channel.
  *
- * Each change is sent to the others, which remove the entry of the key. That is also so for a
+ * Each change is sent to the others, which remove their entry of the key. They do so even for a
  * `set`, because copying all values to all tabs would cost more than it saves. Received changes are
  * not sent on, so there are no loops. A change that is older than the last known one of its key is
  * ignored. In doubt an entry is removed, which costs only a miss.
@@ -45,18 +45,18 @@ export class Member implements Extension {
   readonly #warmMs: number;
   readonly #self = Math.floor(Math.random() * Number.MAX_SAFE_INTEGER);
   /** Changes that were not sent yet, by key, prefix or tag. */
-  readonly #waiting = new Map<string, Change>();
+  readonly #unsent = new Map<string, Change>();
   /** Recent removals, for caches that have loaded the removed entries meanwhile. */
   readonly #removals = new Map<string, number>();
   #host!: ExtensionHost;
   #versions!: Versions;
   #channel: CacheChannel | undefined;
-  #stopHearing: () => void = () => undefined;
+  #stopListening: () => void = () => undefined;
   #isClosed = false;
   /** The version of the last `clear` or tag invalidation, here or in another cache. */
   #clearedAt = 0;
   /** Called with the state that was requested from another cache. */
-  #onState: ((message?: StateMessage) => void) | undefined;
+  #onState: ((message?: State) => void) | undefined;
   #offeredBy: number | undefined;
 
   /** `warmMs` is how long to wait for the state of another cache; 0: do not request it. */
@@ -85,8 +85,8 @@ export class Member implements Extension {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#stopHearing();
-    this.#tell();
+    this.#stopListening();
+    this.#send();
     this.#onState?.();
     this.#channel = undefined;
   }
@@ -99,7 +99,7 @@ export class Member implements Extension {
       if (member === undefined) {
         end();
       } else {
-        member.#hear(readMessage(bytes));
+        member.#receive(readMessage(bytes));
       }
     });
     const removeTap = this.#host.tap((kind, path, isLoaded) => {
@@ -109,18 +109,18 @@ export class Member implements Extension {
       }
     });
     // A page in the browser's back-forward cache receives no messages.
-    const returned = (event: Event): void => {
+    const onPageShow = (event: Event): void => {
       const member = self.deref();
       if (member !== undefined && (event as Partial<PageTransitionEvent>).persisted === true) {
-        member.#forgetAll();
+        member.#clearLocally();
       }
     };
     const scope = globalThis as Scope;
-    scope.addEventListener?.('pageshow', returned);
-    this.#stopHearing = () => {
+    scope.addEventListener?.('pageshow', onPageShow);
+    this.#stopListening = () => {
       removeTap();
-      scope.removeEventListener?.('pageshow', returned);
-      this.#tell();
+      scope.removeEventListener?.('pageshow', onPageShow);
+      this.#send();
       end();
     };
   }
@@ -131,14 +131,14 @@ export class Member implements Extension {
     }
     const version = this.#versions.next();
     this.#remember(kind, text, version);
-    if (this.#waiting.size === 0) {
+    if (this.#unsent.size === 0) {
       // All changes of a turn are sent in one message.
       queueMicrotask(() => {
-        this.#tell();
+        this.#send();
       });
     }
     const isOfKey = kind === 'set' || kind === 'delete';
-    this.#waiting.set((isOfKey ? 'key' : kind) + text, { kind, version, text });
+    this.#unsent.set((isOfKey ? 'key' : kind) + text, { kind, version, text });
   }
 
   #remember(kind: ChangeKind, text: string, version: number): void {
@@ -153,9 +153,9 @@ export class Member implements Extension {
     }
   }
 
-  #tell(): void {
-    const changes = [...this.#waiting.values()];
-    this.#waiting.clear();
+  #send(): void {
+    const changes = [...this.#unsent.values()];
+    this.#unsent.clear();
     for (let at = 0; at < changes.length; at += CHANGES_MAX) {
       const part = changes.slice(at, at + CHANGES_MAX);
       this.#post({ type: 'changes', from: this.#self, changes: part });
@@ -170,31 +170,43 @@ export class Member implements Extension {
     }
   }
 
-  #hear(message: Message | undefined): void {
+  #receive(message: Message | undefined): void {
     if (message === undefined || message.from === this.#self || this.#isClosed) {
       return;
     }
+    const { from } = message;
+    if ('to' in message && message.to !== this.#self) {
+      return;
+    }
     if (message.type === 'changes') {
-      message.changes.forEach((change) => {
-        this.#hearChange(change);
-      });
+      for (const change of message.changes) {
+        this.#receiveChange(change);
+      }
     } else if (message.type === 'hello') {
       if (this.#removals.size > 0) {
         this.#post({ type: 'past', from: this.#self, removals: this.#removals });
       }
       // Caches that wait for a state, and empty ones, have nothing to offer.
       if (this.#onState === undefined && this.#host.entries().length > 0) {
-        this.#post({ type: 'offer', from: this.#self, to: message.from });
+        this.#post({ type: 'offer', from: this.#self, to: from });
       }
     } else if (message.type === 'past') {
-      this.#hearOfPast(message.removals);
-    } else if (message.to === this.#self) {
-      this.#hearOfState(message);
+      this.#receiveRemovals(message.removals);
+    } else if (message.type === 'fetch') {
+      this.#sendState(from);
+    } else if (message.type === 'state') {
+      if (from === this.#offeredBy) {
+        this.#onState?.(message);
+      }
+    } else if (this.#onState !== undefined && this.#offeredBy === undefined) {
+      // The first `offer`.
+      this.#offeredBy = from;
+      this.#post({ type: 'fetch', from: this.#self, to: from });
     }
   }
 
-  #hearChange({ kind, version, text }: Change): void {
-    const isKnown = this.#versions.hear(version);
+  #receiveChange({ kind, version, text }: Change): void {
+    const isPlausible = this.#versions.observe(version);
     const isOfKey = kind === 'set' || kind === 'delete';
     if (isOfKey && version < this.#versions.of(text)) {
       return;
@@ -203,12 +215,12 @@ export class Member implements Extension {
       this.#host.drop(kind, kind === 'tag' ? [text] : pathOf(text));
     });
     // A version of a wrong clock must not make later changes look old.
-    if (isKnown) {
+    if (isPlausible) {
       this.#remember(kind, text, version);
     }
   }
 
-  #hearOfPast(removals: Removals): void {
+  #receiveRemovals(removals: Removals): void {
     for (const entry of this.#host.entries()) {
       if (isRemoved(entry, removals)) {
         this.#apply({ kind: 'delete', at: entry.createdAt }, () => {
@@ -218,32 +230,11 @@ export class Member implements Extension {
     }
   }
 
-  #hearOfState(message: OfferMessage | StateMessage): void {
-    const { from } = message;
-    if (message.type === 'state') {
-      if (from === this.#offeredBy) {
-        this.#onState?.(message);
-      }
-    } else if (message.type === 'fetch') {
-      this.#giveState(from);
-    } else if (this.#onState !== undefined && this.#offeredBy === undefined) {
-      this.#offeredBy = from;
-      this.#post({ type: 'fetch', from: this.#self, to: from });
-    }
-  }
-
-  /**
-   * Requests the entries of another cache and waits for them. After a failure the cache starts
-   * empty.
-   */
+  /** Waits for the entries of another cache. After a failure this one starts empty. */
   async #warm(): Promise<void> {
-    let timer: ReturnType<typeof setTimeout> | undefined;
-    const message = await new Promise<StateMessage | undefined>((resolve) => {
-      this.#onState = resolve;
-      timer = setTimeout(resolve, this.#warmMs);
-      this.#post({ type: 'hello', from: this.#self });
-    });
-    clearTimeout(timer);
+    const state = new Promise<State | undefined>((resolve) => (this.#onState = resolve));
+    this.#post({ type: 'hello', from: this.#self });
+    const message = await within(Math.min(this.#warmMs, DELAY_MAX_MS), state);
     this.#onState = undefined;
     if (message === undefined || this.#isClosed) {
       return;
@@ -260,7 +251,7 @@ export class Member implements Extension {
       });
       this.#apply(SET, () => this.#host.load([...versions.keys()]));
       for (const [{ path }, version] of versions) {
-        if (this.#versions.hear(version)) {
+        if (this.#versions.observe(version)) {
           this.#versions.remember(textOf(path), version);
         }
       }
@@ -269,22 +260,24 @@ export class Member implements Extension {
     }
   }
 
-  #giveState(to: number): void {
+  #sendState(to: number): void {
     // Changes that were not sent yet come first.
-    this.#tell();
+    this.#send();
+    // Values that cannot be encoded are left out.
+    const skip = (): undefined => undefined;
     let entries = this.#host.entries();
-    let snapshot = writeSnapshot(entries, pass);
+    let snapshot = writeSnapshot(entries, skip);
     while (snapshot.length > STATE_BYTES_MAX) {
       // Keeps the half that would be evicted last.
       entries = entries.slice(Math.ceil(entries.length / 2));
-      snapshot = writeSnapshot(entries, pass);
+      snapshot = writeSnapshot(entries, skip);
     }
     const kept = readSnapshot(snapshot);
     const versions = kept.map(({ path }) => this.#versions.of(textOf(path)));
     this.#post({ type: 'state', from: this.#self, to, snapshot, versions });
   }
 
-  #forgetAll(): void {
+  #clearLocally(): void {
     if (!this.#isClosed) {
       // Persisted entries are not removed.
       this.#apply(SET, () => {
@@ -293,8 +286,8 @@ export class Member implements Extension {
     }
   }
 
-  #apply(heard: RemoteChange, work: () => unknown): void {
-    this.#host.elsewhere = heard;
+  #apply(change: RemoteChange, work: () => unknown): void {
+    this.#host.elsewhere = change;
     try {
       work();
     } finally {
@@ -303,6 +296,69 @@ export class Member implements Extension {
   }
 }
 
-function pass(): undefined {
-  // Values that cannot be encoded are left out.
+/** Versions per millisecond. */
+const PER_MS = 1024;
+/** A version that is further ahead comes from a wrong clock or an attacker, and is not adopted. */
+const AHEAD_MAX = 60_000 * PER_MS;
+/** Most keys that are remembered. */
+const KEYS_MAX = 10_000;
+
+/** Returns the time of a version in milliseconds since the epoch. */
+function momentOf(version: number): number {
+  return version / PER_MS;
+}
+
+/**
+ * The hybrid logical clock of one cache, and the last versions of its recently changed keys.
+ * Versions need no tie-breaker: equal versions of two tabs remove the key in both.
+ *
+ * A new version is higher than all that this cache has created or received, and not behind the wall
+ * clock [1]. Keys that are not remembered have version 0. Then an old change that arrives late may
+ * remove a newer value, which costs a miss, but never returns an old value.
+ *
+ * [1] Kulkarni et al., "Logical Physical Clocks and Consistent Snapshots in Globally Distributed
+ * Databases", OPODIS 2014
+ */
+class Versions {
+  readonly #now: () => number;
+  readonly #byKey = new Map<string, number>();
+  #last = 0;
+
+  constructor(now: () => number) {
+    this.#now = now;
+  }
+
+  /** Returns the version for a change in this cache. */
+  next(): number {
+    this.#last = Math.max(this.#last + 1, this.#wall());
+    return this.#last;
+  }
+
+  /** Updates the clock with a received version. Returns whether the version is plausible. */
+  observe(version: number): boolean {
+    if (version > Math.max(this.#last, this.#wall()) + AHEAD_MAX) {
+      return false;
+    }
+    this.#last = Math.max(this.#last, version);
+    return true;
+  }
+
+  /** Returns the version of the last change of `key`, 0 if it is unknown. */
+  of(key: string): number {
+    return this.#byKey.get(key) ?? 0;
+  }
+
+  /** Remembers the last change of `key`. */
+  remember(key: string, version: number): void {
+    this.#byKey.delete(key);
+    this.#byKey.set(key, version);
+    if (this.#byKey.size > KEYS_MAX) {
+      const [oldest] = this.#byKey.keys();
+      this.#byKey.delete(oldest!);
+    }
+  }
+
+  #wall(): number {
+    return Math.min(Math.max(0, Math.floor(this.#now())) * PER_MS, 2 ** 52);
+  }
 }

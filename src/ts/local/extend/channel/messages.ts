@@ -20,44 +20,22 @@ export interface Change {
   readonly text: string;
 }
 
-/** The changes of one turn. `from` and `to` are random ids of caches. */
-export interface ChangesMessage {
-  readonly type: 'changes';
-  readonly from: number;
-  readonly changes: readonly Change[];
-}
-
-/** Sent by a new cache: asks for a state and for recent removals. */
-export interface HelloMessage {
-  readonly type: 'hello';
-  readonly from: number;
-}
-
-/** Recent removals, in the format of `src/ts/local/extend/persist/removals.ts`. */
-export interface PastMessage {
-  readonly type: 'past';
-  readonly from: number;
-  readonly removals: Removals;
-}
-
-/** `offer`: the sender has a state. `fetch`: the new cache requests it. */
-export interface OfferMessage {
-  readonly type: 'offer' | 'fetch';
-  readonly from: number;
-  readonly to: number;
-}
-
 /** The state of a cache: its entries and their versions. */
-export interface StateMessage {
-  readonly type: 'state';
-  readonly from: number;
-  readonly to: number;
+export interface State {
   readonly snapshot: Uint8Array;
   readonly versions: readonly number[];
 }
 
-/** Any message. */
-export type Message = ChangesMessage | HelloMessage | PastMessage | OfferMessage | StateMessage;
+/** A message. `from` and `to` are random ids of caches. */
+export type Message = { readonly from: number } & (
+  | { readonly type: 'changes'; readonly changes: readonly Change[] }
+  // A new cache says `hello`. The others answer with their recent removals and an `offer`.
+  | { readonly type: 'hello' }
+  | { readonly type: 'past'; readonly removals: Removals }
+  // It answers the first `offer` with `fetch`, and gets the `state`.
+  | { readonly type: 'offer' | 'fetch'; readonly to: number }
+  | ({ readonly type: 'state'; readonly to: number } & State)
+);
 
 const KINDS: readonly ChangeKind[] = ['set', 'delete', 'clear', 'tag'];
 const TYPES = ['changes', 'hello', 'offer', 'fetch', 'state', 'past'] as const;
@@ -97,69 +75,53 @@ export function writeMessage(message: Message): Uint8Array {
 /** Decodes a message; returns `undefined` if it is invalid. */
 export function readMessage(data: unknown): Message | undefined {
   const bytes = plainBytes(data);
+  if (bytes === undefined || bytes.length > BYTES_MAX) {
+    return undefined;
+  }
   try {
-    return bytes !== undefined && bytes.length <= BYTES_MAX ? read(bytes) : undefined;
+    const reader = new Reader(bytes);
+    const type = reader.u32() === MARK ? TYPES[reader.u8()] : undefined;
+    const message = type && readBody(reader, type, reader.f64());
+    return reader.left === 0 ? message : undefined;
   } catch {
     return undefined;
   }
 }
 
-function read(bytes: Uint8Array): Message | undefined {
-  const reader = new Reader(bytes);
-  const isOurs = reader.u32() === MARK;
-  const type = TYPES[reader.u8()];
-  const from = reader.f64();
-  if (!isOurs || type === undefined) {
-    return undefined;
+function readBody(reader: Reader, type: Message['type'], from: number): Message {
+  switch (type) {
+    case 'hello':
+      return { type, from };
+    case 'changes':
+      return { type, from, changes: reader.list(() => readChange(reader)) };
+    case 'past':
+      return { type, from, removals: new Map(reader.list(() => [reader.text(), reader.f64()])) };
+    case 'offer':
+    case 'fetch':
+      return { type, from, to: reader.f64() };
+    case 'state': {
+      const [to, snapshot] = [reader.f64(), reader.bytes()];
+      return { type, from, to, snapshot, versions: reader.list(() => readVersion(reader)) };
+    }
   }
-  const message = readRest(reader, type, from);
-  return reader.left === 0 ? message : undefined;
 }
 
-function readRest(reader: Reader, type: Message['type'], from: number): Message {
-  if (type === 'hello') {
-    return { type, from };
+function readChange(reader: Reader): Change {
+  const [kind, version, text] = [KINDS[reader.u8()], readVersion(reader), reader.text()];
+  if (kind === undefined) {
+    throw new RangeError('the kind of a change is unknown');
   }
-  if (type === 'changes') {
-    const changes: Change[] = [];
-    for (let left = reader.u32(); left > 0; left--) {
-      const kind = KINDS[reader.u8()];
-      const version = readVersion(reader);
-      if (kind === undefined) {
-        throw new RangeError('a change of a newer version');
-      }
-      const text = reader.text();
-      if (kind !== 'tag') {
-        // Throws if the text is not a path.
-        pathOf(text);
-      }
-      changes.push({ kind, version, text });
-    }
-    return { type, from, changes };
+  if (kind !== 'tag') {
+    // Throws if the text is not a path.
+    pathOf(text);
   }
-  if (type === 'past') {
-    const removals = new Map<string, number>();
-    for (let left = reader.u32(); left > 0; left--) {
-      removals.set(reader.text(), reader.f64());
-    }
-    return { type, from, removals };
-  }
-  const to = reader.f64();
-  if (type !== 'state') {
-    return { type, from, to };
-  }
-  const snapshot = reader.bytes();
-  const versions: number[] = [];
-  for (let left = reader.u32(); left > 0; left--) {
-    versions.push(readVersion(reader));
-  }
-  return { type, from, to, snapshot, versions };
+  return { kind, version, text };
 }
 
 function readVersion(reader: Reader): number {
   const version = reader.f64();
   if (!Number.isSafeInteger(version) || version < 0) {
-    throw new RangeError('a version is a whole number');
+    throw new RangeError('a version is not a whole number');
   }
   return version;
 }

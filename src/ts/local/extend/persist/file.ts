@@ -1,18 +1,25 @@
 /**
  * Stores the entries in a file: a snapshot, and beside it a journal of the writes since.
  *
- * A write appends one record to the journal and syncs it, or folds: it writes a new snapshot to a
- * draft, syncs it, renames it to the file, and removes the journal. A kill leaves an incomplete
- * last record, a draft, or a journal of the previous snapshot. A reader ignores all three.
+ * A write either appends one record to the journal and syncs it, or compacts: it writes a new
+ * snapshot to a temporary file (a draft), syncs and renames that, and removes the journal. A kill
+ * leaves an incomplete last record, a draft, or a journal of the previous snapshot. A reader
+ * ignores all three. A write compacts after a `clear`, at the end, when the journal would outgrow
+ * the snapshot or cannot be written, and when the files are not exactly as this cache left them.
  *
- * A write folds after a `clear`, at the end, when the journal would outgrow the snapshot or cannot
- * be written, and whenever the files are not exactly as this cache has loaded or left them.
+ * The journal has a magic number, the version (four bytes), and records in the format of a
+ * snapshot. The first holds only the mark of the snapshot that the journal continues; each other
+ * holds the entries and tombstones of one write.
+ *
+ * A mark is a tombstone with a random key, and the first entry of its snapshot. Older versions of
+ * the package skip it and do not write it again. So a journal never fits a snapshot that has
+ * replaced its own, even one with the same entries, and still fits when both files are copied.
  */
 
-import type { SavedEntry } from '../../../base/extension.js';
-import { foreign } from '../../../base/format.js';
-import { beginJournal, checkJournal, markOf, newMark, replay } from './journal.js';
-import { readSnapshot } from './snapshot.js';
+import { Reader, Writer } from '../../../base/bytes-io.js';
+import { textOf, type SavedEntry } from '../../../base/extension.js';
+import { checkFormat, foreign, FORMAT } from '../../../base/format.js';
+import { isTombstone, readSnapshot, snapshotLength, tombstone, writeSnapshot } from './snapshot.js';
 import type { Batch, Target } from './target.js';
 
 interface Handle {
@@ -55,7 +62,7 @@ interface Known {
 const DRAFT_AGE_MS = 60_000;
 const DRAFT = '.draft';
 const JOURNAL = '.tidecache-journal';
-/** A disk writes no less than this, so a smaller snapshot gains nothing by a journal. */
+/** The size of a disk block. For a smaller snapshot a journal saves nothing. */
 const BLOCK_BYTES = 4096;
 
 /** Stores the entries at `path`. */
@@ -82,21 +89,21 @@ export class FileStore implements Target {
   }
 
   async read(load: (entries: SavedEntry[]) => boolean): Promise<void> {
-    await this.#sweep(Date.now() - DRAFT_AGE_MS).catch(() => undefined);
+    await this.#removeDrafts(Date.now() - DRAFT_AGE_MS).catch(() => undefined);
     const identity = await this.#identityOf(this.#snapshot);
-    // The journal first: if another process folds meanwhile, the snapshot has all of it.
+    // The journal first: if another process compacts meanwhile, the snapshot has all of it.
     const journal = await this.#readFile(this.#journal);
     const snapshot = await this.#readFile(this.#snapshot);
     if (journal !== undefined) {
       checkJournal(journal);
     }
     if (snapshot !== undefined) {
-      const folded = readSnapshot(snapshot);
+      const base = readSnapshot(snapshot);
       const { entries, isIntact } = journal
-        ? replay(folded, journal)
-        : { entries: folded, isIntact: true };
+        ? replay(base, journal)
+        : { entries: base, isIntact: true };
       if (load(entries) && identity !== undefined) {
-        const mark = isIntact ? markOf(folded) : undefined;
+        const mark = isIntact ? markOf(base) : undefined;
         const sizes = { snapshotBytes: snapshot.length, journalBytes: journal?.length };
         this.#known = { identity, mark, ...sizes };
       }
@@ -107,17 +114,17 @@ export class FileStore implements Target {
     const { isCleared, isDue } = batch.changes;
     if (!isDue) {
       // Without changes of its own a cache does not replace what another has written.
-      await this.#fold(batch, () => this.#isAsKnown());
+      await this.#compact(batch, () => this.#isAsKnown());
     } else if (isCleared || batch.isLast || !(await this.#append(batch).catch(() => false))) {
-      await this.#fold(batch);
+      await this.#compact(batch);
     }
     if (isCleared) {
       // The draft of a killed process has old values, too.
-      await this.#sweep(Infinity).catch(() => undefined);
+      await this.#removeDrafts(Infinity).catch(() => undefined);
     }
   }
 
-  /** Appends the changes to the journal. Resolves with false if they have to be folded in. */
+  /** Appends the changes to the journal. Resolves with false if it has to compact. */
   async #append(batch: Batch): Promise<boolean> {
     const known = this.#known;
     if (known?.mark === undefined) {
@@ -138,14 +145,13 @@ export class FileStore implements Target {
   }
 
   /** Replaces the snapshot and removes the journal, unless `isWanted` resolves with false. */
-  async #fold(batch: Batch, isWanted?: () => Promise<boolean>): Promise<void> {
+  async #compact(batch: Batch, isWanted?: () => Promise<boolean>): Promise<void> {
     if ((await isWanted?.()) === false) {
       this.#known = undefined;
       return;
     }
     await this.#files.mkdir(this.#paths.dirname(this.#snapshot), { recursive: true });
-    // Random, because several processes may write at once, and in containers have the same process
-    // id.
+    // Random, because processes in containers may write at once and have the same process id.
     const draft = `${this.#snapshot}.${Math.random().toString(36).slice(2)}${DRAFT}`;
     const mark = newMark();
     try {
@@ -199,7 +205,7 @@ export class FileStore implements Target {
 
   /** Writes and syncs bytes, which are made once the file is open. Resolves with their number. */
   async #writeFile(path: string, flags: string, make: () => Uint8Array): Promise<number> {
-    // A new file is open to nobody whom the snapshot keeps out.
+    // A new file gets the snapshot's permissions, so that it is no more readable than that.
     const { mode } = await this.#files.stat(this.#snapshot).catch(() => ({ mode: 0o666 }));
     const handle = await this.#files.open(path, flags, (mode & 0o666) | 0o600);
     try {
@@ -213,7 +219,7 @@ export class FileStore implements Target {
   }
 
   /** Removes the drafts that were last written before a time. */
-  async #sweep(before: number): Promise<void> {
+  async #removeDrafts(before: number): Promise<void> {
     const folder = this.#paths.dirname(this.#snapshot);
     const start = `${this.#paths.basename(this.#snapshot)}.`;
     for (const name of await this.#files.readdir(folder)) {
@@ -225,5 +231,86 @@ export class FileStore implements Target {
         }
       }
     }
+  }
+}
+
+/** The journal's magic number: that of a snapshot, with `TDJ` for `TDC`. */
+const MAGIC = Uint8Array.of(0x89, 0x54, 0x44, 0x4a, 0x0d, 0x0a, 0x1a, 0x0a);
+const HEAD_BYTES = 8 + 4;
+/** Fixed, so that equal entries make files of equal size. */
+const MARK_LENGTH = 20;
+
+/** Returns the mark for a new snapshot. */
+function newMark(): SavedEntry {
+  const key = Date.now().toString(36) + Math.random().toString(36).slice(2);
+  return tombstone([key.padEnd(MARK_LENGTH).slice(0, MARK_LENGTH)]);
+}
+
+/** Returns the mark among the entries of a snapshot, if it has one. */
+function markOf([first]: readonly SavedEntry[]): SavedEntry | undefined {
+  return first && isTombstone(first) ? first : undefined;
+}
+
+/** Returns the bytes of a journal for the snapshot with `mark`, up to its first write. */
+function beginJournal(mark: SavedEntry, record: Uint8Array): Uint8Array {
+  const writer = new Writer();
+  writer.raw(MAGIC);
+  writer.u32(FORMAT);
+  writer.raw(writeSnapshot([mark]));
+  writer.raw(record);
+  return writer.done();
+}
+
+/** Throws `ERR_CACHE_FORMAT` if a journal is of a newer version. */
+function checkJournal(journal: Uint8Array): void {
+  if (journal.length >= HEAD_BYTES && MAGIC.every((byte, at) => byte === journal[at])) {
+    checkFormat(new Reader(journal.subarray(MAGIC.length)).u32());
+  }
+}
+
+/**
+ * Returns the entries of a snapshot after the writes in a journal, and whether the journal may be
+ * continued. It may not if it belongs to another snapshot, or if its last record is incomplete.
+ * @throws {CacheSerializationError} `ERR_CACHE_SNAPSHOT`: a record before the last is damaged. It
+ * may have held removals, so no entry can be trusted.
+ */
+function replay(
+  entries: SavedEntry[],
+  journal: Uint8Array,
+): { entries: SavedEntry[]; isIntact: boolean } {
+  const mark = markOf(entries)?.path[0];
+  const last = new Map<string, SavedEntry>();
+  let rest = journal.subarray(HEAD_BYTES);
+  let record = mark === undefined ? undefined : readRecord(rest);
+  if (record?.[0]?.path[0] !== mark) {
+    record = undefined;
+  }
+  for (; record !== undefined; record = readRecord(rest)) {
+    for (const entry of record) {
+      const text = textOf(entry.path);
+      last.delete(text);
+      last.set(text, entry);
+    }
+    rest = rest.subarray(snapshotLength(rest));
+  }
+  const kept = entries.filter(({ path }) => !last.has(textOf(path)));
+  const isIntact = last.size !== 0 && rest.length === 0;
+  return { entries: kept.concat([...last.values()]), isIntact };
+}
+
+/** Returns the entries of the record at the start of `bytes`; `undefined` if it is incomplete. */
+function readRecord(bytes: Uint8Array): SavedEntry[] | undefined {
+  const length = snapshotLength(bytes);
+  try {
+    return readSnapshot(bytes.subarray(0, length));
+  } catch (error) {
+    // Only the last record can be incomplete, so bytes after a bad one mean damage. If its length
+    // is damaged too, they are recognised by a later record that reaches to the end.
+    const isLast = (byte: number, at: number): boolean =>
+      at > 0 && byte === MAGIC[0] && at + snapshotLength(bytes.subarray(at)) === bytes.length;
+    if (length < bytes.length || bytes.some(isLast)) {
+      throw error;
+    }
+    return undefined;
   }
 }

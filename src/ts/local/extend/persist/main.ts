@@ -1,21 +1,44 @@
 /** The functions that `tidecache/persist` exports. */
 
-import { HOST, once, type Attachable, type ExtensionHost } from '../../../base/extension.js';
-import { nodeBuiltin } from '../../../base/platform.js';
-import { milliseconds } from '../../../base/inputs.js';
 import { CacheError, describe, wrongType } from '../../../base/errors.js';
+import { HOST, once, type Attachable, type ExtensionHost } from '../../../base/extension.js';
+import { milliseconds } from '../../../base/inputs.js';
 import { checkNames, readString } from '../../../base/options.js';
+import { nodeBuiltin } from '../../../base/platform.js';
+import type { Duration } from '../../../base/types.js';
 import { FileStore, type FileSystem, type Paths } from './file.js';
 import { IndexedDbStore } from './indexed-db.js';
 import { Persistence } from './persistence.js';
 import { readSnapshot, writeSnapshot } from './snapshot.js';
-import { wholeSnapshots, type Target } from './target.js';
-import type { PersistentStore, PersistOptions } from './types.js';
+import type { Target } from './target.js';
 
 export { CacheError, CacheSerializationError } from '../../../base/errors.js';
 export type { Attachable } from '../../../base/extension.js';
 export type { Duration } from '../../../base/types.js';
-export type { PersistentStore, PersistOptions } from './types.js';
+
+/**
+ * Stores the bytes of one cache. A write replaces the previous bytes completely, or has no effect.
+ */
+export interface PersistentStore {
+  /** Resolves with the bytes of the last write, `undefined` if there was none. */
+  read(): Promise<Uint8Array | undefined>;
+  /** Resolves when the bytes are stored. The next call comes after this one has settled. */
+  write(snapshot: Uint8Array): Promise<void>;
+}
+
+/** Options of persistence. */
+export interface PersistOptions {
+  /**
+   * How long after a change it is written, with all others until then. With `file` and `indexedDb`
+   * an awaited removal is written at once. @defaultValue `'1s'`
+   */
+  delay?: Duration;
+  /**
+   * How long the first use waits for the store; then the cache starts empty. Also how long a
+   * removal waits for its write. @defaultValue `'10s'`
+   */
+  loadTimeout?: Duration;
+}
 
 /** Argument of {@link dump} and {@link load}: a `TTLCache`. */
 export interface DumpedCache {
@@ -55,7 +78,17 @@ export function persistIn(store: PersistentStore, options?: PersistOptions): Att
   if (typeof store?.read !== 'function' || typeof store.write !== 'function') {
     throw wrongType(`the store is ${describe(store)}; give an object with read and write`);
   }
-  return persistTo(wholeSnapshots(store), options);
+  const target: Target = {
+    writes: 'snapshots',
+    async read(onEntries) {
+      const snapshot = await store.read();
+      if (snapshot !== undefined) {
+        onEntries(readSnapshot(snapshot));
+      }
+    },
+    write: async (batch) => store.write(batch.snapshot()),
+  };
+  return persistTo(target, options);
 }
 
 function persistTo(target: Target, options: PersistOptions = {}): Attachable {

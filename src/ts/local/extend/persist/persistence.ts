@@ -7,7 +7,7 @@
  *    of the write in progress. A write that fails gives its changes back. In IndexedDB an entry
  *    that has expired is no change, because another tab may have given it a later deadline.
  * 2. A write stores the state of one moment, completely or not at all. Writes never overlap, and at
- *    most one waits; all who ask for a write meanwhile share that one.
+ *    most one waits; all requests for a write meanwhile share that one.
  * 3. `flush`, and a removal in a file or in IndexedDB, resolve after a write that began after them.
  *    A removal waits for at most `loadTimeout`, and never rejects. After a large write has failed,
  *    the next removals report that failure instead.
@@ -30,17 +30,14 @@ import {
 } from '../../../base/extension.js';
 import { isForeign } from '../../../base/format.js';
 import { DELAY_MAX_MS, within } from '../../../base/waiting.js';
-import { Changes } from './changes.js';
-import { isAlive, tombstone } from './entries.js';
-import { onLeaving } from './page-exit.js';
-import { writeSnapshot } from './snapshot.js';
-import type { Batch, Target } from './target.js';
+import { isAlive, tombstone, writeSnapshot } from './snapshot.js';
+import { Changes, type Batch, type Target } from './target.js';
 
-/** A timer waits at least this many times as long as the last snapshot took, before another. */
-const REST = 20;
+/** The pause before a whole snapshot is at least this many times as long as the last one took. */
+const PAUSE_FACTOR = 20;
 /** After each failed write the pause doubles, up to this many times. */
 const DOUBLINGS_MAX = 6;
-/** Removals repeat a write that has failed once for every so many of its entries and removals. */
+/** After a write of n entries has failed, n / this many removals report that without a retry. */
 const ENTRIES_PER_REMOVAL = 1_000;
 const FAILED = 'the cache cannot be persisted';
 
@@ -67,8 +64,8 @@ export class Persistence implements Extension {
   #queuedWithLimit: Promise<unknown> | undefined;
   /** Whether the next write is the last, as far as is known. */
   #isLast = false;
-  /** Whether the write that {@link leave} has started last has failed. */
-  #hasLeft = false;
+  /** Whether the write that {@link onExit} has started last has failed. */
+  #hasExitWriteFailed = false;
   #isClosed = false;
   /** Whether the cache is closed and its last write has begun, so that no other may. */
   #isOver = false;
@@ -77,7 +74,7 @@ export class Persistence implements Extension {
   #snapshotMs = 0;
   #failures = 0;
   #lastCause: unknown;
-  /** The entries and removals of the last write, less a share for each removal since. */
+  /** The size of the last write, less {@link ENTRIES_PER_REMOVAL} for each removal since. */
   #cost = 0;
   /** Whether the listeners of `error` are running for a write that has failed. */
   #isReporting = false;
@@ -122,11 +119,11 @@ export class Persistence implements Extension {
         this.#noteEntry(path, createdAt);
       }
     });
-    const stay = onLeaving(this);
+    const unwatchExit = watchExit(this);
     this.#stopListening = () => {
       removeTap();
       host.follow();
-      stay();
+      unwatchExit();
     };
   }
 
@@ -178,16 +175,16 @@ export class Persistence implements Extension {
    * Writes at once, unless such a write has failed before. A Node process that would end calls this
    * again after each attempt, so a store that fails would keep it alive.
    */
-  leave(): void {
-    if (!this.#hasLeft && this.#needsLastWrite()) {
+  onExit(): void {
+    if (!this.#hasExitWriteFailed && this.#needsLastWrite()) {
       this.#isLast = true;
-      void this.#writeNow().then((failure) => (this.#hasLeft = failure !== undefined));
+      void this.#writeNow().then((failure) => (this.#hasExitWriteFailed = failure !== undefined));
     }
   }
 
   #needsLastWrite(): boolean {
-    const isLeft = this.#pending.isDue || this.#running !== undefined || this.#target.hasJournal;
-    return isLeft === true && this.#refusal === undefined;
+    const hasWork = this.#pending.isDue || this.#running !== undefined || this.#target.hasJournal;
+    return hasWork === true && this.#refusal === undefined;
   }
 
   /** Stores entries in the cache, unless it is in use already. Returns whether it has. */
@@ -199,7 +196,7 @@ export class Persistence implements Extension {
     try {
       host.load(entries);
     } finally {
-      // What was evicted or refused has to leave the store, where no tag would reach it.
+      // Entries that were evicted or refused must leave the store, where tags cannot remove them.
       const now = this.#host.now();
       for (const entry of entries) {
         if (isAlive(entry, now) && !this.#isHeld(entry.path)) {
@@ -269,9 +266,9 @@ export class Persistence implements Extension {
   #arm(): void {
     if (this.#clearTimer === undefined && this.#refusal === undefined && !this.#isClosed) {
       const isWhole = this.#target.writes === 'snapshots' || this.#pending.isCleared;
-      const wait = Math.max(this.#delayMs, isWhole ? REST * this.#snapshotMs : 0);
+      const wait = Math.max(this.#delayMs, isWhole ? PAUSE_FACTOR * this.#snapshotMs : 0);
       const write = (): void => {
-        this.#hasLeft = false;
+        this.#hasExitWriteFailed = false;
         void this.#writeNow();
       };
       this.#clearTimer = setTimer(write, Math.min(wait * 2 ** this.#failures, DELAY_MAX_MS));
@@ -298,7 +295,7 @@ export class Persistence implements Extension {
     })());
   }
 
-  /** The same, but within this call if nothing is in the way: tests with fake timers expect it. */
+  /** The same, but synchronously if no write is running: tests with fake timers expect that. */
   #writeNow(): Promise<Failure> {
     const isFree = this.#isIdle() && this.#answered === undefined;
     return isFree ? (this.#written = this.#write()) : this.#writeSoon();
@@ -325,10 +322,10 @@ export class Persistence implements Extension {
     try {
       await this.#target.write(this.#batchOf(changes, isLast));
       this.#failures = 0;
-      this.#hasLeft = false;
+      this.#hasExitWriteFailed = false;
       return undefined;
     } catch (cause) {
-      this.#pending.takeBack(changes, this.#host.now());
+      this.#pending.restore(changes, this.#host.now());
       this.#failures = Math.min(this.#failures + 1, DOUBLINGS_MAX);
       this.#lastCause = cause;
       this.#reportFailure();
@@ -408,5 +405,61 @@ export class Persistence implements Extension {
 
   #timeoutError(): Error {
     return new Error(`the store has not answered for ${this.#loadTimeoutMs} ms`);
+  }
+}
+
+interface EventSource {
+  addEventListener?(event: string, listener: () => void): void;
+  removeEventListener?(event: string, listener: () => void): void;
+}
+
+interface Scope extends EventSource {
+  document?: EventSource & { readonly visibilityState?: string };
+  process?: {
+    on?(event: string, listener: () => void): void;
+    off?(event: string, listener: () => void): void;
+  };
+}
+
+/** The objects to notify. The references are weak, because a page may outlive its caches. */
+const waiting = new Set<WeakRef<{ onExit(): void }>>();
+const scope = globalThis as unknown as Scope;
+
+/**
+ * Calls `one.onExit()` when the page is hidden or closed, and when the process has nothing more to
+ * do. Returns a function that ends this.
+ */
+function watchExit(one: { onExit(): void }): () => void {
+  const reference = new WeakRef(one);
+  if (waiting.size === 0) {
+    scope.addEventListener?.('pagehide', notifyAll);
+    scope.document?.addEventListener?.('visibilitychange', notifyIfHidden);
+    scope.process?.on?.('beforeExit', notifyAll);
+  }
+  waiting.add(reference);
+  return () => {
+    waiting.delete(reference);
+    if (waiting.size === 0) {
+      scope.removeEventListener?.('pagehide', notifyAll);
+      scope.document?.removeEventListener?.('visibilitychange', notifyIfHidden);
+      scope.process?.off?.('beforeExit', notifyAll);
+    }
+  };
+}
+
+function notifyAll(): void {
+  for (const reference of waiting) {
+    const one = reference.deref();
+    if (one === undefined) {
+      waiting.delete(reference);
+    } else {
+      one.onExit();
+    }
+  }
+}
+
+function notifyIfHidden(): void {
+  if (scope.document?.visibilityState === 'hidden') {
+    notifyAll();
   }
 }

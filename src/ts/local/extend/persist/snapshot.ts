@@ -6,6 +6,7 @@
 
 import { defaultParseOperations, type ParseOptions, type StringifyOptions } from 'devalue';
 
+import { plainBytes, Reader, Writer } from '../../../base/bytes-io.js';
 import {
   decodeStructured,
   encodeStructured,
@@ -14,11 +15,9 @@ import {
   WRITING,
 } from '../../../base/codec.js';
 import { CacheSerializationError, describe, wrongType } from '../../../base/errors.js';
-import { pathOf, textOf, type SavedEntry } from '../../../base/extension.js';
-import { plainBytes, Reader, Writer } from '../../../base/bytes-io.js';
-import { buffers, isBuffer } from '../../../base/platform.js';
+import { pathOf, textOf, type Path, type SavedEntry } from '../../../base/extension.js';
 import { checkFormat, foreign, FORMAT } from '../../../base/format.js';
-import { crc32 } from './crc.js';
+import { buffers, isBuffer } from '../../../base/platform.js';
 
 /** As in PNG: not text, and damaged by programs that convert line ends. */
 const MAGIC = Uint8Array.of(0x89, 0x54, 0x44, 0x43, 0x0d, 0x0a, 0x1a, 0x0a);
@@ -38,8 +37,8 @@ const HAS_TAGS = 4;
 const KNOWN = SLIDES | HAS_WINDOWS | HAS_TAGS;
 
 /**
- * Marks a `Buffer` inside a value by a length of its memory that no other array has. Commit
- * 2e4292d can read that.
+ * Marks a `Buffer` inside a value: it alone is written with an offset and a length, which commit
+ * 2e4292d can read. The impossible `bufferByteLength` makes devalue write them.
  */
 const MARKING: StringifyOptions = {
   operations: {
@@ -109,8 +108,7 @@ export function writeSnapshot(
   all.u32(count);
   all.f64(body.length);
   all.raw(body.done());
-  const sum = crc32(all.done());
-  all.u32(sum);
+  all.u32(crc32(all.done()));
   return all.done().slice();
 }
 
@@ -163,7 +161,7 @@ function readAll(snapshot: Uint8Array, isCopied: boolean): SavedEntry[] {
     entries.push(readEntry(reader, isCopied));
   }
   if (reader.left !== SUM_BYTES) {
-    throw new RangeError('bytes follow its entries');
+    throw new RangeError('it has surplus bytes after its entries');
   }
   return entries;
 }
@@ -171,9 +169,9 @@ function readAll(snapshot: Uint8Array, isCopied: boolean): SavedEntry[] {
 function writeEntry(writer: Writer, entry: SavedEntry): void {
   const { path, value, createdAt, expiresAt, slide, whileRevalidate, ifError, tags } = entry;
   const hasWindows = whileRevalidate !== 0 || ifError !== 0;
-  const parts =
+  const fields =
     (slide === 0 ? 0 : SLIDES) | (hasWindows ? HAS_WINDOWS : 0) | (tags.length && HAS_TAGS);
-  writer.u8(parts);
+  writer.u8(fields);
   const copied = value instanceof EncodedValue ? value : undefined;
   writer.text(textOf(path), (copied?.isBuffer ?? isBuffer(value)) || undefined);
   writer.f64(createdAt);
@@ -206,22 +204,19 @@ function writeEntry(writer: Writer, entry: SavedEntry): void {
 }
 
 function readEntry(reader: Reader, isCopied: boolean): SavedEntry {
-  const parts = reader.u8();
-  if ((parts & ~KNOWN) !== 0) {
+  const fields = reader.u8();
+  if ((fields & ~KNOWN) !== 0) {
     throw new RangeError('an entry has fields of a newer version');
   }
   const key = reader.text();
   const wasBuffer = reader.isMarked;
   const createdAt = reader.f64();
   const expiresAt = reader.f64();
-  const slide = (parts & SLIDES) === 0 ? 0 : reader.f64();
-  const hasWindows = (parts & HAS_WINDOWS) !== 0;
+  const slide = (fields & SLIDES) === 0 ? 0 : reader.f64();
+  const hasWindows = (fields & HAS_WINDOWS) !== 0;
   const whileRevalidate = hasWindows ? reader.f64() : 0;
   const ifError = hasWindows ? reader.f64() : 0;
-  const tags: string[] = [];
-  for (let left = (parts & HAS_TAGS) === 0 ? 0 : reader.u32(); left > 0; left--) {
-    tags.push(reader.text());
-  }
+  const tags = (fields & HAS_TAGS) === 0 ? [] : reader.list(() => reader.text());
   const isSpan = (span: number): boolean => span >= 0;
   if (!Number.isFinite(createdAt) || Number.isNaN(expiresAt) || expiresAt === -Infinity) {
     throw new RangeError(`the time of ${describe(key)} is invalid`);
@@ -241,4 +236,46 @@ function readEntry(reader: Reader, isCopied: boolean): SavedEntry {
 function decode(encoded: EncodedValue): unknown {
   const value = decodeStructured(encoded, MARKED);
   return encoded.isBuffer ? (buffers()?.from((value as Uint8Array).buffer) ?? value) : value;
+}
+
+/** Whether an entry is fresh or stale at `now`, in milliseconds since the epoch. */
+export function isAlive(entry: SavedEntry, now: number): boolean {
+  return entry.expiresAt + Math.max(entry.whileRevalidate, entry.ifError) > now;
+}
+
+/**
+ * Returns a tombstone: an entry that has expired on every clock. It takes the place of an earlier
+ * entry of its key, and no version of the package loads it.
+ */
+export function tombstone(path: Path, createdAt = 0): SavedEntry {
+  const spans = { slide: 0, whileRevalidate: 0, ifError: 0 };
+  return { path, value: '', createdAt, expiresAt: -Number.MAX_VALUE, ...spans, tags: [] };
+}
+
+/** Whether {@link tombstone} has made an entry. */
+export function isTombstone(entry: SavedEntry): boolean {
+  return entry.expiresAt === -Number.MAX_VALUE;
+}
+
+let crcTable: Uint32Array | undefined;
+
+/** Returns the CRC-32 of ISO 3309. Browsers have none, and `node:zlib` is only on servers. */
+function crc32(bytes: Uint8Array): number {
+  crcTable ??= makeCrcTable();
+  let crc = -1;
+  // By index, because an iterator takes several times as long.
+  for (let at = 0; at < bytes.length; at++) {
+    crc = crcTable[(crc ^ bytes[at]!) & 255]! ^ (crc >>> 8);
+  }
+  return ~crc >>> 0;
+}
+
+function makeCrcTable(): Uint32Array {
+  return Uint32Array.from({ length: 256 }, (_, byte) => {
+    let crc = byte;
+    for (let bit = 0; bit < 8; bit++) {
+      crc = crc & 1 ? (crc >>> 1) ^ 0xedb88320 : crc >>> 1;
+    }
+    return crc;
+  });
 }

@@ -1,9 +1,7 @@
-/** What `Persistence` needs of a file, of IndexedDB and of a program's own store. */
+/** What `Persistence` needs of a file, of IndexedDB or of a program's store, and passes to it. */
 
-import type { SavedEntry } from '../../../base/extension.js';
-import type { Changes } from './changes.js';
-import { readSnapshot } from './snapshot.js';
-import type { PersistentStore } from './types.js';
+import { textOf, type Path, type SavedEntry } from '../../../base/extension.js';
+import { joinRemovals } from './removals.js';
 
 /** The content of one write. */
 export interface Batch {
@@ -18,7 +16,7 @@ export interface Batch {
   encode(entries: readonly SavedEntry[]): Uint8Array;
   /** Encodes `first` and all entries that the cache has now. */
   snapshot(...first: SavedEntry[]): Uint8Array;
-  /** Emits `error` for a failure in spite of which the changes are stored. */
+  /** Emits `error` for a failure that did not prevent the write. */
   report(cause: unknown): void;
 }
 
@@ -32,23 +30,88 @@ export interface Target {
   readonly hasJournal?: boolean;
   /**
    * Calls `load` with the stored entries, if there are any; it returns false if they came too late.
-   * Calls `refuse` for damage in spite of which the rest is loaded.
+   * Calls `refuse` for each damaged part that is skipped.
    */
   read(load: (entries: SavedEntry[]) => boolean, refuse: (cause: unknown) => void): Promise<void>;
   /** Stores all changes or none. The next call comes after this one has settled. */
   write(batch: Batch): Promise<void>;
 }
 
-/** Returns the target that gives a store of bytes a whole snapshot at each write. */
-export function wholeSnapshots(store: PersistentStore): Target {
-  return {
-    writes: 'snapshots',
-    async read(load) {
-      const snapshot = await store.read();
-      if (snapshot !== undefined) {
-        load(readSnapshot(snapshot));
-      }
-    },
-    write: async (batch) => store.write(batch.snapshot()),
-  };
+/** A key whose stored entry, if there is one, is out of date. */
+interface ChangedKey {
+  readonly path: Path;
+  /** Whether it was set. Otherwise its entry only got another deadline, or was removed. */
+  isSet: boolean;
+  /** Whether the store has no entry of the key from this cache. */
+  isNew: boolean;
+  /** When the entry that was changed or removed last was set, in milliseconds since the epoch. */
+  createdAt: number;
+}
+
+/** Up to this number, pending keys and removals are not limited. */
+const KEYS_MIN = 10_000;
+
+/** The changes for one write. It names keys; their entries are read when the write begins. */
+export class Changes {
+  /** The changed keys, by their texts. */
+  readonly keys = new Map<string, ChangedKey>();
+  /** Removals by this cache, and those that other caches have announced. See `Removals`. */
+  removals = new Map<string, number>();
+  remoteRemovals = new Map<string, number>();
+  /** Whether a write is due. Evictions and new deadlines alone wait for the next one. */
+  isDue = false;
+  /** Whether an entry was evicted or got another deadline. */
+  hasMore = false;
+  /** Whether the cache or a namespace was cleared. */
+  isCleared = false;
+
+  /** Whether other caches have announced so many removals that these alone are worth a write. */
+  get hasManyRemote(): boolean {
+    return this.remoteRemovals.size > KEYS_MIN;
+  }
+
+  /** Returns the record of a key, which is added if necessary. */
+  of(path: Path, isNew = false): ChangedKey {
+    const text = textOf(path);
+    let key = this.keys.get(text);
+    if (key === undefined) {
+      key = { path, isSet: false, isNew, createdAt: 0 };
+      this.keys.set(text, key);
+    }
+    return key;
+  }
+
+  /**
+   * Forgets a key that was removed before it was stored, if many are noted, so that they do not
+   * pile up while nothing is written. Returns whether it has.
+   */
+  forget(path: Path): boolean {
+    const text = textOf(path);
+    return (
+      this.keys.size > KEYS_MIN && this.keys.get(text)?.isNew === true && this.keys.delete(text)
+    );
+  }
+
+  /**
+   * Adds the earlier changes of a write that has failed. If removals pile up, all changes become a
+   * `clear` of the store at `now`, which loses entries but brings none back.
+   */
+  restore(failed: Changes, now: number): void {
+    for (const [text, earlier] of failed.keys) {
+      const later = this.keys.get(text) ?? earlier;
+      const createdAt = Math.max(earlier.createdAt, later.createdAt);
+      this.keys.set(text, { ...earlier, isSet: earlier.isSet || later.isSet, createdAt });
+    }
+    this.removals = joinRemovals([failed.removals, this.removals]);
+    this.remoteRemovals = joinRemovals([failed.remoteRemovals, this.remoteRemovals]);
+    this.isDue ||= failed.isDue;
+    this.hasMore ||= failed.hasMore;
+    this.isCleared ||= failed.isCleared;
+    if (this.removals.size + this.remoteRemovals.size > this.keys.size + KEYS_MIN) {
+      this.keys.clear();
+      this.remoteRemovals.clear();
+      this.removals = new Map([['clear', now]]);
+      this.isCleared = true;
+    }
+  }
 }
