@@ -44,7 +44,7 @@ async function typeCheck(project, names) {
     types: ['node'],
   };
   await write(project, { 'tsconfig.json': JSON.stringify({ compilerOptions, files: names }) });
-  const compiler = inRoot('node_modules/typescript/bin/tsc');
+  const compiler = inRoot('node_modules/typescript-next/bin/tsc');
   const args = [compiler, '--pretty', 'false', '--project', '.'];
   return run(process.execPath, args, { cwd: project }).then(
     () => undefined,

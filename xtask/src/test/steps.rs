@@ -320,7 +320,10 @@ pub(super) const STEPS: &[Step] = &[
         name: "types", about: "the published types under each module resolution; the playground's",
         tier: Wide, counting: ExitCode, needs: &[Package],
         from: &[PACKAGE, &["tests/package", "www"]],
-        commands: &["nice node tests/package/types.mjs", "nice tsc --project www/tsconfig.json"],
+        commands: &[
+            "nice node tests/package/types.mjs",
+            "nice node node_modules/typescript-next/bin/tsc --project www/tsconfig.json",
+        ],
     },
     Step {
         name: "readme", about: "the README's examples run",
