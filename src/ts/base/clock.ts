@@ -129,9 +129,10 @@ function forget(): void {
 
 /** Makes a caller's clock monotonic, and rejects results that are not finite numbers. */
 export class MonotonicClock {
+  /** What to subtract from a time of this clock to get the caller's. */
+  offset = 0;
   readonly #clock: Clock;
   #latest = -Infinity;
-  #offset = 0;
 
   constructor(clock: Clock) {
     if (typeof clock?.now !== 'function') {
@@ -146,16 +147,11 @@ export class MonotonicClock {
     if (!Number.isFinite(read)) {
       throw outOfRange(`clock.now() gave ${describe(read)}; it must give finite milliseconds`);
     }
-    if (read + this.#offset < this.#latest) {
-      this.#offset = this.#latest - read;
+    if (read + this.offset < this.#latest) {
+      this.offset = this.#latest - read;
     }
-    this.#latest = read + this.#offset;
+    this.#latest = read + this.offset;
     return this.#latest;
-  }
-
-  /** What to subtract from a time of this clock to get the caller's. */
-  get offset(): number {
-    return this.#offset;
   }
 }
 

@@ -210,7 +210,7 @@ function checkLength(length: number): number {
 }
 
 function refuseRegExp(): never {
-  throw new TypeError('it holds a regular expression, which may never end');
+  throw new TypeError('it holds a regular expression, whose matching could block the reader');
 }
 
 /** Throws if a parsed value has a BigInt that takes long to read. */
@@ -293,8 +293,8 @@ export function encodeKey(key: unknown): Uint8Array {
   if (bytes.length > KEY_BYTES_MAX) {
     throw new CacheKeyError(
       'ERR_CACHE_TOO_LARGE',
-      `the key ${describe(key)} is ${bytes.length} bytes long; nodes take ${KEY_BYTES_MAX}: use ` +
-        'a hash of it',
+      `the key ${describe(key)} is ${bytes.length} bytes long; the limit is ${KEY_BYTES_MAX}: ` +
+        'use a hash of it',
       { key },
     );
   }

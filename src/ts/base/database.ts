@@ -1,4 +1,4 @@
-/** IndexedDB with Promises. */
+/** IndexedDB with Promises. These three functions are all that a library for it would do here. */
 
 /**
  * Resolves with a database, whose `version` is that of its format. If the database is new,

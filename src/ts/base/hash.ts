@@ -1,4 +1,4 @@
-/** A hash of all characters of a key. The index of keys hashes fewer. */
+/** A hash of all characters of a key. The platform has no synchronous one. */
 
 /** Returns a seeded 32-bit hash of `key`. Two lanes are computed independently, which is faster. */
 export function hashOf(key: string, seed: number): number {

@@ -1,7 +1,7 @@
 /** Checks and conversions of what callers pass: keys, pairs, durations, numbers and tokens. */
 
 import type { MonotonicClock } from './clock.js';
-import { describe, outOfRange, wrongKey, wrongType } from './errors.js';
+import { describe, outOfRange, wrongKey, wrongNumber, wrongType } from './errors.js';
 import type { Duration, Key } from './types.js';
 import { warnOnce, warnUnlessPlain } from './warning.js';
 
@@ -44,9 +44,7 @@ export function readKeys(keys: Iterable<Key>): Key[] {
   }
   const wanted = [...keys];
   for (const key of wanted) {
-    if (typeof key !== 'string') {
-      throw wrongKey(key);
-    }
+    checkPair(key, null);
   }
   return wanted;
 }
@@ -90,11 +88,9 @@ export function checkSignal(signal: unknown): void {
 
 /** Returns an option called `name` that is a whole number from `min` to `max`. */
 export function readInteger(number: number, name: string, min: number, max: number): number {
-  if (typeof number !== 'number') {
-    throw wrongType(`${name} is ${describe(number)}; give a whole number`);
-  }
   if (!Number.isInteger(number) || number < min || number > max) {
-    throw outOfRange(`${name} is ${number}; give a whole number, ${min} to ${max}`);
+    const message = `${name} is ${describe(number)}; give a whole number, ${min} to ${max}`;
+    throw wrongNumber(number, message);
   }
   return number;
 }
@@ -109,6 +105,7 @@ export function plainToken(token: unknown): string | undefined {
   return /^[\x21-\x7e]+$/.test(text) ? text : undefined;
 }
 
+/** A duration as text. The platform has no parser for these. */
 const PATTERN = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/;
 const UNITS: Readonly<Record<string, number>> = {
   ms: 1,

@@ -123,6 +123,9 @@ export class WeakMembers<T extends object> {
 /** The constructor of a WebSocket, as in browsers or in the package `ws`. */
 export type WebSocketConstructor = new (url: string, protocols?: string | string[]) => object;
 
+/** The global object, or the package `ws`. */
+type Sockets = { readonly WebSocket?: WebSocketConstructor };
+
 /**
  * Returns `given`, else the platform's constructor, else that of the package `ws`. Returns
  * `undefined` if there is none, as in Node 20 without `ws`, and in Cloudflare's workers, where a
@@ -133,20 +136,9 @@ export function findWebSocket(given?: WebSocketConstructor): WebSocketConstructo
   if (given !== undefined && typeof given !== 'function') {
     throw wrongType(`WebSocket is ${kindOf(given)}; give the constructor, such as that of 'ws'`);
   }
-  return given ?? platformSocket() ?? packageSocket();
-}
-
-function platformSocket(): WebSocketConstructor | undefined {
-  const { navigator, WebSocket } = globalThis as {
-    navigator?: { readonly userAgent?: string };
-    WebSocket?: WebSocketConstructor;
-  };
-  return navigator?.userAgent === 'Cloudflare-Workers' ? undefined : WebSocket;
-}
-
-function packageSocket(): WebSocketConstructor | undefined {
-  const found = optionalPackage('ws') as { WebSocket?: WebSocketConstructor } | undefined;
-  return found?.WebSocket;
+  const { navigator, WebSocket } = globalThis as Sockets & { navigator?: { userAgent?: string } };
+  const own = navigator?.userAgent === 'Cloudflare-Workers' ? undefined : WebSocket;
+  return given ?? own ?? (optionalPackage('ws') as Sockets | undefined)?.WebSocket;
 }
 
 interface BufferClass {

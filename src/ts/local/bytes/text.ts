@@ -1,7 +1,7 @@
 /**
  * Strings as bytes: UTF-8, or UTF-16 for strings with a lone surrogate, which UTF-8 cannot express.
  * The latter begin with a byte that UTF-8 never contains, so different strings have different
- * bytes.
+ * bytes. `TextEncoder` and `TextDecoder` would replace a lone surrogate.
  */
 
 import { hasLoneSurrogate } from '../../base/bytes-io.js';

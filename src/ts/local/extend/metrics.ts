@@ -1,7 +1,7 @@
 /**
  * Metrics of caches as text for Prometheus, as OpenTelemetry instruments, and on Node's diagnostics
  * channels. The first two read the counters that each cache has anyway. The channels make reads and
- * writes slower.
+ * writes slower. Prometheus' text is written here, so that the package needs no client library.
  */
 
 import { describe, wrongType } from '../../base/errors.js';
@@ -29,6 +29,7 @@ interface Observable {
 }
 type Observe = (result: { observe(value: number, attributes: object): void }) => void;
 type Kind = 'Counter' | 'Gauge';
+type Metric = [kind: Kind, name: string, unit: string, description: string];
 type Meter = Record<
   `createObservable${Kind}`,
   (name: string, options: { description: string; unit: string }) => Observable
@@ -40,21 +41,20 @@ export interface Channels {
   channel(name: string): { readonly hasSubscribers: boolean; publish(message: unknown): void };
 }
 
-/** Counter, name, unit and description. Those in `GAUGES` are gauges. */
-const METRICS: readonly (readonly [keyof Counts, string, string, string])[] = [
-  ['hits', 'hits', '{read}', 'Reads that found an entry.'],
-  ['misses', 'misses', '{read}', 'Reads that found none.'],
-  ['staleHits', 'stale_hits', '{read}', 'Stale entries that were served.'],
-  ['loads', 'loads', '{load}', 'Calls of loaders.'],
-  ['loadErrors', 'load_errors', '{load}', 'Failed loads.'],
-  ['coalesced', 'coalesced', '{load}', 'Calls that joined a load.'],
-  ['evictions', 'evictions', '{entry}', 'Evicted entries.'],
-  ['expirations', 'expirations', '{entry}', 'Expired entries.'],
-  ['items', 'items', '{entry}', 'Entries.'],
-  ['weight', 'weight', '1', 'Total weight.'],
-  ['wasmBytes', 'wasm_bytes', 'By', 'WebAssembly memory.'],
-];
-const GAUGES: readonly (keyof Counts)[] = ['items', 'weight', 'wasmBytes'];
+/** The metric of each counter. */
+const METRICS = Object.entries({
+  hits: ['Counter', 'hits', '{read}', 'Reads that found an entry.'],
+  misses: ['Counter', 'misses', '{read}', 'Reads that found none.'],
+  staleHits: ['Counter', 'stale_hits', '{read}', 'Stale entries that were served.'],
+  loads: ['Counter', 'loads', '{load}', 'Calls of loaders.'],
+  loadErrors: ['Counter', 'load_errors', '{load}', 'Failed loads.'],
+  coalesced: ['Counter', 'coalesced', '{load}', 'Calls that joined a load.'],
+  evictions: ['Counter', 'evictions', '{entry}', 'Evicted entries.'],
+  expirations: ['Counter', 'expirations', '{entry}', 'Expired entries.'],
+  items: ['Gauge', 'items', '{entry}', 'Entries.'],
+  weight: ['Gauge', 'weight', '1', 'Total weight.'],
+  wasmBytes: ['Gauge', 'wasm_bytes', 'By', 'WebAssembly memory.'],
+} satisfies Record<keyof Counts, Metric>) as [keyof Counts, Metric][];
 
 const EVENTS = ['hit', 'miss', 'set', 'remove', 'refresh', 'error'] as const;
 
@@ -73,10 +73,10 @@ export function metricsText(...caches: readonly Measured[]): string {
       rows.set(labels, row);
     }
   }
-  return METRICS.map(([counter, name, , help]) => {
-    const isGauge = GAUGES.includes(counter);
+  return METRICS.map(([counter, [kind, name, , help]]) => {
+    const isGauge = kind === 'Gauge';
     const full = `tidecache_${name}${isGauge ? '' : '_total'}`;
-    const head = `# HELP ${full} ${help}\n# TYPE ${full} ${isGauge ? 'gauge' : 'counter'}\n`;
+    const head = `# HELP ${full} ${help}\n# TYPE ${full} ${kind.toLowerCase()}\n`;
     const lines = [...rows]
       .filter(([, { hasGauges }]) => !isGauge || hasGauges)
       .map(([labels, { counts }]) => `${full}{${labels}} ${counts[counter]}\n`);
@@ -104,16 +104,11 @@ export function instrument(cache: Measured, api: OpenTelemetry): () => void {
   const { name, of } = metricsOf(cache);
   const shown = nameOf(instrumented, name, of);
   const meter = api.metrics.getMeter('tidecache') as Meter;
-  const ends = METRICS.map(([counter, name, unit, description]) => {
-    const isGauge = GAUGES.includes(counter);
-    const options = { description, unit };
-    const full = `tidecache.${name}`;
-    const instrument = isGauge
-      ? meter.createObservableGauge(full, options)
-      : meter.createObservableCounter(full, options);
+  const ends = METRICS.map(([counter, [kind, name, unit, description]]) => {
+    const instrument = meter[`createObservable${kind}`](`tidecache.${name}`, { description, unit });
     const observe: Observe = (result) => {
       for (const { namespace, counts, hasGauges } of rowsOf(cache)) {
-        if (!isGauge || hasGauges) {
+        if (kind === 'Counter' || hasGauges) {
           result.observe(counts[counter], { cache: shown, namespace });
         }
       }

@@ -51,7 +51,7 @@ export class Member implements Extension {
   #host!: ExtensionHost;
   #versions!: Versions;
   #channel: CacheChannel | undefined;
-  #stopListening: () => void = () => undefined;
+  #stopListening: (() => void) | undefined;
   #isClosed = false;
   /** The version of the last `clear` or tag invalidation, here or in another cache. */
   #clearedAt = 0;
@@ -85,8 +85,7 @@ export class Member implements Extension {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#stopListening();
-    this.#send();
+    this.#stopListening?.();
     this.#onState?.();
     this.#channel = undefined;
   }
@@ -175,9 +174,6 @@ export class Member implements Extension {
       return;
     }
     const { from } = message;
-    if ('to' in message && message.to !== this.#self) {
-      return;
-    }
     if (message.type === 'changes') {
       for (const change of message.changes) {
         this.#receiveChange(change);
@@ -192,6 +188,8 @@ export class Member implements Extension {
       }
     } else if (message.type === 'past') {
       this.#receiveRemovals(message.removals);
+    } else if (message.to !== this.#self) {
+      // It is for another cache.
     } else if (message.type === 'fetch') {
       this.#sendState(from);
     } else if (message.type === 'state') {
