@@ -8,18 +8,18 @@ export {
 } from '../base/errors.js';
 export { EvictionPolicy } from '../base/types.js';
 export type { Duration, Entry, Key, Operations, Version } from '../base/types.js';
-export { CacheConnectionError, CacheQuorumError } from './links/cluster-errors.js';
+export { CacheConnectionError, CacheQuorumError } from './links/errors.js';
 export type { NodeCause } from '../base/errors.js';
-export type { QuorumFailure } from './links/cluster-errors.js';
+export type { QuorumFailure } from './links/errors.js';
 export type { Codec } from '../base/codec.js';
 export type { WebSocketConstructor } from '../base/platform.js';
 export { CacheNode } from './node/cache-node.js';
 export type { CacheNodeStats, PlatformResponse } from './node/cache-node.js';
-export type { Engine, EngineOptions } from './client/engine.js';
+export type { Engine, EngineOptions } from './client/backend.js';
 export { DistributedCache } from './client/distributed-cache.js';
 export { jsonCodec } from './client/json-codec.js';
-export type { ListenOptions, NodeAddressInfo } from './node/node-listen.js';
-export type { CacheNodeOptions } from './node/node-options.js';
+export type { ListenOptions, NodeAddressInfo } from './node/listen.js';
+export type { CacheNodeOptions } from './node/options.js';
 export type {
   BatchLoader,
   CallOptions,

@@ -21,7 +21,7 @@ const { bytes: storage } = await loadPackage('tidecache/bytes');
 const { joinBy } = await loadPackage('tidecache/channel');
 const { UndiciStore } = await loadPackage('tidecache/http');
 const { dump, file, load, persistIn } = await loadPackage('tidecache/persist');
-const { unwrapValue } = await loadSource('cluster/engines/stored-value.ts');
+const { unwrapValue } = await loadSource('cluster/engines/store.ts');
 
 const SECRET = 'of another user';
 

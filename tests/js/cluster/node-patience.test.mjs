@@ -43,7 +43,7 @@ virtualTest('who reads nothing for ten seconds is given up', async (t) => {
 
 /** Returns a connection without a node, and what its socket was told, in virtual time. */
 async function linkInVirtualTime(t, isRemote) {
-  const { ClientConnection } = await loadSource('cluster/node/node-connection.ts');
+  const { ClientConnection } = await loadSource('cluster/node/host.ts');
   const clock = sinon.useFakeTimers();
   t.after(() => clock.restore());
   const told = [];

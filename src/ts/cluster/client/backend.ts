@@ -5,10 +5,10 @@
  */
 
 import type { Codec, Encoded } from '../../base/codec.js';
-import type { Key } from '../../base/types.js';
-import type { DistributedStats, NearStore, NodeHealth } from '../links/types.js';
-import type { Defaults, Reading, Writing } from './calls.js';
-import type { NodeEvents } from './node-events.js';
+import { describe, wrongType } from '../../base/errors.js';
+import type { Duration, Key } from '../../base/types.js';
+import type { DistributedEvents, DistributedStats, NearStore, NodeHealth } from '../links/types.js';
+import type { Defaults, Reading, Writing } from './options.js';
 
 /** The checked options that do not depend on the backend. */
 export interface CacheConfig<V> extends Defaults {
@@ -89,4 +89,95 @@ export interface Backend {
   watchRead(key: EncodedKey, reading: Reading): (found: FoundEntry | undefined) => number;
   /** Rejects what is under way with `ERR_CACHE_CLOSED` and closes the connections. */
   close(): Promise<void>;
+}
+
+/**
+ * The property of an engine that makes its backend. The symbol is global: the engine comes from
+ * another entry of the package, with a copy of this file.
+ */
+export const BACKEND = Symbol.for('tidecache.engine.backend');
+
+/** An existing engine that a `DistributedCache` can stand on; made for one cache. */
+export interface Engine {
+  /** What it is. */
+  readonly name: string;
+  /** What it can do; known before anything is connected. */
+  readonly capabilities: Readonly<Record<string, boolean | number>>;
+}
+
+/** The options of a distributed cache on an engine. Unknown names are a `TypeError`. */
+export interface EngineOptions<V> {
+  /** What holds the entries, such as `natsEngine(...)`. */
+  engine: Engine;
+  /** What opens the engine's gateway, where it has one. */
+  token?: string | (() => Promise<string>);
+  /** Keeps copies for reads of consistency `one`: a `TTLCache` of its own. */
+  near?: NearStore<V>;
+  /** How values are sent. @defaultValue structured values: see `DistributedCache` */
+  codec?: Codec<V>;
+  /** The TTL of entries without one of their own. @defaultValue `'5m'` */
+  defaultTtl?: Duration;
+  /** The longest one operation may take. @defaultValue `'1s'` */
+  timeout?: Duration;
+}
+
+/** An engine with what a cache needs of it. */
+export interface BackendEngine extends Engine {
+  /** Checks the options of the one cache that the engine is for, and returns its backend. */
+  [BACKEND]<V>(options: EngineOptions<V>): { backend: Backend; config: CacheConfig<V> };
+}
+
+type Listener = (payload: DistributedEvents['node']) => void;
+type States = readonly Pick<NodeHealth, 'id' | 'state'>[];
+
+/** Is told the states of the nodes after each event. */
+export type StatesListener = Pick<NodeEvents, 'isUsed' | 'reset' | 'update'>;
+
+/** The listeners of one cache for changes of its nodes' states. */
+export class NodeEvents {
+  readonly #listeners = new Set<Listener>();
+  #states = new Map<string, string>();
+
+  /** Whether anybody listens. */
+  get isUsed(): boolean {
+    return this.#listeners.size > 0;
+  }
+
+  /** Adds a listener for changes from `nodes` on, and returns what removes it. */
+  on(event: keyof DistributedEvents, listener: Listener, nodes: States): () => void {
+    if (event !== 'node') {
+      throw wrongType(`there is no event ${describe(event)}; the event is 'node'`);
+    }
+    if (typeof listener !== 'function') {
+      throw wrongType(`the listener is ${describe(listener)}; give a function`);
+    }
+    if (!this.isUsed) {
+      this.reset(nodes);
+    }
+    this.#listeners.add(listener);
+    return () => {
+      this.#listeners.delete(listener);
+    };
+  }
+
+  /** Takes the states as they are, which is no event. */
+  reset(nodes: States): void {
+    this.#states = new Map(nodes.map(({ id, state }) => [id, state]));
+  }
+
+  /** Calls the listeners for each node whose state has changed. */
+  update(nodes: States): void {
+    const changed = nodes.filter(({ id, state }) => this.#states.get(id) !== state);
+    changed.forEach(({ id, state }) => this.#states.set(id, state));
+    for (const { id, state } of changed) {
+      for (const listener of [...this.#listeners]) {
+        try {
+          listener(Object.freeze({ id, state }));
+        } catch (error) {
+          // The other listeners are called all the same.
+          (globalThis as { console?: { error(error: unknown): void } }).console?.error(error);
+        }
+      }
+    }
+  }
 }

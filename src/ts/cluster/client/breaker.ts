@@ -5,7 +5,7 @@
  * `src/cluster/client/breaker.rs` has the same rules.
  */
 
-import { CacheConnectionError } from '../links/cluster-errors.js';
+import { CacheConnectionError } from '../links/errors.js';
 
 const FAILURES_MAX = 3;
 const PROBE_MS = 250;

@@ -9,12 +9,11 @@
 
 import { WeakMembers } from '../../base/platform.js';
 import type { ClusterMember } from '../links/addresses.js';
-import { hasPushes } from '../links/link-requests.js';
+import { hasPushes } from '../links/session.js';
 import type { DistributedStats } from '../links/types.js';
-import type { Membership } from './cluster-options.js';
-import type { Coordinator } from './coordinator.js';
-import type { StatesListener } from './node-events.js';
-import type { Health } from './node-health.js';
+import type { StatesListener } from './backend.js';
+import type { Coordinator, Health } from './coordinator.js';
+import type { Membership } from './options.js';
 
 /** Makes a coordinator that reports to `events` after each event. */
 type Open = (events: StatesListener) => Coordinator;

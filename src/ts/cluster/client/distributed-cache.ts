@@ -4,20 +4,8 @@ import { CacheError, describe, wrongType } from '../../base/errors.js';
 import { readKeys, readPairs } from '../../base/inputs.js';
 import { isAdded, unlessAdded } from '../../base/mapped-calls.js';
 import { checkNames, needFunction } from '../../base/options.js';
-import type { IfUnknown } from '../../local/cache/load-types.js';
 import type { Duration, Entry, Key, Operations, Version } from '../../base/types.js';
-import { toHex } from '../links/bytes.js';
-import { readCall, readLoading, readReading, readWriting, ttlOf } from './calls.js';
-import type { CacheConfig, FoundEntry } from './backend.js';
-import {
-  checkSuccession,
-  readClusterOptions,
-  readMembership,
-  unsupported,
-} from './cluster-options.js';
-import { BACKEND, type BackendEngine, type EngineOptions } from './engine.js';
-import { CacheOperations, encodedKey, mapLimited } from './operations.js';
-import { Quorum } from './quorum.js';
+import type { IfUnknown } from '../../local/cache/load-types.js';
 import type {
   BatchLoader,
   CallOptions,
@@ -31,6 +19,27 @@ import type {
   ReadOptions,
   WriteOptions,
 } from '../links/types.js';
+import { toHex } from '../links/wire.js';
+import {
+  BACKEND,
+  type BackendEngine,
+  type CacheConfig,
+  type EngineOptions,
+  type FoundEntry,
+} from './backend.js';
+import { CacheOperations, encodedKey, mapLimited } from './operations.js';
+import {
+  checkSuccession,
+  readCall,
+  readClusterOptions,
+  readLoading,
+  readMembership,
+  readReading,
+  readWriting,
+  ttlOf,
+  unsupported,
+} from './options.js';
+import { Quorum } from './quorum.js';
 
 /** Last argument of a load: options, a TTL, or the `Date` of the deadline. */
 type LoadHow<V> = Duration | Date | LoadOptions<V>;

@@ -2,20 +2,33 @@
  * The nodes of a cluster as the backend of a cache: each request is answered by a quorum of them.
  */
 
+import { initSync } from '../../../../target/wasm/client/client.js';
 import { unref } from '../../base/clock.js';
 import type { Key } from '../../base/types.js';
 import { CLEAR, DELETE, FILL, LOAD, PUT, RENEW, TOUCH } from '../../wasm/numbers/client.js';
-import { closedError, errorOf } from '../links/cluster-errors.js';
+import { wasmModule, type WasmModule } from '../../wasm/wasm-module.js';
+import { closedError, errorOf } from '../links/errors.js';
 import type { DistributedStats, NodeHealth, Transport } from '../links/types.js';
-import type { Backend, EncodedEntry, EncodedKey, FoundEntry, Lookup } from './backend.js';
-import type { Reading, Writing } from './calls.js';
-import { clientModule } from './client-module.js';
-import { openPool } from './client-source.js';
-import type { ClusterConfig, Membership } from './cluster-options.js';
+import {
+  NodeEvents,
+  type Backend,
+  type EncodedEntry,
+  type EncodedKey,
+  type FoundEntry,
+  type Lookup,
+} from './backend.js';
+import { clientSource, openPool } from './client-source.js';
 import type { CoordinatorPool } from './coordinator-pool.js';
-import { Coordinator, VALUE_BYTES_MAX, type NodeRequest } from './coordinator.js';
-import type { NodeEntry, NodeLease, Result, WriteResult } from './module-messages.js';
-import { NodeEvents } from './node-events.js';
+import {
+  Coordinator,
+  VALUE_BYTES_MAX,
+  type NodeEntry,
+  type NodeLease,
+  type NodeRequest,
+  type Result,
+  type WriteResult,
+} from './coordinator.js';
+import type { ClusterConfig, Membership, Reading, Writing } from './options.js';
 
 /** A lease with the coordinator that has it: nodes know the one by the other. */
 interface HeldLease extends NodeLease {
@@ -264,4 +277,15 @@ function transportsOf({ nodes }: Membership): Transport[] {
 /** Disposes of transports; what they throw is ignored. */
 async function dispose(transports: readonly Partial<Transport>[]): Promise<void> {
   await Promise.allSettled(transports.map(async (one) => one[Symbol.asyncDispose]?.()));
+}
+
+let module: WasmModule | undefined;
+
+/** Returns the module of all clients; made when asked for, so that bundlers may leave it out. */
+export function clientModule(): WasmModule {
+  if (module === undefined) {
+    module = wasmModule(initSync);
+    module.moduleSource = clientSource;
+  }
+  return module;
 }

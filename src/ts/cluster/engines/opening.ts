@@ -1,7 +1,7 @@
 /** What the stores of engines do alike with their connections. */
 
 import { onAbort, reasonOf } from '../../base/waiting.js';
-import { connectionError } from '../links/cluster-errors.js';
+import { connectionError } from '../links/errors.js';
 
 /** Work that waits for a connection, in its order. What is given up leaves nothing behind. */
 export class HeldWork extends Set<(failure?: Error) => void> {

@@ -1,10 +1,10 @@
 /** Reads the addresses of nodes. */
 
-import { isA, type WebSocketConstructor } from '../../base/platform.js';
 import { describe, kindOf, outOfRange, wrongType } from '../../base/errors.js';
-import { checkNames, readString } from '../../base/options.js';
-import type { NodeAddress, NodeOptions, PortLike, Transport } from './types.js';
 import { readInteger } from '../../base/inputs.js';
+import { checkNames, readString } from '../../base/options.js';
+import { isA, type WebSocketConstructor } from '../../base/platform.js';
+import type { NodeAddress, NodeOptions, PortLike, Transport } from './types.js';
 
 /** Where a node is reached, and by what. */
 export type Endpoint =

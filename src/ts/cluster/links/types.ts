@@ -1,9 +1,9 @@
 /** The public types of the distributed cache. docs/cluster.md has its guarantees. */
 
-import type { Duration, Entry, Key, Version } from '../../base/types.js';
 import type { BatchLoaderOf } from '../../base/batch.js';
 import type { Codec } from '../../base/codec.js';
 import type { WebSocketConstructor } from '../../base/platform.js';
+import type { Duration, Entry, Key, Version } from '../../base/types.js';
 
 /**
  * How many replicas a read asks: `one` (fast, may be outdated), a `quorum` (never older than a

@@ -1,14 +1,18 @@
 /** One node of a cluster, hosted in JavaScript. */
 
 import { kindOf, outOfRange, wrongType } from '../../base/errors.js';
-import { respond } from './node-fetch.js';
-import { NodeHost } from './node-host.js';
-import { infoOf, listen, type ListenOptions, type NodeAddressInfo } from './node-listen.js';
-import type { RunningServer } from './node-server.js';
-import { readEpoch, readIds, readNodeOptions, type CacheNodeOptions } from './node-options.js';
-import { attachPort } from './node-port.js';
-import { bunHandlers } from './node-socket.js';
 import type { PortLike } from '../links/types.js';
+import { NodeHost } from './host.js';
+import { respond } from './http.js';
+import {
+  infoOf,
+  listen,
+  type ListenOptions,
+  type NodeAddressInfo,
+  type RunningServer,
+} from './listen.js';
+import { readEpoch, readIds, readNodeOptions, type CacheNodeOptions } from './options.js';
+import { attachPort, bunHandlers } from './sockets.js';
 
 /** `Response`, by whatever types the program is checked with. */
 export type PlatformResponse = typeof globalThis extends { Response: { prototype: infer R } }

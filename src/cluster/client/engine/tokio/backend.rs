@@ -1,5 +1,5 @@
 //! The calls of a client as calls of an engine's store, as
-//! `src/ts/cluster/engines/engine-backend.ts` makes them.
+//! `src/ts/cluster/engines/backend.ts` makes them.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -9,24 +9,32 @@
  * there again. Other commands may have acted.
  */
 
-import { checkAborted, onAbort, within } from '../../../base/waiting.js';
-import { joinBytes } from '../../links/bytes.js';
-import { connectionError } from '../../links/cluster-errors.js';
 import { CacheError } from '../../../base/errors.js';
 import { plainToken } from '../../../base/inputs.js';
-import type { CallSignal, EngineServer } from '../engine-store.js';
-import { isRead, patienceOf } from './connection.js';
-import { busy, checkEngine, errorOf, lockedOut } from './refusal.js';
+import { checkAborted, onAbort, within } from '../../../base/waiting.js';
+import { connectionError } from '../../links/errors.js';
+import { joinBytes } from '../../links/wire.js';
 import {
   decodeAll,
   encodeCommand,
+  ErrorReply,
   FRAME_BYTES_MAX,
   HELLO,
-  ErrorReply,
-  type Reply,
   type Argument,
-} from './resp.js';
-import type { GatewayTransport, GatewayAddress, Token } from './gateway-store.js';
+  type Reply,
+} from '../resp.js';
+import type { CallSignal, EngineServer } from '../store.js';
+import {
+  busy,
+  checkEngine,
+  errorOf,
+  isRead,
+  lockedOut,
+  patienceOf,
+  type GatewayAddress,
+  type GatewayTransport,
+  type Token,
+} from './transport.js';
 
 /** How many commands a body has at most. */
 const CALLS_MAX = 256;

@@ -3,7 +3,7 @@
  * `exactOptionalPropertyTypes`, which this package is checked with: tsconfig.json names these.
  */
 
-import type { NatsConnection, NatsHeaders } from './nats-client.js';
+import type { NatsConnection, NatsHeaders } from './client.js';
 
 export function wsconnect(options: object): Promise<NatsConnection>;
 export function headers(): NatsHeaders;

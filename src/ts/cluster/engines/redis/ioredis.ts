@@ -1,7 +1,7 @@
 /** Clients of ioredis and of iovalkey, its twin: `Redis` (Sentinel, too) and `Cluster`. */
 
-import type { EngineServer } from '../engine-store.js';
 import { HeldWork } from '../opening.js';
+import type { EngineServer } from '../store.js';
 import {
   CHANGES,
   nextEvent,
@@ -9,10 +9,10 @@ import {
   toArguments,
   type Argument,
   type Emitter,
+  type OwnConnection,
   type RedisLink,
   type RedisMaster,
-  type OwnConnection,
-} from './redis-link.js';
+} from './link.js';
 
 /** What is used of a client, of one server or of a cluster. */
 export interface IoredisClient extends Emitter {

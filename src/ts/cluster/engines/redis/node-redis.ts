@@ -1,8 +1,8 @@
 /** Clients of node-redis: `createClient`, `createCluster`, `createSentinel`. */
 
 import { onAbort } from '../../../base/waiting.js';
-import type { EngineServer } from '../engine-store.js';
 import { pause } from '../opening.js';
+import type { EngineServer } from '../store.js';
 import {
   bufferClass,
   CHANGES,
@@ -11,10 +11,10 @@ import {
   toArguments,
   type Argument,
   type Emitter,
+  type OwnConnection,
   type RedisLink,
   type RedisMaster,
-  type OwnConnection,
-} from './redis-link.js';
+} from './link.js';
 
 /** What all kinds of clients have. */
 interface Connectable extends Emitter {

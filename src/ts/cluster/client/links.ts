@@ -1,0 +1,391 @@
+/**
+ * The links of a client to its nodes, and what is sent over them.
+ *
+ * A connection that is lost is opened again after a pause with full jitter [1]: a random part of
+ * 50 ms, doubled with each attempt up to 5 s, or 1 s for a node that was up before, and 50 ms again
+ * once a node has accepted the greeting. An operation that needs the node ends the pause
+ * ({@link NodeLink.dial}). One that is silent is replaced after a {@link NodeLink.check}.
+ *
+ * [1] M. Brooker, "Exponential Backoff and Jitter", AWS Architecture Blog, 2015.
+ */
+
+import { unref } from '../../base/clock.js';
+import { warnOnce } from '../../base/warning.js';
+import { FAILED } from '../../wasm/numbers/client.js';
+import type { Endpoint } from '../links/addresses.js';
+import { ttlTooLong, UNLIKE, type Failure } from '../links/errors.js';
+import {
+  HANDSHAKE_MS,
+  listenToPushes,
+  maxTtlOf,
+  open,
+  refusalOf,
+  Session,
+  type SessionListener,
+} from '../links/session.js';
+
+const PAUSE_MS_MIN = 50;
+const PAUSE_MS_MAX = 5_000;
+const PAUSE_MS_MAX_KNOWN = 1_000;
+
+/** The shortest time between two attempts, however many operations need the node. */
+const DIAL_MS = 100;
+
+/** How long a check by HTTP may take: it must not hold a browser's connections from the next. */
+const CHECK_FETCH_MS = 1_900;
+const PING_MS = 200;
+
+/** A node whose connection has more bytes unsent than this is asked for nothing more. */
+const BUFFERED_BYTES_MAX = 5 * 2 ** 19;
+
+/** After so many bytes the event loop has its turn: `ws` looks at each byte. */
+const TURN_BYTES = 2 ** 18;
+
+const { setImmediate } = globalThis as { setImmediate?(callback: () => void): unknown };
+
+/** The link to one node: a connection, and another when it is lost. */
+export class NodeLink {
+  session: Session | undefined;
+  /** The longest TTL that the node has stated. */
+  maxTtlMs = Infinity;
+  #isStopped = false;
+  readonly #endpoint: Endpoint;
+  readonly #host: SessionListener;
+  readonly #node: number;
+  /** What ends each check that is under way. */
+  readonly #checks = new Set<() => void>();
+  #attempt = 0;
+  #isKnown = false;
+  #begunAt = 0;
+  #pause: ReturnType<typeof setTimeout> | undefined;
+
+  constructor(host: SessionListener, node: number, endpoint: Endpoint) {
+    this.#host = host;
+    this.#node = node;
+    this.#endpoint = endpoint;
+  }
+
+  /** Whether it leads to this endpoint. */
+  leadsTo(endpoint: Endpoint): boolean {
+    const fields = endpoint as unknown as Readonly<Record<string, unknown>>;
+    return Object.entries(this.#endpoint).every(([name, value]) => fields[name] === value);
+  }
+
+  /** Returns those of `links` that have its address, a bit each. */
+  aliasesAmong(links: readonly NodeLink[]): number {
+    return links.reduce((bits, link, at) => bits | (Number(link.leadsTo(this.#endpoint)) << at), 0);
+  }
+
+  /** Connects. */
+  start(): void {
+    if (this.#endpoint.kind === 'transport') {
+      listenToPushes(this.#endpoint.transport, this.#host, this.#node, () => !this.#isStopped);
+    }
+    this.#begin();
+  }
+
+  /** Whether it reconnects: a port that is lost stays lost. */
+  get isKept(): boolean {
+    return this.#endpoint.kind !== 'port';
+  }
+
+  /**
+   * Notes what `bytes` reply to the greeting, and returns whether they do; with `isAlone` each
+   * frame has a greeting.
+   */
+  hear(bytes: Uint8Array, isAlone: boolean): boolean {
+    const { session } = this;
+    const isGreeting = bytes.length > 0 && session !== undefined && (isAlone || !session.isProven);
+    if (isGreeting) {
+      session.refusal = refusalOf(bytes);
+      this.maxTtlMs = maxTtlOf(bytes) || this.maxTtlMs;
+    }
+    return isGreeting;
+  }
+
+  /** Notes why the node `id` does not count although it answers, unless `text` is empty. */
+  noteConflict(id: string, text: Uint8Array): void {
+    if (text.length > 0) {
+      const reason = new TextDecoder().decode(text);
+      this.session!.refusal = { reason };
+      warnOnce(`node ${id} does not count: ${reason}`);
+    }
+  }
+
+  /**
+   * Opens a second connection, and replaces the link if that is answered while it is still silent.
+   * The connections of ports and transports are the application's.
+   */
+  check(): void {
+    const { session } = this;
+    const { kind } = this.#endpoint;
+    if (session?.isOver !== false || (kind !== 'websocket' && kind !== 'fetch')) {
+      return;
+    }
+    let isAnswered = false;
+    let pings: ReturnType<typeof setInterval> | undefined;
+    const end = (): void => {
+      this.#checks.delete(end);
+      clearTimeout(timer);
+      clearInterval(pings);
+      check.stop();
+    };
+    const received = (): void => {
+      isAnswered = true;
+      end();
+      if (!session.isOver && this.#host.isSilent(this.#node)) {
+        session.end();
+        this.dial();
+      }
+    };
+    const timer = setTimeout(end, kind === 'fetch' ? CHECK_FETCH_MS : HANDSHAKE_MS);
+    const listener: SessionListener = {
+      token: this.#host.token,
+      up({ writer }) {
+        const ping = (): void => writer?.send(new TextEncoder().encode('*1\r\n$4\r\nPING\r\n'));
+        ping();
+        // `fetch` keeps idle connections, and all of them may be silent. Each request takes one.
+        pings = kind === 'fetch' ? setInterval(ping, PING_MS) : undefined;
+      },
+      received,
+      refused: received,
+      answered(_session, _frame, status) {
+        if (status < FAILED) {
+          received();
+        }
+      },
+      pushed: end,
+      lost: end,
+      isSilent: () => !isAnswered,
+      longestMs: () => Infinity,
+    };
+    const check = new Session(listener, this.#node, end);
+    this.#checks.add(end);
+    void this.#connect(check);
+  }
+
+  /** Closes the connection, so that the node forgets this client, and reconnects soon. */
+  release(): void {
+    this.#isKnown = true;
+    if (this.isKept && this.session?.isProven === true) {
+      this.session.isProven = false;
+      this.session.end();
+    }
+  }
+
+  /** Stops the timer of a pause between two attempts; {@link dial} starts it again. */
+  rest(): void {
+    clearTimeout(this.#pause);
+  }
+
+  /** Ends the pause between two attempts, in this turn if it may: {@link rest} could follow. */
+  dial(): void {
+    if (this.#pause !== undefined) {
+      const ms = this.#begunAt + DIAL_MS - performance.now();
+      if (ms > 0) {
+        this.#wait(ms);
+      } else {
+        this.rest();
+        this.#begin();
+      }
+    }
+  }
+
+  /** Begins an attempt. */
+  #begin(): void {
+    this.#pause = undefined;
+    this.#begunAt = performance.now();
+    const before = this.session?.refusal;
+    const session = new Session(this.#host, this.#node, () => {
+      if (session.refusal === before) {
+        // This attempt was not refused: the node may be down by now.
+        session.refusal = undefined;
+      }
+      this.#retry(session.isProven);
+    });
+    // An operation may fail during the attempt, and is to say why.
+    session.refusal = before;
+    this.session = session;
+    void this.#connect(session);
+  }
+
+  /** Closes the connection for good. */
+  stop(): void {
+    this.#isStopped = true;
+    clearTimeout(this.#pause);
+    this.session?.stop();
+    for (const end of this.#checks) {
+      end();
+    }
+  }
+
+  async #connect(session: Session): Promise<void> {
+    await Promise.resolve();
+    try {
+      if (!session.isOver) {
+        await open(session, this.#endpoint);
+      }
+    } catch {
+      session.end();
+    }
+  }
+
+  #retry(wasGood: boolean): void {
+    // Late replies to a port's last connection could not be told from those to its next.
+    if (!this.#isStopped && this.isKept) {
+      this.#isKnown ||= wasGood;
+      this.#attempt = wasGood ? 0 : this.#attempt + 1;
+      const longest = this.#isKnown ? PAUSE_MS_MAX_KNOWN : PAUSE_MS_MAX;
+      this.#wait(Math.random() * Math.min(longest, PAUSE_MS_MIN * 2 ** this.#attempt));
+    }
+  }
+
+  #wait(ms: number): void {
+    clearTimeout(this.#pause);
+    this.#pause = setTimeout(() => {
+      this.#begin();
+    }, ms);
+    unref(this.#pause);
+  }
+}
+
+/** What a {@link FrameSender} needs of the coordinator. */
+export interface FrameSource {
+  readonly links: readonly NodeLink[];
+  /** Returns the next frame for a node, an empty one if there is none. */
+  takeFrame(node: number): Uint8Array;
+  /** Is told when the buffer of a node's connection is full, and when it no longer is. */
+  setFull(node: number, isFull: boolean): void;
+}
+
+/**
+ * Sends frames to the nodes.
+ *
+ * A frame waits until the present turn of the event loop is over, so that all operations begun in
+ * it share the frame. While others are under way that is the end of the whole turn, where the
+ * runtime has `setImmediate`: the replies of several nodes arrive in one turn, and each would
+ * otherwise cause a frame of its own.
+ */
+export class FrameSender {
+  readonly #source: FrameSource;
+  /** How many bytes are to be sent to each node. */
+  #pending: number[] = [];
+  readonly #full = new Set<number>();
+  /** Whether frames are sent soon. */
+  isScheduled = false;
+  /** The node to which something was sent last: they take turns. */
+  #last = 0;
+
+  constructor(source: FrameSource) {
+    this.#source = source;
+  }
+
+  /** Whether a buffer is full, so that {@link checkBuffers} has to be called again. */
+  get isBlocked(): boolean {
+    return this.#full.size > 0;
+  }
+
+  /** Sends soon, if there is anything to send. */
+  schedule(pending: number[], isBusy: boolean): void {
+    this.#pending = pending;
+    if (pending.some((bytes) => bytes > 0)) {
+      this.#schedule(isBusy);
+    }
+  }
+
+  /** Forgets that the buffer of a node was full, as there is another connection; or of all. */
+  reset(node?: number): void {
+    if (node === undefined) {
+      this.#full.clear();
+    } else {
+      this.#full.delete(node);
+    }
+  }
+
+  /** Tells the source which buffers have become full, and which no longer are. */
+  checkBuffers(): void {
+    this.#source.links.forEach(({ session }, node) => {
+      const buffered = session?.writer?.buffered();
+      const pending = this.#pending[node] ?? 0;
+      const isFull = buffered !== undefined && buffered + pending > BUFFERED_BYTES_MAX;
+      if (isFull !== this.#full.has(node)) {
+        if (isFull) {
+          this.#full.add(node);
+        } else {
+          this.#full.delete(node);
+        }
+        this.#source.setFull(node, isFull);
+      }
+    });
+  }
+
+  #schedule(isBusy: boolean): void {
+    if (!this.isScheduled) {
+      this.isScheduled = true;
+      const send = (): void => {
+        this.isScheduled = false;
+        this.#send();
+      };
+      if (isBusy && setImmediate !== undefined) {
+        setImmediate(send);
+      } else {
+        queueMicrotask(send);
+      }
+    }
+  }
+
+  /** Sends all frames, in several turns of the event loop if they are long. */
+  #send(): void {
+    const { links } = this.#source;
+    let sent = 0;
+    for (let at = 0; at < links.length && sent < TURN_BYTES; at++) {
+      const node = (this.#last = (this.#last + 1) % links.length);
+      const { session } = links[node]!;
+      const writer = session?.writer;
+      try {
+        while (writer !== undefined && sent < TURN_BYTES && writer.isReady?.() !== false) {
+          const frame = this.#source.takeFrame(node);
+          if (frame.length === 0) {
+            break;
+          }
+          sent += frame.length;
+          this.#pending[node]! -= frame.length;
+          writer.send(frame);
+        }
+      } catch {
+        session?.end();
+      }
+    }
+    if (sent >= TURN_BYTES) {
+      this.#schedule(true);
+    }
+    this.checkBuffers();
+  }
+}
+
+/**
+ * Adds to a failure why nodes have refused this client, or the TTL of its request; `ids` are those
+ * of `links`.
+ */
+export function withReasons(
+  failure: Failure,
+  links: readonly NodeLink[],
+  ids: readonly string[],
+  ttlMs = 0,
+): Failure {
+  const refusals = links.map(({ session }) => session?.refusal);
+  for (const cause of failure.kind === 'quorum' ? failure.causes : []) {
+    const node = ids.indexOf(cause.node);
+    const maxTtlMs = links[node]?.maxTtlMs ?? Infinity;
+    // The coordinator rejects such a TTL itself, unless the request began before the greetings.
+    const isTooLong = cause.state === 'refused' && ttlMs > maxTtlMs;
+    Object.assign(cause, isTooLong && { reason: ttlTooLong(maxTtlMs) }, refusals[node]);
+    if (cause.state === 'nodes') {
+      // One node has clients with other nodes, so none may be asked. `refused` is the closest of
+      // the states that programs know.
+      const found = refusals.find((refusal) => refusal?.reason.startsWith(UNLIKE));
+      Object.assign(cause, { state: 'refused', reason: `${UNLIKE}their ids differ` }, found);
+    }
+  }
+  return failure;
+}

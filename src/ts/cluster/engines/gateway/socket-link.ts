@@ -1,0 +1,547 @@
+/**
+ * Sends commands to a gateway over one WebSocket, which is opened with the first command and again
+ * when it was lost; to the next gateway, if there are several. Reads are then sent again.
+ *
+ * A connection is used once the gateway has said which engine it has. While changes are watched, it
+ * is kept open and pinged.
+ *
+ * A silent connection may be dead, or carry a large value slowly. So it is replaced but stays open
+ * for the commands that it has, and for later ones that must not overtake its writes.
+ */
+
+import { base64url } from '../../../base/bytes-io.js';
+import { setIdleTimer } from '../../../base/clock.js';
+import { CacheError } from '../../../base/errors.js';
+import type { WebSocketConstructor } from '../../../base/platform.js';
+import { DELAY_MAX_MS, reasonOf, within } from '../../../base/waiting.js';
+import { connectionError } from '../../links/errors.js';
+import { joinBytes } from '../../links/wire.js';
+import { meanOf } from '../opening.js';
+import {
+  decodeAll,
+  encodeCommand,
+  ErrorReply,
+  FRAME_BYTES_MAX,
+  HELLO,
+  Push,
+  type Argument,
+  type Reply,
+} from '../resp.js';
+import type { CallSignal, EngineServer } from '../store.js';
+import {
+  busy,
+  checkEngine,
+  errorOf,
+  isRead,
+  lockedOut,
+  patienceOf,
+  type GatewayAddress,
+  type GatewayTransport,
+  type Token,
+} from './transport.js';
+
+/** The shortest and the longest pause between attempts to connect. */
+const PAUSE_MIN_MS = 50;
+const PAUSE_MAX_MS = 2000;
+/** After this time an attempt to connect may be dead, and another begins beside it. */
+const ATTEMPT_MS = 2000;
+/** How often a watched connection is pinged, and how long a reply may take. */
+const ASK_MS = 15_000;
+const PATIENCE_MS = 5000;
+
+const CLOSED = 'the engine is closed';
+
+/** The connection to one of several gateways. */
+export class GatewayLink implements GatewayTransport {
+  readonly #addresses: readonly GatewayAddress[];
+  /** The gateway that was used last, and the number of the one to try next. */
+  #used: GatewayAddress;
+  #next = 0;
+  readonly #WebSocket: WebSocketConstructor;
+  #token: Token;
+  #connection: Connection | undefined;
+  readonly #retired = new Set<Connection>();
+  #opening: Promise<Connection> | undefined;
+  #openingAt = 0;
+  /** The commands that wait for a connection. */
+  #unsent: Command[] = [];
+  #failures = 0;
+  #nextAt = 0;
+  #isClosed = false;
+  #clearTimer: (() => void) | undefined;
+  #watch: { tell: (parts: readonly Reply[]) => void; lost: () => void } | undefined;
+
+  constructor(addresses: readonly GatewayAddress[], WebSocket: WebSocketConstructor, token: Token) {
+    this.#addresses = addresses;
+    this.#used = addresses[0]!;
+    this.#WebSocket = WebSocket;
+    this.#token = token;
+  }
+
+  takeToken(token: Token): void {
+    this.#token = token ?? this.#token;
+  }
+
+  ask(args: readonly Argument[], signal: CallSignal): Promise<Reply> {
+    const repeats = isRead(args) ? this.#addresses.length : 0;
+    return new Promise((resolve, reject) => {
+      this.#send({ args, signal, resolve, reject, repeats });
+    });
+  }
+
+  /** Resolves with an open connection. */
+  async open(): Promise<Connection> {
+    return this.#connection ?? this.#openAnother();
+  }
+
+  async watch(tell: (parts: readonly Reply[]) => void, lost: () => void): Promise<() => void> {
+    this.#watch = { tell, lost };
+    try {
+      await this.#startWatch(await this.open());
+    } catch (error) {
+      this.#watch = undefined;
+      throw error;
+    }
+    return () => {
+      this.#watch = undefined;
+      this.#clearTimer?.();
+    };
+  }
+
+  server(): EngineServer {
+    const isUp = this.#connection !== undefined;
+    const state = isUp ? 'up' : this.#failures > 0 ? 'down' : 'suspect';
+    return { id: this.#used.id, state, rttMs: this.#connection?.rttMs ?? 0 };
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#watch = undefined;
+    this.#clearTimer?.();
+    for (const connection of [this.#connection, ...this.#retired]) {
+      connection?.end(connectionError(CLOSED));
+    }
+  }
+
+  #send(command: Command): void {
+    let connection = this.#connection;
+    for (const retired of this.#retired) {
+      connection = retired.isAheadOf(command.args) ? retired : connection;
+    }
+    if (command.signal?.aborted === true) {
+      command.reject(reasonOf(command.signal));
+    } else if (connection === undefined) {
+      this.#unsent.push(command);
+      void this.#openAnother();
+    } else {
+      connection.send(command);
+    }
+  }
+
+  /** Opens a connection, or joins a recent attempt. The failure of the last one fails all calls. */
+  #openAnother(): Promise<Connection> {
+    if (this.#opening === undefined || performance.now() > this.#openingAt + ATTEMPT_MS) {
+      this.#unsent = this.#unsent.filter(({ signal }) => signal?.aborted !== true);
+      const opening = this.#connect();
+      [this.#opening, this.#openingAt] = [opening, performance.now()];
+      opening.catch((error: unknown) => {
+        if (this.#opening === opening) {
+          this.#opening = undefined;
+          for (const { reject } of this.#unsent.splice(0)) {
+            reject(error as Error);
+          }
+        }
+      });
+    }
+    return this.#opening;
+  }
+
+  /** Tries each gateway once; rejects with the error of the last. */
+  async #connect(): Promise<Connection> {
+    const start = performance.now();
+    if (this.#nextAt > start) {
+      await new Promise((resolve) => setTimeout(resolve, this.#nextAt - start));
+    }
+    for (let left = this.#addresses.length - 1; !this.#isClosed; left--) {
+      const address = this.#addresses[this.#next++ % this.#addresses.length]!;
+      let connection: Connection | undefined;
+      try {
+        const token = typeof this.#token === 'function' ? await this.#token() : this.#token;
+        connection = await Connection.open(address.url, token, this.#WebSocket);
+        checkEngine(await prompt(connection, connection.ask(HELLO)));
+        return this.#use(connection, address, start);
+      } catch (error) {
+        connection?.end(connectionError('the connection is given up'));
+        if (left === 0) {
+          const most = Math.min(PAUSE_MAX_MS, PAUSE_MIN_MS * 2 ** ++this.#failures);
+          this.#nextAt = performance.now() + PAUSE_MIN_MS + Math.random() * (most - PAUSE_MIN_MS);
+          throw error instanceof CacheError
+            ? error
+            : connectionError('no connection to the gateway', error);
+        }
+      }
+    }
+    throw connectionError(CLOSED);
+  }
+
+  /** Uses a new connection, unless the present one has answered since its attempt began. */
+  #use(connection: Connection, address: GatewayAddress, start: number): Connection {
+    if (this.#isClosed) {
+      throw connectionError(CLOSED);
+    }
+    [this.#opening, this.#failures, this.#nextAt] = [undefined, 0, 0];
+    if (this.#connection !== undefined && this.#connection.heardAt > start) {
+      connection.end(connectionError('the connection is given up'));
+      this.#next = this.#addresses.indexOf(this.#used) + 1;
+      return this.#connection;
+    }
+    connection.onSilence = (isRepeated) => {
+      if (isRepeated) {
+        this.#retire();
+      }
+      void this.#openAnother();
+    };
+    connection.onEnd = (commands, error) => {
+      if (!this.#retired.delete(connection)) {
+        this.#lose();
+      }
+      for (const command of commands) {
+        if (command.repeats-- > 0) {
+          this.#send(command);
+        } else {
+          command.reject(error);
+        }
+      }
+    };
+    this.#retire();
+    [this.#connection, this.#used] = [connection, address];
+    for (const command of this.#unsent.splice(0)) {
+      this.#send(command);
+    }
+    return connection;
+  }
+
+  /** Stops using a silent connection. Its reads go to the next gateway, too. */
+  #retire(): void {
+    const connection = this.#connection;
+    if (connection === undefined) {
+      return;
+    }
+    this.#retired.add(connection);
+    this.#lose();
+    for (const command of connection.retire().filter(({ repeats }) => repeats > 1)) {
+      this.#unsent.push({ ...command, repeats: command.repeats - 1 });
+      Object.assign(command, { repeats: 0, reject: () => undefined });
+    }
+  }
+
+  #lose(): void {
+    this.#connection = undefined;
+    this.#watch?.lost();
+    this.#watchAgain();
+  }
+
+  async #startWatch(connection: Connection): Promise<void> {
+    connection.onPush = (parts) => this.#watch?.tell(parts);
+    const reply = await prompt(connection, connection.ask(['TC.WATCH', 'ON']));
+    if (reply instanceof ErrorReply) {
+      throw errorOf(reply);
+    }
+    // Changes from before the watch were not reported.
+    this.#watch?.lost();
+    this.#look(connection);
+  }
+
+  /** Pings the connection when it has been silent for a while. */
+  #look(connection: Connection): void {
+    this.#clearTimer?.();
+    this.#clearTimer = setIdleTimer(() => {
+      if (this.#connection !== connection || this.#watch === undefined) {
+        return;
+      }
+      if (performance.now() - connection.heardAt < ASK_MS) {
+        this.#look(connection);
+        return;
+      }
+      prompt(connection, connection.ask(['PING'])).then(
+        () => {
+          this.#look(connection);
+        },
+        () => undefined,
+      );
+    }, ASK_MS);
+  }
+
+  /** Opens another connection and watches there. */
+  #watchAgain(): void {
+    this.#clearTimer?.();
+    if (this.#watch === undefined || this.#isClosed) {
+      return;
+    }
+    this.#clearTimer = setIdleTimer(() => {
+      this.open()
+        .then((connection) => this.#startWatch(connection))
+        .catch(() => {
+          this.#watchAgain();
+        });
+    }, PAUSE_MIN_MS);
+  }
+}
+
+/** Settles as the reply does; if it takes too long, the connection is closed. */
+function prompt(connection: Connection, reply: Promise<Reply>): Promise<Reply> {
+  return within(PATIENCE_MS, reply, () => {
+    const error = connectionError('the gateway does not answer');
+    connection.end(error);
+    throw error;
+  });
+}
+
+/*
+ * One WebSocket to a gateway: the commands of a turn share a frame, replies come in their order.
+ *
+ * The token goes as a second subprotocol, as in `cluster/links/link-socket.ts`.
+ */
+
+/** The part of a WebSocket that is used here. */
+interface Socket {
+  binaryType: string;
+  readonly bufferedAmount: number;
+  onopen: (() => void) | null;
+  onmessage: ((event: { readonly data: unknown }) => void) | null;
+  onclose: ((event: { readonly message?: unknown; readonly code?: unknown }) => void) | null;
+  onerror: ((event: { readonly message?: unknown; readonly code?: unknown }) => void) | null;
+  send(frame: Uint8Array): void;
+  close(): void;
+}
+
+/** A command, and who waits for its reply. */
+export interface Command {
+  readonly args: readonly Argument[];
+  readonly signal?: CallSignal;
+  readonly resolve: (answer: Reply) => void;
+  reject: (error: Error) => void;
+  /** How often it may be sent again. */
+  repeats: number;
+}
+
+/** How many bytes may wait in the socket. */
+const BUFFERED_MAX = 2 ** 26;
+/** How long opening a connection may take. */
+const HANDSHAKE_MS = 5000;
+
+const LOST = 'the connection to the gateway was lost';
+
+/** A connection that is open. */
+export class Connection {
+  readonly #socket: Socket;
+  /** The commands that wait for replies, in their order. */
+  readonly #pending: { readonly command: Command; readonly sentAt: number }[] = [];
+  #unsent: Uint8Array[] = [];
+  #isOver = false;
+  #isRetired = false;
+  #clearTimer: (() => void) | undefined;
+  /** When the last reply arrived, by `performance.now()`. */
+  heardAt = performance.now();
+  /** The mean round trip. */
+  rttMs = 0;
+  /** Called with each push. */
+  onPush: (parts: readonly Reply[]) => void = () => undefined;
+  /** Called each time the patience of a command has passed without a reply. */
+  onSilence: (isRepeated: boolean) => void = () => undefined;
+  /** Called once, with the commands that have no reply. */
+  onEnd = (commands: readonly Command[], error: Error): void => {
+    for (const { reject } of commands) {
+      reject(error);
+    }
+  };
+
+  private constructor(socket: Socket) {
+    this.#socket = socket;
+    socket.onmessage = ({ data }) => {
+      this.#receive(data);
+    };
+    socket.onclose = socket.onerror = () => {
+      this.end(connectionError(LOST));
+    };
+  }
+
+  /** Opens one. */
+  static open(
+    url: string,
+    token: string | undefined,
+    WebSocket: WebSocketConstructor,
+  ): Promise<Connection> {
+    return new Promise((resolve, reject) => {
+      const bearer = token === undefined ? [] : [`bearer.${base64url(token.trim())}`];
+      const socket = new WebSocket(url, ['tidecache.resp3.v1', ...bearer]) as Socket;
+      socket.binaryType = 'arraybuffer';
+      const fail = (error: Error): void => {
+        clearTimeout(timer);
+        socket.onopen = socket.onclose = null;
+        // `ws` emits an error if a socket is closed before it is open; without a listener that ends
+        // the process.
+        socket.onerror = () => undefined;
+        socket.close();
+        reject(error);
+      };
+      const timer = setTimeout(() => {
+        fail(connectionError('the gateway did not answer'));
+      }, HANDSHAKE_MS);
+      socket.onopen = () => {
+        clearTimeout(timer);
+        resolve(new Connection(socket));
+      };
+      socket.onclose = socket.onerror = ({ message }) => {
+        const status = / (40[13]|429)$/.exec(String(message))?.[1];
+        fail(
+          status === undefined
+            ? connectionError('no connection to the gateway')
+            : status === '429'
+              ? lockedOut()
+              : errorOf(new ErrorReply('WRONGPASS')),
+        );
+      };
+    });
+  }
+
+  /** Sends a command and resolves with its reply. */
+  ask(args: readonly Argument[]): Promise<Reply> {
+    return new Promise((resolve, reject) => {
+      this.send({ args, resolve, reject, repeats: 0 });
+    });
+  }
+
+  /** Sends a command at the end of this turn. */
+  send(command: Command): void {
+    if (this.#isOver || this.#socket.bufferedAmount > BUFFERED_MAX) {
+      command.reject(this.#isOver ? connectionError(LOST) : busy());
+      return;
+    }
+    if (this.#unsent.push(encodeCommand(command.args)) === 1) {
+      queueMicrotask(() => {
+        this.#send();
+      });
+    }
+    this.#pending.push({ command, sentAt: performance.now() });
+    if (this.#clearTimer === undefined) {
+      this.#watchSilence(false);
+    }
+  }
+
+  /** Whether a write is under way that a command must not overtake. */
+  isAheadOf([name, key]: readonly Argument[]): boolean {
+    return this.#pending.some(
+      ({ command: { args, signal } }) =>
+        signal?.aborted === false &&
+        !isRead(args) &&
+        (args[1] === key || args[0] === 'TC.WIPE' || name === 'TC.WIPE'),
+    );
+  }
+
+  /** Has it end when its commands, which it returns, are answered or out of time. */
+  retire(): Command[] {
+    const [commands, now] = [this.#pending.map(({ command }) => command), performance.now()];
+    const end = commands.reduce((last, { signal }) => Math.max(last, signal?.endsAt ?? 0), now);
+    this.#isRetired = true;
+    this.onPush = () => undefined;
+    this.#clearTimer?.();
+    this.#clearTimer = setIdleTimer(
+      () => {
+        this.end(connectionError('the gateway does not answer'));
+      },
+      Math.min(end - now, DELAY_MAX_MS),
+    );
+    return commands;
+  }
+
+  /** Closes it. */
+  end(error: Error): void {
+    if (this.#isOver) {
+      return;
+    }
+    this.#isOver = true;
+    this.#clearTimer?.();
+    this.#socket.onmessage = this.#socket.onclose = null;
+    this.#socket.onerror = () => undefined;
+    this.#socket.close();
+    const commands = this.#pending.splice(0).map(({ command }) => command);
+    this.onEnd(commands, error);
+  }
+
+  /** Calls {@link onSilence} while commands wait and nothing arrives. */
+  #watchSilence(wasSilent: boolean): void {
+    const [first] = this.#pending;
+    this.#clearTimer = undefined;
+    if (first === undefined) {
+      return;
+    }
+    const [{ heardAt }, now] = [this, performance.now()];
+    const since = wasSilent ? now : Math.max(heardAt, first.sentAt);
+    const look = (): void => {
+      const isSilent = this.heardAt === heardAt;
+      this.#watchSilence(isSilent);
+      if (isSilent) {
+        this.onSilence(wasSilent);
+      }
+    };
+    const patienceMs = patienceOf(first.command.signal, first.sentAt, this.rttMs);
+    this.#clearTimer = setIdleTimer(look, Math.max(0, since + patienceMs - now));
+  }
+
+  /** Sends the commands of this turn in as few frames as possible. */
+  #send(): void {
+    const unsent = this.#unsent;
+    this.#unsent = [];
+    let frame: Uint8Array[] = [];
+    let length = 0;
+    for (const command of unsent) {
+      if (length + command.length > FRAME_BYTES_MAX && length > 0) {
+        this.#sendFrame(frame);
+        [frame, length] = [[], 0];
+      }
+      frame.push(command);
+      length += command.length;
+    }
+    this.#sendFrame(frame);
+  }
+
+  #sendFrame(commands: readonly Uint8Array[]): void {
+    if (this.#isOver) {
+      return;
+    }
+    try {
+      this.#socket.send(joinBytes(commands));
+    } catch (error) {
+      this.end(connectionError('nothing can be sent to the gateway', error));
+    }
+  }
+
+  #receive(data: unknown): void {
+    const now = performance.now();
+    let answers: ReturnType<typeof decodeAll>;
+    try {
+      answers = decodeAll(new Uint8Array(data as ArrayBuffer));
+    } catch (error) {
+      this.end(connectionError('what the gateway says is not understood', error));
+      return;
+    }
+    for (const answer of answers) {
+      if (answer instanceof Push) {
+        this.onPush(answer.parts);
+        continue;
+      }
+      const pending = this.#pending.shift();
+      if (pending === undefined) {
+        this.end(connectionError('the gateway answered what was not asked'));
+        return;
+      }
+      this.heardAt = now;
+      this.rttMs = meanOf(this.rttMs, now - pending.sentAt);
+      pending.command.resolve(answer);
+    }
+    if (this.#isRetired && this.#pending.length === 0) {
+      this.end(connectionError(LOST));
+    }
+  }
+}

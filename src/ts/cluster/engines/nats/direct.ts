@@ -1,0 +1,159 @@
+/**
+ * Reads from a bucket that may lie behind the link of a leaf node.
+ *
+ * `STREAM.MSG.GET` answers in base64. A server closes a leaf link, for all its clients, when a
+ * message on it exceeds `max_payload`, which the reply with a value of 770 KiB does. A direct read
+ * brings the value as it is, but from any replica or mirror. So the leader is asked for its last
+ * sequence first, and a direct read counts only if its server has come that far.
+ */
+
+import { abortable } from '../../../base/waiting.js';
+import { streamInfo, type Bucket } from './bucket.js';
+import type { NatsConnection, NatsHeaders } from './client.js';
+import { heldMessage, type HeldMessage, type NatsSubjects } from './format.js';
+import { pauseAtRandom, REPLY_MS, type ApiReply, type NatsLink } from './link.js';
+
+/** A reply to a direct read: a message, or a status that ends the replies. */
+interface DirectReply {
+  readonly data: Uint8Array;
+  readonly headers: NatsHeaders & { toString(): string };
+}
+
+/** What the client has beyond {@link NatsConnection}. */
+interface FullConnection {
+  readonly info?: { readonly cluster?: string };
+  requestMany(to: string, payload: string, options: object): Promise<AsyncIterable<DirectReply>>;
+}
+
+/** With this `max_payload` the largest value passes in base64. */
+const BASE64_PAYLOAD_BYTES = 1.5 * 1024 * 1024;
+/** How long the change of the bucket may take. A denial by another server is not reported. */
+const UPDATE_MS = 10_000;
+
+/** Returns whether a reply in base64 might close a link between the bucket and this server. */
+export function needsDirectReads(connection: NatsConnection, { cluster }: Bucket): boolean {
+  const { info } = connection as NatsConnection & FullConnection;
+  const isLocal =
+    cluster === undefined ||
+    cluster.leader === info?.server_name ||
+    (cluster.name !== undefined && cluster.name === info?.cluster);
+  return !isLocal && (info?.max_payload ?? 0) < BASE64_PAYLOAD_BYTES;
+}
+
+/** The direct reads of one bucket. */
+export class DirectReads {
+  readonly #link: NatsLink;
+  readonly #subjects: NatsSubjects;
+  /** The one attempt to set `allow_direct`, and whether it has ended. */
+  #allowing: Promise<unknown> | undefined;
+  #wasTried = false;
+  readonly #endAllowing = new AbortController();
+  /** Aborts when the server has denied the permission for direct reads. */
+  readonly #denial = new AbortController();
+
+  constructor(link: NatsLink, subjects: NatsSubjects) {
+    this.#link = link;
+    this.#subjects = subjects;
+  }
+
+  /**
+   * Returns the newest message of a subject, if there is one, or the error of the server;
+   * `undefined` if the bucket or the user's permissions allow no direct reads.
+   */
+  async last(
+    subject: string,
+    signal: AbortSignal,
+  ): Promise<(ApiReply & { held?: HeldMessage }) | undefined> {
+    for (let isFirst = true; !this.#denial.signal.aborted; isFirst = false) {
+      if (!isFirst) {
+        await pauseAtRandom();
+      }
+      const wasTried = this.#wasTried;
+      const filter = { subjects_filter: subject };
+      const info = await streamInfo(this.#link, this.#subjects, filter, signal);
+      if (info.error !== undefined) {
+        return info;
+      }
+      // While there is no leader, replicas answer.
+      if (info.cluster?.leader === undefined) {
+        continue;
+      }
+      if (info.state.subjects?.[subject] === undefined) {
+        return {};
+      }
+      if (info.config.allow_direct !== true) {
+        if (wasTried) {
+          return undefined;
+        }
+        await (this.#allowing ??= this.#allow(info.config));
+        continue;
+      }
+      const [message, end] = await this.#read(subject, signal);
+      if (Number(end?.headers.get('Nats-UpTo-Sequence')) >= info.state.last_seq) {
+        const { headers, data } = message!;
+        const [sequence, time] = [headers.get('Nats-Sequence'), headers.get('Nats-Time-Stamp')];
+        const isMirror = headers.get('Nats-Stream') !== this.#subjects.stream;
+        if (isMirror && Date.parse(time) <= Date.parse(info.created)) {
+          // It still has the messages of an earlier bucket of this name.
+          continue;
+        }
+        const maxAgeMs = info.config.max_age / 1e6;
+        // A copy: the client's bytes are part of a larger buffer.
+        const payload = new Uint8Array(data);
+        return { held: heldMessage(Number(sequence), time, headers.toString(), payload, maxAgeMs) };
+      }
+    }
+    return undefined;
+  }
+
+  /** Takes an error that the server has reported. A request that it denies may get no reply. */
+  takeError(error: unknown): void {
+    if (String(error).includes('.STREAM.UPDATE.')) {
+      this.#endAllowing.abort();
+    }
+    if (/permission.*\.DIRECT\.GET\./i.test(String(error))) {
+      this.#denial.abort();
+    }
+  }
+
+  /** Returns a message and the status that follows it, only a status, or if denied nothing. */
+  async #read(subject: string, signal: AbortSignal): Promise<DirectReply[]> {
+    const connection = this.#link.connection as NatsConnection & FullConnection;
+    const to = `$JS.API.DIRECT.GET.${this.#subjects.stream}`;
+    const payload = JSON.stringify({ multi_last: [subject] });
+    const denied = this.#denial.signal;
+    const reading = this.#link.exchange(to, true, signal, async () => {
+      const replies: DirectReply[] = [];
+      if (denied.aborted) {
+        return replies;
+      }
+      const options = { strategy: 'count', maxMessages: 2, maxWait: REPLY_MS };
+      for await (const reply of await connection.requestMany(to, payload, options)) {
+        replies.push(reply);
+        if (reply.headers.code !== 0) {
+          break;
+        }
+      }
+      return replies;
+    });
+    return abortable(reading, denied).catch((error: unknown) => {
+      this.takeError((error as Error).cause);
+      if (!denied.aborted) {
+        throw error;
+      }
+      return [];
+    });
+  }
+
+  async #allow(config: object): Promise<void> {
+    const name = `STREAM.UPDATE.${this.#subjects.stream}`;
+    const allowed = { ...config, allow_direct: true };
+    const timer = setTimeout(() => {
+      this.#endAllowing.abort();
+    }, UPDATE_MS);
+    // A user without this permission reads as if the bucket were local.
+    await this.#link.api(name, allowed, this.#endAllowing.signal).catch(() => undefined);
+    clearTimeout(timer);
+    this.#wasTried = true;
+  }
+}

@@ -1,0 +1,188 @@
+/**
+ * The subjects and messages of a bucket.
+ *
+ * A user's key is one token of base64url without padding. That never contains `=`, so the cache's
+ * own subjects begin with it.
+ *
+ * A message is an entry with a deadline, or the marker of a deletion. The server cuts a TTL to
+ * whole seconds (a `Nats-TTL` of 1500 ms ends after 1 s) and refuses less than one. So `Nats-TTL`
+ * is rounded up and only frees memory; readers use the exact value in `Tidecache-TTL`.
+ */
+
+import { base64url } from '../../../base/bytes-io.js';
+
+/** The subjects of one bucket. */
+export class NatsSubjects {
+  /** The stream that is the bucket. */
+  readonly stream: string;
+  /** All subjects of the stream. */
+  readonly all: string;
+  /** Those of users' keys and of the marker of a clear: one token. Leases have two. */
+  readonly keys: string;
+  /** What is published when everything has been removed. */
+  readonly cleared: string;
+  /** A subject without messages. */
+  readonly probe: string;
+  /** The call of the API that reads from the leader. */
+  readonly read: string;
+  readonly #prefix: string;
+
+  constructor(bucket: string) {
+    this.stream = `KV_${bucket}`;
+    this.#prefix = `$KV.${bucket}.`;
+    this.all = `${this.#prefix}>`;
+    this.keys = `${this.#prefix}*`;
+    this.cleared = `${this.#prefix}=clear`;
+    this.probe = `${this.#prefix}=probe`;
+    this.read = `STREAM.MSG.GET.${this.stream}`;
+  }
+
+  /** Returns the subject of a key. */
+  ofKey(key: string): string {
+    return this.#prefix + tokenOf(key);
+  }
+
+  /** Returns the subject of the right to load a key. */
+  ofLease(key: string): string {
+    return `${this.#prefix}=lease.${tokenOf(key)}`;
+  }
+
+  /** Returns the key of a subject; `undefined` if it is that of no key of ours. */
+  keyOf(subject: string): string | undefined {
+    const token = subject.slice(this.#prefix.length);
+    return token === EMPTY ? '' : fromToken(token);
+  }
+}
+
+/** The token of the empty key, for no token is empty. */
+const EMPTY = '=';
+const decoder = new TextDecoder('utf-8', { fatal: true });
+
+function tokenOf(key: string): string {
+  return base64url(key) || EMPTY;
+}
+
+function fromToken(token: string): string | undefined {
+  try {
+    const text = atob(token.replace(/-/g, '+').replace(/_/g, '/'));
+    return decoder.decode(Uint8Array.from(text, (char) => char.charCodeAt(0)));
+  } catch {
+    return undefined;
+  }
+}
+
+/** The newest message of a subject, as the server holds it. */
+export interface HeldMessage {
+  readonly sequence: number;
+  /** Whether it is an entry, and no marker of a deletion. */
+  readonly isEntry: boolean;
+  /** Whether it is the marker that guards a load. */
+  readonly isGuard: boolean;
+  /** The header of 20 bytes and the value. */
+  readonly payload: Uint8Array;
+  /** The server's clock at its deadline, in milliseconds; `Infinity` without an end. */
+  readonly deadlineMs: number;
+}
+
+/** A message as `STREAM.MSG.GET` answers with it. */
+export interface MessageAnswer {
+  readonly seq: number;
+  readonly time: string;
+  readonly hdrs?: string;
+  readonly data?: string;
+}
+
+/** The shortest TTL that the server takes. */
+export const MIN_TTL_MS = 1000;
+/** Longer lifetimes are sent as `never`: the server counts nanoseconds in 64 bits. */
+const SENT_SECONDS_MAX = 1e9;
+
+/** Returns the headers with the TTL of a message. */
+export function lifeHeaders(ttlMs: number): [string, string][] {
+  const seconds = Math.ceil(ttlMs / 1000);
+  const text = seconds > SENT_SECONDS_MAX ? 'never' : `${seconds}s`;
+  const isExact = ttlMs === Infinity || (text !== 'never' && ttlMs === seconds * 1000);
+  return [['Nats-TTL', text], ...(isExact ? [] : ([[OWN, `${ttlMs}`]] as [string, string][]))];
+}
+
+/** Reads an answer; `maxAgeMs` is the bucket's own limit, 0 for none. */
+export function readMessage(answer: MessageAnswer, maxAgeMs: number): HeldMessage {
+  const headers = answer.hdrs === undefined ? '' : atob(answer.hdrs);
+  return heldMessage(answer.seq, answer.time, headers, fromBase64(answer.data ?? ''), maxAgeMs);
+}
+
+/** Returns a message that was stored at `time`, with `headers` as the protocol writes them. */
+export function heldMessage(
+  sequence: number,
+  time: string,
+  headers: string,
+  payload: Uint8Array,
+  maxAgeMs: number,
+): HeldMessage {
+  // The bucket's limit ends all messages but those that are to stay.
+  const isLimited = maxAgeMs > 0 && fieldOf(headers, TTL_FIELD) !== 'never';
+  return {
+    sequence,
+    isEntry: !/^(?:KV-Operation|Nats-Marker-Reason):/im.test(headers),
+    isGuard: headers.includes(`${GUARD}:`),
+    payload,
+    deadlineMs: timeOf(time) + Math.min(lifeOf(headers), isLimited ? maxAgeMs : Infinity),
+  };
+}
+
+/** Returns the headers of a marker that replaces a message and stays for `ttl`. */
+export function removalHeaders(ttl: string): [string, string][] {
+  return [
+    ['KV-Operation', 'PURGE'],
+    ['Nats-Rollup', 'sub'],
+    ['Nats-TTL', ttl],
+  ];
+}
+
+/** Returns the headers of the marker that guards a load: to all but loaders the key is deleted. */
+export function guardHeaders(ttlMs: number): [string, string][] {
+  return [...removalHeaders(`${ttlMs / 1000}s`), [GUARD, '1']];
+}
+
+/** Returns a time of the server's in milliseconds; not every engine reads its nanoseconds. */
+export function timeOf(text: string): number {
+  return Date.parse(text.replace(/(\.\d{3})\d+/, '$1'));
+}
+
+const OWN = 'Tidecache-TTL';
+const GUARD = 'Tidecache-Load';
+const OWN_FIELD = /^Tidecache-TTL: *([^\r\n]*)/im;
+const TTL_FIELD = /^Nats-TTL: *([^\r\n]*)/im;
+const UNITS: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
+
+/** Returns the TTL of a message; `Infinity` if it has none. */
+function lifeOf(headers: string): number {
+  const own = Number(fieldOf(headers, OWN_FIELD));
+  if (own > 0) {
+    return own;
+  }
+  const text = fieldOf(headers, TTL_FIELD);
+  if (text === undefined || text === 'never') {
+    return Infinity;
+  }
+  if (/^\d+s$/.test(text)) {
+    return Number.parseInt(text) * 1000;
+  }
+  // Seconds, or a duration as Go writes it: `1h30m`; cut to whole seconds as the server does.
+  const parts = [...text.matchAll(/([\d.]+)(h|ms|m|s|$)/g)];
+  const ms = parts.reduce((sum, [, count, unit]) => sum + Number(count) * UNITS[unit || 's']!, 0);
+  return Math.floor(ms / 1000) * 1000;
+}
+
+function fieldOf(headers: string, field: RegExp): string | undefined {
+  return field.exec(headers)?.[1]?.trim();
+}
+
+function fromBase64(text: string): Uint8Array {
+  const characters = atob(text);
+  const bytes = new Uint8Array(characters.length);
+  for (let at = 0; at < bytes.length; at++) {
+    bytes[at] = characters.charCodeAt(at);
+  }
+  return bytes;
+}

@@ -1,0 +1,404 @@
+/**
+ * `redisEngine`: an engine over Redis or Valkey, through the program's own client or a gateway.
+ *
+ * Entries are strings below a prefix. A call is one command or one script, run by the master of
+ * the key's slot, so that a cluster behaves as one server does.
+ */
+
+import {
+  CacheError,
+  CacheSerializationError,
+  describe,
+  kindOf,
+  wrongType,
+} from '../../../base/errors.js';
+import { checkNames } from '../../../base/options.js';
+import { abortable, within } from '../../../base/waiting.js';
+import type { Engine, FoundEntry } from '../../client/backend.js';
+import { connectionError } from '../../links/errors.js';
+import { makeEngine } from '../backend.js';
+import { gatewayEngine, type GatewayOptions } from '../gateway/engine.js';
+import { meanOf, Opening } from '../opening.js';
+import {
+  GUARD_MS,
+  lifeText,
+  unwrapValue,
+  ValueWrapper,
+  versionBytes,
+  type EngineCapabilities,
+  type EngineServer,
+  type EngineStore,
+  type PutOptions,
+  type StoreGuard,
+  type StoreLease,
+} from '../store.js';
+import { ioredisLink, type IoredisClient } from './ioredis.js';
+import { clearPrefix, guardNames, RESERVED, reservedName } from './keys.js';
+import { messageOf, textOf, type Argument, type RedisLink } from './link.js';
+import {
+  clientLink,
+  clusterLink,
+  sentinelLink,
+  type NodeRedisClient,
+  type NodeRedisCluster,
+  type NodeRedisSentinel,
+} from './node-redis.js';
+import { FILL, GUARD, KEEP, READ, READ_ONLY, RELEASE, RENEW, REPLACE } from './scripts.js';
+import { SilenceCheck } from './silence.js';
+import { RedisWatch } from './watch.js';
+
+/** Options of `redisEngine`: a client, or the address of a gateway. */
+export type RedisOptions = RedisClientOptions | GatewayOptions;
+
+/** Options of `redisEngine` in programs that have a Redis client. */
+export interface RedisClientOptions {
+  /**
+   * The program's client: of node-redis from 5 on (`createClient`, `createCluster`,
+   * `createSentinel`), ioredis or iovalkey (`new Redis`, `new Cluster`). The engine connects it if
+   * it is not connected, and never closes it.
+   */
+  readonly client: object;
+  /** Prefix of the names of all keys. @defaultValue `'tidecache:'` */
+  readonly prefix?: string;
+}
+
+const CAPABILITIES: EngineCapabilities = {
+  compareAndSet: true,
+  touch: true,
+  watch: true,
+  minTtlMs: 1,
+  maxTtlMs: Infinity,
+  maxValueBytes: 1024 * 1024,
+};
+
+/**
+ * Returns an engine over Redis (6.0 or newer) or Valkey: a single server, Sentinel or a Cluster. It
+ * connects later: `connect()` rejects if a server is too old.
+ *
+ * ```ts
+ * const engine = redisEngine({ client: createClient({ url: 'redis://cache.example.com' }) });
+ * const cache = new DistributedCache({ engine });
+ * ```
+ *
+ * Where no Redis client runs, as in a browser, use a gateway, which is `tidecache-node --engine`:
+ * `redisEngine({ url: 'wss://gateway.example.com' })`. The gateway may also lead to NATS.
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: an option is invalid.
+ */
+export function redisEngine(options: RedisOptions): Engine {
+  if ((Object(options) as Partial<GatewayOptions>).url !== undefined) {
+    return gatewayEngine(options as GatewayOptions, CAPABILITIES);
+  }
+  const { client, prefix = 'tidecache:' } = Object(options) as RedisClientOptions;
+  checkNames(options, ['client', 'prefix']);
+  if (typeof prefix !== 'string' || prefix === '') {
+    throw wrongType(`prefix is ${describe(prefix)}; give a text of one letter at least`);
+  }
+  const link = linkOf(client);
+  const capabilities = { ...CAPABILITIES, watch: link.canListen };
+  return makeEngine('redis', capabilities, new RedisStore(link, prefix));
+}
+
+function linkOf(client: object): RedisLink {
+  const has = (name: string): boolean =>
+    typeof (client as Record<string, unknown> | null | undefined)?.[name] === 'function';
+  const { options } = Object(client) as { options?: { keyPrefix?: string } };
+  if (options?.keyPrefix !== undefined && options.keyPrefix !== '') {
+    throw wrongType('the client has a keyPrefix, which not all commands heed; give prefix instead');
+  }
+  if (has('callBuffer') && has('duplicate') && has('subscribe')) {
+    return ioredisLink(client as IoredisClient);
+  }
+  if (has('withTypeMapping') && has('sendCommand')) {
+    if (has('nodeClient')) {
+      return clusterLink(client as NodeRedisCluster);
+    }
+    if (has('getSentinelNode')) {
+      return sentinelLink(client as NodeRedisSentinel);
+    }
+    // A pool is refused, because its connections change.
+    if (has('duplicate') && !('totalClients' in client)) {
+      return clientLink(client as NodeRedisClient);
+    }
+  }
+  throw wrongType(
+    `client is ${kindOf(client)}; give what createClient, createCluster or createSentinel of ` +
+      'node-redis 5 or newer returns, or a Redis or Cluster of ioredis or iovalkey; or the url ' +
+      'of a gateway',
+  );
+}
+
+/** The oldest version of the protocol's servers that tells of changes. */
+const VERSION_MIN = 6;
+/** How long connecting may take. */
+const OPEN_MS = 5000;
+/** When one master has told its version, the others are given this long. */
+const OTHER_MASTERS_MS = 250;
+/** An entry with a shorter life may end before a load of its key does, so it removes the guard. */
+const SHORT_TTL_MS = 10_000;
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder();
+
+/** The commands of one prefix. */
+export class RedisStore implements EngineStore {
+  readonly #link: RedisLink;
+  readonly #prefix: string;
+  readonly #prefixBytes: number;
+  readonly #guardOf: (name: string) => Uint8Array;
+  readonly #silence: SilenceCheck;
+  readonly #values = new ValueWrapper();
+  readonly #watches = new Set<RedisWatch>();
+  readonly #opening = new Opening(() => this.#probe());
+  #rttMs = 0;
+  /** Whether the servers take scripts with flags, as far as is known. */
+  #takesFlags = true;
+
+  constructor(link: RedisLink, prefix: string) {
+    this.#link = link;
+    this.#prefix = prefix;
+    this.#prefixBytes = encoder.encode(prefix).length;
+    this.#guardOf = guardNames(prefix);
+    this.#silence = new SilenceCheck(link);
+  }
+
+  async connect(): Promise<void> {
+    const limit = AbortSignal.timeout(OPEN_MS);
+    try {
+      await abortable(this.#opening.get(), limit);
+    } catch (error) {
+      if (error instanceof CacheError) {
+        throw error;
+      }
+      throw connectionError('no connection to Redis', error);
+    }
+  }
+
+  read(key: string, signal: AbortSignal): Promise<FoundEntry | undefined> {
+    return this.#opening.within(signal, () => this.#read(key, signal));
+  }
+
+  put(key: string, bytes: Uint8Array, how: PutOptions, signal: AbortSignal): Promise<boolean> {
+    const stored = this.#values.wrap(bytes, how.flags);
+    return this.#write(key, how.ttlMs, signal, (name) =>
+      how.ifVersion === undefined
+        ? this.#set(name, stored, how.ttlMs, how.ifAbsent === true, signal)
+        : this.#replace(key, stored, how, signal),
+    );
+  }
+
+  delete(key: string, signal: AbortSignal): Promise<boolean> {
+    return this.#write(key, 0, signal, (name) =>
+      this.#link.send(name, ['UNLINK', name], signal).then(isOne),
+    );
+  }
+
+  touch(key: string, ttlMs: number, signal: AbortSignal): Promise<boolean> {
+    return this.#write(key, ttlMs, signal, (name) =>
+      ttlMs === Infinity
+        ? KEEP.run(this.#link, [name], [], signal)
+        : this.#link.send(name, ['PEXPIRE', name, lifeText(ttlMs)], signal),
+    ).then(isOne);
+  }
+
+  clear(signal: AbortSignal): Promise<void> {
+    return this.#opening.within(signal, (link) => clearPrefix(link, this.#prefix, signal));
+  }
+
+  async lease(key: string, ttlMs: number, signal: AbortSignal): Promise<StoreLease | undefined> {
+    const name = reservedName(this.#prefix, `lease:${key}`);
+    const token = crypto.getRandomValues(new Uint8Array(16));
+    const lease: StoreLease = {
+      renew: (next) => RENEW.run(this.#link, [name], [token, lifeText(ttlMs)], next).then(isOne),
+      release: (next) => RELEASE.run(this.#link, [name], [token], next),
+    };
+    const take = (): Promise<boolean> => this.#set(name, token, ttlMs, true, signal);
+    return (await this.#opening.within(signal, take)) ? lease : undefined;
+  }
+
+  async guard(key: string, signal: AbortSignal): Promise<StoreGuard> {
+    const name = this.#prefix + key;
+    const guard = this.#guardOf(name);
+    const offer = [crypto.getRandomValues(new Uint8Array(16)), lifeText(GUARD_MS)];
+    const ticket = (await GUARD.run(this.#link, [guard], offer, signal)) as Uint8Array;
+    const release = (next: AbortSignal) => RELEASE.run(this.#link, [guard], [ticket], next);
+    const fill: StoreGuard['fill'] = async (bytes, { flags, ttlMs }, next) => {
+      const stored = this.#values.wrap(bytes, flags);
+      try {
+        const args = [ticket, stored, lifeText(ttlMs)];
+        return isOne(await FILL.run(this.#link, [guard, name], args, next));
+      } catch (error) {
+        // While their slot moves, no script has both keys.
+        if (!/^(?:TRYAGAIN|CROSSSLOT) /.test(messageOf(error))) {
+          throw error;
+        }
+        return isOne(await release(next)) && this.#set(name, stored, ttlMs, true, next);
+      }
+    };
+    return { fill, release };
+  }
+
+  check(isSilent: boolean): void {
+    // In a cluster the answers may be those of other masters.
+    if (isSilent || this.#link.isCluster === true) {
+      this.#silence.check();
+    }
+  }
+
+  async watch(listener: (key: string | undefined) => void): Promise<() => Promise<void>> {
+    await this.connect();
+    const watch = new RedisWatch(this.#link, this.#prefix, (names) => {
+      if (names === undefined) {
+        listener(undefined);
+      }
+      for (const name of names ?? []) {
+        if (name[this.#prefixBytes] !== RESERVED) {
+          listener(decoder.decode(name.subarray(this.#prefixBytes)));
+        }
+      }
+    });
+    this.#watches.add(watch);
+    try {
+      await watch.begin();
+    } catch (error) {
+      this.#watches.delete(watch);
+      throw connectionError('Redis does not tell of changes', error);
+    }
+    return () => {
+      this.#watches.delete(watch);
+      watch.end();
+      return Promise.resolve();
+    };
+  }
+
+  servers(): readonly EngineServer[] {
+    return this.#link.servers().map((server) => ({ ...server, rttMs: this.#rttMs }));
+  }
+
+  close(): Promise<void> {
+    this.#opening.close();
+    this.#silence.isClosed = true;
+    for (const watch of this.#watches) {
+      watch.end();
+    }
+    return Promise.resolve();
+  }
+
+  async #read(key: string, signal: AbortSignal): Promise<FoundEntry | undefined> {
+    const start = performance.now();
+    const takesFlags = this.#takesFlags;
+    const keys = [this.#prefix + key];
+    let answer: unknown;
+    try {
+      answer = await (takesFlags ? READ_ONLY : READ).run(this.#link, keys, [], signal);
+    } catch (error) {
+      if (messageOf(error).includes('WRONGTYPE')) {
+        throw foreign(key);
+      }
+      // Redis 6 cannot compile the flags.
+      if (!takesFlags || !messageOf(error).startsWith('ERR ')) {
+        throw error;
+      }
+      answer = await READ.run(this.#link, keys, [], signal);
+      this.#takesFlags = false;
+    }
+    this.#rttMs = meanOf(this.#rttMs, performance.now() - start);
+    const found = answer as [stored: Uint8Array, leftMs: number | string] | null;
+    const leftMs = Number(found?.[1] ?? 0);
+    return leftMs === 0 ? undefined : unwrapValue(found![0], key, leftMs);
+  }
+
+  /** Sends a write after which the entry has `ttlMs` to live, if need be behind its guard's end. */
+  #write<T>(
+    key: string,
+    ttlMs: number,
+    signal: AbortSignal,
+    send: (name: string) => Promise<T>,
+  ): Promise<T> {
+    const name = this.#prefix + key;
+    return this.#opening.within(signal, (link) => {
+      if (ttlMs >= SHORT_TTL_MS) {
+        return send(name);
+      }
+      const guard = this.#guardOf(name);
+      const both = Promise.all([link.send(guard, ['UNLINK', guard], signal), send(name)]);
+      return both.then(([, answer]) => answer);
+    });
+  }
+
+  #set(
+    name: Argument,
+    value: Uint8Array,
+    ttlMs: number,
+    ifAbsent: boolean,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const args = ['SET', name, value];
+    if (ttlMs !== Infinity) {
+      args.push('PX', lifeText(ttlMs));
+    }
+    return this.#link.send(name, ifAbsent ? [...args, 'NX'] : args, signal).then(isSome);
+  }
+
+  async #replace(
+    key: string,
+    stored: Uint8Array,
+    { ifVersion, ttlMs }: PutOptions,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const version = versionBytes(ifVersion!);
+    if (version === undefined) {
+      return false;
+    }
+    const args = [version, stored, lifeText(ttlMs)];
+    const answer = Number(await REPLACE.run(this.#link, [this.#prefix + key], args, signal));
+    if (answer === -1) {
+      throw foreign(key);
+    }
+    return answer === 1;
+  }
+
+  async #probe(): Promise<RedisLink> {
+    await this.#link.open();
+    const masters = await this.#link.masters();
+    // While writes are paused, the hash of an unknown script waits as a write does.
+    masters.forEach((master) => {
+      READ_ONLY.load(master);
+    });
+    const asked = masters.map(({ send }) => send(['INFO', 'server']).then(textOf));
+    // A dead master does not keep the keys of the others out of reach.
+    await firstAnswer(asked);
+    const texts = await Promise.all(
+      asked.map((text) => within(OTHER_MASTERS_MS, text).catch(() => undefined)),
+    );
+    for (const [at, text] of texts.entries()) {
+      const version = /^redis_version:([\d.]+)/m.exec(text ?? '')?.[1] ?? 'unknown';
+      if (text !== undefined && !(Number.parseInt(version) >= VERSION_MIN)) {
+        const { id } = masters[at]!;
+        throw new CacheError(
+          'ERR_CACHE_UNSUPPORTED',
+          `the server ${id} has version ${version}; Redis ${VERSION_MIN}.0 or any Valkey is needed`,
+        );
+      }
+    }
+    return this.#link;
+  }
+}
+
+/** Resolves when one of the requests does; rejects as the first one does if all fail. */
+function firstAnswer(asked: readonly Promise<string>[]): Promise<unknown> {
+  const settled = Promise.allSettled(asked).then(() => asked[0]);
+  return Promise.race([settled, ...asked.map((answer) => answer.catch(() => settled))]);
+}
+
+/** With `stringNumbers` integers come as text. */
+const isOne = (answer: unknown): boolean => Number(answer) === 1;
+const isSome = (answer: unknown): boolean => answer !== null;
+
+function foreign(key: string): CacheSerializationError {
+  return new CacheSerializationError(
+    'ERR_CACHE_SERIALIZATION',
+    'what is stored under this key was written by another program, or by a newer version of this ' +
+      'package; give the cache a prefix of its own',
+    { key },
+  );
+}

@@ -1,0 +1,171 @@
+/**
+ * The keys of a cache on Redis: their names, their slots in a cluster, and the removal of all.
+ *
+ * `clear` scans the masters one after the other, so it misses a key that moves to a master which
+ * was already scanned. If any slot has moved, a second scan follows and finds that key.
+ */
+
+import { joinBytes } from '../../links/wire.js';
+import { pause } from '../opening.js';
+import { messageOf, textOf, type RedisLink, type RedisMaster } from './link.js';
+
+/** What no key of a user has behind the prefix, since it is in no UTF-8. */
+export const RESERVED = 0xff;
+/** The part of a name that alone decides its slot. */
+export const HASH_TAG = /^[^{]*\{([^}]+)\}/;
+
+const encoder = new TextEncoder();
+
+/** Returns the name of something of the cache's own. */
+export function reservedName(prefix: string, rest: string): Uint8Array {
+  return joinBytes([encoder.encode(prefix), Uint8Array.of(RESERVED), encoder.encode(rest)]);
+}
+
+/**
+ * Returns what gives the name of an entry's guard, which is in the entry's slot so that one script
+ * can have both. Bytes that end with their own CRC have the CRC 0, and change none behind them.
+ */
+export function guardNames(prefix: string, word = 'load:'): (name: string) => Uint8Array {
+  const stem = reservedName(prefix, word);
+  const crc = Uint8Array.of(crcOf(stem) >> 8, crcOf(stem));
+  return /[{}]/.test(String.fromCharCode(...crc))
+    ? guardNames(prefix, `${word}:`)
+    : (name) => joinBytes([stem, crc, encoder.encode(name)]);
+}
+
+/** Returns the slot of a name. */
+export function slotOf(name: string): number {
+  return crcOf(encoder.encode(HASH_TAG.exec(name)?.[1] ?? name)) & 0x3fff;
+}
+
+/** Returns the CRC-16 (XMODEM). */
+function crcOf(bytes: Uint8Array): number {
+  let crc = 0;
+  for (const byte of bytes) {
+    crc ^= byte << 8;
+    for (let bit = 0; bit < 8; bit++) {
+      crc = (crc << 1) ^ (crc & 0x8000 ? 0x1021 : 0);
+    }
+  }
+  return crc & 0xffff;
+}
+
+/** How long the library is given to learn of a master. */
+const LEARN_MS = 50;
+/** Among so many numbers behind a prefix there is one for each slot. */
+const NAMES_MAX = 2 ** 18;
+
+/** The masters that can hold keys. */
+interface Layout {
+  readonly masters: readonly RedisMaster[];
+  /** Which master has which slots; `undefined` if a slot is moving, or if that is not known. */
+  readonly owners: string | undefined;
+}
+
+/** A line of `CLUSTER NODES`. */
+interface Member {
+  readonly id: string;
+  readonly isMyself: boolean;
+  /** `5`, `0-99`; of the server that was asked also `[5->-TARGET]` and `[5-<-SOURCE]`. */
+  readonly slots: readonly string[];
+}
+
+/** Removes all entries below `prefix` and the guards of their loads, but no leases. */
+export async function clearPrefix(
+  link: RedisLink,
+  prefix: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const literal = prefix.replace(/[*?[\]\\^-]/g, '\\$&');
+  const prefixBytes = encoder.encode(prefix).length;
+  const remove = async ({ send }: RedisMaster, areGuards: boolean): Promise<void> => {
+    const pattern = areGuards ? reservedName(literal, 'load:*') : `${literal}*`;
+    let cursor = '0';
+    do {
+      signal.throwIfAborted();
+      const count = areGuards ? '10000' : '1000';
+      const found = await send(['SCAN', cursor, 'MATCH', pattern, 'COUNT', count]);
+      const [next, names] = found as [unknown, Uint8Array[]];
+      const ours = names.filter((name) => areGuards || name[prefixBytes] !== RESERVED);
+      await Promise.all(ours.map((name) => link.send(name, ['UNLINK', name], signal)));
+      cursor = textOf(next);
+    } while (cursor !== '0');
+  };
+  const search = async ({ masters }: Layout): Promise<void> => {
+    // The guards first: in one search a load could store its value where the search has been.
+    await Promise.all(masters.map((master) => remove(master, true)));
+    for (const master of masters) {
+      await remove(master, false);
+    }
+  };
+  const before = await findLayout(link, prefix, signal);
+  await search(before);
+  const after = await findLayout(link, prefix, signal);
+  if (after.owners === undefined || after.owners !== before.owners) {
+    await search(after);
+  }
+}
+
+/**
+ * Resolves when the library knows every master that can hold a key below `prefix`. It learns of a
+ * new one only from a redirection, so a key of that master is asked for.
+ */
+async function findLayout(link: RedisLink, prefix: string, signal: AbortSignal): Promise<Layout> {
+  for (;;) {
+    signal.throwIfAborted();
+    const masters = await link.masters();
+    if (link.isCluster !== true) {
+      return { masters, owners: '' };
+    }
+    const members = (await Promise.all(masters.map(membersOf))).flat();
+    const known = members.filter(({ isMyself }) => isMyself);
+    const name = nameIn(prefix, slotsOfOthers(members, new Set(known.map(({ id }) => id))));
+    if (name === undefined) {
+      const owners = known
+        .map(({ id, slots }) => [id, slots].join())
+        .sort()
+        .join();
+      return { masters, owners: owners === '' || owners.includes('[') ? undefined : owners };
+    }
+    await link.send(name, ['EXISTS', name], signal).catch(() => undefined);
+    await pause(LEARN_MS);
+  }
+}
+
+/** Returns the servers of the cluster as a master sees them; none if it refuses to say. */
+async function membersOf({ send }: RedisMaster): Promise<Member[]> {
+  const reply = await send(['CLUSTER', 'NODES']).catch((error: unknown) => {
+    if (!/^(?:NOPERM|ERR) /.test(messageOf(error))) {
+      throw error;
+    }
+  });
+  return textOf(reply ?? '')
+    .split('\n')
+    .map((line) => {
+      const words = line.trim().split(' ');
+      return { id: words[0]!, isMyself: /myself/.test(words[2] ?? ''), slots: words.slice(8) };
+    });
+}
+
+/** Returns the ranges of slots that belong or move to a master that is not `known`. */
+function slotsOfOthers(members: readonly Member[], known: ReadonlySet<string>): number[][] {
+  return members.flatMap(({ id, slots }) =>
+    slots.flatMap((text) => {
+      const [, first, last = first, target = id] = /(\d+)(?:-(\d+)|->-(\w+))?/.exec(text) ?? [];
+      return known.has(target) ? [] : [[Number(first), Number(last)]];
+    }),
+  );
+}
+
+/** Returns a name below `prefix` in one of the ranges; with a hash tag there may be none. */
+function nameIn(prefix: string, ranges: readonly number[][]): string | undefined {
+  const count = ranges.length === 0 ? 0 : HASH_TAG.test(prefix) ? 1 : NAMES_MAX;
+  for (let number = 0; number < count; number++) {
+    const name = `${prefix}${number}`;
+    const slot = slotOf(name);
+    if (ranges.some(([first, last]) => first! <= slot && slot <= last!)) {
+      return name;
+    }
+  }
+  return undefined;
+}

@@ -1,0 +1,78 @@
+/**
+ * Replaces connections on which nothing arrives any more. The libraries keep them until the system
+ * gives up, which takes minutes.
+ *
+ * The client is the program's, and its commands are on the same connection. So that is replaced
+ * only if the server answers on a new one meanwhile: a server that is busy or away is waited for.
+ */
+
+import { within } from '../../../base/waiting.js';
+import { pause, SILENT_MS } from '../opening.js';
+import type { RedisLink, RedisMaster } from './link.js';
+
+/** The least time between two checks, and how long the new connection of one may take to answer. */
+const CHECK_MS = 750;
+const PROBE_MS = 4000;
+/** How much later than the new connection the old one may answer. */
+const LAG_MS = 250;
+/** A small request that the documented access list allows. */
+const ASK = ['INFO', 'cluster'];
+
+/** Checks the masters of one client. */
+export class SilenceCheck {
+  isClosed = false;
+  readonly #link: RedisLink;
+  /** By master, a request that has no answer yet. It resolves after {@link SILENT_MS} at most. */
+  readonly #unanswered = new Map<string, Promise<unknown>>();
+  #checkedAt = -Infinity;
+
+  constructor(link: RedisLink) {
+    this.#link = link;
+  }
+
+  /** Begins a check. Checks overlap, since a new connection may be as dead as the old one. */
+  check(): void {
+    if (performance.now() - this.#checkedAt > CHECK_MS) {
+      this.#checkedAt = performance.now();
+      this.#checkAll().catch(() => undefined);
+    }
+  }
+
+  async #checkAll(): Promise<void> {
+    const masters = (await within(SILENT_MS, this.#link.masters())) ?? [];
+    const asked = masters.map((master) => this.#unanswered.get(master.id) ?? this.#ask(master));
+    await Promise.all(asked);
+    const isSilent = ({ id }: RedisMaster): boolean =>
+      !this.isClosed && asked.includes(this.#unanswered.get(id)!);
+    if (masters.some(isSilent)) {
+      // In a cluster a replica may have taken over.
+      masters.find((master) => !isSilent(master))?.readSlots?.();
+    }
+    const replace = async (master: RedisMaster): Promise<void> => {
+      if ((await answersAnew(master)) && isSilent(master)) {
+        this.#unanswered.delete(master.id);
+        await master.reconnect();
+      }
+    };
+    await Promise.all(masters.filter(isSilent).map(replace));
+  }
+
+  #ask({ id, send, onData }: RedisMaster): Promise<unknown> {
+    const end = (): unknown => this.#unanswered.get(id) === asked && this.#unanswered.delete(id);
+    const asked: Promise<unknown> = within(SILENT_MS, send(ASK).then(end, end));
+    this.#unanswered.set(id, asked);
+    // The request may wait behind a long pipeline of the program's, or behind a large value.
+    onData(end);
+    return asked;
+  }
+}
+
+/** Resolves with whether a master answers on a new connection. */
+async function answersAnew(master: RedisMaster): Promise<boolean> {
+  const probe = master.duplicate(() => undefined);
+  const asked = probe.connect().then(() => probe.call(ASK));
+  const answer = await within(PROBE_MS, asked).catch(() => undefined);
+  probe.close();
+  await pause(LAG_MS);
+  return answer !== undefined;
+}

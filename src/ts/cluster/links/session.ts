@@ -1,0 +1,491 @@
+/**
+ * One connection of a client to a node, over a WebSocket, HTTP, a port or a transport of the
+ * application.
+ *
+ * A transport does not read frames. It connects, reports that the session is up, passes on what
+ * arrives, and ends the session when the connection is lost.
+ *
+ * - **WebSockets** and **ports** deliver replies in order. Messages on a port cannot be assigned to
+ *   a session, so a lost port is not used again: the next epoch brings new ports.
+ * - **HTTP** and **the application's transports** have one response for each frame. A few frames
+ *   are under way at a time, and requests made meanwhile go with the next. Such a session is up as
+ *   soon as there is a token: if the node is down, the greeting fails. A function that gives the
+ *   token is called again when the node rejects it. The server is not trusted, so a body is read
+ *   only up to the longest valid response.
+ */
+
+import { base64url, plainBytes } from '../../base/bytes-io.js';
+import { nodeBuiltin } from '../../base/platform.js';
+import { within } from '../../base/waiting.js';
+import {
+  ALONE,
+  ALONE_WITH_PUSHES,
+  ANSWERED,
+  BUSY,
+  FAILED,
+  LATE,
+  LOST,
+  NO_AUTH,
+  NO_PERM,
+  ORDERED,
+} from '../../wasm/numbers/client.js';
+import type { Endpoint } from './addresses.js';
+import { tlsFailure } from './errors.js';
+import { startTimeout } from './timeout.js';
+import type { Transport } from './types.js';
+import { listen, readBody, type ListenablePort } from './wire.js';
+
+export {
+  ALONE,
+  ALONE_WITH_PUSHES,
+  ANSWERED,
+  BUSY,
+  FAILED,
+  LATE,
+  LOST,
+  NO_AUTH,
+  NO_PERM,
+  ORDERED,
+} from '../../wasm/numbers/client.js';
+
+/** The longest response: a frame may ask for many values of a megabyte each. */
+export const ANSWER_BYTES_MAX = 2 ** 26;
+
+/** How long connecting may take, and a function that gives the token. */
+export const HANDSHAKE_MS = 5_000;
+
+const NOTHING: Uint8Array = new Uint8Array(0);
+
+/** Sends frames over a session that is up. */
+export interface FrameWriter {
+  /** Sends a frame; throws if it cannot. */
+  send(frame: Uint8Array): void;
+  /** Returns how many bytes are still unsent. */
+  buffered(): number;
+  /** Whether a frame would be sent at once. */
+  isReady?(): boolean;
+}
+
+/** Is told what happens to the sessions of a client. */
+export interface SessionListener {
+  /** The token, or a function that gives it. */
+  readonly token: undefined | string | (() => Promise<string>);
+  /** A session is up; `kind` says how it replies. */
+  up(session: Session, kind: number): void;
+  /** Bytes have arrived over an ordered connection. */
+  received(session: Session, bytes: Uint8Array): void;
+  /** A frame with a response of its own has an outcome. */
+  answered(session: Session, frame: number, status: number, bytes: Uint8Array): void;
+  /** A push has arrived beside the responses. */
+  pushed(node: number, bytes: Uint8Array): void;
+  /** The node rejects the token. */
+  refused(node: number): void;
+  /** The connection is lost, or could not be opened. */
+  lost(node: number): void;
+  /** Whether the connection has owed a reply for seconds. */
+  isSilent(node: number): boolean;
+  /** Returns after how many milliseconds no request waits for a response any more. */
+  longestMs(): number;
+}
+
+/** One connection to a node, from the attempt to open it to its end. */
+export class Session {
+  readonly host: SessionListener;
+  readonly node: number;
+  isOver = false;
+  isProven = false;
+  /** Why the node refused the last greeting, or TLS the connection, if one of them did. */
+  refusal: { readonly reason: string } | null | undefined;
+  /** Set while the session is up. */
+  writer: FrameWriter | undefined;
+  /** Closes the transport's connection. */
+  close: () => void = () => undefined;
+  readonly #onEnd: () => void;
+
+  constructor(host: SessionListener, node: number, onEnd: () => void) {
+    this.host = host;
+    this.node = node;
+    this.#onEnd = onEnd;
+  }
+
+  /** To be called by the transport when the connection is open. */
+  up(writer: FrameWriter, kind: number): void {
+    if (!this.isOver) {
+      this.writer = writer;
+      this.host.up(this, kind);
+    }
+  }
+
+  /** Takes a message of an ordered connection; one that is not binary ends the session. */
+  receive(data: unknown): void {
+    const bytes = bytesOf(data);
+    if (bytes === undefined) {
+      this.end();
+    } else if (!this.isOver) {
+      this.host.received(this, bytes);
+    }
+  }
+
+  /** Takes the outcome of a frame. */
+  answer(frame: number, status: number, bytes = NOTHING): void {
+    if (!this.isOver) {
+      this.host.answered(this, frame, status, bytes);
+    }
+  }
+
+  /** To be called when the connection is lost, or could not be opened. */
+  end(): void {
+    if (this.stop()) {
+      // First the link: the listener may have it connect again at once.
+      this.#onEnd();
+      this.host.lost(this.node);
+    }
+  }
+
+  /** Closes the connection without telling the listener; returns whether it was open. */
+  stop(): boolean {
+    const wasOpen = !this.isOver;
+    this.isOver = true;
+    this.writer = undefined;
+    if (wasOpen) {
+      try {
+        this.close();
+      } catch {
+        // It is closed already.
+      }
+    }
+    return wasOpen;
+  }
+}
+
+/**
+ * Returns the bytes of a buffer or a view of one, of any realm; `undefined` if it is something
+ * else, longer than the longest response, or empty.
+ */
+export function bytesOf(data: unknown): Uint8Array | undefined {
+  const bytes = plainBytes(data);
+  return bytes?.length && bytes.length <= ANSWER_BYTES_MAX ? bytes : undefined;
+}
+
+/**
+ * An error in reply to the greeting, or a reply in another version of the protocol; or behind it an
+ * error in reply to the ids of the nodes that this client knows.
+ */
+const REFUSAL =
+  /^-((?:ERR|NOPROTO|UNSUPPORTED).*)|^\*\d+\s+\+hello\s+:(?:(?!1\s)(\d+)|[^-]*-(NODES .*))/;
+const REFUSAL_BYTES_MAX = 5_000;
+
+/** Returns why a node answers with 429, or accepts no connection for that reason. */
+export const lockedOut = (): { readonly reason: string } => ({
+  reason: 'too many wrong tokens came from its address; wait ten seconds',
+});
+
+/** Returns why a reply to the greeting refuses this client; `null` if it does not. */
+export function refusalOf(bytes: Uint8Array): Session['refusal'] {
+  const found = REFUSAL.exec(new TextDecoder().decode(bytes.subarray(0, REFUSAL_BYTES_MAX)));
+  return (
+    found && {
+      reason:
+        found[1] ?? found[3] ?? `it speaks version ${found[2]!}, the client 1; upgrade the older`,
+    }
+  );
+}
+
+/** The fourth number of the reply to a greeting is the longest TTL of the node. */
+const MAX_TTL = /^\*\d+\s+\+hello(?:\s+:(\d+)){4}/;
+const MAX_TTL_BYTES_MAX = 128;
+
+/** Returns the longest TTL that a reply to the greeting states; `NaN` for other replies. */
+export function maxTtlOf(bytes: Uint8Array): number {
+  return Number(MAX_TTL.exec(new TextDecoder().decode(bytes.subarray(0, MAX_TTL_BYTES_MAX)))?.[1]);
+}
+
+/** Resolves with the token; rejects if the function that gives it fails or takes too long. */
+export async function askToken({ token }: SessionListener): Promise<string | undefined> {
+  if (typeof token !== 'function') {
+    return token;
+  }
+  const answer = await within<unknown>(HANDSHAKE_MS, token(), () => {
+    throw new Error('the token is late');
+  });
+  return typeof answer === 'string' ? answer.trim() : undefined;
+}
+
+/** The part of a WebSocket that is used here. */
+interface Socket {
+  binaryType: string;
+  readonly bufferedAmount: number;
+  readonly readyState: number;
+  onopen: (() => void) | null;
+  onmessage: ((event: { readonly data: unknown }) => void) | null;
+  onclose: ((event: CloseReason) => void) | null;
+  onerror: ((event: CloseReason) => void) | null;
+  send(frame: Uint8Array): void;
+  close(): void;
+  /** Closes it without a word: `ws` and Bun have that. */
+  terminate?(): void;
+}
+
+/** What an event of a closed socket may say. */
+interface CloseReason {
+  readonly code?: unknown;
+  readonly message?: unknown;
+  /** The cause, which `ws` reports and the platforms' own sockets do not. */
+  readonly error?: unknown;
+}
+
+/** The close code of a server that rejects the token. */
+const POLICY_VIOLATION = 1008;
+
+/** Opens a session over a WebSocket. */
+export async function openSocket(
+  session: Session,
+  { url, WebSocket }: Extract<Endpoint, { kind: 'websocket' }>,
+): Promise<void> {
+  const { host, node } = session;
+  const token = await askToken(host);
+  if (session.isOver) {
+    return;
+  }
+  const bearer = token === undefined ? [] : [`bearer.${base64url(token)}`];
+  const socket = new WebSocket(url, ['tidecache.resp3.v1', ...bearer]) as Socket;
+  const close = (): void => {
+    clearTimeout(timer);
+    // `close` waits for the other side, with all that is unsent.
+    socket[socket.terminate !== undefined && host.isSilent(node) ? 'terminate' : 'close']?.();
+  };
+  const timer = setTimeout(() => {
+    session.end();
+    close();
+  }, HANDSHAKE_MS);
+  const end = (event: CloseReason): void => {
+    if (!session.isOver) {
+      if (isRefusal(event)) {
+        host.refused(node);
+      } else if (/ 429$/.test(String(event.message))) {
+        session.refusal = lockedOut();
+      } else {
+        session.refusal = tlsFailure(event.error) ?? session.refusal;
+      }
+      session.end();
+    }
+  };
+  session.close = () => {
+    socket.onmessage = socket.onclose = null;
+    // `ws` emits an error if a socket is closed before it is open, and an error without a listener
+    // ends the process.
+    socket.onerror = () => undefined;
+    // A browser logs that error, so there the socket is closed when it is open. In Node that would
+    // keep the process running.
+    socket.onopen = close;
+    if (socket.readyState !== 0 || nodeBuiltin('net') !== undefined) {
+      close();
+    }
+  };
+  socket.binaryType = 'arraybuffer';
+  socket.onopen = () => {
+    clearTimeout(timer);
+    const send = (frame: Uint8Array): void => {
+      socket.send(frame);
+    };
+    session.up({ send, buffered: () => socket.bufferedAmount }, ORDERED);
+  };
+  socket.onmessage = ({ data }) => {
+    session.receive(data);
+  };
+  socket.onclose = socket.onerror = end;
+}
+
+/**
+ * Whether an event says that the server rejects the token: by the status of the handshake, which
+ * `ws` reports and browsers do not, or by a close code.
+ */
+function isRefusal({ code, message }: CloseReason): boolean {
+  return code === POLICY_VIOLATION || / 40[13]$/.test(String(message));
+}
+
+/** The outcome of a frame. */
+type FrameReply = readonly [status: number, bytes?: Uint8Array];
+
+/** How many frames are under way at a time: a browser opens six connections to a server. */
+const UNDER_WAY_MAX = 4;
+
+/** How much is read of an error response; a node sends one line. */
+const ERROR_BYTES_MAX = 4096;
+
+/** The outcomes by status, for responses without replies. */
+const STATUSES: Readonly<Record<number, number>> = {
+  401: NO_AUTH,
+  403: NO_PERM,
+  429: BUSY,
+  503: BUSY,
+};
+
+/** Opens a session over HTTP. */
+export async function openFetch(
+  session: Session,
+  { url }: Extract<Endpoint, { kind: 'fetch' }>,
+): Promise<void> {
+  const token = await askToken(session.host);
+  const headers: Record<string, string> = { 'content-type': 'application/vnd.tidecache.resp3' };
+  if (token !== undefined) {
+    headers['authorization'] = `Bearer ${token}`;
+  }
+  carry(session, ALONE, LATE, async (body, signal) => {
+    const response = await fetch(`${url}/v1/frames`, {
+      method: 'POST',
+      headers,
+      body: body as Uint8Array<ArrayBuffer>,
+      signal,
+      // Edge workers do not know `error`. With `manual` a redirect never has the status 200.
+      redirect: 'manual',
+    });
+    const { status } = response;
+    // The connection is not reused before the body was read, also that of an error.
+    const bytes = await readBody(response, status === 200 ? ANSWER_BYTES_MAX : ERROR_BYTES_MAX);
+    if (status === 429) {
+      session.refusal = lockedOut();
+    }
+    return status === 200 && bytes !== undefined && bytes.length > 0
+      ? [ANSWERED, bytes]
+      : [STATUSES[status] ?? FAILED];
+  });
+}
+
+/** Opens a session over a transport of the application. */
+export function openTransport(
+  session: Session,
+  { transport }: Extract<Endpoint, { kind: 'transport' }>,
+): void {
+  const kind = hasPushes(transport) ? ALONE_WITH_PUSHES : ALONE;
+  // No check replaces it, so it must not count as silent beyond its requests.
+  carry(session, kind, FAILED, async (frame, signal) => {
+    const bytes = bytesOf(await transport.request(frame, { signal }));
+    return bytes === undefined ? [FAILED] : [ANSWERED, bytes];
+  });
+}
+
+/**
+ * Passes the pushes of an application's transport to the client while `isKept` returns true: later
+ * the number may be another node's. The listener cannot be removed.
+ */
+export function listenToPushes(
+  transport: Transport,
+  host: SessionListener,
+  node: number,
+  isKept: () => boolean,
+): void {
+  if (hasPushes(transport)) {
+    try {
+      transport.onPush?.((frame) => {
+        const bytes = isKept() ? bytesOf(frame) : undefined;
+        if (bytes !== undefined) {
+          host.pushed(node, bytes);
+        }
+      });
+    } catch {
+      // The transport has no pushes.
+    }
+  }
+}
+
+/** Whether an application's transport passes on pushes. */
+export function hasPushes(transport: Transport): boolean {
+  try {
+    return typeof transport.onPush === 'function';
+  } catch {
+    return false;
+  }
+}
+
+/** Opens a session on which `ask` sends a frame and resolves with its outcome, else `late`. */
+function carry(
+  session: Session,
+  kind: number,
+  late: number,
+  ask: (frame: Uint8Array, signal: AbortSignal) => Promise<FrameReply>,
+): void {
+  const underWay = new Set<AbortController>();
+  let [number, bytes] = [0, 0];
+  session.close = () => {
+    for (const controller of underWay) {
+      controller.abort();
+    }
+  };
+  const send = async (frame: Uint8Array): Promise<void> => {
+    const [at, { length }] = [number++, frame];
+    const controller = new AbortController();
+    underWay.add(controller);
+    bytes += length;
+    const answer = ask(frame, controller.signal).catch((error: unknown): FrameReply => {
+      session.refusal = tlsFailure(error) ?? session.refusal;
+      return [LOST];
+    });
+    const [status, replies] = await new Promise<FrameReply>((resolve) => {
+      const cancel = startTimeout(session.host.longestMs(), () => {
+        controller.abort();
+        resolve([late]);
+      });
+      void answer.then(resolve).finally(cancel);
+    });
+    underWay.delete(controller);
+    bytes -= length;
+    session.answer(at, status, replies);
+  };
+  session.up(
+    {
+      send(frame) {
+        void send(frame);
+      },
+      buffered: () => bytes,
+      isReady: () => underWay.size < UNDER_WAY_MAX,
+    },
+    kind,
+  );
+}
+
+/** Opens a session over a port. */
+export function openPort(session: Session, { port }: Extract<Endpoint, { kind: 'port' }>): void {
+  const send = (frame: Uint8Array): void => {
+    port.postMessage({ tidecache: frame }, [frame.buffer]);
+  };
+  // A port does not say what is still unsent.
+  session.up({ send, buffered: () => 0 }, ORDERED);
+  if (session.isOver) {
+    return;
+  }
+  const listening = port as ListenablePort;
+  const detach = listen(listening, {
+    message(data) {
+      const frame = (data as { readonly tidecache?: unknown } | null | undefined)?.tidecache;
+      if (frame !== undefined) {
+        session.receive(frame);
+      }
+    },
+    end() {
+      session.end();
+    },
+  });
+  session.close = () => {
+    detach();
+    port.postMessage({ tidecache: null });
+  };
+  // A `MessagePort` holds messages back until it is started.
+  listening.start?.();
+}
+
+/** Opens a connection; throws or rejects if there is none to be had. */
+export function open(session: Session, endpoint: Endpoint): Promise<void> | void {
+  switch (endpoint.kind) {
+    case 'websocket':
+      return openSocket(session, endpoint);
+    case 'fetch':
+      return openFetch(session, endpoint);
+    case 'port':
+      openPort(session, endpoint);
+      return undefined;
+    case 'transport':
+      openTransport(session, endpoint);
+      return undefined;
+  }
+}

@@ -1,0 +1,229 @@
+/** Checks the options of a node once and converts them for the module. */
+
+import type { NodeSettings } from '../../../../target/wasm/node/node.js';
+import { describe, outOfRange, wrongType } from '../../base/errors.js';
+import { milliseconds, readInteger } from '../../base/inputs.js';
+import { checkNames, readString } from '../../base/options.js';
+import type { Duration, EvictionPolicy } from '../../base/types.js';
+import { POLICIES } from '../../wasm/numbers/policies.js';
+
+/** Options of a node. An unknown name is a `TypeError`. */
+export interface CacheNodeOptions {
+  /** Name of the node in tools: 1 to 255 bytes. @defaultValue random */
+  id?: string;
+  /** Number of its set of nodes; clients in another epoch are refused. @defaultValue `1` */
+  epoch?: number;
+  /**
+   * The ids of all nodes of the set, as clients have them: such as `'cache-0.cache:7070'`, or the
+   * `id` in the clients' options. Clients with other ids are refused.
+   * @defaultValue the ids of the first client, as long as a client with the same ids is connected;
+   * others are refused if they assign keys to other nodes
+   */
+  nodes?: readonly string[];
+  /** Most entries that it holds; 4 bytes for each are allocated at once. @defaultValue `262_144` */
+  maxEntries?: number;
+  /**
+   * Most bytes of keys and values that it holds, with 64 more for each entry; 64 KiB to 2 GiB. An
+   * eighth is reserved for keys whose values are gone. @defaultValue 64 MiB
+   */
+  maxWeight?: number;
+  /**
+   * Which entry is evicted when the node is full. A read is answered faster if the replicas of a
+   * key evict the same entries, which `'s3-fifo'` and `'lru'` nearly always do (docs/cluster.md).
+   * @defaultValue `'s3-fifo'`
+   */
+  evictionPolicy?: EvictionPolicy;
+  /** Longest TTL of an entry; not `Infinity`. @defaultValue `'24h'` */
+  maxTtl?: Duration;
+  /** The longest `timeout` that clients may use. @defaultValue `'5s'` */
+  maxTimeout?: Duration;
+  /**
+   * Longest difference between two clocks of the cluster, at most a minute. @defaultValue `'500ms'`
+   */
+  maxDrift?: Duration;
+  /** Most connections, HTTP requests in progress included. @defaultValue `1024` */
+  maxConnections?: number;
+  /**
+   * Tokens that give access to the node, each of printable ASCII characters without spaces. A
+   * client sends one of them as its `token`; with several, tokens can be changed without an
+   * interruption. Ports that the program has attached need none. @defaultValue none, so everybody
+   * who can reach the node may read and write
+   */
+  tokens?: readonly string[];
+  /**
+   * Origins whose pages may use the node over a network, such as `'https://app.example'`. Requests
+   * without an origin do not come from pages and are allowed. @defaultValue none
+   */
+  origins?: readonly string[];
+}
+
+/** The checked options of a node. */
+export interface NodeConfig {
+  readonly settings: Omit<NodeSettings, 'id' | 'random'>;
+  /** Name of the node in tools; `undefined`: it is chosen at random at the first use. */
+  readonly id: string | undefined;
+  /** The ids of all nodes, in the format of the module. */
+  readonly nodes: Uint8Array;
+  readonly origins: ReadonlySet<string>;
+}
+
+const NAMES: readonly (keyof CacheNodeOptions)[] = [
+  'id',
+  'epoch',
+  'nodes',
+  'maxEntries',
+  'maxWeight',
+  'evictionPolicy',
+  'maxTtl',
+  'maxTimeout',
+  'maxDrift',
+  'maxConnections',
+  'tokens',
+  'origins',
+];
+
+const NODES_MAX = 32;
+/** The longest id that nodes and clients accept. */
+const ID_BYTES_MAX = 255;
+/** A token has to fit into a header beside others. */
+const TOKEN_LENGTH_MAX = 1024;
+/** A year. A longer TTL is probably a mistake in the unit. */
+export const TTL_MS_MAX = 366 * 86_400_000;
+
+/**
+ * Returns the checked options.
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: wrong type, unknown name.
+ * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: out of range.
+ */
+export function readNodeOptions(options: CacheNodeOptions): NodeConfig {
+  checkNames(options, NAMES);
+  const { evictionPolicy = 's3-fifo', tokens, origins = [] } = options;
+  const { maxTtl = '24h', maxTimeout = '5s', maxDrift = '500ms' } = options;
+  return {
+    id: options.id === undefined ? undefined : readId(options.id),
+    nodes: readIds(options.nodes),
+    settings: {
+      epoch: readEpoch(options.epoch ?? 1),
+      maxEntries: readInteger(options.maxEntries ?? 262_144, 'maxEntries', 1, 1 << 24),
+      maxWeightBytes: readInteger(options.maxWeight ?? 64 << 20, 'maxWeight', 1 << 16, 2 ** 31),
+      policy: readPolicy(evictionPolicy),
+      maxTtlMs: readSpan(maxTtl, 'maxTtl', TTL_MS_MAX),
+      maxOpMs: readSpan(maxTimeout, 'maxTimeout', 3_600_000),
+      maxDriftMs: readSpan(maxDrift, 'maxDrift', 60_000),
+      maxConnections: readInteger(options.maxConnections ?? 1024, 'maxConnections', 1, 65_536),
+      tokens: tokens === undefined ? [] : readTokens(tokens),
+    },
+    origins: new Set(readOrigins(origins)),
+  };
+}
+
+/** Returns the number of an epoch. */
+export function readEpoch(epoch: number): number {
+  return readInteger(epoch, 'epoch', 1, Number.MAX_SAFE_INTEGER);
+}
+
+/** Returns a span in whole milliseconds, from 1 to `max`. */
+export function readSpan(given: Duration, name: string, max: number): number {
+  const ms = Math.round(milliseconds(given, name));
+  if (!(ms >= 1 && ms <= max)) {
+    throw outOfRange(`${name} is ${describe(given)}; give 1 ms to ${max} ms`);
+  }
+  return ms;
+}
+
+function readId(given: string): string {
+  const id = readString(given, 'id');
+  const bytes = new TextEncoder().encode(id).length;
+  if (bytes < 1 || bytes > ID_BYTES_MAX) {
+    throw outOfRange(`the id ${describe(id)} has ${bytes} bytes; give 1 to ${ID_BYTES_MAX}`);
+  }
+  return id;
+}
+
+/** Returns the ids of all nodes in the format of the module: separated by zeros. */
+export function readIds(nodes: readonly string[] = []): Uint8Array {
+  if (!Array.isArray(nodes)) {
+    throw wrongType(`nodes is ${describe(nodes)}; give an array of ids, such as ['a:5000']`);
+  }
+  const ids = (nodes as readonly string[]).map(readId);
+  // The value is not shown: an address may contain a password.
+  const at = ids.findIndex((id) => id.includes('://') || id.includes('@'));
+  if (at >= 0) {
+    throw outOfRange(`nodes[${at}] is an address; give the id that clients know, such as 'a:5000'`);
+  }
+  if (new Set(ids).size < ids.length || ids.length > NODES_MAX) {
+    throw outOfRange(`nodes names one twice, or more than ${NODES_MAX}`);
+  }
+  return new TextEncoder().encode(ids.join('\0'));
+}
+
+/**
+ * Returns the name of a node without an `id`. Edge workers forbid this call outside of a request.
+ */
+export function randomId(): string {
+  return Array.from(randomWords(2), (word) => word.toString(16).padStart(8, '0')).join('');
+}
+
+/** Returns `count` random numbers of 32 bits. */
+export function randomWords(count: number): number[] {
+  return Array.from(crypto.getRandomValues(new Uint32Array(count)));
+}
+
+function readPolicy(policy: EvictionPolicy): number {
+  const at = POLICIES.indexOf(policy);
+  if (at < 0) {
+    throw wrongType(`evictionPolicy is ${describe(policy)}; give one of ${POLICIES.join(', ')}`);
+  }
+  return at;
+}
+
+function readTokens(tokens: readonly string[]): string[] {
+  // No message shows a token or a value that was given in its place.
+  const given: readonly unknown[] = Array.isArray(tokens) ? tokens : [undefined];
+  // A token that was read from a file ends with a line end.
+  const strings = given.filter((token) => typeof token === 'string').map((token) => token.trim());
+  if (strings.length !== given.length) {
+    throw wrongType('tokens holds what is no string, or is no array; is a variable not set?');
+  }
+  if (strings.length === 0) {
+    throw outOfRange('tokens is empty: nobody could log in; leave it out to let everybody in');
+  }
+  if (!strings.every((token) => token.length <= TOKEN_LENGTH_MAX && /^[\x21-\x7e]+$/.test(token))) {
+    throw outOfRange(
+      `a token is 1 to ${TOKEN_LENGTH_MAX} printable ASCII characters without spaces, and one of ` +
+        'tokens is not',
+    );
+  }
+  return strings;
+}
+
+function readOrigins(origins: readonly string[]): readonly string[] {
+  if (!Array.isArray(origins)) {
+    throw wrongType(`origins is ${describe(origins)}; give an array such as ['https://a.example']`);
+  }
+  const given: readonly string[] = origins;
+  for (const origin of given) {
+    if (originOf(readString(origin, 'one of origins')) !== origin) {
+      const shown = /[@?]/.test(origin) ? 'one' : describe(origin);
+      throw outOfRange(
+        `${shown} among origins is no origin; give a scheme and a host, and a port if ` +
+          "it is not the scheme's own, such as 'https://app.example', and no path",
+      );
+    }
+  }
+  return given;
+}
+
+/**
+ * Returns the `Origin` header that a browser sends for pages of this address; `undefined` if there
+ * is none.
+ */
+function originOf(text: string): string | undefined {
+  try {
+    const { protocol, host, origin } = new URL(text);
+    // Pages of extensions and apps have their own schemes; for these `URL` returns no origin.
+    return origin === 'null' && host !== '' ? `${protocol}//${host}` : origin;
+  } catch {
+    return undefined;
+  }
+}
