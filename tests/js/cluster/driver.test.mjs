@@ -213,12 +213,12 @@ byEachWay('a silent node is a cause, and two of them a failure', async (cluster)
   nodes[1].change('silent');
   const begun = Date.now();
   await assert.rejects(put('k', 'other'), (failure) => {
-    assert.deepEqual([failure.isWrite, failure.required, failure.received], [true, 2, 1]);
+    assert.deepEqual([failure.operation, failure.required, failure.received], ['write', 2, 1]);
     assert.deepEqual(causes(failure), ['a timeout', 'b timeout']);
     return true;
   });
   assert.equal(Date.now() - begun, TIMEOUT, 'it ends by its deadline');
-  await assert.rejects(get('k'), { kind: 'quorum', isWrite: false });
+  await assert.rejects(get('k'), { kind: 'quorum', operation: 'read' });
   nodes[0].change('answers');
   nodes[1].change('answers');
   // What a transport has not answered is given up when nobody waits for it any more.
@@ -298,7 +298,7 @@ byEachWay('closing rejects what is under way and hangs up', async (cluster) => {
   const { client, nodes, put, get, way } = cluster;
   await client.connect();
   for (const node of nodes) node.change('silent');
-  const closed = { kind: 'closed' };
+  const closed = { code: 'ERR_CACHE_CLOSED' };
   const rejection = assert.rejects(get('k'), closed);
   client.close();
   client.close();
@@ -321,16 +321,14 @@ for (const offset of [HOUR, -HOUR]) {
     ));
 }
 
-test('what is too long is refused before it is sent', () =>
+test('a TTL or a timeout that is too long is refused before it is sent', () =>
   withCluster('port', async ({ client, nodes }) => {
     await client.connect();
     const { frames } = nodes[0];
     const put = (key, value, ttl = TTL, timeout = TIMEOUT) =>
       client.put(new Uint8Array(key), new Uint8Array(value), 0, ttl, timeout);
-    await assert.rejects(put(1025, 0), { kind: 'tooLarge', limit: 1024 });
-    await assert.rejects(put(1, 2 ** 20 + 1), { kind: 'tooLarge', limit: 2 ** 20 });
-    await assert.rejects(put(1, 0, Infinity), { kind: 'ttl', maxTtlMs: 86_400_000 });
-    await assert.rejects(put(1, 0, TTL, 60_000), { kind: 'timeout', maxOpMs: 5000 });
+    await assert.rejects(put(1, 0, Infinity), { kind: 'ttl', limit: 86_400_000 });
+    await assert.rejects(put(1, 0, TTL, 60_000), { kind: 'timeout', limit: 5000 });
     assert.equal(nodes[0].frames, frames);
     await put(1024, 2 ** 20, TTL, 2000);
   }));

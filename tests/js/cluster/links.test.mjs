@@ -203,7 +203,7 @@ test('an address at which nobody listens fails in time, and closing ends all att
     return failure.kind === 'quorum';
   });
   assert.equal(performance.now() - begun, TIMEOUT);
-  const connecting = assert.rejects(client.connect(), { kind: 'closed' });
+  const connecting = assert.rejects(client.connect(), { code: 'ERR_CACHE_CLOSED' });
   await client.close();
   await connecting;
   client.close();

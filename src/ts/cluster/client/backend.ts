@@ -1,20 +1,16 @@
 /**
- * The seam below a `DistributedCache`: a quorum of nodes (`quorum.ts`) or an existing engine.
- *
- * `operations.ts` does what both have in common. An engine comes from another entry of the package.
+ * The interface between a `DistributedCache` and its storage: a quorum of nodes (`quorum.ts`), or
+ * an engine such as Redis, which comes from another entry of the package. `operations.ts` does what
+ * both have in common.
  */
 
+import { unref } from '../../base/clock.js';
 import type { Codec, Encoded } from '../../base/codec.js';
 import { describe, wrongType } from '../../base/errors.js';
+import { needFunction } from '../../base/options.js';
 import type { Duration, Key } from '../../base/types.js';
 import type { DistributedEvents, DistributedStats, NearStore, NodeHealth } from '../links/types.js';
-import type { Defaults, Reading, Writing } from './options.js';
-
-/** The checked options that do not depend on the backend. */
-export interface CacheConfig<V> extends Defaults {
-  readonly near: NearStore<V> | undefined;
-  readonly codec: Codec<V> | undefined;
-}
+import type { CacheConfig, Reading, Writing } from './options.js';
 
 /** A key, and its UTF-8. */
 export interface EncodedKey {
@@ -31,10 +27,10 @@ export interface FoundEntry {
   readonly flags: number;
   readonly expiresAtMs: number;
   readonly createdAtMs: number;
-  readonly version: Uint8Array | string;
+  readonly version: Uint8Array;
 }
 
-/** The right to load a key. Only the backend that gave it reads more than the key. */
+/** The right to load a key. Each backend adds private fields. */
 export interface Lease {
   readonly key: Key | Uint8Array;
 }
@@ -57,9 +53,9 @@ export interface Backend {
   readonly isClosed: boolean;
   /** Throws `ERR_CACHE_CLOSED` after {@link close}. */
   checkOpen(): void;
-  /** The nodes or servers, as known; asks nobody. */
+  /** Returns the last known states of the nodes or servers. */
   nodes(): readonly NodeHealth[];
-  /** What was counted beside hits and loads. */
+  /** Returns the backend's own counters. */
   counts(): Partial<DistributedStats>;
   connect(): Promise<void>;
   get(key: EncodedKey, reading: Reading): Promise<FoundEntry | undefined>;
@@ -74,21 +70,43 @@ export interface Backend {
   load(key: EncodedKey, timeoutMs: number, waits: boolean): Promise<Lookup>;
   /** Stores what was loaded; resolves with whether nothing newer was there. */
   fill(lease: Lease, entry: EncodedEntry, ttlMs: number, timeoutMs: number): Promise<boolean>;
-  /** Has a lease go on while the loader runs, until what this returns is called. */
-  keep?(lease: Lease): () => void;
-  /** Gives a lease back, whether or not it was used. One that `mayLapse` may be left to end. */
+  /** Renews a lease until the returned function is called. */
+  keep(lease: Lease): () => void;
+  /** Releases a lease, used or not. With `mayLapse` the backend may just let it expire. */
   release(lease: Lease, mayLapse?: boolean): void;
-  /** Has `listener` called with keys whose near copies are no longer valid; `undefined`: all. */
+  /** Sets the listener for keys whose near copies are no longer valid; `undefined`: all. */
   onChange(listener: (key: Key | undefined) => void): void;
   /** Whether the near copy of a key is valid now. */
   hasValidCopy(key: EncodedKey): boolean;
   /**
-   * To be called before a read that may leave a near copy, and what it returns after that read, in
-   * any case: it returns for how many milliseconds the copy may be kept, 0 for not at all.
+   * To be called before a read that may leave a near copy. The returned function must be called
+   * after that read; it returns for how many milliseconds the copy may be kept, 0 for not at all.
    */
   watchRead(key: EncodedKey, reading: Reading): (found: FoundEntry | undefined) => number;
   /** Rejects what is under way with `ERR_CACHE_CLOSED` and closes the connections. */
   close(): Promise<void>;
+}
+
+/** How often a lease is renewed; it lasts two seconds. */
+const RENEW_MS = 500;
+
+/** The longest time that a lease is renewed, and that another client is waited for. */
+export const LOAD_MS_MAX = 60_000;
+
+/**
+ * Calls `renew` regularly until the returned function is called, but only for `ms` milliseconds: a
+ * loader that hangs must not keep other clients waiting for ever.
+ */
+export function renewFor(ms: number, renew: () => void): () => void {
+  let left = ms / RENEW_MS;
+  const stop = (): void => {
+    clearInterval(timer);
+  };
+  const timer = setInterval(() => {
+    (left-- > 0 ? renew : stop)();
+  }, RENEW_MS);
+  unref(timer);
+  return stop;
 }
 
 /**
@@ -97,9 +115,9 @@ export interface Backend {
  */
 export const BACKEND = Symbol.for('tidecache.engine.backend');
 
-/** An existing engine that a `DistributedCache` can stand on; made for one cache. */
+/** A server such as Redis or NATS as the storage of one `DistributedCache`. */
 export interface Engine {
-  /** What it is. */
+  /** The kind of the engine. */
   readonly name: string;
   /** What it can do; known before anything is connected. */
   readonly capabilities: Readonly<Record<string, boolean | number>>;
@@ -107,9 +125,9 @@ export interface Engine {
 
 /** The options of a distributed cache on an engine. Unknown names are a `TypeError`. */
 export interface EngineOptions<V> {
-  /** What holds the entries, such as `natsEngine(...)`. */
+  /** The storage of the entries, such as `natsEngine(...)`. */
   engine: Engine;
-  /** What opens the engine's gateway, where it has one. */
+  /** Token for the engine's gateway, or a function that returns it. */
   token?: string | (() => Promise<string>);
   /** Keeps copies for reads of consistency `one`: a `TTLCache` of its own. */
   near?: NearStore<V>;
@@ -130,7 +148,7 @@ export interface BackendEngine extends Engine {
 type Listener = (payload: DistributedEvents['node']) => void;
 type States = readonly Pick<NodeHealth, 'id' | 'state'>[];
 
-/** Is told the states of the nodes after each event. */
+/** Receives the states of the nodes after each event. */
 export type StatesListener = Pick<NodeEvents, 'isUsed' | 'reset' | 'update'>;
 
 /** The listeners of one cache for changes of its nodes' states. */
@@ -148,9 +166,7 @@ export class NodeEvents {
     if (event !== 'node') {
       throw wrongType(`there is no event ${describe(event)}; the event is 'node'`);
     }
-    if (typeof listener !== 'function') {
-      throw wrongType(`the listener is ${describe(listener)}; give a function`);
-    }
+    needFunction(listener, 'the listener');
     if (!this.isUsed) {
       this.reset(nodes);
     }
@@ -160,7 +176,7 @@ export class NodeEvents {
     };
   }
 
-  /** Takes the states as they are, which is no event. */
+  /** Sets the states without an event. */
   reset(nodes: States): void {
     this.#states = new Map(nodes.map(({ id, state }) => [id, state]));
   }

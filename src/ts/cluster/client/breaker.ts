@@ -49,7 +49,7 @@ export class Breaker {
       },
       (error: unknown) => {
         const now = performance.now();
-        if (isAway(error) && answers === this.#answers && now - start >= timeoutMs / 2) {
+        if (isUnavailable(error) && answers === this.#answers && now - start >= timeoutMs / 2) {
           this.#failures++;
           this.#openUntil = now + timeoutMs + OPEN_MS;
         }
@@ -59,6 +59,6 @@ export class Breaker {
 }
 
 /** Whether a call has failed because nodes or an engine do not answer, not because of the key. */
-export function isAway(error: unknown): boolean {
+export function isUnavailable(error: unknown): boolean {
   return error instanceof CacheConnectionError && error.code !== 'ERR_CACHE_TOO_LARGE';
 }

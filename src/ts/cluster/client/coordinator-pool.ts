@@ -26,11 +26,11 @@ export class CoordinatorPool {
   readonly #open: Open;
   readonly #events: StatesListener;
   readonly #all = new WeakMembers<Coordinator>();
-  /** What those had counted that are used no more. */
+  /** The counts of retired coordinators. */
   readonly #counts: Record<string, number> = {};
   #idle: Coordinator[] = [];
   #current: Coordinator | undefined;
-  /** The first one until another was idle: those begun later may not have asked the nodes yet. */
+  /** The source of {@link health}: the last one that became idle, or else the first one. */
   #informed: Coordinator | undefined;
 
   constructor(events: StatesListener, open: Open) {
@@ -56,7 +56,7 @@ export class CoordinatorPool {
     return this.#current;
   }
 
-  /** Returns how the nodes are, as the coordinator knows them that was idle last. */
+  /** Returns the last known states of the nodes. */
   health(): Health | undefined {
     return this.#informed?.health();
   }
@@ -75,7 +75,7 @@ export class CoordinatorPool {
     return false;
   }
 
-  /** Has later calls use the nodes of another epoch; those under way end with the former. */
+  /** Makes later calls use the nodes of another epoch; running calls keep the former nodes. */
   reconfigure(): void {
     for (const one of this.#idle) {
       this.#retire(one);
@@ -108,7 +108,7 @@ export class CoordinatorPool {
     return made;
   }
 
-  /** Adds a coordinator to the idle ones, if it is one and its nodes are still the cache's. */
+  /** Keeps an idle coordinator for later requests, unless the nodes have changed. */
   #giveBack(one: Coordinator, idle: Coordinator[]): void {
     const isIdle = one.isIdle && one.links.every(({ session }) => isQuiet(session));
     if (!isIdle || one === this.#current || idle.includes(one)) {

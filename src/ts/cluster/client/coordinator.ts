@@ -1,24 +1,23 @@
 /**
- * The coordinator of a client: the one place that calls the WebAssembly module and does what it
- * says.
+ * The coordinator of a client: the only code that calls the client's WebAssembly module.
  *
- * The module decides without I/O (`src/cluster`). Each event is a turn: the module is told,
- * returns all that it wants done, and only then are callbacks of the application run, which may use
- * the client again, or close it.
+ * The module decides without I/O (`src/cluster`). Each event is a turn: the module gets the event
+ * and returns all its actions, as little-endian bytes from `src/wasm/turn_writer.rs`. Only then do
+ * callbacks of the application run, so they may use the client again, or close it.
  *
- * A request settles once, when the module says its outcome, which it does by the request's deadline
- * whatever the connections do; or when the coordinator is closed.
+ * A request settles once: when the module reports its outcome, which it does by the deadline
+ * whatever the connections do, or when the coordinator is closed.
  */
 
 import { ClientCore } from '../../../../target/wasm/client/client.js';
 import { unref } from '../../base/clock.js';
+import type { Key } from '../../base/types.js';
 import { DELAY_MAX_MS } from '../../base/waiting.js';
 import {
   CAUSES,
   DOWN,
   DROP,
   END,
-  FILL,
   FRAME_DONE,
   FULL,
   HIT,
@@ -43,24 +42,27 @@ import {
   UP,
   WAKE,
 } from '../../wasm/numbers/client.js';
-import { rejected, type Failure } from '../links/errors.js';
+import { closedError, type Failure } from '../links/errors.js';
 import type { Session, SessionListener } from '../links/session.js';
 import { startTimeout } from '../links/timeout.js';
 import type { DistributedStats, NodeHealth } from '../links/types.js';
+import { NOTHING, type Token } from '../links/wire.js';
 import type { FoundEntry, Lease, StatesListener } from './backend.js';
 import { FrameSender, NodeLink, withReasons, type FrameSource } from './links.js';
 import type { ClusterConfig, Membership } from './options.js';
 
-/** What nodes take. */
-const KEY_BYTES_MAX = 1024;
+/** The longest value that nodes take. */
 export const VALUE_BYTES_MAX = 2 ** 20;
-/** A lease is the version that its loader draws, and the key. */
+/** The length of a version. */
 const VERSION_BYTES = 16;
 
 /** How often full buffers are looked at: no socket says when its buffer is empty again. */
 const BUFFER_CHECK_MS = 10;
 
-const NOTHING: Uint8Array = new Uint8Array(0);
+const decoder = new TextDecoder();
+
+/** The usual size of the buffer from which turns are read. */
+const BUFFER_BYTES = 2 ** 16;
 
 /** A request to the nodes. */
 export interface NodeRequest {
@@ -72,25 +74,25 @@ export interface NodeRequest {
   readonly flags?: number;
 }
 
-/** What settles the Promise of a request. */
+/** A request that has not settled. */
 interface PendingRequest {
   readonly ttlMs: number | undefined;
   resolve(result: Result): void;
-  reject(failure: Failure): void;
+  reject(failure: Failure | Error): void;
 }
 
 /** A client's module and its links; opens nothing before the first request. */
 export class Coordinator implements SessionListener, FrameSource {
-  readonly token: SessionListener['token'];
+  readonly token: Token;
   links: NodeLink[];
   /** How many leases were not given back. */
   leases = 0;
   readonly #core: ClientCore;
   readonly #config: ClusterConfig<unknown>;
   readonly #events: StatesListener;
-  readonly #onDrop: (key: Uint8Array) => void;
+  readonly #onDrop: (key: Key) => void;
   readonly #requests = new Map<number, PendingRequest>();
-  readonly #connects = new PendingConnects();
+  readonly #connects = new Set<PendingConnect>();
   readonly #sender = new FrameSender(this);
   #membership: Membership;
   #ids: string[];
@@ -98,7 +100,7 @@ export class Coordinator implements SessionListener, FrameSource {
   #timerAt = Infinity;
   /** Whether the timer is for requests. Only then does it keep the process alive. */
   #isTimerAwaited = false;
-  /** The longest that any request may take so far, and what the nodes allow now. */
+  /** The longest timeout of any request so far, and the longest that the nodes allow now. */
   #longestMs: number;
   #allowedMs = 0;
   #nextId = 1;
@@ -110,7 +112,7 @@ export class Coordinator implements SessionListener, FrameSource {
     config: ClusterConfig<unknown>,
     membership: Membership,
     events: StatesListener,
-    onDrop: (key: Uint8Array) => void,
+    onDrop: (key: Key) => void,
   ) {
     // `readMembership` has checked what the module refuses.
     this.#core = ClientCore.open(...encodeOptions(config, membership))!;
@@ -122,30 +124,24 @@ export class Coordinator implements SessionListener, FrameSource {
     this.#ids = idsOf(membership);
     this.links = this.#linksTo(membership);
     this.#longestMs = config.timeout;
-    // Before, the nodes counted as down; that they are connected to is no event.
+    // The nodes counted as down so far. The start of connecting is not reported as an event.
     events.reset(this.health().nodes);
   }
 
-  /** Sends a request, unless its key or its value is too long; rejects with a {@link Failure}. */
+  /** Sends a request whose key and value are within the limits; rejects with a {@link Failure}. */
   request(request: NodeRequest): Promise<Result> {
-    const { kind, key, value = NOTHING, timeoutMs } = request;
-    const keyBytes = key.length - (kind >= FILL ? VERSION_BYTES : 0);
-    if (keyBytes > KEY_BYTES_MAX || value.length > VALUE_BYTES_MAX) {
-      const limit = keyBytes > KEY_BYTES_MAX ? KEY_BYTES_MAX : VALUE_BYTES_MAX;
-      return rejected({ kind: 'tooLarge', limit });
-    }
     this.#start();
     return this.#promise((resolve, reject) => {
       this.#requests.set(this.#nextId, { resolve, reject, ttlMs: request.ttlMs });
       this.#send(request);
-      this.#longestMs = Math.max(this.#longestMs, Math.min(timeoutMs, this.#allowedMs));
+      this.#longestMs = Math.max(this.#longestMs, Math.min(request.timeoutMs, this.#allowedMs));
     });
   }
 
   /** Whether no call waits, and nothing is about to be sent. */
   get isIdle(): boolean {
-    const calls = this.#requests.size + this.leases;
-    return calls === 0 && this.#connects.isEmpty && !this.#sender.isScheduled;
+    const calls = this.#requests.size + this.leases + this.#connects.size;
+    return calls === 0 && !this.#sender.isScheduled;
   }
 
   /** Stops the timer until the next request. */
@@ -153,7 +149,7 @@ export class Coordinator implements SessionListener, FrameSource {
     this.#setTimer(Infinity);
   }
 
-  /** Gives a lease back, without waiting for an answer; `undefined` for one that is left to end. */
+  /** Releases a lease without waiting for an answer; `undefined` for one that is left to expire. */
   release(lease: Uint8Array | undefined): void {
     this.leases--;
     if (!this.#isClosed && lease !== undefined) {
@@ -168,10 +164,21 @@ export class Coordinator implements SessionListener, FrameSource {
   connect(): Promise<void> {
     this.#start();
     return this.#promise<void>((resolve, reject) => {
-      const fail = (failure: Failure): void => {
-        reject(withReasons(failure, this.links, this.#ids));
+      const cancel = startTimeout(this.#config.timeout, () => {
+        pending.isLate = true;
+        this.#turn(WAKE);
+      });
+      const settle = (result: Failure | Error | true): void => {
+        cancel();
+        this.#connects.delete(pending);
+        if (result === true) {
+          resolve();
+        } else {
+          reject('kind' in result ? withReasons(result, this.links, this.#ids) : result);
+        }
       };
-      this.#connects.add(resolve, fail, this.#config.timeout, () => this.#turn(WAKE));
+      const pending = { since: performance.now(), isLate: false, settle };
+      this.#connects.add(pending);
       this.#turn(WAKE);
       this.links.forEach((link) => {
         link.dial();
@@ -203,7 +210,7 @@ export class Coordinator implements SessionListener, FrameSource {
     former.forEach((link) => {
       link.stop();
     });
-    this.#play(output);
+    this.#apply(output);
     if (wasStarted) {
       this.#start();
     }
@@ -212,31 +219,35 @@ export class Coordinator implements SessionListener, FrameSource {
   /** Rejects what is under way, closes the links and stops the timer, for good. */
   close(): void {
     this.#isClosed = true;
-    const requests = [...this.#requests.values()];
-    this.#requests.clear();
     clearTimeout(this.#timer);
     this.links.forEach((link) => {
       link.stop();
     });
-    for (const { reject } of requests) {
-      reject({ kind: 'closed' });
+    for (const { reject } of this.#requests.values()) {
+      reject(closedError());
     }
-    this.#connects.fail({ kind: 'closed' });
+    this.#requests.clear();
+    for (const { settle } of this.#connects) {
+      settle(closedError());
+    }
   }
 
-  /** Returns how the nodes are. */
+  /** Returns the states of the nodes. */
   health(): Health {
-    return healthOf(this.#core, this.#ids, performance.now());
+    const numbers = this.#core.health(performance.now(), Date.now());
+    const nodes = this.#ids.map((id, node) => {
+      const [state, cause, rttMs] = numbers.subarray(1 + 3 * node);
+      return { id, state: NODE_STATES[state!]!, rttMs: rttMs!, cause: causeOf(cause!) };
+    });
+    return { warmAt: numbers[0]!, nodes };
   }
 
-  /**
-   * Whether the near copy of a key is valid now; with `version`, whether one of that version is.
-   */
+  /** Whether the near copy of a key is valid now, and has `version` if that is given. */
   hasValidCopy(key: Uint8Array, version = NOTHING): boolean {
     return this.#core.nearHas(performance.now(), Date.now(), key, version);
   }
 
-  /** Returns the ids of the nodes that hold a key, the first choice leading. */
+  /** Returns the ids of the nodes that hold a key, in the order of preference. */
   replicas(key: Uint8Array): string[] {
     return Array.from(this.#core.replicas(key), (node) => this.#ids[node]!);
   }
@@ -253,11 +264,11 @@ export class Coordinator implements SessionListener, FrameSource {
   }
 
   received(session: Session, bytes: Uint8Array): void {
-    this.#judge(session, this.#turn(RECEIVED, session.node, 0, 0, bytes));
+    this.#updateSession(session, this.#turn(RECEIVED, session.node, 0, 0, bytes));
   }
 
   answered(session: Session, frame: number, status: number, bytes: Uint8Array): void {
-    this.#judge(session, this.#turn(FRAME_DONE, session.node, frame, status, bytes));
+    this.#updateSession(session, this.#turn(FRAME_DONE, session.node, frame, status, bytes));
   }
 
   pushed(node: number, bytes: Uint8Array): void {
@@ -326,35 +337,37 @@ export class Coordinator implements SessionListener, FrameSource {
   #promise<T>(
     begin: (resolve: (result: T) => void, reject: PendingRequest['reject']) => void,
   ): Promise<T> {
-    return this.#isClosed ? rejected({ kind: 'closed' }) : new Promise<T>(begin);
+    return this.#isClosed ? Promise.reject(closedError()) : new Promise<T>(begin);
   }
 
   #send({ kind, key, timeoutMs, ttlMs = 0, flags = 0, value = NOTHING }: NodeRequest): void {
     const [now, wall, id] = [performance.now(), Date.now(), this.#nextId++];
-    this.#play(this.#core.ask(now, wall, kind, id, timeoutMs, ttlMs, flags, key, value));
+    this.#apply(this.#core.ask(now, wall, kind, id, timeoutMs, ttlMs, flags, key, value));
   }
 
-  /** Tells the module what has happened, and does what it says; nothing if this is closed. */
+  /** Passes an event to the module and applies its output, unless this is closed. */
   #turn(kind: number, node = 0, number = 0, status = 0, bytes = NOTHING): TurnOutput | undefined {
     if (this.#isClosed) {
       return undefined;
     }
     const [now, wall] = [performance.now(), Date.now()];
     const output = this.#core.tell(now, wall, kind, node, number, status, bytes);
-    if (this.links[node]?.hear(bytes, kind === FRAME_DONE) === true) {
+    if (this.links[node]?.readGreeting(bytes, kind === FRAME_DONE) === true) {
       this.links[node].noteConflict(this.#ids[node]!, this.#core.conflict(node));
     }
-    return this.#play(output);
+    return this.#apply(output);
   }
 
-  #play(bytes: Uint8Array): TurnOutput {
+  #apply(bytes: Uint8Array): TurnOutput {
     const output = readTurn(bytes, this.#ids);
     this.#allowedMs = output.longestMs;
     let wakeAt = output.wakeAt;
-    if (!this.#connects.isEmpty) {
+    if (this.#connects.size > 0) {
       const { read, write } = this.#membership;
       const health = this.health();
-      this.#connects.settle(health, Math.max(read, write));
+      for (const pending of this.#connects) {
+        settleIfDecided(pending, health, Math.max(read, write));
+      }
       wakeAt = Math.min(wakeAt, health.warmAt || Infinity);
     }
     this.#sender.schedule(output.pending, this.#requests.size > 1);
@@ -385,22 +398,22 @@ export class Coordinator implements SessionListener, FrameSource {
     return output;
   }
 
-  /** Does with the links what a turn has said after `session` brought bytes. */
-  #judge(session: Session, output: TurnOutput | undefined): void {
-    const { isOver = false, isProven = false, isApart = false } = output ?? {};
+  /** Applies to the links the output of a turn for bytes from `session`. */
+  #updateSession(session: Session, output: TurnOutput | undefined): void {
+    const { isOver = false, isProven = false, nodesDiffer = false } = output ?? {};
     session.isProven ||= isProven;
     // A port that is closed is lost for good; it is greeted again instead.
-    if (isOver && !(isApart && this.links[session.node]?.isKept === false)) {
+    if (isOver && !(nodesDiffer && this.links[session.node]?.isKept === false)) {
       session.end();
     }
-    for (const link of isApart ? this.links : []) {
+    for (const link of nodesDiffer ? this.links : []) {
       link.release();
     }
   }
 
   /**
-   * Has the module called at `wakeAt`, or earlier: a timer that is due too early finds nothing to
-   * do, which is cheaper than to clear and set it with every request.
+   * Wakes the module at `wakeAt` or earlier. A timer that fires too early finds nothing to do,
+   * which is cheaper than clearing and setting it for every request.
    */
   #setTimer(wakeAt: number, hasRequests = false): void {
     const { isBlocked } = this.#sender;
@@ -431,116 +444,44 @@ const idsOf = ({ nodes }: Membership): string[] => nodes.map(({ id }) => id);
 export interface Health {
   /** When the nodes that are up will take every write; 0 if they do now. */
   readonly warmAt: number;
-  readonly nodes: (NodeHealth & { readonly cause: NodeCause })[];
-}
-
-/** How many numbers the module returns for each node. */
-const FIELDS = 3;
-
-/** Asks the module. */
-export function healthOf(core: ClientCore, ids: readonly string[], now: number): Health {
-  const numbers = core.health(now, Date.now());
-  const nodes = ids.map((id, node) => {
-    const [state, cause, rttMs] = numbers.subarray(1 + node * FIELDS);
-    return { id, state: NODE_STATES[state!]!, rttMs: rttMs!, cause: causeOf(cause!) };
-  });
-  return { warmAt: numbers[0]!, nodes };
+  readonly nodes: (NodeHealth & { readonly cause: CauseName })[];
 }
 
 /** A call of `connect` that has not settled. */
 interface PendingConnect {
   readonly since: number;
   isLate: boolean;
-  cancel(): void;
-  resolve(): void;
-  reject(failure: Failure): void;
-}
-
-/** The calls of `connect` that wait for enough nodes. */
-export class PendingConnects {
-  #waiting: PendingConnect[] = [];
-
-  get isEmpty(): boolean {
-    return this.#waiting.length === 0;
-  }
-
-  /** Adds a call, which waits `timeoutMs` at most; then `onLate` has to call {@link settle}. */
-  add(
-    resolve: PendingConnect['resolve'],
-    reject: PendingConnect['reject'],
-    timeoutMs: number,
-    onLate: () => void,
-  ): void {
-    const cancel = startTimeout(timeoutMs, () => {
-      one.isLate = true;
-      onLate();
-    });
-    const one = { resolve, reject, cancel, since: performance.now(), isLate: false };
-    this.#waiting.push(one);
-  }
-
-  /** Settles those for which enough nodes are up, or will not be in time. */
-  settle(health: Health, needed: number): void {
-    const now = performance.now();
-    this.#waiting = this.#waiting.filter((one) => {
-      const result = resultOf(one, health, needed, now);
-      if (result === undefined) {
-        return true;
-      }
-      one.cancel();
-      if (result === true) {
-        one.resolve();
-      } else {
-        one.reject(result);
-      }
-      return false;
-    });
-  }
-
-  /** Rejects all. */
-  fail(failure: Failure): void {
-    for (const { reject, cancel } of this.#waiting.splice(0)) {
-      cancel();
-      reject(failure);
-    }
-  }
+  settle(result: Failure | Error | true): void;
 }
 
 /**
- * Returns `true` if `needed` nodes are up and none of those has just started, the failure if that
- * cannot come any more, `undefined` while it may.
+ * Resolves a call of `connect` if `needed` nodes are up and none of them has just started. Rejects
+ * it if that can no longer happen in time.
  */
-function resultOf(
-  { since, isLate }: PendingConnect,
+function settleIfDecided(
+  { since, isLate, settle }: PendingConnect,
   { warmAt, nodes }: Health,
   needed: number,
-  now: number,
-): Failure | true | undefined {
+): void {
   const missing = nodes.filter(({ state }) => state !== 'up');
   const received = nodes.length - missing.length;
-  if (received >= needed) {
-    return isLate || warmAt === 0 ? true : undefined;
-  }
   const refusals = nodes.filter(({ cause }) => cause === 'auth').length;
-  if (!isLate && nodes.length - refusals >= needed) {
-    return undefined;
+  if (received >= needed) {
+    if (isLate || warmAt === 0) {
+      settle(true);
+    }
+  } else if (isLate || nodes.length - refusals < needed) {
+    const causes = missing.map(({ id, cause }) => ({
+      node: id,
+      state: cause === 'timeout' && !isLate ? ('pending' as const) : cause,
+      ms: performance.now() - since,
+    }));
+    settle({ kind: 'quorum', operation: 'read', required: needed, received, causes });
   }
-  const causes = missing.map(({ id, cause }) => ({
-    node: id,
-    state: cause === 'timeout' && !isLate ? ('pending' as const) : cause,
-    ms: now - since,
-  }));
-  return { kind: 'quorum', isWrite: false, required: needed, received, causes };
 }
-
-/*
- * What the coordinator's module is given when it is opened, and what each of its turns returns:
- * little-endian bytes for `src/wasm/cluster.rs` and from `src/wasm/turn_writer.rs`.
- */
 
 /** An entry that a read has found on the nodes. */
 export interface NodeEntry extends FoundEntry {
-  readonly version: Uint8Array;
   readonly mayFillNear: boolean;
 }
 
@@ -560,19 +501,19 @@ export interface WriteResult {
 export type Result = NodeEntry | NodeLease | WriteResult | boolean | undefined;
 
 /** How a request has ended. */
-export type Outcome = { readonly failure: Failure } | { readonly result: Result };
+type Outcome = { readonly failure: Failure } | { readonly result: Result };
 
-/** What a turn of the module wants done. */
-export interface TurnOutput {
+/** The output of a turn of the module. */
+interface TurnOutput {
   /** Keys whose near copies are no longer valid. */
-  readonly drops: Uint8Array[];
+  readonly drops: Key[];
   readonly outcomes: [id: number, outcome: Outcome][];
   /** Whether the connection that bytes came from is to be closed. */
   readonly isOver: boolean;
   /** Whether the node at its end has accepted the greeting. */
   readonly isProven: boolean;
   /** Whether clients disagree about the nodes, so that all connections are to be closed. */
-  readonly isApart: boolean;
+  readonly nodesDiffer: boolean;
   /** When the module is to be called again, by `performance.now()`. */
   readonly wakeAt: number;
   /** The longest timeout that the nodes allow. */
@@ -586,27 +527,26 @@ export interface TurnOutput {
 }
 
 /** Returns why a node did not count, by the name that errors give it. */
-export function causeOf(number: number): NodeCause {
+function causeOf(number: number): CauseName {
   const cause = CAUSES[number]!;
   return cause === 'down' ? 'open' : cause === 'conflict' ? 'refused' : cause;
 }
 
 /** Why a node did not count. */
-export type NodeCause = Exclude<(typeof CAUSES)[number], 'down' | 'conflict'> | 'open';
-const BUFFER_BYTES = 2 ** 16;
+type CauseName = Exclude<(typeof CAUSES)[number], 'down' | 'conflict'> | 'open';
 
 /** One for all coordinators: a turn is read before anything else runs. */
 let reader: Reader | undefined;
 
 /** Decodes the output of a turn; `ids` are those of the nodes. */
-export function readTurn(bytes: Uint8Array, ids: readonly string[]): TurnOutput {
+function readTurn(bytes: Uint8Array, ids: readonly string[]): TurnOutput {
   reader ??= new Reader();
   reader.open(bytes);
-  const drops: Uint8Array[] = [];
+  const drops: Key[] = [];
   const outcomes: TurnOutput['outcomes'] = [];
   for (let tag = reader.byte(); tag !== END; tag = reader.byte()) {
     if (tag === DROP) {
-      drops.push(reader.bytes());
+      drops.push(decoder.decode(reader.bytes()));
     } else {
       outcomes.push([reader.number(), readOutcome(reader, tag, ids, bytes)]);
     }
@@ -621,8 +561,19 @@ export function readTurn(bytes: Uint8Array, ids: readonly string[]): TurnOutput 
   }
   const isOver = (flags & IS_OVER) > 0;
   const isProven = (flags & IS_PROVEN) > 0;
-  const isApart = (flags & IS_APART) > 0;
-  return { drops, outcomes, isOver, isProven, isApart, wakeAt, longestMs, dials, checks, pending };
+  const nodesDiffer = (flags & IS_APART) > 0;
+  return {
+    drops,
+    outcomes,
+    isOver,
+    isProven,
+    nodesDiffer,
+    wakeAt,
+    longestMs,
+    dials,
+    checks,
+    pending,
+  };
 }
 
 function readOutcome(
@@ -652,20 +603,17 @@ function readOutcome(
 
 function readFailure(reader: Reader, tag: number, ids: readonly string[]): Failure {
   if (tag !== QUORUM) {
-    const limit = reader.number();
-    if (tag === TTL) {
-      return { kind: 'ttl', maxTtlMs: limit };
-    }
-    return tag === TIMEOUT ? { kind: 'timeout', maxOpMs: limit } : { kind: 'busy', limit };
+    const kind = tag === TTL ? 'ttl' : tag === TIMEOUT ? 'timeout' : 'busy';
+    return { kind, limit: reader.number() };
   }
-  const isWrite = reader.byte() !== 0;
+  const operation = reader.byte() === 0 ? 'read' : 'write';
   const [required, received] = [reader.byte(), reader.byte()];
   const causes = Array.from({ length: reader.byte() }, () => ({
     node: ids[reader.byte()] ?? '',
     state: causeOf(reader.byte()),
     ms: reader.number(),
   }));
-  return { kind: 'quorum', isWrite, required, received, causes };
+  return { kind: 'quorum', operation, required, received, causes };
 }
 
 /**
@@ -726,8 +674,8 @@ const REPAIRS = { blocking: REPAIR_BLOCKING, async: REPAIR_ASYNC, off: REPAIR_OF
 /** How many near copies the coordinator keeps track of; each costs it 100 bytes and its key. */
 const NEAR_COPIES_MAX = 65_536;
 
-/** Returns the options of a client as the module takes them: numbers, and names as bytes. */
-export function encodeOptions(
+/** Returns the options for `src/wasm/cluster.rs`: numbers, and names as bytes. */
+function encodeOptions(
   { readRepair, hedge, near, timeout, maxTtl }: ClusterConfig<unknown>,
   { nodes, epoch, replicas, read, write }: Membership,
 ): [Float64Array, Uint8Array] {

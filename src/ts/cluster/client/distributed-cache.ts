@@ -20,13 +20,7 @@ import type {
   WriteOptions,
 } from '../links/types.js';
 import { toHex } from '../links/wire.js';
-import {
-  BACKEND,
-  type BackendEngine,
-  type CacheConfig,
-  type EngineOptions,
-  type FoundEntry,
-} from './backend.js';
+import { BACKEND, type BackendEngine, type EngineOptions } from './backend.js';
 import { CacheOperations, encodedKey, mapLimited } from './operations.js';
 import {
   checkSuccession,
@@ -37,7 +31,7 @@ import {
   readReading,
   readWriting,
   ttlOf,
-  unsupported,
+  type CacheConfig,
 } from './options.js';
 import { Quorum } from './quorum.js';
 
@@ -67,7 +61,7 @@ type LoadHow<V> = Duration | Date | LoadOptions<V>;
  *
  * All methods reject with, beside what each says:
  * - {@link CacheQuorumError} `ERR_CACHE_QUORUM`: too few nodes answered within `timeout`; its
- *   `causes` say why. A write may have acted all the same, or may yet.
+ *   `causes` say why. A write may still have taken effect, or may yet.
  * - {@link CacheKeyError} `ERR_CACHE_INVALID_KEY`: not a string, or half a surrogate pair in it;
  *   `ERR_CACHE_TOO_LARGE`: too long.
  * - `TypeError`, `RangeError` `ERR_CACHE_INVALID_ARGUMENT`: a wrong argument; nothing was sent.
@@ -82,7 +76,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   /** `undefined` on an engine. */
   readonly #quorum: Quorum | undefined;
 
-  /** The build shortens it; not set by a block, which bundlers would keep for its own sake. */
+  /** The build shortens class names. A static block would keep bundlers from dropping the class. */
   static readonly name: string = 'DistributedCache';
 
   /**
@@ -90,12 +84,16 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
    * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: an option of the wrong type, or unknown.
    * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: an option out of range; quorums that do not
    * overlap (R + W ≤ N or 2W ≤ N); `Infinity` for a TTL on nodes; two nodes with one id.
-   * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: an option that the engine has no use for.
+   * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: an option that the engine does not support.
    */
   constructor(options: DistributedOptions<V> | EngineOptions<V>) {
     this.#options = { ...options };
     if (isOnEngine(options)) {
-      const { backend, config } = engineOf(options)[BACKEND](options);
+      const engine = options.engine as Partial<BackendEngine> | undefined;
+      if (typeof engine?.[BACKEND] !== 'function') {
+        throw wrongType(`engine is ${describe(engine)}; give a redisEngine() or natsEngine()`);
+      }
+      const { backend, config } = engine[BACKEND](options);
       this.#config = config;
       this.#operations = new CacheOperations(backend, config);
     } else {
@@ -106,20 +104,19 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
     }
   }
 
-  /** Its kind. Vue takes what has one of its own into its state as it is, not behind a Proxy. */
+  /** The name of the class. Vue does not wrap objects with such a tag in a Proxy. */
   get [Symbol.toStringTag](): string {
     return 'DistributedCache';
   }
 
-  /** How this client sees the nodes, in the order they were given; not asked for, but as known. */
+  /** The last known states of the nodes, in the order in which they were given. Sends nothing. */
   get nodes(): readonly NodeHealth[] {
     return this.#operations.backend.nodes();
   }
 
   /**
-   * Calls `listener` whenever a node is up, suspect or down from now on, as this client sees it;
-   * that opens no connection by itself. Returns what ends it. A listener that throws harms nothing
-   * but itself.
+   * Calls `listener` whenever this client sees a node become up, suspect or down. Opens no
+   * connection. Returns a function that removes the listener. Errors of a listener are only logged.
    */
   on<E extends keyof DistributedEvents>(
     event: E,
@@ -132,11 +129,11 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
 
   /**
    * Resolves with the value, or `undefined` on a miss. Counts a hit or miss. Reads of one key that
-   * begin in the same turn of the event loop are one.
-   * @throws {CacheSerializationError} `ERR_CACHE_SERIALIZATION`: what is held cannot be read.
+   * begin in the same turn of the event loop share one request.
+   * @throws {CacheSerializationError} `ERR_CACHE_SERIALIZATION`: the value cannot be decoded.
    */
   get(key: Key): Promise<V | undefined>;
-  /** The same, for who knows more of the value than the type of the cache says. */
+  /** The same, with a narrower type for the value than that of the cache. */
   get<T extends V>(key: Key): Promise<T | undefined>;
   /** Resolves with the value, or `defaultValue` on a miss; `options` are for this read alone. */
   get<D>(key: Key, defaultValue: D, options?: ReadOptions): Promise<V | D>;
@@ -148,9 +145,9 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   }
 
   /**
-   * Resolves with what is held and when it ends, or `undefined`. Not counted; always asks the
+   * Resolves with the entry and its deadline, or `undefined`. Not counted; always asks the
    * nodes. `version` changes with every write of the key.
-   * @throws {CacheSerializationError} `ERR_CACHE_SERIALIZATION`: what is held cannot be read.
+   * @throws {CacheSerializationError} `ERR_CACHE_SERIALIZATION`: the value cannot be decoded.
    */
   getEntry(key: Key, options?: ReadOptions): Promise<Entry<V> | undefined>;
   async getEntry(key: Key, options?: ReadOptions, list?: unknown): Promise<Entry<V> | undefined> {
@@ -164,7 +161,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
           createdAt: hit.createdAtMs,
           expiresAt: hit.expiresAtMs,
           state: 'fresh',
-          version: versionOf(hit) as unknown as Version,
+          version: toHex(hit.version) as unknown as Version,
           tags: [],
         };
   }
@@ -182,7 +179,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
     return await this.#operations.put(this.#operations.encode(key, value), writing);
   }
 
-  /** Whether a live entry is held. Not counted; the value travels all the same. */
+  /** Whether a live entry is held. Not counted; the value is still transferred. */
   has(key: Key, options?: ReadOptions): Promise<boolean>;
   async has(key: Key, options?: ReadOptions, list?: unknown): Promise<boolean> {
     const given = unlessAdded(key, options, list, DistributedCache.prototype.has);
@@ -208,8 +205,8 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   }
 
   /**
-   * Gives what a quorum holds a later end: `ttl` from now, at most `maxTtl` after it was written.
-   * Resolves with whether there is something. Never shortens a life.
+   * Extends the TTL of an entry to `ttl` from now, at most to `maxTtl` after it was written.
+   * Resolves with whether there is an entry. Nodes never shorten a TTL.
    */
   async touch(key: Key, ttl?: Duration | Date, options?: CallOptions): Promise<boolean> {
     const isMapped = isAdded(key, ttl, options, DistributedCache.prototype.touch);
@@ -230,7 +227,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
 
   /**
    * Stores several values; if one of them is wrong, none. Rejects if one write fails; the others
-   * may have acted. 64 writes are under way at once.
+   * may have taken effect. 64 writes are under way at once.
    */
   async setMany(
     entries: Iterable<readonly [Key, V]> | Readonly<Record<string, V>>,
@@ -276,7 +273,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
     loader: LoaderOf<V, V | undefined>,
     options?: Duration | Date | LoadOptions<V>,
   ): Promise<V | undefined>;
-  // Of several signatures `ReturnType` and its like see the last, which so is the oldest.
+  // `ReturnType` and `Parameters` see only the last signature, so the released one stays last.
   // eslint-disable-next-line @typescript-eslint/unified-signatures
   getOrSet(key: Key, loader: Loader<V>, options?: LoadOptions<V>): Promise<V>;
   async getOrSet(key: Key, loader: Loader<V>, options?: LoadHow<V>): Promise<V> {
@@ -316,7 +313,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
    */
   async compareAndSet(key: Key, expectedVersion: Version, value: V): Promise<boolean> {
     if (this.#config.canCompare !== true) {
-      throw unsupported('compareAndSet', 'use set, whose last write wins');
+      throw new CacheError('ERR_CACHE_UNSUPPORTED', 'compareAndSet needs an engine; use set');
     }
     return this.set(key, value, { ifVersion: expectedVersion });
   }
@@ -330,8 +327,8 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   }
 
   /**
-   * Resolves with the ids of the nodes that hold a key or would, the first choice leading: as many
-   * as `replicationFactor` says, whether or not they can be reached. Asks nobody.
+   * Resolves with the ids of the nodes that hold a key or would, in the order of preference:
+   * `replicationFactor` many, whether or not they can be reached. Sends nothing.
    * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: an engine places keys by itself.
    */
   async replicas(key: Key): Promise<readonly string[]> {
@@ -339,7 +336,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   }
 
   /**
-   * Goes over to the nodes of another epoch. Start them beside the old ones, and no call fails.
+   * Changes to the nodes of another epoch. Start them beside the old ones, and no call fails.
    * Clients on different sets do not see each other's writes: `clear` when the last has moved. The
    * same epoch again may give the same nodes other addresses.
    * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: a lower epoch, or other nodes in the same.
@@ -354,8 +351,8 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   /**
    * Resolves when as many nodes can be reached as reads and writes need, and none of those that can
    * has just started: in its first half second a node refuses writes that it may have to remember,
-   * so what is written then may be held by fewer nodes. It waits for that as long as the cache's
-   * `timeout` lasts, and is no failure.
+   * so what is written then may be held by fewer nodes. It waits for that at most for the cache's
+   * `timeout`, and then resolves anyway.
    * @throws {CacheQuorumError} `ERR_CACHE_QUORUM`: not within the cache's `timeout`; at once if too
    * many nodes refuse the token. `ERR_CACHE_NODES`: other clients know other nodes.
    */
@@ -379,7 +376,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
 
   #nodesOnly(): Quorum {
     if (this.#quorum === undefined) {
-      throw new CacheError('ERR_CACHE_UNSUPPORTED', 'an engine knows its servers by itself');
+      throw new CacheError('ERR_CACHE_UNSUPPORTED', 'this method needs nodes, not an engine');
     }
     return this.#quorum;
   }
@@ -389,15 +386,4 @@ function isOnEngine<V>(
   options: DistributedOptions<V> | EngineOptions<V>,
 ): options is EngineOptions<V> {
   return Object(options) === options && 'engine' in options;
-}
-
-function engineOf<V>({ engine }: EngineOptions<V>): BackendEngine {
-  if (typeof (engine as Partial<BackendEngine> | null | undefined)?.[BACKEND] !== 'function') {
-    throw wrongType(`engine is ${describe(engine)}; give what natsEngine or its kin returns`);
-  }
-  return engine as BackendEngine;
-}
-
-function versionOf({ version }: FoundEntry): string {
-  return typeof version === 'string' ? version : toHex(version);
 }

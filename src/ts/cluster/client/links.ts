@@ -13,16 +13,16 @@ import { unref } from '../../base/clock.js';
 import { warnOnce } from '../../base/warning.js';
 import { FAILED } from '../../wasm/numbers/client.js';
 import type { Endpoint } from '../links/addresses.js';
-import { ttlTooLong, UNLIKE, type Failure } from '../links/errors.js';
+import { NODES_DIFFER, ttlTooLong, type Failure } from '../links/errors.js';
 import {
-  HANDSHAKE_MS,
   listenToPushes,
   maxTtlOf,
-  open,
+  openSession,
   refusalOf,
   Session,
   type SessionListener,
 } from '../links/session.js';
+import { HANDSHAKE_MS } from '../links/wire.js';
 
 const PAUSE_MS_MIN = 50;
 const PAUSE_MS_MAX = 5_000;
@@ -38,7 +38,7 @@ const PING_MS = 200;
 /** A node whose connection has more bytes unsent than this is asked for nothing more. */
 const BUFFERED_BYTES_MAX = 5 * 2 ** 19;
 
-/** After so many bytes the event loop has its turn: `ws` looks at each byte. */
+/** After so many bytes sending yields to the event loop, because `ws` masks each byte. */
 const TURN_BYTES = 2 ** 18;
 
 const { setImmediate } = globalThis as { setImmediate?(callback: () => void): unknown };
@@ -52,7 +52,7 @@ export class NodeLink {
   readonly #endpoint: Endpoint;
   readonly #host: SessionListener;
   readonly #node: number;
-  /** What ends each check that is under way. */
+  /** The functions that end the running checks. */
   readonly #checks = new Set<() => void>();
   #attempt = 0;
   #isKnown = false;
@@ -90,10 +90,10 @@ export class NodeLink {
   }
 
   /**
-   * Notes what `bytes` reply to the greeting, and returns whether they do; with `isAlone` each
-   * frame has a greeting.
+   * Reads `bytes` if they are the reply to a greeting, and returns whether they are. With `isAlone`
+   * each frame has a greeting.
    */
-  hear(bytes: Uint8Array, isAlone: boolean): boolean {
+  readGreeting(bytes: Uint8Array, isAlone: boolean): boolean {
     const { session } = this;
     const isGreeting = bytes.length > 0 && session !== undefined && (isAlone || !session.isProven);
     if (isGreeting) {
@@ -161,7 +161,7 @@ export class NodeLink {
     };
     const check = new Session(listener, this.#node, end);
     this.#checks.add(end);
-    void this.#connect(check);
+    void openSession(check, this.#endpoint);
   }
 
   /** Closes the connection, so that the node forgets this client, and reconnects soon. */
@@ -203,10 +203,10 @@ export class NodeLink {
       }
       this.#retry(session.isProven);
     });
-    // An operation may fail during the attempt, and is to say why.
+    // An operation that fails during this attempt reports the last refusal.
     session.refusal = before;
     this.session = session;
-    void this.#connect(session);
+    void openSession(session, this.#endpoint);
   }
 
   /** Closes the connection for good. */
@@ -216,17 +216,6 @@ export class NodeLink {
     this.session?.stop();
     for (const end of this.#checks) {
       end();
-    }
-  }
-
-  async #connect(session: Session): Promise<void> {
-    await Promise.resolve();
-    try {
-      if (!session.isOver) {
-        await open(session, this.#endpoint);
-      }
-    } catch {
-      session.end();
     }
   }
 
@@ -254,7 +243,7 @@ export interface FrameSource {
   readonly links: readonly NodeLink[];
   /** Returns the next frame for a node, an empty one if there is none. */
   takeFrame(node: number): Uint8Array;
-  /** Is told when the buffer of a node's connection is full, and when it no longer is. */
+  /** Called when the buffer of a node's connection is full, and when it no longer is. */
   setFull(node: number, isFull: boolean): void;
 }
 
@@ -293,7 +282,7 @@ export class FrameSender {
     }
   }
 
-  /** Forgets that the buffer of a node was full, as there is another connection; or of all. */
+  /** Forgets that the buffer of a node, or of all, was full: the connection was replaced. */
   reset(node?: number): void {
     if (node === undefined) {
       this.#full.clear();
@@ -309,11 +298,7 @@ export class FrameSender {
       const pending = this.#pending[node] ?? 0;
       const isFull = buffered !== undefined && buffered + pending > BUFFERED_BYTES_MAX;
       if (isFull !== this.#full.has(node)) {
-        if (isFull) {
-          this.#full.add(node);
-        } else {
-          this.#full.delete(node);
-        }
+        this.#full[isFull ? 'add' : 'delete'](node);
         this.#source.setFull(node, isFull);
       }
     });
@@ -383,8 +368,8 @@ export function withReasons(
     if (cause.state === 'nodes') {
       // One node has clients with other nodes, so none may be asked. `refused` is the closest of
       // the states that programs know.
-      const found = refusals.find((refusal) => refusal?.reason.startsWith(UNLIKE));
-      Object.assign(cause, { state: 'refused', reason: `${UNLIKE}their ids differ` }, found);
+      const found = refusals.find((refusal) => refusal?.reason.startsWith(NODES_DIFFER));
+      Object.assign(cause, { state: 'refused', reason: `${NODES_DIFFER}their ids differ` }, found);
     }
   }
   return failure;

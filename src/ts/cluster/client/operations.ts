@@ -21,20 +21,13 @@ import type {
   LoaderContext,
   NearStore,
 } from '../links/types.js';
-import type {
-  Backend,
-  CacheConfig,
-  EncodedEntry,
-  EncodedKey,
-  FoundEntry,
-  Lease,
-  Lookup,
-} from './backend.js';
-import { Breaker, isAway } from './breaker.js';
+import type { Backend, EncodedEntry, EncodedKey, FoundEntry, Lease, Lookup } from './backend.js';
+import { Breaker, isUnavailable } from './breaker.js';
 import { openPool } from './client-source.js';
 import {
   readLoaderTtl,
   readReading,
+  type CacheConfig,
   type Call,
   type Loading,
   type Reading,
@@ -44,7 +37,7 @@ import { CALLS_MAX, Round } from './round.js';
 
 /** The longest time for which a near copy is used without asking, in milliseconds. */
 const COPY_MS_MAX = 60_000;
-/** The pauses between the rounds of `getOrSetMany` double from the one to the other. */
+/** The pauses between the rounds of `getOrSetMany` double from the first to the second. */
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [20, 250];
 
 /** The operations of one cache, on checked arguments. */
@@ -61,16 +54,16 @@ export class CacheOperations<V> {
   constructor(backend: Backend, config: CacheConfig<V>) {
     this.backend = backend;
     this.#config = config;
-    this.#loads = new LoaderRuns(this.#isApart);
-    this.#lookups = new SharedCalls(backend.sharesLeases || this.#isApart);
+    this.#loads = new LoaderRuns(this.#isolatesRequests);
+    this.#lookups = new SharedCalls(backend.sharesLeases || this.#isolatesRequests);
     if (config.near !== undefined) {
       this.#near = new NearCopies(config.near);
-      backend.onChange(dropperOf(this.#near));
+      backend.onChange(this.#near.drop);
     }
   }
 
   /** Whether no call may wait for a loader that another request began. */
-  get #isApart(): boolean {
+  get #isolatesRequests(): boolean {
     return openPool !== undefined && this.backend.sharesLoaders !== true;
   }
 
@@ -144,16 +137,16 @@ export class CacheOperations<V> {
     return abortable(this.backend.delete(encoded, timeout), signal);
   }
 
-  /** Gives an entry a later end; whether there is one. */
+  /** Extends the TTL of an entry; whether there is one. */
   async touch(key: Key, ttl: number, { timeout, signal }: Call): Promise<boolean> {
     return abortable(this.backend.touch(encodedKey(key), ttl, timeout), signal);
   }
 
   /** Removes everything. */
   async clear({ timeout, signal }: Call): Promise<void> {
-    this.#loads.detachAll();
+    this.#loads.detach();
     await abortable(this.backend.clear(timeout), signal);
-    this.#near?.clear();
+    this.#near?.drop();
   }
 
   /** Resolves when enough nodes, or the engine, can be reached. */
@@ -161,12 +154,12 @@ export class CacheOperations<V> {
     await abortable(this.backend.connect(), signal);
   }
 
-  /** Resolves with what is held, or with what the one loader of all clients makes. */
+  /** Resolves with the stored value, or with the result of one load that all clients share. */
   async load(key: Key, loader: Loader<V>, loading: Loading<V>): Promise<V> {
     return (await this.#begin(key, loader, loading))!.value;
   }
 
-  /** The same for several keys, in rounds. When one of them fails, the call gives all up. */
+  /** The same for several keys, in rounds. If one key fails, the call aborts the others. */
   async loadMany(
     keys: Key[],
     loader: BatchLoader<V>,
@@ -223,14 +216,14 @@ export class CacheOperations<V> {
   /** Ends everything under way, drops the near copies and closes the connections. */
   async close(): Promise<void> {
     if (!this.backend.isClosed) {
-      this.#near?.clear();
+      this.#near?.drop();
       const closing = this.backend.close();
       this.#loads.close(closedError());
       await closing;
     }
   }
 
-  /** Reads a key, together with all who ask for it in the same turn. */
+  /** Reads a key; calls for it in the same turn share the read. */
   #read(key: EncodedKey, reading: Reading): Promise<FoundEntry | undefined> {
     const name = `${reading.consistency} ${reading.timeout} ${key.key}`;
     const { call, isFirst } = this.#reads.join(name, () => this.backend.get(key, reading));
@@ -248,7 +241,7 @@ export class CacheOperations<V> {
     this.backend.checkOpen();
     let running = this.#loads.find(key);
     if (running === undefined) {
-      const found = await (loading.isAlone
+      const found = await (loading.loadsWhenUnavailable
         ? this.#findIfAvailable(encoded, loading)
         : this.#findOrLease(encoded, loading));
       if (found === 'taken') {
@@ -258,7 +251,7 @@ export class CacheOperations<V> {
         this.#counts.hits++;
         return { value: this.decode(key, found) };
       }
-      const name = this.#runOf(key, found);
+      const name = this.#loaderName(key, found);
       running = this.#loads.find(name) ?? this.#start(name, key, found, loader, loading);
     } else {
       this.#counts.coalesced++;
@@ -282,20 +275,14 @@ export class CacheOperations<V> {
     );
     if (isFirst) {
       this.#breaker.watch(call.result, this.#config.timeout);
-      call.result.then(
-        (found) => {
-          // A loader of this client that runs by now uses the same lease.
-          if (
-            call.waiting === 0 &&
-            found !== 'taken' &&
-            !isEntry(found) &&
-            this.#loads.find(this.#runOf(key.key, found)) === undefined
-          ) {
-            this.backend.release(found);
-          }
-        },
-        () => undefined,
-      );
+      const releaseUnused = (found: Lookup): void => {
+        const isUnused = call.waiting === 0 && found !== 'taken' && !isEntry(found);
+        // A loader of this client that runs by now uses the same lease.
+        if (isUnused && this.#loads.find(this.#loaderName(key.key, found)) === undefined) {
+          this.backend.release(found);
+        }
+      };
+      call.result.then(releaseUnused, () => undefined);
     }
     this.#counts.coalesced += isFirst ? 0 : 1;
     const found = await call.join(loading.signal);
@@ -306,7 +293,7 @@ export class CacheOperations<V> {
     return found === 'taken' ? this.#findOrLease(key, loading) : Promise.resolve(found);
   }
 
-  /** The same, but resolves with `undefined` if the backend is away. */
+  /** The same, but resolves with `undefined` if the backend is unavailable. */
   async #findIfAvailable(key: EncodedKey, loading: Loading<V>): Promise<Lookup | undefined> {
     const probe = (): void => {
       this.#breaker.watch(this.backend.get(key, readReading(this.#config)), this.#config.timeout);
@@ -314,16 +301,16 @@ export class CacheOperations<V> {
     try {
       return this.#breaker.isOpen(probe) ? undefined : await this.#findOrLease(key, loading);
     } catch (error) {
-      if (isAway(error)) {
+      if (isUnavailable(error)) {
         return undefined;
       }
       throw error;
     }
   }
 
-  /** Returns by what a loader is found: only callers of one lookup have the same lease. */
-  #runOf(key: Key, lease: Lease | undefined): unknown {
-    return this.#isApart ? (lease ?? {}) : key;
+  /** Returns the name by which callers join a loader: the key, or in edge workers the lease. */
+  #loaderName(key: Key, lease: Lease | undefined): unknown {
+    return this.#isolatesRequests ? (lease ?? {}) : key;
   }
 
   /** Starts a loader. Without a lease, its value is not stored. */
@@ -333,10 +320,10 @@ export class CacheOperations<V> {
     lease: Lease | undefined,
     loader: Loader<V>,
     loading: Loading<V>,
-  ): ReturnType<LoaderRuns<V>['start']> {
+  ): Flight<V> {
     const { round } = loading;
     const mayLapse = round !== undefined && round.leasesLeft-- <= 0;
-    const endKeeping = lease && !mayLapse ? this.backend.keep?.(lease) : undefined;
+    const endKeeping = lease && !mayLapse ? this.backend.keep(lease) : undefined;
     return this.#loads.start(name, key, loader, loading, {
       release: () => {
         endKeeping?.();
@@ -364,7 +351,7 @@ export class CacheOperations<V> {
 }
 
 /**
- * Calls of one name that are one.
+ * Merges concurrent calls that have the same name.
  *
  * Only those that begin in one turn may share a read: one that joined a read sent earlier could
  * miss a write that was acknowledged in between. Frames are sent when the turn is over. Where a
@@ -423,13 +410,15 @@ class NearCopies<V> {
     void attempt(() => this.#store.set(key, value, ttl));
   }
 
-  drop(key: Key): void {
-    void attempt(() => this.#store.delete(key));
-  }
-
-  clear(): void {
-    void attempt(() => this.#store.clear());
-  }
+  /**
+   * Drops the copy of a key, or all. The backend's connections hold this function, so it must not
+   * refer to the cache: one that is dropped without `close` could not be collected.
+   */
+  readonly drop = (key?: Key): void => {
+    void attempt<unknown>(() =>
+      key === undefined ? this.#store.clear() : this.#store.delete(key),
+    );
+  };
 }
 
 /** Resolves with what `use` does, or with `undefined` if it fails. */
@@ -439,20 +428,6 @@ async function attempt<T>(use: () => Promise<T>): Promise<T | undefined> {
   } catch {
     return undefined;
   }
-}
-
-/**
- * Returns what drops near copies. The backend's connections keep it, so it must not refer to the
- * cache: one that is dropped without `close` could not be collected.
- */
-function dropperOf<V>(near: NearCopies<V>): (key: Key | undefined) => void {
-  return (key) => {
-    if (key === undefined) {
-      near.clear();
-    } else {
-      near.drop(key);
-    }
-  };
 }
 
 /** Returns a key as backends take it, or throws. */
@@ -489,18 +464,11 @@ export async function mapLimited<T, R>(
   return results;
 }
 
-/*
- * Loaders under way: one for each key, whoever asks.
- *
- * A write by this client ends the joining: who comes after it is not given what was loaded before.
- * Closing ends the waiting of all.
- */
-
 /** What a running loader needs of its cache. */
-export interface LoadHost<V> {
+interface LoadHost<V> {
   /** Returns the TTL that a loader asks for, or throws. */
   readTtl(options: { ttl?: Duration }): number | undefined;
-  /** Stores what was loaded, under the version that was drawn before. */
+  /** Stores the loaded value under the version of its lease. */
   store(loaded: V, ttl: number): Promise<void>;
   /**
    * Gives the right to load back; called once, when the loader has ended and all is stored, or when
@@ -515,7 +483,7 @@ type RunsByName<V> = Pick<Map<unknown, Flight<V>>, 'get' | 'set' | 'delete'> & {
  * The running loaders of one client, one for each key. After a write by this client, later callers
  * do not join the key's loader, which may have read older data. Closing rejects all callers.
  */
-export class LoaderRuns<V> {
+class LoaderRuns<V> {
   loads = 0;
   errors = 0;
   #running: RunsByName<V> = new Map<unknown, Flight<V>>();
@@ -523,11 +491,11 @@ export class LoaderRuns<V> {
   #all: Set<Flight<V>> | WeakMembers<Flight<V>> = new Set();
 
   /**
-   * With `isApart`, which only edge workers have, the names are objects, and a loader stays in
-   * memory only while something can still end it: what a cancelled request waits for never ends.
+   * With `isolatesRequests`, in edge workers, the names are objects and loaders are held weakly,
+   * because the loader of a cancelled request never ends.
    */
-  constructor(isApart: boolean) {
-    if (openPool !== undefined && isApart) {
+  constructor(isolatesRequests: boolean) {
+    if (openPool !== undefined && isolatesRequests) {
       this.#running = new WeakMap() as unknown as RunsByName<V>;
       this.#all = new WeakMembers();
     }
@@ -538,17 +506,16 @@ export class LoaderRuns<V> {
     return this.#running.get(name);
   }
 
-  /** Lets nobody else join the loader of a key. */
-  detach(key: Key): void {
-    this.#running.delete(key);
+  /** Keeps later callers from joining the loader of a key, or of all keys. */
+  detach(key?: Key): void {
+    if (key === undefined) {
+      this.#running.clear?.();
+    } else {
+      this.#running.delete(key);
+    }
   }
 
-  /** Lets nobody else join any loader. */
-  detachAll(): void {
-    this.#running.clear?.();
-  }
-
-  /** Starts a loader; its result is stored before anybody gets it. */
+  /** Starts a loader; its result is stored before any caller gets it. */
   start(
     name: unknown,
     key: Key,
@@ -557,28 +524,26 @@ export class LoaderRuns<V> {
     host: LoadHost<V>,
   ): Flight<V> {
     const flight = new Flight<V>();
-    let fail!: (reason: unknown) => void;
-    const given = new Promise<never>((_, reject) => {
-      fail = reject;
-    });
     const end = (): void => {
       if (this.#all.delete(flight)) {
         endFlight(this.#running, name, flight);
         host.release();
       }
     };
+    let fail!: (reason: unknown) => void;
+    const aborted = new Promise<never>((_, reject) => (fail = reject));
     flight.onEnd = (reason) => {
       end();
       fail(reason);
     };
-    flight.result = Promise.race([this.#load(key, loader, loading, host, flight), given]);
+    flight.result = Promise.race([this.#load(key, loader, loading, host, flight), aborted]);
     this.#running.set(name, flight);
     this.#all.add(flight);
     flight.result.then(end, end);
     return flight;
   }
 
-  /** Rejects whoever waits, and aborts the signals of all loaders. */
+  /** Rejects all callers, and aborts the signals of all loaders. */
   close(reason: unknown): void {
     for (const flight of [...this.#all]) {
       flight.abort(reason);
@@ -592,7 +557,7 @@ export class LoaderRuns<V> {
     host: LoadHost<V>,
     flight: Flight<V>,
   ): Promise<V> {
-    let { ttl }: { ttl: number | undefined } = loading;
+    let { ttl } = loading;
     let isSkipped = false;
     const context: LoaderContext<V> = {
       key,

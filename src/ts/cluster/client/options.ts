@@ -15,7 +15,7 @@ import { findWebSocket } from '../../base/platform.js';
 import type { Duration } from '../../base/types.js';
 import { checkAborted } from '../../base/waiting.js';
 import { READ_ALL, READ_ONE, READ_QUORUM } from '../../wasm/numbers/client.js';
-import { readNodes, type ClusterMember } from '../links/addresses.js';
+import { hasMethods, readEpoch, readNodes, type ClusterMember } from '../links/addresses.js';
 import type {
   CallOptions,
   DistributedOptions,
@@ -24,10 +24,11 @@ import type {
   ReadOptions,
   WriteOptions,
 } from '../links/types.js';
+import type { Token } from '../links/wire.js';
 import type { Round } from './round.js';
 
 /** How many replicas there are, and how many have to answer. */
-export interface Quorums {
+interface Quorums {
   readonly replicas: number;
   readonly read: number;
   readonly write: number;
@@ -39,17 +40,23 @@ export interface Membership extends Quorums {
   readonly epoch: number;
 }
 
-/** The checked options of a client; spans in milliseconds. */
-export interface ClusterConfig<V> {
-  readonly membership: Membership;
+/** The checked options that nodes and engines have in common; durations in milliseconds. */
+export interface CacheConfig<V> {
   readonly defaultTtl: number;
   readonly maxTtl: number;
   readonly timeout: number;
-  readonly readRepair: 'blocking' | 'async' | 'off';
-  readonly hedge: boolean;
-  readonly token: string | (() => Promise<string>) | undefined;
+  /** Whether writes can have a condition. */
+  readonly canCompare?: boolean;
   readonly near: NearStore<V> | undefined;
   readonly codec: Codec<V> | undefined;
+}
+
+/** The checked options of a client of nodes. */
+export interface ClusterConfig<V> extends CacheConfig<V> {
+  readonly membership: Membership;
+  readonly readRepair: 'blocking' | 'async' | 'off';
+  readonly hedge: boolean;
+  readonly token: Token;
 }
 
 const NAMES: readonly (keyof DistributedOptions<unknown>)[] = [
@@ -76,23 +83,33 @@ const NAMES: readonly (keyof DistributedOptions<unknown>)[] = [
  */
 export function readClusterOptions<V>(options: DistributedOptions<V>): ClusterConfig<V> {
   checkNames(options, NAMES);
-  const { defaultTtl = '5m', maxTtl = '24h', timeout = '1s' } = options;
-  const { epoch = 1, hedge = true, readRepair = 'blocking' } = options;
-  const longest = finite(maxTtl, 'maxTtl');
+  const { maxTtl = '24h', epoch = 1, hedge = true, readRepair = 'blocking' } = options;
   if (![false, 'blocking', 'async'].includes(readRepair)) {
     throw wrongType(`readRepair is ${describe(readRepair)}; give 'blocking', 'async' or false`);
   }
   return {
     membership: readMembership(options, options.nodes, epoch),
-    defaultTtl: readTtl(defaultTtl, 'defaultTtl', longest),
-    maxTtl: longest,
-    timeout: finite(timeout, 'timeout'),
+    ...readCacheOptions(options, finite(maxTtl, 'maxTtl')),
     readRepair: readRepair === false ? 'off' : readRepair,
     hedge: readFlag(hedge, 'hedge'),
     token: readToken(options.token),
-    near: readMethods(options.near, 'near', ['get', 'set', 'delete', 'clear'], 'a TTLCache'),
-    codec: readMethods(options.codec, 'codec', ['encode', 'decode'], '{ encode, decode }'),
   };
+}
+
+/** Returns the checked options that nodes and engines have in common. */
+export function readCacheOptions<V>(
+  options: Omit<DistributedOptions<V>, 'nodes'>,
+  maxTtl: number,
+): CacheConfig<V> {
+  const { defaultTtl = '5m', timeout = '1s', near, codec } = options;
+  if (near !== undefined && !hasMethods(near, 'get', 'set', 'delete', 'clear')) {
+    throw wrongType(`near is ${kindOf(near)}; give a TTLCache`);
+  }
+  if (codec !== undefined && !hasMethods(codec, 'encode', 'decode')) {
+    throw wrongType(`codec is ${kindOf(codec)}; give { encode, decode }`);
+  }
+  const ttl = readTtl(defaultTtl, 'defaultTtl', maxTtl);
+  return { defaultTtl: ttl, maxTtl, timeout: finite(timeout, 'timeout'), near, codec };
 }
 
 /** Returns the nodes of an epoch and the quorums that `options` ask for. */
@@ -101,21 +118,21 @@ export function readMembership<V>(
   nodes: DistributedOptions<V>['nodes'],
   epoch: number,
 ): Membership {
-  const plans = readNodes(nodes, () => findWebSocket(options.WebSocket));
+  const members = readNodes(nodes, () => findWebSocket(options.WebSocket));
   return {
-    nodes: plans,
-    epoch: readInteger(epoch, 'epoch', 1, Number.MAX_SAFE_INTEGER),
-    ...readQuorums(options, plans.length),
+    nodes: members,
+    epoch: readEpoch(epoch),
+    ...readQuorums(options, members.length),
   };
 }
 
 /**
- * Throws a `RangeError` unless clients of `before` may go over to `next`: a higher epoch, or the
- * same one with the same nodes.
+ * Throws a `RangeError` unless `next` has a higher epoch than `before`, or the same epoch and the
+ * same nodes.
  */
 export function checkSuccession(before: Membership, next: Membership): void {
   if (next.epoch < before.epoch) {
-    throw outOfRange(`epoch ${next.epoch} is over; the present one is ${before.epoch}`);
+    throw outOfRange(`epoch is ${next.epoch}; give at least the present epoch, ${before.epoch}`);
   }
   const placement = ({ nodes }: Membership): string =>
     JSON.stringify(nodes.map(({ id, weight, zone }) => [id, weight, zone]).sort());
@@ -126,8 +143,8 @@ export function checkSuccession(before: Membership, next: Membership): void {
   }
 }
 
-/** Returns a TTL in milliseconds; it ends, and not later than the nodes allow. */
-export function readTtl(ttl: Duration, name: string, maxTtl: number): number {
+/** Returns a TTL in whole milliseconds, which is at most `maxTtl`. */
+function readTtl(ttl: Duration, name: string, maxTtl: number): number {
   const ms = milliseconds(ttl, name);
   if (ms > maxTtl) {
     throw outOfRange(
@@ -135,25 +152,16 @@ export function readTtl(ttl: Duration, name: string, maxTtl: number): number {
         'on the nodes (tidecache-node: --max-ttl)',
     );
   }
-  // The nodes count whole milliseconds.
   return Math.max(1, Math.round(ms));
 }
 
-/** Returns a span of milliseconds that ends. */
-export function finite(span: Duration, name: string): number {
+/** Returns a finite duration in milliseconds. */
+function finite(span: Duration, name: string): number {
   const ms = milliseconds(span, name);
   if (ms === Infinity) {
-    throw outOfRange(`${name} is Infinity; give one that ends`);
+    throw outOfRange(`${name} is Infinity; give a finite duration`);
   }
   return ms;
-}
-
-/** Returns the error for what a quorum of plain nodes cannot do. */
-export function unsupported(what: string, instead: string): CacheError {
-  return new CacheError(
-    'ERR_CACHE_UNSUPPORTED',
-    `${what} needs a cluster that can compare and set, and these nodes do not; ${instead}`,
-  );
 }
 
 function readQuorums<V>(options: DistributedOptions<V>, nodes: number): Quorums {
@@ -178,37 +186,16 @@ function readQuorums<V>(options: DistributedOptions<V>, nodes: number): Quorums 
   return { replicas, read, write };
 }
 
-function readToken<V>(token: DistributedOptions<V>['token']): ClusterConfig<V>['token'] {
+function readToken(token: Token): Token {
   const text = plainToken(token);
   if (token !== undefined && typeof token !== 'function' && text === undefined) {
     // The message does not show it: it may be a secret.
-    throw wrongType(
-      'token is neither printable ASCII without spaces nor a function that resolves with that',
-    );
+    throw wrongType('token must be printable ASCII without spaces, or a function');
   }
   return typeof token === 'function' ? token : text;
 }
 
-/** Returns an object that has these methods, or throws. */
-export function readMethods<T extends object>(
-  given: T | undefined,
-  name: string,
-  methods: readonly string[],
-  wanted: string,
-): T | undefined {
-  if (given === undefined) {
-    return undefined;
-  }
-  const isObject = typeof given === 'object' && given !== null;
-  const has = (method: string): boolean =>
-    typeof (given as Record<string, unknown>)[method] === 'function';
-  if (!isObject || !methods.every(has)) {
-    throw wrongType(`${name} is ${kindOf(given)}; give ${wanted}`);
-  }
-  return given;
-}
-
-/** A checked call; spans in milliseconds. */
+/** A checked call; durations in milliseconds. */
 export interface Call {
   readonly timeout: number;
   readonly signal: AbortSignal | undefined;
@@ -234,18 +221,9 @@ export interface Loading<V> {
   readonly signal: AbortSignal | undefined;
   readonly shouldCache: ((value: V) => boolean) | undefined;
   /** Whether to load without a lease if the nodes or the engine cannot be reached. */
-  readonly isAlone: boolean;
+  readonly loadsWhenUnavailable: boolean;
   /** Of `getOrSetMany`. */
   readonly round?: Round<V>;
-}
-
-/** The defaults for calls without options. */
-export interface Defaults extends Pick<
-  ClusterConfig<unknown>,
-  'timeout' | 'defaultTtl' | 'maxTtl'
-> {
-  /** Whether writes can have a condition. */
-  readonly canCompare?: boolean;
 }
 
 /** Options of local caches that neither nodes nor engines support. */
@@ -270,15 +248,15 @@ const READS = new Map([
 ]);
 
 /** Returns the checked options of a call that neither reads a value nor writes one. */
-export function readCall(defaults: Defaults, options: CallOptions = {}): Call {
+export function readCall(config: CacheConfig<unknown>, options: CallOptions = {}): Call {
   checkNames(options, ['timeout', 'signal']);
-  return callOf(defaults, options);
+  return callOf(config, options);
 }
 
 /** Returns the checked options of a read. */
-export function readReading(defaults: Defaults, options?: ReadOptions): Reading {
+export function readReading(config: CacheConfig<unknown>, options?: ReadOptions): Reading {
   if (options === undefined) {
-    return { timeout: defaults.timeout, signal: undefined, consistency: READ_QUORUM };
+    return { timeout: config.timeout, signal: undefined, consistency: READ_QUORUM };
   }
   checkNames(options, ['consistency', 'timeout', 'signal']);
   const { consistency = 'quorum' } = options;
@@ -286,37 +264,39 @@ export function readReading(defaults: Defaults, options?: ReadOptions): Reading 
   if (kind === undefined) {
     throw wrongType(`consistency is ${describe(consistency)}; give 'one', 'quorum' or 'all'`);
   }
-  const { timeout, signal } = callOf(defaults, options);
+  const { timeout, signal } = callOf(config, options);
   return { timeout, signal, consistency: kind };
 }
 
 /**
  * Returns the checked options of a write.
- * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: what these nodes cannot do.
+ * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: an option that this cache does not support.
  */
-export function readWriting(defaults: Defaults, given?: Duration | Date | WriteOptions): Writing {
+export function readWriting(
+  config: CacheConfig<unknown>,
+  given?: Duration | Date | WriteOptions,
+): Writing {
   if (given === undefined) {
-    return { timeout: defaults.timeout, signal: undefined, ttl: defaults.defaultTtl };
+    return { timeout: config.timeout, signal: undefined, ttl: config.defaultTtl };
   }
   const options: WriteOptions = asOptions(given);
-  checkSupported(options, defaults.canCompare === true);
+  checkSupported(options, config.canCompare === true);
   checkNames(options, ['ttl', 'timeout', 'signal', ...CONDITIONS]);
   const { ifAbsent, ifVersion } = options;
-  const version = ifVersion as string | undefined;
   return {
-    ...callOf(defaults, options),
-    ttl: ttlOf(defaults, options.ttl),
-    ...(ifAbsent !== undefined && { ifAbsent: readFlag(ifAbsent, 'ifAbsent') }),
-    ...(version !== undefined && { ifVersion: version }),
+    ...callOf(config, options),
+    ttl: ttlOf(config, options.ttl),
+    ifAbsent: ifAbsent === undefined ? undefined : readFlag(ifAbsent, 'ifAbsent'),
+    ifVersion: ifVersion as string | undefined,
   };
 }
 
 /**
  * Returns the checked options of a load.
- * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: what these nodes cannot do.
+ * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: an option that this cache does not support.
  */
 export function readLoading<V>(
-  defaults: Defaults,
+  config: CacheConfig<unknown>,
   given?: Duration | Date | LoadOptions<V>,
 ): Loading<V> {
   const options: LoadOptions<V> = asOptions(given);
@@ -328,39 +308,38 @@ export function readLoading<V>(
     throw wrongType(`whenUnavailable is ${describe(whenUnavailable)}; give 'fail' or 'load'`);
   }
   return {
-    ttl: ttlOf(defaults, options.ttl),
-    timeout: timeout === undefined ? Infinity : readLimit(timeout),
+    ttl: ttlOf(config, options.ttl),
+    timeout: timeout === undefined ? Infinity : milliseconds(timeout, 'timeout'),
     signal: readSignal(signal),
     shouldCache: options.shouldCache?.bind(options),
-    isAlone: whenUnavailable === 'load',
+    loadsWhenUnavailable: whenUnavailable === 'load',
   };
 }
 
 /** Returns the TTL that a loader asks for. */
 export function readLoaderTtl(
-  defaults: Defaults,
+  config: CacheConfig<unknown>,
   given: Duration | Date | { ttl?: Duration },
 ): number | undefined {
   const options: { ttl?: Duration } = asOptions(given);
   checkSupported(options);
   checkNames(options, ['ttl']);
-  return options.ttl === undefined ? undefined : ttlOf(defaults, options.ttl);
+  return options.ttl === undefined ? undefined : ttlOf(config, options.ttl);
 }
 
 /** Returns a TTL in milliseconds, the default one unless another is given. */
-export function ttlOf({ defaultTtl, maxTtl }: Defaults, ttl: Duration | Date | undefined): number {
+export function ttlOf(
+  { defaultTtl, maxTtl }: CacheConfig<unknown>,
+  ttl: Duration | Date | undefined,
+): number {
   return ttl === undefined ? defaultTtl : readTtl(spanOf(ttl), 'ttl', maxTtl);
 }
 
-function callOf(defaults: Defaults, { timeout, signal }: CallOptions): Call {
+function callOf(config: CacheConfig<unknown>, { timeout, signal }: CallOptions): Call {
   return {
-    timeout: timeout === undefined ? defaults.timeout : finite(timeout, 'timeout'),
+    timeout: timeout === undefined ? config.timeout : finite(timeout, 'timeout'),
     signal: readSignal(signal),
   };
-}
-
-function readLimit(timeout: Duration): number {
-  return timeout === Infinity ? timeout : finite(timeout, 'timeout');
 }
 
 function readSignal(signal: AbortSignal | undefined): AbortSignal | undefined {
@@ -370,12 +349,12 @@ function readSignal(signal: AbortSignal | undefined): AbortSignal | undefined {
 }
 
 function checkSupported(options: object, canCompare = false): void {
-  if (typeof options !== 'object' || options === null) {
-    return;
-  }
   const lacking = canCompare ? UNSUPPORTED : [...UNSUPPORTED, ...CONDITIONS];
-  const name = lacking.find((one) => (options as Record<string, unknown>)[one] !== undefined);
+  const name = lacking.find(
+    (one) => (Object(options) as Record<string, unknown>)[one] !== undefined,
+  );
   if (name !== undefined) {
-    throw unsupported(`the option '${name}'`, 'leave it out');
+    const where = CONDITIONS.includes(name) ? 'writes to an engine' : 'local caches';
+    throw new CacheError('ERR_CACHE_UNSUPPORTED', `only ${where} support the option '${name}'`);
   }
 }

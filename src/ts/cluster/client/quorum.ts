@@ -1,16 +1,15 @@
-/**
- * The nodes of a cluster as the backend of a cache: each request is answered by a quorum of them.
- */
+/** The nodes of a cluster as the backend of a cache: a quorum of them answers each request. */
 
 import { initSync } from '../../../../target/wasm/client/client.js';
-import { unref } from '../../base/clock.js';
 import type { Key } from '../../base/types.js';
 import { CLEAR, DELETE, FILL, LOAD, PUT, RENEW, TOUCH } from '../../wasm/numbers/client.js';
 import { wasmModule, type WasmModule } from '../../wasm/wasm-module.js';
 import { closedError, errorOf } from '../links/errors.js';
 import type { DistributedStats, NodeHealth, Transport } from '../links/types.js';
 import {
+  LOAD_MS_MAX,
   NodeEvents,
+  renewFor,
   type Backend,
   type EncodedEntry,
   type EncodedKey,
@@ -30,22 +29,20 @@ import {
 } from './coordinator.js';
 import type { ClusterConfig, Membership, Reading, Writing } from './options.js';
 
-/** A lease with the coordinator that has it: nodes know the one by the other. */
+/** A lease and its coordinator, by whose id the nodes recognise the holder. */
 interface HeldLease extends NodeLease {
   readonly holder: Coordinator;
 }
 
-/** A node, and how it is if anybody has asked it. */
-type KnownNode = Pick<NodeHealth, 'id'> & Partial<NodeHealth>;
-
-/** How often a lease is renewed, which lasts two seconds, and how many times. */
-const RENEW_MS = 500;
-const RENEWALS_MAX = 120;
-
-const decoder = new TextDecoder();
-
 /** Closes the coordinators of caches that were dropped without `close`. */
 let dropped: FinalizationRegistry<Coordinator> | undefined;
+
+let module: WasmModule | undefined;
+
+/** Returns the module of all clients; made when asked for, so that bundlers may leave it out. */
+function clientModule(): WasmModule {
+  return (module ??= Object.assign(wasmModule(initSync), { moduleSource: clientSource }));
+}
 
 /**
  * Makes its coordinator with the first call, since that compiles the module. Nothing that the
@@ -58,26 +55,22 @@ export class Quorum implements Backend {
   readonly events = new NodeEvents();
   isClosed = false;
   readonly #config: ClusterConfig<unknown>;
-  #membership: Membership;
+  /** The nodes of the present epoch. */
+  membership: Membership;
   #coordinator: Coordinator | CoordinatorPool | undefined;
-  #onDrop: (key: Uint8Array) => void = () => undefined;
+  #onDrop: (key: Key) => void = () => undefined;
 
   constructor(config: ClusterConfig<unknown>) {
     this.#config = config;
-    this.#membership = config.membership;
+    this.membership = config.membership;
     if (openPool !== undefined) {
       this.#coordinator = openPool(
         config.membership,
         this.events,
-        (events) => new Coordinator(config, this.#membership, events, this.#onDrop),
+        (events) => new Coordinator(config, this.membership, events, this.#onDrop),
       );
       this.sharesLoaders = this.#coordinator === undefined;
     }
-  }
-
-  /** The nodes of the present epoch. */
-  get membership(): Membership {
-    return this.#membership;
   }
 
   checkOpen(): void {
@@ -89,8 +82,8 @@ export class Quorum implements Backend {
   nodes(): NodeHealth[] {
     this.checkOpen();
     // The coordinator keeps its order when the nodes of its epoch are given in another one.
-    const nodes: readonly KnownNode[] =
-      this.#coordinator?.health()?.nodes ?? this.#membership.nodes;
+    const nodes: readonly (Pick<NodeHealth, 'id'> & Partial<NodeHealth>)[] =
+      this.#coordinator?.health()?.nodes ?? this.membership.nodes;
     return nodes.map(({ id, state = 'down', rttMs = 0 }) => ({ id, state, rttMs }));
   }
 
@@ -153,17 +146,7 @@ export class Quorum implements Backend {
     // The timer must not refer to the lease: in edge workers that would keep its load in memory.
     const { holder } = lease;
     const request = { kind: RENEW, key: encodeLease(lease), timeoutMs: this.#config.timeout };
-    let left = RENEWALS_MAX;
-    const timer = setInterval(() => {
-      // A loader that hangs does not keep the other clients waiting for ever.
-      if (left-- > 0) {
-        holder.request(request).catch(() => undefined);
-      }
-    }, RENEW_MS);
-    unref(timer);
-    return () => {
-      clearInterval(timer);
-    };
+    return renewFor(LOAD_MS_MAX, () => void holder.request(request).catch(() => undefined));
   }
 
   release(lease: HeldLease, mayLapse = false): void {
@@ -176,7 +159,7 @@ export class Quorum implements Backend {
   }
 
   onChange(listener: (key: Key | undefined) => void): void {
-    this.#onDrop = dropperOf(listener);
+    this.#onDrop = listener;
   }
 
   hasValidCopy({ keyBytes }: EncodedKey): boolean {
@@ -195,9 +178,9 @@ export class Quorum implements Backend {
   /** Changes to the nodes of another epoch. */
   async reconfigure(membership: Membership): Promise<void> {
     this.checkOpen();
-    const former = this.#membership;
+    const former = this.membership;
     this.#coordinator?.reconfigure(membership);
-    this.#membership = membership;
+    this.membership = membership;
     const kept = new Set(transportsOf(membership));
     await dispose(transportsOf(former).filter((transport) => !kept.has(transport)));
   }
@@ -206,7 +189,7 @@ export class Quorum implements Backend {
     this.isClosed = true;
     this.#coordinator?.close();
     this.#coordinator = undefined;
-    await dispose(transportsOf(this.#membership));
+    await dispose(transportsOf(this.membership));
   }
 
   #request<T extends Result>(
@@ -238,10 +221,9 @@ export class Quorum implements Backend {
   #ready(): Coordinator | undefined {
     this.checkOpen();
     if (this.#coordinator === undefined && clientModule().linearMemory !== undefined) {
-      const { events } = this;
       // The registry holds what the coordinator refers to, and a codec may refer to the cache.
       const config = { ...this.#config, codec: undefined };
-      this.#coordinator = new Coordinator(config, this.#membership, events, this.#onDrop);
+      this.#coordinator = new Coordinator(config, this.membership, this.events, this.#onDrop);
       dropped ??= new FinalizationRegistry((one) => {
         one.close();
       });
@@ -253,13 +235,6 @@ export class Quorum implements Backend {
     }
     return known as Coordinator | undefined;
   }
-}
-
-/** Returns a function that does not refer to the backend. */
-function dropperOf(listener: (key: Key) => void): (key: Uint8Array) => void {
-  return (key) => {
-    listener(decoder.decode(key));
-  };
 }
 
 /** Returns a lease as the module takes it. */
@@ -277,15 +252,4 @@ function transportsOf({ nodes }: Membership): Transport[] {
 /** Disposes of transports; what they throw is ignored. */
 async function dispose(transports: readonly Partial<Transport>[]): Promise<void> {
   await Promise.allSettled(transports.map(async (one) => one[Symbol.asyncDispose]?.()));
-}
-
-let module: WasmModule | undefined;
-
-/** Returns the module of all clients; made when asked for, so that bundlers may leave it out. */
-export function clientModule(): WasmModule {
-  if (module === undefined) {
-    module = wasmModule(initSync);
-    module.moduleSource = clientSource;
-  }
-  return module;
 }

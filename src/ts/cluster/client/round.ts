@@ -8,7 +8,7 @@ import { Batch } from '../../base/batch.js';
 import { KeyedQueue } from '../../base/single-flight.js';
 import { checkAborted } from '../../base/waiting.js';
 import type { LoaderContext } from '../links/types.js';
-import { isAway } from './breaker.js';
+import { isUnavailable } from './breaker.js';
 
 /** How many calls of `getMany` and its like run at once: fewer than a node takes. */
 export const CALLS_MAX = 64;
@@ -19,15 +19,15 @@ export class Round<V> extends Batch<V, LoaderContext<V>> {
   leasesLeft = 1024;
   readonly #lanes = new KeyedQueue();
   #calls = 0;
-  #away: Promise<never> | undefined;
+  #failure: Promise<never> | undefined;
 
-  /** Makes a call of the backend when its turn has come, unless one has found the backend away. */
+  /** Queues a call of the backend. After one has found it unavailable, all fail in the same way. */
   inTurn<T>(call: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     return this.#lanes.run(String(this.#calls++ % CALLS_MAX), async () => {
       checkAborted(signal);
-      const result = this.#away ?? call();
+      const result = this.#failure ?? call();
       return result.catch((error: unknown) => {
-        this.#away ??= isAway(error) ? (result as Promise<never>) : undefined;
+        this.#failure ??= isUnavailable(error) ? (result as Promise<never>) : undefined;
         throw error;
       });
     });

@@ -1,22 +1,23 @@
 /**
- * An existing engine as the backend of a cache: each call is a command to the engine's store, with
- * a deadline. Keys, values, options and errors are those of a cache on nodes.
+ * An engine as the backend of a cache: each call is a command to the engine's store, with a
+ * deadline. Keys, values, options and errors are those of a cache on nodes.
  *
- * A load has two rights. The lease keeps other clients from loading; it is short and renewed. The
- * guard lets it store its value; it outlasts a blocked event loop, and any client that removes the
- * key removes the guard with it.
+ * A load holds a lease and a guard. The lease keeps other clients from loading; it is short and is
+ * renewed. The guard allows the loaded value to be stored; it outlasts a blocked event loop, and
+ * any client that removes the key also removes the guard.
  */
 
-import { unref } from '../../base/clock.js';
 import { CacheError, outOfRange, wrongType } from '../../base/errors.js';
 import { checkNames } from '../../base/options.js';
 import type { Key } from '../../base/types.js';
+import { READ_ALL, READ_ONE } from '../../wasm/numbers/client.js';
 import {
   BACKEND,
+  LOAD_MS_MAX,
   NodeEvents,
+  renewFor,
   type Backend,
   type BackendEngine,
-  type CacheConfig,
   type EncodedEntry,
   type EncodedKey,
   type Engine,
@@ -25,21 +26,22 @@ import {
   type Lease,
   type Lookup,
 } from '../client/backend.js';
-import { finite, readMethods, readTtl, type Reading, type Writing } from '../client/options.js';
+import { readCacheOptions, type Reading, type Writing } from '../client/options.js';
 import { CacheConnectionError, closedError } from '../links/errors.js';
 import type { DistributedStats, NodeHealth } from '../links/types.js';
+import type { Token } from '../links/wire.js';
 import { EngineCalls } from './calls.js';
 import { pause } from './opening.js';
 import {
   HEADER_BYTES,
   type CallSignal,
-  type EngineCapabilities,
+  type ChangeListener,
   type EngineStore,
   type StoreGuard,
   type StoreLease,
 } from './store.js';
 
-/** The rights of a load; each is `undefined` if it was not given, or has been used up. */
+/** The lease and the guard of a load; each is `undefined` if it was refused or has ended. */
 interface EngineLease extends Lease {
   readonly key: Key;
   guard?: StoreGuard | undefined;
@@ -50,32 +52,105 @@ interface EngineLease extends Lease {
 /** A read that may leave a near copy, unless the key changes meanwhile. */
 interface WatchedRead {
   readonly key: Key;
-  isVoid: boolean;
+  isOutdated: boolean;
 }
 
 /** How long a client that has died keeps a lease, as on nodes. */
 const LEASE_MS = 2000;
-const RENEW_MS = LEASE_MS / 4;
-/** The longest time that a lease is renewed, and that another client is waited for. */
-const LOAD_MS_MAX = 60_000;
-/** While another client loads a key, the engine is asked for its value in pauses that grow. */
+/** While another client loads a key, its value is polled at growing intervals. */
 const POLL_MS_MIN = 25;
 const POLL_MS_MAX = 250;
-/** After a failure the engine is asked to report changes again, but not before this. */
+/** The pause before a failed watch is started again. */
 const RETRY_MS = 1000;
 
-/** The numbers of consistencies. */
-const ONE = 0;
-const ALL = 2;
+const NAMES: readonly (keyof EngineOptions<unknown>)[] = [
+  'engine',
+  'token',
+  'near',
+  'codec',
+  'defaultTtl',
+  'timeout',
+];
+
+/** The options that apply only to a cache on nodes. */
+const OF_NODES = [
+  'nodes',
+  'epoch',
+  'replicationFactor',
+  'readQuorum',
+  'writeQuorum',
+  'readRepair',
+  'hedge',
+  'maxTtl',
+  'WebSocket',
+];
+
+/** Tests reach the store of an engine by this symbol. */
+const STORE = Symbol.for('tidecache.engine');
+
+/** The capabilities in which engines differ. */
+export interface EngineLimits {
+  /** Whether it reports changes, which a near cache needs. */
+  readonly watch: boolean;
+  readonly minTtlMs: number;
+  /** The longest value with its header, in bytes. */
+  readonly maxValueBytes: number;
+}
+
+/** Returns the engine of a store. `setToken` takes the cache's option `token`, for a gateway. */
+export function makeEngine(
+  name: string,
+  limits: EngineLimits,
+  store: EngineStore,
+  setToken?: (token: Token) => void,
+): Engine {
+  let isTaken = false;
+  const engine: BackendEngine & { readonly [STORE]: EngineStore } = {
+    name,
+    capabilities: Object.freeze({
+      compareAndSet: true,
+      touch: true,
+      maxTtlMs: Infinity,
+      ...limits,
+    }),
+    [STORE]: store,
+    [BACKEND]: (options) => {
+      const given = Object.entries(options).filter(([, value]) => value !== undefined);
+      const foreign = given.find(([option]) => OF_NODES.includes(option))?.[0];
+      if (foreign !== undefined) {
+        throw unsupportedBy(name, `the option '${foreign}'; leave it out`);
+      }
+      checkNames(options, NAMES);
+      if (options.token !== undefined && setToken === undefined) {
+        throw unsupportedBy(name, "the cache's option 'token'; use the engine's credentials");
+      }
+      if (options.near !== undefined && !limits.watch) {
+        throw unsupportedBy(name, "the option 'near', because it does not report changes");
+      }
+      const config = { ...readCacheOptions(options, Infinity), canCompare: true };
+      if (isTaken) {
+        throw wrongType('this engine already has a cache; make one engine for each cache');
+      }
+      setToken?.(options.token);
+      isTaken = true;
+      return { backend: new EngineBackend(name, limits, store), config };
+    },
+  };
+  return Object.freeze(engine);
+}
+
+function unsupportedBy(name: string, what: string): CacheError {
+  return new CacheError('ERR_CACHE_UNSUPPORTED', `the engine '${name}' does not support ${what}`);
+}
 
 /** The backend of one cache. */
-export class EngineBackend implements Backend {
+class EngineBackend implements Backend {
   readonly valueBytesMax: number;
   readonly sharesLeases = false;
   readonly events = new NodeEvents();
   isClosed = false;
   readonly #name: string;
-  readonly #capabilities: EngineCapabilities;
+  readonly #minTtlMs: number;
   readonly #store: EngineStore;
   readonly #calls: EngineCalls;
   /** Renewals and returns of leases, which wait behind no calls and go on after {@link close}. */
@@ -83,17 +158,17 @@ export class EngineBackend implements Backend {
   /** The leases of loaders that run. */
   readonly #leases = new Map<Key, EngineLease>();
   /** Called with keys that have changed, if the cache has near copies. */
-  #onChange: ((key: Key | undefined) => void) | undefined;
+  #onChange: ChangeListener | undefined;
   readonly #reads = new Set<WatchedRead>();
   /** Near copies are valid while the engine reports changes. */
-  #endWatch: (() => Promise<void>) | undefined;
+  #isWatching = false;
   #watching: Promise<void> | undefined;
   #watchFailedAt = -Infinity;
 
-  constructor(name: string, capabilities: EngineCapabilities, store: EngineStore) {
-    this.valueBytesMax = capabilities.maxValueBytes - HEADER_BYTES;
+  constructor(name: string, limits: EngineLimits, store: EngineStore) {
+    this.valueBytesMax = limits.maxValueBytes - HEADER_BYTES;
     this.#name = name;
-    this.#capabilities = capabilities;
+    this.#minTtlMs = limits.minTtlMs;
     this.#store = store;
     this.#calls = new EngineCalls(name, store, () => {
       this.#updateEvents();
@@ -127,8 +202,8 @@ export class EngineBackend implements Backend {
   }
 
   get({ key }: EncodedKey, { consistency, timeout }: Reading): Promise<FoundEntry | undefined> {
-    return consistency === ALL
-      ? Promise.reject(this.#unsupported("has no consistency 'all'; leave it out"))
+    return consistency === READ_ALL
+      ? Promise.reject(unsupportedBy(this.#name, "the consistency 'all'; leave it out"))
       : this.#read(key, timeout);
   }
 
@@ -143,9 +218,6 @@ export class EngineBackend implements Backend {
   }
 
   async touch({ key }: EncodedKey, ttlMs: number, timeoutMs: number): Promise<boolean> {
-    if (!this.#capabilities.touch) {
-      throw this.#unsupported('cannot touch; set the value again');
-    }
     const ttl = this.#checkedTtl(ttlMs);
     return this.#call(timeoutMs, (signal) => this.#store.touch(key, ttl, signal)).finally(() => {
       this.#changed(key);
@@ -202,7 +274,6 @@ export class EngineBackend implements Backend {
   }
 
   keep(lease: EngineLease): () => void {
-    let left = (LOAD_MS_MAX - LEASE_MS) / RENEW_MS;
     let isRenewing = false;
     const renew = async (held: StoreLease | undefined): Promise<StoreLease | undefined> => {
       const renewal = held && this.#upkeep.run(LEASE_MS, (signal) => held.renew(signal));
@@ -210,19 +281,12 @@ export class EngineBackend implements Backend {
       isRenewing = false;
       return isHeld === true ? held : undefined;
     };
-    const timer = setInterval(() => {
-      // A loader that hangs does not keep the other clients waiting for ever.
-      if (left-- <= 0 || lease.held === undefined) {
-        clearInterval(timer);
-      } else if (!isRenewing) {
+    return renewFor(LOAD_MS_MAX - LEASE_MS, () => {
+      if (!isRenewing && lease.held !== undefined) {
         isRenewing = true;
         lease.held = lease.held.then(renew);
       }
-    }, RENEW_MS);
-    unref(timer);
-    return () => {
-      clearInterval(timer);
-    };
+    });
   }
 
   release(lease: EngineLease): void {
@@ -242,27 +306,25 @@ export class EngineBackend implements Backend {
   }
 
   hasValidCopy(): boolean {
-    if (this.#endWatch === undefined && performance.now() - this.#watchFailedAt > RETRY_MS) {
+    if (!this.#isWatching && performance.now() - this.#watchFailedAt > RETRY_MS) {
       this.#watch().catch(() => undefined);
     }
-    return this.#endWatch !== undefined;
+    return this.#isWatching;
   }
 
   watchRead({ key }: EncodedKey, reading: Reading): (found: FoundEntry | undefined) => number {
-    const read = { key, isVoid: this.#endWatch === undefined || reading.consistency !== ONE };
+    const read = { key, isOutdated: !this.#isWatching || reading.consistency !== READ_ONE };
     this.#reads.add(read);
     return (found) => {
       this.#reads.delete(read);
-      return read.isVoid || found === undefined ? 0 : found.expiresAtMs - Date.now();
+      return read.isOutdated || found === undefined ? 0 : found.expiresAtMs - Date.now();
     };
   }
 
   async close(): Promise<void> {
     this.isClosed = true;
     this.#calls.close(closedError());
-    const end = this.#endWatch;
-    this.#endWatch = undefined;
-    await end?.().catch(() => undefined);
+    this.#isWatching = false;
     await this.#store.close();
   }
 
@@ -315,31 +377,24 @@ export class EngineBackend implements Backend {
   /** Drops the near copy of a key, or of all. */
   #changed(key: Key | undefined): void {
     for (const read of this.#reads) {
-      read.isVoid ||= key === undefined || read.key === key;
+      read.isOutdated ||= key === undefined || read.key === key;
     }
     this.#onChange?.(key);
   }
 
-  /** Has the engine report changes; resolves when it does. */
+  /** Resolves when the engine reports changes. */
   #watch(): Promise<void> {
-    return (this.#watching ??= this.#startWatch().catch((error: unknown) => {
+    const start = async (): Promise<void> => {
+      // The age of earlier copies is unknown.
+      this.#changed(undefined);
+      await this.#store.watch(this.#changed.bind(this));
+      this.#isWatching = !this.isClosed;
+    };
+    return (this.#watching ??= start().catch((error: unknown) => {
       this.#watchFailedAt = performance.now();
       this.#watching = undefined;
       throw error;
     }));
-  }
-
-  async #startWatch(): Promise<void> {
-    // Nobody knows how old the copies are that were there before.
-    this.#changed(undefined);
-    const end = await this.#store.watch((key) => {
-      this.#changed(key);
-    });
-    if (this.isClosed) {
-      await end();
-    } else {
-      this.#endWatch = end;
-    }
   }
 
   #updateEvents(): void {
@@ -349,105 +404,9 @@ export class EngineBackend implements Backend {
   }
 
   #checkedTtl(ttl: number): number {
-    const { minTtlMs } = this.#capabilities;
-    if (ttl < minTtlMs) {
-      throw outOfRange(
-        `the ttl is ${ttl} ms; '${this.#name}' keeps entries ${minTtlMs} ms at least`,
-      );
+    if (ttl < this.#minTtlMs) {
+      throw outOfRange(`the ttl is ${ttl} ms; '${this.#name}' needs at least ${this.#minTtlMs} ms`);
     }
     return ttl;
   }
-
-  #unsupported(what: string): CacheError {
-    return new CacheError('ERR_CACHE_UNSUPPORTED', `the engine '${this.#name}' ${what}`);
-  }
-}
-
-const NAMES: readonly (keyof EngineOptions<unknown>)[] = [
-  'engine',
-  'token',
-  'near',
-  'codec',
-  'defaultTtl',
-  'timeout',
-];
-/** What the engine decides by itself. */
-const OF_NODES = [
-  'nodes',
-  'epoch',
-  'replicationFactor',
-  'readQuorum',
-  'writeQuorum',
-  'readRepair',
-  'hedge',
-  'maxTtl',
-  'WebSocket',
-];
-
-/** Takes what opens the engine's gateway, where it has one. */
-type TakeToken = (token: EngineOptions<unknown>['token']) => void;
-
-/** By this symbol tests reach the store of an engine. */
-const STORE = Symbol.for('tidecache.engine');
-
-/** Returns an engine that works by `store`. */
-export function makeEngine(
-  name: string,
-  capabilities: EngineCapabilities,
-  store: EngineStore,
-  takeToken?: TakeToken,
-): Engine {
-  let isTaken = false;
-  const engine: BackendEngine & { readonly [STORE]: EngineStore } = {
-    name,
-    capabilities: Object.freeze({ ...capabilities }),
-    [STORE]: store,
-    [BACKEND]: (options) => {
-      const config = readEngineOptions(name, capabilities, options, takeToken);
-      if (isTaken) {
-        throw wrongType('this engine has a cache already; make one for each');
-      }
-      takeToken?.(options.token);
-      isTaken = true;
-      return { backend: new EngineBackend(name, capabilities, store), config };
-    },
-  };
-  return Object.freeze(engine);
-}
-
-/**
- * Returns the checked options.
- * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: what this engine cannot do.
- */
-function readEngineOptions<V>(
-  name: string,
-  capabilities: EngineCapabilities,
-  options: EngineOptions<V>,
-  takeToken: TakeToken | undefined,
-): CacheConfig<V> {
-  const given = Object.entries(options).filter(([, value]) => value !== undefined);
-  const foreign = given.find(([option]) => OF_NODES.includes(option))?.[0];
-  if (foreign !== undefined) {
-    throw lacking(name, `the option '${foreign}'`);
-  }
-  checkNames(options, NAMES);
-  if (options.token !== undefined && takeToken === undefined) {
-    throw lacking(name, "the option 'token' of the cache; its own credentials are its options");
-  }
-  if (options.near !== undefined && !capabilities.watch) {
-    throw lacking(name, "the option 'near', for it does not tell of changes");
-  }
-  const { defaultTtl = '5m', timeout = '1s' } = options;
-  return {
-    defaultTtl: readTtl(defaultTtl, 'defaultTtl', capabilities.maxTtlMs),
-    maxTtl: capabilities.maxTtlMs,
-    canCompare: capabilities.compareAndSet,
-    timeout: finite(timeout, 'timeout'),
-    near: readMethods(options.near, 'near', ['get', 'set', 'delete', 'clear'], 'a TTLCache'),
-    codec: readMethods(options.codec, 'codec', ['encode', 'decode'], '{ encode, decode }'),
-  };
-}
-
-function lacking(name: string, what: string): CacheError {
-  return new CacheError('ERR_CACHE_UNSUPPORTED', `the engine '${name}' has no use for ${what}`);
 }

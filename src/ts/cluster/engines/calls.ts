@@ -1,17 +1,17 @@
 /**
- * The calls of one cache to its engine: when each is sent, and when it is given up.
+ * Schedules the calls of one cache to its engine, and times them out.
  *
- * **Deadlines.** A signal and a timer cost more than a call to Redis. So calls with one timeout
- * that begin at about the same time form a cohort, which has one of each.
+ * **Deadlines.** A signal and a timer cost more than a call to Redis. So calls with the same
+ * timeout that begin at about the same time form a cohort, which shares one of each.
  *
- * **Window.** What was sent cannot be taken back, and delays all that follows. So only as many
- * calls are under way as the engine answers in time. A call that was the n-th under way and took
- * t shows that it answers n / t; the window is what that rate gives in the middle between a round
- * trip and the timeout. It grows on a long empty line and shrinks on a full one. The calls of
- * one turn count once it is over: a burst has no time to find out how much a long line carries.
+ * **Window.** A call that was sent cannot be cancelled, and delays all later ones. So only as many
+ * calls are under way as the engine answers in time. If a call was the n-th under way and took t,
+ * the engine answers n / t. The window is that rate times the mean of a round trip and the timeout:
+ * it grows on an idle link with high latency, and shrinks on a congested one. The calls of one turn
+ * of the event loop count only after that turn, because a burst is over before the window can grow.
  *
- * **Queue.** Other calls wait in their order, which keeps that of writes. Those that have too
- * little time left are passed over, or under overload each would start when it is too late.
+ * **Queue.** Other calls wait in order, so writes keep theirs. A call with too little time left is
+ * skipped; otherwise under overload every call would start too late.
  */
 
 import { CacheConnectionError } from '../links/errors.js';
@@ -45,8 +45,8 @@ const WINDOW_START = 512;
 const WINDOW_MIN = 8;
 /** How many calls of one turn may go beyond the window; none for a while after a timeout. */
 const BURST_MAX = 32_768;
-const WARY_MS = 10_000;
-/** A call from the queue needs so many times the last latency, up to this share of its time. */
+const NO_BURST_MS = 10_000;
+/** A queued call needs this multiple of the last latency, up to this share of its timeout. */
 const MARGIN = 2;
 const NEEDED_SHARE_MAX = 7 / 8;
 
@@ -63,13 +63,13 @@ export class EngineCalls {
   /** The calls that were sent in this turn. They leave when it ends, which a burst delays. */
   #leaving: Call[] = [];
   #window = WINDOW_START;
-  #waryUntil = -1;
+  #noBurstUntil = -1;
   #roundTripMs = Infinity;
   /** The latency of calls from the queue. That of others includes the burst that filled it. */
   #queuedMs = 0;
   /** When the last answer came, and when its call was sent. */
-  #heardAt = 0;
-  #heardSentAt = 0;
+  #answeredAt = 0;
+  #answeredSentAt = 0;
 
   /** `onEnd` is called after each call. */
   constructor(name: string, store: EngineStore, onEnd: () => void) {
@@ -89,7 +89,7 @@ export class EngineCalls {
       const cohort = this.#cohortOf(timeoutMs, now);
       const call = { cohort, send, resolve, reject, sentAt: 0, ahead: 0 };
       cohort.calls.add(call);
-      const burstMax = now > this.#waryUntil ? BURST_MAX : 0;
+      const burstMax = now > this.#noBurstUntil ? BURST_MAX : 0;
       const counted = this.#underWay - Math.min(this.#leaving.length, burstMax);
       if (this.#store.isAtEdge || (this.#queue.length === 0 && counted < this.#window)) {
         this.#send(call, now, false);
@@ -148,8 +148,8 @@ export class EngineCalls {
     call.send(call.cohort.signal).then(
       (answer) => {
         if (this.#end(call)) {
-          this.#heardAt = performance.now();
-          this.#measure(call, this.#heardAt - call.sentAt, wasQueued);
+          this.#answeredAt = performance.now();
+          this.#measure(call, this.#answeredAt - call.sentAt, wasQueued);
           call.resolve(answer as never);
           this.#admit();
         }
@@ -189,7 +189,7 @@ export class EngineCalls {
   }
 
   #measure({ ahead, sentAt, cohort }: Call, tookMs: number, wasQueued: boolean): void {
-    this.#heardSentAt = Math.max(this.#heardSentAt, sentAt);
+    this.#answeredSentAt = Math.max(this.#answeredSentAt, sentAt);
     this.#queuedMs = wasQueued ? tookMs : Math.min(this.#queuedMs, tookMs);
     this.#roundTripMs = ahead <= WINDOW_MIN ? tookMs : Math.min(this.#roundTripMs, tookMs);
     const targetMs = (this.#roundTripMs + cohort.timeoutMs) / 2;
@@ -203,7 +203,7 @@ export class EngineCalls {
     while (this.#head < this.#queue.length) {
       const call = this.#queue[this.#head]!;
       const now = performance.now();
-      if (call.cohort.calls.has(call) && !this.#isPassedOver(call.cohort, now)) {
+      if (call.cohort.calls.has(call) && !this.#isSkipped(call.cohort, now)) {
         if (this.#underWay >= this.#window) {
           break;
         }
@@ -218,34 +218,34 @@ export class EngineCalls {
   }
 
   /** Whether a call from the queue would end too late, and a newer one would not. */
-  #isPassedOver({ signal, timeoutMs }: Cohort, now: number): boolean {
+  #isSkipped({ signal, timeoutMs }: Cohort, now: number): boolean {
     const neededMs = Math.min(MARGIN * this.#queuedMs, NEEDED_SHARE_MAX * timeoutMs);
     const newest = this.#queue.at(-1)!.cohort.signal;
-    // A call far beyond its end has been given time back.
+    // A call far beyond its deadline got an extension because the event loop was blocked.
     return Math.abs(signal.endsAt - now) < neededMs && now + neededMs < newest.endsAt;
   }
 
   #expire(cohort: Cohort): void {
     const cause = new DOMException('the call has timed out', 'TimeoutError');
     const within = `within ${cohort.timeoutMs} ms`;
-    const late = this.#failure(`did not answer ${within}; a write may have acted`, cause);
+    const late = this.#failure(`did not answer ${within}; a write may have been applied`, cause);
     const unsent = this.#failure(`had no room for the call ${within}; it was not sent`, cause);
     let sentAt = -1;
     for (const call of cohort.calls) {
       this.#end(call);
       call.reject(call.ahead > 0 ? late : unsent);
-      // If later calls were answered, the line is not full: one of several servers hangs.
-      if (call.ahead > 0 && call.sentAt >= this.#heardSentAt) {
+      // If later calls were answered, the link is not congested: one of several servers hangs.
+      if (call.ahead > 0 && call.sentAt >= this.#answeredSentAt) {
         this.#window = Math.max(WINDOW_MIN, Math.min(this.#window, call.ahead / 2));
-        // Or the oldest calls would take the places, end at once, and pass them on to the next.
+        // Otherwise the oldest queued calls would fill the window and time out at once, for ever.
         this.#queuedMs = cohort.timeoutMs;
       }
       sentAt = call.ahead > 0 ? call.sentAt : sentAt;
     }
-    this.#waryUntil = performance.now() + WARY_MS;
+    this.#noBurstUntil = performance.now() + NO_BURST_MS;
     cohort.controller.abort(cause);
     if (sentAt >= 0) {
-      this.#store.check?.(this.#heardAt < sentAt);
+      this.#store.check?.(this.#answeredAt < sentAt);
     }
     this.#admit();
   }

@@ -1,9 +1,10 @@
-/** What the stores of engines do alike with their connections. */
+/** Helpers for the connections of all engines. */
 
+import { CacheError } from '../../base/errors.js';
 import { onAbort, reasonOf } from '../../base/waiting.js';
 import { connectionError } from '../links/errors.js';
 
-/** Work that waits for a connection, in its order. What is given up leaves nothing behind. */
+/** Calls that wait for a connection, in their order. An aborted call is removed at once. */
 export class HeldWork extends Set<(failure?: Error) => void> {
   /** Settles as `work` does after {@link release}; rejects without it if `signal` aborts before. */
   hold<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
@@ -49,7 +50,7 @@ export class Opening<T extends object> {
   /** Resolves with the connection; rejects after {@link close}. */
   get(): Promise<T> {
     if (this.#isClosed) {
-      return Promise.reject(connectionError('the engine is closed'));
+      return Promise.reject(engineClosed());
     }
     return (this.#opening ??= this.#open().then(
       (connection) => {
@@ -90,7 +91,15 @@ export class Opening<T extends object> {
   }
 }
 
-/** Returns the mean of round trips after another one, which counts for an eighth. */
+/** Returns the error for use of a store after `close`. */
+export const engineClosed = (): CacheError => connectionError('the engine is closed');
+
+/** Returns an error of this package as it is, and any other as the cause of a connection error. */
+export function asCacheError(error: unknown, message: string): CacheError {
+  return error instanceof CacheError ? error : connectionError(message, error);
+}
+
+/** Returns the moving average of round trips, in which the new one has a weight of 1/8. */
 export function meanOf(beforeMs: number, tookMs: number): number {
   return beforeMs + (tookMs - beforeMs) * (beforeMs === 0 ? 1 : 0.125);
 }

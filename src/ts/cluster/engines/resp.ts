@@ -1,5 +1,6 @@
 /**
- * RESP3 as a gateway speaks it: commands to bytes, and messages of whole answers back.
+ * The part of RESP3 [1] that gateways and nodes use. Hand-written, because the parsers of the Redis
+ * clients need Node, and the entries of engines have no WebAssembly module.
  *
  * [1] "RESP protocol specification",
  *     <https://redis.io/docs/latest/develop/reference/protocol-spec/>.
@@ -10,7 +11,7 @@ import { joinBytes } from '../links/wire.js';
 /** An argument of a command, or its name. */
 export type Argument = string | Uint8Array;
 
-/** An answer: bulk strings are bytes, the other texts are texts. */
+/** A reply. Bulk strings are bytes, simple strings are strings. */
 export type Reply =
   | null
   | boolean
@@ -21,24 +22,18 @@ export type Reply =
   | readonly Reply[]
   | ReadonlyMap<string, Reply>;
 
-/** What a server says instead of an answer. */
+/** An error reply. Its first word is the kind of the error. */
 export class ErrorReply {
-  /** What it has said. */
   readonly text: string;
 
   constructor(text: string) {
     this.text = text;
   }
-
-  /** The first word: the kind of the error. */
-  get kind(): string {
-    return this.text.split(' ', 1)[0]!;
-  }
 }
 
-/** What a server says without being asked. */
+/** A message that the server sends without a request. */
 export class Push {
-  /** What it is made of, its name first. */
+  /** Its elements; the first is its name. */
   readonly parts: readonly Reply[];
 
   constructor(parts: readonly Reply[]) {
@@ -46,16 +41,7 @@ export class Push {
   }
 }
 
-/** The bytes are no whole messages. */
-export class WireError extends Error {}
-
-/** Asks a gateway what engine it has, in the version of the commands that is spoken here. */
-export const HELLO: readonly Argument[] = ['TC.ENGINE', '1'];
-
-/** The longest frame. */
-export const FRAME_BYTES_MAX = 2 ** 20 + 4096;
-
-/** As deep as answers nest, and as many elements as one has. */
+/** The deepest nesting of a message, and its most elements. */
 const DEPTH_MAX = 8;
 const ELEMENTS_MAX = 8192;
 
@@ -72,10 +58,7 @@ export function encodeCommand(args: readonly Argument[]): Uint8Array {
   return joinBytes(parts);
 }
 
-/**
- * Returns the answers and pushes of a message.
- * @throws {WireError} it is not made of whole ones.
- */
+/** Returns the messages of a frame; throws if one is malformed or incomplete. */
 export function decodeAll(bytes: Uint8Array): (Reply | Push)[] {
   const reader = new Reader(bytes);
   const all: (Reply | Push)[] = [];
@@ -88,6 +71,8 @@ export function decodeAll(bytes: Uint8Array): (Reply | Push)[] {
 const END = encoder.encode('\r\n');
 const CR = 13;
 const LF = 10;
+
+const PUSH = '>'.charCodeAt(0);
 
 /** Reads one message after the other. */
 class Reader {
@@ -109,13 +94,13 @@ class Reader {
       this.#at++;
       return new Push(this.#array(1));
     }
-    return this.#answer(0);
+    return this.#value(0);
   }
 
-  #answer(depth: number): Reply {
+  #value(depth: number): Reply {
     this.#elements++;
     if (depth > DEPTH_MAX || this.#elements > ELEMENTS_MAX) {
-      throw new WireError('an answer is too deep or too long');
+      throw new Error('a message is too deep or too long');
     }
     const kind = String.fromCharCode(this.#bytes[this.#at++] ?? 0);
     switch (kind) {
@@ -126,7 +111,7 @@ class Reader {
       case '-':
         return new ErrorReply(this.#line());
       case ':':
-        return this.#number(this.#line());
+        return this.#number();
       case '_':
         this.#line();
         return null;
@@ -137,47 +122,47 @@ class Reader {
       case '%':
         return this.#map(depth + 1);
       default:
-        throw new WireError(`no answer begins with the byte ${kind.charCodeAt(0)}`);
+        throw new Error(`no type of RESP begins with the byte ${kind.charCodeAt(0)}`);
     }
   }
 
   #bulk(): Uint8Array | null {
-    const length = this.#number(this.#line());
+    const length = this.#number();
     if (length === -1) {
       return null;
     }
     const start = this.#at;
     this.#at += length + END.length;
     if (length < 0 || this.#at > this.#bytes.length || this.#bytes[this.#at - 1] !== LF) {
-      throw new WireError('a string is not whole');
+      throw new Error('a string is incomplete');
     }
     return this.#bytes.subarray(start, start + length);
   }
 
   #array(depth: number): Reply[] {
-    const length = this.#length();
-    return Array.from({ length }, () => this.#answer(depth));
+    return Array.from({ length: this.#length() }, () => this.#value(depth));
   }
 
   #map(depth: number): Map<string, Reply> {
     const pairs = new Map<string, Reply>();
     for (let left = this.#length(); left > 0; left--) {
-      pairs.set(textOf(this.#answer(depth)), this.#answer(depth));
+      pairs.set(textOf(this.#value(depth)), this.#value(depth));
     }
     return pairs;
   }
 
   #length(): number {
-    const length = this.#number(this.#line());
+    const length = this.#number();
     if (length < 0 || length > ELEMENTS_MAX) {
-      throw new WireError('an answer has too many elements');
+      throw new Error('a message has too many elements');
     }
     return length;
   }
 
-  #number(text: string): number {
+  #number(): number {
+    const text = this.#line();
     if (!/^-?\d{1,16}$/.test(text)) {
-      throw new WireError('a number is not written as one');
+      throw new Error('a number is malformed');
     }
     return Number(text);
   }
@@ -185,7 +170,7 @@ class Reader {
   #line(): string {
     const end = this.#bytes.indexOf(CR, this.#at);
     if (end < 0 || this.#bytes[end + 1] !== LF) {
-      throw new WireError('a line is not whole');
+      throw new Error('a line is incomplete');
     }
     const text = decoder.decode(this.#bytes.subarray(this.#at, end));
     this.#at = end + END.length;
@@ -193,9 +178,7 @@ class Reader {
   }
 }
 
-const PUSH = '>'.charCodeAt(0);
-
-/** Returns the text of an answer, an empty one of what is none. */
+/** Returns a string of either kind as text; for other replies the empty text. */
 export function textOf(answer: Reply | undefined): string {
   if (answer instanceof Uint8Array) return decoder.decode(answer);
   return typeof answer === 'string' ? answer : '';

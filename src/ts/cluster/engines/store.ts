@@ -1,15 +1,17 @@
 /**
- * The commands that each engine offers; `engine-backend.ts` turns them into a backend.
+ * The commands that each engine offers, and the format of its values. `backend.ts` turns the
+ * commands into a backend.
  *
- * A value is stored behind a header of 20 bytes, the same in every engine and written by the native
- * gateway too (`docs/redis.md` has it as a table): 0xFF, the format (1), the codec's flags, 0,
- * and the version: 48 bits of milliseconds, 16 bits of counter and 64 of chance, big-endian. 0xFF
- * begins no text, so that what others wrote under the same key is told from ours.
+ * A value is stored behind a header of 20 bytes, the same in every engine and in the native gateway
+ * (`docs/redis.md` has a table): 0xFF, the format (1), the codec's flags, 0, and the version, which
+ * is 48 bits of milliseconds, 16 of a counter and 64 random bits, big-endian. No UTF-8 begins with
+ * 0xFF, which tells our values from those of other programs.
  */
 
 import { CacheSerializationError } from '../../base/errors.js';
 import { FORMAT, newer } from '../../base/format.js';
 import type { FoundEntry } from '../client/backend.js';
+import type { NodeHealth } from '../links/types.js';
 
 /** Aborts when a call is given up. Calls share it, so it may also abort after one has ended. */
 export interface CallSignal extends AbortSignal {
@@ -20,48 +22,28 @@ export interface CallSignal extends AbortSignal {
 /** How a value is stored. */
 export interface PutOptions {
   readonly flags: number;
-  /** Its life in milliseconds, within what the capabilities say; `Infinity` without an end. */
+  /** Its TTL in milliseconds, at least the engine's `minTtlMs`; `Infinity` for none. */
   readonly ttlMs: number;
-  /** Only where nothing is held. */
+  /** Stores only if the key has no entry. */
   readonly ifAbsent?: boolean | undefined;
-  /** Only where this version is held. */
+  /** Stores only if the entry has this version. */
   readonly ifVersion?: string | undefined;
 }
 
-/** What an engine can do; read before anything is connected. */
-export interface EngineCapabilities {
-  /** Whether `ifAbsent` and `ifVersion` are decided where writes are ordered. */
-  readonly compareAndSet: boolean;
-  /** Whether a life can be set anew without writing the value. */
-  readonly touch: boolean;
-  /** Whether it tells of changes, which a near cache needs. */
-  readonly watch: boolean;
-  /** The shortest life, in milliseconds. */
-  readonly minTtlMs: number;
-  /** The longest, in milliseconds; `Infinity` if it keeps entries without an end. */
-  readonly maxTtlMs: number;
-  /** The longest value, in bytes, header and all. */
-  readonly maxValueBytes: number;
-}
-
-/** One process of an engine as this client sees it. */
-export interface EngineServer {
-  readonly id: string;
-  readonly state: 'up' | 'suspect' | 'down';
-  readonly rttMs: number;
-}
-
-/** The right to load a key, which ends by itself. */
+/** The right to load a key. It expires unless it is renewed. */
 export interface StoreLease {
-  /** Has it last as long again as at first; whether it was still held. */
+  /** Restarts its TTL; resolves with whether this client still held it. */
   renew(signal: CallSignal): Promise<boolean>;
-  /** Gives it back, unless it is another's by now. */
+  /** Releases it, unless another client holds it by now. */
   release(signal: CallSignal): Promise<unknown>;
 }
 
-/** The right to store what is loaded. Whoever removes or writes the key takes it away. */
+/** Takes a key that has changed; `undefined` if any key may have. */
+export type ChangeListener = (key: string | undefined) => void;
+
+/** The right to store a loaded value. Any write or removal of the key ends it. */
 export interface StoreGuard {
-  /** Stores a value and ends the guard, if that is still there and no entry; whether it did. */
+  /** Stores a value and ends the guard; `false` if the guard is gone or the key has an entry. */
   fill(bytes: Uint8Array, how: PutOptions, signal: CallSignal): Promise<boolean>;
   /** Ends it without a value. */
   release(signal: CallSignal): Promise<unknown>;
@@ -77,49 +59,48 @@ export const GUARD_MS = 3_600_000;
 export interface EngineStore {
   /** Whether it runs in an edge worker, where requests may share no queue and no timer. */
   readonly isAtEdge?: boolean;
-  /** Returns the error for a call if no more than these may wait. */
+  /** Returns an error if no call may join a queue of this length. */
   refuse?(waiting: number): Error | undefined;
-  /** Connects and probes versions and modules; rejects with what is missing and what to do. */
+  /** Connects, and checks the versions and settings of the servers. */
   connect(): Promise<void>;
-  /** What is held of a key. Its version is the 16 bytes of the header. */
+  /** Returns the entry of a key. Its version is the 16 bytes of the header. */
   read(key: string, signal: CallSignal): Promise<FoundEntry | undefined>;
   /** Stores a value; whether its condition was met. */
   put(key: string, bytes: Uint8Array, how: PutOptions, signal: CallSignal): Promise<boolean>;
   /** Removes a key; whether it was held. */
   delete(key: string, signal: CallSignal): Promise<boolean>;
-  /** Sets a life anew; whether the key was held. Only with the capability `touch`. */
+  /** Sets another TTL; whether the key was held. */
   touch(key: string, ttlMs: number, signal: CallSignal): Promise<boolean>;
-  /** Removes everything of this cache that was held when it began, and nothing of others. */
+  /** Removes all entries that this cache had when the call began, and no others. */
   clear(signal: CallSignal): Promise<void>;
   /** Takes the right to load a key for `ttlMs`; `undefined` while somebody else has it. */
   lease(key: string, ttlMs: number, signal: CallSignal): Promise<StoreLease | undefined>;
-  /** Sets the guard of a key, or shares the one that is there; none may be given over an entry. */
+  /** Sets the guard of a key, or shares the existing one. May refuse if the key has an entry. */
   guard(key: string, signal: CallSignal): Promise<StoreGuard | undefined>;
   /**
    * Replaces connections that have gone silent. Called when calls have timed out; `isSilent` if no
    * other call was answered meanwhile.
    */
   check?(isSilent: boolean): void;
-  /**
-   * Tells of every change from when it resolves: a key, or `undefined` when anything may have
-   * changed (a connection was lost, a clear). Resolves with what ends it. Only with `watch`.
-   */
-  watch(listener: (key: string | undefined) => void): Promise<() => Promise<void>>;
-  /** How the servers are, as known; asks nothing. */
-  servers(): readonly EngineServer[];
-  /** Gives up what this engine opened itself; the user's own client stays open. */
+  /** Reports every change from when it resolves until {@link close}. Called again if it rejects. */
+  watch(listener: ChangeListener): Promise<void>;
+  /** Returns the last known states of the servers. */
+  servers(): readonly NodeHealth[];
+  /** Closes the connections that the engine opened itself; the program's client stays open. */
   close(): Promise<void>;
 }
 
 /** How long the header is. */
 export const HEADER_BYTES = 20;
 
+const MARK = 0xff;
+
 /** Small values are cut from blocks of this size: an array of its own costs more than a `SET`. */
 const BLOCK_BYTES = 16_384;
 /** How many random bytes are fetched at once, for the same reason. */
 const RANDOM_BYTES = 2048;
 
-/** Puts headers before values. Each version is above those before it, by chance nobody else's. */
+/** Puts headers before values. Versions increase, and their random bits make them unique. */
 export class ValueWrapper {
   #lastMs = 0;
   #count = 0;
@@ -168,26 +149,23 @@ export class ValueWrapper {
 
 /**
  * Reads a stored value that has `remainingMs` to live, for ever if that is negative.
- * @throws {CacheSerializationError} `ERR_CACHE_SERIALIZATION`: it is none of ours.
+ * @throws {CacheSerializationError} `ERR_CACHE_SERIALIZATION`: it has no header of this format.
  */
 export function unwrapValue(stored: Uint8Array, key: string, remainingMs: number): FoundEntry {
   const [mark, format] = [stored[0], stored[1]];
   if (stored.length < HEADER_BYTES || mark !== MARK || format !== FORMAT) {
-    // Above this what begins with 0xFF is a picture, or text of two bytes a character.
+    // With a second byte from 0x80 on it is a JPEG image or UTF-16 text.
     const isNewer = mark === MARK && format! > FORMAT && format! < 0x80;
-    throw new CacheSerializationError(
-      'ERR_CACHE_SERIALIZATION',
-      `what is stored under this key ${
-        isNewer ? newer(format!) : 'was written by another program: delete the key'
-      }, or give the cache a bucket or prefix of its own`,
-      { key },
+    throw foreignValue(
+      key,
+      isNewer ? newer(format!) : 'was written by another program: delete the key',
     );
   }
   let createdAtMs = 0;
   for (let at = 4; at < 10; at++) {
     createdAtMs = createdAtMs * 256 + stored[at]!;
   }
-  // Plain views: the library's `Buffer` is cut otherwise.
+  // Not `subarray`, which would return another `Buffer` for the library's `Buffer`.
   const { buffer, byteOffset, length } = stored;
   return {
     value: new Uint8Array(buffer, byteOffset + HEADER_BYTES, length - HEADER_BYTES),
@@ -198,16 +176,20 @@ export function unwrapValue(stored: Uint8Array, key: string, remainingMs: number
   };
 }
 
-/** Returns the bytes of a version as users hold it; `undefined` if it is none. */
+/** Returns the error for a stored value that this package cannot read. */
+export function foreignValue(key: string, reason: string): CacheSerializationError {
+  const message = `the stored value ${reason}, or give the cache a bucket or prefix of its own`;
+  return new CacheSerializationError('ERR_CACHE_SERIALIZATION', message, { key });
+}
+
+/** Returns the bytes of a version from `getEntry`; `undefined` if the text is not one. */
 export function versionBytes(version: string): Uint8Array | undefined {
   return /^[\da-f]{32}$/.test(version)
     ? Uint8Array.from(version.match(/../g)!, (digits) => Number.parseInt(digits, 16))
     : undefined;
 }
 
-/** Returns a life as servers take it: whole milliseconds, which they add to a clock of 64 bits. */
-export function lifeText(ttlMs: number, endless = ''): string {
+/** Returns a TTL as servers take it: whole milliseconds, which they add to a clock of 64 bits. */
+export function ttlText(ttlMs: number, endless = ''): string {
   return ttlMs === Infinity ? endless : `${Math.min(Math.ceil(ttlMs), Number.MAX_SAFE_INTEGER)}`;
 }
-
-const MARK = 0xff;

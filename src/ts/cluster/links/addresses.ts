@@ -22,14 +22,14 @@ export interface ClusterMember {
 }
 
 /** Each client connects to every node, and each `clear` asks all of them. */
-const NODES_MAX = 32;
+export const NODES_MAX = 32;
 const WEIGHT_MAX = 65_535;
 /** Clients send the ids of all nodes to each node. */
 const ID_BYTES_MAX = 255;
 
 /**
  * Returns the nodes in their order.
- * @param findSocket asked once if any address is for a WebSocket
+ * @param findSocket called once if any address is for a WebSocket
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: an address of no known kind, or without an id.
  * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: none, too many, an id twice, a bad weight.
  */
@@ -44,22 +44,13 @@ export function readNodes(
   if (nodes.length < 1 || nodes.length > NODES_MAX) {
     throw outOfRange(`nodes has ${nodes.length} entries; give 1 to ${NODES_MAX}`);
   }
-  let socket: WebSocketConstructor | undefined;
-  let isSought = false;
-  const sought = (): WebSocketConstructor | undefined => {
-    socket = isSought ? socket : findSocket();
-    isSought = true;
-    return socket;
-  };
-  const plans = nodes.map((node) => readNode(node, sought));
-  const seen = new Set<string>();
-  for (const { id } of plans) {
-    if (seen.has(id)) {
-      throw outOfRange(`two nodes have the id ${describe(id)}; each needs one of its own`);
-    }
-    seen.add(id);
+  let found: [WebSocketConstructor | undefined] | undefined;
+  const members = nodes.map((node) => readNode(node, () => (found ??= [findSocket()])[0]));
+  const twice = members.find(({ id }, at) => members.findIndex((one) => one.id === id) < at);
+  if (twice !== undefined) {
+    throw outOfRange(`two nodes have the id ${describe(twice.id)}; each needs one of its own`);
   }
-  return plans;
+  return members;
 }
 
 function readNode(
@@ -67,23 +58,17 @@ function readNode(
   findSocket: () => WebSocketConstructor | undefined,
 ): ClusterMember {
   const options = isOptions(node) ? node : { address: node };
-  if (isOptions(node)) {
-    checkNames(node, ['address', 'id', 'weight', 'zone']);
-  }
+  checkNames(options, ['address', 'id', 'weight', 'zone']);
   const { address, weight = 1, zone = '' } = options;
   const { endpoint, id: own } = readAddress(address, findSocket);
-  const id = options.id === undefined ? own : readString(options.id, 'id');
+  const id = options.id === undefined ? own : options.id;
   if (id === undefined) {
     throw wrongType(
       "a port, worker or transport needs an id, the same in every client: { address, id: 'a' }",
     );
   }
-  const bytes = new TextEncoder().encode(id).length;
-  if (bytes < 1 || bytes > ID_BYTES_MAX) {
-    throw outOfRange(`the id ${describe(id)} has ${bytes} bytes; give 1 to ${ID_BYTES_MAX}`);
-  }
   readInteger(weight, 'weight', 1, WEIGHT_MAX);
-  return { id, weight, zone: readString(zone, 'zone'), endpoint };
+  return { id: readId(id), weight, zone: readString(zone, 'zone'), endpoint };
 }
 
 function isOptions(node: NodeAddress | NodeOptions): node is NodeOptions {
@@ -100,22 +85,41 @@ function readAddress(
   if (Array.isArray(address)) {
     return readUrl(urlOf(address), findSocket);
   }
-  if (typeof address === 'object' && address !== null) {
-    if (hasMethod(address, 'request')) {
-      return { endpoint: { kind: 'transport', transport: address as Transport }, id: undefined };
-    }
-    if (hasMethod(address, 'postMessage')) {
-      return { endpoint: { kind: 'port', port: address as PortLike }, id: undefined };
-    }
+  if (hasMethods(address, 'request')) {
+    return { endpoint: { kind: 'transport', transport: address as Transport }, id: undefined };
+  }
+  if (hasMethods(address, 'postMessage')) {
+    return { endpoint: { kind: 'port', port: address as PortLike }, id: undefined };
   }
   throw wrongType(
-    `${kindOf(address)} is no address; give [host, port], a ws:, wss:, http: or https: URL, a ` +
-      'MessagePort or Worker, or an object with request()',
+    `${kindOf(address)} is not an address; give [host, port], a ws:, wss:, http: or https: ` +
+      'URL, a MessagePort or Worker, or an object with request()',
   );
 }
 
-function hasMethod(of: object, name: string): boolean {
-  return typeof (of as Record<string, unknown>)[name] === 'function';
+/** Whether a value is an object with these methods. */
+export function hasMethods(value: unknown, ...names: readonly string[]): boolean {
+  const has = (name: string) => typeof (value as Record<string, unknown>)[name] === 'function';
+  return typeof value === 'object' && value !== null && names.every(has);
+}
+
+/** Returns the checked id of a node. */
+export function readId(id: string): string {
+  const bytes = new TextEncoder().encode(readString(id, 'id')).length;
+  if (bytes < 1 || bytes > ID_BYTES_MAX) {
+    throw outOfRange(`the id ${describe(id)} has ${bytes} bytes; give 1 to ${ID_BYTES_MAX}`);
+  }
+  return id;
+}
+
+/** Returns the checked number of an epoch. */
+export function readEpoch(epoch: number): number {
+  return readInteger(epoch, 'epoch', 1, Number.MAX_SAFE_INTEGER);
+}
+
+/** Returns a host as URLs have it: an address of IPv6 in brackets. */
+export function bracketed(host: string): string {
+  return host.includes(':') && !host.startsWith('[') ? `[${host}]` : host;
 }
 
 function urlOf(address: readonly unknown[]): string {
@@ -123,11 +127,7 @@ function urlOf(address: readonly unknown[]): string {
   if (address.length !== 2 || typeof host !== 'string' || typeof port !== 'number') {
     throw wrongType("an address in brackets is a host and a port, such as ['localhost', 5000]");
   }
-  if (!Number.isInteger(port) || port < 1 || port > 65_535) {
-    throw outOfRange(`a port is ${port}; give a whole number, 1 to 65535`);
-  }
-  // A host with colons is an address of IPv6.
-  return `ws://${host.includes(':') && !host.startsWith('[') ? `[${host}]` : host}:${port}`;
+  return `ws://${bracketed(host)}:${readInteger(port, 'a port', 1, 65_535)}`;
 }
 
 const PORTS: Readonly<Record<string, string>> = {
@@ -141,11 +141,10 @@ function readUrl(
   text: string,
   findSocket: () => WebSocketConstructor | undefined,
 ): { endpoint: Endpoint; id: string } {
-  const url = parseUrl(text);
+  const url = parseUrl(text, 'an address', '[host, port], or a ws:, wss:, http: or https: URL');
   const path = url.pathname.replace(/\/+$/, '');
   const id = `${url.hostname}:${url.port || PORTS[url.protocol]!}${path}`;
-  const isSocket = url.protocol.startsWith('ws');
-  const WebSocket = isSocket ? findSocket() : undefined;
+  const WebSocket = url.protocol.startsWith('ws') ? findSocket() : undefined;
   if (WebSocket !== undefined) {
     return {
       endpoint: { kind: 'websocket', url: `${url.protocol}//${url.host}${path}`, WebSocket },
@@ -157,21 +156,19 @@ function readUrl(
   return { endpoint: { kind: 'fetch', url: `${protocol}//${url.host}${path}` }, id };
 }
 
-/** Returns the URL of a node. No message shows it: there may be a secret in it. */
-function parseUrl(text: string): URL {
+/** Parses the URL of a node or gateway. No message shows it, because it may hold a secret. */
+export function parseUrl(text: string, name: string, wanted: string): URL {
   let url: URL;
   try {
     url = new URL(text);
   } catch {
-    throw wrongType('an address is no URL; give [host, port] or ws://host:port');
+    throw wrongType(`${name} is not a valid URL; give ${wanted}`);
   }
   if (!(url.protocol in PORTS)) {
-    throw wrongType(
-      `an address begins with ${url.protocol}; give [host, port], a ws:, wss:, http: or https: URL`,
-    );
+    throw wrongType(`${name} begins with ${url.protocol}; give ${wanted}`);
   }
   if (url.username !== '' || url.password !== '' || url.search !== '' || url.hash !== '') {
-    throw wrongType('an address holds a user, a query or a fragment; give a secret as token');
+    throw wrongType(`${name} has a user, a query or a fragment; give a secret as the option token`);
   }
   return url;
 }

@@ -10,9 +10,9 @@ import {
 } from '../../base/errors.js';
 import { isError } from '../../base/platform.js';
 
-/** One node does not do what it is asked for; the `code` says why. */
+/** A node or an engine cannot be reached or refuses an operation; the `code` says why. */
 export class CacheConnectionError extends CacheError {
-  /** Which node, where it is one. */
+  /** The id of the node, if the error is about one. */
   declare readonly node?: string;
 
   constructor(
@@ -30,15 +30,15 @@ export class CacheConnectionError extends CacheError {
   static override readonly name = /* @__PURE__ */ branded(this, 'CacheConnectionError');
 }
 
-/** What a quorum error is made of. */
+/** The fields of a quorum error. */
 export interface QuorumFailure {
-  /** What was to be done. */
+  /** The operation that failed. */
   readonly operation: 'read' | 'write';
   /** How many answers were needed. */
   readonly required: number;
-  /** How many there were. */
+  /** How many answers there were. */
   readonly received: number;
-  /** Why not more. */
+  /** Why each node that was asked did not count. */
   readonly causes: readonly NodeCause[];
 }
 
@@ -47,20 +47,20 @@ export interface QuorumFailure {
  * than this one (`ERR_CACHE_NODES`); the `cause` has an error for each node.
  */
 export class CacheQuorumError extends CacheConnectionError {
-  /** What was to be done. */
+  /** The operation that failed. */
   readonly operation: 'read' | 'write';
   /** How many answers were needed. */
   readonly required: number;
-  /** How many there were. */
+  /** How many answers there were. */
   readonly received: number;
-  /** Whether it may have acted all the same, or may yet: so it is with writes. */
+  /** Whether the operation may still have taken effect, or may yet: true for writes. */
   readonly indeterminate: boolean;
   /** Why each node that was asked did not count. */
   readonly causes: readonly NodeCause[];
 
   constructor(failure: QuorumFailure, options: CacheErrorOptions = {}) {
     const { operation, required, received, causes } = failure;
-    const other = causes.find(isUnlike)?.reason;
+    const other = causes.find(hasOtherNodes)?.reason;
     const code = other === undefined ? 'ERR_CACHE_QUORUM' : 'ERR_CACHE_NODES';
     super(code, other === undefined ? quorumMessage(failure) : nodesMessage(other), {
       cause: withoutStacks(
@@ -82,20 +82,20 @@ export class CacheQuorumError extends CacheConnectionError {
 /** The code of each state, what it means, and what to do. */
 const STATES: Readonly<Record<NodeCause['state'], readonly [`ERR_CACHE_${string}`, string]>> = {
   timeout: ['ERR_CACHE_CONNECTION', 'did not answer in time'],
-  pending: ['ERR_CACHE_CONNECTION', 'was not waited for, as the others had failed already'],
+  pending: ['ERR_CACHE_CONNECTION', 'had not answered when too many others had failed'],
   refused: [
     'ERR_CACHE_CONNECTION',
-    'refused; it has just started, knows something newer, or has reached a limit',
+    'refused; it has just started, holds a newer version, or has reached a limit',
   ],
-  busy: ['ERR_CACHE_BUSY', 'has too much to do; send less at once, or try again later'],
+  busy: ['ERR_CACHE_BUSY', 'is overloaded; send less at once, or try again later'],
   auth: [
     'ERR_CACHE_AUTH',
-    'wants another token, or another origin of the page; see the option token here and the ' +
-      'options tokens and origins there',
+    "rejects the token or the page's origin; check the client's option token and the node's " +
+      'options tokens and origins',
   ],
   clock: ['ERR_CACHE_CLOCK', 'has a clock that is too far off; set the clocks by NTP'],
-  epoch: ['ERR_CACHE_EPOCH', 'is in another epoch; reconfigure(nodes, epoch) with its epoch'],
-  open: ['ERR_CACHE_CONNECTION', 'cannot be reached; see that it runs at this address'],
+  epoch: ['ERR_CACHE_EPOCH', 'is in another epoch; call reconfigure(nodes, epoch) with its epoch'],
+  open: ['ERR_CACHE_CONNECTION', 'cannot be reached; check that it runs at this address'],
 };
 
 /** Stacks are most of what an error costs, and in an overload most calls end with one. */
@@ -114,7 +114,7 @@ function withoutStacks<T>(make: () => T): T {
 function nodeError(cause: NodeCause): CacheConnectionError {
   const { node, state, ms } = cause;
   const message = `${node} ${meaningOf(cause)} (${Math.round(ms)} ms)`;
-  const code = isUnlike(cause) ? 'ERR_CACHE_NODES' : STATES[state][0];
+  const code = hasOtherNodes(cause) ? 'ERR_CACHE_NODES' : STATES[state][0];
   return new CacheConnectionError(code, message, { node });
 }
 
@@ -131,7 +131,7 @@ function meaningOf({ state, reason }: NodeCause): string {
 }
 
 /** The beginning of the reason if a node has clients that know other nodes. */
-export const UNLIKE = 'NODES ';
+export const NODES_DIFFER = 'NODES ';
 
 /** The beginning of the reason if there is no connection because of TLS. */
 const TLS = 'TLS ';
@@ -151,25 +151,26 @@ export function tlsFailure(error: unknown): { readonly reason: string } | undefi
   return remedy ? { reason: `${TLS}error ${name}; ${remedy}` } : undefined;
 }
 
-/** Returns the words for a TTL above the limit of nodes. */
+/** Returns the message for a TTL above the limit of nodes. */
 export const ttlTooLong = (maxTtlMs: number): string =>
   `the ttl is longer than the nodes allow: ${maxTtlMs} ms; start them with a longer --max-ttl ` +
   '(CacheNode: maxTtl)';
 
-function isUnlike({ reason }: NodeCause): boolean {
-  return reason?.startsWith(UNLIKE) === true;
+function hasOtherNodes({ reason }: NodeCause): boolean {
+  return reason?.startsWith(NODES_DIFFER) === true;
 }
 
 function nodesMessage(reason: string): string {
+  const how = reason.slice(NODES_DIFFER.length);
   return (
-    `clients disagree about the nodes, and would read old data: ${reason.slice(UNLIKE.length)}. ` +
+    `clients disagree about the nodes, and would read old data: ${how}. ` +
     "Give every client the same ids, as in { address, id: 'a' }; other nodes need another epoch"
   );
 }
 
 function quorumMessage({ operation, required, received, causes }: QuorumFailure): string {
   const reasons = causes.map((cause) => `Node ${cause.node} ${meaningOf(cause)}`);
-  const tail = operation === 'write' ? '. The write may have acted all the same' : '';
+  const tail = operation === 'write' ? '. The write may still have taken effect' : '';
   const told = reasons.length === 0 ? '' : `. ${reasons.join('. ')}`;
   const needed = `a ${operation} needs ${required} node${required === 1 ? '' : 's'}`;
   return `${needed}, and ${received === 0 ? 'none' : `only ${received}`} answered${told}${tail}`;
@@ -180,26 +181,10 @@ type FailureCause = Omit<NodeCause, 'state'> & { readonly state: NodeCause['stat
 
 /** The reason with which a request of the coordinator rejects. */
 export type Failure =
-  | {
-      readonly kind: 'quorum';
-      readonly isWrite: boolean;
-      readonly required: number;
-      readonly received: number;
-      readonly causes: readonly FailureCause[];
-    }
-  | { readonly kind: 'ttl'; readonly maxTtlMs: number }
-  | { readonly kind: 'timeout'; readonly maxOpMs: number }
-  | { readonly kind: 'busy'; readonly limit: number }
-  | { readonly kind: 'tooLarge'; readonly limit: number }
-  | { readonly kind: 'closed' };
+  | (Omit<QuorumFailure, 'causes'> & { kind: 'quorum'; causes: readonly FailureCause[] })
+  | { readonly kind: 'ttl' | 'timeout' | 'busy'; readonly limit: number };
 
-/** Returns a Promise that is rejected with a failure. */
-export async function rejected(failure: Failure): Promise<never> {
-  // eslint-disable-next-line @typescript-eslint/only-throw-error
-  throw failure;
-}
-
-/** Returns the error for what could not be done, with the message of its cause. */
+/** Returns an `ERR_CACHE_CONNECTION` error, which also has the message of its cause. */
 export function connectionError(message: string, cause?: unknown): CacheConnectionError {
   const reason = isError(cause) ? `: ${cause.message}` : '';
   return new CacheConnectionError('ERR_CACHE_CONNECTION', message + reason, { cause });
@@ -214,7 +199,7 @@ export function closedError(): CacheError {
 export function tooLarge(key: string, bytes: number, limit: number): CacheConnectionError {
   return new CacheConnectionError(
     'ERR_CACHE_TOO_LARGE',
-    `the value for ${describe(key)} is ${bytes} bytes long; nodes take ${limit}`,
+    `the value for ${describe(key)} is ${bytes} bytes long; the limit is ${limit}`,
     { key },
   );
 }
@@ -222,37 +207,25 @@ export function tooLarge(key: string, bytes: number, limit: number): CacheConnec
 /** Returns the error for a failure of the coordinator; anything else as it is. */
 export function errorOf(failure: unknown, key?: string): unknown {
   const about = key === undefined ? {} : { key };
-  if (typeof failure !== 'object' || failure === null || isError(failure)) {
+  if (!('kind' in Object(failure))) {
     return failure;
   }
   const known = failure as Failure;
   switch (known.kind) {
     case 'quorum': {
-      const { isWrite, required, received, causes } = known;
-      const operation = isWrite ? 'write' : 'read';
-      const list = Object.freeze(causes.map((cause) => Object.freeze({ ...cause }) as NodeCause));
-      return new CacheQuorumError({ operation, required, received, causes: list }, about);
+      const causes = known.causes.map((cause) => Object.freeze({ ...cause }) as NodeCause);
+      return new CacheQuorumError({ ...known, causes: Object.freeze(causes) }, about);
     }
     case 'ttl':
-      return outOfRange(ttlTooLong(known.maxTtlMs));
+      return outOfRange(ttlTooLong(known.limit));
     case 'timeout':
-      return outOfRange(`the timeout is longer than the nodes allow: ${known.maxOpMs} ms`);
+      return outOfRange(`the timeout is longer than the nodes allow: ${known.limit} ms`);
     case 'busy':
       return new CacheConnectionError(
         'ERR_CACHE_BUSY',
-        `this client has too much waiting: ${known.limit} operations, or 64 MiB of values; await ` +
+        `too many calls are waiting: ${known.limit} operations, or 64 MiB of values; await ` +
           'some before you begin others',
         about,
       );
-    case 'tooLarge':
-      return new CacheConnectionError(
-        'ERR_CACHE_TOO_LARGE',
-        `nodes take ${known.limit} bytes and not more`,
-        about,
-      );
-    case 'closed':
-      return closedError();
-    default:
-      return failure;
   }
 }

@@ -14,8 +14,8 @@
  *   only up to the longest valid response.
  */
 
-import { base64url, plainBytes } from '../../base/bytes-io.js';
-import { nodeBuiltin } from '../../base/platform.js';
+import { plainBytes } from '../../base/bytes-io.js';
+import { nodeBuiltin, type WebSocketConstructor } from '../../base/platform.js';
 import { within } from '../../base/waiting.js';
 import {
   ALONE,
@@ -32,32 +32,25 @@ import {
 import type { Endpoint } from './addresses.js';
 import { tlsFailure } from './errors.js';
 import { startTimeout } from './timeout.js';
-import type { Transport } from './types.js';
-import { listen, readBody, type ListenablePort } from './wire.js';
-
-export {
-  ALONE,
-  ALONE_WITH_PUSHES,
-  ANSWERED,
-  BUSY,
-  FAILED,
-  LATE,
-  LOST,
-  NO_AUTH,
-  NO_PERM,
-  ORDERED,
-} from '../../wasm/numbers/client.js';
+import type { PortLike, Transport } from './types.js';
+import {
+  HANDSHAKE_MS,
+  listenToPort,
+  muteSocket,
+  newSocket,
+  NOTHING,
+  postFrame,
+  readBody,
+  type CloseReason,
+  type ListenablePort,
+  type Token,
+} from './wire.js';
 
 /** The longest response: a frame may ask for many values of a megabyte each. */
-export const ANSWER_BYTES_MAX = 2 ** 26;
-
-/** How long connecting may take, and a function that gives the token. */
-export const HANDSHAKE_MS = 5_000;
-
-const NOTHING: Uint8Array = new Uint8Array(0);
+const ANSWER_BYTES_MAX = 2 ** 26;
 
 /** Sends frames over a session that is up. */
-export interface FrameWriter {
+interface FrameWriter {
   /** Sends a frame; throws if it cannot. */
   send(frame: Uint8Array): void;
   /** Returns how many bytes are still unsent. */
@@ -66,10 +59,9 @@ export interface FrameWriter {
   isReady?(): boolean;
 }
 
-/** Is told what happens to the sessions of a client. */
+/** Receives the events of a client's sessions. */
 export interface SessionListener {
-  /** The token, or a function that gives it. */
-  readonly token: undefined | string | (() => Promise<string>);
+  readonly token: Token;
   /** A session is up; `kind` says how it replies. */
   up(session: Session, kind: number): void;
   /** Bytes have arrived over an ordered connection. */
@@ -93,8 +85,9 @@ export class Session {
   readonly host: SessionListener;
   readonly node: number;
   isOver = false;
+  /** Whether the node has accepted the greeting. */
   isProven = false;
-  /** Why the node refused the last greeting, or TLS the connection, if one of them did. */
+  /** Why the node refused the last greeting, or why TLS failed. */
   refusal: { readonly reason: string } | null | undefined;
   /** Set while the session is up. */
   writer: FrameWriter | undefined;
@@ -126,13 +119,6 @@ export class Session {
     }
   }
 
-  /** Takes the outcome of a frame. */
-  answer(frame: number, status: number, bytes = NOTHING): void {
-    if (!this.isOver) {
-      this.host.answered(this, frame, status, bytes);
-    }
-  }
-
   /** To be called when the connection is lost, or could not be opened. */
   end(): void {
     if (this.stop()) {
@@ -158,11 +144,37 @@ export class Session {
   }
 }
 
+/** Connects a session; ends it if that fails. */
+export async function openSession(session: Session, endpoint: Endpoint): Promise<void> {
+  // Not at once: the caller may be within a turn of the coordinator.
+  await Promise.resolve();
+  if (session.isOver) {
+    return;
+  }
+  try {
+    switch (endpoint.kind) {
+      case 'websocket':
+        await openSocket(session, endpoint.url, endpoint.WebSocket);
+        break;
+      case 'fetch':
+        await openFetch(session, endpoint.url);
+        break;
+      case 'port':
+        openPort(session, endpoint.port);
+        break;
+      default:
+        openTransport(session, (endpoint satisfies { kind: 'transport' }).transport);
+    }
+  } catch {
+    session.end();
+  }
+}
+
 /**
  * Returns the bytes of a buffer or a view of one, of any realm; `undefined` if it is something
  * else, longer than the longest response, or empty.
  */
-export function bytesOf(data: unknown): Uint8Array | undefined {
+function bytesOf(data: unknown): Uint8Array | undefined {
   const bytes = plainBytes(data);
   return bytes?.length && bytes.length <= ANSWER_BYTES_MAX ? bytes : undefined;
 }
@@ -175,8 +187,8 @@ const REFUSAL =
   /^-((?:ERR|NOPROTO|UNSUPPORTED).*)|^\*\d+\s+\+hello\s+:(?:(?!1\s)(\d+)|[^-]*-(NODES .*))/;
 const REFUSAL_BYTES_MAX = 5_000;
 
-/** Returns why a node answers with 429, or accepts no connection for that reason. */
-export const lockedOut = (): { readonly reason: string } => ({
+/** Returns the reason for the status 429 of a request or of a WebSocket's handshake. */
+const lockedOut = (): { readonly reason: string } => ({
   reason: 'too many wrong tokens came from its address; wait ten seconds',
 });
 
@@ -201,54 +213,31 @@ export function maxTtlOf(bytes: Uint8Array): number {
 }
 
 /** Resolves with the token; rejects if the function that gives it fails or takes too long. */
-export async function askToken({ token }: SessionListener): Promise<string | undefined> {
+async function askToken({ token }: SessionListener): Promise<string | undefined> {
   if (typeof token !== 'function') {
     return token;
   }
   const answer = await within<unknown>(HANDSHAKE_MS, token(), () => {
-    throw new Error('the token is late');
+    throw new Error('the function that gives the token took too long');
   });
   return typeof answer === 'string' ? answer.trim() : undefined;
-}
-
-/** The part of a WebSocket that is used here. */
-interface Socket {
-  binaryType: string;
-  readonly bufferedAmount: number;
-  readonly readyState: number;
-  onopen: (() => void) | null;
-  onmessage: ((event: { readonly data: unknown }) => void) | null;
-  onclose: ((event: CloseReason) => void) | null;
-  onerror: ((event: CloseReason) => void) | null;
-  send(frame: Uint8Array): void;
-  close(): void;
-  /** Closes it without a word: `ws` and Bun have that. */
-  terminate?(): void;
-}
-
-/** What an event of a closed socket may say. */
-interface CloseReason {
-  readonly code?: unknown;
-  readonly message?: unknown;
-  /** The cause, which `ws` reports and the platforms' own sockets do not. */
-  readonly error?: unknown;
 }
 
 /** The close code of a server that rejects the token. */
 const POLICY_VIOLATION = 1008;
 
 /** Opens a session over a WebSocket. */
-export async function openSocket(
+async function openSocket(
   session: Session,
-  { url, WebSocket }: Extract<Endpoint, { kind: 'websocket' }>,
+  url: string,
+  WebSocket: WebSocketConstructor,
 ): Promise<void> {
   const { host, node } = session;
   const token = await askToken(host);
   if (session.isOver) {
     return;
   }
-  const bearer = token === undefined ? [] : [`bearer.${base64url(token)}`];
-  const socket = new WebSocket(url, ['tidecache.resp3.v1', ...bearer]) as Socket;
+  const socket = newSocket(WebSocket, url, token);
   const close = (): void => {
     clearTimeout(timer);
     // `close` waits for the other side, with all that is unsent.
@@ -271,24 +260,17 @@ export async function openSocket(
     }
   };
   session.close = () => {
-    socket.onmessage = socket.onclose = null;
-    // `ws` emits an error if a socket is closed before it is open, and an error without a listener
-    // ends the process.
-    socket.onerror = () => undefined;
-    // A browser logs that error, so there the socket is closed when it is open. In Node that would
-    // keep the process running.
+    muteSocket(socket);
+    // A browser logs an error if a socket is closed before it is open, so there it is closed later.
+    // In Node that would keep the process running.
     socket.onopen = close;
     if (socket.readyState !== 0 || nodeBuiltin('net') !== undefined) {
       close();
     }
   };
-  socket.binaryType = 'arraybuffer';
   socket.onopen = () => {
     clearTimeout(timer);
-    const send = (frame: Uint8Array): void => {
-      socket.send(frame);
-    };
-    session.up({ send, buffered: () => socket.bufferedAmount }, ORDERED);
+    session.up({ send: socket.send.bind(socket), buffered: () => socket.bufferedAmount }, ORDERED);
   };
   socket.onmessage = ({ data }) => {
     session.receive(data);
@@ -322,24 +304,10 @@ const STATUSES: Readonly<Record<number, number>> = {
 };
 
 /** Opens a session over HTTP. */
-export async function openFetch(
-  session: Session,
-  { url }: Extract<Endpoint, { kind: 'fetch' }>,
-): Promise<void> {
+async function openFetch(session: Session, url: string): Promise<void> {
   const token = await askToken(session.host);
-  const headers: Record<string, string> = { 'content-type': 'application/vnd.tidecache.resp3' };
-  if (token !== undefined) {
-    headers['authorization'] = `Bearer ${token}`;
-  }
-  carry(session, ALONE, LATE, async (body, signal) => {
-    const response = await fetch(`${url}/v1/frames`, {
-      method: 'POST',
-      headers,
-      body: body as Uint8Array<ArrayBuffer>,
-      signal,
-      // Edge workers do not know `error`. With `manual` a redirect never has the status 200.
-      redirect: 'manual',
-    });
+  openRequests(session, ALONE, LATE, async (body, signal) => {
+    const response = await postFrame(url, token, body, signal);
     const { status } = response;
     // The connection is not reused before the body was read, also that of an error.
     const bytes = await readBody(response, status === 200 ? ANSWER_BYTES_MAX : ERROR_BYTES_MAX);
@@ -353,13 +321,10 @@ export async function openFetch(
 }
 
 /** Opens a session over a transport of the application. */
-export function openTransport(
-  session: Session,
-  { transport }: Extract<Endpoint, { kind: 'transport' }>,
-): void {
+function openTransport(session: Session, transport: Transport): void {
   const kind = hasPushes(transport) ? ALONE_WITH_PUSHES : ALONE;
-  // No check replaces it, so it must not count as silent beyond its requests.
-  carry(session, kind, FAILED, async (frame, signal) => {
+  // A late response is a failure, not silence: a silent transport could not be replaced.
+  openRequests(session, kind, FAILED, async (frame, signal) => {
     const bytes = bytesOf(await transport.request(frame, { signal }));
     return bytes === undefined ? [FAILED] : [ANSWERED, bytes];
   });
@@ -375,17 +340,15 @@ export function listenToPushes(
   node: number,
   isKept: () => boolean,
 ): void {
-  if (hasPushes(transport)) {
-    try {
-      transport.onPush?.((frame) => {
-        const bytes = isKept() ? bytesOf(frame) : undefined;
-        if (bytes !== undefined) {
-          host.pushed(node, bytes);
-        }
-      });
-    } catch {
-      // The transport has no pushes.
-    }
+  try {
+    transport.onPush?.((frame) => {
+      const bytes = isKept() ? bytesOf(frame) : undefined;
+      if (bytes !== undefined) {
+        host.pushed(node, bytes);
+      }
+    });
+  } catch {
+    // The transport has no pushes.
   }
 }
 
@@ -398,8 +361,8 @@ export function hasPushes(transport: Transport): boolean {
   }
 }
 
-/** Opens a session on which `ask` sends a frame and resolves with its outcome, else `late`. */
-function carry(
+/** Opens a session on which `ask` sends each frame. One that times out has the status `late`. */
+function openRequests(
   session: Session,
   kind: number,
   late: number,
@@ -421,7 +384,7 @@ function carry(
       session.refusal = tlsFailure(error) ?? session.refusal;
       return [LOST];
     });
-    const [status, replies] = await new Promise<FrameReply>((resolve) => {
+    const [status, replies = NOTHING] = await new Promise<FrameReply>((resolve) => {
       const cancel = startTimeout(session.host.longestMs(), () => {
         controller.abort();
         resolve([late]);
@@ -430,22 +393,16 @@ function carry(
     });
     underWay.delete(controller);
     bytes -= length;
-    session.answer(at, status, replies);
+    if (!session.isOver) {
+      session.host.answered(session, at, status, replies);
+    }
   };
-  session.up(
-    {
-      send(frame) {
-        void send(frame);
-      },
-      buffered: () => bytes,
-      isReady: () => underWay.size < UNDER_WAY_MAX,
-    },
-    kind,
-  );
+  const isReady = (): boolean => underWay.size < UNDER_WAY_MAX;
+  session.up({ send: (frame) => void send(frame), buffered: () => bytes, isReady }, kind);
 }
 
 /** Opens a session over a port. */
-export function openPort(session: Session, { port }: Extract<Endpoint, { kind: 'port' }>): void {
+function openPort(session: Session, port: PortLike): void {
   const send = (frame: Uint8Array): void => {
     port.postMessage({ tidecache: frame }, [frame.buffer]);
   };
@@ -454,38 +411,10 @@ export function openPort(session: Session, { port }: Extract<Endpoint, { kind: '
   if (session.isOver) {
     return;
   }
-  const listening = port as ListenablePort;
-  const detach = listen(listening, {
-    message(data) {
-      const frame = (data as { readonly tidecache?: unknown } | null | undefined)?.tidecache;
-      if (frame !== undefined) {
-        session.receive(frame);
-      }
-    },
-    end() {
-      session.end();
-    },
-  });
+  const detach = listenToPort(port, session.receive.bind(session), session.end.bind(session));
   session.close = () => {
     detach();
     port.postMessage({ tidecache: null });
   };
-  // A `MessagePort` holds messages back until it is started.
-  listening.start?.();
-}
-
-/** Opens a connection; throws or rejects if there is none to be had. */
-export function open(session: Session, endpoint: Endpoint): Promise<void> | void {
-  switch (endpoint.kind) {
-    case 'websocket':
-      return openSocket(session, endpoint);
-    case 'fetch':
-      return openFetch(session, endpoint);
-    case 'port':
-      openPort(session, endpoint);
-      return undefined;
-    case 'transport':
-      openTransport(session, endpoint);
-      return undefined;
-  }
+  (port as ListenablePort).start?.();
 }

@@ -1,5 +1,26 @@
 /** What clients, nodes and gateways share to move frames: constants, bytes, sockets and ports. */
 
+import { base64url } from '../../base/bytes-io.js';
+import type { WebSocketConstructor } from '../../base/platform.js';
+import type { PortLike } from './types.js';
+
+/** The WebSocket subprotocol. */
+export const PROTOCOL = 'tidecache.resp3.v1';
+/** The beginning of a second subprotocol, which holds the token. The server never selects it. */
+export const BEARER_PROTOCOL = 'bearer.';
+/** The content type of commands and replies. */
+export const FRAMES_TYPE = 'application/vnd.tidecache.resp3';
+/** The longest frame: the longest value, its key, and the rest of the command. */
+export const FRAME_BYTES_MAX = 1_052_672;
+/** How long connecting may take, and a function that gives the token. */
+export const HANDSHAKE_MS = 5_000;
+
+/** No bytes. */
+export const NOTHING: Uint8Array = /* @__PURE__ */ new Uint8Array(0);
+
+/** A token, or a function that gives it. */
+export type Token = undefined | string | (() => Promise<string>);
+
 /** Returns pieces as one array; a single piece as it is. */
 export function joinBytes(parts: readonly Uint8Array[]): Uint8Array {
   if (parts.length === 1) {
@@ -49,38 +70,125 @@ export function toHex(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
 }
 
-/** The two interfaces by which ports are listened to. */
-export interface ListenablePort {
-  addEventListener?(name: string, listener: (event: { readonly data?: unknown }) => void): void;
-  removeEventListener?(name: string, listener: (event: { readonly data?: unknown }) => void): void;
+/** Decodes Base64, or throws. Node 20 has no `Uint8Array.fromBase64`, and pages no `Buffer`. */
+export function fromBase64(text: string): Uint8Array {
+  const characters = atob(text);
+  const bytes = new Uint8Array(characters.length);
+  for (let at = 0; at < bytes.length; at++) {
+    bytes[at] = characters.charCodeAt(at);
+  }
+  return bytes;
+}
+
+/** The same for the alphabet of URLs. */
+export function fromBase64url(text: string): Uint8Array {
+  return fromBase64(text.replaceAll('-', '+').replaceAll('_', '/'));
+}
+
+/** Sends a frame by `POST {url}/v1/frames`. */
+export function postFrame(
+  url: string,
+  token: string | undefined,
+  frame: Uint8Array,
+  signal: AbortSignal,
+): Promise<Response> {
+  return fetch(`${url}/v1/frames`, {
+    method: 'POST',
+    headers: {
+      'content-type': FRAMES_TYPE,
+      ...(token !== undefined && { authorization: `Bearer ${token}` }),
+    },
+    body: frame as Uint8Array<ArrayBuffer>,
+    signal,
+    // A redirect would send the token to another server. Edge workers do not know `error`.
+    redirect: 'manual',
+  });
+}
+
+/** The part of a client's WebSocket that is used: the browser's, Node's own, or that of `ws`. */
+export interface ClientSocket {
+  binaryType: string;
+  readonly bufferedAmount: number;
+  readonly readyState: number;
+  onopen: (() => void) | null;
+  onmessage: ((event: { readonly data: unknown }) => void) | null;
+  onclose: ((event: CloseReason) => void) | null;
+  onerror: ((event: CloseReason) => void) | null;
+  send(frame: Uint8Array): void;
+  close(): void;
+  /** Closes it without the closing handshake; `ws` and Bun have this. */
+  terminate?(): void;
+}
+
+/** The event of a socket that has closed or failed. */
+export interface CloseReason {
+  readonly code?: unknown;
+  readonly message?: unknown;
+  /** The cause, which `ws` reports and the platforms' own sockets do not. */
+  readonly error?: unknown;
+}
+
+/**
+ * Opens a WebSocket to a node or gateway. The token is sent as a subprotocol, because a browser's
+ * socket takes no headers and a URL would end up in logs.
+ */
+export function newSocket(
+  WebSocket: WebSocketConstructor,
+  url: string,
+  token: string | undefined,
+): ClientSocket {
+  const bearer = token === undefined ? [] : [BEARER_PROTOCOL + base64url(token.trim())];
+  const socket = new WebSocket(url, [PROTOCOL, ...bearer]) as ClientSocket;
+  socket.binaryType = 'arraybuffer';
+  return socket;
+}
+
+/** Removes the listeners of a socket that is about to be closed. */
+export function muteSocket(socket: ClientSocket): void {
+  socket.onopen = socket.onmessage = socket.onclose = null;
+  // `ws` emits an error if a socket is closed before it is open; without a listener that ends the
+  // process.
+  socket.onerror = () => undefined;
+}
+
+/** A port with the events of the DOM, or with those of Node's `EventEmitter`. */
+export interface ListenablePort extends PortLike {
+  addEventListener?(name: string, listener: (event: unknown) => void): void;
+  removeEventListener?(name: string, listener: (event: unknown) => void): void;
   on?(name: string, listener: (data: unknown) => void): void;
   off?(name: string, listener: (data: unknown) => void): void;
+  /** A `MessagePort` holds messages back until this is called. */
   start?(): void;
 }
 
 /** Events after which no messages come: of ports, and of Node's workers. */
 const ENDS = ['close', 'exit', 'messageerror'];
 
-/** Listens to a port, and returns a function that stops it. */
-export function listen(
+/**
+ * Listens to a port, and returns a function that stops it. A frame is `{ tidecache: Uint8Array }`,
+ * `{ tidecache: null }` closes the link, and other messages are ignored.
+ */
+export function listenToPort(
   port: ListenablePort,
-  { message, end }: { message(data: unknown): void; end(): void },
+  onFrame: (frame: unknown) => void,
+  onEnd: () => void,
 ): () => void {
-  if (port.addEventListener !== undefined) {
-    const onEvent = ({ data }: { readonly data?: unknown }): void => {
-      message(data);
-    };
-    port.addEventListener('message', onEvent);
-    ENDS.forEach((name) => port.addEventListener?.(name, end));
-    return () => {
-      port.removeEventListener?.('message', onEvent);
-      ENDS.forEach((name) => port.removeEventListener?.(name, end));
-    };
-  }
-  port.on?.('message', message);
-  ENDS.forEach((name) => port.on?.(name, end));
+  const isDom = port.addEventListener !== undefined;
+  const onMessage = (message: unknown): void => {
+    const data = isDom ? (message as MessageEvent<unknown>).data : message;
+    const { tidecache: frame } = Object(data) as { readonly tidecache?: unknown };
+    if (frame === null) {
+      onEnd();
+    } else if (frame !== undefined) {
+      onFrame(frame);
+    }
+  };
+  const setListeners = (method: 'addEventListener' | 'removeEventListener' | 'on' | 'off') => {
+    port[method]?.('message', onMessage);
+    ENDS.forEach((name) => port[method]?.(name, onEnd));
+  };
+  setListeners(isDom ? 'addEventListener' : 'on');
   return () => {
-    port.off?.('message', message);
-    ENDS.forEach((name) => port.off?.(name, end));
+    setListeners(isDom ? 'removeEventListener' : 'off');
   };
 }

@@ -1,17 +1,12 @@
 /** One node of a cluster, hosted in JavaScript. */
 
 import { kindOf, outOfRange, wrongType } from '../../base/errors.js';
+import { readEpoch } from '../links/addresses.js';
 import type { PortLike } from '../links/types.js';
 import { NodeHost } from './host.js';
 import { respond } from './http.js';
-import {
-  infoOf,
-  listen,
-  type ListenOptions,
-  type NodeAddressInfo,
-  type RunningServer,
-} from './listen.js';
-import { readEpoch, readIds, readNodeOptions, type CacheNodeOptions } from './options.js';
+import { listen, type ListenOptions, type NodeAddressInfo, type RunningServer } from './listen.js';
+import { readIds, readNodeOptions, type CacheNodeOptions } from './options.js';
 import { attachPort, bunHandlers } from './sockets.js';
 
 /** `Response`, by whatever types the program is checked with. */
@@ -25,7 +20,7 @@ export interface CacheNodeStats {
   readonly entries: number;
   /** Keys whose value is gone and whose version it knows. */
   readonly gone: number;
-  /** Connections and requests of HTTP that are open. */
+  /** Open connections and HTTP requests. */
   readonly connections: number;
   /** Connections that were turned away because there were too many. */
   readonly turnedAway: number;
@@ -68,8 +63,8 @@ const NOTHING_COUNTED: CacheNodeStats = Object.freeze({
  * // In a worker of a page:
  * new CacheNode().attach(self);
  *
- * // In Cloudflare Workers, where isolates come and go and each would be another node: in a
- * // Durable Object, which there is one of.
+ * // In Cloudflare Workers, use a Durable Object: it has one instance, whereas each isolate
+ * // would be another node.
  * export class Node {
  *   node = new CacheNode({ tokens });
  *   fetch(request) {
@@ -94,12 +89,12 @@ export class CacheNode implements AsyncDisposable {
     this.#host = new NodeHost(readNodeOptions(options));
   }
 
-  /** Its kind. Vue takes what has one of its own into its state as it is, not behind a Proxy. */
+  /** The name of the class. Vue does not wrap objects with such a tag in a Proxy. */
   get [Symbol.toStringTag](): string {
     return 'CacheNode';
   }
 
-  /** What tools call it. */
+  /** The name of the node in tools. */
   get id(): string {
     return this.#host.id;
   }
@@ -115,18 +110,18 @@ export class CacheNode implements AsyncDisposable {
   }
 
   /**
-   * Compiles the module and starts, empty; whatever uses the node does so, too.
-   * @throws {CacheError} `ERR_CACHE_WASM`: it does not compile; the cause is inside.
+   * Compiles the module and starts the node, which its first use also does.
+   * @throws {CacheError} `ERR_CACHE_WASM`: it does not compile; see the error's `cause`.
    */
   async start(): Promise<void> {
     await this.#host.start();
   }
 
   /**
-   * Answers a request of the platform's: `POST …/v1/frames`, `GET …/healthz`, and upgrades to
+   * Answers a `Request`: `POST …/v1/frames`, `GET …/healthz`, and upgrades to
    * WebSockets in Deno, Bun and Cloudflare Workers.
    * @param server in a `Bun.serve` of your own: the second argument of its `fetch`; after an
-   * upgrade the Promise resolves with nothing, as Bun wants it
+   * upgrade the Promise resolves with nothing, as Bun expects
    * @throws {CacheError} `ERR_CACHE_CLOSED`, `ERR_CACHE_WASM`
    */
   async fetch(request: object, server?: object): Promise<PlatformResponse> {
@@ -139,9 +134,9 @@ export class CacheNode implements AsyncDisposable {
 
   /**
    * Talks through a `MessagePort`, a `Worker`, the global scope of a worker, or a port or worker of
-   * `node:worker_threads`, until either end closes the link. Whoever holds the other end needs no
+   * `node:worker_threads`, until either end closes the link. The client at the other end needs no
    * token. A port that is attached already stays as it is.
-   * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: it is no port.
+   * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: it is not a port.
    */
   attach(port: PortLike): void {
     this.#host.checkOpen();
@@ -149,35 +144,34 @@ export class CacheNode implements AsyncDisposable {
   }
 
   /**
-   * Listens for WebSockets and HTTP in Node, Deno or Bun. On Node WebSockets take the package `ws`,
+   * Listens for WebSockets and HTTP in Node, Deno or Bun. On Node WebSockets need the package `ws`,
    * which has to be installed; without it the node answers HTTP, and `webSocket` is false.
-   * @throws {CacheConnectionError} `ERR_CACHE_CONNECTION`: the address is not to be had.
-   * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: this runtime has nothing to listen with;
+   * @throws {CacheConnectionError} `ERR_CACHE_CONNECTION`: it cannot listen on this address.
+   * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: this runtime has no server;
    * `ERR_CACHE_CLOSED`
    */
   async listen(options: ListenOptions = {}): Promise<NodeAddressInfo> {
     const server = await listen(this.#host, options);
-    this.#servers.add(server);
     try {
       this.#host.checkOpen();
     } catch (error) {
-      // It was closed meanwhile, and has not closed this one.
-      this.#servers.delete(server);
+      // The node was closed while this server started.
       await server.close();
       throw error;
     }
-    return infoOf(server);
+    this.#servers.add(server);
+    return { url: server.url, webSocket: server.webSocket };
   }
 
   /**
-   * Takes another, higher epoch: the node forgets everything and ends all connections. Raise it on
+   * Changes to a higher epoch: the node forgets everything and ends all connections. Raise it on
    * every node, then on the clients.
    * @param nodes the ids of the nodes of that epoch, as the option `nodes` has them
    * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: it is not higher.
    */
   async reconfigure(epoch: number, nodes?: readonly string[]): Promise<void> {
     if (readEpoch(epoch) <= this.epoch) {
-      throw outOfRange(`epoch ${epoch} is over; the present one is ${this.epoch}`);
+      throw outOfRange(`epoch is ${epoch}; give one above the present epoch, ${this.epoch}`);
     }
     await this.#host.restart(epoch, readIds(nodes));
   }

@@ -13,20 +13,24 @@ import { CacheError } from '../../base/errors.js';
 import { AUTHENTICATED, ENDED, MORE } from '../../wasm/numbers/node.js';
 import { wasmModule, type WasmModule } from '../../wasm/wasm-module.js';
 import { closedError } from '../links/errors.js';
-import { joinBytes } from '../links/wire.js';
+import { FRAME_BYTES_MAX, HANDSHAKE_MS, joinBytes, NOTHING, toHex } from '../links/wire.js';
 import { nodeSource } from './node-source.js';
-import { randomId, randomWords, type NodeConfig } from './options.js';
+import type { NodeConfig } from './options.js';
 
 const CHECK_MS = 1_000;
 
 /** When a node of this program was closed last, by `Date.now()`. */
 let endedMs = 0;
 
+/** The module of all nodes. It is made at its first use, so that bundlers can leave it out. */
+let wasm: WasmModule | undefined;
+
 /** One node. */
-export class NodeHost implements ConnectionHost {
+export class NodeHost {
+  /** The node's state in the module, once that is compiled. */
   core: NodeCore | undefined;
   readonly config: NodeConfig;
-  #epoch: number;
+  epoch: number;
   #nodes: Uint8Array;
   #id: string | undefined;
   #closed = false;
@@ -40,26 +44,21 @@ export class NodeHost implements ConnectionHost {
 
   constructor(config: NodeConfig) {
     this.config = config;
-    this.#epoch = config.settings.epoch;
+    this.epoch = config.settings.epoch;
     this.#nodes = config.nodes;
   }
 
-  /**
-   * The node's id, random by default. An edge worker has no randomness before its first request.
-   */
+  /** The node's id. A random one is made late: edge workers have no randomness outside requests. */
   get id(): string {
-    return (this.#id ??= this.config.id ?? randomId());
-  }
-
-  get epoch(): number {
-    return this.#epoch;
+    return (this.#id ??= this.config.id ?? toHex(crypto.getRandomValues(new Uint8Array(8))));
   }
 
   /** Resolves with the node's part in the module, which is compiled with the first use. */
   async start(): Promise<NodeCore> {
     this.checkOpen();
     if (this.core === undefined) {
-      await nodeModule().compileLater();
+      wasm ??= Object.assign(wasmModule(initSync), { moduleSource: nodeSource });
+      await wasm.compileLater();
     }
     this.checkOpen();
     return this.core ?? this.#start();
@@ -73,7 +72,7 @@ export class NodeHost implements ConnectionHost {
     if (this.#hasFailed) {
       throw new CacheError(
         'ERR_CACHE_WASM',
-        'the WebAssembly module of this node has failed, out of memory perhaps; lower maxWeight',
+        "the node's WebAssembly module has failed, probably for lack of memory; lower maxWeight",
       );
     }
   }
@@ -101,13 +100,14 @@ export class NodeHost implements ConnectionHost {
     if (id === 0) {
       return undefined;
     }
-    const exchange = new Exchange(this, core, id);
+    const exchange = new Exchange(this, id);
     this.#exchanges.add(exchange);
-    this.#watch();
-    exchange.begin(body);
+    this.#startTimer();
+    exchange.first = exchange.answer(body) ?? NOTHING;
     return exchange;
   }
 
+  /** Forgets a connection that has ended. */
   forget(connection: ClientConnection): void {
     this.#early.delete(connection);
     if (this.#connections.delete(connection.id)) {
@@ -122,6 +122,7 @@ export class NodeHost implements ConnectionHost {
     }
   }
 
+  /** Sends the pushes of all connections at the end of this turn. */
   pushSoon(): void {
     if (!this.#willPush && this.core !== undefined) {
       this.#willPush = true;
@@ -132,21 +133,13 @@ export class NodeHost implements ConnectionHost {
     }
   }
 
-  fail(): void {
-    this.#hasFailed = true;
-    endedMs = Date.now();
-    this.#endAll(BROKEN);
-    // Not freed: after a failure the module must not be called.
-    this.core = undefined;
-  }
-
   /** Changes to another epoch: the node is emptied and all connections are closed. */
   async restart(epoch: number, nodes: Uint8Array): Promise<void> {
     this.checkOpen();
-    this.#epoch = epoch;
+    this.epoch = epoch;
     this.#nodes = nodes;
     this.#endAll(GOING_AWAY);
-    this.#guard((core) => {
+    this.guard((core) => {
       core.restart(Date.now(), epoch);
       core.setNodes(nodes);
     });
@@ -157,7 +150,7 @@ export class NodeHost implements ConnectionHost {
   /** Returns what the module has counted. */
   stats(): NodeCounters | undefined {
     this.checkOpen();
-    return this.#guard((core) => core.stats());
+    return this.guard((core) => core.stats());
   }
 
   /** Ends everything. */
@@ -176,8 +169,8 @@ export class NodeHost implements ConnectionHost {
     const settings = {
       ...this.config.settings,
       id: this.id,
-      epoch: this.#epoch,
-      random: randomWords(6),
+      epoch: this.epoch,
+      random: [...crypto.getRandomValues(new Uint32Array(6))],
     };
     // A new node refuses versions that a former one may have acknowledged: all before its start,
     // and the largest drift after it. If no former node was open then, it starts a millisecond ago,
@@ -198,13 +191,13 @@ export class NodeHost implements ConnectionHost {
       return;
     }
     this.#connections.set(connection.id, connection);
-    this.#watch();
+    this.#startTimer();
     connection.pump();
   }
 
   #push(): void {
     for (;;) {
-      const id = this.#guard((core) => core.nextWaiting()) ?? 0;
+      const id = this.guard((core) => core.nextWaiting()) ?? 0;
       if (id === 0) {
         return;
       }
@@ -213,7 +206,7 @@ export class NodeHost implements ConnectionHost {
   }
 
   #drop(id: number): void {
-    this.#guard((core) => {
+    this.guard((core) => {
       core.close(id);
     });
     if (this.#connections.size === 0 && this.#exchanges.size === 0) {
@@ -222,7 +215,7 @@ export class NodeHost implements ConnectionHost {
     }
   }
 
-  #watch(): void {
+  #startTimer(): void {
     if (this.#timer !== undefined) {
       return;
     }
@@ -233,7 +226,7 @@ export class NodeHost implements ConnectionHost {
   }
 
   #check(): void {
-    this.#guard(() => {
+    this.guard(() => {
       for (const connection of [...this.#connections.values()]) {
         connection.check();
       }
@@ -253,15 +246,19 @@ export class NodeHost implements ConnectionHost {
   }
 
   /** Calls the module; returns `undefined` if it is not compiled, or fails. */
-  #guard<T>(work: (core: NodeCore) => T): T | undefined {
-    const { core } = this;
-    if (core === undefined || this.#hasFailed) {
+  guard<T>(work: (core: NodeCore) => T): T | undefined {
+    if (this.core === undefined || this.#hasFailed) {
       return undefined;
     }
     try {
-      return work(core);
+      return work(this.core);
     } catch {
-      this.fail();
+      // No input causes this: the module is out of memory, or has a defect.
+      this.#hasFailed = true;
+      endedMs = Date.now();
+      this.#endAll(BROKEN);
+      // Not freed: after a failure the module must not be called.
+      this.core = undefined;
       return undefined;
     }
   }
@@ -285,40 +282,23 @@ export interface FrameSocket {
   ping?(): void;
 }
 
-/** The longest frame: the longest value, its key, and the rest of the command. */
-export const FRAME_BYTES_MAX = (1 << 20) + 4096;
 /** While more bytes are unsent, nothing is answered or pushed. */
 const UNSENT_BYTES_MAX = 1 << 20;
 /** How much a client may send while it does not read. */
 const INBOX_BYTES_MAX = 4 << 20;
 /** What each message costs beside its bytes. */
 const MESSAGE_BYTES = 64;
+/** How long a full send buffer may stay full without progress, and how often it is polled. */
 const STUCK_MS = 10_000;
 const POLL_MS = 10;
-/** How long a connection may take to authenticate. */
-const HANDSHAKE_MS = 5_000;
-/** A connection that is silent for so long is closed. */
+/** A connection that is silent for so long is closed, and so is a response that is not read. */
 const IDLE_MS = 60_000;
 
-const NOTHING = new Uint8Array(0);
-
-/** What a connection needs of its node. */
-export interface ConnectionHost {
-  /** The node's part in the module, once that is compiled. */
-  readonly core: NodeCore | undefined;
-  /** Forgets a connection. */
-  forget(connection: ClientConnection): void;
-  /** Sends the pushes of all connections soon. */
-  pushSoon(): void;
-  /** To be called when the module has failed; it is not used any more. */
-  fail(): void;
-}
-
-/** One connection. */
+/** One connection. Its commands are answered as fast as the client reads the replies. */
 export class ClientConnection {
   /** Its number in the module; 0 before the module is compiled. */
   id = 0;
-  readonly #host: ConnectionHost;
+  readonly #host: NodeHost;
   readonly #socket: FrameSocket;
   readonly #inbox: Uint8Array[] = [];
   #inboxBytes = 0;
@@ -326,13 +306,13 @@ export class ClientConnection {
   #hasMore = false;
   #hasPushes = false;
   readonly #openedMs = performance.now();
-  #heardMs = performance.now();
+  #receivedMs = performance.now();
   /** Set while too much is unsent. */
   #poll: ReturnType<typeof setTimeout> | undefined;
   #stuckMs = 0;
   #unsent = 0;
 
-  constructor(host: ConnectionHost, socket: FrameSocket) {
+  constructor(host: NodeHost, socket: FrameSocket) {
     this.#host = host;
     this.#socket = socket;
   }
@@ -341,7 +321,7 @@ export class ClientConnection {
   receive(bytes: Uint8Array): void {
     if (!this.#isOpen) {
       // An edge worker can close a socket only in an event of that socket.
-      this.#hangUp(GOING_AWAY);
+      this.#closeSocket(GOING_AWAY);
       return;
     }
     this.note();
@@ -358,29 +338,24 @@ export class ClientConnection {
 
   /** Notes that the client is alive. */
   note(): void {
-    this.#heardMs = performance.now();
+    this.#receivedMs = performance.now();
   }
 
   /** Answers the commands in the inbox, as far as the client reads. */
   pump(): void {
-    const { core } = this.#host;
-    if (core === undefined || this.id === 0) {
-      return;
+    if (this.id !== 0) {
+      this.#host.guard((core) => {
+        while (this.#isOpen && this.#maySend() && this.#step(core));
+      });
+      this.#host.pushSoon();
     }
-    try {
-      while (this.#isOpen && this.#mayRun() && this.#step(core));
-    } catch {
-      // No input causes this: the module is out of memory, or has a defect.
-      this.#host.fail();
-    }
-    this.#host.pushSoon();
   }
 
   /** Sends what is pushed to this connection. */
   push(): void {
     const { core } = this.#host;
     this.#hasPushes = true;
-    if (core !== undefined && this.#isOpen && this.#mayRun()) {
+    if (core !== undefined && this.#isOpen && this.#maySend()) {
       this.#hasPushes = false;
       this.#send(core.pushes(this.id));
     }
@@ -395,9 +370,9 @@ export class ClientConnection {
     const isAnonymous = this.#host.core?.isAdmitted(this.id) === false;
     if (isAnonymous && now - this.#openedMs > HANDSHAKE_MS) {
       this.close(POLICY);
-    } else if (now - this.#heardMs > IDLE_MS) {
+    } else if (now - this.#receivedMs > IDLE_MS) {
       this.close(GOING_AWAY);
-    } else if (now - this.#heardMs > IDLE_MS / 3) {
+    } else if (now - this.#receivedMs > IDLE_MS / 3) {
       this.#socket.ping?.();
     }
   }
@@ -406,7 +381,7 @@ export class ClientConnection {
   close(code: number): void {
     if (this.#isOpen) {
       this.end();
-      this.#hangUp(code);
+      this.#closeSocket(code);
     }
   }
 
@@ -430,16 +405,16 @@ export class ClientConnection {
       this.#inboxBytes -= message.length + MESSAGE_BYTES;
     }
     const replies = core.receive(this.id, Date.now(), message);
-    const standing = core.standing(this.id);
-    this.#hasMore = standing === MORE;
+    const status = core.standing(this.id);
+    this.#hasMore = status === MORE;
     this.#send(replies);
-    if (standing === ENDED) {
+    if (status === ENDED) {
       this.close(NORMAL);
     }
     return true;
   }
 
-  #hangUp(code: number): void {
+  #closeSocket(code: number): void {
     try {
       this.#socket.close(code);
     } catch {
@@ -458,7 +433,7 @@ export class ClientConnection {
   }
 
   /** Whether more may be sent; if not, that is checked again soon. */
-  #mayRun(): boolean {
+  #maySend(): boolean {
     if (this.#poll !== undefined) {
       return false;
     }
@@ -469,18 +444,18 @@ export class ClientConnection {
     this.#stuckMs = performance.now();
     this.#unsent = unsent;
     this.#socket.pause?.();
-    this.#wait();
+    this.#pollLater();
     return false;
   }
 
-  #wait(): void {
+  #pollLater(): void {
     this.#poll = setTimeout(() => {
-      this.#look();
+      this.#pollUnsent();
     }, POLL_MS);
     unref(this.#poll);
   }
 
-  #look(): void {
+  #pollUnsent(): void {
     const unsent = this.#socket.unsent();
     const now = performance.now();
     if (unsent < this.#unsent) {
@@ -490,7 +465,7 @@ export class ClientConnection {
     if (now - this.#stuckMs > STUCK_MS) {
       this.close(POLICY);
     } else if (unsent > UNSENT_BYTES_MAX) {
-      this.#wait();
+      this.#pollLater();
     } else {
       this.#poll = undefined;
       this.note();
@@ -504,26 +479,19 @@ export class ClientConnection {
 }
 
 /** Close codes: the client has quit. */
-export const NORMAL = 1000;
+const NORMAL = 1000;
 /** The node closes, or the client is silent. */
-export const GOING_AWAY = 1001;
+const GOING_AWAY = 1001;
 /** A message is not binary. */
 export const NO_BYTES = 1003;
 /** The client does not read, sends too much, or did not authenticate. */
-export const POLICY = 1008;
+const POLICY = 1008;
 /** A message is too long. */
-export const TOO_BIG = 1009;
+const TOO_BIG = 1009;
 /** The module has failed. */
-export const BROKEN = 1011;
+const BROKEN = 1011;
 /** There are too many connections. */
-export const TRY_LATER = 1013;
-
-/** What an exchange needs of its node. */
-export interface ExchangeHost {
-  settle(exchange: Exchange): void;
-  pushSoon(): void;
-  fail(): void;
-}
+const TRY_LATER = 1013;
 
 /** One request. Replies beyond the first frame are made when that frame has been sent. */
 export class Exchange {
@@ -532,34 +500,23 @@ export class Exchange {
   first: Uint8Array = NOTHING;
   /** Whether there are more than the first frame. */
   hasMore = false;
-  readonly #host: ExchangeHost;
-  readonly #core: NodeCore;
-  #isOpen = true;
+  readonly #host: NodeHost;
   #takenMs = performance.now();
 
-  constructor(host: ExchangeHost, core: NodeCore, id: number) {
+  constructor(host: NodeHost, id: number) {
     this.#host = host;
-    this.#core = core;
     this.id = id;
-  }
-
-  /** Answers the first frame of the body. */
-  begin(body: Uint8Array): void {
-    this.first = this.#answer(body) ?? NOTHING;
   }
 
   /** Returns the next frame of replies, `undefined` if there is none. */
   next(): Uint8Array | undefined {
-    return this.hasMore ? this.#answer(NOTHING) : undefined;
+    return this.hasMore ? this.answer(NOTHING) : undefined;
   }
 
   /** Makes no more replies. */
   end(): void {
-    if (this.#isOpen) {
-      this.#isOpen = false;
-      this.hasMore = false;
-      this.#host.settle(this);
-    }
+    this.hasMore = false;
+    this.#host.settle(this);
   }
 
   /** Ends it if the response is not read. */
@@ -569,40 +526,21 @@ export class Exchange {
     }
   }
 
-  #answer(body: Uint8Array): Uint8Array | undefined {
-    if (!this.#isOpen) {
-      return undefined;
-    }
+  /** Passes bytes to the module, and returns one frame of replies. */
+  answer(body: Uint8Array): Uint8Array | undefined {
     this.#takenMs = performance.now();
-    try {
-      const frame = this.#core.receive(this.id, Date.now(), body);
-      const standing = this.#core.standing(this.id);
-      this.hasMore = standing === MORE;
+    this.#host.pushSoon();
+    return this.#host.guard((core) => {
+      const frame = core.receive(this.id, Date.now(), body);
+      const status = core.standing(this.id);
+      this.hasMore = status === MORE;
       if (this.hasMore) {
         return frame;
       }
       // If the body ends within a command, the last reply is an error.
-      const last = standing === ENDED ? NOTHING : this.#core.finish(this.id);
+      const last = status === ENDED ? NOTHING : core.finish(this.id);
       this.end();
       return last.length === 0 ? frame : joinBytes([frame, last]);
-    } catch {
-      // No input causes this: the module is out of memory, or has a defect.
-      this.end();
-      this.#host.fail();
-      return undefined;
-    } finally {
-      this.#host.pushSoon();
-    }
+    });
   }
-}
-
-let module: WasmModule | undefined;
-
-/** Returns the module of all nodes; made when asked for, so that bundlers may leave it out. */
-export function nodeModule(): WasmModule {
-  if (module === undefined) {
-    module = wasmModule(initSync);
-    module.moduleSource = nodeSource;
-  }
-  return module;
 }

@@ -12,9 +12,18 @@
  */
 
 import { ANONYMOUS, AUTHENTICATED, REJECTED } from '../../wasm/numbers/node.js';
-import { readBody } from '../links/wire.js';
-import { FRAME_BYTES_MAX, type Exchange, type NodeHost } from './host.js';
-import { acceptSocket, bunState, type SocketLike } from './sockets.js';
+import { hasMethods } from '../links/addresses.js';
+import {
+  BEARER_PROTOCOL,
+  FRAME_BYTES_MAX,
+  FRAMES_TYPE,
+  fromBase64url,
+  NOTHING,
+  PROTOCOL,
+  readBody,
+} from '../links/wire.js';
+import type { Exchange, NodeHost } from './host.js';
+import { acceptSocket, type BunState, type SocketLike } from './sockets.js';
 
 /** A request of any platform. */
 export interface HttpRequest {
@@ -34,30 +43,25 @@ export interface HttpResponse {
   readonly body: Uint8Array | Exchange | undefined;
 }
 
-/** The content type of commands and replies. */
-const FRAMES_TYPE = 'application/vnd.tidecache.resp3';
-/** The WebSocket subprotocol that the server selects. */
-export const PROTOCOL = 'tidecache.resp3.v1';
-/** The beginning of a second subprotocol, which is the token. */
-const BEARER_PROTOCOL = 'bearer.';
-
 /** Returns the response to a request without upgrade; rejects if the module does not compile. */
 export async function answer(node: NodeHost, request: HttpRequest): Promise<HttpResponse> {
   const { method, path } = request;
   if (path.endsWith('/healthz')) {
     const isKnown = method === 'GET' || method === 'HEAD';
     return isKnown
-      ? textResponse(200, '{"status":"ok"}', JSON_TYPE)
+      ? textResponse(200, '{"status":"ok"}', 'application/json')
       : errorResponse(405, { allow: 'GET, HEAD' });
   }
   if (!path.endsWith('/v1/frames')) {
     return errorResponse(404);
   }
   const origin = request.header('origin');
-  const may = isAllowed(node, origin);
-  const { status, headers, body } = may ? await answerFrames(node, request) : errorResponse(403);
-  const shared = may && origin !== undefined && { 'access-control-allow-origin': origin };
-  return { status, headers: { ...headers, vary: 'origin', ...shared }, body };
+  const isAllowedOrigin = isAllowed(node, origin);
+  const { status, headers, body } = isAllowedOrigin
+    ? await answerFrames(node, request)
+    : errorResponse(403);
+  const cors = isAllowedOrigin && origin !== undefined && { 'access-control-allow-origin': origin };
+  return { status, headers: { ...headers, vary: 'origin', ...cors }, body };
 }
 
 /** Returns how a new WebSocket is authenticated, or the response that refuses it. */
@@ -86,16 +90,8 @@ export async function admit(
   return { trust: core.permits(token) ? AUTHENTICATED : REJECTED };
 }
 
-/** The response where the runtime cannot upgrade requests. */
-export const cannotUpgrade = (): HttpResponse => errorResponse(501);
-
 /** The response where there are too many connections. */
-export const tooMany = (): HttpResponse => errorResponse(503, { 'retry-after': '1' });
-
-/** Whether a request asks for an upgrade to a WebSocket. */
-export function isUpgrade(method: string, upgrade: string | null | undefined): boolean {
-  return method === 'GET' && upgrade?.toLowerCase() === 'websocket';
-}
+const tooMany = (): HttpResponse => errorResponse(503, { 'retry-after': '1' });
 
 async function answerFrames(node: NodeHost, request: HttpRequest): Promise<HttpResponse> {
   switch (request.method) {
@@ -113,17 +109,15 @@ async function answerFrames(node: NodeHost, request: HttpRequest): Promise<HttpR
 async function answerPost(node: NodeHost, request: HttpRequest): Promise<HttpResponse> {
   const core = await node.start();
   const token = bearerOf(request.header('authorization'));
-  if (!core.permits(token ?? new Uint8Array(0))) {
+  if (!core.permits(token ?? NOTHING)) {
     return errorResponse(401, { 'www-authenticate': 'Bearer' });
   }
   const type = request.header('content-type') ?? '';
   if (type.split(';', 1)[0]!.trim().toLowerCase() !== FRAMES_TYPE) {
     return errorResponse(415, { 'accept-post': FRAMES_TYPE });
   }
-  if (Number(request.header('content-length') ?? 0) > FRAME_BYTES_MAX) {
-    return errorResponse(413);
-  }
-  const body = await request.body();
+  const isTooLong = Number(request.header('content-length') ?? 0) > FRAME_BYTES_MAX;
+  const body = isTooLong ? undefined : await request.body();
   if (body === undefined) {
     return errorResponse(413);
   }
@@ -152,16 +146,12 @@ function offeredToken(offered: readonly string[]): Uint8Array | undefined {
     return undefined;
   }
   try {
-    const text = bearer.slice(BEARER_PROTOCOL.length);
-    const base64 = text.replaceAll('-', '+').replaceAll('_', '/');
-    return Uint8Array.from(atob(base64), (char) => char.charCodeAt(0));
+    return fromBase64url(bearer.slice(BEARER_PROTOCOL.length));
   } catch {
     // An empty token is never valid.
-    return new Uint8Array(0);
+    return NOTHING;
   }
 }
-
-const JSON_TYPE = 'application/json';
 
 const UPGRADE = { upgrade: 'websocket', connection: 'upgrade' };
 
@@ -174,13 +164,13 @@ const PREFLIGHT = {
 const REASONS: Readonly<Record<number, string>> = {
   400: `offer the WebSocket protocol ${PROTOCOL}`,
   401: 'a token is missing or wrong',
-  403: 'pages of this origin are not allowed here',
-  404: 'there is nothing here',
-  405: 'this method is not known here',
+  403: "this origin is not allowed; add it to the node's option origins",
+  404: 'unknown path; POST frames to /v1/frames',
+  405: 'this method is not allowed',
   413: `a frame has at most ${FRAME_BYTES_MAX} bytes`,
-  415: `a frame is of the type ${FRAMES_TYPE}`,
+  415: `the content type must be ${FRAMES_TYPE}`,
   426: 'open a WebSocket, or POST a frame',
-  501: 'this runtime makes no WebSockets of requests; POST a frame',
+  501: 'this runtime cannot upgrade requests to WebSockets; POST a frame',
   503: 'there are too many connections',
 };
 
@@ -214,17 +204,14 @@ interface DenoLike {
 
 /** The second argument of a handler in Bun. */
 interface BunServer {
-  upgrade(
-    request: object,
-    options: { data: object; headers: Readonly<Record<string, string>> },
-  ): boolean;
+  upgrade(request: object, options: { data: BunState; headers: object }): boolean;
 }
 
 /** Seconds after which Deno sends a ping. */
 const DENO_PING_S = 30;
 
 /**
- * Answers a request.
+ * Answers a `Request`, or upgrades it to a WebSocket in Deno, Bun and edge workers.
  * @param server in Bun the second argument of the handler
  */
 export async function respond(
@@ -234,7 +221,7 @@ export async function respond(
 ): Promise<Response> {
   const { headers, method } = request;
   const header = (name: string): string | undefined => headers.get(name) ?? undefined;
-  if (isUpgrade(method, headers.get('upgrade'))) {
+  if (method === 'GET' && header('upgrade')?.toLowerCase() === 'websocket') {
     return upgrade(node, request, header, server);
   }
   const { pathname: path } = new URL(request.url);
@@ -253,15 +240,11 @@ async function upgrade(
     return toResponse(admitted.refusal);
   }
   const { trust } = admitted;
-  if (isBunServer(server)) {
-    const options = {
-      data: bunState(node, trust),
-      headers: { 'sec-websocket-protocol': PROTOCOL },
-    };
+  const headers = { 'sec-websocket-protocol': PROTOCOL };
+  if (hasMethods(server, 'upgrade')) {
+    const isUpgraded = (server as BunServer).upgrade(request, { data: { node, trust }, headers });
     // After an upgrade Bun expects no response.
-    return server.upgrade(request, options)
-      ? (undefined as unknown as Response)
-      : toResponse(tooMany());
+    return isUpgraded ? (undefined as unknown as Response) : toResponse(tooMany());
   }
   const { Deno, WebSocketPair } = globalThis as {
     Deno?: DenoLike;
@@ -277,11 +260,10 @@ async function upgrade(
     const pair = new WebSocketPair();
     pair[1].accept();
     acceptSocket(node, pair[1], trust, false);
-    const headers = { 'sec-websocket-protocol': PROTOCOL };
     // An extension of Cloudflare: the response carries the client's end.
     return new Response(null, { status: 101, headers, webSocket: pair[0] } as ResponseInit);
   }
-  return toResponse(cannotUpgrade());
+  return toResponse(errorResponse(501));
 }
 
 /**
@@ -295,12 +277,8 @@ function spaced(request: Request): Request {
   return Object.create(request, { headers: { value: headers } }) as Request;
 }
 
-function isBunServer(server: unknown): server is BunServer {
-  return typeof (server as Partial<BunServer> | undefined)?.upgrade === 'function';
-}
-
 /** Returns a response as the platform has it. */
-export function toResponse({ status, headers, body }: HttpResponse): Response {
+function toResponse({ status, headers, body }: HttpResponse): Response {
   const isPlain = body === undefined || body instanceof Uint8Array;
   const content = isPlain ? (body ?? null) : streamOf(body);
   return new Response(content as BodyInit | null, { status, headers });

@@ -5,16 +5,17 @@ import { CacheError, describe, wrongType } from '../../base/errors.js';
 import { readInteger } from '../../base/inputs.js';
 import { checkNames, readString } from '../../base/options.js';
 import { nodeBuiltin, optionalPackage } from '../../base/platform.js';
+import { bracketed } from '../links/addresses.js';
 import { connectionError } from '../links/errors.js';
-import { joinChunks } from '../links/wire.js';
-import { FRAME_BYTES_MAX, type Exchange, type NodeHost } from './host.js';
-import { admit, answer, PROTOCOL, respond, type HttpRequest, type HttpResponse } from './http.js';
+import { FRAME_BYTES_MAX, joinChunks, PROTOCOL } from '../links/wire.js';
+import type { Exchange, NodeHost } from './host.js';
+import { admit, answer, respond, type HttpRequest, type HttpResponse } from './http.js';
 import { acceptNodeSocket, bunHandlers, type NodeSocket } from './sockets.js';
 
 /** Where and how to listen. */
 export interface ListenOptions {
   /**
-   * The address to listen at; `'0.0.0.0'` or `'::'` for all of the machine, which is nothing to do
+   * The address to listen at; `'0.0.0.0'` or `'::'` for all of the machine, which is unsafe
    * without `tokens`. @defaultValue `'127.0.0.1'`
    */
   host?: string;
@@ -29,22 +30,23 @@ export interface ListenOptions {
 
 /** Where a node listens. */
 export interface NodeAddressInfo {
-  /** What clients are told: `ws:` where it takes WebSockets, else `http:`. */
+  /** The address for clients: `ws:` if the node accepts WebSockets, else `http:`. */
   readonly url: string;
-  /** Whether it takes WebSockets; on Node that takes the package `ws`. HTTP works in any case. */
+  /** Whether it accepts WebSockets; on Node that needs the package `ws`. HTTP always works. */
   readonly webSocket: boolean;
+}
+
+/** A server that runs. */
+export interface RunningServer extends NodeAddressInfo {
+  close(): Promise<void>;
 }
 
 /** The part of Deno that is used here. */
 interface DenoLike {
   serve(
-    options: { hostname: string; port: number; onListen: () => void; onError: () => Response },
+    options: object,
     handler: (request: Request) => Promise<Response>,
-  ): {
-    readonly addr: { readonly hostname: string; readonly port: number };
-    readonly finished: Promise<void>;
-    shutdown(): Promise<void>;
-  };
+  ): { readonly addr: { readonly port: number }; shutdown(): Promise<void> };
 }
 
 /** The part of Bun that is used here. */
@@ -55,133 +57,82 @@ interface BunLike {
   };
 }
 
-const NAMES: readonly (keyof ListenOptions)[] = ['host', 'port', 'ws'];
-
 /** Starts the server of this runtime. */
 export async function listen(node: NodeHost, options: ListenOptions): Promise<RunningServer> {
-  checkNames(options, NAMES);
-  const where = {
-    host: readString(options.host ?? '127.0.0.1', 'host'),
-    port: readInteger(options.port ?? 0, 'port', 0, 65_535),
-  };
-  const ws = readSocketModule(options.ws);
+  checkNames(options, ['host', 'port', 'ws']);
+  const host = readString(options.host ?? '127.0.0.1', 'host');
+  const port = readInteger(options.port ?? 0, 'port', 0, 65_535);
+  const { ws } = options as { ws?: Partial<SocketModule> | null };
+  if (ws !== undefined && typeof ws?.WebSocketServer !== 'function') {
+    throw wrongType(`ws is ${describe(ws)}; give the result of import * as ws from 'ws'`);
+  }
   await node.start();
   const { Bun, Deno } = globalThis as { Bun?: BunLike; Deno?: DenoLike };
-  if (typeof Deno?.serve === 'function') {
-    return listenOnDeno(node, Deno, where);
-  }
-  if (typeof Bun?.serve === 'function') {
-    return listenOnBun(node, Bun, where);
-  }
   const http = nodeBuiltin('http') as HttpModule | undefined;
-  if (http === undefined) {
-    throw new CacheError(
-      'ERR_CACHE_UNSUPPORTED',
-      'this runtime has nothing to listen with: that takes Node 20.16 or newer, Deno or Bun; ' +
-        'elsewhere hand requests to fetch(), and ports to attach()',
-    );
-  }
-  return listenOnNode(node, http, ws ?? (optionalPackage('ws') as SocketModule | undefined), where);
-}
-
-/** Returns the address of a server as clients write it. */
-export function infoOf({ host, port, hasSockets }: RunningServer): NodeAddressInfo {
-  return { url: `${hasSockets ? 'ws' : 'http'}://${host}:${port}`, webSocket: hasSockets };
-}
-
-function listenOnDeno(
-  node: NodeHost,
-  { serve }: DenoLike,
-  { host, port }: { host: string; port: number },
-): RunningServer {
-  const server = attempt(host, port, () =>
-    serve(
-      {
-        hostname: host,
-        port,
-        // Deno would print the address.
-        onListen: () => undefined,
-        onError: () => new Response(null, { status: 500 }),
-      },
-      (request) => respond(node, request, undefined),
-    ),
-  );
-  return {
-    host: bracketed(host),
-    port: server.addr.port,
-    hasSockets: true,
-    close: () => server.shutdown(),
-  };
-}
-
-function listenOnBun(
-  node: NodeHost,
-  { serve }: BunLike,
-  { host, port }: { host: string; port: number },
-): RunningServer {
-  const server = attempt(host, port, () =>
-    serve({
-      hostname: host,
-      port,
-      // In development Bun answers errors with a page that shows the source.
-      development: false,
-      maxRequestBodySize: 2 << 20,
-      fetch: (request: Request, own: unknown) => respond(node, request, own),
-      error: () => new Response(null, { status: 500 }),
-      websocket: bunHandlers,
-    }),
-  );
-  return {
-    host: bracketed(host),
-    port: server.port,
-    hasSockets: true,
-    close: () => server.stop(true),
-  };
-}
-
-function attempt<T>(host: string, port: number, start: () => T): T {
   try {
-    return start();
+    if (typeof Deno?.serve === 'function') {
+      return listenOnDeno(node, Deno, host, port);
+    }
+    if (typeof Bun?.serve === 'function') {
+      return listenOnBun(node, Bun, host, port);
+    }
+    if (http !== undefined) {
+      const sockets = (ws ?? optionalPackage('ws')) as SocketModule | undefined;
+      return await listenOnNode(node, http, sockets, host, port);
+    }
   } catch (cause) {
     throw connectionError(`cannot listen on ${host}:${port}`, cause);
   }
+  throw new CacheError(
+    'ERR_CACHE_UNSUPPORTED',
+    'listen needs Node 20.16 or newer, Deno or Bun; in other runtimes pass requests to fetch() ' +
+      'and ports to attach()',
+  );
 }
 
-const bracketed = (host: string): string => (host.includes(':') ? `[${host}]` : host);
-
-function readSocketModule(ws: object | undefined): SocketModule | undefined {
-  if (ws === undefined) {
-    return undefined;
-  }
-  if (typeof (ws as Partial<SocketModule> | null)?.WebSocketServer !== 'function') {
-    throw wrongType(`ws is ${describe(ws)}; give all that the package 'ws' exports`);
-  }
-  return ws as SocketModule;
+function addressOf(host: string, port: number, webSocket: boolean): NodeAddressInfo {
+  return { url: `${webSocket ? 'ws' : 'http'}://${bracketed(host)}:${port}`, webSocket };
 }
 
-/** A server that runs. */
-export interface RunningServer {
-  readonly host: string;
-  readonly port: number;
-  readonly hasSockets: boolean;
-  close(): Promise<void>;
+function listenOnDeno(node: NodeHost, deno: DenoLike, host: string, port: number): RunningServer {
+  const options = {
+    hostname: host,
+    port,
+    // Deno would print the address.
+    onListen: () => undefined,
+    onError: () => new Response(null, { status: 500 }),
+  };
+  const server = deno.serve(options, (request) => respond(node, request, undefined));
+  return { ...addressOf(host, server.addr.port, true), close: () => server.shutdown() };
+}
+
+function listenOnBun(node: NodeHost, bun: BunLike, host: string, port: number): RunningServer {
+  const server = bun.serve({
+    hostname: host,
+    port,
+    // In development Bun answers errors with a page that shows the source.
+    development: false,
+    maxRequestBodySize: 2 << 20,
+    fetch: (request: Request, own: unknown) => respond(node, request, own),
+    error: () => new Response(null, { status: 500 }),
+    websocket: bunHandlers,
+  });
+  return { ...addressOf(host, server.port, true), close: () => server.stop(true) };
 }
 
 /** The part of `node:http` that is used here. */
-export interface HttpModule {
+interface HttpModule {
   createServer(options: object, listener: (request: Incoming, response: Outgoing) => void): Server;
 }
 
 interface Emitter {
   on(name: string, listener: (...values: never[]) => void): unknown;
-  once(name: string, listener: (...values: never[]) => void): unknown;
-  off(name: string, listener: (...values: never[]) => void): unknown;
 }
 
 interface Server extends Emitter {
   maxConnections: number;
   listen(options: { host: string; port: number }): unknown;
-  address(): { readonly address: string; readonly port: number; readonly family: unknown };
+  address(): { readonly address: string; readonly port: number };
   setTimeout(ms: number): unknown;
   close(done: () => void): unknown;
   closeAllConnections(): void;
@@ -202,13 +153,12 @@ interface Outgoing extends Emitter {
 }
 
 interface Duplex extends Emitter {
-  readonly destroyed: boolean;
   end(text: string): unknown;
   destroy(): unknown;
 }
 
 /** The part of `ws` that is used here. */
-export interface SocketModule {
+interface SocketModule {
   readonly WebSocketServer: new (options: object) => {
     handleUpgrade(
       request: Incoming,
@@ -229,12 +179,13 @@ const SERVER_OPTIONS = {
   maxHeaderSize: 16_384,
 };
 
-/** Starts to listen. */
-export async function listenOnNode(
+/** Starts a server of `node:http`. */
+async function listenOnNode(
   node: NodeHost,
   http: HttpModule,
   ws: SocketModule | undefined,
-  where: { host: string; port: number },
+  host: string,
+  port: number,
 ): Promise<RunningServer> {
   const server = http.createServer(SERVER_OPTIONS, (request, response) => {
     serve(node, request, response).catch(() => response.destroy());
@@ -248,35 +199,19 @@ export async function listenOnNode(
   if (ws !== undefined) {
     serveSockets(node, server, ws);
   }
-  await opened(server, where);
-  const { address, port, family } = server.address();
-  const host = String(family).endsWith('6') ? `[${address}]` : address;
-  return {
-    host,
-    port,
-    hasSockets: ws !== undefined,
-    close: () =>
-      new Promise((resolve) => {
-        server.close(resolve);
-        server.closeAllConnections();
-      }),
-  };
-}
-
-async function opened(server: Server, where: { host: string; port: number }): Promise<void> {
-  await new Promise<void>((resolve, reject) => {
-    const onError = (cause: Error): void => {
-      reject(connectionError(`cannot listen on ${where.host}:${where.port}`, cause));
-    };
-    server.once('error', onError);
-    server.once('listening', () => {
-      server.off('error', onError);
-      // Later errors mean that a connection could not be accepted.
-      server.on('error', () => undefined);
-      resolve();
-    });
-    server.listen(where);
+  await new Promise((resolve, reject) => {
+    // Later errors mean that a connection could not be accepted, and are ignored.
+    server.on('error', reject);
+    server.on('listening', resolve);
+    server.listen({ host, port });
   });
+  const close = (): Promise<void> =>
+    new Promise((resolve) => {
+      server.close(resolve);
+      server.closeAllConnections();
+    });
+  const bound = server.address();
+  return { ...addressOf(bound.address, bound.port, ws !== undefined), close };
 }
 
 async function serve(node: NodeHost, request: Incoming, response: Outgoing): Promise<void> {
@@ -313,19 +248,19 @@ async function serve(node: NodeHost, request: Incoming, response: Outgoing): Pro
 /** Sends the replies as fast as the client reads them. */
 async function stream(response: Outgoing, exchange: Exchange): Promise<void> {
   // One listener for all frames: Node warns of more than ten.
-  let goOn = (): void => undefined;
+  let resume = (): void => undefined;
   response.on('close', () => {
     exchange.end();
-    goOn();
+    resume();
   });
   response.on('drain', () => {
-    goOn();
+    resume();
   });
   let frame: Uint8Array | undefined = exchange.first;
   while (frame !== undefined && !response.destroyed) {
     if (!response.write(frame)) {
       await new Promise<void>((resolve) => {
-        goOn = resolve;
+        resume = resolve;
       });
     }
     frame = exchange.next();

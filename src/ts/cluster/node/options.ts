@@ -6,6 +6,7 @@ import { milliseconds, readInteger } from '../../base/inputs.js';
 import { checkNames, readString } from '../../base/options.js';
 import type { Duration, EvictionPolicy } from '../../base/types.js';
 import { POLICIES } from '../../wasm/numbers/policies.js';
+import { NODES_MAX, readEpoch, readId } from '../links/addresses.js';
 
 /** Options of a node. An unknown name is a `TypeError`. */
 export interface CacheNodeOptions {
@@ -82,13 +83,10 @@ const NAMES: readonly (keyof CacheNodeOptions)[] = [
   'origins',
 ];
 
-const NODES_MAX = 32;
-/** The longest id that nodes and clients accept. */
-const ID_BYTES_MAX = 255;
 /** A token has to fit into a header beside others. */
 const TOKEN_LENGTH_MAX = 1024;
 /** A year. A longer TTL is probably a mistake in the unit. */
-export const TTL_MS_MAX = 366 * 86_400_000;
+const TTL_MS_MAX = 366 * 86_400_000;
 
 /**
  * Returns the checked options.
@@ -98,18 +96,14 @@ export const TTL_MS_MAX = 366 * 86_400_000;
 export function readNodeOptions(options: CacheNodeOptions): NodeConfig {
   checkNames(options, NAMES);
   const { evictionPolicy = 's3-fifo', tokens, origins = [] } = options;
-  const { maxTtl = '24h', maxTimeout = '5s', maxDrift = '500ms' } = options;
   return {
     id: options.id === undefined ? undefined : readId(options.id),
     nodes: readIds(options.nodes),
     settings: {
       epoch: readEpoch(options.epoch ?? 1),
-      maxEntries: readInteger(options.maxEntries ?? 262_144, 'maxEntries', 1, 1 << 24),
+      ...readNodeLimits(options),
       maxWeightBytes: readInteger(options.maxWeight ?? 64 << 20, 'maxWeight', 1 << 16, 2 ** 31),
       policy: readPolicy(evictionPolicy),
-      maxTtlMs: readSpan(maxTtl, 'maxTtl', TTL_MS_MAX),
-      maxOpMs: readSpan(maxTimeout, 'maxTimeout', 3_600_000),
-      maxDriftMs: readSpan(maxDrift, 'maxDrift', 60_000),
       maxConnections: readInteger(options.maxConnections ?? 1024, 'maxConnections', 1, 65_536),
       tokens: tokens === undefined ? [] : readTokens(tokens),
     },
@@ -117,27 +111,26 @@ export function readNodeOptions(options: CacheNodeOptions): NodeConfig {
   };
 }
 
-/** Returns the number of an epoch. */
-export function readEpoch(epoch: number): number {
-  return readInteger(epoch, 'epoch', 1, Number.MAX_SAFE_INTEGER);
+/** Returns the checked limits that a Redis server as a node has too. */
+export function readNodeLimits(
+  options: Pick<CacheNodeOptions, 'maxEntries' | 'maxTtl' | 'maxTimeout' | 'maxDrift'>,
+): Pick<NodeSettings, 'maxEntries' | 'maxTtlMs' | 'maxOpMs' | 'maxDriftMs'> {
+  const { maxTtl = '24h', maxTimeout = '5s', maxDrift = '500ms' } = options;
+  return {
+    maxEntries: readInteger(options.maxEntries ?? 262_144, 'maxEntries', 1, 1 << 24),
+    maxTtlMs: readSpan(maxTtl, 'maxTtl', TTL_MS_MAX),
+    maxOpMs: readSpan(maxTimeout, 'maxTimeout', 3_600_000),
+    maxDriftMs: readSpan(maxDrift, 'maxDrift', 60_000),
+  };
 }
 
 /** Returns a span in whole milliseconds, from 1 to `max`. */
-export function readSpan(given: Duration, name: string, max: number): number {
+function readSpan(given: Duration, name: string, max: number): number {
   const ms = Math.round(milliseconds(given, name));
   if (!(ms >= 1 && ms <= max)) {
     throw outOfRange(`${name} is ${describe(given)}; give 1 ms to ${max} ms`);
   }
   return ms;
-}
-
-function readId(given: string): string {
-  const id = readString(given, 'id');
-  const bytes = new TextEncoder().encode(id).length;
-  if (bytes < 1 || bytes > ID_BYTES_MAX) {
-    throw outOfRange(`the id ${describe(id)} has ${bytes} bytes; give 1 to ${ID_BYTES_MAX}`);
-  }
-  return id;
 }
 
 /** Returns the ids of all nodes in the format of the module: separated by zeros. */
@@ -152,21 +145,9 @@ export function readIds(nodes: readonly string[] = []): Uint8Array {
     throw outOfRange(`nodes[${at}] is an address; give the id that clients know, such as 'a:5000'`);
   }
   if (new Set(ids).size < ids.length || ids.length > NODES_MAX) {
-    throw outOfRange(`nodes names one twice, or more than ${NODES_MAX}`);
+    throw outOfRange(`nodes must have at most ${NODES_MAX} ids, and each only once`);
   }
   return new TextEncoder().encode(ids.join('\0'));
-}
-
-/**
- * Returns the name of a node without an `id`. Edge workers forbid this call outside of a request.
- */
-export function randomId(): string {
-  return Array.from(randomWords(2), (word) => word.toString(16).padStart(8, '0')).join('');
-}
-
-/** Returns `count` random numbers of 32 bits. */
-export function randomWords(count: number): number[] {
-  return Array.from(crypto.getRandomValues(new Uint32Array(count)));
 }
 
 function readPolicy(policy: EvictionPolicy): number {
@@ -183,15 +164,14 @@ function readTokens(tokens: readonly string[]): string[] {
   // A token that was read from a file ends with a line end.
   const strings = given.filter((token) => typeof token === 'string').map((token) => token.trim());
   if (strings.length !== given.length) {
-    throw wrongType('tokens holds what is no string, or is no array; is a variable not set?');
+    throw wrongType('tokens must be an array of strings; check for an unset environment variable');
   }
   if (strings.length === 0) {
-    throw outOfRange('tokens is empty: nobody could log in; leave it out to let everybody in');
+    throw outOfRange('tokens is empty, so no client could log in; leave it out to allow all');
   }
   if (!strings.every((token) => token.length <= TOKEN_LENGTH_MAX && /^[\x21-\x7e]+$/.test(token))) {
     throw outOfRange(
-      `a token is 1 to ${TOKEN_LENGTH_MAX} printable ASCII characters without spaces, and one of ` +
-        'tokens is not',
+      `each token must be 1 to ${TOKEN_LENGTH_MAX} printable ASCII characters without spaces`,
     );
   }
   return strings;
@@ -204,10 +184,10 @@ function readOrigins(origins: readonly string[]): readonly string[] {
   const given: readonly string[] = origins;
   for (const origin of given) {
     if (originOf(readString(origin, 'one of origins')) !== origin) {
-      const shown = /[@?]/.test(origin) ? 'one' : describe(origin);
+      const shown = /[@?]/.test(origin) ? 'an entry' : describe(origin);
       throw outOfRange(
-        `${shown} among origins is no origin; give a scheme and a host, and a port if ` +
-          "it is not the scheme's own, such as 'https://app.example', and no path",
+        `${shown} in origins is not an origin; give a scheme and a host without a path or a ` +
+          "default port, such as 'https://app.example'",
       );
     }
   }

@@ -1,10 +1,12 @@
 /** Connections over ports, and over the WebSockets of Deno, Cloudflare, Bun and `ws`. */
 
+import { plainBytes } from '../../base/bytes-io.js';
 import { unref } from '../../base/clock.js';
 import { kindOf, wrongType } from '../../base/errors.js';
 import { AUTHENTICATED } from '../../wasm/numbers/node.js';
+import { hasMethods } from '../links/addresses.js';
 import type { PortLike } from '../links/types.js';
-import { listen, type ListenablePort } from '../links/wire.js';
+import { listenToPort, type ListenablePort } from '../links/wire.js';
 import { NO_BYTES, type ClientConnection, type FrameSocket, type NodeHost } from './host.js';
 
 /** A WebSocket with the browser's interface. */
@@ -78,15 +80,9 @@ export function acceptNodeSocket(node: NodeHost, socket: NodeSocket, trust: numb
         clearTimeout(timer);
       });
     },
-    pause() {
-      socket.pause();
-    },
-    resume() {
-      socket.resume();
-    },
-    ping() {
-      socket.ping();
-    },
+    pause: socket.pause.bind(socket),
+    resume: socket.resume.bind(socket),
+    ping: socket.ping.bind(socket),
   };
   const connection = node.open(frameSocket, trust);
   socket.on('message', (data, isBinary) => {
@@ -102,71 +98,43 @@ export function acceptNodeSocket(node: NodeHost, socket: NodeSocket, trust: numb
   socket.on('error', () => undefined);
 }
 
-/** The option `websocket` of `Bun.serve`. */
-export interface BunHandlers {
-  readonly maxPayloadLength: number;
-  readonly idleTimeout: number;
-  readonly perMessageDeflate: false;
-  open(socket: BunSocket): void;
-  message(socket: BunSocket, data: string | Uint8Array): void;
-  close(socket: BunSocket): void;
-}
-
 /** A WebSocket of Bun. */
-interface BunSocket {
+interface BunSocket extends Omit<SocketLike, 'addEventListener'> {
   readonly data: BunState;
-  send(data: Uint8Array): number;
-  close(code: number): void;
   getBufferedAmount(): number;
 }
 
 /** The state of one WebSocket of Bun. */
-interface BunState {
+export interface BunState {
   readonly node: NodeHost;
   readonly trust: number;
-  connection: ClientConnection | undefined;
+  connection?: ClientConnection;
 }
 
-/** Returns the `data` of a new WebSocket of Bun. */
-export function bunState(node: NodeHost, trust: number): BunState {
-  return { node, trust, connection: undefined };
-}
-
-/** The handlers for all nodes of this process: the sockets' `data` says which node it is. */
-export const bunHandlers: BunHandlers = {
+/** The option `websocket` of `Bun.serve`, for all nodes: a socket's `data` names its node. */
+export const bunHandlers = {
   // Longer frames are refused by the connection, too.
   maxPayloadLength: 2 << 20,
   // Seconds; Bun sends pings by itself.
   idleTimeout: 60,
   perMessageDeflate: false,
-  open(socket) {
+  open(socket: BunSocket): void {
     const { data } = socket;
-    data.connection = data.node.open(
-      {
-        isRemote: true,
-        send: (frame) => void socket.send(frame),
-        unsent: () => socket.getBufferedAmount(),
-        close: (code) => {
-          socket.close(code);
-        },
-      },
-      data.trust,
-    );
+    const unsent = (): number => socket.getBufferedAmount();
+    data.connection = data.node.open({ ...socketOf(socket), unsent }, data.trust);
   },
-  message({ data: { connection } }, data) {
+  message({ data: { connection } }: BunSocket, data: unknown): void {
     take(connection, data);
   },
-  close({ data: { connection } }) {
+  close({ data: { connection } }: BunSocket): void {
     connection?.end();
   },
 };
 
-function socketOf(socket: SocketLike): FrameSocket {
+function socketOf(socket: Omit<SocketLike, 'addEventListener'>): FrameSocket {
   return {
     isRemote: true,
-    send(frame) {
-      socket.send(frame);
-    },
+    send: socket.send.bind(socket),
     unsent: () => socket.bufferedAmount ?? 0,
     close(code) {
       try {
@@ -181,87 +149,57 @@ function socketOf(socket: SocketLike): FrameSocket {
 
 /** Passes a message on; one that is not binary closes the connection. */
 function take(connection: ClientConnection | undefined, data: unknown): void {
-  if (data instanceof ArrayBuffer) {
-    connection?.receive(new Uint8Array(data));
-  } else if (ArrayBuffer.isView(data)) {
-    connection?.receive(new Uint8Array(data.buffer, data.byteOffset, data.byteLength));
-  } else {
+  const bytes = plainBytes(data);
+  if (bytes === undefined) {
     connection?.close(NO_BYTES);
+  } else {
+    connection?.receive(bytes);
   }
 }
 
 /**
- * Opens a connection over a port, unless it is attached already.
- * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: it does not post or is not to be listened to.
+ * Opens a connection over a port, unless it is attached already. It needs no token, because the
+ * program that hosts the node has attached it.
  */
-export function attachPort(node: NodeHost, attached: Set<PortLike>, port: PortLike): void {
-  const listening = checked(port);
+export function attachPort(node: NodeHost, attached: Set<PortLike>, port: ListenablePort): void {
+  if (
+    !hasMethods(port, 'postMessage', 'addEventListener') &&
+    !hasMethods(port, 'postMessage', 'on')
+  ) {
+    throw wrongType(
+      `${kindOf(port)} is not a port; give a MessagePort, a Worker, the global scope of a ` +
+        'worker, or a port or worker of node:worker_threads',
+    );
+  }
   if (attached.has(port)) {
     return;
   }
   attached.add(port);
-  const detach = listen(listening, {
-    message(data) {
-      const frame = frameOf(data);
-      if (frame === null) {
-        connection.end();
-        detach();
-        attached.delete(port);
-      } else if (frame !== undefined) {
-        connection.receive(frame);
-      }
-    },
-    end() {
-      connection.end();
-      detach();
-      attached.delete(port);
-    },
+  const onFrame = (frame: unknown): void => {
+    if (ArrayBuffer.isView(frame)) {
+      take(connection, frame);
+    }
+  };
+  const detach = (): void => {
+    stopListening();
+    attached.delete(port);
+  };
+  const stopListening = listenToPort(port, onFrame, () => {
+    connection.end();
+    detach();
   });
-  const connection: ClientConnection = node.open(
-    {
-      isRemote: false,
-      send(frame) {
-        port.postMessage({ tidecache: frame }, [frame.buffer]);
-      },
-      // A port does not say what is unsent.
-      unsent: () => 0,
-      close() {
-        detach();
-        attached.delete(port);
-        port.postMessage({ tidecache: null });
-      },
+  const socket: FrameSocket = {
+    isRemote: false,
+    send(frame) {
+      port.postMessage({ tidecache: frame }, [frame.buffer]);
     },
-    AUTHENTICATED,
-  );
-  listening.start?.();
-}
-
-function checked(port: PortLike): ListenablePort {
-  const isObject = typeof port === 'object' && port !== null;
-  const given = port as PortLike & ListenablePort;
-  const isListening =
-    isObject &&
-    typeof given.postMessage === 'function' &&
-    (typeof given.addEventListener === 'function' || typeof given.on === 'function');
-  if (!isListening) {
-    throw wrongType(
-      `${kindOf(port)} is no port; give a MessagePort, a Worker, the global scope of a worker, ` +
-        'or one of node:worker_threads',
-    );
-  }
-  return given;
-}
-
-/** Returns the frame in a message, `null` if it closes the connection, `undefined` if not ours. */
-function frameOf(data: unknown): Uint8Array | null | undefined {
-  if (typeof data !== 'object' || data === null || !('tidecache' in data)) {
-    return undefined;
-  }
-  const { tidecache: frame } = data;
-  if (frame === null) {
-    return null;
-  }
-  return ArrayBuffer.isView(frame)
-    ? new Uint8Array(frame.buffer, frame.byteOffset, frame.byteLength)
-    : undefined;
+    // A port does not say what is unsent.
+    unsent: () => 0,
+    close() {
+      detach();
+      port.postMessage({ tidecache: null });
+    },
+  };
+  const connection = node.open(socket, AUTHENTICATED);
+  port.start?.();
 }

@@ -3,116 +3,84 @@
  * serves runtimes without a client of the engine, and has the same entries as such a client.
  */
 
-import { CacheError, describe, kindOf, wrongType } from '../../../base/errors.js';
-import { checkNames } from '../../../base/options.js';
+import { kindOf, wrongType } from '../../../base/errors.js';
+import { checkNames, readString } from '../../../base/options.js';
 import { findWebSocket, type WebSocketConstructor } from '../../../base/platform.js';
 import type { Engine, FoundEntry } from '../../client/backend.js';
-import { connectionError } from '../../links/errors.js';
-import { makeEngine } from '../backend.js';
-import { ErrorReply, HELLO, textOf, type Argument, type Reply } from '../resp.js';
+import { parseUrl } from '../../links/addresses.js';
+import type { NodeHealth } from '../../links/types.js';
+import { makeEngine, type EngineLimits } from '../backend.js';
+import { asCacheError } from '../opening.js';
+import { ErrorReply, textOf, type Argument, type Reply } from '../resp.js';
 import {
-  lifeText,
+  ttlText,
   unwrapValue,
   ValueWrapper,
   versionBytes,
   type CallSignal,
-  type EngineCapabilities,
-  type EngineServer,
+  type ChangeListener,
   type EngineStore,
   type PutOptions,
   type StoreGuard,
   type StoreLease,
 } from '../store.js';
 import { FetchLink } from './fetch-link.js';
-import { GatewayLink } from './socket-link.js';
-import {
-  busy,
-  errorOf,
-  type GatewayAddress,
-  type GatewayTransport,
-  type Token,
-} from './transport.js';
+import { SocketLink } from './socket-link.js';
+import { busy, errorOf, HELLO, type GatewayAddress, type GatewayTransport } from './transport.js';
 
-/** How one reaches Redis, Valkey or NATS through `tidecache-node --engine`. */
+/** Options of `redisEngine` for Redis, Valkey or NATS behind `tidecache-node --engine`. */
 export interface GatewayOptions {
   /**
-   * Where the gateway listens to WebSockets: `wss://HOST`, `ws://HOST:PORT`; it is asked by
-   * requests for `https:`, `http:`, and where sockets do not last, as in Cloudflare's workers.
-   * Several gateways to one engine stand in for one another: one is used until it fails.
+   * Address of the gateway: `wss://HOST` or `ws://HOST:PORT`. HTTP is used for `https:` and
+   * `http:`, and where sockets do not last, as in Cloudflare's workers. Of several gateways to one
+   * engine, one is used until it fails.
    */
   readonly url: string | URL | readonly (string | URL)[];
-  /** What opens it, or what gives that; the cache's option `token` does as well. */
+  /** Token for the gateway, or a function that returns it. The cache's `token` works too. */
   readonly token?: string | (() => Promise<string>);
-  /** What stands before the keys, behind the gateway's own prefix. @defaultValue none */
+  /** Prefix of the keys, behind the gateway's own prefix. @defaultValue none */
   readonly prefix?: string;
-  /** Opens WebSockets. @defaultValue the platform's, else that of `ws`, else it goes by requests */
+  /** Constructor for connections. @defaultValue the platform's, else that of `ws`, else HTTP */
   readonly WebSocket?: WebSocketConstructor;
 }
 
 /** Returns the engine. */
-export function gatewayEngine(options: GatewayOptions, capabilities: EngineCapabilities): Engine {
+export function gatewayEngine(options: GatewayOptions, limits: EngineLimits): Engine {
   checkNames(options, ['url', 'token', 'prefix', 'WebSocket']);
   const { prefix = '', token } = options;
-  if (typeof prefix !== 'string') {
-    throw wrongType(`prefix is ${describe(prefix)}; give a text`);
-  }
+  readString(prefix, 'prefix');
   if (token !== undefined && typeof token !== 'string' && typeof token !== 'function') {
-    throw wrongType(`token is ${kindOf(token)}; give a text, or a function that resolves with one`);
+    throw wrongType(`token is ${kindOf(token)}; give a string, or a function that returns one`);
   }
   const addresses = [options.url].flat().map(readAddress);
-  const isOfSockets = addresses.every(({ url }) => url.startsWith('ws'));
-  if (
-    addresses.length === 0 ||
-    (!isOfSockets && addresses.some(({ url }) => url.startsWith('ws')))
-  ) {
+  const kinds = new Set(addresses.map(({ url }) => url.startsWith('ws')));
+  if (kinds.size !== 1) {
     throw wrongType('url has no address, or both wss: and https:; give addresses of one kind');
   }
-  const found = findWebSocket(options.WebSocket);
-  const WebSocket = isOfSockets ? found : undefined;
-  const byRequests = ({ url, id }: GatewayAddress): GatewayAddress => ({
-    url: url.replace(/^ws/, 'http'),
-    id,
-  });
-  const link =
-    WebSocket === undefined
-      ? new FetchLink(addresses.map(byRequests), token)
-      : new GatewayLink(addresses, WebSocket, token);
-  const store = new GatewayStore(link, prefix);
-  const known = { ...capabilities, watch: WebSocket !== undefined };
-  return makeEngine('redis', known, store, (given: Token) => {
-    link.takeToken(given);
+  const WebSocket = findWebSocket(options.WebSocket);
+  const watch = kinds.has(true) && WebSocket !== undefined;
+  const link = watch
+    ? new SocketLink(addresses, WebSocket, token)
+    : new FetchLink(addresses, token);
+  return makeEngine('redis', { ...limits, watch }, new GatewayStore(link, prefix), (given) => {
+    link.token = given ?? token;
   });
 }
 
 /** Returns where a gateway is, by one of its two kinds of addresses. */
 function readAddress(given: string | URL): GatewayAddress {
-  let url: URL;
-  try {
-    url = new URL(String(given));
-  } catch {
-    // Not shown: there may be a secret in it.
-    throw wrongType("url is no URL; give the gateway's, such as wss://cache.example.com");
-  }
-  if (!/^(?:ws|http)s?:$/.test(url.protocol)) {
-    throw wrongType(
-      `url begins with ${describe(url.protocol)}; it is that of tidecache-node --engine, such as ` +
-        'wss://cache.example.com; for a server of Redis give a client',
-    );
-  }
-  if (url.username !== '' || url.password !== '' || url.search !== '' || url.hash !== '') {
-    throw wrongType('url holds a user, a query or a fragment; give a secret as token');
-  }
-  const { protocol, host, pathname } = url;
+  const wanted = "the address of tidecache-node --engine, such as wss://HOST, or a Redis 'client'";
+  const { protocol, host, pathname } = parseUrl(String(given), 'url', wanted);
   return { url: `${protocol}//${host}${pathname.replace(/\/+$/, '')}`, id: host };
 }
 
 /** A gateway without guards is asked again after this time: it may have been upgraded. */
 const UPGRADE_MS = 60_000;
-/** How many calls may wait for room. */
+/** How many calls may be queued. */
 const WAITING_MAX = 100_000;
 
-/** The entries below a prefix, by a gateway. */
-export class GatewayStore implements EngineStore {
+/** The entries below a prefix. */
+class GatewayStore implements EngineStore {
   readonly isAtEdge = 'WebSocketPair' in globalThis || 'EdgeRuntime' in globalThis;
   readonly #link: GatewayTransport;
   readonly #prefix: string;
@@ -144,7 +112,7 @@ export class GatewayStore implements EngineStore {
   }
 
   async put(key: string, bytes: Uint8Array, how: PutOptions, signal: CallSignal): Promise<boolean> {
-    const args: Argument[] = [this.#values.wrap(bytes, how.flags), lifeText(how.ttlMs, '-1')];
+    const args: Argument[] = [this.#values.wrap(bytes, how.flags), ttlText(how.ttlMs, '-1')];
     if (how.ifVersion !== undefined) {
       const expected = versionBytes(how.ifVersion);
       if (expected === undefined) {
@@ -162,7 +130,7 @@ export class GatewayStore implements EngineStore {
   }
 
   async touch(key: string, ttlMs: number, signal: CallSignal): Promise<boolean> {
-    return (await this.#ask('TC.EXTEND', key, [lifeText(ttlMs, '-1')], signal)) === 1;
+    return (await this.#ask('TC.EXTEND', key, [ttlText(ttlMs, '-1')], signal)) === 1;
   }
 
   async clear(signal: CallSignal): Promise<void> {
@@ -171,7 +139,7 @@ export class GatewayStore implements EngineStore {
 
   async lease(key: string, ttlMs: number, signal: CallSignal): Promise<StoreLease | undefined> {
     const token = crypto.getRandomValues(new Uint8Array(16));
-    const args = [token, lifeText(ttlMs)];
+    const args = [token, ttlText(ttlMs)];
     const release = (next: CallSignal) => this.#ask('TC.YIELD', key, [token], next);
     const renew = async (next: CallSignal): Promise<boolean> => {
       const held = await this.#ask('TC.HOLD', key, args, next, true);
@@ -186,7 +154,7 @@ export class GatewayStore implements EngineStore {
     const ticket = (await this.#ask('TC.GUARD', key, [], signal, true)) as
       Uint8Array | null | undefined;
     const fill: StoreGuard['fill'] = async (bytes, how, next) => {
-      const args = [this.#values.wrap(bytes, how.flags), lifeText(how.ttlMs, '-1'), ticket!];
+      const args = [this.#values.wrap(bytes, how.flags), ttlText(how.ttlMs, '-1'), ticket!];
       const filled = ticket && (await this.#ask('TC.FILL', key, args, next, true));
       // An earlier gateway has no guards.
       return filled === undefined
@@ -198,40 +166,27 @@ export class GatewayStore implements EngineStore {
     return { fill, release };
   }
 
-  async watch(listener: (key: string | undefined) => void): Promise<() => Promise<void>> {
-    let heard = 0;
-    const end = await this.#link.watch(
-      ([name, key, , number]) => {
-        // A gap in the numbers is news that had no room.
-        const isNext = Number(number) === heard + 1;
-        heard = Number(number);
-        if (textOf(name) !== 'invalidate' || !isNext) {
-          listener(undefined);
-          return;
-        }
-        const text = textOf(key);
-        if (text.startsWith(this.#prefix)) {
-          listener(text.slice(this.#prefix.length));
-        }
-      },
-      () => {
-        heard = 0;
+  async watch(listener: ChangeListener): Promise<void> {
+    let last = 0;
+    await this.#link.watch!(([name, key, , number = 0]) => {
+      // Pushes are numbered; after a gap the gateway has dropped some.
+      const isNext = Number(number) === last + 1;
+      last = Number(number);
+      const text = textOf(key);
+      if (textOf(name) !== 'invalidate' || !isNext) {
         listener(undefined);
-      },
-    );
-    return () => {
-      end();
-      return Promise.resolve();
-    };
+      } else if (text.startsWith(this.#prefix)) {
+        listener(text.slice(this.#prefix.length));
+      }
+    });
   }
 
-  servers(): readonly EngineServer[] {
+  servers(): readonly NodeHealth[] {
     return [this.#link.server()];
   }
 
-  close(): Promise<void> {
+  async close(): Promise<void> {
     this.#link.close();
-    return Promise.resolve();
   }
 
   /** Resolves with the reply; with `undefined` if a command that `isNew` is unknown there. */
@@ -246,18 +201,16 @@ export class GatewayStore implements EngineStore {
     let reply: Reply;
     try {
       if (isNew && !this.#hasGuards && performance.now() - this.#askedAt > UPGRADE_MS) {
-        const told = await this.#link.ask(HELLO, signal);
-        this.#hasGuards = told instanceof Map && told.has('guards');
-        this.#askedAt = told instanceof Map ? performance.now() : -Infinity;
+        const hello = await this.#link.ask(HELLO, signal);
+        this.#hasGuards = hello instanceof Map && hello.has('guards');
+        this.#askedAt = hello instanceof Map ? performance.now() : -Infinity;
       }
       if (isNew && !this.#hasGuards) {
         return undefined;
       }
       reply = await this.#link.ask([name, ...keys, ...args], signal);
     } catch (error) {
-      throw error instanceof CacheError || signal.aborted
-        ? error
-        : connectionError('not done', error);
+      throw signal.aborted ? error : asCacheError(error, 'the call to the gateway failed');
     }
     if (!(reply instanceof ErrorReply)) {
       return reply;

@@ -6,40 +6,32 @@
  * request is used by another. Changes cannot be watched.
  *
  * After a failure or silence the next gateway is used, if there are several, and reads are sent
- * there again. Other commands may have acted.
+ * there again. Other commands are not, because they may have been applied.
  */
 
-import { CacheError } from '../../../base/errors.js';
+import type { CacheError } from '../../../base/errors.js';
 import { plainToken } from '../../../base/inputs.js';
 import { checkAborted, onAbort, within } from '../../../base/waiting.js';
 import { connectionError } from '../../links/errors.js';
-import { joinBytes } from '../../links/wire.js';
+import type { NodeHealth } from '../../links/types.js';
+import { FRAME_BYTES_MAX, joinBytes, postFrame, type Token } from '../../links/wire.js';
+import { asCacheError, engineClosed } from '../opening.js';
+import { decodeAll, encodeCommand, type Argument, type Reply } from '../resp.js';
+import type { CallSignal } from '../store.js';
 import {
-  decodeAll,
-  encodeCommand,
-  ErrorReply,
-  FRAME_BYTES_MAX,
-  HELLO,
-  type Argument,
-  type Reply,
-} from '../resp.js';
-import type { CallSignal, EngineServer } from '../store.js';
-import {
-  busy,
   checkEngine,
-  errorOf,
+  errorOfStatus,
+  HELLO,
   isRead,
-  lockedOut,
   patienceOf,
   type GatewayAddress,
   type GatewayTransport,
-  type Token,
 } from './transport.js';
 
 /** How many commands a body has at most. */
 const CALLS_MAX = 256;
 /** How long the first reply may take. */
-const PATIENCE_MS = 5000;
+const OPEN_MS = 5000;
 
 /** The commands of one request. */
 interface Body {
@@ -53,29 +45,25 @@ interface Body {
 export class FetchLink implements GatewayTransport {
   /** The first one is in use. */
   readonly #addresses: GatewayAddress[];
-  #token: Token;
+  token: Token;
   /** The token that a function has given, until it is rejected. */
-  #given: string | undefined;
+  #lastToken: string | undefined;
   #body: Body | undefined;
   /** Whether the gateway has said which engine it has. */
   #isKnown = false;
-  #state: EngineServer['state'] = 'suspect';
+  #state: NodeHealth['state'] = 'suspect';
   #rttMs = 0;
-  #heardAt = 0;
+  #answeredAt = 0;
   #isClosed = false;
 
   constructor(addresses: readonly GatewayAddress[], token: Token) {
-    this.#addresses = [...addresses];
-    this.#token = token;
-  }
-
-  takeToken(token: Token): void {
-    this.#token = token ?? this.#token;
+    this.#addresses = addresses.map(({ url, id }) => ({ url: url.replace(/^ws/, 'http'), id }));
+    this.token = token;
   }
 
   async open(): Promise<void> {
     this.#isKnown = false;
-    await this.ask(['PING'], AbortSignal.timeout(PATIENCE_MS));
+    await this.ask(['PING'], AbortSignal.timeout(OPEN_MS));
   }
 
   async ask(
@@ -90,7 +78,7 @@ export class FetchLink implements GatewayTransport {
     }
     try {
       const early = await within(patienceOf(signal, start, this.#rttMs), answer);
-      if (early !== undefined || this.#heardAt > start) {
+      if (early !== undefined || this.#answeredAt > start) {
         return await answer;
       }
     } catch (error) {
@@ -98,7 +86,7 @@ export class FetchLink implements GatewayTransport {
         throw error;
       }
     }
-    this.#leave(address);
+    this.#failOver(address);
     const again = this.ask(args, signal, repeats - 1);
     return Promise.race([answer.catch(() => again), again.catch(() => answer)]);
   }
@@ -128,11 +116,7 @@ export class FetchLink implements GatewayTransport {
     return answer;
   }
 
-  watch(): Promise<never> {
-    return Promise.reject(connectionError('requests bring no news of changes'));
-  }
-
-  server(): EngineServer {
+  server(): NodeHealth {
     return { id: this.#addresses[0]!.id, state: this.#state, rttMs: this.#rttMs };
   }
 
@@ -146,7 +130,7 @@ export class FetchLink implements GatewayTransport {
     signals: readonly AbortSignal[],
   ): Promise<readonly Reply[]> {
     if (this.#isClosed) {
-      throw connectionError('the engine is closed');
+      throw engineClosed();
     }
     const start = performance.now();
     const greeting = this.#isKnown ? [] : [encodeCommand(HELLO)];
@@ -156,30 +140,28 @@ export class FetchLink implements GatewayTransport {
       const live = (): Uint8Array[] =>
         commands.map((command, at) => (signals[at]!.aborted ? encodeCommand(['PING']) : command));
       const body = (): Uint8Array => joinBytes([...greeting, ...live()]);
-      const bytes = await this.#post(address, body, lastOf(signals));
+      const bytes = await this.#post(address, body, whenAllAbort(signals));
       const answers = decodeAll(bytes) as Reply[];
       if (greeting.length > 0) {
         checkEngine(answers.shift());
         this.#isKnown = true;
       }
       if (answers.length !== commands.length) {
-        throw connectionError('the gateway did not answer all that was asked');
+        throw connectionError('the gateway sent a wrong number of replies');
       }
       this.#state = 'up';
-      this.#heardAt = performance.now();
-      this.#rttMs = this.#heardAt - start;
+      this.#answeredAt = performance.now();
+      this.#rttMs = this.#answeredAt - start;
       return answers;
     } catch (error) {
       this.#state = 'down';
-      this.#leave(address);
-      throw error instanceof CacheError
-        ? error
-        : connectionError('no answer from the gateway', error);
+      this.#failOver(address);
+      throw asCacheError(error, 'no answer from the gateway');
     }
   }
 
   /** Goes on to the next gateway, unless another call has. */
-  #leave(address: GatewayAddress): void {
+  #failOver(address: GatewayAddress): void {
     if (this.#addresses.length > 1 && this.#addresses[0] === address) {
       this.#addresses.push(this.#addresses.shift()!);
       this.#isKnown = false;
@@ -192,51 +174,26 @@ export class FetchLink implements GatewayTransport {
     signal: AbortSignal,
   ): Promise<Uint8Array> {
     for (;;) {
-      const kept = this.#given;
-      const given =
-        typeof this.#token === 'function' ? (kept ?? (await this.#token())) : this.#token;
+      const kept = this.#lastToken;
+      const given = typeof this.token === 'function' ? (kept ?? (await this.token())) : this.token;
       const token = plainToken(given);
-      const response = await fetch(`${address.url}/v1/frames`, {
-        method: 'POST',
-        headers: {
-          'content-type': 'application/vnd.tidecache.resp3',
-          ...(token !== undefined && { authorization: `Bearer ${token}` }),
-        },
-        body: body() as Uint8Array<ArrayBuffer>,
-        signal,
-        // A redirect would send the token to another server.
-        redirect: 'manual',
-      });
+      const response = await postFrame(address.url, token, body(), signal);
       const bytes = new Uint8Array(await response.arrayBuffer());
       const { status } = response;
-      this.#given = status === 200 ? token : undefined;
+      this.#lastToken = status === 200 ? token : undefined;
       if (status === 200) {
         return bytes;
       }
       // The token may have expired: the function is called again, once.
-      if (status !== 401 || kept === undefined || typeof this.#token !== 'function') {
-        throw refusalOf(status);
+      if (status !== 401 || kept === undefined || typeof this.token !== 'function') {
+        throw errorOfStatus(status);
       }
     }
   }
 }
 
-function refusalOf(status: number): CacheError {
-  switch (status) {
-    case 401:
-    case 403:
-      return errorOf(new ErrorReply('WRONGPASS'));
-    case 429:
-      return lockedOut();
-    case 503:
-      return busy();
-    default:
-      return connectionError(`the gateway answers requests with ${status}`);
-  }
-}
-
 /** Returns a signal that aborts when all of these have. */
-function lastOf(signals: readonly AbortSignal[]): AbortSignal {
+function whenAllAbort(signals: readonly AbortSignal[]): AbortSignal {
   const controller = new AbortController();
   let left = signals.length;
   for (const signal of signals) {

@@ -9,35 +9,33 @@
  * for the commands that it has, and for later ones that must not overtake its writes.
  */
 
-import { base64url } from '../../../base/bytes-io.js';
 import { setIdleTimer } from '../../../base/clock.js';
-import { CacheError } from '../../../base/errors.js';
 import type { WebSocketConstructor } from '../../../base/platform.js';
 import { DELAY_MAX_MS, reasonOf, within } from '../../../base/waiting.js';
 import { connectionError } from '../../links/errors.js';
-import { joinBytes } from '../../links/wire.js';
-import { meanOf } from '../opening.js';
+import type { NodeHealth } from '../../links/types.js';
 import {
-  decodeAll,
-  encodeCommand,
-  ErrorReply,
   FRAME_BYTES_MAX,
-  HELLO,
-  Push,
-  type Argument,
-  type Reply,
-} from '../resp.js';
-import type { CallSignal, EngineServer } from '../store.js';
+  HANDSHAKE_MS,
+  joinBytes,
+  muteSocket,
+  newSocket,
+  type ClientSocket,
+  type Token,
+} from '../../links/wire.js';
+import { asCacheError, engineClosed, meanOf, pause } from '../opening.js';
+import { decodeAll, encodeCommand, ErrorReply, Push, type Argument, type Reply } from '../resp.js';
+import type { CallSignal } from '../store.js';
 import {
   busy,
   checkEngine,
   errorOf,
+  errorOfStatus,
+  HELLO,
   isRead,
-  lockedOut,
   patienceOf,
   type GatewayAddress,
   type GatewayTransport,
-  type Token,
 } from './transport.js';
 
 /** The shortest and the longest pause between attempts to connect. */
@@ -46,19 +44,23 @@ const PAUSE_MAX_MS = 2000;
 /** After this time an attempt to connect may be dead, and another begins beside it. */
 const ATTEMPT_MS = 2000;
 /** How often a watched connection is pinged, and how long a reply may take. */
-const ASK_MS = 15_000;
-const PATIENCE_MS = 5000;
+const PING_MS = 15_000;
+const REPLY_MS = 5000;
 
-const CLOSED = 'the engine is closed';
+/** How many bytes may wait in the socket. */
+const BUFFERED_MAX = 2 ** 26;
+
+const LOST = 'the connection to the gateway was lost';
+const SILENT = 'the gateway does not answer';
 
 /** The connection to one of several gateways. */
-export class GatewayLink implements GatewayTransport {
+export class SocketLink implements GatewayTransport {
   readonly #addresses: readonly GatewayAddress[];
   /** The gateway that was used last, and the number of the one to try next. */
   #used: GatewayAddress;
   #next = 0;
   readonly #WebSocket: WebSocketConstructor;
-  #token: Token;
+  token: Token;
   #connection: Connection | undefined;
   readonly #retired = new Set<Connection>();
   #opening: Promise<Connection> | undefined;
@@ -69,17 +71,14 @@ export class GatewayLink implements GatewayTransport {
   #nextAt = 0;
   #isClosed = false;
   #clearTimer: (() => void) | undefined;
-  #watch: { tell: (parts: readonly Reply[]) => void; lost: () => void } | undefined;
+  /** Set while changes are watched. */
+  #onPush: ((parts: readonly Reply[]) => void) | undefined;
 
   constructor(addresses: readonly GatewayAddress[], WebSocket: WebSocketConstructor, token: Token) {
     this.#addresses = addresses;
     this.#used = addresses[0]!;
     this.#WebSocket = WebSocket;
-    this.#token = token;
-  }
-
-  takeToken(token: Token): void {
-    this.#token = token ?? this.#token;
+    this.token = token;
   }
 
   ask(args: readonly Argument[], signal: CallSignal): Promise<Reply> {
@@ -94,21 +93,17 @@ export class GatewayLink implements GatewayTransport {
     return this.#connection ?? this.#openAnother();
   }
 
-  async watch(tell: (parts: readonly Reply[]) => void, lost: () => void): Promise<() => void> {
-    this.#watch = { tell, lost };
+  async watch(onPush: (parts: readonly Reply[]) => void): Promise<void> {
+    this.#onPush = onPush;
     try {
       await this.#startWatch(await this.open());
     } catch (error) {
-      this.#watch = undefined;
+      this.#onPush = undefined;
       throw error;
     }
-    return () => {
-      this.#watch = undefined;
-      this.#clearTimer?.();
-    };
   }
 
-  server(): EngineServer {
+  server(): NodeHealth {
     const isUp = this.#connection !== undefined;
     const state = isUp ? 'up' : this.#failures > 0 ? 'down' : 'suspect';
     return { id: this.#used.id, state, rttMs: this.#connection?.rttMs ?? 0 };
@@ -116,10 +111,10 @@ export class GatewayLink implements GatewayTransport {
 
   close(): void {
     this.#isClosed = true;
-    this.#watch = undefined;
+    this.#onPush = undefined;
     this.#clearTimer?.();
     for (const connection of [this.#connection, ...this.#retired]) {
-      connection?.end(connectionError(CLOSED));
+      connection?.end(engineClosed());
     }
   }
 
@@ -160,38 +155,36 @@ export class GatewayLink implements GatewayTransport {
   async #connect(): Promise<Connection> {
     const start = performance.now();
     if (this.#nextAt > start) {
-      await new Promise((resolve) => setTimeout(resolve, this.#nextAt - start));
+      await pause(this.#nextAt - start);
     }
     for (let left = this.#addresses.length - 1; !this.#isClosed; left--) {
       const address = this.#addresses[this.#next++ % this.#addresses.length]!;
       let connection: Connection | undefined;
       try {
-        const token = typeof this.#token === 'function' ? await this.#token() : this.#token;
+        const token = typeof this.token === 'function' ? await this.token() : this.token;
         connection = await Connection.open(address.url, token, this.#WebSocket);
-        checkEngine(await prompt(connection, connection.ask(HELLO)));
+        checkEngine(await connection.ask(HELLO));
         return this.#use(connection, address, start);
       } catch (error) {
-        connection?.end(connectionError('the connection is given up'));
+        connection?.end(connectionError(LOST));
         if (left === 0) {
           const most = Math.min(PAUSE_MAX_MS, PAUSE_MIN_MS * 2 ** ++this.#failures);
           this.#nextAt = performance.now() + PAUSE_MIN_MS + Math.random() * (most - PAUSE_MIN_MS);
-          throw error instanceof CacheError
-            ? error
-            : connectionError('no connection to the gateway', error);
+          throw asCacheError(error, 'no connection to the gateway');
         }
       }
     }
-    throw connectionError(CLOSED);
+    throw engineClosed();
   }
 
   /** Uses a new connection, unless the present one has answered since its attempt began. */
   #use(connection: Connection, address: GatewayAddress, start: number): Connection {
     if (this.#isClosed) {
-      throw connectionError(CLOSED);
+      throw engineClosed();
     }
     [this.#opening, this.#failures, this.#nextAt] = [undefined, 0, 0];
-    if (this.#connection !== undefined && this.#connection.heardAt > start) {
-      connection.end(connectionError('the connection is given up'));
+    if (this.#connection !== undefined && this.#connection.answeredAt > start) {
+      connection.end(connectionError(LOST));
       this.#next = this.#addresses.indexOf(this.#used) + 1;
       return this.#connection;
     }
@@ -237,45 +230,39 @@ export class GatewayLink implements GatewayTransport {
 
   #lose(): void {
     this.#connection = undefined;
-    this.#watch?.lost();
+    this.#onPush?.([]);
     this.#watchAgain();
   }
 
   async #startWatch(connection: Connection): Promise<void> {
-    connection.onPush = (parts) => this.#watch?.tell(parts);
-    const reply = await prompt(connection, connection.ask(['TC.WATCH', 'ON']));
+    connection.onPush = (parts) => this.#onPush?.(parts);
+    const reply = await connection.ask(['TC.WATCH', 'ON']);
     if (reply instanceof ErrorReply) {
       throw errorOf(reply);
     }
     // Changes from before the watch were not reported.
-    this.#watch?.lost();
-    this.#look(connection);
+    this.#onPush?.([]);
+    this.#pingWhenIdle(connection);
   }
 
   /** Pings the connection when it has been silent for a while. */
-  #look(connection: Connection): void {
+  #pingWhenIdle(connection: Connection): void {
+    const ping = async (): Promise<void> => {
+      if (this.#connection === connection && this.#onPush !== undefined) {
+        if (performance.now() - connection.answeredAt >= PING_MS) {
+          await connection.ask(['PING']);
+        }
+        this.#pingWhenIdle(connection);
+      }
+    };
     this.#clearTimer?.();
-    this.#clearTimer = setIdleTimer(() => {
-      if (this.#connection !== connection || this.#watch === undefined) {
-        return;
-      }
-      if (performance.now() - connection.heardAt < ASK_MS) {
-        this.#look(connection);
-        return;
-      }
-      prompt(connection, connection.ask(['PING'])).then(
-        () => {
-          this.#look(connection);
-        },
-        () => undefined,
-      );
-    }, ASK_MS);
+    this.#clearTimer = setIdleTimer(() => void ping().catch(() => undefined), PING_MS);
   }
 
   /** Opens another connection and watches there. */
   #watchAgain(): void {
     this.#clearTimer?.();
-    if (this.#watch === undefined || this.#isClosed) {
+    if (this.#onPush === undefined || this.#isClosed) {
       return;
     }
     this.#clearTimer = setIdleTimer(() => {
@@ -288,35 +275,8 @@ export class GatewayLink implements GatewayTransport {
   }
 }
 
-/** Settles as the reply does; if it takes too long, the connection is closed. */
-function prompt(connection: Connection, reply: Promise<Reply>): Promise<Reply> {
-  return within(PATIENCE_MS, reply, () => {
-    const error = connectionError('the gateway does not answer');
-    connection.end(error);
-    throw error;
-  });
-}
-
-/*
- * One WebSocket to a gateway: the commands of a turn share a frame, replies come in their order.
- *
- * The token goes as a second subprotocol, as in `cluster/links/link-socket.ts`.
- */
-
-/** The part of a WebSocket that is used here. */
-interface Socket {
-  binaryType: string;
-  readonly bufferedAmount: number;
-  onopen: (() => void) | null;
-  onmessage: ((event: { readonly data: unknown }) => void) | null;
-  onclose: ((event: { readonly message?: unknown; readonly code?: unknown }) => void) | null;
-  onerror: ((event: { readonly message?: unknown; readonly code?: unknown }) => void) | null;
-  send(frame: Uint8Array): void;
-  close(): void;
-}
-
-/** A command, and who waits for its reply. */
-export interface Command {
+/** A command that waits for its reply. */
+interface Command {
   readonly args: readonly Argument[];
   readonly signal?: CallSignal;
   readonly resolve: (answer: Reply) => void;
@@ -325,28 +285,21 @@ export interface Command {
   repeats: number;
 }
 
-/** How many bytes may wait in the socket. */
-const BUFFERED_MAX = 2 ** 26;
-/** How long opening a connection may take. */
-const HANDSHAKE_MS = 5000;
-
-const LOST = 'the connection to the gateway was lost';
-
-/** A connection that is open. */
-export class Connection {
-  readonly #socket: Socket;
+/** One open WebSocket. The commands of a turn share a frame, and replies come in their order. */
+class Connection {
+  readonly #socket: ClientSocket;
   /** The commands that wait for replies, in their order. */
   readonly #pending: { readonly command: Command; readonly sentAt: number }[] = [];
-  #unsent: Uint8Array[] = [];
+  readonly #unsent: Uint8Array[] = [];
   #isOver = false;
   #isRetired = false;
   #clearTimer: (() => void) | undefined;
   /** When the last reply arrived, by `performance.now()`. */
-  heardAt = performance.now();
+  answeredAt = performance.now();
   /** The mean round trip. */
   rttMs = 0;
   /** Called with each push. */
-  onPush: (parts: readonly Reply[]) => void = () => undefined;
+  onPush: ((parts: readonly Reply[]) => void) | undefined;
   /** Called each time the patience of a command has passed without a reply. */
   onSilence: (isRepeated: boolean) => void = () => undefined;
   /** Called once, with the commands that have no reply. */
@@ -356,7 +309,7 @@ export class Connection {
     }
   };
 
-  private constructor(socket: Socket) {
+  private constructor(socket: ClientSocket) {
     this.#socket = socket;
     socket.onmessage = ({ data }) => {
       this.#receive(data);
@@ -373,20 +326,15 @@ export class Connection {
     WebSocket: WebSocketConstructor,
   ): Promise<Connection> {
     return new Promise((resolve, reject) => {
-      const bearer = token === undefined ? [] : [`bearer.${base64url(token.trim())}`];
-      const socket = new WebSocket(url, ['tidecache.resp3.v1', ...bearer]) as Socket;
-      socket.binaryType = 'arraybuffer';
+      const socket = newSocket(WebSocket, url, token);
       const fail = (error: Error): void => {
         clearTimeout(timer);
-        socket.onopen = socket.onclose = null;
-        // `ws` emits an error if a socket is closed before it is open; without a listener that ends
-        // the process.
-        socket.onerror = () => undefined;
+        muteSocket(socket);
         socket.close();
         reject(error);
       };
       const timer = setTimeout(() => {
-        fail(connectionError('the gateway did not answer'));
+        fail(connectionError(SILENT));
       }, HANDSHAKE_MS);
       socket.onopen = () => {
         clearTimeout(timer);
@@ -395,20 +343,21 @@ export class Connection {
       socket.onclose = socket.onerror = ({ message }) => {
         const status = / (40[13]|429)$/.exec(String(message))?.[1];
         fail(
-          status === undefined
-            ? connectionError('no connection to the gateway')
-            : status === '429'
-              ? lockedOut()
-              : errorOf(new ErrorReply('WRONGPASS')),
+          status ? errorOfStatus(Number(status)) : connectionError('no connection to the gateway'),
         );
       };
     });
   }
 
-  /** Sends a command and resolves with its reply. */
+  /** Sends a command of the link itself. If its reply takes too long, the connection is closed. */
   ask(args: readonly Argument[]): Promise<Reply> {
-    return new Promise((resolve, reject) => {
+    const reply = new Promise<Reply>((resolve, reject) => {
       this.send({ args, resolve, reject, repeats: 0 });
+    });
+    return within(REPLY_MS, reply, () => {
+      const error = connectionError(SILENT);
+      this.end(error);
+      throw error;
     });
   }
 
@@ -420,7 +369,7 @@ export class Connection {
     }
     if (this.#unsent.push(encodeCommand(command.args)) === 1) {
       queueMicrotask(() => {
-        this.#send();
+        this.#flush();
       });
     }
     this.#pending.push({ command, sentAt: performance.now() });
@@ -439,16 +388,16 @@ export class Connection {
     );
   }
 
-  /** Has it end when its commands, which it returns, are answered or out of time. */
+  /** Returns its pending commands, and closes it when they are answered or have timed out. */
   retire(): Command[] {
     const [commands, now] = [this.#pending.map(({ command }) => command), performance.now()];
     const end = commands.reduce((last, { signal }) => Math.max(last, signal?.endsAt ?? 0), now);
     this.#isRetired = true;
-    this.onPush = () => undefined;
+    this.onPush = undefined;
     this.#clearTimer?.();
     this.#clearTimer = setIdleTimer(
       () => {
-        this.end(connectionError('the gateway does not answer'));
+        this.end(connectionError(SILENT));
       },
       Math.min(end - now, DELAY_MAX_MS),
     );
@@ -462,8 +411,7 @@ export class Connection {
     }
     this.#isOver = true;
     this.#clearTimer?.();
-    this.#socket.onmessage = this.#socket.onclose = null;
-    this.#socket.onerror = () => undefined;
+    muteSocket(this.#socket);
     this.#socket.close();
     const commands = this.#pending.splice(0).map(({ command }) => command);
     this.onEnd(commands, error);
@@ -476,10 +424,10 @@ export class Connection {
     if (first === undefined) {
       return;
     }
-    const [{ heardAt }, now] = [this, performance.now()];
-    const since = wasSilent ? now : Math.max(heardAt, first.sentAt);
+    const [{ answeredAt }, now] = [this, performance.now()];
+    const since = wasSilent ? now : Math.max(answeredAt, first.sentAt);
     const look = (): void => {
-      const isSilent = this.heardAt === heardAt;
+      const isSilent = this.answeredAt === answeredAt;
       this.#watchSilence(isSilent);
       if (isSilent) {
         this.onSilence(wasSilent);
@@ -490,12 +438,10 @@ export class Connection {
   }
 
   /** Sends the commands of this turn in as few frames as possible. */
-  #send(): void {
-    const unsent = this.#unsent;
-    this.#unsent = [];
+  #flush(): void {
     let frame: Uint8Array[] = [];
     let length = 0;
-    for (const command of unsent) {
+    for (const command of this.#unsent.splice(0)) {
       if (length + command.length > FRAME_BYTES_MAX && length > 0) {
         this.#sendFrame(frame);
         [frame, length] = [[], 0];
@@ -513,7 +459,7 @@ export class Connection {
     try {
       this.#socket.send(joinBytes(commands));
     } catch (error) {
-      this.end(connectionError('nothing can be sent to the gateway', error));
+      this.end(connectionError('cannot send to the gateway', error));
     }
   }
 
@@ -523,20 +469,20 @@ export class Connection {
     try {
       answers = decodeAll(new Uint8Array(data as ArrayBuffer));
     } catch (error) {
-      this.end(connectionError('what the gateway says is not understood', error));
+      this.end(connectionError('the gateway sent a malformed reply', error));
       return;
     }
     for (const answer of answers) {
       if (answer instanceof Push) {
-        this.onPush(answer.parts);
+        this.onPush?.(answer.parts);
         continue;
       }
       const pending = this.#pending.shift();
       if (pending === undefined) {
-        this.end(connectionError('the gateway answered what was not asked'));
+        this.end(connectionError('the gateway sent a reply without a command'));
         return;
       }
-      this.heardAt = now;
+      this.answeredAt = now;
       this.rttMs = meanOf(this.rttMs, now - pending.sentAt);
       pending.command.resolve(answer);
     }

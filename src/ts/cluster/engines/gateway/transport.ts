@@ -2,13 +2,18 @@
 
 import { CacheError, CacheSerializationError } from '../../../base/errors.js';
 import { CacheConnectionError, connectionError } from '../../links/errors.js';
+import type { NodeHealth } from '../../links/types.js';
+import type { Token } from '../../links/wire.js';
 import { ErrorReply, type Argument, type Reply } from '../resp.js';
-import type { CallSignal, EngineServer } from '../store.js';
+import type { CallSignal } from '../store.js';
 
-/** What opens a gateway. */
-export type Token = undefined | string | (() => Promise<string>);
+/** Asks a gateway which engine it has, in version 1 of the commands. */
+export const HELLO: readonly Argument[] = ['TC.ENGINE', '1'];
 
-/** Where a gateway is, and its id. */
+const WRONG_TOKEN = 'the gateway rejects the token; give another as the option token';
+const NOT_ALLOWED = 'the token does not allow this key or command';
+
+/** The URL of a gateway, and its id in `nodes`. */
 export interface GatewayAddress {
   readonly url: string;
   readonly id: string;
@@ -16,16 +21,15 @@ export interface GatewayAddress {
 
 /** Sends commands to the gateways of one engine, one of which is in use at a time. */
 export interface GatewayTransport {
-  /** Uses another token from now on, if one is given. */
-  takeToken(token: Token): void;
-  /** Resolves once the gateway has said what engine it has; rejects if it does not. */
+  token: Token;
+  /** Resolves when a gateway has answered {@link HELLO}. */
   open(): Promise<unknown>;
-  /** Sends a command; an error is a reply too. */
+  /** Sends a command; also resolves with an error reply. */
   ask(args: readonly Argument[], signal: CallSignal): Promise<Reply>;
-  /** Reports pushes, and each time when some may be lost, until what it returns is called. */
-  watch(tell: (parts: readonly Reply[]) => void, lost: () => void): Promise<() => void>;
-  /** The gateway in use, as known. */
-  server(): EngineServer;
+  /** Reports pushes until {@link close}, and an empty one whenever some may have been lost. */
+  watch?(onPush: (parts: readonly Reply[]) => void): Promise<void>;
+  /** Returns the last known state of the gateway in use. */
+  server(): NodeHealth;
   close(): void;
 }
 
@@ -40,31 +44,39 @@ export function patienceOf(signal: CallSignal | undefined, sentAt: number, rttMs
 }
 
 /** Returns the error for an error reply. */
-export function errorOf(refusal: ErrorReply, key?: string): CacheError {
+export function errorOf({ text }: ErrorReply, key?: string): CacheError {
   const about = key === undefined ? {} : { key };
-  switch (refusal.kind) {
+  const kind = text.split(' ', 1)[0]!;
+  const message = text.slice(kind.length + 1);
+  switch (kind) {
     case 'FOREIGN':
-      return new CacheSerializationError(
-        'ERR_CACHE_SERIALIZATION',
-        refusal.text.slice('FOREIGN '.length),
-        about,
-      );
+      return new CacheSerializationError('ERR_CACHE_SERIALIZATION', message, about);
     case 'NOAUTH':
     case 'WRONGPASS':
+      return new CacheConnectionError('ERR_CACHE_AUTH', WRONG_TOKEN, about);
     case 'NOPERM':
-      return new CacheConnectionError(
-        'ERR_CACHE_AUTH',
-        refusal.kind === 'NOPERM'
-          ? 'the token does not open this key or command'
-          : 'the gateway does not take the token; give another as the option token',
-        about,
-      );
+      return new CacheConnectionError('ERR_CACHE_AUTH', NOT_ALLOWED, about);
     case 'UNSUPPORTED':
-      return new CacheError('ERR_CACHE_UNSUPPORTED', refusal.text.slice('UNSUPPORTED '.length));
+      return new CacheError('ERR_CACHE_UNSUPPORTED', message);
     case 'BUSY':
       return busy();
     default:
-      return connectionError(`the gateway says: ${refusal.text}`);
+      return connectionError(`the gateway says: ${text}`);
+  }
+}
+
+/** Returns the error for the status of a request, or of a WebSocket's handshake. */
+export function errorOfStatus(status: number): CacheError {
+  switch (status) {
+    case 401:
+    case 403:
+      return new CacheConnectionError('ERR_CACHE_AUTH', WRONG_TOKEN);
+    case 429:
+      return connectionError('the gateway got too many wrong tokens from this address; wait 10 s');
+    case 503:
+      return busy();
+    default:
+      return connectionError(`the gateway answered with the status ${status}`);
   }
 }
 
@@ -73,19 +85,12 @@ export function checkEngine(reply: Reply | undefined): void {
   if (reply instanceof Map) {
     return;
   }
-  if (reply instanceof ErrorReply && reply.kind !== 'ERR') {
+  if (reply instanceof ErrorReply && !/^ERR( |$)/.test(reply.text)) {
     throw errorOf(reply);
   }
   throw new CacheError(
     'ERR_CACHE_UNSUPPORTED',
     'there is no gateway at this url; start tidecache-node with --engine',
-  );
-}
-
-/** Returns the error for the status 429. */
-export function lockedOut(): CacheConnectionError {
-  return connectionError(
-    'the gateway got too many wrong tokens from this address; wait ten seconds',
   );
 }
 

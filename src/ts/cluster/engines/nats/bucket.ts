@@ -4,15 +4,15 @@
  */
 
 import { timeOf, type NatsSubjects } from './format.js';
-import { NO_STREAM, refusal, unfit, type ApiReply, type NatsLink } from './link.js';
+import { NO_STREAM, refusal, unsuitable, type ApiReply, type NatsLink } from './link.js';
 
 /** The settings of a new bucket; an existing one must have those that are given. */
 export interface BucketOptions {
   /** How many servers hold each entry: 1, 3 or 5. @defaultValue 1 for a new bucket */
   readonly replicas?: number;
-  /** Whether it outlives the servers. @defaultValue `'file'` for a new bucket */
+  /** Where the servers keep the entries. @defaultValue `'file'` for a new bucket */
   readonly storage?: 'file' | 'memory';
-  /** How much it may hold; what was stored first makes room. @defaultValue no limit */
+  /** Most bytes that it holds; the oldest entries are evicted. @defaultValue no limit */
   readonly maxBytes?: number;
 }
 
@@ -60,42 +60,45 @@ interface StreamInfo {
 /** The first version whose TTLs work as they are needed here. */
 const VERSION: readonly number[] = [2, 12, 3];
 
+/** How full a bucket is after room was made: the next writes fit too. */
+const KEPT_SHARE = 15 / 16;
+
+/** The error if two clients have created it at once with different settings. */
+const NAME_IN_USE = 10058;
+
 /** Refuses a server that is too old. */
 function checkVersion(version: string): void {
   const numbers = version.split(/[.-]/, 3).map(Number);
   const differs = VERSION.findIndex((wanted, at) => numbers[at] !== wanted);
   if (differs >= 0 && !(numbers[differs]! > VERSION[differs]!)) {
-    throw unfit(`the NATS server is ${version}; entries need ${VERSION.join('.')} or newer to end`);
+    throw unsuitable(`the NATS server is ${version}; TTLs need ${VERSION.join('.')} or newer`);
   }
 }
 
 /** Creates the bucket unless it exists, and checks it. */
 export async function openBucket(
   link: NatsLink,
-  subjects: NatsSubjects,
   options: BucketOptions,
   signal: AbortSignal,
 ): Promise<Bucket> {
-  // A server without JetStream only passes requests on.
+  const { subjects } = link;
   const { info } = link.connection;
+  // A server without JetStream only passes requests on.
   if (info?.jetstream === true) {
     checkVersion(info.version);
   }
-  let found = await lookAt(link, subjects, signal);
+  let found = await infoWithClock(link, signal);
   link.hasJetStream = true;
   if (found.error?.err_code === NO_STREAM) {
-    const made: ApiReply = await link.api(
-      `STREAM.CREATE.${subjects.stream}`,
-      configOf(subjects, options),
-      signal,
-    );
+    const config = configOf(subjects, options);
+    const made = await link.api(`STREAM.CREATE.${subjects.stream}`, config, signal);
     if (made.error !== undefined && made.error.err_code !== NAME_IN_USE) {
-      throw refusal(`to make the bucket ${subjects.stream}`, made);
+      throw refusal(`to create the bucket ${subjects.stream}`, made);
     }
-    found = await lookAt(link, subjects, signal);
+    found = await infoWithClock(link, signal);
   }
   if (found.error !== undefined) {
-    throw refusal(`to tell of the bucket ${subjects.stream}`, found);
+    throw refusal(`to describe the bucket ${subjects.stream}`, found);
   }
   const { config, clockMs, clockErrorMs, cluster } = found;
   checkVersion(config.metadata?.['_nats.ver'] ?? info?.version ?? '0');
@@ -106,11 +109,10 @@ export async function openBucket(
 /** Returns the settings and the state of the bucket. */
 export function streamInfo(
   link: NatsLink,
-  { stream }: NatsSubjects,
   body: object | undefined,
   signal: AbortSignal,
 ): Promise<ApiReply & StreamInfo> {
-  return link.api<StreamInfo>(`STREAM.INFO.${stream}`, body, signal);
+  return link.api<StreamInfo>(`STREAM.INFO.${link.subjects.stream}`, body, signal);
 }
 
 /**
@@ -119,11 +121,10 @@ export function streamInfo(
  */
 export async function makeRoom(
   link: NatsLink,
-  subjects: NatsSubjects,
   bytes: number,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const { error, config, state } = await streamInfo(link, subjects, undefined, signal);
+  const { error, config, state } = await streamInfo(link, undefined, signal);
   if (error !== undefined || bytes >= config.max_bytes) {
     return false;
   }
@@ -134,23 +135,16 @@ export async function makeRoom(
   }
   // Without a filter the server would count sequences, not messages.
   const keep = Math.floor((state.messages * keptBytes) / state.bytes);
-  const name = `STREAM.PURGE.${subjects.stream}`;
-  return (await link.api(name, { filter: subjects.all, keep }, signal)).error === undefined;
+  const { stream, all } = link.subjects;
+  return !(await link.api(`STREAM.PURGE.${stream}`, { filter: all, keep }, signal)).error;
 }
 
-/** How full a bucket is after room was made: the next writes fit too. */
-const KEPT_SHARE = 15 / 16;
-
-/** The error if two clients have created it at once with different settings. */
-const NAME_IN_USE = 10058;
-
-async function lookAt(
+async function infoWithClock(
   link: NatsLink,
-  subjects: NatsSubjects,
   signal: AbortSignal,
 ): Promise<ApiReply & StreamInfo & Pick<Bucket, 'clockMs' | 'clockErrorMs'>> {
   const start = performance.now();
-  const info = await streamInfo(link, subjects, undefined, signal);
+  const info = await streamInfo(link, undefined, signal);
   const clockErrorMs = (performance.now() - start) / 2;
   const clockMs = info.error === undefined ? timeOf(info.ts) - start - clockErrorMs : 0;
   return { ...info, clockMs, clockErrorMs };
@@ -176,11 +170,11 @@ function configOf({ stream, all }: NatsSubjects, options: BucketOptions): object
 function checkBucket(config: StreamConfig, { stream, all }: NatsSubjects, wanted: BucketOptions) {
   const faults = [
     config.allow_msg_ttl !== true &&
-      'allow_msg_ttl is not true, so that entries never end (a marker TTL sets it)',
-    config.allow_rollup_hdrs !== true && 'allow_rollup_hdrs is not true, so that nothing goes',
-    config.max_msgs_per_subject !== 1 && 'its history is not 1, so that old values come back',
-    config.retention === 'interest' && 'retention is interest, so that entries vanish',
-    config.discard_new_per_subject === true && 'discard_new_per_subject lets no value change',
+      'allow_msg_ttl is not true, so entries never expire (a marker TTL sets it)',
+    config.allow_rollup_hdrs !== true && 'allow_rollup_hdrs is not true, so deletes fail',
+    config.max_msgs_per_subject !== 1 && 'its history is not 1, so old values come back',
+    config.retention === 'interest' && 'retention is interest, so entries vanish',
+    config.discard_new_per_subject === true && 'discard_new_per_subject prevents updates',
     config.no_ack === true && 'no_ack leaves writes unanswered',
     config.subjects?.includes(all) !== true && `its subjects are not ${all}`,
     differs('replicas', wanted.replicas, config.num_replicas),
@@ -188,18 +182,13 @@ function checkBucket(config: StreamConfig, { stream, all }: NatsSubjects, wanted
     differs('maxBytes', wanted.maxBytes, config.max_bytes),
   ].filter((fault) => fault !== false);
   if (faults.length > 0) {
-    throw unfit(
-      `the bucket ${stream} is there and does not fit: ${faults.join('; ')}. Change it, or take ` +
-        'the name of a bucket that is not there',
+    throw unsuitable(
+      `the bucket ${stream} has unsuitable settings: ${faults.join('; ')}. Change them, or give ` +
+        'the name of a new bucket',
     );
   }
 }
 
-function differs(
-  name: string,
-  wanted: number | string | undefined,
-  held: number | string,
-): string | false {
-  const isFit = wanted === undefined || wanted === held;
-  return isFit ? false : `${name} is ${held}, not ${wanted}`;
+function differs(name: string, wanted: number | string | undefined, held: number | string) {
+  return wanted !== undefined && wanted !== held && `${name} is ${held}, not ${wanted}`;
 }

@@ -4,7 +4,7 @@
 export interface NatsHeaders {
   /** The number of a status, 0 if it is none. */
   readonly code: number;
-  /** Returns a header's value, or the empty text. */
+  /** Returns a header's value, or the empty string. */
   get(name: string): string;
   /** Gives a header its value. */
   set(name: string, value: string): void;
@@ -28,13 +28,13 @@ export interface NatsMessage {
 export interface NatsRequestOptions {
   /** How long an answer is waited for, in milliseconds. */
   timeout: number;
-  /** What goes before the payload. */
+  /** Headers of the request. */
   headers?: NatsHeaders;
 }
 
-/** A connection: that of `@nats-io/nats-core` and of all that is built on it. */
+/** A connection of `@nats-io/nats-core`, or of a package that is built on it. */
 export interface NatsConnection {
-  /** What the server told of itself. */
+  /** The server's `INFO`. */
   readonly info?:
     | {
         readonly version: string;
@@ -56,20 +56,20 @@ export interface NatsConnection {
     payload?: Uint8Array | string,
     options?: { reply?: string; headers?: NatsHeaders },
   ): void;
-  /** Calls back with what is published; what it returns ends that. */
+  /** Calls back with each message until `unsubscribe` is called. */
   subscribe(
     subject: string,
     options: { callback: (error: Error | null, message: NatsMessage) => void },
   ): { unsubscribe(): void };
   /** Resolves when the server has answered a ping. */
   flush?(): Promise<void>;
-  /** Gives the socket up and opens another. */
+  /** Closes the socket and opens another. */
   reconnect?(): Promise<void>;
-  /** What happens to the connection. */
+  /** The events of the connection. */
   status(): AsyncIterable<{ readonly type: string }>;
   /** Whether it has ended for good. */
   isClosed(): boolean;
-  /** The server it is to. */
+  /** Returns the address of its server. */
   getServer(): string;
   /** Ends it. */
   close(): Promise<void>;

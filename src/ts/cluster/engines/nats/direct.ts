@@ -1,5 +1,5 @@
 /**
- * Reads from a bucket that may lie behind the link of a leaf node.
+ * Reads from a bucket that may be on the other side of a leaf node's link.
  *
  * `STREAM.MSG.GET` answers in base64. A server closes a leaf link, for all its clients, when a
  * message on it exceeds `max_payload`, which the reply with a value of 770 KiB does. A direct read
@@ -10,7 +10,7 @@
 import { abortable } from '../../../base/waiting.js';
 import { streamInfo, type Bucket } from './bucket.js';
 import type { NatsConnection, NatsHeaders } from './client.js';
-import { heldMessage, type HeldMessage, type NatsSubjects } from './format.js';
+import { heldMessage, type HeldMessage } from './format.js';
 import { pauseAtRandom, REPLY_MS, type ApiReply, type NatsLink } from './link.js';
 
 /** A reply to a direct read: a message, or a status that ends the replies. */
@@ -43,7 +43,6 @@ export function needsDirectReads(connection: NatsConnection, { cluster }: Bucket
 /** The direct reads of one bucket. */
 export class DirectReads {
   readonly #link: NatsLink;
-  readonly #subjects: NatsSubjects;
   /** The one attempt to set `allow_direct`, and whether it has ended. */
   #allowing: Promise<unknown> | undefined;
   #wasTried = false;
@@ -51,9 +50,8 @@ export class DirectReads {
   /** Aborts when the server has denied the permission for direct reads. */
   readonly #denial = new AbortController();
 
-  constructor(link: NatsLink, subjects: NatsSubjects) {
+  constructor(link: NatsLink) {
     this.#link = link;
-    this.#subjects = subjects;
   }
 
   /**
@@ -70,7 +68,7 @@ export class DirectReads {
       }
       const wasTried = this.#wasTried;
       const filter = { subjects_filter: subject };
-      const info = await streamInfo(this.#link, this.#subjects, filter, signal);
+      const info = await streamInfo(this.#link, filter, signal);
       if (info.error !== undefined) {
         return info;
       }
@@ -92,7 +90,7 @@ export class DirectReads {
       if (Number(end?.headers.get('Nats-UpTo-Sequence')) >= info.state.last_seq) {
         const { headers, data } = message!;
         const [sequence, time] = [headers.get('Nats-Sequence'), headers.get('Nats-Time-Stamp')];
-        const isMirror = headers.get('Nats-Stream') !== this.#subjects.stream;
+        const isMirror = headers.get('Nats-Stream') !== this.#link.subjects.stream;
         if (isMirror && Date.parse(time) <= Date.parse(info.created)) {
           // It still has the messages of an earlier bucket of this name.
           continue;
@@ -119,7 +117,7 @@ export class DirectReads {
   /** Returns a message and the status that follows it, only a status, or if denied nothing. */
   async #read(subject: string, signal: AbortSignal): Promise<DirectReply[]> {
     const connection = this.#link.connection as NatsConnection & FullConnection;
-    const to = `$JS.API.DIRECT.GET.${this.#subjects.stream}`;
+    const to = `$JS.API.DIRECT.GET.${this.#link.subjects.stream}`;
     const payload = JSON.stringify({ multi_last: [subject] });
     const denied = this.#denial.signal;
     const reading = this.#link.exchange(to, true, signal, async () => {
@@ -146,7 +144,7 @@ export class DirectReads {
   }
 
   async #allow(config: object): Promise<void> {
-    const name = `STREAM.UPDATE.${this.#subjects.stream}`;
+    const name = `STREAM.UPDATE.${this.#link.subjects.stream}`;
     const allowed = { ...config, allow_direct: true };
     const timer = setTimeout(() => {
       this.#endAllowing.abort();

@@ -5,9 +5,10 @@ import { wsconnect } from '@nats-io/nats-core';
 import { describe, kindOf, outOfRange, wrongType } from '../../../base/errors.js';
 import { findWebSocket, type WebSocketConstructor } from '../../../base/platform.js';
 import type { Engine } from '../../client/backend.js';
+import { hasMethods } from '../../links/addresses.js';
 import { connectionError } from '../../links/errors.js';
-import { makeEngine } from '../backend.js';
-import type { EngineCapabilities } from '../store.js';
+import type { ClientSocket } from '../../links/wire.js';
+import { makeEngine, type EngineLimits } from '../backend.js';
 import type { BucketOptions } from './bucket.js';
 import type { NatsConnection } from './client.js';
 import { MIN_TTL_MS, NatsSubjects } from './format.js';
@@ -54,12 +55,12 @@ const HEADERS_BYTES = 1024;
 /** The servers' default for the size of a message (`max_payload`). */
 const PAYLOAD_BYTES = 1024 * 1024;
 
-const CAPABILITIES: EngineCapabilities = {
-  compareAndSet: true,
-  touch: true,
+/** How long a socket may take to open while calls time out; twice that until it is connected. */
+const DIAL_MS = 2500;
+
+const LIMITS: EngineLimits = {
   watch: true,
   minTtlMs: MIN_TTL_MS,
-  maxTtlMs: Infinity,
   maxValueBytes: PAYLOAD_BYTES - HEADERS_BYTES,
 };
 
@@ -78,18 +79,18 @@ export function natsEngine(options: NatsOptions): Engine {
   const subjects = checkedSubjects(options);
   const source =
     'connection' in options ? sourceOf(options, subjects) : sourceAt(options, subjects);
-  return makeEngine('nats', CAPABILITIES, new NatsStore(source));
+  return makeEngine('nats', LIMITS, new NatsStore(source));
 }
 
 function checkedSubjects({ bucket, replicas, storage, maxBytes }: NatsOptions): NatsSubjects {
   if (typeof bucket !== 'string' || !/^[-\w]+$/.test(bucket)) {
-    throw wrongType(`bucket is ${describe(bucket)}; it is a name of letters, digits, - and _`);
+    throw wrongType(`bucket is ${describe(bucket)}; give a name of letters, digits, - and _`);
   }
   if (replicas !== undefined && ![1, 3, 5].includes(replicas)) {
-    throw outOfRange(`replicas is ${describe(replicas)}; NATS keeps 1, 3 or 5`);
+    throw outOfRange(`replicas is ${describe(replicas)}; give 1, 3 or 5`);
   }
   if (storage !== undefined && storage !== 'file' && storage !== 'memory') {
-    throw wrongType(`storage is ${describe(storage)}; it is 'file' or 'memory'`);
+    throw wrongType(`storage is ${describe(storage)}; give 'file' or 'memory'`);
   }
   if (maxBytes !== undefined && !(Number.isInteger(maxBytes) && maxBytes > 0)) {
     throw outOfRange(`maxBytes is ${describe(maxBytes)}; give a whole number above 0`);
@@ -100,10 +101,10 @@ function checkedSubjects({ bucket, replicas, storage, maxBytes }: NatsOptions): 
 /** Returns the source for the program's own connection. */
 function sourceOf(options: NatsConnectionOptions, subjects: NatsSubjects): SessionSource {
   const { connection } = options;
-  if (typeof (connection as Partial<NatsConnection> | undefined)?.request !== 'function') {
+  if (!hasMethods(connection, 'request')) {
     throw wrongType(
-      `connection is ${kindOf(connection)}; give what wsconnect of @nats-io/nats-core, or ` +
-        'connect of @nats-io/transport-node, resolves with',
+      `connection is ${kindOf(connection)}; give the awaited result of wsconnect of ` +
+        '@nats-io/nats-core, or of connect of @nats-io/transport-node',
     );
   }
   return {
@@ -120,29 +121,38 @@ function sourceOf(options: NatsConnectionOptions, subjects: NatsSubjects): Sessi
   };
 }
 
-/** Returns the source for a connection that is opened when it is needed. */
+/** Returns the source for a connection that the engine opens itself. */
 function sourceAt(options: NatsServerOptions, subjects: NatsSubjects): SessionSource {
-  const { servers, WebSocket: given, client, token, user, pass, authenticator } = options;
-  const credentials = Object.entries({
-    token: withoutEnd(token),
-    user: withoutEnd(user),
-    pass: withoutEnd(pass),
-    authenticator,
-  });
+  const { servers, client, token, user, pass, authenticator } = options;
+  const credentials = Object.entries({ token, user, pass, authenticator })
+    .filter(([, value]) => value !== undefined)
+    .map(([name, value]) => [name, withoutLineEnd(value)] as const);
   const addresses = typeof servers === 'string' ? [servers] : [...servers];
   const names = addresses.map(nameOf);
   if (names.length === 0) {
-    throw wrongType('servers is empty; give one address at least');
+    throw wrongType('servers is empty; give at least one address');
   }
-  const sockets = new NatsSockets(findWebSocket(given));
-  let opened: NatsConnection | undefined;
+  const WebSocket = findWebSocket(options.WebSocket);
+  let connection: NatsConnection | undefined;
+  let socket: ClientSocket | undefined;
+  let dialedAt = 0;
+  const wsFactory = async (url: string): Promise<{ socket: unknown; encrypted: boolean }> => {
+    [socket, dialedAt] = [new WebSocket!(url) as ClientSocket, performance.now()];
+    return { socket, encrypted: url.startsWith('wss:') };
+  };
   return {
     names,
     open: async () => {
-      const known = Object.fromEntries(credentials.filter(([, value]) => value !== undefined));
-      const asked = { ...client, ...known, servers: addresses };
-      const connection = await sockets.connect(asked, names);
-      opened = connection;
+      if (WebSocket === undefined) {
+        throw wrongType("this runtime has no WebSocket; give that of 'ws' as the option WebSocket");
+      }
+      const own = { ...Object.fromEntries(credentials), servers: addresses, wsFactory };
+      try {
+        // It reconnects without a limit, because the servers may return at any time.
+        connection = await wsconnect({ maxReconnectAttempts: -1, ...client, ...own });
+      } catch (error) {
+        throw connectionError(`no connection to NATS at ${names.join(', ')}`, error);
+      }
       try {
         return await openChecked(connection, subjects, options);
       } catch (error) {
@@ -151,17 +161,24 @@ function sourceAt(options: NatsServerOptions, subjects: NatsSubjects): SessionSo
       }
     },
     reconnect: (isOpen) => {
-      sockets.drop(isOpen);
+      const limitMs = socket?.readyState === 0 ? DIAL_MS : 2 * DIAL_MS;
+      if (socket?.onerror && (isOpen || performance.now() - dialedAt > limitMs)) {
+        const silent = socket;
+        socket = undefined;
+        // Without an error the client would wait for the closing handshake of the silent server.
+        silent.onerror?.({ message: 'the server does not answer' });
+        // `ws` reports the end of a socket that is not open yet as an error.
+        silent.onerror = () => undefined;
+        (silent.terminate ?? silent.close).call(silent);
+      }
     },
-    close: async () => {
-      await opened?.close();
-    },
+    close: async () => connection?.close(),
   };
 }
 
 /** Returns a credential without the line end that it has if it was read from a file. */
-function withoutEnd(word: string | undefined): string | undefined {
-  return typeof word === 'string' ? word.replace(/[\r\n]+$/, '') : word;
+function withoutLineEnd(credential: unknown): unknown {
+  return typeof credential === 'string' ? credential.replace(/[\r\n]+$/, '') : credential;
 }
 
 /** Returns the name of a server in messages: its address without credentials and query. */
@@ -174,82 +191,22 @@ function nameOf(address: string): string {
   }
   if (!/^wss?:$/.test(protocol ?? '')) {
     throw wrongType(
-      'an address of servers is no WebSocket address, such as wss://host; for the protocol of ' +
-        'NATS itself give the connection that @nats-io/transport-node makes',
+      'servers must be WebSocket addresses, such as wss://host; for plain NATS give a connection ' +
+        'of @nats-io/transport-node as the option connection',
     );
   }
   return address.replace(/\/\/[^]*@/, '//').replace(/[?#][^]*/, '');
 }
 
-/** What is used of a WebSocket; `terminate` is that of `ws`. */
-interface Socket {
-  readonly readyState: number;
-  onerror: ((event: { readonly message?: string }) => void) | null;
-  close: () => void;
-  terminate?: () => void;
-}
-
-/** How long a socket may take to open while calls time out; twice that until it is connected. */
-const DIAL_MS = 2500;
-
-/** Opens the engine's own connection, and knows its socket. */
-class NatsSockets {
-  readonly #Socket: WebSocketConstructor | undefined;
-  #socket: Socket | undefined;
-  #dialledAt = 0;
-
-  constructor(Socket: WebSocketConstructor | undefined) {
-    this.#Socket = Socket;
-  }
-
-  async connect(options: object, names: readonly string[]): Promise<NatsConnection> {
-    const Socket = this.#Socket;
-    if (Socket === undefined) {
-      throw wrongType(
-        "there is no WebSocket here; give the option WebSocket, such as that of 'ws'",
-      );
-    }
-    const wsFactory = (url: string): Promise<{ socket: unknown; encrypted: boolean }> => {
-      [this.#socket, this.#dialledAt] = [new Socket(url) as Socket, performance.now()];
-      return Promise.resolve({ socket: this.#socket, encrypted: url.startsWith('wss:') });
-    };
-    // It reconnects without a limit, because the servers may return at any time.
-    try {
-      return await wsconnect({ maxReconnectAttempts: -1, ...options, wsFactory });
-    } catch (error) {
-      throw connectionError(`no connection to NATS at ${names.join(', ')}`, error);
-    }
-  }
-
-  /**
-   * Gives the socket up if it `isOpen`, or has taken too long to be. The client is told of an
-   * error: by itself it would wait until the silent server agrees to close.
-   */
-  drop(isOpen: boolean): void {
-    const socket = this.#socket;
-    const limitMs = socket?.readyState === 0 ? DIAL_MS : 2 * DIAL_MS;
-    if (socket?.onerror && (isOpen || performance.now() - this.#dialledAt > limitMs)) {
-      this.#socket = undefined;
-      socket.onerror({ message: 'the server does not answer' });
-      // `ws` reports the end of a socket that is not open yet as an error.
-      socket.onerror = () => undefined;
-      (socket.terminate ?? socket.close).call(socket);
-    }
-  }
-}
-
-/**
- * Opens the bucket; rejects if the server refuses messages as large as the capabilities promise.
- */
-function openChecked(
+/** Opens the bucket; rejects if the server would refuse the largest value. */
+async function openChecked(
   connection: NatsConnection,
   subjects: NatsSubjects,
   options: BucketOptions,
 ): Promise<NatsSession> {
   const taken = connection.info?.max_payload ?? 0;
-  return taken < PAYLOAD_BYTES
-    ? Promise.reject(
-        connectionError(`the server takes messages of ${taken} bytes; raise max_payload to 1MB`),
-      )
-    : NatsSession.open(connection, subjects, options);
+  if (taken < PAYLOAD_BYTES) {
+    throw connectionError(`the server takes messages of ${taken} bytes; raise max_payload to 1MB`);
+  }
+  return NatsSession.open(connection, subjects, options);
 }

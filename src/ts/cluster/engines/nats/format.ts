@@ -10,6 +10,7 @@
  */
 
 import { base64url } from '../../../base/bytes-io.js';
+import { fromBase64, fromBase64url } from '../../links/wire.js';
 
 /** The subjects of one bucket. */
 export class NatsSubjects {
@@ -19,7 +20,7 @@ export class NatsSubjects {
   readonly all: string;
   /** Those of users' keys and of the marker of a clear: one token. Leases have two. */
   readonly keys: string;
-  /** What is published when everything has been removed. */
+  /** The subject that announces a `clear`. */
   readonly cleared: string;
   /** A subject without messages. */
   readonly probe: string;
@@ -47,28 +48,23 @@ export class NatsSubjects {
     return `${this.#prefix}=lease.${tokenOf(key)}`;
   }
 
-  /** Returns the key of a subject; `undefined` if it is that of no key of ours. */
+  /** Returns the key of a subject; `undefined` if it is not the subject of a key. */
   keyOf(subject: string): string | undefined {
     const token = subject.slice(this.#prefix.length);
-    return token === EMPTY ? '' : fromToken(token);
+    try {
+      return token === EMPTY ? '' : decoder.decode(fromBase64url(token));
+    } catch {
+      return undefined;
+    }
   }
 }
 
-/** The token of the empty key, for no token is empty. */
+/** The token of the empty key, because a token cannot be empty. */
 const EMPTY = '=';
 const decoder = new TextDecoder('utf-8', { fatal: true });
 
 function tokenOf(key: string): string {
   return base64url(key) || EMPTY;
-}
-
-function fromToken(token: string): string | undefined {
-  try {
-    const text = atob(token.replace(/-/g, '+').replace(/_/g, '/'));
-    return decoder.decode(Uint8Array.from(text, (char) => char.charCodeAt(0)));
-  } catch {
-    return undefined;
-  }
 }
 
 /** The newest message of a subject, as the server holds it. */
@@ -84,6 +80,9 @@ export interface HeldMessage {
   readonly deadlineMs: number;
 }
 
+/** The headers of a message that is published. */
+export type HeaderList = readonly (readonly [name: string, value: string])[];
+
 /** A message as `STREAM.MSG.GET` answers with it. */
 export interface MessageAnswer {
   readonly seq: number;
@@ -97,12 +96,22 @@ export const MIN_TTL_MS = 1000;
 /** Longer lifetimes are sent as `never`: the server counts nanoseconds in 64 bits. */
 const SENT_SECONDS_MAX = 1e9;
 
+const EXACT_TTL = 'Tidecache-TTL';
+
+const GUARD = 'Tidecache-Load';
+
+const EXACT_TTL_FIELD = /^Tidecache-TTL: *([^\r\n]*)/im;
+
+const TTL_FIELD = /^Nats-TTL: *([^\r\n]*)/im;
+
+const UNITS: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
+
 /** Returns the headers with the TTL of a message. */
-export function lifeHeaders(ttlMs: number): [string, string][] {
+export function ttlHeaders(ttlMs: number): HeaderList {
   const seconds = Math.ceil(ttlMs / 1000);
   const text = seconds > SENT_SECONDS_MAX ? 'never' : `${seconds}s`;
   const isExact = ttlMs === Infinity || (text !== 'never' && ttlMs === seconds * 1000);
-  return [['Nats-TTL', text], ...(isExact ? [] : ([[OWN, `${ttlMs}`]] as [string, string][]))];
+  return [['Nats-TTL', text], ...(isExact ? [] : [[EXACT_TTL, `${ttlMs}`] as const])];
 }
 
 /** Reads an answer; `maxAgeMs` is the bucket's own limit, 0 for none. */
@@ -119,19 +128,19 @@ export function heldMessage(
   payload: Uint8Array,
   maxAgeMs: number,
 ): HeldMessage {
-  // The bucket's limit ends all messages but those that are to stay.
+  // The bucket's limit applies unless the TTL is `never`.
   const isLimited = maxAgeMs > 0 && fieldOf(headers, TTL_FIELD) !== 'never';
   return {
     sequence,
     isEntry: !/^(?:KV-Operation|Nats-Marker-Reason):/im.test(headers),
     isGuard: headers.includes(`${GUARD}:`),
     payload,
-    deadlineMs: timeOf(time) + Math.min(lifeOf(headers), isLimited ? maxAgeMs : Infinity),
+    deadlineMs: timeOf(time) + Math.min(ttlOf(headers), isLimited ? maxAgeMs : Infinity),
   };
 }
 
 /** Returns the headers of a marker that replaces a message and stays for `ttl`. */
-export function removalHeaders(ttl: string): [string, string][] {
+export function removalHeaders(ttl: string): HeaderList {
   return [
     ['KV-Operation', 'PURGE'],
     ['Nats-Rollup', 'sub'],
@@ -139,25 +148,19 @@ export function removalHeaders(ttl: string): [string, string][] {
   ];
 }
 
-/** Returns the headers of the marker that guards a load: to all but loaders the key is deleted. */
-export function guardHeaders(ttlMs: number): [string, string][] {
+/** Returns the headers of the marker that guards a load; to readers it is a deletion. */
+export function guardHeaders(ttlMs: number): HeaderList {
   return [...removalHeaders(`${ttlMs / 1000}s`), [GUARD, '1']];
 }
 
-/** Returns a time of the server's in milliseconds; not every engine reads its nanoseconds. */
+/** Returns a time of the server in milliseconds; not every runtime parses its nanoseconds. */
 export function timeOf(text: string): number {
   return Date.parse(text.replace(/(\.\d{3})\d+/, '$1'));
 }
 
-const OWN = 'Tidecache-TTL';
-const GUARD = 'Tidecache-Load';
-const OWN_FIELD = /^Tidecache-TTL: *([^\r\n]*)/im;
-const TTL_FIELD = /^Nats-TTL: *([^\r\n]*)/im;
-const UNITS: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
-
 /** Returns the TTL of a message; `Infinity` if it has none. */
-function lifeOf(headers: string): number {
-  const own = Number(fieldOf(headers, OWN_FIELD));
+function ttlOf(headers: string): number {
+  const own = Number(fieldOf(headers, EXACT_TTL_FIELD));
   if (own > 0) {
     return own;
   }
@@ -176,13 +179,4 @@ function lifeOf(headers: string): number {
 
 function fieldOf(headers: string, field: RegExp): string | undefined {
   return field.exec(headers)?.[1]?.trim();
-}
-
-function fromBase64(text: string): Uint8Array {
-  const characters = atob(text);
-  const bytes = new Uint8Array(characters.length);
-  for (let at = 0; at < bytes.length; at++) {
-    bytes[at] = characters.charCodeAt(at);
-  }
-  return bytes;
 }

@@ -13,7 +13,7 @@ import { onAbort, reasonOf } from '../../../base/waiting.js';
 import { CacheConnectionError, connectionError } from '../../links/errors.js';
 import { meanOf, pause } from '../opening.js';
 import type { NatsConnection, NatsMessage, NatsRequestOptions } from './client.js';
-import type { NatsSubjects } from './format.js';
+import type { HeaderList, NatsSubjects } from './format.js';
 
 /** A reply of JetStream, which may be an error. */
 export interface ApiReply {
@@ -27,7 +27,7 @@ export interface ApiReply {
 /** A request to JetStream. */
 interface ApiRequest {
   readonly payload?: Uint8Array | string;
-  readonly headers?: readonly (readonly [string, string])[];
+  readonly headers?: HeaderList;
   /** Whether it is idempotent. */
   readonly mayRepeat?: boolean;
 }
@@ -54,36 +54,30 @@ const WRITE_PROBE_MS = 10_000;
 /** Sends requests over one connection. */
 export class NatsLink {
   readonly connection: NatsConnection;
-  readonly #subjects: NatsSubjects;
-  #isUp = true;
+  readonly subjects: NatsSubjects;
+  /** Whether it is connected. Otherwise the client would send requests when it is too late. */
+  isUp = true;
   /** Rejects each request under way when the connection is lost: their answers are lost too. */
   readonly #underWay = new Set<(error: Error) => void>();
   /** The last probe, which late requests share. It resolves when it was answered. */
   #probe: { readonly atMs: number; readonly answered: Promise<void> } | undefined;
   /** Whether JetStream has been there. From then on requests wait for it when it is away. */
   hasJetStream = false;
-  /** What sends the requests while the bucket is open. */
+  /** Sends the requests while the bucket is open. */
   inbox: NatsInbox | undefined;
   /** The smoothed round-trip time in milliseconds; 0 before the first reply. */
   rttMs = 0;
 
   constructor(connection: NatsConnection, subjects: NatsSubjects) {
     this.connection = connection;
-    this.#subjects = subjects;
+    this.subjects = subjects;
   }
 
-  /** Whether it is connected. Otherwise the client would send requests when it is too late. */
-  get isUp(): boolean {
-    return this.#isUp;
-  }
-
-  /** To be set when the connection is lost or back. */
-  set isUp(isUp: boolean) {
-    this.#isUp = isUp;
-    if (!isUp) {
-      for (const fail of this.#underWay) {
-        fail(new LostError('the connection was lost'));
-      }
+  /** To be called when the connection is lost. */
+  disconnected(): void {
+    this.isUp = false;
+    for (const fail of this.#underWay) {
+      fail(new LostError('the connection was lost'));
     }
   }
 
@@ -100,7 +94,7 @@ export class NatsLink {
       const answer = (await this.#request(subject, request)).json() as ApiReply & T;
       const { error } = answer;
       if (error !== undefined && !this.hasJetStream && NOT_ENABLED.includes(error.err_code)) {
-        throw unfit(`NATS says: ${error.description}; add jetstream: enabled to the account`);
+        throw unsuitable(`NATS says: ${error.description}; add jetstream: enabled to the account`);
       }
       return mayRepeat && error?.code === UNAVAILABLE ? undefined : answer;
     });
@@ -138,13 +132,13 @@ export class NatsLink {
     }
     if (error instanceof NoRespondersError || error.cause instanceof NoRespondersError) {
       if (!this.hasJetStream && this.connection.info?.jetstream !== true) {
-        throw unfit(
+        throw unsuitable(
           'the NATS server has no JetStream and reaches none; add jetstream {} to its ' +
             'configuration, or default_js_domain to that of a leaf node',
         );
       }
     } else if (!(mayRepeat && (error instanceof LostError || isTimeout(error)))) {
-      throw connectionError(`NATS did not do what it was asked at ${subject}`, error);
+      throw connectionError(`the request to NATS at ${subject} failed`, error);
     }
   }
 
@@ -182,7 +176,7 @@ export class NatsLink {
   #sendProbe(): Promise<void> {
     const atMs = performance.now();
     if (this.#probe === undefined || atMs - this.#probe.atMs > PROBE_MS / 2) {
-      const { read, probe } = this.#subjects;
+      const { read, probe } = this.subjects;
       const payload = JSON.stringify({ last_by_subj: probe });
       const answered = new Promise<void>((resolve) => {
         // The pause lets replies that came just before reach their callers.
@@ -218,7 +212,7 @@ export function refusal(what: string, { error }: ApiReply): CacheConnectionError
 }
 
 /** Returns the error for a server or bucket that cannot hold a cache. */
-export function unfit(message: string): CacheConnectionError {
+export function unsuitable(message: string): CacheConnectionError {
   return new CacheConnectionError('ERR_CACHE_UNSUPPORTED', message);
 }
 
@@ -226,11 +220,6 @@ export function unfit(message: string): CacheConnectionError {
 export function pauseAtRandom(): Promise<void> {
   return pause(50 + 100 * Math.random());
 }
-
-/*
- * Requests whose replies come by one subscription. The client's own `request` makes a timer and up
- * to three errors with stacks for each, which cost as much as all the rest of a read.
- */
 
 interface PendingRequest {
   readonly subject: string;
@@ -263,18 +252,20 @@ export class NatsInbox {
     this.#subscription = connection.subscribe(`${this.#name}.*`, {
       callback: (error, reply) => {
         const request = error === null ? this.#pending.get(reply.subject) : undefined;
-        if (request !== undefined && this.#pending.delete(reply.subject)) {
-          if (reply.headers?.code === NO_RESPONDERS) {
-            request.reject(new NoRespondersError(request.subject));
-          } else {
-            request.resolve(reply);
-          }
+        if (request === undefined) {
+          return;
+        }
+        this.#pending.delete(reply.subject);
+        if (reply.headers?.code === NO_RESPONDERS) {
+          request.reject(new NoRespondersError(request.subject));
+        } else {
+          request.resolve(reply);
         }
       },
     });
   }
 
-  /** Does what the client's `request` does, but a request times out only at a later one. */
+  /** Like the client's `request`, but without timers: each request expires earlier ones. */
   request(
     subject: string,
     payload: Uint8Array | string | undefined,
@@ -296,7 +287,7 @@ export class NatsInbox {
     });
   }
 
-  /** Takes an error that the server has reported: it denies a request by that, not by a reply. */
+  /** Takes an error of the connection: the server denies a request by such an error. */
   takeError(error: Error & { readonly subject?: string }): void {
     for (const [reply, { subject, reject }] of this.#pending) {
       if (subject === error.subject && this.#pending.delete(reply)) {
@@ -306,7 +297,7 @@ export class NatsInbox {
     }
   }
 
-  /** Hears no more replies. */
+  /** Ends the subscription. */
   close(): void {
     this.#subscription.unsubscribe();
   }

@@ -9,16 +9,16 @@
  * purges the key in between keeps that value out.
  */
 
-import { outOfRange } from '../../../base/errors.js';
 import type { FoundEntry } from '../../client/backend.js';
 import { startTimeout } from '../../links/timeout.js';
-import { toHex } from '../../links/wire.js';
+import type { NodeHealth } from '../../links/types.js';
+import { NOTHING, toHex } from '../../links/wire.js';
 import { Opening, SILENT_MS } from '../opening.js';
 import {
   GUARD_MS,
   unwrapValue,
   ValueWrapper,
-  type EngineServer,
+  type ChangeListener,
   type EngineStore,
   type PutOptions,
   type StoreGuard,
@@ -29,10 +29,11 @@ import type { NatsConnection } from './client.js';
 import { DirectReads, needsDirectReads } from './direct.js';
 import {
   guardHeaders,
-  lifeHeaders,
   MIN_TTL_MS,
   readMessage,
   removalHeaders,
+  ttlHeaders,
+  type HeaderList,
   type HeldMessage,
   type MessageAnswer,
   type NatsSubjects,
@@ -50,9 +51,8 @@ import { NatsWatch } from './watch.js';
 
 /** How long a marker stays: longer than any connected watcher is behind. */
 const MARKER_TTL = '60s';
-/** What replaces a lease or guard: the buckets of standard tools deny the deletion of messages. */
+/** Replaces a lease or guard, because buckets made by standard tools deny deleting messages. */
 const RELEASED = /* @__PURE__ */ removalHeaders('1s');
-const NOTHING = new Uint8Array();
 
 /** Opens the session of a store. */
 export interface SessionSource {
@@ -95,19 +95,19 @@ export class NatsStore implements EngineStore {
     how: PutOptions,
     signal: AbortSignal,
   ): Promise<boolean> {
-    const life = checkedLife(how.ttlMs);
+    const ttl = ttlHeaders(how.ttlMs);
     const stored = this.#values.wrap(bytes, how.flags);
     const written = await this.#opening.within<unknown>(signal, (session) => {
       const subject = session.subjects.ofKey(key);
       if (how.ifAbsent === true) {
-        return putIfAbsent(session, subject, stored, life, signal);
+        return putIfAbsent(session, subject, stored, ttl, signal);
       }
       if (how.ifVersion === undefined) {
-        return session.publish(subject, stored, life, signal);
+        return session.publish(subject, stored, ttl, signal);
       }
       return replace(session, subject, signal, ({ payload }, isLive) =>
-        isLive && toHex(unwrapValue(payload, key, 0).version as Uint8Array) === how.ifVersion
-          ? [stored, life]
+        isLive && toHex(unwrapValue(payload, key, 0).version) === how.ifVersion
+          ? [stored, ttl]
           : undefined,
       );
     });
@@ -124,10 +124,10 @@ export class NatsStore implements EngineStore {
   }
 
   async touch(key: string, ttlMs: number, signal: AbortSignal): Promise<boolean> {
-    const life = checkedLife(ttlMs);
+    const ttl = ttlHeaders(ttlMs);
     const touched = await this.#opening.within(signal, (session) =>
       replace(session, session.subjects.ofKey(key), signal, ({ payload }, isLive) =>
-        isLive ? [payload, life] : undefined,
+        isLive ? [payload, ttl] : undefined,
       ),
     );
     return touched !== undefined;
@@ -138,7 +138,7 @@ export class NatsStore implements EngineStore {
       const { stream, keys, cleared } = session.subjects;
       const purged = await session.link.api(`STREAM.PURGE.${stream}`, { filter: keys }, signal);
       if (purged.error !== undefined) {
-        throw refusal('to remove everything', purged);
+        throw refusal('to clear the bucket', purged);
       }
       // A purge is not reported to watchers.
       await session.publish(cleared, NOTHING, [['Nats-TTL', MARKER_TTL]], signal);
@@ -146,14 +146,14 @@ export class NatsStore implements EngineStore {
   }
 
   lease(key: string, ttlMs: number, signal: AbortSignal): Promise<StoreLease | undefined> {
-    const life = lifeHeaders(Math.max(ttlMs, MIN_TTL_MS));
+    const ttl = ttlHeaders(Math.max(ttlMs, MIN_TTL_MS));
     return this.#opening.within(signal, async (session) => {
       const subject = session.subjects.ofLease(key);
-      // If the lease has ended, another's has another sequence.
-      let sequence = await putIfAbsent(session, subject, NOTHING, life, signal);
+      // The sequence identifies this lease: a later one of another client has another.
+      let sequence = await putIfAbsent(session, subject, NOTHING, ttl, signal);
       const lease: StoreLease = {
         renew: async (next) => {
-          const renewed = await session.publish(subject, NOTHING, life, next, sequence);
+          const renewed = await session.publish(subject, NOTHING, ttl, next, sequence);
           sequence = renewed ?? sequence;
           return renewed !== undefined;
         },
@@ -169,8 +169,8 @@ export class NatsStore implements EngineStore {
       const ticket = await putIfAbsent(session, subject, undefined, guardHeaders(GUARD_MS), signal);
       const guard: StoreGuard = {
         fill: async (bytes, { flags, ttlMs }, next) => {
-          const [stored, life] = [this.#values.wrap(bytes, flags), checkedLife(ttlMs)];
-          return (await session.publish(subject, stored, life, next, ticket)) !== undefined;
+          const [stored, ttl] = [this.#values.wrap(bytes, flags), ttlHeaders(ttlMs)];
+          return (await session.publish(subject, stored, ttl, next, ticket)) !== undefined;
         },
         release: (next) => session.publish(subject, NOTHING, RELEASED, next, ticket),
       };
@@ -185,11 +185,11 @@ export class NatsStore implements EngineStore {
     } else if (isSilent && !this.#isChecking) {
       this.#isChecking = true;
       // The ping may wait behind messages for the program, which another connection would lose.
-      const heard = () => (link.connection as { stats?(): { inMsgs: number } }).stats?.().inMsgs;
-      const before = heard();
+      const received = () => (link.connection as { stats?(): { inMsgs: number } }).stats?.().inMsgs;
+      const before = received();
       const cancel = startTimeout(SILENT_MS, () => {
         this.#isChecking = false;
-        if (heard() === before) {
+        if (received() === before) {
           this.#source.reconnect(true);
         }
       });
@@ -202,12 +202,11 @@ export class NatsStore implements EngineStore {
     }
   }
 
-  async watch(listener: (key: string | undefined) => void): Promise<() => Promise<void>> {
-    const session = await this.#opening.get();
-    return session.watch(listener);
+  async watch(listener: ChangeListener): Promise<void> {
+    await (await this.#opening.get()).watch.begin(listener);
   }
 
-  servers(): readonly EngineServer[] {
+  servers(): readonly NodeHealth[] {
     const session = this.#opening.opened;
     if (session === undefined) {
       return this.#source.names.map((id) => ({ id, state: 'down', rttMs: 0 }));
@@ -227,12 +226,12 @@ export class NatsStore implements EngineStore {
   }
 }
 
-/** Replaces the last message unless `by` lets it be; resolves with the one that was replaced. */
+/** Replaces the last message by the result of `by`, if any; resolves with the replaced message. */
 async function replace(
   session: NatsSession,
   subject: string,
   signal: AbortSignal,
-  by: (held: HeldMessage, isLive: boolean) => readonly [Uint8Array, [string, string][]] | undefined,
+  by: (held: HeldMessage, isLive: boolean) => readonly [Uint8Array, HeaderList] | undefined,
 ): Promise<HeldMessage | undefined> {
   for (;;) {
     const held = await session.last(subject, signal);
@@ -247,19 +246,19 @@ async function replace(
 }
 
 /**
- * Writes where no live entry is; what has ended may still lie there, or a marker. Without a payload
- * it writes a guard, unless one is there. Resolves with the sequence.
+ * Writes unless there is a live entry; an expired entry or a marker is replaced. Without a payload
+ * it writes a guard, or shares the existing one. Resolves with the sequence.
  */
 async function putIfAbsent(
   session: NatsSession,
   subject: string,
   payload: Uint8Array | undefined,
-  life: [string, string][],
+  ttl: HeaderList,
   signal: AbortSignal,
 ): Promise<number | undefined> {
   let after = 0;
   for (;;) {
-    const sequence = await session.publish(subject, payload ?? NOTHING, life, signal, after);
+    const sequence = await session.publish(subject, payload ?? NOTHING, ttl, signal, after);
     if (sequence !== undefined) {
       return sequence;
     }
@@ -274,13 +273,6 @@ async function putIfAbsent(
   }
 }
 
-function checkedLife(ttlMs: number): [string, string][] {
-  if (!(ttlMs >= MIN_TTL_MS)) {
-    throw outOfRange(`the ttl is ${ttlMs} ms; NATS keeps entries ${MIN_TTL_MS} ms at least`);
-  }
-  return lifeHeaders(ttlMs);
-}
-
 /** How often the server's clock is measured. */
 const CLOCK_MS = 60_000;
 /** How long opening and measuring may take. */
@@ -288,26 +280,22 @@ const OPEN_MS = 10_000;
 /** More than the headers of a message and what the server stores with it. */
 const OVERHEAD_BYTES = 256;
 
-/** A bucket that is open. */
+/** One connection to a bucket that was checked. It tracks the server's clock. */
 export class NatsSession {
   readonly link: NatsLink;
   readonly subjects: NatsSubjects;
   readonly #options: BucketOptions;
   readonly #direct: DirectReads;
-  readonly #watches = new Set<NatsWatch>();
+  readonly watch: NatsWatch;
   #bucket: Bucket;
   #measuredAt = performance.now();
 
-  private constructor(
-    link: NatsLink,
-    subjects: NatsSubjects,
-    options: BucketOptions,
-    bucket: Bucket,
-  ) {
+  private constructor(link: NatsLink, options: BucketOptions, bucket: Bucket) {
     this.link = link;
-    this.subjects = subjects;
+    this.subjects = link.subjects;
     this.#options = options;
-    this.#direct = new DirectReads(link, subjects);
+    this.#direct = new DirectReads(link);
+    this.watch = new NatsWatch(link);
     this.#bucket = bucket;
     // A program's own wrapper of a connection may not pass the options of `publish` on.
     link.inbox = link.connection.publish.length > 2 ? new NatsInbox(link.connection) : undefined;
@@ -321,8 +309,8 @@ export class NatsSession {
     options: BucketOptions,
   ): Promise<NatsSession> {
     const link = new NatsLink(connection, subjects);
-    const bucket = await openBucket(link, subjects, options, AbortSignal.timeout(OPEN_MS));
-    return new NatsSession(link, subjects, options, bucket);
+    const bucket = await openBucket(link, options, AbortSignal.timeout(OPEN_MS));
+    return new NatsSession(link, options, bucket);
   }
 
   /** Returns the remaining TTL of a message in milliseconds; at most 0 if it is no live entry. */
@@ -338,9 +326,10 @@ export class NatsSession {
   async last(subject: string, signal: AbortSignal): Promise<HeldMessage | undefined> {
     const isDirect = needsDirectReads(this.link.connection, this.#bucket);
     const direct = isDirect ? await this.#direct.last(subject, signal) : undefined;
-    const answer = direct ?? (await this.#lastOfLeader(subject, signal));
+    const answer: ApiReply & { held?: HeldMessage; message?: MessageAnswer } =
+      direct ?? (await this.link.api(this.subjects.read, { last_by_subj: subject }, signal));
     if (answer.error === undefined) {
-      return answer.held;
+      return answer.message ? readMessage(answer.message, this.#bucket.maxAgeMs) : answer.held;
     }
     if (answer.error.err_code !== NO_MESSAGE) {
       if (answer.error.err_code === NO_STREAM) {
@@ -358,11 +347,11 @@ export class NatsSession {
   async publish(
     subject: string,
     payload: Uint8Array,
-    headers: readonly [string, string][],
+    headers: HeaderList,
     signal: AbortSignal,
     after?: number,
   ): Promise<number | undefined> {
-    const condition: [string, string][] =
+    const condition: HeaderList =
       after === undefined ? [] : [['Nats-Expected-Last-Subject-Sequence', `${after}`]];
     const request = { payload, headers: [...headers, ...condition] };
     const bytes = payload.length + subject.length + OVERHEAD_BYTES;
@@ -375,45 +364,17 @@ export class NatsSession {
         return undefined;
       }
       const isFull = answer.error.description.includes('maximum bytes exceeded');
-      if (!(isFull && (await makeRoom(this.link, this.subjects, bytes, signal)))) {
+      if (!(isFull && (await makeRoom(this.link, bytes, signal)))) {
         throw refusal('to store', answer);
       }
     }
-  }
-
-  /** Reports changes; resolves with a function that ends that. */
-  async watch(listener: (key: string | undefined) => void): Promise<() => Promise<void>> {
-    const watch = new NatsWatch(this.link, this.subjects, listener);
-    await watch.begin();
-    this.#watches.add(watch);
-    return () => {
-      this.#watches.delete(watch);
-      watch.end();
-      return Promise.resolve();
-    };
   }
 
   /** Ends the subscriptions. */
   end(): void {
     this.link.inbox?.close();
     this.link.inbox = undefined;
-    for (const watch of this.#watches) {
-      watch.end();
-    }
-    this.#watches.clear();
-  }
-
-  async #lastOfLeader(
-    subject: string,
-    signal: AbortSignal,
-  ): Promise<ApiReply & { held?: HeldMessage }> {
-    const body = { last_by_subj: subject };
-    const answer = await this.link.api<{ message: MessageAnswer }>(
-      this.subjects.read,
-      body,
-      signal,
-    );
-    return answer.error ? answer : { held: readMessage(answer.message, this.#bucket.maxAgeMs) };
+    this.watch.end();
   }
 
   /** Follows the connection until it is closed. */
@@ -421,22 +382,18 @@ export class NatsSession {
     for await (const status of this.link.connection.status()) {
       const { type } = status;
       if (type === 'disconnect' || type === 'close') {
-        this.link.isUp = false;
-        for (const watch of this.#watches) {
-          watch.doubt();
-        }
+        this.link.disconnected();
+        this.watch.invalidateAll();
       } else if (type === 'reconnect') {
         this.link.isUp = true;
         void this.#measure();
-        for (const watch of this.#watches) {
-          void watch.restart();
-        }
+        void this.watch.restart();
       } else if ('error' in status) {
         this.#direct.takeError(status.error);
         this.link.inbox?.takeError(status.error as Error);
       }
     }
-    this.link.isUp = false;
+    this.link.disconnected();
   }
 
   /** Measures the clock, and creates the bucket again if the server has lost it. */
@@ -444,12 +401,10 @@ export class NatsSession {
     this.#measuredAt = performance.now();
     const signal = AbortSignal.timeout(OPEN_MS);
     try {
-      const bucket = await openBucket(this.link, this.subjects, this.#options, signal);
-      // A reply that waited behind large values corrects only what it proves wrong.
-      const [least, most] = [
-        bucket.clockMs - bucket.clockErrorMs,
-        bucket.clockMs + bucket.clockErrorMs,
-      ];
+      const bucket = await openBucket(this.link, this.#options, signal);
+      // The reply may have waited behind large values, so the clock moves only into its range.
+      const least = bucket.clockMs - bucket.clockErrorMs;
+      const most = bucket.clockMs + bucket.clockErrorMs;
       this.#bucket = { ...bucket, clockMs: Math.min(Math.max(this.#bucket.clockMs, least), most) };
     } catch {
       // The next read after a minute tries again; clocks do not drift far in that time.

@@ -1,82 +1,74 @@
 /**
- * Changes of a bucket in their order, by a consumer of JetStream that is sent only headers.
+ * Reports the changes of a bucket in order, through a JetStream consumer that gets only headers.
  *
- * A subscription without one would be told before the stream has stored: who then reads, reads what
- * is old, and is told no more. What is lost on the way is known by the numbers of the deliveries
- * and by heartbeats, and makes everything unsure: `undefined`.
+ * A plain subscription would report a change before the stream has stored it, so that a read could
+ * still get the old value and keep it. The numbers of the deliveries and heartbeats show when
+ * messages were lost; then any key may have changed.
  */
 
 import { createInbox } from '@nats-io/nats-core';
 
-import { pause } from '../opening.js';
+import { engineClosed, pause } from '../opening.js';
+import type { ChangeListener } from '../store.js';
 import type { NatsMessage } from './client.js';
-import type { NatsSubjects } from './format.js';
 import { refusal, type NatsLink } from './link.js';
 
 const HEARTBEAT_MS = 5000;
 const NANOSECONDS = 1e6;
 /** How long the server keeps a consumer that nobody listens to. */
-const UNHEARD_MS = 30_000;
+const INACTIVE_MS = 30_000;
 
-/** Tells of changes from when {@link NatsWatch.begin} resolves until {@link NatsWatch.end}. */
+/** The status of heartbeats and of flow control. */
+const STATUS = 100;
+
+/** Reports changes from when {@link NatsWatch.begin} resolves until {@link NatsWatch.end}. */
 export class NatsWatch {
   readonly #link: NatsLink;
-  readonly #subjects: NatsSubjects;
-  readonly #listener: (key: string | undefined) => void;
   readonly #ended = new AbortController();
   #subscription: { unsubscribe(): void } | undefined;
   #consumer = '';
   #delivered = 0;
   #timer: ReturnType<typeof setTimeout> | undefined;
-  #isRestarting = false;
+  #listener: ChangeListener | undefined;
+  /** Whether a consumer is delivering; `false` while one is being created. */
+  #isRunning = false;
 
-  constructor(link: NatsLink, subjects: NatsSubjects, listener: (key: string | undefined) => void) {
+  constructor(link: NatsLink) {
     this.#link = link;
-    this.#subjects = subjects;
-    this.#listener = listener;
   }
 
-  /** Begins; rejects if the server refuses. */
-  async begin(): Promise<void> {
-    await this.#subscribe();
-  }
-
-  /** Ends it. */
+  /** Ends it for good. */
   end(): void {
-    this.#ended.abort();
-    this.#leave();
+    this.#listener = undefined;
+    this.#ended.abort(engineClosed());
+    this.#deleteConsumer();
   }
 
-  /** Says that anything may have changed: nothing is heard any more. */
-  doubt(): void {
-    this.#listener(undefined);
+  /** Reports that any key may have changed. */
+  invalidateAll(): void {
+    this.#listener?.(undefined);
   }
 
-  /** Begins anew, as the connection was lost or something did not arrive. */
+  /** Replaces the consumer, after the connection or a message was lost. */
   async restart(): Promise<void> {
-    if (this.#isRestarting || this.#ended.signal.aborted) {
-      return;
-    }
-    this.#isRestarting = true;
-    this.#listener(undefined);
-    const { signal } = this.#ended;
-    try {
-      this.#leave();
-      while (!(await this.#subscribe().then(isDone, isFailed))) {
-        await pause(1000 * Math.random());
-        signal.throwIfAborted();
+    if (this.#isRunning) {
+      this.#isRunning = false;
+      this.invalidateAll();
+      while (this.#listener !== undefined && !this.#isRunning) {
+        await this.begin(this.#listener).catch(() => pause(1000 * Math.random()));
       }
-      // What has changed since is not told any more.
-      this.#listener(undefined);
-    } catch {
-      // It has been ended.
-    } finally {
-      this.#isRestarting = false;
+      // Changes in between were not reported.
+      this.invalidateAll();
     }
   }
 
-  async #subscribe(): Promise<void> {
-    const { stream, keys } = this.#subjects;
+  /** Creates the consumer; rejects if the server refuses. */
+  async begin(listener: ChangeListener): Promise<void> {
+    const { signal } = this.#ended;
+    signal.throwIfAborted();
+    this.#deleteConsumer();
+    this.#listener = listener;
+    const { stream, keys } = this.#link.subjects;
     const inbox = createInbox();
     this.#delivered = 0;
     this.#subscription = this.#link.connection.subscribe(inbox, {
@@ -94,34 +86,34 @@ export class NatsWatch {
       headers_only: true,
       flow_control: true,
       idle_heartbeat: HEARTBEAT_MS * NANOSECONDS,
-      inactive_threshold: UNHEARD_MS * NANOSECONDS,
+      inactive_threshold: INACTIVE_MS * NANOSECONDS,
       mem_storage: true,
       num_replicas: 1,
     };
     const body = { stream_name: stream, config };
-    const { signal } = this.#ended;
     const made = await this.#link.api<{ name: string }>(`CONSUMER.CREATE.${stream}`, body, signal);
     if (made.error !== undefined) {
-      throw refusal(`to tell of changes of ${stream}`, made);
+      throw refusal(`to report changes of ${stream}`, made);
     }
     this.#consumer = made.name;
-    this.#listen();
+    this.#isRunning = true;
+    this.#expectHeartbeat();
   }
 
-  /** Forgets the consumer, which the server does too if it is not reached. */
-  #leave(): void {
+  /** Deletes the consumer. If the server is not reached, the consumer expires there. */
+  #deleteConsumer(): void {
     clearTimeout(this.#timer);
     this.#subscription?.unsubscribe();
     const { connection } = this.#link;
     if (this.#consumer !== '' && !connection.isClosed()) {
-      const name = `$JS.API.CONSUMER.DELETE.${this.#subjects.stream}.${this.#consumer}`;
+      const name = `$JS.API.CONSUMER.DELETE.${this.#link.subjects.stream}.${this.#consumer}`;
       this.#consumer = '';
       connection.publish(name);
     }
   }
 
-  /** Waits for the next sign of life. */
-  #listen(): void {
+  /** Restarts the timer that detects missing heartbeats. */
+  #expectHeartbeat(): void {
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => void this.restart(), 2 * HEARTBEAT_MS + HEARTBEAT_MS / 2);
   }
@@ -131,17 +123,17 @@ export class NatsWatch {
       this.#takeStatus(message);
       return;
     }
-    this.#listen();
+    this.#expectHeartbeat();
     if (numberOf(message) !== ++this.#delivered) {
       void this.restart();
       return;
     }
-    const { subject } = message;
-    this.#listener(subject === this.#subjects.cleared ? undefined : this.#subjects.keyOf(subject));
+    // The subject of a `clear` is that of no key.
+    this.#listener?.(this.#link.subjects.keyOf(message.subject));
   }
 
   #takeStatus(message: NatsMessage): void {
-    this.#listen();
+    this.#expectHeartbeat();
     const stalled = message.headers?.get('Nats-Consumer-Stalled');
     if (stalled) {
       this.#link.connection.publish(stalled);
@@ -156,10 +148,6 @@ export class NatsWatch {
     }
   }
 }
-
-const STATUS = 100;
-const isDone = (): boolean => true;
-const isFailed = (): boolean => false;
 
 /** Returns which delivery of the consumer a message is. Longer forms name domain and account. */
 function numberOf({ reply = '' }: NatsMessage): number {

@@ -5,36 +5,31 @@
  * the key's slot, so that a cluster behaves as one server does.
  */
 
-import {
-  CacheError,
-  CacheSerializationError,
-  describe,
-  kindOf,
-  wrongType,
-} from '../../../base/errors.js';
+import { CacheError, kindOf, wrongType } from '../../../base/errors.js';
 import { checkNames } from '../../../base/options.js';
 import { abortable, within } from '../../../base/waiting.js';
 import type { Engine, FoundEntry } from '../../client/backend.js';
-import { connectionError } from '../../links/errors.js';
-import { makeEngine } from '../backend.js';
+import type { NodeHealth } from '../../links/types.js';
+import { makeEngine, type EngineLimits } from '../backend.js';
 import { gatewayEngine, type GatewayOptions } from '../gateway/engine.js';
-import { meanOf, Opening } from '../opening.js';
+import { asCacheError, meanOf, Opening } from '../opening.js';
+import type { Argument } from '../resp.js';
 import {
+  foreignValue,
   GUARD_MS,
-  lifeText,
+  ttlText,
   unwrapValue,
   ValueWrapper,
   versionBytes,
-  type EngineCapabilities,
-  type EngineServer,
+  type ChangeListener,
   type EngineStore,
   type PutOptions,
   type StoreGuard,
   type StoreLease,
 } from '../store.js';
 import { ioredisLink, type IoredisClient } from './ioredis.js';
-import { clearPrefix, guardNames, RESERVED, reservedName } from './keys.js';
-import { messageOf, textOf, type Argument, type RedisLink } from './link.js';
+import { clearPrefix, guardNames, reservedName } from './keys.js';
+import { checkPrefix, clientKind, messageOf, textOf, type RedisLink } from './link.js';
 import {
   clientLink,
   clusterLink,
@@ -62,14 +57,7 @@ export interface RedisClientOptions {
   readonly prefix?: string;
 }
 
-const CAPABILITIES: EngineCapabilities = {
-  compareAndSet: true,
-  touch: true,
-  watch: true,
-  minTtlMs: 1,
-  maxTtlMs: Infinity,
-  maxValueBytes: 1024 * 1024,
-};
+const LIMITS: EngineLimits = { watch: true, minTtlMs: 1, maxValueBytes: 1024 * 1024 };
 
 /**
  * Returns an engine over Redis (6.0 or newer) or Valkey: a single server, Sentinel or a Cluster. It
@@ -86,68 +74,56 @@ const CAPABILITIES: EngineCapabilities = {
  */
 export function redisEngine(options: RedisOptions): Engine {
   if ((Object(options) as Partial<GatewayOptions>).url !== undefined) {
-    return gatewayEngine(options as GatewayOptions, CAPABILITIES);
+    return gatewayEngine(options as GatewayOptions, LIMITS);
   }
   const { client, prefix = 'tidecache:' } = Object(options) as RedisClientOptions;
   checkNames(options, ['client', 'prefix']);
-  if (typeof prefix !== 'string' || prefix === '') {
-    throw wrongType(`prefix is ${describe(prefix)}; give a text of one letter at least`);
-  }
+  checkPrefix(prefix);
   const link = linkOf(client);
-  const capabilities = { ...CAPABILITIES, watch: link.canListen };
-  return makeEngine('redis', capabilities, new RedisStore(link, prefix));
+  return makeEngine('redis', { ...LIMITS, watch: link.canListen }, new RedisStore(link, prefix));
 }
 
 function linkOf(client: object): RedisLink {
-  const has = (name: string): boolean =>
-    typeof (client as Record<string, unknown> | null | undefined)?.[name] === 'function';
   const { options } = Object(client) as { options?: { keyPrefix?: string } };
   if (options?.keyPrefix !== undefined && options.keyPrefix !== '') {
-    throw wrongType('the client has a keyPrefix, which not all commands heed; give prefix instead');
+    throw wrongType('the client has a keyPrefix, which some commands ignore; give prefix instead');
   }
-  if (has('callBuffer') && has('duplicate') && has('subscribe')) {
-    return ioredisLink(client as IoredisClient);
-  }
-  if (has('withTypeMapping') && has('sendCommand')) {
-    if (has('nodeClient')) {
-      return clusterLink(client as NodeRedisCluster);
-    }
-    if (has('getSentinelNode')) {
-      return sentinelLink(client as NodeRedisSentinel);
-    }
-    // A pool is refused, because its connections change.
-    if (has('duplicate') && !('totalClients' in client)) {
+  switch (clientKind(client)) {
+    case 'ioredis':
+      return ioredisLink(client as IoredisClient);
+    case 'server':
       return clientLink(client as NodeRedisClient);
-    }
+    case 'cluster':
+      return clusterLink(client as NodeRedisCluster);
+    case 'sentinel':
+      return sentinelLink(client as NodeRedisSentinel);
+    case undefined:
+      throw wrongType(
+        `client is ${kindOf(client)}; give the result of createClient, createCluster or ` +
+          'createSentinel of node-redis 5 or newer, a Redis or Cluster of ioredis or iovalkey, ' +
+          'or the url of a gateway',
+      );
   }
-  throw wrongType(
-    `client is ${kindOf(client)}; give what createClient, createCluster or createSentinel of ` +
-      'node-redis 5 or newer returns, or a Redis or Cluster of ioredis or iovalkey; or the url ' +
-      'of a gateway',
-  );
 }
 
-/** The oldest version of the protocol's servers that tells of changes. */
+/** The oldest version of Redis that reports changes. */
 const VERSION_MIN = 6;
 /** How long connecting may take. */
 const OPEN_MS = 5000;
 /** When one master has told its version, the others are given this long. */
 const OTHER_MASTERS_MS = 250;
-/** An entry with a shorter life may end before a load of its key does, so it removes the guard. */
+/** An entry with a shorter TTL may expire while its key is loaded, so its write ends the guard. */
 const SHORT_TTL_MS = 10_000;
-
-const encoder = new TextEncoder();
-const decoder = new TextDecoder();
+const FOREIGN = 'was written by another program or a newer version of this package: delete the key';
 
 /** The commands of one prefix. */
-export class RedisStore implements EngineStore {
+class RedisStore implements EngineStore {
   readonly #link: RedisLink;
   readonly #prefix: string;
-  readonly #prefixBytes: number;
   readonly #guardOf: (name: string) => Uint8Array;
   readonly #silence: SilenceCheck;
   readonly #values = new ValueWrapper();
-  readonly #watches = new Set<RedisWatch>();
+  readonly #watch: RedisWatch;
   readonly #opening = new Opening(() => this.#probe());
   #rttMs = 0;
   /** Whether the servers take scripts with flags, as far as is known. */
@@ -156,20 +132,16 @@ export class RedisStore implements EngineStore {
   constructor(link: RedisLink, prefix: string) {
     this.#link = link;
     this.#prefix = prefix;
-    this.#prefixBytes = encoder.encode(prefix).length;
+    this.#watch = new RedisWatch(link, prefix);
     this.#guardOf = guardNames(prefix);
     this.#silence = new SilenceCheck(link);
   }
 
   async connect(): Promise<void> {
-    const limit = AbortSignal.timeout(OPEN_MS);
     try {
-      await abortable(this.#opening.get(), limit);
+      await abortable(this.#opening.get(), AbortSignal.timeout(OPEN_MS));
     } catch (error) {
-      if (error instanceof CacheError) {
-        throw error;
-      }
-      throw connectionError('no connection to Redis', error);
+      throw asCacheError(error, 'no connection to Redis');
     }
   }
 
@@ -196,7 +168,7 @@ export class RedisStore implements EngineStore {
     return this.#write(key, ttlMs, signal, (name) =>
       ttlMs === Infinity
         ? KEEP.run(this.#link, [name], [], signal)
-        : this.#link.send(name, ['PEXPIRE', name, lifeText(ttlMs)], signal),
+        : this.#link.send(name, ['PEXPIRE', name, ttlText(ttlMs)], signal),
     ).then(isOne);
   }
 
@@ -208,7 +180,7 @@ export class RedisStore implements EngineStore {
     const name = reservedName(this.#prefix, `lease:${key}`);
     const token = crypto.getRandomValues(new Uint8Array(16));
     const lease: StoreLease = {
-      renew: (next) => RENEW.run(this.#link, [name], [token, lifeText(ttlMs)], next).then(isOne),
+      renew: (next) => RENEW.run(this.#link, [name], [token, ttlText(ttlMs)], next).then(isOne),
       release: (next) => RELEASE.run(this.#link, [name], [token], next),
     };
     const take = (): Promise<boolean> => this.#set(name, token, ttlMs, true, signal);
@@ -218,13 +190,13 @@ export class RedisStore implements EngineStore {
   async guard(key: string, signal: AbortSignal): Promise<StoreGuard> {
     const name = this.#prefix + key;
     const guard = this.#guardOf(name);
-    const offer = [crypto.getRandomValues(new Uint8Array(16)), lifeText(GUARD_MS)];
+    const offer = [crypto.getRandomValues(new Uint8Array(16)), ttlText(GUARD_MS)];
     const ticket = (await GUARD.run(this.#link, [guard], offer, signal)) as Uint8Array;
     const release = (next: AbortSignal) => RELEASE.run(this.#link, [guard], [ticket], next);
     const fill: StoreGuard['fill'] = async (bytes, { flags, ttlMs }, next) => {
       const stored = this.#values.wrap(bytes, flags);
       try {
-        const args = [ticket, stored, lifeText(ttlMs)];
+        const args = [ticket, stored, ttlText(ttlMs)];
         return isOne(await FILL.run(this.#link, [guard, name], args, next));
       } catch (error) {
         // While their slot moves, no script has both keys.
@@ -244,43 +216,19 @@ export class RedisStore implements EngineStore {
     }
   }
 
-  async watch(listener: (key: string | undefined) => void): Promise<() => Promise<void>> {
+  async watch(listener: ChangeListener): Promise<void> {
     await this.connect();
-    const watch = new RedisWatch(this.#link, this.#prefix, (names) => {
-      if (names === undefined) {
-        listener(undefined);
-      }
-      for (const name of names ?? []) {
-        if (name[this.#prefixBytes] !== RESERVED) {
-          listener(decoder.decode(name.subarray(this.#prefixBytes)));
-        }
-      }
-    });
-    this.#watches.add(watch);
-    try {
-      await watch.begin();
-    } catch (error) {
-      this.#watches.delete(watch);
-      throw connectionError('Redis does not tell of changes', error);
-    }
-    return () => {
-      this.#watches.delete(watch);
-      watch.end();
-      return Promise.resolve();
-    };
+    await this.#watch.begin(listener);
   }
 
-  servers(): readonly EngineServer[] {
+  servers(): readonly NodeHealth[] {
     return this.#link.servers().map((server) => ({ ...server, rttMs: this.#rttMs }));
   }
 
-  close(): Promise<void> {
+  async close(): Promise<void> {
     this.#opening.close();
     this.#silence.isClosed = true;
-    for (const watch of this.#watches) {
-      watch.end();
-    }
-    return Promise.resolve();
+    this.#watch.end();
   }
 
   async #read(key: string, signal: AbortSignal): Promise<FoundEntry | undefined> {
@@ -292,7 +240,7 @@ export class RedisStore implements EngineStore {
       answer = await (takesFlags ? READ_ONLY : READ).run(this.#link, keys, [], signal);
     } catch (error) {
       if (messageOf(error).includes('WRONGTYPE')) {
-        throw foreign(key);
+        throw foreignValue(key, FOREIGN);
       }
       // Redis 6 cannot compile the flags.
       if (!takesFlags || !messageOf(error).startsWith('ERR ')) {
@@ -307,7 +255,7 @@ export class RedisStore implements EngineStore {
     return leftMs === 0 ? undefined : unwrapValue(found![0], key, leftMs);
   }
 
-  /** Sends a write after which the entry has `ttlMs` to live, if need be behind its guard's end. */
+  /** Sends a write that leaves the key a TTL of `ttlMs`; if that is short, ends the guard first. */
   #write<T>(
     key: string,
     ttlMs: number,
@@ -334,7 +282,7 @@ export class RedisStore implements EngineStore {
   ): Promise<boolean> {
     const args = ['SET', name, value];
     if (ttlMs !== Infinity) {
-      args.push('PX', lifeText(ttlMs));
+      args.push('PX', ttlText(ttlMs));
     }
     return this.#link.send(name, ifAbsent ? [...args, 'NX'] : args, signal).then(isSome);
   }
@@ -349,10 +297,10 @@ export class RedisStore implements EngineStore {
     if (version === undefined) {
       return false;
     }
-    const args = [version, stored, lifeText(ttlMs)];
+    const args = [version, stored, ttlText(ttlMs)];
     const answer = Number(await REPLACE.run(this.#link, [this.#prefix + key], args, signal));
     if (answer === -1) {
-      throw foreign(key);
+      throw foreignValue(key, FOREIGN);
     }
     return answer === 1;
   }
@@ -365,7 +313,7 @@ export class RedisStore implements EngineStore {
       READ_ONLY.load(master);
     });
     const asked = masters.map(({ send }) => send(['INFO', 'server']).then(textOf));
-    // A dead master does not keep the keys of the others out of reach.
+    // One dead master must not make the keys of the others unavailable.
     await firstAnswer(asked);
     const texts = await Promise.all(
       asked.map((text) => within(OTHER_MASTERS_MS, text).catch(() => undefined)),
@@ -393,12 +341,3 @@ function firstAnswer(asked: readonly Promise<string>[]): Promise<unknown> {
 /** With `stringNumbers` integers come as text. */
 const isOne = (answer: unknown): boolean => Number(answer) === 1;
 const isSome = (answer: unknown): boolean => answer !== null;
-
-function foreign(key: string): CacheSerializationError {
-  return new CacheSerializationError(
-    'ERR_CACHE_SERIALIZATION',
-    'what is stored under this key was written by another program, or by a newer version of this ' +
-      'package; give the cache a prefix of its own',
-    { key },
-  );
-}

@@ -1,13 +1,13 @@
-/** Clients of ioredis and of iovalkey, its twin: `Redis` (Sentinel, too) and `Cluster`. */
+/** Clients of ioredis and of its fork iovalkey: `Redis` (Sentinel, too) and `Cluster`. */
 
+import type { NodeHealth } from '../../links/types.js';
 import { HeldWork } from '../opening.js';
-import type { EngineServer } from '../store.js';
+import type { Argument } from '../resp.js';
 import {
   CHANGES,
   nextEvent,
   serverName,
   toArguments,
-  type Argument,
   type Emitter,
   type OwnConnection,
   type RedisLink,
@@ -44,18 +44,18 @@ interface Command {
   reject: (error: Error) => void;
 }
 
-/** What is sent in place of a command that was given up: the library expects a reply. */
-const NOTHING = '*1\r\n$4\r\nPING\r\n';
+/** Sent in place of an aborted command, because the library expects a reply. */
+const PING = '*1\r\n$4\r\nPING\r\n';
 
 /** Returns the link of a client. */
 export function ioredisLink(client: IoredisClient): RedisLink {
   // Without a listener for errors each is printed.
   client.on('error', () => undefined);
-  const nodes = (role: 'master' | 'slave'): readonly IoredisClient[] =>
-    client.isCluster === true ? client.nodes!(role) : role === 'master' ? [client] : [];
   const isCluster = client.isCluster === true;
+  const nodes = (role: 'master' | 'slave'): readonly IoredisClient[] =>
+    isCluster ? client.nodes!(role) : role === 'master' ? [client] : [];
   const endOfAttempt = nextEvent(client, isCluster ? ['ready'] : ['ready', 'close', 'end']);
-  // The library's own queue would keep what is given up until there is a connection.
+  // The library's own queue would keep aborted commands until there is a connection.
   const held = new HeldWork();
   for (const event of ['ready', 'end']) {
     client.on(event, () => {
@@ -91,8 +91,8 @@ export function ioredisLink(client: IoredisClient): RedisLink {
   };
 }
 
-/** What a status says; others are on the way. */
-const STATES: Readonly<Record<string, EngineServer['state']>> = {
+/** The states by the library's status; with any other status it is connecting. */
+const STATES: Readonly<Record<string, NodeHealth['state']>> = {
   ready: 'up',
   wait: 'down',
   end: 'down',
@@ -124,7 +124,7 @@ function send(
   // iovalkey finds the key of a command, and so its master, only by the name in lower case.
   words[0] = (words[0] as string).toLowerCase();
   // With `enableAutoPipelining`, `callBuffer` loses the name of the command, and the pipelines of a
-  // cluster mistake the slots of scripts and of keys in bytes. So it is not shown that option.
+  // cluster mistake the slots of scripts and of keys in bytes. So it gets empty options.
   const sender = { options: {}, sendCommand: (made: Command) => sendCommand(client, made, signal) };
   return client.callBuffer.apply(sender, words).catch(rethrow);
 }
@@ -146,7 +146,7 @@ function sendCommand(client: IoredisClient, command: Command, signal?: AbortSign
         stream.uncork();
       });
     }
-    return isRejected || signal?.aborted === true ? NOTHING : toWritable.call(command, stream);
+    return isRejected || signal?.aborted === true ? PING : toWritable.call(command, stream);
   };
   const reply = client.sendCommand(command);
   if (client.isCluster === true) {

@@ -9,21 +9,22 @@ import { joinBytes } from '../../links/wire.js';
 import { pause } from '../opening.js';
 import { messageOf, textOf, type RedisLink, type RedisMaster } from './link.js';
 
-/** What no key of a user has behind the prefix, since it is in no UTF-8. */
+/** Follows the prefix in the names of leases and guards. No key has it, as it is not UTF-8. */
 export const RESERVED = 0xff;
 /** The part of a name that alone decides its slot. */
-export const HASH_TAG = /^[^{]*\{([^}]+)\}/;
+const HASH_TAG = /^[^{]*\{([^}]+)\}/;
 
 const encoder = new TextEncoder();
 
-/** Returns the name of something of the cache's own. */
+/** Returns the name of a lease or guard. */
 export function reservedName(prefix: string, rest: string): Uint8Array {
   return joinBytes([encoder.encode(prefix), Uint8Array.of(RESERVED), encoder.encode(rest)]);
 }
 
 /**
- * Returns what gives the name of an entry's guard, which is in the entry's slot so that one script
- * can have both. Bytes that end with their own CRC have the CRC 0, and change none behind them.
+ * Returns a function that names the guard of an entry. The guard is in the entry's slot, so that
+ * one script can use both: its name is the entry's behind a stem that ends with its own CRC, and
+ * such a stem does not change the CRC of the bytes that follow.
  */
 export function guardNames(prefix: string, word = 'load:'): (name: string) => Uint8Array {
   const stem = reservedName(prefix, word);
@@ -34,11 +35,11 @@ export function guardNames(prefix: string, word = 'load:'): (name: string) => Ui
 }
 
 /** Returns the slot of a name. */
-export function slotOf(name: string): number {
+function slotOf(name: string): number {
   return crcOf(encoder.encode(HASH_TAG.exec(name)?.[1] ?? name)) & 0x3fff;
 }
 
-/** Returns the CRC-16 (XMODEM). */
+/** Returns the CRC-16 (XMODEM). The client libraries do not export theirs. */
 function crcOf(bytes: Uint8Array): number {
   let crc = 0;
   for (const byte of bytes) {
@@ -52,7 +53,7 @@ function crcOf(bytes: Uint8Array): number {
 
 /** How long the library is given to learn of a master. */
 const LEARN_MS = 50;
-/** Among so many numbers behind a prefix there is one for each slot. */
+/** So many numbers behind a prefix cover all slots. */
 const NAMES_MAX = 2 ** 18;
 
 /** The masters that can hold keys. */
@@ -91,18 +92,18 @@ export async function clearPrefix(
       cursor = textOf(next);
     } while (cursor !== '0');
   };
-  const search = async ({ masters }: Layout): Promise<void> => {
-    // The guards first: in one search a load could store its value where the search has been.
+  const scan = async ({ masters }: Layout): Promise<void> => {
+    // The guards first: in one scan a load could store its value where the scan has been.
     await Promise.all(masters.map((master) => remove(master, true)));
     for (const master of masters) {
       await remove(master, false);
     }
   };
   const before = await findLayout(link, prefix, signal);
-  await search(before);
+  await scan(before);
   const after = await findLayout(link, prefix, signal);
   if (after.owners === undefined || after.owners !== before.owners) {
-    await search(after);
+    await scan(after);
   }
 }
 

@@ -3,10 +3,11 @@
  * arguments, and the servers that take writes. Bulk strings are bytes both ways.
  */
 
-import type { EngineServer } from '../store.js';
-
-/** An argument of a command, or its name. */
-export type Argument = string | Uint8Array;
+import { describe, wrongType } from '../../../base/errors.js';
+import { buffers } from '../../../base/platform.js';
+import { hasMethods } from '../../links/addresses.js';
+import type { NodeHealth } from '../../links/types.js';
+import type { Argument } from '../resp.js';
 
 /** One server that takes writes. */
 export interface RedisMaster {
@@ -17,15 +18,24 @@ export interface RedisMaster {
   duplicate(onLost: () => void): OwnConnection;
   /** Calls `listener` when the next bytes arrive on the client's connection, if that is known. */
   onData(listener: () => void): void;
-  /** Has the client give its connection to this server up, and open a new one at once. */
+  /** Makes the client close its connection to this server and open a new one at once. */
   reconnect(): Promise<unknown>;
-  /** Has the client of a cluster ask which masters have the slots. */
+  /** Makes the client of a cluster ask which masters have the slots. */
   readonly readSlots?: () => void;
+}
+
+/** A connection of the engine's own. It uses RESP2, which is the same in all versions. */
+export interface OwnConnection {
+  connect(): Promise<unknown>;
+  call(args: readonly string[]): Promise<unknown>;
+  /** Listens to the channel {@link CHANGES}. */
+  subscribe(onMessage: (message: unknown) => void): Promise<unknown>;
+  close(): void;
 }
 
 /** A client. */
 export interface RedisLink {
-  /** Whether its masters can be listened to. */
+  /** Whether it can open the connections on which masters report changes. */
   readonly canListen: boolean;
   /** Whether its keys lie in slots, which can move between masters. */
   readonly isCluster?: boolean;
@@ -39,25 +49,15 @@ export interface RedisLink {
   /** The servers that take writes, as the client knows them. */
   masters(): Promise<readonly RedisMaster[]>;
   /** All servers, as the client knows them. */
-  servers(): readonly Omit<EngineServer, 'rttMs'>[];
+  servers(): readonly Omit<NodeHealth, 'rttMs'>[];
 }
 
 /** The channel on which a server reports changes. */
 export const CHANGES = '__redis__:invalidate';
 
-/** What Node has for bytes, which the libraries insist on. */
-interface Buffers {
-  from(memory: ArrayBufferLike, offset: number, length: number): Uint8Array;
-}
-
-/** Returns the class of bytes that the libraries take. */
-export function bufferClass(): Buffers {
-  return (globalThis as unknown as { Buffer: Buffers }).Buffer;
-}
-
-/** Returns arguments as the libraries take them. */
+/** Returns arguments as the libraries take them: bytes have to be a `Buffer`. */
 export function toArguments(args: readonly Argument[]): Argument[] {
-  const Buffer = bufferClass();
+  const Buffer = buffers()!;
   return args.map((word) =>
     typeof word === 'string' ? word : Buffer.from(word.buffer, word.byteOffset, word.length),
   );
@@ -73,7 +73,7 @@ export function messageOf(error: unknown): string {
   return String((error as Error | undefined)?.message);
 }
 
-/** What tells of a connection. */
+/** A client that emits events about its connection. */
 export interface Emitter {
   on(event: string, listener: () => void): unknown;
   off(event: string, listener: () => void): unknown;
@@ -101,11 +101,29 @@ export function serverName(
   return path ?? `${host}:${port}`;
 }
 
-/** A connection beside the program's: in RESP2, which all versions speak alike. */
-export interface OwnConnection {
-  connect(): Promise<unknown>;
-  call(args: readonly string[]): Promise<unknown>;
-  /** Listens to the channel {@link CHANGES}. */
-  subscribe(onMessage: (message: unknown) => void): Promise<unknown>;
-  close(): void;
+/** Returns the kind of a client; all but the first are of node-redis. */
+export function clientKind(
+  client: object,
+): 'ioredis' | 'server' | 'cluster' | 'sentinel' | undefined {
+  if (hasMethods(client, 'callBuffer', 'duplicate', 'subscribe')) {
+    return 'ioredis';
+  }
+  if (!hasMethods(client, 'withTypeMapping', 'sendCommand')) {
+    return undefined;
+  }
+  if (hasMethods(client, 'nodeClient')) {
+    return 'cluster';
+  }
+  if (hasMethods(client, 'getSentinelNode')) {
+    return 'sentinel';
+  }
+  // A pool is refused, because its connections change.
+  return hasMethods(client, 'duplicate') && !('totalClients' in client) ? 'server' : undefined;
+}
+
+/** Throws unless the option `prefix` is valid. */
+export function checkPrefix(prefix: string): void {
+  if (typeof prefix !== 'string' || prefix === '') {
+    throw wrongType(`prefix is ${describe(prefix)}; give a string that is not empty`);
+  }
 }

@@ -1,15 +1,15 @@
 /** Clients of node-redis: `createClient`, `createCluster`, `createSentinel`. */
 
+import { buffers } from '../../../base/platform.js';
 import { onAbort } from '../../../base/waiting.js';
+import type { NodeHealth } from '../../links/types.js';
 import { pause } from '../opening.js';
-import type { EngineServer } from '../store.js';
+import type { Argument } from '../resp.js';
 import {
-  bufferClass,
   CHANGES,
   nextEvent,
   serverName,
   toArguments,
-  type Argument,
   type Emitter,
   type OwnConnection,
   type RedisLink,
@@ -32,7 +32,7 @@ export interface NodeRedisClient extends Connectable {
     readonly disableOfflineQueue?: boolean;
   };
   sendCommand(args: readonly Argument[], options?: object): Promise<unknown>;
-  /** No part of its documented interface, which does not tell whether anything arrives. */
+  /** Undocumented; the documented interface does not tell whether bytes arrive. */
   _getQueue?(): { readonly decoder?: { write: (chunk: unknown) => void } };
   withCommandOptions?(options: object): NodeRedisClient;
   duplicate(options: object): NodeRedisClient;
@@ -48,7 +48,7 @@ interface ClusterNode {
 export interface NodeRedisCluster extends Connectable {
   readonly masters: readonly ClusterNode[];
   readonly replicas: readonly ClusterNode[];
-  /** No part of its documented interface, which has no way to have the slots read again. */
+  /** Undocumented; the documented interface cannot read the slots again. */
   readonly _slots?: { rediscover?(from: NodeRedisClient): Promise<unknown> };
   nodeClient(node: ClusterNode): NodeRedisClient | Promise<NodeRedisClient>;
   sendCommand(
@@ -59,11 +59,11 @@ export interface NodeRedisCluster extends Connectable {
   ): Promise<unknown>;
 }
 
-/** What is used of a client that Sentinel leads to the master. */
+/** What is used of a client that finds the master through Sentinel. */
 export interface NodeRedisSentinel extends Connectable {
   sendCommand(isReadonly: boolean, args: readonly Argument[], options: object): Promise<unknown>;
   duplicate(): NodeRedisSentinel;
-  /** No part of its documented interface, which does not give the client of the master. */
+  /** Undocumented; the documented interface does not give the client of the master. */
   _execute?(isReadonly: boolean, use: (client: NodeRedisClient) => void): Promise<unknown>;
 }
 
@@ -73,14 +73,14 @@ export function clientLink(client: NodeRedisClient): RedisLink {
   const master = masterOf(serverName(client.options?.socket), client);
   const endOfAttempt = nextEvent(client, ['ready', 'error', 'end']);
   // The library merges a command's options into these, which is faster if it adds no name.
-  const sender = client.withCommandOptions?.(sending()) ?? client;
+  const sender = client.withCommandOptions?.(commandOptions()) ?? client;
   return {
     canListen: true,
     open: () =>
       client.isOpen && client.isReady === false && client.options?.disableOfflineQueue === true
         ? endOfAttempt()
         : openOnce(client),
-    send: (_, args, signal) => sender.sendCommand(toArguments(args), sending(signal)),
+    send: (_, args, signal) => sender.sendCommand(toArguments(args), commandOptions(signal)),
     masters: () => Promise.resolve([master]),
     servers: () => [{ id: master.id, state: stateOf(client) }],
   };
@@ -100,7 +100,7 @@ export function clusterLink(cluster: NodeRedisCluster): RedisLink {
       await openOnce(cluster);
     },
     send: (key, args, signal) =>
-      cluster.sendCommand(toArguments([key])[0]!, false, toArguments(args), sending(signal)),
+      cluster.sendCommand(toArguments([key])[0]!, false, toArguments(args), commandOptions(signal)),
     masters: () =>
       Promise.all(
         cluster.masters.map(async (node) => {
@@ -119,11 +119,11 @@ export function clusterLink(cluster: NodeRedisCluster): RedisLink {
   };
 }
 
-/** Returns the link of a client that Sentinel leads; it lends no connection to listen on. */
+/** Returns the link of a client of Sentinel, which has no connection that reports changes. */
 export function sentinelLink(sentinel: NodeRedisSentinel): RedisLink {
   ignoreErrors(sentinel);
   const send = (args: readonly Argument[], signal?: AbortSignal): Promise<unknown> =>
-    sentinel.sendCommand(false, toArguments(args), sending(signal));
+    sentinel.sendCommand(false, toArguments(args), commandOptions(signal));
   const withMaster = async (use: (client: NodeRedisClient) => void): Promise<unknown> =>
     sentinel._execute?.(false, use).catch(() => undefined);
   const master: RedisMaster = {
@@ -174,12 +174,12 @@ let typeMapping: object | undefined;
  * Bulk strings come as bytes; what is not sent yet when the signal aborts is not sent. That
  * replaces the library's timeout, which costs a signal for each command.
  */
-function sending(signal?: AbortSignal): object {
-  typeMapping ??= { [BULK]: bufferClass() };
+function commandOptions(signal?: AbortSignal): object {
+  typeMapping ??= { [BULK]: buffers() };
   return { typeMapping, timeout: undefined, abortSignal: signal && new CommandSignal(signal) };
 }
 
-/** A shared signal for one command. On the real one each further listener costs more. */
+/** One command's view of a shared signal. Adding a listener to a real one takes linear time. */
 class CommandSignal {
   readonly #signal: AbortSignal;
   #stop: (() => void) | undefined;
@@ -204,7 +204,7 @@ class CommandSignal {
 /** The type of bulk strings: `$`. */
 const BULK = 36;
 
-function stateOf(client: Connectable): EngineServer['state'] {
+function stateOf(client: Connectable): NodeHealth['state'] {
   return client.isReady === true ? 'up' : client.isOpen ? 'suspect' : 'down';
 }
 
@@ -219,11 +219,11 @@ function masterOf(id: string, client: NodeRedisClient): RedisMaster {
   }
   return {
     id,
-    send: (args) => client.sendCommand(toArguments(args), sending()),
+    send: (args) => client.sendCommand(toArguments(args), commandOptions()),
     duplicate: (onLost) => {
       const own = client.duplicate({
         RESP: 2,
-        // What wants RESP3.
+        // These features need RESP3.
         clientSideCache: undefined,
         emitInvalidate: false,
         maintNotifications: 'disabled',
@@ -259,7 +259,7 @@ function ownConnection(own: Connectable, call: OwnConnection['call']): OwnConnec
   return {
     connect: () => own.connect(),
     call,
-    subscribe: () => Promise.reject(new Error('this client lends no connection to listen on')),
+    subscribe: () => Promise.reject(new Error('a Sentinel client cannot subscribe to changes')),
     close: () => void (own.isOpen && Promise.resolve(own.destroy()).catch(() => undefined)),
   };
 }
@@ -268,7 +268,7 @@ function ownConnection(own: Connectable, call: OwnConnection['call']): OwnConnec
 async function reconnect(client: Connectable): Promise<void> {
   if (client.isOpen && retries.get(client) !== true) {
     await client.destroy();
-    // An attempt to connect has to see that it is over.
+    // Lets a running attempt to connect notice that the client was destroyed.
     await pause(0);
     openOnce(client).catch(() => undefined);
   }

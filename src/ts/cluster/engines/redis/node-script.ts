@@ -2,30 +2,30 @@
  * A server of Redis or Valkey as one of our nodes: the script that answers frames.
  *
  * It does to the server's memory what `src/cluster/replica/mod.rs` does to a node's, by the same
- * rule: what is known of a key never falls. One run answers many commands at one moment of the
+ * rule: a key's version never decreases. One run answers many commands at one moment of the
  * server's clock. It is written for the oldest servers, so `PSETEX` stands where newer ones have
  * `PXAT`.
  *
  * | name behind the prefix | |
  * |---|---|
- * | `node` | a hash: which run of which server this memory is of, the settings, the floors |
- * | `c` and a number | a hash, a cell: its floor, and of each key version, state and end |
- * | `v` and a key | a string that ends with the entry: version, flags, value |
- * | `l` and a key | a string that ends with the lease: holder and end |
+ * | `node` | a hash: the server process that made this data, the settings, the floors |
+ * | `c` and a number | a hash, a cell: its floor, and each key's version, state and deadline |
+ * | `v` and a key | a string that expires with the entry: version, flags, value |
+ * | `l` and a key | a string that expires with the lease: holder and deadline |
  *
  * **What a server may lose.** A server that restarts, from a snapshot or a log too, that has been a
  * replica, or that was emptied no longer knows what it has acknowledged. `node` names the process
- * and the replication history in which it was made: where it is missing or names others, all begins
- * anew with a floor above the present, within the run that found it so. All cells are made at the
- * start, hence one that is missing was evicted, and has that floor too. A value that was evicted is
- * *gone*. Nothing that is lost can be read as "never written", under any `maxmemory-policy`.
+ * and the replication history that made it. If it is missing or names others, the same run of the
+ * script starts empty, with a floor above the present time. All cells are made at that start, so a
+ * missing cell was evicted and gets such a floor too. An evicted value is reported as *gone*. Under
+ * any `maxmemory-policy`, lost data never reads as "never written".
  *
- * **Bounds.** A cell remembers 64 keys, on average 32 of `maxEntries`. One too many, and the oldest
- * go until 48 are left: dead ones first. The highest version that went is the cell's floor from
- * then on, unless everything of that time has died of itself.
+ * **Bounds.** A cell remembers 64 keys, on average 32 of `maxEntries`. With one more, keys are
+ * removed until 48 are left: dead ones first, then the oldest. The highest removed version becomes
+ * the cell's floor, unless all entries of its age have expired anyway.
  *
- * Versions are compared by their numbers: Lua compares texts as the server's locale does. A dead
- * key is data by its end; a value that was evicted counts as dead when its time is over.
+ * Versions are compared as numbers, because Lua compares strings by the server's locale. A dead key
+ * keeps its record, and an evicted value counts as dead after its deadline.
  */
 
 /** How many keys a cell remembers. */
@@ -36,8 +36,8 @@ export function cellsFor(maxEntries: number): number {
   return Math.ceil((maxEntries * 2) / WAYS);
 }
 
-/** What is known of the moment and the server, and how versions compare. */
-const OPENING = `
+/** Reads the time and the identity of the server, and defines the order of versions. */
+const PRELUDE = `
 local stamp, prefix = KEYS[1], ARGV[1]
 local call, pcall = redis.call, redis.pcall
 local time = call('TIME')
@@ -61,7 +61,7 @@ local function top(at)
 end
 `;
 
-/** Begins anew if this memory is not of this server's run. */
+/** Starts empty if the data is of another server process, or of an earlier epoch. */
 const START = `
 local NAMES = { 'run', 'epoch', 'cells', 'ttl', 'op', 'drift', 'start', 'all', 'new' }
 local is = call('HMGET', stamp, unpack(NAMES))
@@ -86,8 +86,8 @@ local epoch, cells, ttl, op, drift = is[2], tonumber(is[3]), is[4] + 0, is[5] + 
 local start, all, newest = is[7], is[8], is[9]
 `;
 
-/** What is known of a key, and how that changes. */
-const KNOWING = `
+/** Reads and changes the record of a key. */
+const RECORDS = `
 local function reply(name, version, ...)
   local words = { '$16\\r\\n' .. version .. '\\r\\n', ... }
   return '*' .. #words + 1 .. '\\r\\n+' .. name .. '\\r\\n' .. table.concat(words)
@@ -256,8 +256,8 @@ function answer.L(key, holder, life)
 end
 `;
 
-/** Each command is its letter, how many words follow, and these. */
-const ANSWERING = `
+/** Runs the commands. Each is its letter, the number of its arguments, and the arguments. */
+const MAIN = `
 local at, replies = 7, {}
 while ARGV[at] do
   local last = at + 1 + ARGV[at + 1]
@@ -272,4 +272,4 @@ return table.concat(replies)
 `;
 
 /** The script: `node`, the prefix, the epoch, four settings, and the commands. */
-export const REGISTER = [OPENING, START, KNOWING, COMMANDS, ANSWERING].join('').trim();
+export const NODE_SCRIPT = [PRELUDE, START, RECORDS, COMMANDS, MAIN].join('').trim();

@@ -1,7 +1,8 @@
-/** Scripts that a server runs as one step, kept there by their names. */
+/** Lua scripts, which a server runs atomically and caches by their hashes. */
 
 import { toHex } from '../../links/wire.js';
-import { messageOf, type Argument, type RedisLink, type RedisMaster } from './link.js';
+import type { Argument } from '../resp.js';
+import { messageOf, type RedisLink, type RedisMaster } from './link.js';
 
 /** A script whose keys are in one slot. */
 export class RedisScript {
@@ -19,7 +20,7 @@ export class RedisScript {
     this.#hash();
   }
 
-  /** Runs it by its name, or by its text where the server may not know it yet. */
+  /** Runs it by its hash, or by its text where the server may not know it yet. */
   run(
     link: RedisLink,
     keys: readonly Argument[],
@@ -55,7 +56,7 @@ const READ_TEXT = `local left = redis.call('PTTL', KEYS[1])
 if left == -2 then return false end
 return { redis.call('GET', KEYS[1]), left }`;
 
-/** The value and what is left of its life, of the same moment. */
+/** Returns the value and its remaining TTL, both of the same moment. */
 export const READ = new RedisScript(READ_TEXT);
 
 /** {@link READ} for Redis 7 and Valkey, which run it while writes are paused. */
@@ -65,7 +66,7 @@ export const READ_ONLY = new RedisScript(
   READ_TEXT,
 );
 
-/** Stores where a version is held: 1, else 0; -1 where what is held is not ours. */
+/** Stores if the entry has a version: 1, else 0; -1 if the value is of another program. */
 export const REPLACE = new RedisScript(
   "local head = redis.call('GETRANGE', KEYS[1], 0, 19)",
   "if head == '' then return 0 end",
@@ -79,7 +80,7 @@ export const REPLACE = new RedisScript(
   'return 1',
 );
 
-/** Gives a key no end: 1, or 0 where nothing is held. */
+/** Removes the TTL of a key: 1, or 0 if the key does not exist. */
 export const KEEP = new RedisScript(
   "if redis.call('EXISTS', KEYS[1]) == 0 then return 0 end",
   "redis.call('PERSIST', KEYS[1])",
@@ -93,7 +94,7 @@ export const GUARD = new RedisScript(
   'return ticket',
 );
 
-/** Removes a guard with this ticket, and then stores where nothing is held: 1, else 0. */
+/** Removes a guard with this ticket, and then stores unless the key exists: 1, else 0. */
 export const FILL = new RedisScript(
   "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end",
   "redis.call('DEL', KEYS[1])",
@@ -101,13 +102,13 @@ export const FILL = new RedisScript(
   "return redis.call('SET', KEYS[2], ARGV[2], 'PX', ARGV[3], 'NX') and 1 or 0",
 );
 
-/** Gives a lease that is still this one's a new life. */
+/** Restarts the TTL of a lease if this client still holds it. */
 export const RENEW = new RedisScript(
   "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end",
   "return redis.call('PEXPIRE', KEYS[1], ARGV[2])",
 );
 
-/** Removes a lease or guard that is still this one's. */
+/** Removes a lease or guard if this client still holds it. */
 export const RELEASE = new RedisScript(
   "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end",
   'return 0',

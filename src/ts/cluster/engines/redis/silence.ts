@@ -3,7 +3,7 @@
  * gives up, which takes minutes.
  *
  * The client is the program's, and its commands are on the same connection. So that is replaced
- * only if the server answers on a new one meanwhile: a server that is busy or away is waited for.
+ * only if the server answers on a new one meanwhile: the client waits for a busy or absent server.
  */
 
 import { within } from '../../../base/waiting.js';
@@ -49,7 +49,7 @@ export class SilenceCheck {
       masters.find((master) => !isSilent(master))?.readSlots?.();
     }
     const replace = async (master: RedisMaster): Promise<void> => {
-      if ((await answersAnew(master)) && isSilent(master)) {
+      if ((await answersOnNewConnection(master)) && isSilent(master)) {
         this.#unanswered.delete(master.id);
         await master.reconnect();
       }
@@ -68,7 +68,7 @@ export class SilenceCheck {
 }
 
 /** Resolves with whether a master answers on a new connection. */
-async function answersAnew(master: RedisMaster): Promise<boolean> {
+async function answersOnNewConnection(master: RedisMaster): Promise<boolean> {
   const probe = master.duplicate(() => undefined);
   const asked = probe.connect().then(() => probe.call(ASK));
   const answer = await within(PROBE_MS, asked).catch(() => undefined);

@@ -7,61 +7,65 @@
  */
 
 import { unref } from '../../../base/clock.js';
-import type { RedisLink, RedisMaster } from './link.js';
+import { connectionError } from '../../links/errors.js';
+import type { ChangeListener } from '../store.js';
+import { RESERVED } from './keys.js';
+import type { OwnConnection, RedisLink, RedisMaster } from './link.js';
 
 /** How often the list of servers is checked. */
-const LOOK_MS = 250;
+const REFRESH_MS = 250;
 /** How often a `PING` is sent, and how long the reply may take. */
 const PING_MS = 15_000;
 const PONG_MS = 5_000;
+
+const decoder = new TextDecoder();
 
 /** The subscriptions of one cache. */
 export class RedisWatch {
   readonly #link: RedisLink;
   readonly #prefix: string;
-  readonly #onChange: ChangeListener;
-  readonly #subscriptions = new Map<string, ChangeSubscription>();
+  readonly #subscriptions = new Map<string, OwnConnection>();
+  #onChange: ChangeListener = () => undefined;
   #timers: ReturnType<typeof setInterval>[] = [];
-  #isLooking = false;
-  #isDeaf = false;
+  #isRefreshing = false;
+  #isSubscribing = false;
   #isOver = false;
 
-  constructor(link: RedisLink, prefix: string, onChange: ChangeListener) {
+  constructor(link: RedisLink, prefix: string) {
     this.#link = link;
     this.#prefix = prefix;
-    this.#onChange = onChange;
   }
 
   /** Resolves when all servers report changes. */
-  async begin(): Promise<void> {
+  async begin(onChange: ChangeListener): Promise<void> {
+    this.#onChange = onChange;
     try {
-      await this.#look();
+      await this.#subscribeAll();
     } catch (error) {
-      this.end();
-      throw error;
+      this.#unsubscribeAll();
+      throw connectionError('cannot subscribe to changes on Redis', error);
     }
-    this.#every(LOOK_MS, () => {
-      this.#lookAgain();
-    });
-    this.#every(PING_MS, () => {
-      this.#ping();
-    });
+    if (!this.#isOver) {
+      this.#timers = [
+        setInterval(this.#refresh.bind(this), REFRESH_MS),
+        setInterval(this.#ping.bind(this), PING_MS),
+      ];
+      this.#timers.forEach(unref);
+    }
   }
 
   /** Closes the connections. */
   end(): void {
     this.#isOver = true;
     this.#timers.forEach(clearInterval);
+    this.#unsubscribeAll();
+  }
+
+  #unsubscribeAll(): void {
     for (const subscription of this.#subscriptions.values()) {
       subscription.close();
     }
     this.#subscriptions.clear();
-  }
-
-  #every(ms: number, act: () => void): void {
-    const timer = setInterval(act, ms);
-    unref(timer);
-    this.#timers.push(timer);
   }
 
   #ping(): void {
@@ -74,8 +78,8 @@ export class RedisWatch {
         subscription.close();
       }, PONG_MS);
       unref(late);
-      // A connection that is lost calls back by itself.
-      subscription.ping().then(
+      // A lost connection calls back by itself. A subscribed iovalkey refuses `PING` in capitals.
+      subscription.call(['ping']).then(
         () => {
           clearTimeout(late);
         },
@@ -84,24 +88,24 @@ export class RedisWatch {
     }
   }
 
-  #lookAgain(): void {
-    if (this.#isDeaf) {
+  #refresh(): void {
+    if (this.#isSubscribing) {
       this.#onChange(undefined);
     }
-    if (!this.#isLooking) {
-      this.#isLooking = true;
-      this.#look()
+    if (!this.#isRefreshing) {
+      this.#isRefreshing = true;
+      this.#subscribeAll()
         .catch(() => {
           this.#onChange(undefined);
         })
         .finally(() => {
-          this.#isLooking = false;
-          this.#isDeaf = false;
+          this.#isRefreshing = false;
+          this.#isSubscribing = false;
         });
     }
   }
 
-  async #look(): Promise<void> {
+  async #subscribeAll(): Promise<void> {
     const masters = await this.#link.masters();
     const ids = new Set(masters.map(({ id }) => id));
     for (const [id, subscription] of this.#subscriptions) {
@@ -112,9 +116,9 @@ export class RedisWatch {
     }
     for (const master of masters) {
       const { id } = master;
-      if (!this.#subscriptions.has(id)) {
+      if (!this.#subscriptions.has(id) && !this.#isOver) {
         this.#onChange(undefined);
-        this.#isDeaf = true;
+        this.#isSubscribing = true;
         let isLost = false;
         const subscription = await listen(master, this.#prefix, this.#onChange, () => {
           isLost = true;
@@ -125,7 +129,7 @@ export class RedisWatch {
           subscription.close();
           return;
         }
-        this.#isDeaf = false;
+        this.#isSubscribing = false;
         if (!isLost) {
           this.#subscriptions.set(id, subscription);
         }
@@ -136,27 +140,17 @@ export class RedisWatch {
   }
 }
 
-/** A connection on which a server reports changes. */
-export interface ChangeSubscription {
-  /** Resolves when the server has answered. */
-  ping(): Promise<unknown>;
-  /** Closes it, without a call of `end`. */
-  close(): void;
-}
-
-/** Takes names of keys that have changed. */
-export type ChangeListener = (keys: readonly Uint8Array[] | undefined) => void;
-
 /**
- * Opens a connection on which a master tells of changes below `prefix`: names of keys, or
- * `undefined` for all. `end` is called once, when the connection is lost.
+ * Opens a connection on which a master reports changes below `prefix`. `end` is called once, when
+ * the connection is lost; not after `close`.
  */
 export async function listen(
   master: RedisMaster,
   prefix: string,
   onChange: ChangeListener,
   end: () => void,
-): Promise<ChangeSubscription> {
+): Promise<OwnConnection> {
+  const prefixBytes = new TextEncoder().encode(prefix).length;
   let isOver = false;
   const close = (): void => {
     isOver = true;
@@ -173,12 +167,19 @@ export async function listen(
     const id = String(await subscriber.call(['CLIENT', 'ID']));
     await subscriber.call(['CLIENT', 'TRACKING', 'ON', 'REDIRECT', id, 'BCAST', 'PREFIX', prefix]);
     await subscriber.subscribe((message) => {
-      onChange(Array.isArray(message) ? (message as Uint8Array[]) : undefined);
+      if (!Array.isArray(message)) {
+        onChange(undefined);
+        return;
+      }
+      for (const name of message as Uint8Array[]) {
+        if (name[prefixBytes] !== RESERVED) {
+          onChange(decoder.decode(name.subarray(prefixBytes)));
+        }
+      }
     });
   } catch (error) {
     close();
     throw error;
   }
-  // A subscribed client of iovalkey refuses the name in capitals.
-  return { ping: () => subscriber.call(['ping']), close };
+  return { ...subscriber, close };
 }
