@@ -344,9 +344,11 @@ rule(
     const [one, two] = [open({ near }), open()];
     await two.connect();
     await one.connect();
-    const read = () => one.get('k', undefined, { consistency: 'one' });
+    // A decoder of UTF-8 drops this first character unless it is told not to.
+    const key = '\ufeffk';
+    const read = () => one.get(key, undefined, { consistency: 'one' });
     const sees = (wanted) => until(`it reads ${wanted}`, async () => (await read()) === wanted);
-    await two.set('k', 1);
+    await two.set(key, 1);
     await sees(1);
     // The change that was just told may have voided the first copy.
     await until('a copy answers', async () => {
@@ -354,17 +356,17 @@ rule(
       assert.equal(await read(), 1);
       return one.getStats().nearHits === hits + 1;
     });
-    await two.set('k', 2);
+    await two.set(key, 2);
     await sees(2);
-    await two.delete('k');
+    await two.delete(key);
     await sees(undefined);
-    await two.set('k', 3);
+    await two.set(key, 3);
     await sees(3);
     await two.clear();
     await sees(undefined);
-    await one.set('k', 4);
+    await one.set(key, 4);
     if (isEngine) assert.equal(await read(), 4);
-    assert.equal(await one.get('k'), 4);
+    assert.equal(await one.get(key), 4);
   },
 );
 

@@ -46,7 +46,7 @@ import { closedError, type Failure } from '../links/errors.js';
 import type { Session, SessionListener } from '../links/session.js';
 import { startTimeout } from '../links/timeout.js';
 import type { DistributedStats, NodeHealth } from '../links/types.js';
-import { NOTHING, type Token } from '../links/wire.js';
+import { NOTHING, utf8, type Token } from '../links/wire.js';
 import type { FoundEntry, Lease, StatesListener } from './backend.js';
 import { FrameSender, NodeLink, withReasons, type FrameSource } from './links.js';
 import type { ClusterConfig, Membership } from './options.js';
@@ -58,8 +58,6 @@ const VERSION_BYTES = 16;
 
 /** How often full buffers are looked at: no socket says when its buffer is empty again. */
 const BUFFER_CHECK_MS = 10;
-
-const decoder = new TextDecoder();
 
 /** The usual size of the buffer from which turns are read. */
 const BUFFER_BYTES = 2 ** 16;
@@ -546,7 +544,7 @@ function readTurn(bytes: Uint8Array, ids: readonly string[]): TurnOutput {
   const outcomes: TurnOutput['outcomes'] = [];
   for (let tag = reader.byte(); tag !== END; tag = reader.byte()) {
     if (tag === DROP) {
-      drops.push(decoder.decode(reader.bytes()));
+      drops.push(utf8.decode(reader.bytes()));
     } else {
       outcomes.push([reader.number(), readOutcome(reader, tag, ids, bytes)]);
     }

@@ -6,7 +6,7 @@
  *     <https://redis.io/docs/latest/develop/reference/protocol-spec/>.
  */
 
-import { joinBytes } from '../links/wire.js';
+import { joinBytes, utf8 } from '../links/wire.js';
 
 /** An argument of a command, or its name. */
 export type Argument = string | Uint8Array;
@@ -46,7 +46,6 @@ const DEPTH_MAX = 8;
 const ELEMENTS_MAX = 8192;
 
 const encoder = new TextEncoder();
-const decoder = new TextDecoder();
 
 /** Returns a command as an array of bulk strings. */
 export function encodeCommand(args: readonly Argument[]): Uint8Array {
@@ -172,7 +171,7 @@ class Reader {
     if (end < 0 || this.#bytes[end + 1] !== LF) {
       throw new Error('a line is incomplete');
     }
-    const text = decoder.decode(this.#bytes.subarray(this.#at, end));
+    const text = utf8.decode(this.#bytes.subarray(this.#at, end));
     this.#at = end + END.length;
     return text;
   }
@@ -180,6 +179,6 @@ class Reader {
 
 /** Returns a string of either kind as text; for other replies the empty text. */
 export function textOf(answer: Reply | undefined): string {
-  if (answer instanceof Uint8Array) return decoder.decode(answer);
+  if (answer instanceof Uint8Array) return utf8.decode(answer);
   return typeof answer === 'string' ? answer : '';
 }

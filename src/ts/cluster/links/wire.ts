@@ -70,6 +70,9 @@ export function toHex(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
 }
 
+/** Decodes UTF-8. It keeps a leading U+FEFF, which is part of a key like any other character. */
+export const utf8 = /* @__PURE__ */ new TextDecoder('utf-8', { ignoreBOM: true });
+
 /** Decodes Base64, or throws. Node 20 has no `Uint8Array.fromBase64`, and pages no `Buffer`. */
 export function fromBase64(text: string): Uint8Array {
   const characters = atob(text);

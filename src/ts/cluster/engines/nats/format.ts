@@ -61,7 +61,7 @@ export class NatsSubjects {
 
 /** The token of the empty key, because a token cannot be empty. */
 const EMPTY = '=';
-const decoder = new TextDecoder('utf-8', { fatal: true });
+const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 function tokenOf(key: string): string {
   return base64url(key) || EMPTY;

@@ -8,6 +8,7 @@
 
 import { unref } from '../../../base/clock.js';
 import { connectionError } from '../../links/errors.js';
+import { utf8 } from '../../links/wire.js';
 import type { ChangeListener } from '../store.js';
 import { RESERVED } from './keys.js';
 import type { OwnConnection, RedisLink, RedisMaster } from './link.js';
@@ -17,8 +18,6 @@ const REFRESH_MS = 250;
 /** How often a `PING` is sent, and how long the reply may take. */
 const PING_MS = 15_000;
 const PONG_MS = 5_000;
-
-const decoder = new TextDecoder();
 
 /** The subscriptions of one cache. */
 export class RedisWatch {
@@ -173,7 +172,7 @@ export async function listen(
       }
       for (const name of message as Uint8Array[]) {
         if (name[prefixBytes] !== RESERVED) {
-          onChange(decoder.decode(name.subarray(prefixBytes)));
+          onChange(utf8.decode(name.subarray(prefixBytes)));
         }
       }
     });
