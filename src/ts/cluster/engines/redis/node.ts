@@ -216,7 +216,7 @@ const LETTERS: Readonly<Record<string, string>> = {
 
 /**
  * Returns the epoch in a frame's greeting, and its commands as arguments of the script.
- * `src/wire/request.rs` writes the frames.
+ * `src/cluster/wire/request.rs` writes the frames.
  */
 function readFrame(frame: Uint8Array): { epoch: string; commands: Argument[][] } {
   let epoch = '';
