@@ -183,6 +183,8 @@ rule('an entry tells its life, is touched, and ends', async ({ isEngine, minTtlM
   assert.ok((await other.getEntry('touched')).expiresAt > before + HOUR_MS);
   await cache.set('k', { v: 2 }, minTtlMs);
   await until('it has ended', async () => (await other.get('k')) === undefined);
+  // In the millisecond of its deadline a key of Redis is a miss, but can still be touched.
+  await letTimePass(5);
   assert.equal(await cache.touch('k', '1h'), false);
   assert.equal(await other.has('touched'), true);
 });
