@@ -21,7 +21,7 @@ export const NOTHING: Uint8Array = /* @__PURE__ */ new Uint8Array(0);
 /** A token, or a function that gives it. */
 export type Token = undefined | string | (() => Promise<string>);
 
-/** Returns pieces as one array; a single piece as it is. */
+/** Returns pieces as one array, a single piece as it is. Pages have no `Buffer.concat`. */
 export function joinBytes(parts: readonly Uint8Array[]): Uint8Array {
   if (parts.length === 1) {
     return parts[0]!;
@@ -65,7 +65,7 @@ export async function readBody(
   }
 }
 
-/** Returns bytes as hexadecimal digits. */
+/** Returns bytes as hexadecimal digits. Node 20 has no `toHex`, and pages no `Buffer`. */
 export function toHex(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
 }

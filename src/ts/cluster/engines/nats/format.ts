@@ -158,7 +158,7 @@ export function timeOf(text: string): number {
   return Date.parse(text.replace(/(\.\d{3})\d+/, '$1'));
 }
 
-/** Returns the TTL of a message; `Infinity` if it has none. */
+/** Returns the TTL of a message, or `Infinity`. The NATS client parses no durations of Go. */
 function ttlOf(headers: string): number {
   const own = Number(fieldOf(headers, EXACT_TTL_FIELD));
   if (own > 0) {
