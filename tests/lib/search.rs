@@ -10,7 +10,8 @@ pub(crate) fn amount<T>(few: T, all: T) -> T {
     if env::var("ALL_SEEDS").is_ok_and(|value| value == "1") { all } else { few }
 }
 
-/// Returns `long` with `LONG_SEARCHES=1`, which `cargo xtask soak seeds` sets, and otherwise `usual`.
+/// Returns `long` with `LONG_SEARCHES=1`, which `cargo xtask soak seeds` sets, and otherwise
+/// `usual`.
 pub(crate) fn longer<T>(usual: T, long: T) -> T {
     if env::var("LONG_SEARCHES").is_ok_and(|value| value == "1") { long } else { usual }
 }

@@ -52,7 +52,7 @@ pub(super) const STEPS: &[Step] = &[
         ],
     },
     Step {
-        name: "rust-features", about: "the Rust tests that features change; those of xtask and axum",
+        name: "rust-features", about: "the Rust tests that features change; xtask and axum",
         tier: Wide, counting: Libtest, needs: &[Programs, Cargo],
         from: &[RUST, &["*.rs", "docs/rust*", "tests/golden", "tests/released"]],
         commands: &[
