@@ -13,7 +13,7 @@ use crate::local::store::{ConfigError, RemovalReason};
 use crate::local::sync;
 use crate::time::Clock;
 
-use super::cache::{Cache, SoftTimeout, Spawner, Windows};
+use super::cache::{Cache, Options};
 use super::platform::{BoxFuture, MaybeSend};
 
 /// The options of a [`Cache`]. Without any it has no limits, and its entries do not expire.
@@ -38,17 +38,16 @@ use super::platform::{BoxFuture, MaybeSend};
 #[must_use = "a builder does nothing until it builds"]
 pub struct CacheBuilder<K, V, S = DefaultHashBuilder> {
     entries: sync::CacheBuilder<K, V, S>,
-    windows: Windows,
-    spawner: Option<Spawner>,
-    soft_timeout: Option<SoftTimeout>,
+    options: Options,
 }
 
 impl<K, V> CacheBuilder<K, V> {
     /// Returns a builder without options.
     pub fn new() -> Self {
         let (while_revalidate, if_error) = (Duration::ZERO, Duration::ZERO);
-        let windows = Windows { while_revalidate, if_error, ahead: 1.0 };
-        Self { entries: sync::CacheBuilder::new(), windows, spawner: None, soft_timeout: None }
+        let (spawner, soft_timeout) = (None, None);
+        let options = Options { while_revalidate, if_error, ahead: 1.0, spawner, soft_timeout };
+        Self { entries: sync::CacheBuilder::new(), options }
     }
 }
 
@@ -63,10 +62,8 @@ impl<K: Hash + Eq, V: Clone> Cache<K, V> {
     /// Returns a cache for at most `max_entries` that do not expire by themselves. With zero it
     /// holds nothing, and callers still share their loads.
     pub fn new(max_entries: usize) -> Self {
-        match Self::builder().max_entries(max_entries).build() {
-            Ok(cache) => cache,
-            Err(error) => unreachable!("{error}"),
-        }
+        let cache = Self::builder().max_entries(max_entries).build();
+        cache.unwrap_or_else(|error| unreachable!("{error}"))
     }
 }
 
@@ -139,8 +136,7 @@ impl<K, V, S> CacheBuilder<K, V, S> {
         self,
         change: impl FnOnce(sync::CacheBuilder<K, V, S>) -> sync::CacheBuilder<K, V, T>,
     ) -> CacheBuilder<K, V, T> {
-        let Self { entries, windows, spawner, soft_timeout } = self;
-        CacheBuilder { entries: change(entries), windows, spawner, soft_timeout }
+        CacheBuilder { entries: change(self.entries), options: self.options }
     }
 
     /// Lets callers who load a key have its old value at once for `window` after its lifetime,
@@ -150,14 +146,14 @@ impl<K, V, S> CacheBuilder<K, V, S> {
     /// them as absent; `len` has to count the others, in O(n). The calls of [`Cache::entry`] load
     /// in the foreground instead.
     pub fn stale_while_revalidate(mut self, window: Duration) -> Self {
-        self.windows.while_revalidate = window;
+        self.options.while_revalidate = window;
         self
     }
 
     /// Lets callers who load a key have its old value for `window` after its lifetime if the load
     /// fails. Such entries take room, as with [`CacheBuilder::stale_while_revalidate`].
     pub fn stale_if_error(mut self, window: Duration) -> Self {
-        self.windows.if_error = window;
+        self.options.if_error = window;
         self
     }
 
@@ -175,7 +171,7 @@ impl<K, V, S> CacheBuilder<K, V, S> {
     where
         F: Future<Output = ()> + MaybeSend + 'static,
     {
-        self.soft_timeout = Some(Arc::new(move || Box::pin(wait(timeout))));
+        self.options.soft_timeout = Some(Arc::new(move || Box::pin(wait(timeout))));
         self
     }
 
@@ -183,7 +179,7 @@ impl<K, V, S> CacheBuilder<K, V, S> {
     /// keys that are in use never expire. Needs a [`CacheBuilder::spawner`]. With
     /// [`CacheBuilder::sliding`] the part is that of the time since the last use.
     pub fn refresh_ahead(mut self, part: f64) -> Self {
-        self.windows.ahead = part;
+        self.options.ahead = part;
         self
     }
 
@@ -191,7 +187,7 @@ impl<K, V, S> CacheBuilder<K, V, S> {
     /// `wasm_bindgen_futures::spawn_local`. Errors of such loads are not reported: the old value
     /// stays, and the next use begins another load.
     pub fn spawner(mut self, spawn: impl Fn(BoxFuture<()>) + Send + Sync + 'static) -> Self {
-        self.spawner = Some(Arc::new(spawn));
+        self.options.spawner = Some(Arc::new(spawn));
         self
     }
 
@@ -207,23 +203,18 @@ impl<K, V, S> CacheBuilder<K, V, S> {
         S: BuildHasher,
     {
         static NEXT_ID: AtomicUsize = AtomicUsize::new(0);
-        let Self { mut entries, windows, spawner, soft_timeout } = self;
-        if (windows.need_spawner() || soft_timeout.is_some()) && spawner.is_none() {
+        let Self { entries, options } = self;
+        if (options.need_spawner() || options.soft_timeout.is_some()) && options.spawner.is_none() {
             return Err(ConfigError::NoSpawner);
         }
-        if windows.ahead < 1.0 {
-            entries = entries.keep_ttls();
-        }
-        let entries = entries.grace(windows.while_revalidate.max(windows.if_error)).build()?;
-        Ok(Cache { entries, id: NEXT_ID.fetch_add(1, Relaxed), windows, spawner, soft_timeout })
+        let grace = options.while_revalidate.max(options.if_error);
+        let entries = entries.for_stale_reads(grace, options.ahead < 1.0).build()?;
+        Ok(Cache { entries, id: NEXT_ID.fetch_add(1, Relaxed), options })
     }
 }
 
 impl<K, V, S> fmt::Debug for CacheBuilder<K, V, S> {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.debug_struct("CacheBuilder")
-            .field("entries", &self.entries)
-            .field("windows", &self.windows)
-            .finish_non_exhaustive()
+        self.entries.fmt(out)
     }
 }

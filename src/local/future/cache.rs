@@ -44,27 +44,23 @@ pub struct Cache<K, V, S = DefaultHashBuilder> {
     pub(super) entries: sync::Cache<K, V, S>,
     /// Tells its loads from those of other caches.
     pub(super) id: usize,
-    pub(super) windows: Windows,
-    pub(super) spawner: Option<Spawner>,
-    pub(super) soft_timeout: Option<SoftTimeout>,
+    pub(super) options: Options,
 }
 
-/// Runs a future in the background.
-pub(super) type Spawner = Arc<dyn Fn(BoxFuture<()>) + Send + Sync>;
-
-/// Ends when callers who can have a stale value stop waiting for a load.
-pub(super) type SoftTimeout = Arc<dyn Fn() -> BoxFuture<()> + Send + Sync>;
-
-/// When a value is served though it is loaded anew.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Windows {
+/// The options that decide when a value is served while it is reloaded.
+#[derive(Clone)]
+pub(super) struct Options {
     pub(super) while_revalidate: Duration,
     pub(super) if_error: Duration,
-    /// From which part of its lifetime on an entry is loaded ahead of its end: 1 for never.
+    /// The fraction of its TTL after which an entry is refreshed; 1 for never.
     pub(super) ahead: f64,
+    /// Runs a future in the background.
+    pub(super) spawner: Option<Arc<dyn Fn(BoxFuture<()>) + Send + Sync>>,
+    /// Returns a future that is ready when the soft timeout has passed.
+    pub(super) soft_timeout: Option<Arc<dyn Fn() -> BoxFuture<()> + Send + Sync>>,
 }
 
-impl Windows {
+impl Options {
     /// Whether a hit may have to begin a load.
     pub(super) fn need_spawner(&self) -> bool {
         !self.while_revalidate.is_zero() || self.ahead < 1.0
@@ -80,13 +76,7 @@ impl Windows {
 impl<K, V, S> Clone for Cache<K, V, S> {
     /// Returns another handle of the same cache.
     fn clone(&self) -> Self {
-        Self {
-            entries: self.entries.clone(),
-            id: self.id,
-            windows: self.windows,
-            spawner: self.spawner.clone(),
-            soft_timeout: self.soft_timeout.clone(),
-        }
+        Self { entries: self.entries.clone(), id: self.id, options: self.options.clone() }
     }
 }
 
@@ -242,18 +232,19 @@ where
             Some(Box::pin(async move { split(load.await).map_err(erase) }) as BoxFuture<Output<V>>)
         };
         async move {
-            let subject = (self.id, self.entries.hash(key), Kind::AsyncLoad);
-            let mut joined = if self.windows.need_spawner() {
+            let subject = (self.id, self.entries.0.hash(key), Kind::AsyncLoad);
+            let mut joined = if self.options.need_spawner() {
                 self.look_and_refresh(subject, key, &mut own)
             } else {
-                Caller::join(&self.entries, subject, key, true)
+                Caller::join(&self.entries.0, subject, key, true)
             };
             loop {
                 let mut caller = match joined {
                     Ok(value) => return Ok(value),
                     Err(caller) => caller,
                 };
-                let soft_timeout = self.soft_timeout.as_ref().filter(|_| self.stale(key).is_some());
+                let soft_timeout =
+                    self.options.soft_timeout.as_ref().filter(|_| self.stale(key).is_some());
                 let mut pause = soft_timeout.map(|start| start());
                 let outcome = poll_fn(|context| {
                     let outcome = caller.poll_outcome(context, &mut own);
@@ -287,11 +278,12 @@ where
         K: Borrow<Q>,
         Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
     {
-        let is_due = |aged: &Aged<V>| self.windows.is_due(aged);
-        let Some(aged) = self.entries.get_aged(key, self.windows.while_revalidate, is_due) else {
+        let is_due = |aged: &Aged<V>| self.options.is_due(aged);
+        let inner = &self.entries.0;
+        let Some(aged) = inner.aged(key, self.options.while_revalidate, Some(&is_due)) else {
             return self.join_unless(subject, key, || self.peek(key));
         };
-        let renewed = || self.entries.peek_aged(key, Duration::ZERO).filter(|aged| !is_due(aged));
+        let renewed = || inner.aged(key, Duration::ZERO, None).filter(|aged| !is_due(aged));
         if is_due(&aged)
             && let Err(mut caller) = self.join_unless(subject, key, || Some(renewed()?.value))
             && caller.ticket().is_some()
@@ -303,7 +295,7 @@ where
 
     /// Lets a caller go on in the background.
     fn spawn(&self, mut caller: Caller<'static, K, V, S>) {
-        let Some(spawn) = &self.spawner else { return };
+        let Some(spawn) = &self.options.spawner else { return };
         spawn(Box::pin(async move {
             poll_fn(|context| caller.poll_outcome(context, || None)).await;
         }));
@@ -322,31 +314,12 @@ impl<K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Cache<K, V, S
         K: Borrow<Q>,
         Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
     {
-        Caller::join(&self.entries, subject, key, false).or_else(|mut caller| {
+        Caller::join(&self.entries.0, subject, key, false).or_else(|mut caller| {
             let Some(value) = caller.ticket().and_then(|_| find()) else { return Err(caller) };
             caller.end(Some(&Ok(value.clone())));
             Ok(value)
         })
     }
-
-    /// Returns what is served if a load fails.
-    pub(super) fn stale<Q>(&self, key: &Q) -> Option<V>
-    where
-        K: Borrow<Q>,
-        Q: Hash + Eq + ?Sized,
-    {
-        self.entries.peek_aged(key, self.windows.if_error).map(|aged| aged.value)
-    }
-}
-
-/// Forgets the type of an error.
-pub(super) fn erase<E: MaybeSend + MaybeSync + 'static>(error: E) -> AnyError {
-    Arc::new(Arc::new(error))
-}
-
-/// Returns an outcome, unless its error has another type than `E`.
-pub(super) fn typed<V, E: 'static>(outcome: Outcome<V>) -> Option<Result<V, Arc<E>>> {
-    outcome.map_or_else(|error| error.downcast_ref().cloned().map(Err), |value| Some(Ok(value)))
 }
 
 impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
@@ -367,8 +340,27 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         K: Borrow<Q>,
         Q: Hash + Eq + ?Sized,
     {
-        self.entries.peek_aged(key, Duration::MAX).map(|aged| aged.value)
+        self.entries.0.aged(key, Duration::MAX, None).map(|aged| aged.value)
     }
+
+    /// Returns what is served if a load fails.
+    pub(super) fn stale<Q>(&self, key: &Q) -> Option<V>
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ?Sized,
+    {
+        self.entries.0.aged(key, self.options.if_error, None).map(|aged| aged.value)
+    }
+}
+
+/// Forgets the type of an error.
+pub(super) fn erase<E: MaybeSend + MaybeSync + 'static>(error: E) -> AnyError {
+    Arc::new(Arc::new(error))
+}
+
+/// Returns an outcome, unless its error has another type than `E`.
+pub(super) fn typed<V, E: 'static>(outcome: Outcome<V>) -> Option<Result<V, Arc<E>>> {
+    outcome.map_or_else(|error| error.downcast_ref().cloned().map(Err), |value| Some(Ok(value)))
 }
 
 impl<K, V, S> fmt::Debug for Cache<K, V, S> {

@@ -7,7 +7,7 @@ use core::future::poll_fn;
 use core::hash::{BuildHasher, Hash};
 use core::pin::pin;
 
-use crate::local::sync::{self, Kind, Loaded, Op, unfailing};
+use crate::local::sync::{Inner, Kind, Loaded, Op, unfailing};
 
 use super::cache::{Cache, erase, typed};
 use super::loads::{Caller, Step, poll_load};
@@ -110,9 +110,9 @@ where
         Fut: Future<Output = Op<V>>,
     {
         let Self { cache, key } = self;
-        let hash = cache.hash(&key);
+        let (inner, hash) = (&cache.entries.0, cache.entries.0.hash(&key));
         let subject = |kind| (cache.id, hash, kind);
-        let join = |kind| Caller::join(cache, subject(kind), &key, false).err();
+        let join = |kind| Caller::join(inner, subject(kind), &key, false).err();
         let turn = loop {
             if let Some(mut caller) = join(Kind::AsyncQueue)
                 && let Step::Run = poll_fn(|context| caller.poll_wait(context, false)).await
@@ -124,7 +124,7 @@ where
         let mut writer = join(Kind::AsyncCompute);
         writer.take_if(|writer| writer.ticket().is_none());
         let ticket = writer.as_mut().and_then(Caller::ticket);
-        let old = ticket.map_or_else(|| cache.get(&key), |ticket| cache.restart(ticket));
+        let old = ticket.map_or_else(|| cache.get(&key), |ticket| inner.restart(ticket));
         let op = {
             let entry = old.clone().map(|value| Entry::new(key.clone(), value, false));
             let mut compute = pin!(async { compute(entry).await });
@@ -132,10 +132,10 @@ where
         };
         match (&op, &mut writer) {
             (Op::Put(value), Some(writer)) => {
-                writer.write(|cache, ticket| cache.store(ticket, Loaded::new(value.clone())));
+                writer.write(|inner, ticket| inner.store(ticket, Loaded::new(value.clone())));
             }
             (Op::Put(value), None) => _ = cache.insert(key.clone(), value.clone()),
-            (Op::Remove, Some(writer)) => writer.write(sync::Cache::remove_for),
+            (Op::Remove, Some(writer)) => writer.write(Inner::remove_for),
             (Op::Remove, None) => _ = cache.remove(&key),
             (Op::Nop, _) => {}
         }
@@ -162,8 +162,8 @@ where
         split: impl FnOnce(F::Output) -> Result<V, E>,
     ) -> (Result<V, Arc<E>>, bool) {
         let Self { cache, key } = self;
-        let subject = (cache.id, cache.hash(key), Kind::AsyncLoad);
-        let mut joined = Caller::join(cache, subject, key, true);
+        let subject = (cache.id, cache.entries.0.hash(key), Kind::AsyncLoad);
+        let mut joined = Caller::join(&cache.entries.0, subject, key, true);
         let mut caller = loop {
             let mut caller = match joined {
                 Ok(value) => return (Ok(value), false),

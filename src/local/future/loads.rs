@@ -20,10 +20,9 @@ use core::mem;
 use core::pin::Pin;
 use core::task::{Context, Poll, Waker, ready};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::sync::PoisonError;
 
-use crate::local::sync::primitives::{Mutex, MutexGuard, thread_local};
-use crate::local::sync::{Cache, Kind, Loaded, Lookup, Ticket, Waiters};
+use crate::local::sync::primitives::{Mutex, lock, thread_local};
+use crate::local::sync::{Inner, Kind, Loaded, Lookup, Ticket, Waiters};
 
 use super::platform::{AnyError, BoxFuture, Common, MaybeSend};
 
@@ -35,7 +34,7 @@ pub(super) type Outcome<V> = Result<V, AnyError>;
 
 /// One caller's part in a load. However it is dropped, the others go on.
 pub(super) struct Caller<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> {
-    cache: Cow<'a, Cache<K, V, S>>,
+    cache: Cow<'a, Arc<Inner<K, V, S>>>,
     subject: Subject,
     role: Role<V>,
     /// The load of a leader, if another caller could go on with it.
@@ -71,7 +70,7 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
     /// Joins the load of `key` or begins one; with `looks` only if [`Cache::get`] finds no value.
     #[inline]
     pub(super) fn join<Q>(
-        cache: &'a Cache<K, V, S>,
+        cache: &'a Arc<Inner<K, V, S>>,
         subject @ (_, hash, kind): Subject,
         key: &Q,
         looks: bool,
@@ -80,15 +79,10 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
         K: Borrow<Q>,
         Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
     {
-        let lookup = if looks {
-            cache.get_or_join::<Q, _>(hash, key, Q::to_owned, kind, Flight::<V>::create)
-        } else {
-            cache.join::<Q, _>(hash, key, Q::to_owned, kind, Flight::<V>::create)
-        };
-        let role = match lookup {
-            Lookup::Hit(value) => return Ok(value),
-            Lookup::Leader(ticket) => Role::Leader(ticket),
-            Lookup::Waiter { waiters, is_same_key, .. } => {
+        let role = match cache.join_async((hash, key), kind, looks, Flight::<V>::create) {
+            Ok(value) => return Ok(value),
+            Err(Lookup::Leader(ticket)) => Role::Leader(ticket),
+            Err(Lookup::Waiter { waiters, is_same_key, .. }) => {
                 let flight = Flight::of(&waiters);
                 Role::Waiter { number: flight.add_waiter(), flight, is_same_key }
             }
@@ -171,7 +165,7 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
 
     /// Changes the entry by the leader's ticket. If the weigher or listener panics, the load ends.
     #[inline]
-    pub(super) fn write(&mut self, write: impl FnOnce(&Cache<K, V, S>, &mut Ticket<V>) -> bool) {
+    pub(super) fn write(&mut self, write: impl FnOnce(&Inner<K, V, S>, &mut Ticket<V>) -> bool) {
         let Role::Leader(ticket) = &mut self.role else { return };
         if let Err(panic) = catch_unwind(AssertUnwindSafe(|| write(&self.cache, ticket))) {
             self.end(None);
@@ -183,7 +177,7 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
     #[inline]
     pub(super) fn end(&mut self, outcome: Option<&Outcome<V>>) {
         let Role::Leader(ticket) = &mut self.role else { return };
-        let waiters = self.cache.end(ticket);
+        let waiters = self.cache.end_async(ticket);
         self.role = Role::Alone;
         if let Some(waiters) = waiters {
             Flight::of(&waiters).end(outcome);
@@ -196,7 +190,7 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
         load: Option<BoxFuture<Output<V>>>,
     ) -> Caller<'static, K, V, S> {
         Caller {
-            cache: Cow::Owned(Cache::clone(&self.cache)),
+            cache: Cow::Owned(Arc::clone(&self.cache)),
             subject: self.subject,
             role: mem::replace(&mut self.role, Role::Alone),
             load: self.load.take().or(load),
@@ -217,7 +211,7 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
         };
         let is_queue = self.subject.2 == Kind::AsyncQueue;
         if let Some((mut ticket, _load)) = flight.leave(number, orphan, is_queue) {
-            self.cache.end(&mut ticket);
+            self.cache.end_async(&mut ticket);
             // Somebody may have found the flight and not be among its waiters yet.
             flight.end(None);
         }
@@ -265,12 +259,8 @@ impl<V: Clone + MaybeSend + 'static> Flight<V> {
         flight.unwrap_or_else(|| unreachable!("only tasks join the loads of tasks"))
     }
 
-    fn lock(&self) -> MutexGuard<'_, State<V>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn add_waiter(&self) -> u64 {
-        let mut state = self.lock();
+        let mut state = lock(&self.0);
         let number = state.next_number;
         state.next_number += 1;
         state.wakers.insert(number, Waker::noop().clone());
@@ -287,7 +277,7 @@ impl<V: Clone + MaybeSend + 'static> Flight<V> {
         let waker = waker.clone();
         // Declared before the lock, so dropped after it.
         let _old: Option<Waker>;
-        let mut state = self.lock();
+        let mut state = lock(&self.0);
         if state.has_ended {
             return Poll::Ready(Err(state.outcome.clone()));
         }
@@ -307,7 +297,7 @@ impl<V: Clone + MaybeSend + 'static> Flight<V> {
         orphan: Option<Orphan<V>>,
         is_queue: bool,
     ) -> Option<Orphan<V>> {
-        let mut state = self.lock();
+        let mut state = lock(&self.0);
         let old = number.and_then(|number| state.wakers.remove(&number));
         let mut orphan = orphan.or_else(|| state.orphan.take());
         let next =
@@ -325,7 +315,7 @@ impl<V: Clone + MaybeSend + 'static> Flight<V> {
     fn end(&self, outcome: Option<&Outcome<V>>) {
         // If the value's `Clone` panics, the waiters go on without it.
         let outcome = catch_unwind(AssertUnwindSafe(|| outcome.cloned())).unwrap_or_default();
-        let mut state = self.lock();
+        let mut state = lock(&self.0);
         (state.has_ended, state.outcome) = (true, outcome);
         let wakers = mem::take(&mut state.wakers);
         drop(state);

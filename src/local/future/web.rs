@@ -26,12 +26,10 @@ pub(super) type AnyError = Arc<dyn Any>;
 /// What all tasks share that can drive each other's futures: here those of one thread. So a cache
 /// can be sent to another, and be in a `static`, though its loads cannot.
 pub(super) struct Common<T> {
-    id: Id,
+    /// The key of its value in [`VALUES`].
+    id: usize,
     value: PhantomData<fn() -> T>,
 }
-
-/// Stands for a value in each thread that has asked for it.
-struct Id(usize);
 
 thread_local! {
     static VALUES: RefCell<HashMap<usize, Box<dyn Any>>> = RefCell::default();
@@ -40,23 +38,23 @@ thread_local! {
 impl<T> Default for Common<T> {
     fn default() -> Self {
         static NEXT: AtomicUsize = AtomicUsize::new(0);
-        Self { id: Id(NEXT.fetch_add(1, Relaxed)), value: PhantomData }
+        Self { id: NEXT.fetch_add(1, Relaxed), value: PhantomData }
     }
 }
 
 impl<T: Default + 'static> Common<T> {
     pub(super) fn get(&self) -> Arc<T> {
         let found = VALUES.with_borrow_mut(|values| {
-            let value = values.entry(self.id.0).or_insert_with(|| Box::new(Arc::<T>::default()));
+            let value = values.entry(self.id).or_insert_with(|| Box::new(Arc::<T>::default()));
             value.downcast_ref().cloned()
         });
         found.unwrap_or_else(|| unreachable!("an id stands for one type"))
     }
 }
 
-impl Drop for Id {
+impl<T> Drop for Common<T> {
     fn drop(&mut self) {
         // While a thread ends its values may be gone before its loads.
-        drop(VALUES.try_with(|values| values.borrow_mut().remove(&self.0)));
+        drop(VALUES.try_with(|values| values.borrow_mut().remove(&self.id)));
     }
 }

@@ -118,9 +118,9 @@ impl<K, V, S> Cache<K, V, S> {
         let expirations = self.0.expirations.load(Relaxed);
         let mut stats = Stats { expirations, ..Stats::default() };
         self.0.table.each(|set| {
-            stats.hits += set.counts().hits;
-            stats.misses += set.counts().misses;
-            stats.evictions += set.counts().evictions;
+            stats.hits += set.counts.hits;
+            stats.misses += set.counts.misses;
+            stats.evictions += set.counts.evictions;
         });
         stats
     }
@@ -128,7 +128,7 @@ impl<K, V, S> Cache<K, V, S> {
     /// Sets the counters back to zero. O(n), as [`Cache::stats`].
     pub fn reset_stats(&self) {
         self.0.expirations.store(0, Relaxed);
-        self.0.table.each(|set| *set.counts() = Counts::default());
+        self.0.table.each(|set| set.counts = Counts::default());
     }
 
     /// Returns how many bytes of memory the cache takes; what keys and values point to is theirs.

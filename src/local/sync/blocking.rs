@@ -5,13 +5,11 @@ use alloc::sync::Arc;
 use core::borrow::Borrow;
 use core::convert::{Infallible, identity};
 use core::hash::{BuildHasher, Hash};
-use std::sync::PoisonError;
 
 use super::cache::Cache;
 use super::inner::Inner;
 use super::loaded::Loaded;
 use super::loads::{Kind, Outcome, Signal, Ticket, Waiting};
-use super::primitives::{Condvar, Mutex};
 use super::single_flight::Lookup;
 use super::table::SetGuard;
 
@@ -147,7 +145,6 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
             match inner.join::<K, K, _>(set, (hash, key), identity, Kind::Compute, Signal::of) {
                 Lookup::Leader(ticket) => break Leader { inner, ticket },
                 Lookup::Waiter { waiters, key: same, .. } => (key, _) = (same, waiters.wait()),
-                Lookup::Hit(_) => unreachable!("a join reads no entry"),
             }
         };
         loop {
@@ -201,7 +198,6 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         let inner = &*self.0;
         loop {
             match inner.join(set, (hash, key), &own, Kind::Load, Signal::of) {
-                Lookup::Hit(value) => return Ok(value),
                 Lookup::Leader(ticket) => return Leader { inner, ticket }.run(load),
                 Lookup::Waiter { waiters, is_same_key, key: same } => {
                     key = same;
@@ -213,7 +209,10 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
                                 return Err(error);
                             }
                         }
-                        _ => {}
+                        Outcome::Value(_)
+                        | Outcome::Failed(_)
+                        | Outcome::Pending
+                        | Outcome::Retry => {}
                     }
                 }
             }
@@ -263,35 +262,5 @@ impl<K: Hash + Eq, V, S: BuildHasher> Drop for Leader<'_, K, V, S> {
         if let Some(Waiting::Threads(signal)) = &self.ticket.waiting {
             signal.send(Outcome::Retry);
         }
-    }
-}
-
-impl<V> Signal<V> {
-    /// Returns the signal of a load, which the first waiter makes.
-    #[cold]
-    fn of(waiting: &mut Option<Waiting<V>>) -> Arc<Self> {
-        let new = || Self { outcome: Mutex::new(Outcome::Pending), ended: Condvar::new() };
-        match waiting.get_or_insert_with(|| Waiting::Threads(Arc::new(new()))) {
-            Waiting::Threads(signal) => signal.clone(),
-            Waiting::Tasks(_) => unreachable!("threads join threads"),
-        }
-    }
-
-    #[cold]
-    fn send(&self, outcome: Outcome<V>) {
-        *self.outcome.lock().unwrap_or_else(PoisonError::into_inner) = outcome;
-        self.ended.notify_all();
-    }
-
-    #[cold]
-    fn wait(&self) -> Outcome<V>
-    where
-        V: Clone,
-    {
-        let mut outcome = self.outcome.lock().unwrap_or_else(PoisonError::into_inner);
-        while matches!(*outcome, Outcome::Pending) {
-            outcome = self.ended.wait(outcome).unwrap_or_else(PoisonError::into_inner);
-        }
-        outcome.clone()
     }
 }

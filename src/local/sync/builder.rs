@@ -1,6 +1,7 @@
 //! How a shared cache is asked for.
 
 use alloc::boxed::Box;
+use alloc::sync::Arc;
 use core::fmt;
 use core::hash::{BuildHasher, Hash};
 use core::time::Duration;
@@ -83,18 +84,14 @@ impl<K, V> Cache<K, V> {
 impl<K: Hash + Eq, V: Clone> Cache<K, V> {
     /// Returns a cache for at most `max_entries` that do not expire by themselves.
     pub fn new(max_entries: usize) -> Self {
-        match Self::builder().max_entries(max_entries).build() {
-            Ok(cache) => cache,
-            Err(error) => unreachable!("{error}"),
-        }
+        let cache = Self::builder().max_entries(max_entries).build();
+        cache.unwrap_or_else(|error| unreachable!("{error}"))
     }
 
     /// Returns the same as [`Cache::new`], and takes the memory for all entries at once.
     pub fn with_capacity(max_entries: usize) -> Self {
-        match Self::builder().with_capacity(max_entries).build() {
-            Ok(cache) => cache,
-            Err(error) => unreachable!("{error}"),
-        }
+        let cache = Self::builder().with_capacity(max_entries).build();
+        cache.unwrap_or_else(|error| unreachable!("{error}"))
     }
 }
 
@@ -211,16 +208,9 @@ impl<K, V, S> CacheBuilder<K, V, S> {
         }
     }
 
-    /// Keeps dead entries for `grace`, to be served stale.
-    pub(crate) fn grace(mut self, grace: Duration) -> Self {
-        self.grace = grace;
-        self
-    }
-
-    /// Keeps the lifetime of each entry beside its deadline.
-    pub(crate) fn keep_ttls(mut self) -> Self {
-        self.keeps_ttls = true;
-        self
+    /// Keeps expired entries for `grace`, to be served stale, and optionally the TTL of each entry.
+    pub(crate) fn for_stale_reads(self, grace: Duration, keeps_ttls: bool) -> Self {
+        Self { grace, keeps_ttls, ..self }
     }
 
     /// Returns the cache.
@@ -243,7 +233,7 @@ impl<K, V, S> CacheBuilder<K, V, S> {
         let renews = self.sliding || time_to_idle != FOREVER;
         // How many entries a weight allows is not known: such a table begins small.
         let limit = max_entries.filter(|_| self.max_weight.is_none());
-        Ok(Cache::from(Inner {
+        Ok(Cache(Arc::new(Inner {
             table: Table::new(self.capacity.unwrap_or(0), limit),
             hasher: self.hasher,
             time: Time::new(self.clock),
@@ -261,7 +251,7 @@ impl<K, V, S> CacheBuilder<K, V, S> {
             sweeper: Sweeper::new(),
             expirations: AtomicU64::new(0),
             tags: Tags::default(),
-        }))
+        })))
     }
 }
 

@@ -37,18 +37,12 @@ use super::removals::Removals;
 /// assert_eq!(cache.get("answer"), Some(42));
 /// # Ok::<(), tidecache::ConfigError>(())
 /// ```
-pub struct Cache<K, V, S = DefaultHashBuilder>(pub(super) Arc<Inner<K, V, S>>);
+pub struct Cache<K, V, S = DefaultHashBuilder>(pub(crate) Arc<Inner<K, V, S>>);
 
 impl<K, V, S> Clone for Cache<K, V, S> {
     /// Returns another handle of the same cache.
     fn clone(&self) -> Self {
         Self(self.0.clone())
-    }
-}
-
-impl<K, V, S> From<Inner<K, V, S>> for Cache<K, V, S> {
-    fn from(inner: Inner<K, V, S>) -> Self {
-        Self(Arc::new(inner))
     }
 }
 
@@ -167,7 +161,14 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
     /// the dead, as [`Cache::sweep`] does, in O(n). [`Cache::entry_count`] never does.
     pub fn len(&self) -> usize {
         self.sweep();
-        if self.0.grace == 0 { self.0.limits.entries() } else { self.count_fresh() }
+        if self.0.grace == 0 {
+            return self.entry_count();
+        }
+        let (now, mut walk, mut count) = (self.0.time.now(), self.0.table.walk(), 0);
+        while let Some(set) = walk.next(&|key| self.0.hash(key)) {
+            count += set.slots().filter(|slot| slot.deadline() > now).count();
+        }
+        count
     }
 
     /// Whether no entry is alive. As [`Cache::len`].

@@ -29,7 +29,7 @@ pub(super) type Rule<K, V, T> = Box<dyn Fn(&K, &V) -> T + Send + Sync>;
 pub(super) type Listener<K, V> = Box<dyn Fn(K, V, RemovalReason) + Send + Sync>;
 
 /// The state of a cache. Spans of time are in nanoseconds.
-pub(super) struct Inner<K, V, S> {
+pub(crate) struct Inner<K, V, S> {
     pub(super) table: Table<K, V>,
     pub(super) hasher: S,
     pub(super) time: Time,
@@ -56,7 +56,7 @@ pub(super) struct Inner<K, V, S> {
 impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
     /// Returns the hash of a key. The table uses bits that some hashers hardly mix.
     #[inline]
-    pub(super) fn hash<Q: Hash + ?Sized>(&self, key: &Q) -> u64 {
+    pub(crate) fn hash<Q: Hash + ?Sized>(&self, key: &Q) -> u64 {
         let product = u128::from(self.hasher.hash_one(key)) * 0x9e37_79b9_7f4a_7c15;
         product as u64 ^ (product >> 64) as u64
     }
@@ -108,7 +108,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         let recent = if self.expires.load(Relaxed) { self.tick() } else { Instant::ORIGIN };
         let mut set = self.table.lock(location, |key| self.hash(key));
         let Some(way) = set.find(fingerprint(hash), key) else {
-            set.counts().misses += 1;
+            set.counts.misses += 1;
             return Err(set);
         };
         if way < WAYS
@@ -154,7 +154,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
                     continue;
                 }
             }
-            set.counts().misses += 1;
+            set.counts.misses += 1;
             return Err(set);
         }
     }

@@ -17,7 +17,7 @@ use super::limits::Reservation;
 use super::loads::Ticket;
 use super::primitives::atomic::Ordering::Relaxed;
 use super::primitives::thread;
-use super::ranks::Victim;
+use super::ranks::{LOW, Victim};
 use super::removals::Removals;
 use super::slot::{Extra, Slot};
 use super::table::SetGuard;
@@ -175,11 +175,11 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         let own = set.victim(ranks);
         let is_probe = self.should_probe(set);
         let skip = if is_probe { usize::from(slot.fingerprint()) } else { 0 };
-        if (is_probe || own.is_none_or(Victim::is_valuable))
+        if (is_probe || own.is_none_or(|own| own.rank >= LOW))
             && !set.is_full()
             && let Some(mut next) = self.table.try_next(set.place, skip)
             && let Some(other) = next.victim(ranks)
-            && own.is_none_or(|own| other.is_below(own))
+            && own.is_none_or(|own| other.rank < own.rank)
         {
             self.limits.give_weight(next.extra(other.way).weight);
             removals.push(next.evict(other.way), RemovalReason::Evicted);

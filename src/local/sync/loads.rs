@@ -6,10 +6,11 @@
 use alloc::boxed::Box;
 use alloc::sync::Arc;
 use core::any::Any;
+use std::sync::PoisonError;
 
 use hashbrown::HashTable;
 
-use super::primitives::{Condvar, Mutex, thread_local};
+use super::primitives::{Condvar, Mutex, lock, thread_local};
 
 /// What runs for a key. A caller joins only its own kind: a thread that blocked for a task might
 /// keep it from running.
@@ -36,8 +37,38 @@ pub(crate) type Waiters = Arc<dyn Any + Send + Sync>;
 
 /// What the threads that wait for a load share.
 pub(super) struct Signal<V> {
-    pub(super) outcome: Mutex<Outcome<V>>,
-    pub(super) ended: Condvar,
+    outcome: Mutex<Outcome<V>>,
+    ended: Condvar,
+}
+
+impl<V> Signal<V> {
+    /// Returns the signal of a load, which the first waiter makes.
+    #[cold]
+    pub(super) fn of(waiting: &mut Option<Waiting<V>>) -> Arc<Self> {
+        let new = || Self { outcome: Mutex::new(Outcome::Pending), ended: Condvar::new() };
+        match waiting.get_or_insert_with(|| Waiting::Threads(Arc::new(new()))) {
+            Waiting::Threads(signal) => signal.clone(),
+            Waiting::Tasks(_) => unreachable!("threads join threads"),
+        }
+    }
+
+    #[cold]
+    pub(super) fn send(&self, outcome: Outcome<V>) {
+        *lock(&self.outcome) = outcome;
+        self.ended.notify_all();
+    }
+
+    #[cold]
+    pub(super) fn wait(&self) -> Outcome<V>
+    where
+        V: Clone,
+    {
+        let mut outcome = lock(&self.outcome);
+        while matches!(*outcome, Outcome::Pending) {
+            outcome = self.ended.wait(outcome).unwrap_or_else(PoisonError::into_inner);
+        }
+        outcome.clone()
+    }
 }
 
 /// How far a load is for which threads wait.
@@ -90,9 +121,7 @@ struct List<K, V> {
 }
 
 impl<K, V> Loads<K, V> {
-    pub(super) const fn new() -> Self {
-        Self(None)
-    }
+    pub(super) const NONE: Self = Self(None);
 
     fn with_hash(&mut self, hash: u64) -> impl Iterator<Item = &mut Load<K, V>> {
         let lists = self.0.iter_mut();
@@ -117,7 +146,9 @@ impl<K, V> Loads<K, V> {
                 // A loader that asks for its own key would wait for itself.
                 Kind::Load | Kind::Compute => load.thread != thread,
                 // Futures of JavaScript are bound to their thread.
-                _ => cfg!(not(target_arch = "wasm32")) || load.thread == thread,
+                Kind::AsyncLoad | Kind::AsyncCompute | Kind::AsyncQueue => {
+                    cfg!(not(target_arch = "wasm32")) || load.thread == thread
+                }
             };
             let is_open = !load.is_void || matches!(kind, Kind::Compute | Kind::AsyncQueue);
             load.kind == kind && can_wait && is_open && load.key.as_ref().is_none_or(&is_key)

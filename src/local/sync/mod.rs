@@ -35,6 +35,7 @@ pub use blocking::Op;
 pub(crate) use blocking::unfailing;
 pub use builder::CacheBuilder;
 pub use cache::Cache;
+pub(crate) use inner::Inner;
 pub use loaded::Loaded;
 pub(crate) use loads::{Kind, Ticket, Waiters};
 pub(crate) use single_flight::Lookup;

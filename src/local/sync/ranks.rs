@@ -45,7 +45,7 @@ const EPOCH: RangeInclusive<u32> = 8_192..=1 << 20;
 /// All misses are sampled until there were this many and one for each entry, then one in 16.
 const WARM: u32 = 20_000;
 /// Below this rank an entry is worth so little that the next set need not be asked.
-const LOW: u16 = 120 << 8;
+pub(super) const LOW: u16 = 120 << 8;
 
 /// The marks of a set's entries.
 #[derive(Debug, Clone, Copy)]
@@ -64,7 +64,7 @@ pub(super) struct Marks {
 }
 
 /// The keys that were evicted last, by 16 bits of their hashes, with their last marks.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 #[repr(C)]
 pub(super) struct Ghosts {
     fingerprints: [u16; GHOSTS],
@@ -77,26 +77,6 @@ pub(super) struct Victim {
     pub(super) way: usize,
     /// In the high byte the rank, in the next four bits what decides between equal ranks.
     pub(super) rank: u16,
-}
-
-impl Victim {
-    /// Returns an entry that goes before all that have a rank.
-    #[inline]
-    pub(super) const fn first(way: usize) -> Self {
-        Self { way, rank: 0 }
-    }
-
-    /// Whether an entry of another set may be worth clearly less.
-    #[inline]
-    pub(super) const fn is_valuable(self) -> bool {
-        self.rank >= LOW
-    }
-
-    /// Whether this entry goes rather than `other`.
-    #[inline]
-    pub(super) const fn is_below(self, other: Self) -> bool {
-        self.rank < other.rank
-    }
 }
 
 /// The mark of an empty place: a class that no entry has, at the age where marks stay. Its rank is
@@ -182,12 +162,6 @@ impl Marks {
 impl Default for Marks {
     fn default() -> Self {
         Self { by_way: [EMPTY; WAYS], hits: 0, hit_mark: 0, newest: 0, clock: 0, next_ghost: 0 }
-    }
-}
-
-impl Default for Ghosts {
-    fn default() -> Self {
-        Self { fingerprints: [0; GHOSTS], marks: [0; GHOSTS] }
     }
 }
 

@@ -24,7 +24,7 @@ pub(super) struct Set<K, V> {
     marks: Marks,
     /// How many bits of the hashes chose this set, or [`CLOSED`].
     pub(super) depth: u8,
-    counts: Counts,
+    pub(super) counts: Counts,
     /// Never later than the first deadline of an entry.
     pub(super) earliest: Instant,
     pub(super) loads: Loads<K, V>,
@@ -66,7 +66,7 @@ impl<K, V> Set<K, V> {
             depth,
             counts: Counts::default(),
             earliest: Instant::NEVER,
-            loads: Loads::new(),
+            loads: Loads::NONE,
             extras: None,
             overflow: Vec::new(),
             ghosts: Ghosts::default(),
@@ -95,11 +95,6 @@ impl<K, V> Set<K, V> {
     #[inline]
     pub(super) fn has_overflow(&self) -> bool {
         !self.overflow.is_empty()
-    }
-
-    #[inline]
-    pub(super) fn counts(&mut self) -> &mut Counts {
-        &mut self.counts
     }
 
     /// Returns where the entry of `key` is, dead or alive.
@@ -271,7 +266,7 @@ impl<K, V> Set<K, V> {
     pub(super) fn victim(&self, ranks: &Ranks) -> Option<Victim> {
         match self.overflow.len() {
             0 => self.marks.victim(ranks),
-            more => Some(Victim::first(WAYS + more - 1)),
+            more => Some(Victim { way: WAYS + more - 1, rank: 0 }),
         }
     }
 

@@ -16,16 +16,11 @@ use super::table::SetGuard;
 
 /// What a caller finds for its key, which it has given as a `T`.
 pub(crate) enum Lookup<V, T, W = Waiters> {
-    Hit(V),
     /// It runs the load, and has to end the ticket whatever happens.
     Leader(Ticket<V>),
     /// It waits for another. Unless `is_same_key`, only the hashes are known to be equal: then it
     /// ignores the outcome and asks again.
-    Waiter {
-        waiters: W,
-        is_same_key: bool,
-        key: T,
-    },
+    Waiter { waiters: W, is_same_key: bool, key: T },
 }
 
 impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
@@ -53,7 +48,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
 
     /// Stores the result of a load and unregisters it; false if it is void, and still registered.
     #[inline]
-    pub(super) fn store(&self, ticket: &mut Ticket<V>, loaded: Loaded<V>) -> bool {
+    pub(crate) fn store(&self, ticket: &mut Ticket<V>, loaded: Loaded<V>) -> bool {
         let Loaded { value, ttl, tags } = loaded;
         let (recent, mut removals) = (self.recent_for(ttl), Removals::new());
         let (hash, epoch, is_tagged) = (ticket.hash, ticket.epoch, !tags.is_empty());
@@ -72,7 +67,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
     }
 
     /// Removes the entry of a compute and unregisters it; false as [`Inner::store`].
-    pub(super) fn remove_for(&self, ticket: &mut Ticket<V>) -> bool {
+    pub(crate) fn remove_for(&self, ticket: &mut Ticket<V>) -> bool {
         let (mut set, mut removals) = (self.lock(ticket.hash), Removals::new());
         if !set.loads.is_valid(ticket) {
             return false;
@@ -85,7 +80,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
     }
 
     /// Makes a ticket valid again, and returns the value of its key as a `get` does.
-    pub(super) fn restart(&self, ticket: &Ticket<V>) -> Option<V>
+    pub(crate) fn restart(&self, ticket: &Ticket<V>) -> Option<V>
     where
         V: Clone,
     {
@@ -94,7 +89,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         let key = set.loads.key(ticket)?;
         let found = set.find(fingerprint(ticket.hash), key);
         let Some(way) = found.filter(|&way| !self.is_expired(&set, way, recent)) else {
-            set.counts().misses += 1;
+            set.counts.misses += 1;
             return None;
         };
         self.hit(&mut set, way, recent)

@@ -16,10 +16,7 @@ pub(super) struct Slot<K, V> {
 }
 
 /// The bit of a stamp that is always set.
-const FULL: NonZeroU64 = match NonZeroU64::new(1 << 17) {
-    Some(bit) => bit,
-    None => NonZeroU64::MAX,
-};
+const FULL: NonZeroU64 = NonZeroU64::new(1 << 17).expect("it is not zero");
 /// The bit that says whether the entry has tags.
 const TAGGED: u64 = 1 << 16;
 /// The bits of the deadline.

@@ -13,12 +13,12 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::ops::{Deref, DerefMut};
-use std::sync::{OnceLock, PoisonError, TryLockError};
+use std::sync::{OnceLock, TryLockError};
 
 use super::prefetch::prefetch;
 use super::primitives::atomic::Ordering::{Acquire, Relaxed, Release};
 use super::primitives::atomic::{AtomicU32, AtomicUsize};
-use super::primitives::{Mutex, MutexGuard};
+use super::primitives::{Mutex, MutexGuard, lock};
 use super::ranks::{FAIR, Ranks};
 use super::set::{CLOSED, Set};
 
@@ -194,8 +194,7 @@ impl<K, V> Table<K, V> {
 
     #[inline]
     fn lock_at(&self, place: Place) -> SetGuard<'_, K, V> {
-        let set = self.mutex(place).lock().unwrap_or_else(PoisonError::into_inner);
-        SetGuard { set, place }
+        SetGuard { set: lock(self.mutex(place)), place }
     }
 
     /// Finds the set of `hash` and begins to fetch its memory.
@@ -312,7 +311,7 @@ impl<K, V> Table<K, V> {
 
     /// Begins a walk over all sets.
     pub(super) fn walk(&self) -> Walk<'_, K, V> {
-        *self.walks.lock().unwrap_or_else(PoisonError::into_inner) += 1;
+        *lock(&self.walks) += 1;
         Walk { table: self, next: 0, sets: self.sets() }
     }
 }
@@ -344,7 +343,7 @@ impl<'a, K, V> Walk<'a, K, V> {
 
 impl<K, V> Drop for Walk<'_, K, V> {
     fn drop(&mut self) {
-        *self.table.walks.lock().unwrap_or_else(PoisonError::into_inner) -= 1;
+        *lock(&self.table.walks) -= 1;
     }
 }
 

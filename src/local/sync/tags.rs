@@ -8,11 +8,10 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::hash::BuildHasher;
 use std::collections::{HashMap, HashSet};
-use std::sync::PoisonError;
 
 use super::primitives::atomic::AtomicU64;
 use super::primitives::atomic::Ordering::{Acquire, Release};
-use super::primitives::{Mutex, MutexGuard};
+use super::primitives::{Mutex, MutexGuard, lock};
 
 /// The hashes of the keys by tag, and the tags by hash.
 #[derive(Debug, Default)]
@@ -42,7 +41,7 @@ const EPOCHS: usize = 1024;
 impl Tags {
     /// Locks the tags: they are locked before sets.
     pub(super) fn lock(&self) -> MutexGuard<'_, Index> {
-        self.index.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.index)
     }
 
     /// Returns the moment at which a load begins, for [`Index::is_newer`].
@@ -57,7 +56,11 @@ impl Tags {
         let place = index.place(tag);
         index.epochs.resize(EPOCHS, 0);
         index.epochs[place] = self.epoch.fetch_add(1, Release) + 1;
-        index.take(tag)
+        let hashes: Vec<u64> = index.hashes.get(tag).into_iter().flatten().copied().collect();
+        for &hash in &hashes {
+            index.forget(hash);
+        }
+        hashes
     }
 }
 
@@ -97,14 +100,6 @@ impl Index {
                 }
             }
         }
-    }
-
-    fn take(&mut self, tag: &str) -> Vec<u64> {
-        let hashes: Vec<u64> = self.hashes.get(tag).into_iter().flatten().copied().collect();
-        for &hash in &hashes {
-            self.forget(hash);
-        }
-        hashes
     }
 
     /// Forgets the keys that have left, once there are twice as many as at the last time.
