@@ -12,16 +12,15 @@ mod part;
 mod sequence;
 mod slab;
 mod table;
-mod weights;
 
 #[allow(deprecated)]
 pub use crate::deprecated::{Named, Record};
 pub use hash::{HashKey, Keyed, KeyedHasher, hash};
-pub use list::{Link, Links, List};
+pub use list::{Links, List};
 pub use name_map::{NameMap, sort_few};
 pub use sequence::Sequence;
 pub use slab::{FREE, Moment, NO_SLOT, Slab, SlotRecord};
-pub use table::Table;
+pub(crate) use table::Table;
 
 /// Collects into a `Vec`. Compiles to less code than `collect`, which duplicates a filter.
 pub(crate) fn gather<T>(items: impl Iterator<Item = T>) -> alloc::vec::Vec<T> {
@@ -30,4 +29,13 @@ pub(crate) fn gather<T>(items: impl Iterator<Item = T>) -> alloc::vec::Vec<T> {
         list.push(item);
     }
     list
+}
+
+/// Returns a seeded generator of numbers below its argument, for unit tests.
+#[cfg(test)]
+pub(crate) fn random(mut seed: u64) -> impl FnMut(u32) -> u32 {
+    move |below| {
+        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        (seed >> 33) as u32 % below
+    }
 }

@@ -86,19 +86,14 @@ pub fn sort_few<T, K: Ord>(items: &mut [T], key: impl Fn(&T) -> K) {
 #[cfg(test)]
 mod tests {
     use alloc::collections::BTreeMap;
-    use alloc::vec::Vec;
+
+    use crate::index::random;
 
     use super::*;
 
     #[test]
     fn it_is_a_map_in_the_order_of_its_names() {
-        let mut random = 0x1234_5678_9abc_def1_u64;
-        let mut draw = move |below: u64| {
-            random ^= random << 13;
-            random ^= random >> 7;
-            random ^= random << 17;
-            random % below
-        };
+        let mut draw = random(1);
         let (mut ours, mut theirs) = (NameMap::default(), BTreeMap::<Vec<u8>, u64>::new());
         for round in 0..5_000 {
             let name: Vec<u8> = (0..draw(3)).map(|_| draw(6) as u8).collect();
@@ -120,14 +115,9 @@ mod tests {
 
     #[test]
     fn few_are_sorted_as_by_a_stable_sort() {
-        let mut random = 7_u32;
+        let mut draw = random(7);
         for len in 0..40 {
-            let mut ours: Vec<(u32, usize)> = (0..len)
-                .map(|at| {
-                    random = random.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
-                    (random >> 28, at)
-                })
-                .collect();
+            let mut ours: Vec<(u32, usize)> = (0..len).map(|at| (draw(16), at)).collect();
             let mut theirs = ours.clone();
             theirs.sort_by_key(|one| one.0);
             sort_few(&mut ours, |one| one.0);

@@ -66,9 +66,13 @@ impl Chunk {
 }
 
 impl Part {
-    /// Returns an empty part; allocates nothing.
-    pub(super) const fn new() -> Self {
-        Self { chunks: Vec::new(), len: 0, room: 0 }
+    /// Returns an empty part with room for `entries`.
+    pub(super) fn with_capacity(entries: u32) -> Self {
+        Self::with_chunks(chunks_for(entries))
+    }
+
+    fn with_chunks(count: usize) -> Self {
+        Self { chunks: vec![Chunk::default(); count], len: 0, room: (ENTRIES * count - 1) as u32 }
     }
 
     /// Returns the size of the chunks in bytes. O(1).
@@ -187,12 +191,6 @@ impl Part {
         }
     }
 
-    /// Allocates room for `entries` in an empty part.
-    pub(super) fn reserve_all(&mut self, entries: u32) {
-        debug_assert!(self.len == 0, "nothing has to move");
-        self.replace(chunks_for(entries));
-    }
-
     #[cold]
     fn grow(&mut self, limit: u32, hash_of: impl Fn(u32) -> u32) {
         let (now, most) = (self.chunks.len(), chunks_for(limit));
@@ -202,20 +200,19 @@ impl Part {
             return;
         }
         let count = if now < most { most.min(2 * now) } else { 2 * now };
-        let mut old = self.replace(count.max(chunks_for(self.len + 1)));
-        self.len = 0;
-        drain(&mut old, |slot| self.insert(hash_of(slot), slot));
+        let old = core::mem::replace(self, Self::with_chunks(count.max(chunks_for(self.len + 1))));
+        old.for_each(|slot| self.insert(hash_of(slot), slot));
     }
 
-    /// Replaces the chunks with `count` empty ones and returns the old ones.
-    fn replace(&mut self, count: usize) -> Vec<Chunk> {
-        self.room = (ENTRIES * count - 1) as u32;
-        core::mem::replace(&mut self.chunks, vec![Chunk::default(); count])
-    }
-
-    /// Empties the part, passing each slot to `take`.
-    pub(super) fn drain(&mut self, take: impl FnMut(u32)) {
-        drain(&mut core::mem::take(self).chunks, take);
+    /// Calls `visit` with each slot.
+    pub(super) fn for_each(&self, mut visit: impl FnMut(u32)) {
+        for chunk in &self.chunks {
+            for (place, &slot) in chunk.slots.iter().enumerate() {
+                if chunk.tags >> (8 * place) & 0xff != 0 {
+                    visit(slot);
+                }
+            }
+        }
     }
 
     /// Returns the first chunk to look at.
@@ -228,16 +225,6 @@ impl Part {
     #[inline]
     fn after(&self, at: usize) -> usize {
         if at + 1 < self.chunks.len() { at + 1 } else { 0 }
-    }
-}
-
-fn drain(chunks: &mut [Chunk], mut take: impl FnMut(u32)) {
-    for chunk in chunks {
-        for (place, &slot) in chunk.slots.iter().enumerate() {
-            if chunk.tags >> (8 * place) & 0xff != 0 {
-                take(slot);
-            }
-        }
     }
 }
 
@@ -263,15 +250,15 @@ const fn chunks_for(entries: u32) -> usize {
 mod tests {
     use alloc::collections::BTreeMap;
 
+    use crate::index::random;
+
     use super::*;
 
     /// Inserts and removes slots whose hashes are among `hashes`, evenly spread or clustered.
     fn walk(slots: u32, hashes: u32, spread: u32) {
-        let (mut table, mut held, mut seed) = (Part::new(), BTreeMap::new(), 1_u64);
+        let (mut table, mut held, mut draw) = (Part::default(), BTreeMap::new(), random(1));
         for _ in 0..20_000 {
-            seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-            let slot = (seed >> 33) as u32 % slots;
-            let hash = ((seed >> 40) as u32 % hashes).wrapping_mul(spread);
+            let (slot, hash) = (draw(slots), draw(hashes).wrapping_mul(spread));
             if let Some(old) = held.remove(&slot) {
                 assert!(table.remove(old, slot));
                 assert_eq!(table.find(old, |found| found == slot), None);
@@ -303,18 +290,15 @@ mod tests {
 
     #[test]
     fn a_search_for_what_is_not_there_ends_where_every_chunk_was_passed() {
-        let mut table = Part {
-            chunks: vec![Chunk { tags: 1 << PASSED, ..Chunk::default() }; 3],
-            len: 0,
-            room: 0,
-        };
+        let mut table = Part::with_chunks(3);
+        table.chunks.fill(Chunk { tags: 1 << PASSED, ..Chunk::default() });
         assert_eq!(table.find(7, |_| true), None);
         assert!(!table.remove(7, 0));
     }
 
     #[test]
     fn a_table_takes_what_its_limit_needs_and_no_more() {
-        let mut table = Part::new();
+        let mut table = Part::default();
         for slot in 0..1_000_u32 {
             table.reserve(1_000, |slot| slot.wrapping_mul(0x9e37_79b9));
             table.insert(slot.wrapping_mul(0x9e37_79b9), slot);

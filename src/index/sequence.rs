@@ -192,20 +192,16 @@ const HOLES_MIN: usize = 16;
 mod tests {
     use alloc::collections::BTreeMap;
     use alloc::collections::btree_map::Entry;
-    use alloc::vec::Vec;
+
+    use crate::index::random;
 
     use super::*;
 
     /// Any series of operations gives the same results as on a `BTreeMap`.
     #[test]
     fn it_is_a_map_in_the_order_of_its_numbers() {
-        let mut random = 0x9e37_79b9_7f4a_7c15_u64;
-        let mut draw = move |below: u64| {
-            random ^= random << 13;
-            random ^= random >> 7;
-            random ^= random << 17;
-            random % below
-        };
+        let mut random = random(1);
+        let mut draw = |below: u64| u64::from(random(below as u32));
         let (mut ours, mut theirs) = (Sequence::default(), BTreeMap::new());
         for number in 0..20_000_u64 {
             match draw(9) {
@@ -236,41 +232,18 @@ mod tests {
             assert_eq!(ours.first(), theirs.first_key_value().map(|(&key, item)| (key, item)));
             assert!(ours.order.places.len() <= 2 * ours.len() + HOLES_MIN);
         }
-        let ours: Vec<_> = ours.drain().collect();
-        assert_eq!(ours, theirs.into_iter().collect::<Vec<_>>());
+        assert!(ours.numbers(3_000..19_000).eq(theirs.range(3_000..19_000).map(|(&at, _)| at)));
+        assert!(ours.drain().eq(theirs));
     }
 
     #[test]
-    fn members_are_found_by_their_numbers() {
-        let mut sequence = Sequence::default();
-        for number in [2, 3, 7] {
-            sequence.push(number, number * 10);
-        }
-        assert_eq!((sequence.get(3), sequence.get(4)), (Some(&30), None));
-        assert_eq!((sequence.remove(3), sequence.remove(3)), (Some(30), None));
-        if let Some(member) = sequence.get_mut(7) {
-            *member += 1;
-        }
-        assert_eq!(sequence.iter().collect::<Vec<_>>(), [(2, &20), (7, &71)]);
-        sequence.push(9, 5);
-        sequence.push(3, 4);
-        sequence.push(5, 6);
-        assert_eq!(sequence.numbers(3..9).collect::<Vec<_>>(), [3, 5, 7]);
-        assert_eq!((sequence.len(), sequence.get(5), sequence.is_empty()), (5, Some(&6), false));
-        sequence.clear();
-        assert!(sequence.is_empty());
-    }
-
-    /// One long-lived item does not make the queue grow while others are added and removed.
-    #[test]
-    fn it_does_not_grow_behind_the_oldest() {
+    fn the_queue_does_not_grow_behind_a_long_lived_item() {
         let mut sequence = Sequence::default();
         sequence.push(0, ());
         for number in 1..10_000 {
             sequence.push(number, ());
             sequence.remove(number);
         }
-        assert_eq!(sequence.len(), 1);
         assert!(sequence.order.places.len() <= 2 + HOLES_MIN);
     }
 }

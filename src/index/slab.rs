@@ -10,11 +10,12 @@
 //!
 //! Cost: every operation is O(1); `claim` allocates when the slab grows (amortised O(1)).
 
+// A call takes more code than the accessors, and the size-optimised build would not inline them.
+#![allow(clippy::inline_always)]
+
 use alloc::vec::Vec;
 use core::fmt::Debug;
 use core::ops::Range;
-
-use super::weights::Weights;
 
 /// A point in time as a record holds it: nanoseconds natively, milliseconds for JavaScript.
 pub trait Moment: Copy + PartialOrd + Debug {
@@ -46,11 +47,16 @@ pub struct SlotRecord<T> {
     link_or_hash: u32,
 }
 
+const _: () = assert!(size_of::<SlotRecord<f64>>() == 16, "TypeScript steps by 16 bytes");
+
 /// A growing array of records with a list of the free ones.
 #[derive(Debug, Clone)]
 pub struct Slab<T> {
     records: Vec<SlotRecord<T>>,
-    weights: Weights,
+    /// The weight of each slot. Allocated only once a weight is not 0.
+    weights: Vec<u64>,
+    /// The exact sum of the weights.
+    total_weight: u128,
     free: u32,
     /// Free slots from here on are not in the list.
     bound: u32,
@@ -59,8 +65,9 @@ pub struct Slab<T> {
 
 impl<T: Moment> Slab<T> {
     /// Returns an empty slab; allocates nothing.
-    pub const fn new() -> Self {
-        Self { records: Vec::new(), weights: Weights::new(), free: NO_SLOT, bound: NO_SLOT, len: 0 }
+    pub fn new() -> Self {
+        let (records, weights) = (Vec::new(), Vec::new());
+        Self { records, weights, total_weight: 0, free: NO_SLOT, bound: NO_SLOT, len: 0 }
     }
 
     /// Returns how many slots are in use. O(1).
@@ -80,7 +87,8 @@ impl<T: Moment> Slab<T> {
 
     /// Returns the size of the records and weights in bytes, including spare capacity. O(1).
     pub fn bytes(&self) -> usize {
-        self.records.capacity() * size_of::<SlotRecord<T>>() + self.weights.bytes()
+        self.records.capacity() * size_of::<SlotRecord<T>>()
+            + self.weights.capacity() * size_of::<u64>()
     }
 
     /// Returns the address of the first record, for a typed-array view. It moves when `claim` grows
@@ -127,7 +135,7 @@ impl<T: Moment> Slab<T> {
     /// Frees `slot`. O(1).
     pub fn release(&mut self, slot: u32) {
         debug_assert!(self.holds(slot), "slot {slot} is released twice");
-        self.weights.set(slot, 0);
+        self.set_weight(slot, 0);
         self.records[slot as usize] =
             SlotRecord { deadline: T::NEVER, mark: FREE, link_or_hash: self.free };
         if slot < self.bound {
@@ -159,11 +167,6 @@ impl<T: Moment> Slab<T> {
         if self.records.capacity() > limit as usize {
             self.records.shrink_to(limit as usize);
         }
-    }
-
-    /// Forgets every slot and returns the memory to the allocator. O(1).
-    pub fn clear(&mut self) {
-        *self = Self::new();
     }
 
     /// Whether `slot` is in use. O(1).
@@ -199,15 +202,12 @@ impl<T: Moment> Slab<T> {
     }
 
     /// Returns the mark of `slot`, [`FREE`] if it is free. O(1).
-    // A call takes more code than this body, and the size-optimised build would not inline it.
-    #[allow(clippy::inline_always)]
     #[inline(always)]
     pub fn mark(&self, slot: u32) -> u32 {
         self.records[slot as usize].mark
     }
 
     /// Writes the mark of `slot`. O(1).
-    #[allow(clippy::inline_always)]
     #[inline(always)]
     pub fn set_mark(&mut self, slot: u32, mark: u32) {
         debug_assert!(mark != FREE && self.holds(slot));
@@ -215,7 +215,6 @@ impl<T: Moment> Slab<T> {
     }
 
     /// Returns the hash of the key in `slot`, which is in use. O(1).
-    #[allow(clippy::inline_always)]
     #[inline(always)]
     pub fn hash(&self, slot: u32) -> u32 {
         debug_assert!(self.holds(slot), "the word of a free slot is a link");
@@ -230,17 +229,29 @@ impl<T: Moment> Slab<T> {
 
     /// Returns the weight of the entry in `slot`. O(1).
     pub fn weight(&self, slot: u32) -> u64 {
-        self.weights.of(slot)
+        self.weights.get(slot as usize).copied().unwrap_or(0)
     }
 
     /// Writes the weight of the entry in `slot`. Amortised O(1).
+    #[inline(always)] // A weight of 0, the only one in most caches, costs no call.
     pub fn set_weight(&mut self, slot: u32, weight: u64) {
-        self.weights.set(slot, weight);
+        if weight != 0 || (slot as usize) < self.weights.len() {
+            self.write_weight(slot as usize, weight);
+        }
+    }
+
+    #[inline(never)]
+    fn write_weight(&mut self, at: usize, weight: u64) {
+        if at >= self.weights.len() {
+            self.weights.resize(at + 1, 0);
+        }
+        let before = core::mem::replace(&mut self.weights[at], weight);
+        self.total_weight = self.total_weight - u128::from(before) + u128::from(weight);
     }
 
     /// Returns the weight of all entries together. O(1).
     pub const fn weight_held(&self) -> u128 {
-        self.weights.total()
+        self.total_weight
     }
 
     /// Whether no entry has ever had a nonzero weight. O(1).
@@ -277,7 +288,8 @@ impl<T: Moment> Slab<T> {
         let apart = self.records.iter().skip(self.bound as usize);
         let apart = apart.filter(|record| record.mark == FREE).count();
         assert_eq!(free + apart + in_use, self.records.len(), "every slot is free or in use");
-        self.weights.validate();
+        let sum: u128 = self.weights.iter().copied().map(u128::from).sum();
+        assert_eq!(sum, self.total_weight, "the total weight is the exact sum");
     }
 }
 
@@ -333,8 +345,9 @@ mod tests {
     }
 
     #[test]
-    fn a_record_is_sixteen_bytes() {
-        assert_eq!(size_of::<SlotRecord<u64>>(), 16);
-        assert_eq!(size_of::<SlotRecord<f64>>(), 16);
+    fn slots_without_weights_allocate_none() {
+        let mut slab = Slab::<u64>::new();
+        slab.set_weight(1_000_000, 0);
+        assert_eq!(slab.bytes(), 0);
     }
 }

@@ -9,7 +9,7 @@ use super::part::Part;
 
 /// Finds slots by hash.
 #[derive(Debug, Clone, Default)]
-pub struct Table {
+pub(crate) struct Table {
     /// The only part of a small table; empty once the table is split.
     few: Part,
     parts: Option<Box<[Part; PARTS]>>,
@@ -23,25 +23,23 @@ const PARTS: usize = 256;
 const FEW: u32 = 1 << 14;
 
 impl Table {
-    /// Returns a table without slots; allocates nothing.
-    pub const fn new() -> Self {
-        Self { few: Part::new(), parts: None, len: 0 }
+    /// Returns an empty table with room for `entries`.
+    pub(crate) fn with_capacity(entries: u32) -> Self {
+        if entries <= FEW {
+            Self { few: Part::with_capacity(entries), ..Self::default() }
+        } else {
+            Self { parts: Some(parts_for(entries)), ..Self::default() }
+        }
     }
 
     /// Returns the number of slots. O(1).
-    #[inline]
-    pub const fn len(&self) -> u32 {
+    #[cfg(any(test, debug_assertions))]
+    pub(crate) const fn len(&self) -> u32 {
         self.len
     }
 
-    /// Whether the table is empty. O(1).
-    #[inline]
-    pub const fn is_empty(&self) -> bool {
-        self.len == 0
-    }
-
     /// Returns how many bytes it takes. O(1): the number of parts is limited.
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         let parts = self.parts.as_ref().map_or(0, |parts| {
             size_of_val(&**parts) + parts.iter().map(Part::bytes).sum::<usize>()
         });
@@ -50,7 +48,7 @@ impl Table {
 
     /// Returns the slot with this `hash` for which `is_it` returns true. O(1).
     #[inline]
-    pub fn find(&self, hash: u32, is_it: impl Fn(u32) -> bool) -> Option<u32> {
+    pub(crate) fn find(&self, hash: u32, is_it: impl Fn(u32) -> bool) -> Option<u32> {
         let (part, hash) = match &self.parts {
             None => (&self.few, hash),
             Some(parts) => (&parts[part(hash)], within(hash)),
@@ -61,7 +59,7 @@ impl Table {
     /// Adds `slot` under `hash`. [`Table::reserve_for`], or [`Table::remove`] with the same hash,
     /// must have made room. O(1).
     #[inline]
-    pub fn insert(&mut self, hash: u32, slot: u32) {
+    pub(crate) fn insert(&mut self, hash: u32, slot: u32) {
         self.len += 1;
         let (part, hash) = self.part_mut(hash);
         part.insert(hash, slot);
@@ -69,7 +67,7 @@ impl Table {
 
     /// Removes `slot` under `hash`. Returns false if it is not there. O(1).
     #[inline]
-    pub fn remove(&mut self, hash: u32, slot: u32) -> bool {
+    pub(crate) fn remove(&mut self, hash: u32, slot: u32) -> bool {
         let (part, hash) = self.part_mut(hash);
         let was_there = part.remove(hash, slot);
         self.len -= u32::from(was_there);
@@ -79,7 +77,7 @@ impl Table {
     /// Makes room for one more slot with this `hash`, doubling the capacity up to `limit`. Calls
     /// `hash_of` for each slot when it rehashes. Amortised O(1).
     #[inline]
-    pub fn reserve_for(&mut self, hash: u32, limit: u32, hash_of: impl Fn(u32) -> u32) {
+    pub(crate) fn reserve_for(&mut self, hash: u32, limit: u32, hash_of: impl Fn(u32) -> u32) {
         if self.parts.is_none() && self.len >= FEW {
             self.divide(limit, &hash_of);
         }
@@ -89,23 +87,6 @@ impl Table {
                 let limit = limit / PARTS as u32 + 1;
                 parts[part(hash)].reserve(limit, |slot| within(hash_of(slot)));
             }
-        }
-    }
-
-    /// Like [`Table::reserve_for`], for a slot with any hash.
-    pub fn reserve(&mut self, limit: u32, hash_of: impl Fn(u32) -> u32) {
-        for part in 0..if self.parts.is_some() { PARTS as u32 } else { 1 } {
-            self.reserve_for(part << 24, limit, &hash_of);
-        }
-    }
-
-    /// Allocates room for `entries` in an empty table.
-    pub fn reserve_all(&mut self, entries: u32) {
-        *self = Self::new();
-        if entries <= FEW {
-            self.few.reserve_all(entries);
-        } else {
-            self.parts = Some(parts_for(entries));
         }
     }
 
@@ -122,7 +103,7 @@ impl Table {
     #[cold]
     fn divide(&mut self, limit: u32, hash_of: impl Fn(u32) -> u32) {
         let mut parts = parts_for(limit.min(2 * FEW));
-        self.few.drain(|slot| {
+        core::mem::take(&mut self.few).for_each(|slot| {
             let (hash, each) = (hash_of(slot), limit / PARTS as u32 + 1);
             let part = &mut parts[part(hash)];
             part.reserve(each, |slot| within(hash_of(slot)));
@@ -133,11 +114,7 @@ impl Table {
 }
 
 fn parts_for(entries: u32) -> Box<[Part; PARTS]> {
-    Box::new(core::array::from_fn(|_| {
-        let mut part = Part::new();
-        part.reserve_all(entries / PARTS as u32 + 1);
-        part
-    }))
+    Box::new(core::array::from_fn(|_| Part::with_capacity(entries / PARTS as u32 + 1)))
 }
 
 /// Returns the part that a hash belongs to.
@@ -160,13 +137,13 @@ mod tests {
 
     /// Inserts, finds and removes slots in a scrambled order.
     fn every_slot_is_found(hash: impl Fn(u32) -> u32, limit: u32) -> Table {
-        let mut table = Table::new();
+        let mut table = Table::default();
         for slot in 0..SLOTS {
             table.reserve_for(hash(slot), limit, &hash);
             table.insert(hash(slot), slot);
             if slot % 3 == 0 {
                 assert!(table.remove(hash(slot / 2), slot / 2), "slot {}", slot / 2);
-                table.reserve(limit, &hash);
+                table.reserve_for(hash(slot / 2), limit, &hash);
                 table.insert(hash(slot / 2), slot / 2);
             }
         }
@@ -194,7 +171,7 @@ mod tests {
                 let part = if slot < in_first { 0 } else { 1 + slot % (PARTS as u32 - 1) };
                 part << 24 | slot
             };
-            let mut table = Table::new();
+            let mut table = Table::default();
             for slot in 0..FEW {
                 table.reserve_for(hash(slot), limit, hash);
                 table.insert(hash(slot), slot);
@@ -207,8 +184,7 @@ mod tests {
 
     #[test]
     fn a_table_that_is_made_for_many_does_not_grow() {
-        let mut table = Table::new();
-        table.reserve_all(SLOTS);
+        let mut table = Table::with_capacity(SLOTS);
         let bytes = table.bytes();
         let hash = |slot: u32| slot.wrapping_mul(0x9e37_79b9);
         for slot in 0..SLOTS {

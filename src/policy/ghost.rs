@@ -203,16 +203,14 @@ impl Ghosts {
 mod tests {
     use alloc::collections::VecDeque;
 
+    use crate::index::random;
+
     use super::*;
 
     /// Few hashes and a small limit, so that collisions are frequent.
     #[test]
     fn ghosts_are_the_last_that_left_and_did_not_come_back() {
-        let mut seed = 7_u64;
-        let mut draw = |below: u64| {
-            seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-            ((seed >> 33) % below) as u32
-        };
+        let mut draw = random(7);
         let (mut ghosts, mut twin) = (Ghosts::default(), VecDeque::new());
         for step in 0..40_000 {
             let (hash, most) = (draw(40).wrapping_mul(0x0100_0001), 3 + step / 2_000 % 13);

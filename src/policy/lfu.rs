@@ -44,7 +44,7 @@ struct Group {
 impl Default for Lfu {
     fn default() -> Self {
         Self {
-            links: Links::new(),
+            links: Links::default(),
             group_of: Vec::new(),
             groups: Vec::new(),
             least: NO_SLOT,
@@ -157,7 +157,7 @@ impl Lfu {
     /// [`NO_SLOT`].
     fn group_after(&mut self, fewer: u32, uses: u64) -> u32 {
         let more = self.groups.get(fewer as usize).map_or(self.least, |group| group.more);
-        let group = Group { uses, slots: List::new(), fewer, more };
+        let group = Group { uses, slots: List::default(), fewer, more };
         let at = if self.unused == NO_SLOT {
             self.groups.push(group);
             self.groups.len() as u32 - 1

@@ -39,7 +39,6 @@ mod lfu;
 mod oldest;
 mod region;
 mod s3fifo;
-mod segments;
 mod sieve;
 mod sketch;
 mod stamped;

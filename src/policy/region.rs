@@ -1,8 +1,14 @@
 //! Lists of slots that count their entries and weight, and the limits for them.
 
+#[cfg(any(test, debug_assertions))]
+use alloc::vec::Vec;
+
 use crate::index::{Links, List, NO_SLOT};
 
 use super::Capacity;
+
+/// A new entry heavier than the weight limit divided by this must pass an admission test first.
+pub(super) const HEAVY_DIVISOR: u64 = 8;
 
 /// A list of slots; the one that was added last is in front.
 #[derive(Debug, Clone, Copy, Default)]
@@ -36,11 +42,7 @@ impl Capacity {
 
     /// Whether this many entries or this weight are above the limits.
     pub(super) fn is_exceeded_by(self, entries: u32, weight: u64) -> bool {
-        entries > self.entries || self.is_outweighed_by(weight)
-    }
-
-    pub(super) fn is_outweighed_by(self, weight: u64) -> bool {
-        weight > self.weight
+        entries > self.entries || weight > self.weight
     }
 
     pub(super) fn excess(self, weight: u64) -> u64 {
@@ -89,11 +91,7 @@ impl Region {
 
     /// Checks the number of slots and their weight, and returns the slots.
     #[cfg(any(test, debug_assertions))]
-    pub(super) fn validate(
-        &self,
-        links: &Links,
-        weight_of: impl Fn(u32) -> u64,
-    ) -> alloc::vec::Vec<u32> {
+    pub(super) fn validate(&self, links: &Links, weight_of: impl Fn(u32) -> u64) -> Vec<u32> {
         let held = links.slots(self.list);
         assert_eq!(held.len(), self.entries as usize, "the region counts its slots");
         let weight = held.iter().fold(0, |sum: u64, &slot| sum.wrapping_add(weight_of(slot)));

@@ -8,8 +8,7 @@
 //! come from the small queue while it has its tenth or more, otherwise from the main queue.
 //!
 //! So entries that are used once leave soon and displace little, and those that come back stay. A
-//! hit adds one to the count in the mark, up to three; an owner that writes marks by itself (as
-//! JavaScript does) need not call [`Policy::on_hit`]. A new value for an existing key is a use.
+//! hit adds one to the count in the mark, up to three. A new value for an existing key is a use.
 //! Each queue has its part of both limits, of entries and of weight.
 //!
 //! Two things differ from Algorithm 1 of the paper. While the cache fills for the first time,
@@ -56,7 +55,7 @@ impl S3Fifo {
     /// Returns the policy of a cache with the capacity `room`. Allocates nothing.
     pub(super) fn new(room: Capacity) -> Self {
         Self {
-            links: Links::new(),
+            links: Links::default(),
             small: Region::default(),
             main: Region::default(),
             ghosts: Ghosts::default(),
@@ -64,6 +63,11 @@ impl S3Fifo {
             returns: false,
             is_filling: true,
         }
+    }
+
+    fn is_small_full(&self) -> bool {
+        let Capacity { entries, weight } = self.small_share;
+        self.small.entries >= entries || weight != u64::MAX && self.small.weight >= weight
     }
 }
 
@@ -90,15 +94,13 @@ impl<T: Moment> Policy<T> for S3Fifo {
 
     fn on_replace(&mut self, slots: &mut Slab<T>, slot: u32, stamp: u32, weight: u64) {
         self.on_hit(slots, slot, stamp);
-        self.queue_of(slots, slot).reweigh(slots.weight(slot), weight);
+        let queue = if slots.mark(slot) & MAIN == 0 { &mut self.small } else { &mut self.main };
+        queue.reweigh(slots.weight(slot), weight);
     }
 
     fn on_release(&mut self, slots: &mut Slab<T>, slot: u32) {
-        if slots.mark(slot) & MAIN == 0 {
-            self.small.take(&mut self.links, slot, slots.weight(slot));
-        } else {
-            self.main.take(&mut self.links, slot, slots.weight(slot));
-        }
+        let queue = if slots.mark(slot) & MAIN == 0 { &mut self.small } else { &mut self.main };
+        queue.take(&mut self.links, slot, slots.weight(slot));
     }
 
     fn victim(&mut self, slots: &mut Slab<T>, except: u32, _: u32) -> Option<u32> {
@@ -149,16 +151,5 @@ impl<T: Moment> Policy<T> for S3Fifo {
     #[cfg(feature = "std")]
     fn ghosts(&self) -> u32 {
         self.ghosts.len()
-    }
-}
-
-impl S3Fifo {
-    fn is_small_full(&self) -> bool {
-        let Capacity { entries, weight } = self.small_share;
-        self.small.entries >= entries || weight != u64::MAX && self.small.weight >= weight
-    }
-
-    fn queue_of<T: Moment>(&mut self, slots: &Slab<T>, slot: u32) -> &mut Region {
-        if slots.mark(slot) & MAIN == 0 { &mut self.small } else { &mut self.main }
     }
 }

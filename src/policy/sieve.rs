@@ -43,7 +43,7 @@ const USED: u32 = 1;
 
 impl Default for Sieve {
     fn default() -> Self {
-        Self { links: Links::new(), queue: List::new(), hand: NO_SLOT, ahead: Vec::new() }
+        Self { links: Links::default(), queue: List::default(), hand: NO_SLOT, ahead: Vec::new() }
     }
 }
 

@@ -142,6 +142,8 @@ impl Sketch {
 mod tests {
     use alloc::collections::BTreeMap;
 
+    use crate::index::random;
+
     use super::*;
 
     fn sketch(entries: u32) -> Sketch {
@@ -153,12 +155,11 @@ mod tests {
     /// Compares the estimates with exact counts that are halved at the same times.
     #[test]
     fn a_count_is_never_too_low_and_seldom_too_high() {
-        let (entries, mut seed) = (1_000, 3_u64);
+        let (entries, mut draw) = (1_000, random(3));
         let (mut sketch, mut exact) = (sketch(entries), BTreeMap::<u32, u32>::new());
         for _ in 0..100_000 {
-            seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-            let draw = (seed >> 40) as u32;
-            let hash = draw % (1 << (draw >> 20)).max(2);
+            let range = 1 << draw(16);
+            let hash = draw(range.max(2));
             let before = sketch.additions;
             sketch.add(hash);
             let count = exact.entry(hash).or_default();

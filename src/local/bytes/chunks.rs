@@ -10,7 +10,6 @@ use crate::index::{HashKey, hash};
 
 use super::classes::{PIECE_MAX, class_of};
 use super::pages::{ChunkCounts, Pages, Place};
-use super::split_pairs::{SplitPair, SplitPairs};
 
 /// The length of a chunk's header in bytes.
 pub const PIECE_HEADER: usize = 8;
@@ -23,7 +22,7 @@ const NO_PAIR: u32 = u32::MAX;
 /// Set in a slot's place if its pair is split; the other bits are then an index into `splits`.
 const SPLIT: u32 = 1 << 31;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Shape {
     pub(super) key_length: usize,
     pub(super) value_length: usize,
@@ -122,18 +121,9 @@ impl Chunks {
                 let length = (payload - number * PAYLOAD_MAX).min(PAYLOAD_MAX);
                 pieces.push(self.claim(slot, number as u32, length).0);
             }
-            let Shape { key_length, value_length, tag } = shape;
-            let (key_length, value_length) = (key_length as u32, value_length as u32);
-            let split = SplitPair { key_length, value_length, tag, hash, pieces };
-            self.places[slot as usize] = SPLIT | self.splits.add(split);
+            self.places[slot as usize] = SPLIT | self.splits.add(SplitPair { shape, hash, pieces });
         }
-        let mut at = 0;
-        while at < key.len() {
-            let part = self.part_mut(slot, at);
-            let length = part.len().min(key.len() - at);
-            part[..length].copy_from_slice(&key[at..at + length]);
-            at += length;
-        }
+        self.write(slot, 0, key);
         true
     }
 
@@ -162,19 +152,17 @@ impl Chunks {
     }
 
     pub(super) fn release(&mut self, slot: u32) {
-        let place = core::mem::replace(&mut self.places[slot as usize], NO_PAIR);
+        let place = self.places[slot as usize];
         if place & SPLIT == 0 {
             self.release_place(Place(place));
-            return;
-        }
-        let number = place & !SPLIT;
-        // Frees the pieces one by one: freeing one may move the next.
-        while let Some(piece) = self.splits.of_mut(number).pieces.pop() {
-            self.places[slot as usize] = place;
-            self.release_place(Place(piece));
+        } else {
+            // Frees the pieces one by one: freeing one may move the next.
+            while let Some(piece) = self.splits.all[split_index(place)].pieces.pop() {
+                self.release_place(Place(piece));
+            }
+            self.splits.remove(split_index(place));
         }
         self.places[slot as usize] = NO_PAIR;
-        self.splits.take(number);
     }
 
     fn release_place(&mut self, place: Place) {
@@ -186,7 +174,7 @@ impl Chunks {
         if *held & SPLIT == 0 {
             *held = place.0;
         } else {
-            self.splits.of_mut(*held & !SPLIT).pieces[word as usize] = place.0;
+            self.splits.all[split_index(*held)].pieces[word as usize] = place.0;
         }
     }
 
@@ -196,9 +184,7 @@ impl Chunks {
         if place & SPLIT == 0 {
             return Shape::of_word(header(self.pages.chunk(Place(place))).1);
         }
-        let SplitPair { key_length, value_length, tag, .. } = self.splits.of(place & !SPLIT);
-        let (key_length, value_length) = (*key_length as usize, *value_length as usize);
-        Shape { key_length, value_length, tag: *tag }
+        self.splits.all[split_index(place)].shape
     }
 
     /// Returns the bytes of the pair in `slot` from `at` to the end of their chunk.
@@ -207,10 +193,14 @@ impl Chunks {
         &self.pages.chunk(place)[from..to]
     }
 
-    /// As [`Chunks::part`], for writing.
-    pub(super) fn part_mut(&mut self, slot: u32, at: usize) -> &mut [u8] {
-        let (place, from, to) = self.locate(slot, at);
-        &mut self.pages.chunk_mut(place)[from..to]
+    /// Copies `bytes` into the pair in `slot`, from the offset `at` on.
+    pub(super) fn write(&mut self, slot: u32, mut at: usize, mut bytes: &[u8]) {
+        while !bytes.is_empty() {
+            let (place, from, to) = self.locate(slot, at);
+            let (part, rest) = bytes.split_at(bytes.len().min(to - from));
+            self.pages.chunk_mut(place)[from..][..part.len()].copy_from_slice(part);
+            (at, bytes) = (at + part.len(), rest);
+        }
     }
 
     fn locate(&self, slot: u32, at: usize) -> (Place, usize, usize) {
@@ -219,7 +209,7 @@ impl Chunks {
         if place & SPLIT == 0 {
             return (Place(place), PIECE_HEADER + at, PIECE_HEADER + payload);
         }
-        let pieces = &self.splits.of(place & !SPLIT).pieces;
+        let pieces = &self.splits.all[split_index(place)].pieces;
         let number = (at / PAYLOAD_MAX).min(pieces.len() - 1);
         let before = number * PAYLOAD_MAX;
         let end = (payload - before).min(PAYLOAD_MAX);
@@ -230,7 +220,7 @@ impl Chunks {
     pub(super) fn hash_of(&self, slot: u32, key: HashKey) -> u64 {
         let place = self.places[slot as usize];
         if place & SPLIT != 0 {
-            return self.splits.of(place & !SPLIT).hash;
+            return self.splits.all[split_index(place)].hash;
         }
         let chunk = self.pages.chunk(Place(place));
         let length = Shape::of_word(header(chunk).1).key_length;
@@ -273,7 +263,7 @@ impl Chunks {
             let known = if held & SPLIT == 0 {
                 held
             } else {
-                self.splits.of(held & !SPLIT).pieces[word as usize]
+                self.splits.all[split_index(held)].pieces[word as usize]
             };
             assert_eq!(known, place.0, "slot {slot} and its chunk know each other");
             chunks += 1;
@@ -282,11 +272,65 @@ impl Chunks {
         let pieces = |place: &u32| match *place {
             NO_PAIR => 0,
             place if place & SPLIT == 0 => 1,
-            place => self.splits.of(place & !SPLIT).pieces.len(),
+            place => self.splits.all[split_index(place)].pieces.len(),
         };
         assert_eq!(self.places.iter().map(pieces).sum::<usize>(), chunks, "no chunk is left over");
         sum
     }
+}
+
+/// A pair that is split over several chunks.
+#[derive(Debug, Default)]
+struct SplitPair {
+    shape: Shape,
+    /// The hash of its key, which may itself be split.
+    hash: u64,
+    /// The places of the chunks, in order.
+    pieces: Vec<u32>,
+}
+
+#[derive(Debug, Default)]
+struct SplitPairs {
+    all: Vec<SplitPair>,
+    free: Vec<u32>,
+    /// The total capacity of the lists of pieces.
+    pieces: usize,
+}
+
+impl SplitPairs {
+    /// Allocates memory for `count` more pairs; returns false if memory runs out.
+    fn reserve(&mut self, count: usize) -> bool {
+        let more = count.saturating_sub(self.free.len());
+        let bound = self.all.len() + more;
+        self.all.try_reserve(more).is_ok()
+            && self.free.try_reserve(bound - self.free.len().min(bound)).is_ok()
+    }
+
+    /// Adds a pair, for which memory was reserved, and returns its index.
+    fn add(&mut self, split: SplitPair) -> u32 {
+        self.pieces += split.pieces.capacity();
+        if let Some(number) = self.free.pop() {
+            self.all[number as usize] = split;
+            return number;
+        }
+        self.all.push(split);
+        self.all.len() as u32 - 1
+    }
+
+    fn remove(&mut self, number: usize) {
+        self.free.push(number as u32);
+        self.pieces -= core::mem::take(&mut self.all[number]).pieces.capacity();
+    }
+
+    fn bytes(&self) -> usize {
+        self.all.capacity() * size_of::<SplitPair>()
+            + (self.free.capacity() + self.pieces) * size_of::<u32>()
+    }
+}
+
+/// Returns the index into [`SplitPairs::all`] in the place of a split pair.
+const fn split_index(place: u32) -> usize {
+    (place & !SPLIT) as usize
 }
 
 /// Returns the two words of a chunk's header.

@@ -12,7 +12,6 @@ mod chunks;
 mod classes;
 mod pages;
 mod pairs;
-mod split_pairs;
 
 pub use chunks::PIECE_HEADER;
 pub use classes::{CLASSES, PAGE, PIECE_MAX};

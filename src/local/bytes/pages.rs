@@ -183,20 +183,11 @@ impl Pages {
     }
 
     fn copy(&mut self, from: Place, to: Place, size: usize) {
-        let (from_page, to_page) = (from.page(), to.page());
-        let (start, target) = (from.chunk() * size, to.chunk() * size);
-        if from_page == to_page {
-            self.all[to_page].bytes.copy_within(start..start + size, target);
-            return;
+        let (source, target) = (from.chunk() * size..(from.chunk() + 1) * size, to.chunk() * size);
+        match self.all.get_disjoint_mut([from.page(), to.page()]) {
+            Ok([from, to]) => to.bytes[target..][..size].copy_from_slice(&from.bytes[source]),
+            Err(_) => self.all[to.page()].bytes.copy_within(source, target),
         }
-        let middle = from_page.max(to_page);
-        let (low, high) = self.all.split_at_mut(middle);
-        let (source, page) = if from_page > to_page {
-            (&high[0], &mut low[to_page])
-        } else {
-            (&low[from_page], &mut high[0])
-        };
-        page.bytes[target..target + size].copy_from_slice(&source.bytes[start..start + size]);
     }
 
     /// Calls `look` with each chunk in use.

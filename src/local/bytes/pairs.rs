@@ -58,8 +58,9 @@ impl BytePairs {
     }
 
     /// Stores a pair in `slot` and writes its key. A pair with the same key that is there is
-    /// replaced. Write the value with [`BytePairs::write`] or [`BytePairs::part_mut`]. `tag`, below
-    /// 32, is stored with the pair. Amortised O(1) plus the copying.
+    /// replaced. Write the value with [`BytePairs::write`], or at the address of
+    /// [`BytePairs::part`]. `tag`, below 32, is stored with the pair. Amortised O(1) plus the
+    /// copying.
     ///
     /// # Errors
     ///
@@ -95,27 +96,11 @@ impl BytePairs {
         Ok(())
     }
 
-    /// Stores a pair in `slot`, with its value; see [`BytePairs::open`].
-    ///
-    /// # Errors
-    ///
-    /// [`NoRoom`] if memory runs out.
-    pub fn put(&mut self, slot: u32, key: &[u8], value: &[u8], tag: u8) -> Result<(), NoRoom> {
-        self.open(slot, self.hash(key), key, value.len(), tag)?;
-        self.write(slot, value);
-        Ok(())
-    }
-
     /// Writes the value of an opened pair. It must have the length given to [`BytePairs::open`].
     pub fn write(&mut self, slot: u32, value: &[u8]) {
         let Shape { key_length, value_length, .. } = self.chunks.shape(slot);
         debug_assert_eq!(value.len(), value_length);
-        let mut at = 0;
-        while at < value.len() {
-            let part = self.chunks.part_mut(slot, key_length + at);
-            part.copy_from_slice(&value[at..at + part.len()]);
-            at += part.len();
-        }
+        self.chunks.write(slot, key_length, value);
     }
 
     /// Removes the pair in `slot` and returns whether there was one. O(1) plus the hash of the key.
@@ -155,32 +140,6 @@ impl BytePairs {
         self.chunks.part(slot, at)
     }
 
-    /// As [`BytePairs::part`], for writing.
-    pub fn part_mut(&mut self, slot: u32, at: usize) -> &mut [u8] {
-        self.chunks.part_mut(slot, at)
-    }
-
-    /// Returns the value in `slot`, which must have a pair, in pieces.
-    pub fn value(&self, slot: u32) -> impl Iterator<Item = &[u8]> {
-        let Shape { key_length, value_length, .. } = self.chunks.shape(slot);
-        self.parts(slot, key_length, key_length + value_length)
-    }
-
-    /// Returns the key in `slot`, which must have a pair, in pieces.
-    pub fn key(&self, slot: u32) -> impl Iterator<Item = &[u8]> {
-        self.parts(slot, 0, self.chunks.shape(slot).key_length)
-    }
-
-    /// Returns the number of pairs. O(1).
-    pub fn len(&self) -> usize {
-        self.index.len()
-    }
-
-    /// Whether there are no pairs. O(1).
-    pub fn is_empty(&self) -> bool {
-        self.index.is_empty()
-    }
-
     /// Returns the weight of all pairs. O(1).
     pub fn weight(&self) -> u64 {
         self.weight
@@ -194,16 +153,6 @@ impl BytePairs {
     /// Returns the numbers of used and free pages.
     pub fn pages(&self) -> (usize, usize) {
         self.chunks.pages.counts()
-    }
-
-    fn parts(&self, slot: u32, from: usize, to: usize) -> impl Iterator<Item = &[u8]> {
-        let mut at = from;
-        core::iter::from_fn(move || {
-            let part = (at < to).then(|| self.chunks.part(slot, at))?;
-            let part = &part[..part.len().min(to - at)];
-            at += part.len();
-            Some(part)
-        })
     }
 
     fn weight_of(&self, slot: u32) -> u64 {
@@ -236,9 +185,9 @@ impl BytePairs {
             let found = self.index.find(hash, |&held| held == slot);
             assert!(found.is_some(), "slot {slot} is in the index");
         }
-        assert_eq!((count, weight), (self.len(), self.weight), "exact accounts");
+        assert_eq!((count, weight), (self.index.len(), self.weight), "the totals are exact");
         assert!(chunks <= weight as usize + rest, "chunks waste an eighth and 16 bytes");
         let (used, _) = self.pages();
-        assert!(used * PAGE * 63 / 64 <= chunks + CLASSES * PAGE, "a page a class is not full");
+        assert!(used * PAGE * 63 / 64 <= chunks + CLASSES * PAGE, "one partial page per class");
     }
 }

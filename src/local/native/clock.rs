@@ -24,13 +24,14 @@ mod platform;
 /// [`Clock::recent`] reads the kernel's coarse clock, which is much cheaper than the exact one.
 #[derive(Debug, Clone, Copy)]
 pub struct SystemClock {
-    origin: platform::Reading,
+    /// The platform's reading at the creation, in nanoseconds.
+    origin: u64,
 }
 
 impl SystemClock {
     /// Returns a clock that starts now.
     pub fn new() -> Self {
-        Self { origin: platform::Reading::exact() }
+        Self { origin: platform::exact() }
     }
 }
 
@@ -48,12 +49,12 @@ impl Default for SystemClock {
 impl Clock for SystemClock {
     #[inline]
     fn now(&self) -> Instant {
-        platform::Reading::exact().since(self.origin)
+        Instant::from_nanos(platform::exact().saturating_sub(self.origin))
     }
 
     #[inline]
     fn recent(&self) -> Instant {
-        platform::Reading::recent().since(self.origin)
+        Instant::from_nanos(platform::recent().saturating_sub(self.origin))
     }
 
     #[inline]

@@ -6,7 +6,7 @@ use std::hash::{BuildHasher, Hash};
 use std::pin::Pin;
 use std::rc;
 use std::sync::{self, Mutex, PoisonError, RwLock};
-use std::task::{Context, Poll, Waker};
+use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use crate::local::store::{Cache, NextSweep};
@@ -41,20 +41,18 @@ use crate::time::{Clock, Instant};
 /// # Ok::<(), tidecache::ConfigError>(())
 /// ```
 pub async fn sweep<F: Future<Output = ()>>(cache: impl Sweep, after: impl Fn(Duration) -> F) {
-    let mut timer: Option<Timer<F>> = None;
+    // The running sleep, and the deadline that it is for.
+    let mut timer: Option<(Pin<Box<F>>, Instant)> = None;
     poll_fn(|context| {
-        if timer.as_mut().is_some_and(|timer| timer.is_over(context)) {
-            timer = None;
-        }
+        timer.take_if(|(pause, _)| pause.as_mut().poll(context).is_ready());
         match cache.sweep_step(PAUSE, context.waker()) {
             None => return Poll::Ready(()),
             Some(NextSweep::Now) => context.waker().wake_by_ref(),
             Some(NextSweep::Never) => timer = None,
             Some(NextSweep::At(deadline, wait)) => {
-                if timer.as_ref().is_none_or(|timer| timer.deadline > deadline) {
-                    let future = Box::pin(after(wait.clamp(PAUSE, LONGEST)));
-                    let timer = timer.insert(Timer { deadline, future });
-                    if timer.is_over(context) {
+                if timer.as_ref().is_none_or(|(_, armed)| *armed > deadline) {
+                    let pause = Box::pin(after(wait.clamp(PAUSE, LONGEST)));
+                    if timer.insert((pause, deadline)).0.as_mut().poll(context).is_ready() {
                         context.waker().wake_by_ref();
                     }
                 }
@@ -70,17 +68,6 @@ const PAUSE: Duration = Duration::from_millis(250);
 
 /// The longest sleep, a day: browser timers overflow after 24 days.
 const LONGEST: Duration = Duration::from_secs(24 * 3600);
-
-struct Timer<F> {
-    deadline: Instant,
-    future: Pin<Box<F>>,
-}
-
-impl<F: Future<Output = ()>> Timer<F> {
-    fn is_over(&mut self, context: &mut Context<'_>) -> bool {
-        self.future.as_mut().poll(context).is_ready()
-    }
-}
 
 /// How [`sweep`] accesses a cache it does not own: a `Weak` to a `Mutex`, `RwLock` or `RefCell`.
 pub trait Sweep {

@@ -155,22 +155,18 @@ impl<K, V, S> CacheBuilder<K, V, S> {
         self
     }
 
+    /// Checks the options and returns the capacity.
     pub(super) fn capacity(&self) -> Result<Capacity, ConfigError> {
-        let Capacity { mut entries, mut weight } = Capacity::UNLIMITED;
-        if let Some(wish) = self.max_entries {
-            let within = (1..=entries as usize).contains(&wish);
-            entries = if within { wish as u32 } else { return Err(ConfigError::MaxEntries(wish)) };
-        }
-        if let Some(wish) = self.max_weight {
-            if wish == 0 {
-                return Err(ConfigError::MaxWeight);
+        let most = Capacity::UNLIMITED.entries as usize;
+        match (self.max_entries.unwrap_or(most), self.max_weight) {
+            (entries, _) if entries == 0 || entries > most => Err(ConfigError::MaxEntries(entries)),
+            (_, Some(0)) => Err(ConfigError::MaxWeight),
+            (_, Some(_)) if self.weigher.is_none() => Err(ConfigError::NoWeigher),
+            _ if self.default_ttl.is_zero() => Err(ConfigError::DefaultTtl),
+            (entries, weight) => {
+                Ok(Capacity { entries: entries as u32, weight: weight.unwrap_or(u64::MAX) })
             }
-            if self.weigher.is_none() {
-                return Err(ConfigError::NoWeigher);
-            }
-            weight = wish;
         }
-        Ok(Capacity { entries, weight })
     }
 }
 

@@ -31,7 +31,7 @@ use super::refused::TooHeavy;
 use super::removal::{Removal, RemovalReason};
 use super::slots::Slots;
 use super::stats::Stats;
-use super::use_log::UseLog;
+use super::use_log::{LOG_LEN, UseLog};
 
 /// A single-threaded cache with TTLs and limits on the number and weight of its entries.
 ///
@@ -91,9 +91,6 @@ impl<K, V, S> CacheBuilder<K, V, S> {
         S: BuildHasher,
     {
         let capacity = self.capacity()?;
-        if self.default_ttl.is_zero() {
-            return Err(ConfigError::DefaultTtl);
-        }
         let (mut slots, mut pairs) = (Slots::new(self.kind, capacity), Pairs::new(self.hasher));
         if self.takes_room {
             slots.reserve(capacity.entries);
@@ -106,7 +103,7 @@ impl<K, V, S> CacheBuilder<K, V, S> {
             pass: None,
             alarm: Alarm::new(),
             stamp: self.first_stamp,
-            uses: UseLog::new(),
+            uses: UseLog { slots: [0; LOG_LEN], len: 0 },
             default_ttl: self.default_ttl,
             sliding: self.sliding.then(Vec::new),
             weigher: self.weigher,

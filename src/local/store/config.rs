@@ -22,25 +22,19 @@ pub enum ConfigError {
 
 impl fmt::Display for ConfigError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::MaxEntries(wish) => write!(
-                out,
-                "max_entries is {wish}; give 1 to {}, or leave it out for no limit",
-                Capacity::UNLIMITED.entries
+        let most = Capacity::UNLIMITED.entries;
+        let message = match self {
+            Self::MaxEntries(entries) => &alloc::format!(
+                "max_entries must be between 1 and {most}, got {entries}; omit it for no limit"
             ),
-            Self::MaxWeight => {
-                out.write_str("max_weight is 0; give at least 1, or leave it out for no limit")
+            Self::MaxWeight => "max_weight must be at least 1; omit it for no limit",
+            Self::NoWeigher => "max_weight requires a weigher; set one, or use max_entries instead",
+            Self::DefaultTtl => "default_ttl must be greater than zero; omit it for no expiry",
+            Self::NoSpawner => {
+                "stale_while_revalidate, refresh_ahead and soft_timeout require a spawner; set one"
             }
-            Self::NoWeigher => {
-                out.write_str("max_weight needs a weigher; give one, or max_entries")
-            }
-            Self::DefaultTtl => {
-                out.write_str("default_ttl is zero; give more, or leave it out for no expiry")
-            }
-            Self::NoSpawner => out.write_str(
-                "stale_while_revalidate, refresh_ahead and soft_timeout need a spawner; give one",
-            ),
-        }
+        };
+        out.write_str(message)
     }
 }
 

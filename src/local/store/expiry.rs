@@ -92,28 +92,26 @@ fn lesser<T: Moment>(a: T, b: T) -> T {
 mod tests {
     use alloc::vec;
 
+    use crate::index::random;
     use crate::time::Instant;
 
     use super::*;
 
     /// A model of the slots, as their deadlines; `None` is a free slot.
-    fn pass_with_writes(seed: &mut u64) {
-        let mut draw = |below: u64| {
-            *seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-            (*seed >> 33) % below
-        };
+    fn pass_with_writes(seed: u64) {
+        let mut draw = random(seed);
         let mut expiry = Expiry::new();
-        let extent = SWEEP_SLOTS * 2 + draw(u64::from(SWEEP_SLOTS)) as u32;
+        let extent = SWEEP_SLOTS * 2 + draw(SWEEP_SLOTS);
         let mut deadlines = vec![None; extent as usize];
         let mut now = 0;
         for _ in 0..40 {
             now += draw(300);
             for _ in 0..draw(100) {
-                let deadline = Instant::from_nanos(now + 1 + draw(1_000));
-                deadlines[draw(u64::from(extent)) as usize] = Some(deadline);
+                let deadline = Instant::from_nanos((now + 1 + draw(1_000)).into());
+                deadlines[draw(extent) as usize] = Some(deadline);
                 expiry.note(deadline);
             }
-            let now = Instant::from_nanos(now);
+            let now = Instant::from_nanos(now.into());
             let mut survivor = Instant::NEVER;
             for slot in expiry.step(now, extent) {
                 let held = &mut deadlines[slot as usize];
@@ -128,10 +126,7 @@ mod tests {
 
     #[test]
     fn the_earliest_is_never_later_than_any_deadline_whatever_is_written_during_a_pass() {
-        let mut seed = 1;
-        for _ in 0..50 {
-            pass_with_writes(&mut seed);
-        }
+        (0..50).for_each(pass_with_writes);
     }
 
     #[test]

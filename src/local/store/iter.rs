@@ -6,24 +6,13 @@ use crate::index::SlotRecord;
 use crate::time::Instant;
 
 use super::pairs::Pair;
-use super::slots::Slots;
 
 /// The entries that were unexpired when [`Cache::iter`](super::Cache::iter) was called.
 #[derive(Debug)]
 pub struct Iter<'a, K, V> {
-    pairs: slice::Iter<'a, Option<Pair<K, V>>>,
-    records: slice::Iter<'a, SlotRecord<Instant>>,
-    now: Instant,
-}
-
-impl<'a, K, V> Iter<'a, K, V> {
-    pub(super) fn new(
-        pairs: slice::Iter<'a, Option<Pair<K, V>>>,
-        slots: &'a Slots<Instant>,
-        now: Instant,
-    ) -> Self {
-        Self { pairs, records: slots.slab().records().iter(), now }
-    }
+    pub(super) pairs: slice::Iter<'a, Option<Pair<K, V>>>,
+    pub(super) records: slice::Iter<'a, SlotRecord<Instant>>,
+    pub(super) now: Instant,
 }
 
 /// Clones only the iterator, so keys and values need not be `Clone`.

@@ -69,7 +69,8 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
 
     /// Iterates over the unexpired entries in no particular order, without recording uses.
     pub fn iter(&self) -> Iter<'_, K, V> {
-        Iter::new(self.pairs.of_slots(), &self.slots, self.clock.now())
+        let records = self.slots.slab().records().iter();
+        Iter { pairs: self.pairs.of_slots(), records, now: self.clock.now() }
     }
 
     /// Iterates over the keys of the unexpired entries in no particular order.
@@ -101,11 +102,6 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         let ttls = self.sliding.as_ref().map_or(0, |ttls| ttls.capacity() * size_of::<Duration>());
         self.slots.bytes() + self.pairs.bytes() + ttls
     }
-
-    /// Returns the counters. O(1).
-    pub fn stats(&self) -> Stats {
-        self.counted()
-    }
 }
 
 impl<'a, K: Hash + Eq, V, C: Clock, S: BuildHasher> IntoIterator for &'a Cache<K, V, C, S> {
@@ -118,9 +114,10 @@ impl<'a, K: Hash + Eq, V, C: Clock, S: BuildHasher> IntoIterator for &'a Cache<K
 }
 
 impl<K, V, C, S> Cache<K, V, C, S> {
-    fn counted(&self) -> Stats {
+    /// Returns the counters. O(1).
+    pub fn stats(&self) -> Stats {
         let mut stats = self.slots.stats();
-        stats.hits += self.uses.len() as u64;
+        stats.hits += self.uses.len as u64;
         stats
     }
 }
@@ -130,7 +127,7 @@ impl<K, V, C, S> fmt::Debug for Cache<K, V, C, S> {
         out.debug_struct("Cache")
             .field("held", &self.slots.held())
             .field("weight", &self.slots.weight())
-            .field("stats", &self.counted())
+            .field("stats", &self.stats())
             .finish_non_exhaustive()
     }
 }

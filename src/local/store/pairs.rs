@@ -50,8 +50,8 @@ pub(super) struct Pairs<K, V, S> {
 }
 
 impl<K: Hash + Eq, V, S: BuildHasher> Pairs<K, V, S> {
-    pub(super) const fn new(hasher: S) -> Self {
-        Self { index: Table::new(), of_slot: Vec::new(), hasher }
+    pub(super) fn new(hasher: S) -> Self {
+        Self { index: Table::default(), of_slot: Vec::new(), hasher }
     }
 
     /// Returns the hash of `key` for [`Pairs::find`] and [`Pairs::put`].
@@ -115,14 +115,14 @@ impl<K: Hash + Eq, V, S: BuildHasher> Pairs<K, V, S> {
     /// Allocates memory for this many pairs.
     pub(super) fn reserve(&mut self, pairs: u32) {
         self.of_slot.reserve_exact(pairs as usize);
-        self.index.reserve_all(pairs);
+        self.index = Table::with_capacity(pairs);
     }
 
     /// Moves the pairs from the slots in `order` to slots 0, 1, 2…, and frees the spare memory.
     pub(super) fn compact(&mut self, slots: &Slab<Instant>, order: &[u32]) {
         let mut old = core::mem::take(&mut self.of_slot);
         self.of_slot = order.iter().map(|&from| old[from as usize].take()).collect();
-        self.index = Table::new();
+        self.index = Table::default();
         for slot in 0..slots.len() {
             self.index.reserve_for(slots.hash(slot), slots.len(), |slot| slots.hash(slot));
             self.index.insert(slots.hash(slot), slot);
@@ -148,7 +148,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Pairs<K, V, S> {
 
     /// Empties the array and the index, frees their memory and returns the pairs in slot order.
     pub(super) fn clear(&mut self) -> impl Iterator<Item = Pair<K, V>> + use<K, V, S> {
-        self.index = Table::new();
+        self.index = Table::default();
         core::mem::take(&mut self.of_slot).into_iter().flatten()
     }
 

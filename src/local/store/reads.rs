@@ -80,10 +80,8 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
     /// assert_eq!(cache.get_or_insert_with(7, || unreachable!("it is held")), "Ada");
     /// ```
     pub fn get_or_insert_with(&mut self, key: K, make: impl FnOnce() -> V) -> &V {
-        match self.try_get_or_insert_with(key, || Ok::<V, Infallible>(make())) {
-            Ok(value) => value,
-            Err(never) => match never {},
-        }
+        let Ok(value) = self.try_get_or_insert_with(key, || Ok::<V, Infallible>(make()));
+        value
     }
 
     /// Like [`Cache::get_or_insert_with`], but `make` can fail, in which case nothing is inserted.
@@ -116,10 +114,8 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         K: Borrow<Q>,
         Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
     {
-        match self.try_get_or_load(key, || Ok::<V, Infallible>(load())) {
-            Ok(value) => value,
-            Err(never) => match never {},
-        }
+        let Ok(value) = self.try_get_or_load(key, || Ok::<V, Infallible>(load()));
+        value
     }
 
     /// Like [`Cache::try_get_or_insert_with`], with a borrowed key that is cloned only to insert.

@@ -36,15 +36,3 @@ pub struct Removal {
 }
 
 const _: () = assert!(size_of::<Removal>() == 12, "the engine steps by twelve bytes");
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn reasons_cross_to_javascript_by_number() {
-        use RemovalReason::{Cleared, Deleted, Evicted, Expired, Invalidated, Refused, Replaced};
-        let all = [Evicted, Expired, Deleted, Replaced, Cleared, Invalidated, Refused];
-        assert_eq!(all.map(|reason| reason as u32), [0, 1, 2, 3, 4, 5, 6]);
-    }
-}

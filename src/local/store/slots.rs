@@ -65,13 +65,6 @@ impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
         self.slab.reserve(entries);
     }
 
-    /// Like [`Slots::insert_hashed`], for an owner that does not hash its keys. A policy that
-    /// tracks keys by hash cannot recognise such a key when it is inserted again.
-    pub fn insert(&mut self, stamp: u32, now: T, deadline: T, weight: u64) -> Option<u32> {
-        // The golden ratio spreads consecutive stamps; the policy mixes the bits again.
-        self.insert_hashed(stamp.wrapping_mul(0x9e37_79b9), stamp, now, deadline, weight)
-    }
-
     /// Claims a slot for a new entry whose key has this `hash`, evicting others if needed. Returns
     /// `None`, and evicts nothing, if the entry exceeds the weight limit or the policy does not
     /// admit it. Amortised O(1).
@@ -100,17 +93,23 @@ impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
             return None;
         }
         self.make_room(NO_SLOT, stamp, now, weight);
+        Some(self.claim(newcomer, deadline))
+    }
+
+    /// Stores an admitted entry for which there is room.
+    #[inline]
+    fn claim(&mut self, NewEntry { hash, weight, stamp }: NewEntry, deadline: T) -> u32 {
         let slot = self.slab.claim(stamp, deadline);
         self.slab.set_hash(slot, hash);
         self.slab.set_weight(slot, weight);
         self.policy.get_mut().on_claim(&mut self.slab, slot, stamp);
         self.expiry.note(deadline);
-        Some(slot)
+        slot
     }
 
     /// Sets the weight and deadline of the entry in `slot`, evicting others if needed. If it
     /// exceeds the weight limit, frees the slot without reporting it and returns false. Sweeps like
-    /// [`Slots::insert`]. Amortised O(1).
+    /// [`Slots::insert_hashed`]. Amortised O(1).
     pub fn replace(&mut self, slot: u32, stamp: u32, now: T, deadline: T, weight: u64) -> bool {
         if weight > self.capacity.weight {
             self.remove(slot);
@@ -175,11 +174,16 @@ impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
 
     /// Frees all slots and their memory without reporting them. Keeps the counters.
     pub fn clear(&mut self) {
-        self.slab.clear();
-        let (kind, room) = self.made_from;
-        self.policy = AnyPolicy::new(kind, Capacity { entries: self.capacity.entries, ..room });
-        self.expiry = Expiry::new();
+        self.reset();
         self.removals = Vec::new();
+    }
+
+    /// Starts again with no slots and a new policy, and returns the old slab.
+    fn reset(&mut self) -> Slab<T> {
+        let (kind, initial) = self.made_from;
+        self.policy = AnyPolicy::new(kind, Capacity { entries: self.capacity.entries, ..initial });
+        self.expiry = Expiry::new();
+        core::mem::take(&mut self.slab)
     }
 
     /// Renumbers the marks from 0, keeping their order, and returns the next stamp. O(n), once in

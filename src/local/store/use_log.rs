@@ -9,15 +9,3 @@ pub(super) struct UseLog {
 
 /// The capacity of the log.
 pub(super) const LOG_LEN: usize = 64;
-
-impl UseLog {
-    /// Returns an empty log.
-    pub(super) const fn new() -> Self {
-        Self { slots: [0; LOG_LEN], len: 0 }
-    }
-
-    /// Returns the number of logged hits.
-    pub(super) const fn len(&self) -> usize {
-        self.len
-    }
-}

@@ -48,7 +48,7 @@ use self::newcomers::Newcomers;
 use self::ranks::logarithm;
 use self::uses::{COUNT_MAX, NEW, count};
 
-use super::segments::TESTED_FIRST;
+use super::region::HEAVY_DIVISOR;
 use super::{Capacity, ENTRIES_MAX, NewEntry, Policy};
 
 /// Evicts the kind of entry that has recently yielded the fewest hits for the space it takes.
@@ -252,7 +252,7 @@ impl<T: Moment> Policy<T> for Adaptive {
             Some(mark) => self.learner.ranks.count_return(mark, self.learner.now),
             None => 0,
         };
-        newcomer.weight <= self.room.weight / TESTED_FIRST || self.is_worth(slots, newcomer)
+        newcomer.weight <= self.room.weight / HEAVY_DIVISOR || self.is_worth(slots, newcomer)
     }
 
     #[inline(always)]

@@ -181,11 +181,8 @@ impl Oldest {
             let queued = self.queue.iter().map(|&slot| slots.mark(slot)).rev();
             let queued: Vec<u32> = queued.filter(|&mark| mark <= self.cut).collect();
             assert!(queued.is_sorted_by(|a, b| a < b), "the oldest is the last in the queue");
-            assert_eq!(
-                held(0, self.cut + 1),
-                queued.len(),
-                "no slot at or below the cut is missing"
-            );
+            let below_cut = held(0, self.cut + 1);
+            assert_eq!(below_cut, queued.len(), "no slot at or below the cut is missing");
         }
         let places = self.found.slots.iter().skip(self.places).filter(|&&slot| slot != NO_SLOT);
         let left = places.filter(|&&slot| slots.mark(slot) < self.found.until).count();
@@ -198,15 +195,23 @@ const _: () = assert!(NO_SLOT == u32::MAX, "`except` may be NO_SLOT: no queued s
 
 #[cfg(test)]
 mod tests {
+    use crate::index::random;
+
     use super::*;
+
+    /// Returns a slab whose marks are the numbers of its slots.
+    fn filled(entries: u32) -> (Slab<u64>, Oldest) {
+        let mut slots = Slab::new();
+        for stamp in 0..entries {
+            slots.claim(stamp, u64::MAX);
+        }
+        (slots, Oldest::default())
+    }
 
     #[test]
     fn victims_come_by_mark_also_when_the_table_is_taken_in_parts() {
-        let mut slots = Slab::<u64>::new();
         let count = 40_000;
-        for stamp in 0..count {
-            slots.claim(stamp, u64::MAX);
-        }
+        let (mut slots, mut oldest) = filled(count);
         let mut stamp = count;
         for slot in (0..count).step_by(3) {
             slots.set_mark(slot, stamp);
@@ -214,7 +219,6 @@ mod tests {
         }
         let mut expected: Vec<u32> = (0..count).collect();
         expected.sort_by_key(|&slot| slots.mark(slot));
-        let mut oldest = Oldest::default();
         for slot in expected {
             assert_eq!(oldest.next(&mut slots, NO_SLOT, stamp), Some(slot));
             slots.release(slot);
@@ -224,17 +228,11 @@ mod tests {
 
     #[test]
     fn uses_between_victims_of_a_large_table_are_seen() {
-        let mut slots = Slab::<u64>::new();
-        let (count, mut stamp, mut seed) = (300_000, 0, 1_u64);
-        while stamp < count {
-            slots.claim(stamp, u64::MAX);
-            stamp += 1;
-        }
-        let mut oldest = Oldest::default();
+        let (count, mut stamp, mut draw) = (300_000, 300_000, random(1));
+        let (mut slots, mut oldest) = filled(count);
         for round in 0..200_000_u32 {
             for _ in 0..2 {
-                seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-                slots.set_mark((seed >> 33) as u32 % count, stamp);
+                slots.set_mark(draw(count), stamp);
                 stamp += 1;
             }
             let (until, looked) = (oldest.found.until, oldest.scan.looked(&slots));
@@ -257,13 +255,8 @@ mod tests {
 
     #[test]
     fn who_has_shrunk_does_not_pay_for_its_past() {
-        let mut slots = Slab::<u64>::new();
-        let mut stamp = 0;
-        while stamp < 100_000 {
-            slots.claim(stamp, u64::MAX);
-            stamp += 1;
-        }
-        let mut oldest = Oldest::default();
+        let mut stamp = 100_000;
+        let (mut slots, mut oldest) = filled(stamp);
         while slots.len() > 10 {
             let victim = oldest.next(&mut slots, NO_SLOT, stamp).expect("there are slots");
             slots.release(victim);
@@ -283,11 +276,7 @@ mod tests {
 
     #[test]
     fn an_excepted_slot_keeps_its_turn() {
-        let mut slots = Slab::<u64>::new();
-        for stamp in 0..3 {
-            slots.claim(stamp, u64::MAX);
-        }
-        let mut oldest = Oldest::default();
+        let (mut slots, mut oldest) = filled(3);
         assert_eq!(oldest.next(&mut slots, 0, 3), Some(1));
         slots.release(1);
         assert_eq!(oldest.next(&mut slots, NO_SLOT, 3), Some(0));

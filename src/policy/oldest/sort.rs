@@ -1,4 +1,4 @@
-//! Sorts pairs of a mark and a slot by mark.
+//! Sorts pairs of a mark and a slot by mark, with less WebAssembly code than `sort_unstable`.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -31,19 +31,17 @@ pub(crate) fn sort_by_mark(pairs: &mut Vec<u64>) {
 
 #[cfg(test)]
 mod tests {
+    use crate::index::random;
+
     use super::*;
 
     #[test]
     fn radix_sorts_as_the_standard_sort_does() {
-        let mut seed = 1_u64;
+        let mut draw = random(1);
         for len in [0, 1, 2, 3, 15, 16, 100, 5_000] {
-            for range in [1_u64, 2, 1_000, 1 << 30] {
-                let mut pairs: Vec<u64> = (0..len)
-                    .map(|slot| {
-                        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-                        ((seed >> 33) % range) << 32 | slot
-                    })
-                    .collect();
+            for range in [1, 2, 1_000, 1 << 30] {
+                let pair = |slot| u64::from(draw(range)) << 32 | slot;
+                let mut pairs: Vec<u64> = (0..len).map(pair).collect();
                 let mut expected = pairs.clone();
                 expected.sort_unstable();
                 sort_by_mark(&mut pairs);

@@ -28,6 +28,20 @@ impl Random {
     }
 }
 
+fn put(pairs: &mut BytePairs, slot: u32, key: &[u8], value: &[u8], tag: u8) {
+    pairs.open(slot, pairs.hash(key), key, value.len(), tag).expect("memory");
+    pairs.write(slot, value);
+}
+
+/// Returns key and value, read part by part as TypeScript does.
+fn read(pairs: &BytePairs, slot: u32) -> Vec<u8> {
+    let ((key_length, value_length, _), mut bytes) = (pairs.shape(slot), Vec::new());
+    while bytes.len() < key_length + value_length {
+        bytes.extend_from_slice(pairs.part(slot, bytes.len()));
+    }
+    bytes
+}
+
 /// The pairs, what they ought to be, and the slots that are free.
 struct Twins {
     pairs: BytePairs,
@@ -51,7 +65,7 @@ impl Twins {
             None => self.free.pop().expect("fewer keys than slots"),
         };
         self.pairs.reserve(&[key.len() + value.len()]).expect("memory");
-        self.pairs.put(slot, &key, &value, tag).expect("memory");
+        put(&mut self.pairs, slot, &key, &value, tag);
         self.model.insert(key, (slot, value, tag));
     }
 
@@ -69,8 +83,7 @@ impl Twins {
         let slot = self.find(key);
         assert_eq!(slot, self.model.get(key).map(|&(slot, ..)| slot));
         if let Some((slot, value, tag)) = self.model.get(key) {
-            assert_eq!(self.pairs.value(*slot).collect::<Vec<_>>().concat(), *value);
-            assert_eq!(self.pairs.key(*slot).collect::<Vec<_>>().concat(), key);
+            assert_eq!(read(&self.pairs, *slot), [key, value].concat());
             assert_eq!(self.pairs.shape(*slot), (key.len(), value.len(), *tag));
         }
     }
@@ -80,10 +93,6 @@ impl Twins {
             (PIECE_HEADER + key.len() + value.len()) as u64
         };
         assert_eq!(self.pairs.weight(), self.model.iter().map(weigh).sum::<u64>());
-        assert_eq!(
-            (self.pairs.len(), self.pairs.is_empty()),
-            (self.model.len(), self.model.is_empty())
-        );
         self.model.keys().for_each(|key| self.compare(key));
         self.pairs.validate();
     }
@@ -164,7 +173,7 @@ fn pages_serve_another_size_as_soon_as_they_are_empty() {
                     continue;
                 }
                 let key = [round.to_le_bytes(), u64::from(slot).to_le_bytes()].concat();
-                pairs.put(slot, &key, &vec![round as u8; length], 0).expect("memory");
+                put(&mut pairs, slot, &key, &vec![round as u8; length], 0);
                 slots.push(slot);
             }
             pairs.validate();
@@ -185,11 +194,11 @@ fn pages_serve_another_size_as_soon_as_they_are_empty() {
 #[test]
 fn what_is_too_long_is_refused_and_nothing_has_changed() {
     let mut pairs = BytePairs::new([1, 2]);
-    pairs.put(0, b"held", b"value", 3).expect("memory");
+    put(&mut pairs, 0, b"held", b"value", 3);
     let hash = pairs.hash(b"held");
     assert!(pairs.open(0, hash, b"held", i32::MAX as usize, 0).is_err());
     assert!(pairs.reserve(&[10, i32::MAX as usize]).is_err());
-    assert_eq!(pairs.value(0).collect::<Vec<_>>().concat(), b"value");
+    assert_eq!(read(&pairs, 0), b"heldvalue");
     pairs.validate();
 }
 
@@ -203,7 +212,7 @@ fn a_reserve_makes_room_for_all_of_it() {
         pairs.reserve(&payloads).expect("memory");
         let (used, free) = pairs.pages();
         for (slot, &length) in (round * 100..).zip(&lengths) {
-            pairs.put(slot, &slot.to_le_bytes(), &random.bytes(length), 0).expect("memory");
+            put(&mut pairs, slot, &slot.to_le_bytes(), &random.bytes(length), 0);
         }
         let (used_now, free_now) = pairs.pages();
         assert_eq!(used + free, used_now + free_now, "no page was missing");

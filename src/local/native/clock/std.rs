@@ -1,29 +1,17 @@
 //! Other systems: the standard library's clock, with no cheaper coarse reading.
 
 use core::time::Duration;
+use std::sync::LazyLock;
 
 use crate::time::Instant;
 
+pub(super) use exact as recent;
+
 pub(super) const LAG: Duration = Duration::ZERO;
 
-/// A reading of the standard library's clock.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Reading(std::time::Instant);
-
-impl Reading {
-    #[inline]
-    pub(super) fn exact() -> Self {
-        Self(std::time::Instant::now())
-    }
-
-    #[inline]
-    pub(super) fn recent() -> Self {
-        Self::exact()
-    }
-
-    /// Returns the time since `origin`, or zero if `origin` is later.
-    #[inline]
-    pub(super) fn since(self, origin: Self) -> Instant {
-        Instant::ORIGIN + self.0.saturating_duration_since(origin.0)
-    }
+/// Returns the nanoseconds since the first call.
+#[inline]
+pub(super) fn exact() -> u64 {
+    static START: LazyLock<std::time::Instant> = LazyLock::new(std::time::Instant::now);
+    (Instant::ORIGIN + START.elapsed()).as_nanos()
 }

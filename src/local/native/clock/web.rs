@@ -1,10 +1,10 @@
-//! Pages, workers and JavaScript runtimes: milliseconds since the page or worker began.
+//! Pages, workers and JavaScript runtimes: nanoseconds since the page or worker began.
 
 use core::time::Duration;
 
 use wasm_bindgen::prelude::wasm_bindgen;
 
-use crate::time::Instant;
+pub(super) use exact as recent;
 
 pub(super) const LAG: Duration = Duration::ZERO;
 
@@ -14,21 +14,6 @@ extern "C" {
     fn now() -> f64;
 }
 
-/// Milliseconds with a fraction.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Reading(f64);
-
-impl Reading {
-    pub(super) fn exact() -> Self {
-        Self(now())
-    }
-
-    pub(super) fn recent() -> Self {
-        Self::exact()
-    }
-
-    /// Returns the time since `origin`, or zero if `origin` is later.
-    pub(super) fn since(self, origin: Self) -> Instant {
-        Instant::from_nanos(((self.0 - origin.0) * 1e6) as u64)
-    }
+pub(super) fn exact() -> u64 {
+    (now() * 1e6) as u64
 }

@@ -3,10 +3,9 @@
 use alloc::vec::Vec;
 
 use crate::index::{FREE, Moment};
-use crate::policy::{AnyPolicy, Capacity, NewEntry};
+use crate::policy::NewEntry;
 
 use super::super::SWEEP_SLOTS;
-use super::super::expiry::Expiry;
 use super::Slots;
 
 impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
@@ -21,7 +20,7 @@ impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
     /// Policies that store stamps keep their order. The others are rebuilt as if the entries had
     /// been inserted in the order of `age`.
     pub fn compact<A: Ord>(&mut self, age: impl Fn(u32) -> A) -> Vec<u32> {
-        let old = core::mem::take(&mut self.slab);
+        let old = self.reset();
         let held = (0..old.extent()).filter(|&slot| old.mark(slot) != FREE);
         let mut order: Vec<u32> = held.collect();
         if self.policy.get::<T>().keeps_stamps() {
@@ -29,18 +28,11 @@ impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
         } else {
             order.sort_by_key(|&slot| age(slot));
         }
-        let (kind, room) = self.made_from;
-        self.policy = AnyPolicy::new(kind, Capacity { entries: self.capacity.entries, ..room });
-        self.expiry = Expiry::new();
         for (stamp, &from) in (0..).zip(&order) {
-            let (hash, weight, deadline) = (old.hash(from), old.weight(from), old.deadline(from));
+            let entry = NewEntry { hash: old.hash(from), weight: old.weight(from), stamp };
             // All fit, so none is refused.
-            self.policy.get_mut().admit(&self.slab, NewEntry { hash, weight, stamp });
-            let slot = self.slab.claim(stamp, deadline);
-            self.slab.set_hash(slot, hash);
-            self.slab.set_weight(slot, weight);
-            self.policy.get_mut().on_claim(&mut self.slab, slot, stamp);
-            self.expiry.note(deadline);
+            self.policy.get_mut().admit(&self.slab, entry);
+            self.claim(entry, old.deadline(from));
         }
         order
     }
