@@ -23,7 +23,7 @@ pub(super) struct Part {
     chunks: Vec<Chunk>,
     len: u32,
     /// The length at which [`Part::grow`] is called.
-    room: u32,
+    capacity: u32,
 }
 
 /// Slots whose keys have similar hashes: half a cache line.
@@ -32,17 +32,17 @@ pub(super) struct Part {
 struct Chunk {
     /// One tag per position (0 if it is empty), and the overflow count in the upper bits.
     tags: u64,
-    slots: [u32; PLACES],
+    slots: [u32; CHUNK_SLOTS],
 }
 
 /// How many slots a chunk holds.
-const PLACES: usize = 6;
+const CHUNK_SLOTS: usize = 6;
 /// The lowest bit of each tag.
 const LOW: u64 = 0x0101_0101_0101;
 /// The highest bit of each tag.
 const HIGH: u64 = LOW << 7;
 /// The bit offset of the overflow count.
-const PASSED: u32 = 48;
+const OVERFLOW_SHIFT: u32 = 48;
 /// An overflow count that reaches this value stays there.
 const SATURATED: u64 = 0xffff;
 /// The target number of entries per chunk.
@@ -60,8 +60,8 @@ impl Chunk {
 
     /// Returns the overflow count.
     #[inline]
-    const fn passed(&self) -> u64 {
-        self.tags >> PASSED
+    const fn overflow(&self) -> u64 {
+        self.tags >> OVERFLOW_SHIFT
     }
 }
 
@@ -72,7 +72,11 @@ impl Part {
     }
 
     fn with_chunks(count: usize) -> Self {
-        Self { chunks: vec![Chunk::default(); count], len: 0, room: (ENTRIES * count - 1) as u32 }
+        Self {
+            chunks: vec![Chunk::default(); count],
+            len: 0,
+            capacity: (ENTRIES * count - 1) as u32,
+        }
     }
 
     /// Returns the size of the chunks in bytes. O(1).
@@ -80,39 +84,39 @@ impl Part {
         self.chunks.capacity() * size_of::<Chunk>()
     }
 
-    /// Returns the slot with this `hash` for which `is_it` returns true. O(1).
+    /// Returns the slot with this `hash` for which `is_match` returns true. O(1).
     #[inline]
-    pub(super) fn find(&self, hash: u32, is_it: impl Fn(u32) -> bool) -> Option<u32> {
+    pub(super) fn find(&self, hash: u32, is_match: impl Fn(u32) -> bool) -> Option<u32> {
         let chunk = self.chunks.get(self.home(hash))?;
         let matches = chunk.matches(tag(hash));
         if matches != 0 {
-            let slot = chunk.slots[place(matches)];
-            if is_it(slot) {
+            let slot = chunk.slots[position(matches)];
+            if is_match(slot) {
                 return Some(slot);
             }
-        } else if chunk.passed() == 0 {
+        } else if chunk.overflow() == 0 {
             return None;
         }
-        self.find_far(hash, is_it)
+        self.find_slow(hash, is_match)
     }
 
     /// The slow path: checks every matching tag along the probe sequence.
     #[inline(never)]
-    fn find_far(&self, hash: u32, is_it: impl Fn(u32) -> bool) -> Option<u32> {
+    fn find_slow(&self, hash: u32, is_match: impl Fn(u32) -> bool) -> Option<u32> {
         let home = self.home(hash);
         let mut at = home;
         loop {
             let chunk = self.chunks.get(at)?;
             let mut matches = chunk.matches(tag(hash));
             while matches != 0 {
-                let slot = chunk.slots[place(matches)];
-                if is_it(slot) {
+                let slot = chunk.slots[position(matches)];
+                if is_match(slot) {
                     return Some(slot);
                 }
                 matches &= matches - 1;
             }
             at = self.after(at);
-            if chunk.passed() == 0 || at == home {
+            if chunk.overflow() == 0 || at == home {
                 return None;
             }
         }
@@ -121,20 +125,20 @@ impl Part {
     /// Adds `slot` under `hash`. [`Part::reserve`] or [`Part::remove`] must have made room. O(1).
     #[inline]
     pub(super) fn insert(&mut self, hash: u32, slot: u32) {
-        debug_assert!(self.len < self.room, "room was made for it");
+        debug_assert!(self.len < self.capacity, "room was made for it");
         let mut at = self.home(hash);
         loop {
             let chunk = &mut self.chunks[at];
             let empty = chunk.matches(0);
             if empty != 0 {
-                let place = place(empty);
-                chunk.tags |= tag(hash) << (8 * place);
-                chunk.slots[place] = slot;
+                let position = position(empty);
+                chunk.tags |= tag(hash) << (8 * position);
+                chunk.slots[position] = slot;
                 self.len += 1;
                 return;
             }
-            if chunk.passed() != SATURATED {
-                chunk.tags += 1 << PASSED;
+            if chunk.overflow() != SATURATED {
+                chunk.tags += 1 << OVERFLOW_SHIFT;
             }
             at = self.after(at);
         }
@@ -148,18 +152,18 @@ impl Part {
         while let Some(chunk) = self.chunks.get_mut(at) {
             let mut matches = chunk.matches(tag(hash));
             while matches != 0 {
-                let place = place(matches);
-                if chunk.slots[place] == slot {
-                    chunk.tags &= !(0xff << (8 * place));
+                let position = position(matches);
+                if chunk.slots[position] == slot {
+                    chunk.tags &= !(0xff << (8 * position));
                     self.len -= 1;
                     if at != home {
-                        self.take_back(home, at);
+                        self.decrement_overflow(home, at);
                     }
                     return true;
                 }
                 matches &= matches - 1;
             }
-            if chunk.passed() == 0 {
+            if chunk.overflow() == 0 {
                 return false;
             }
             at = self.after(at);
@@ -172,11 +176,11 @@ impl Part {
 
     /// Decrements the overflow counts of the chunks from `home` up to, but not including, `until`.
     #[cold]
-    fn take_back(&mut self, home: usize, until: usize) {
+    fn decrement_overflow(&mut self, home: usize, until: usize) {
         let mut at = home;
         while at != until {
-            if self.chunks[at].passed() != SATURATED {
-                self.chunks[at].tags -= 1 << PASSED;
+            if self.chunks[at].overflow() != SATURATED {
+                self.chunks[at].tags -= 1 << OVERFLOW_SHIFT;
             }
             at = self.after(at);
         }
@@ -186,7 +190,7 @@ impl Part {
     /// are uneven. Calls `hash_of` for each slot when it rehashes. Amortised O(1).
     #[inline]
     pub(super) fn reserve(&mut self, limit: u32, hash_of: impl Fn(u32) -> u32) {
-        if self.len >= self.room {
+        if self.len >= self.capacity {
             self.grow(limit, hash_of);
         }
     }
@@ -196,7 +200,7 @@ impl Part {
         let (now, most) = (self.chunks.len(), chunks_for(limit));
         let crowded = (CROWDED * now) as u32;
         if now >= most && self.len < crowded {
-            self.room = crowded;
+            self.capacity = crowded;
             return;
         }
         let count = if now < most { most.min(2 * now) } else { 2 * now };
@@ -207,8 +211,8 @@ impl Part {
     /// Calls `visit` with each slot.
     pub(super) fn for_each(&self, mut visit: impl FnMut(u32)) {
         for chunk in &self.chunks {
-            for (place, &slot) in chunk.slots.iter().enumerate() {
-                if chunk.tags >> (8 * place) & 0xff != 0 {
+            for (position, &slot) in chunk.slots.iter().enumerate() {
+                if chunk.tags >> (8 * position) & 0xff != 0 {
                     visit(slot);
                 }
             }
@@ -237,7 +241,7 @@ const fn tag(hash: u32) -> u64 {
 
 /// Returns the position of the first match within its chunk.
 #[inline]
-const fn place(matches: u64) -> usize {
+const fn position(matches: u64) -> usize {
     (matches.trailing_zeros() / 8) as usize
 }
 
@@ -289,9 +293,9 @@ mod tests {
     }
 
     #[test]
-    fn a_search_for_what_is_not_there_ends_where_every_chunk_was_passed() {
+    fn a_search_ends_even_if_every_chunk_has_overflowed() {
         let mut table = Part::with_chunks(3);
-        table.chunks.fill(Chunk { tags: 1 << PASSED, ..Chunk::default() });
+        table.chunks.fill(Chunk { tags: 1 << OVERFLOW_SHIFT, ..Chunk::default() });
         assert_eq!(table.find(7, |_| true), None);
         assert!(!table.remove(7, 0));
     }

@@ -24,9 +24,9 @@ pub struct Sequence<T> {
 /// Maps numbers to the indices of their items.
 #[derive(Debug, Clone, Default)]
 struct Order {
-    places: VecDeque<(u64, u32)>,
+    queue: VecDeque<(u64, u32)>,
     free: Vec<u32>,
-    held: usize,
+    len: usize,
 }
 
 impl<T> Default for Sequence<T> {
@@ -38,12 +38,12 @@ impl<T> Default for Sequence<T> {
 impl<T> Sequence<T> {
     /// Returns the number of items. O(1).
     pub const fn len(&self) -> usize {
-        self.order.held
+        self.order.len
     }
 
     /// Whether there are no items. O(1).
     pub const fn is_empty(&self) -> bool {
-        self.order.held == 0
+        self.order.len == 0
     }
 
     /// Adds an item. Amortised O(1) if its number is the highest, otherwise O(n).
@@ -51,8 +51,8 @@ impl<T> Sequence<T> {
     /// # Panics
     /// If the number is already in use.
     pub fn push(&mut self, number: u64, item: T) {
-        let place = self.order.add(number, self.items.len());
-        match self.items.get_mut(place as usize) {
+        let index = self.order.add(number, self.items.len());
+        match self.items.get_mut(index as usize) {
             Some(free) => *free = Some(item),
             None => self.items.push(Some(item)),
         }
@@ -60,18 +60,18 @@ impl<T> Sequence<T> {
 
     /// Returns the item with `number`. O(log n).
     pub fn get(&self, number: u64) -> Option<&T> {
-        self.items[self.order.place(number)?].as_ref()
+        self.items[self.order.index(number)?].as_ref()
     }
 
     /// Returns the item with `number` mutably. O(log n).
     pub fn get_mut(&mut self, number: u64) -> Option<&mut T> {
-        self.items[self.order.place(number)?].as_mut()
+        self.items[self.order.index(number)?].as_mut()
     }
 
     /// Removes the item with `number`. Amortised O(log n).
     pub fn remove(&mut self, number: u64) -> Option<T> {
-        let place = self.order.remove(number)?;
-        self.items[place].take()
+        let index = self.order.remove(number)?;
+        self.items[index].take()
     }
 
     /// Returns the item with the lowest number. O(1).
@@ -92,15 +92,15 @@ impl<T> Sequence<T> {
 
     /// Returns the numbers in use within `range`, in order. O(log n), plus O(1) for each.
     pub fn numbers(&self, range: Range<u64>) -> impl Iterator<Item = u64> {
-        let places = self.order.places.iter().skip(self.order.first_at(range.start));
-        let inside = places.take_while(move |(number, _)| *number < range.end);
-        inside.filter(|(_, place)| *place != HOLE).map(|(number, _)| *number)
+        let queue = self.order.queue.iter().skip(self.order.lower_bound(range.start));
+        let inside = queue.take_while(move |(number, _)| *number < range.end);
+        inside.filter(|(_, index)| *index != HOLE).map(|(number, _)| *number)
     }
 
     /// Calls `visit` on each item, in the order of the numbers. O(n).
     pub fn for_each_mut(&mut self, mut visit: impl FnMut(u64, &mut T)) {
-        for &(number, place) in &self.order.places {
-            if let Some(Some(item)) = self.items.get_mut(place as usize) {
+        for &(number, index) in &self.order.queue {
+            if let Some(Some(item)) = self.items.get_mut(index as usize) {
                 visit(number, item);
             }
         }
@@ -114,70 +114,70 @@ impl<T> Sequence<T> {
     /// Removes everything and returns it, in the order of the numbers. O(n).
     pub fn drain(&mut self) -> impl Iterator<Item = (u64, T)> + use<T> {
         let Self { order, mut items } = core::mem::take(self);
-        order.places.into_iter().filter_map(move |(number, place)| {
-            Some((number, items.get_mut(place as usize)?.take()?))
+        order.queue.into_iter().filter_map(move |(number, index)| {
+            Some((number, items.get_mut(index as usize)?.take()?))
         })
     }
 }
 
 impl Order {
-    /// Returns the index for a new item: a free one, or else `room`, the length of the item array.
+    /// Returns the index for a new item: a free one, or else `end`, the length of the item array.
     ///
     /// # Panics
     /// If the number is already in use.
-    fn add(&mut self, number: u64, room: usize) -> u32 {
-        let place = self.free.pop().unwrap_or(room as u32);
-        self.held += 1;
-        if self.places.back().is_none_or(|&(last, _)| last < number) {
-            self.places.push_back((number, place));
-            return place;
+    fn add(&mut self, number: u64, end: usize) -> u32 {
+        let index = self.free.pop().unwrap_or(end as u32);
+        self.len += 1;
+        if self.queue.back().is_none_or(|&(last, _)| last < number) {
+            self.queue.push_back((number, index));
+            return index;
         }
-        let at = self.first_at(number);
-        match self.places.get_mut(at) {
+        let at = self.lower_bound(number);
+        match self.queue.get_mut(at) {
             Some(hole) if hole.0 == number => {
-                assert!(hole.1 == HOLE, "a number names one thing");
-                hole.1 = place;
+                assert!(hole.1 == HOLE, "the number is already in use");
+                hole.1 = index;
             }
-            _ => self.places.insert(at, (number, place)),
+            _ => self.queue.insert(at, (number, index)),
         }
-        place
+        index
     }
 
-    fn place(&self, number: u64) -> Option<usize> {
-        let &(at, place) = self.places.get(self.first_at(number))?;
-        (at == number && place != HOLE).then_some(place as usize)
+    fn index(&self, number: u64) -> Option<usize> {
+        let &(at, index) = self.queue.get(self.lower_bound(number))?;
+        (at == number && index != HOLE).then_some(index as usize)
     }
 
     /// Returns how many numbers are below `number`.
-    fn first_at(&self, number: u64) -> usize {
+    fn lower_bound(&self, number: u64) -> usize {
         // Consecutive numbers need no search.
-        let guess = number.saturating_sub(self.places.front().map_or(0, |first| first.0)) as usize;
-        if self.places.get(guess).is_some_and(|&(at, _)| at == number) {
+        let guess = number.saturating_sub(self.queue.front().map_or(0, |first| first.0)) as usize;
+        if self.queue.get(guess).is_some_and(|&(at, _)| at == number) {
             return guess;
         }
-        self.places.partition_point(|&(at, _)| at < number)
+        self.queue.partition_point(|&(at, _)| at < number)
     }
 
     fn remove(&mut self, number: u64) -> Option<usize> {
-        let at = self.first_at(number);
-        let entry = self.places.get_mut(at).filter(|entry| entry.0 == number)?;
-        let place = core::mem::replace(&mut entry.1, HOLE);
-        if place == HOLE {
+        let at = self.lower_bound(number);
+        let entry = self.queue.get_mut(at).filter(|entry| entry.0 == number)?;
+        let index = core::mem::replace(&mut entry.1, HOLE);
+        if index == HOLE {
             return None;
         }
-        self.free.push(place);
-        self.held -= 1;
-        self.close_up();
-        Some(place as usize)
+        self.free.push(index);
+        self.len -= 1;
+        self.compact();
+        Some(index as usize)
     }
 
     /// Removes the holes at the front, and all holes once they are the majority.
-    fn close_up(&mut self) {
-        while self.places.front().is_some_and(|(_, place)| *place == HOLE) {
-            self.places.pop_front();
+    fn compact(&mut self) {
+        while self.queue.front().is_some_and(|(_, index)| *index == HOLE) {
+            self.queue.pop_front();
         }
-        if self.places.len() > 2 * self.held + HOLES_MIN {
-            self.places.retain(|(_, place)| *place != HOLE);
+        if self.queue.len() > 2 * self.len + HOLES_MIN {
+            self.queue.retain(|(_, index)| *index != HOLE);
         }
     }
 }
@@ -230,7 +230,7 @@ mod tests {
             }
             assert_eq!(ours.len(), theirs.len());
             assert_eq!(ours.first(), theirs.first_key_value().map(|(&key, item)| (key, item)));
-            assert!(ours.order.places.len() <= 2 * ours.len() + HOLES_MIN);
+            assert!(ours.order.queue.len() <= 2 * ours.len() + HOLES_MIN);
         }
         assert!(ours.numbers(3_000..19_000).eq(theirs.range(3_000..19_000).map(|(&at, _)| at)));
         assert!(ours.drain().eq(theirs));
@@ -244,6 +244,6 @@ mod tests {
             sequence.push(number, ());
             sequence.remove(number);
         }
-        assert!(sequence.order.places.len() <= 2 + HOLES_MIN);
+        assert!(sequence.order.queue.len() <= 2 + HOLES_MIN);
     }
 }

@@ -112,11 +112,11 @@ impl<T: Moment> Slab<T> {
         let record = SlotRecord { deadline, mark, link_or_hash: 0 };
         self.len += 1;
         if self.free == NO_SLOT && self.bound != NO_SLOT {
-            self.gather(NO_SLOT);
+            self.rebuild_free_list(NO_SLOT);
         }
         if self.free == NO_SLOT {
             let slot = self.extent();
-            debug_assert!(slot < NO_SLOT, "no slot may look like none");
+            debug_assert!(slot < NO_SLOT, "the slot number must be below NO_SLOT");
             self.records.push(record);
             return slot;
         }
@@ -127,7 +127,7 @@ impl<T: Moment> Slab<T> {
     }
 
     /// Reuses `slot` for a new entry whose key has this `hash`. Both entries must weigh 0. O(1).
-    pub fn pass_on(&mut self, slot: u32, mark: u32, deadline: T, hash: u32) {
+    pub fn reuse(&mut self, slot: u32, mark: u32, deadline: T, hash: u32) {
         debug_assert!(self.holds(slot) && self.weight(slot) == 0);
         self.records[slot as usize] = SlotRecord { deadline, mark, link_or_hash: hash };
     }
@@ -147,7 +147,7 @@ impl<T: Moment> Slab<T> {
     /// Rebuilds the free list from the slots below `bound`, lowest first, and drops the free slots
     /// at the end, so that a sparse slab becomes dense over time. O(n); `claim` repeats it without
     /// a bound when the list runs out.
-    pub fn gather(&mut self, bound: u32) {
+    pub fn rebuild_free_list(&mut self, bound: u32) {
         (self.bound, self.free) = (bound, NO_SLOT);
         for slot in (0..self.extent()).rev() {
             if self.mark(slot) != FREE {
@@ -181,7 +181,7 @@ impl<T: Moment> Slab<T> {
 
     /// Returns the first of `slots` that has expired at `now`, and advances the range past it.
     /// Lowers `earliest` to the unexpired deadlines it passes. O(1) per slot.
-    pub fn next_dead(&self, slots: &mut Range<u32>, now: T, earliest: &mut T) -> Option<u32> {
+    pub fn next_expired(&self, slots: &mut Range<u32>, now: T, earliest: &mut T) -> Option<u32> {
         let records = self.records.get(slots.start as usize..slots.end as usize)?;
         for (slot, record) in (slots.start..).zip(records) {
             // A free slot's deadline is `NEVER`, but `now` can be `NEVER` too.
@@ -319,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn gathered_slots_are_given_out_from_the_first_on() {
+    fn a_rebuilt_free_list_gives_out_the_lowest_slots_first() {
         let mut slab = Slab::new();
         for slot in 0..9 {
             slab.claim(slot, 1_u64);
@@ -327,7 +327,7 @@ mod tests {
         for slot in [0, 8, 2, 7, 5, 6] {
             slab.release(slot);
         }
-        slab.gather(2);
+        slab.rebuild_free_list(2);
         assert_eq!((slab.extent(), slab.len()), (5, 3));
         slab.release(3);
         slab.validate();
@@ -336,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn a_free_slot_never_looks_dead_or_marked() {
+    fn a_free_slot_has_no_deadline_and_the_mark_free() {
         let mut slab = Slab::new();
         let slot = slab.claim(7, 1_u64);
         slab.release(slot);

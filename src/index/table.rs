@@ -11,7 +11,7 @@ use super::part::Part;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Table {
     /// The only part of a small table; empty once the table is split.
-    few: Part,
+    single: Part,
     parts: Option<Box<[Part; PARTS]>>,
     len: u32,
 }
@@ -20,13 +20,13 @@ pub(crate) struct Table {
 const PARTS: usize = 256;
 
 /// The number of slots at which the table is split into parts.
-const FEW: u32 = 1 << 14;
+const SPLIT_AT: u32 = 1 << 14;
 
 impl Table {
     /// Returns an empty table with room for `entries`.
     pub(crate) fn with_capacity(entries: u32) -> Self {
-        if entries <= FEW {
-            Self { few: Part::with_capacity(entries), ..Self::default() }
+        if entries <= SPLIT_AT {
+            Self { single: Part::with_capacity(entries), ..Self::default() }
         } else {
             Self { parts: Some(parts_for(entries)), ..Self::default() }
         }
@@ -43,17 +43,17 @@ impl Table {
         let parts = self.parts.as_ref().map_or(0, |parts| {
             size_of_val(&**parts) + parts.iter().map(Part::bytes).sum::<usize>()
         });
-        self.few.bytes() + parts
+        self.single.bytes() + parts
     }
 
-    /// Returns the slot with this `hash` for which `is_it` returns true. O(1).
+    /// Returns the slot with this `hash` for which `is_match` returns true. O(1).
     #[inline]
-    pub(crate) fn find(&self, hash: u32, is_it: impl Fn(u32) -> bool) -> Option<u32> {
+    pub(crate) fn find(&self, hash: u32, is_match: impl Fn(u32) -> bool) -> Option<u32> {
         let (part, hash) = match &self.parts {
-            None => (&self.few, hash),
-            Some(parts) => (&parts[part(hash)], within(hash)),
+            None => (&self.single, hash),
+            Some(parts) => (&parts[part(hash)], hash_in_part(hash)),
         };
-        part.find(hash, is_it)
+        part.find(hash, is_match)
     }
 
     /// Adds `slot` under `hash`. [`Table::reserve_for`], or [`Table::remove`] with the same hash,
@@ -78,14 +78,14 @@ impl Table {
     /// `hash_of` for each slot when it rehashes. Amortised O(1).
     #[inline]
     pub(crate) fn reserve_for(&mut self, hash: u32, limit: u32, hash_of: impl Fn(u32) -> u32) {
-        if self.parts.is_none() && self.len >= FEW {
-            self.divide(limit, &hash_of);
+        if self.parts.is_none() && self.len >= SPLIT_AT {
+            self.split(limit, &hash_of);
         }
         match &mut self.parts {
-            None => self.few.reserve(limit, hash_of),
+            None => self.single.reserve(limit, hash_of),
             Some(parts) => {
                 let limit = limit / PARTS as u32 + 1;
-                parts[part(hash)].reserve(limit, |slot| within(hash_of(slot)));
+                parts[part(hash)].reserve(limit, |slot| hash_in_part(hash_of(slot)));
             }
         }
     }
@@ -94,20 +94,20 @@ impl Table {
     #[inline]
     fn part_mut(&mut self, hash: u32) -> (&mut Part, u32) {
         match &mut self.parts {
-            None => (&mut self.few, hash),
-            Some(parts) => (&mut parts[part(hash)], within(hash)),
+            None => (&mut self.single, hash),
+            Some(parts) => (&mut parts[part(hash)], hash_in_part(hash)),
         }
     }
 
     /// Splits the table into parts.
     #[cold]
-    fn divide(&mut self, limit: u32, hash_of: impl Fn(u32) -> u32) {
-        let mut parts = parts_for(limit.min(2 * FEW));
-        core::mem::take(&mut self.few).for_each(|slot| {
+    fn split(&mut self, limit: u32, hash_of: impl Fn(u32) -> u32) {
+        let mut parts = parts_for(limit.min(2 * SPLIT_AT));
+        core::mem::take(&mut self.single).for_each(|slot| {
             let (hash, each) = (hash_of(slot), limit / PARTS as u32 + 1);
             let part = &mut parts[part(hash)];
-            part.reserve(each, |slot| within(hash_of(slot)));
-            part.insert(within(hash), slot);
+            part.reserve(each, |slot| hash_in_part(hash_of(slot)));
+            part.insert(hash_in_part(hash), slot);
         });
         self.parts = Some(parts);
     }
@@ -125,7 +125,7 @@ const fn part(hash: u32) -> usize {
 
 /// Returns the hash within a part: the top byte is shifted out, and the tag byte is kept.
 #[inline]
-const fn within(hash: u32) -> u32 {
+const fn hash_in_part(hash: u32) -> u32 {
     hash << 8 | hash & 0xff
 }
 
@@ -133,7 +133,7 @@ const fn within(hash: u32) -> u32 {
 mod tests {
     use super::*;
 
-    const SLOTS: u32 = 3 * FEW;
+    const SLOTS: u32 = 3 * SPLIT_AT;
 
     /// Inserts, finds and removes slots in a scrambled order.
     fn every_slot_is_found(hash: impl Fn(u32) -> u32, limit: u32) -> Table {
@@ -165,20 +165,20 @@ mod tests {
 
     #[test]
     fn a_part_that_is_full_from_the_start_gets_room_too() {
-        let limit = FEW + 1;
+        let limit = SPLIT_AT + 1;
         for in_first in 60..80 {
             let hash = |slot: u32| {
                 let part = if slot < in_first { 0 } else { 1 + slot % (PARTS as u32 - 1) };
                 part << 24 | slot
             };
             let mut table = Table::default();
-            for slot in 0..FEW {
+            for slot in 0..SPLIT_AT {
                 table.reserve_for(hash(slot), limit, hash);
                 table.insert(hash(slot), slot);
             }
             table.reserve_for(0, limit, hash);
-            table.insert(0, FEW);
-            assert_eq!(table.find(0, |found| found == FEW), Some(FEW));
+            table.insert(0, SPLIT_AT);
+            assert_eq!(table.find(0, |found| found == SPLIT_AT), Some(SPLIT_AT));
         }
     }
 

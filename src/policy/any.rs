@@ -35,15 +35,15 @@ macro_rules! with_policy {
 impl AnyPolicy {
     /// Returns the policy `kind` for a cache of this capacity. Allocates nothing.
     #[inline(never)] // For size: two callers.
-    pub(crate) fn new(kind: PolicyKind, room: Capacity) -> Self {
+    pub(crate) fn new(kind: PolicyKind, capacity: Capacity) -> Self {
         match kind {
             PolicyKind::Lru => Self::Lru(Lru::default()),
             PolicyKind::Lfu => Self::Lfu(Lfu::default()),
             PolicyKind::Fifo => Self::Fifo(Fifo::default()),
             PolicyKind::Sieve => Self::Sieve(Sieve::default()),
-            PolicyKind::S3Fifo => Self::S3Fifo(S3Fifo::new(room)),
-            PolicyKind::WTinyLfu => Self::WTinyLfu(WTinyLfu::new(room)),
-            PolicyKind::Adaptive => Self::Adaptive(Adaptive::new(room)),
+            PolicyKind::S3Fifo => Self::S3Fifo(S3Fifo::new(capacity)),
+            PolicyKind::WTinyLfu => Self::WTinyLfu(WTinyLfu::new(capacity)),
+            PolicyKind::Adaptive => Self::Adaptive(Adaptive::new(capacity)),
         }
     }
 

@@ -33,7 +33,7 @@ pub(super) struct Ghosts {
     place_bits: u32,
     len: u32,
     /// The maximum number of ghosts before the next `rebuild`.
-    room: u32,
+    capacity: u32,
 }
 
 const EMPTY: u32 = u32::MAX;
@@ -57,11 +57,11 @@ impl Ghosts {
         while self.len >= most {
             self.drop_oldest();
         }
-        if most > self.room {
+        if most > self.capacity {
             // An eighth more than needed, so that a slowly growing limit seldom causes a copy.
-            self.rebuild(if self.room == 0 { most } else { most + most / 8 });
+            self.rebuild(if self.capacity == 0 { most } else { most + most / 8 });
         } else if self.span as usize == self.ring.len() {
-            self.rebuild(self.room);
+            self.rebuild(self.capacity);
         }
         let place = self.place(self.span);
         self.ring[place as usize] = hash;
@@ -87,11 +87,11 @@ impl Ghosts {
         self.span -= 1;
     }
 
-    /// Makes a ring and a table for `room` ghosts, without the places of removed hashes.
-    fn rebuild(&mut self, room: u32) {
+    /// Makes a ring and a table for `capacity` ghosts, without the places of removed hashes.
+    fn rebuild(&mut self, capacity: u32) {
         let mut old = core::mem::take(self);
-        self.room = room;
-        let places = self.room as usize * 3 / 2 + 1;
+        self.capacity = capacity;
+        let places = self.capacity as usize * 3 / 2 + 1;
         (self.ring, self.table) = (vec![0; places], vec![EMPTY; places]);
         // No place has all of these bits set, so no cell in use equals EMPTY.
         self.place_bits = u32::BITS - (places as u32).leading_zeros();
@@ -192,7 +192,7 @@ impl Ghosts {
     pub(super) fn validate(&self) {
         let cells: Vec<u32> = self.table.iter().copied().filter(|&cell| cell != EMPTY).collect();
         assert_eq!(cells.len(), self.len as usize, "len counts the cells");
-        assert!(self.len <= self.room && self.len <= self.span, "the ghosts are bounded");
+        assert!(self.len <= self.capacity && self.len <= self.span, "the ghosts are bounded");
         for place in cells.into_iter().map(|cell| self.place_in(cell)) {
             assert!(self.cell_of(place).is_some(), "place {place} is found by its hash");
         }
@@ -209,7 +209,7 @@ mod tests {
 
     /// Few hashes and a small limit, so that collisions are frequent.
     #[test]
-    fn ghosts_are_the_last_that_left_and_did_not_come_back() {
+    fn ghosts_are_the_latest_hashes_that_were_not_taken() {
         let mut draw = random(7);
         let (mut ghosts, mut twin) = (Ghosts::default(), VecDeque::new());
         for step in 0..40_000 {
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn where_nobody_comes_back_every_place_is_used() {
+    fn the_set_stays_full_if_no_ghost_is_taken() {
         let mut ghosts = Ghosts::default();
         for hash in 0..10_000 {
             ghosts.put(hash, 900);

@@ -51,8 +51,8 @@ impl Capacity {
 }
 
 impl Region {
-    pub(super) fn exceeds(&self, share: Capacity) -> bool {
-        share.is_exceeded_by(self.entries, self.weight)
+    pub(super) fn exceeds(&self, capacity: Capacity) -> bool {
+        capacity.is_exceeded_by(self.entries, self.weight)
     }
 
     /// Adds `slot`, which is in no list, at the front.
@@ -68,7 +68,7 @@ impl Region {
         self.weight = self.weight.wrapping_sub(weight);
     }
 
-    pub(super) fn renew(&mut self, links: &mut Links, slot: u32) {
+    pub(super) fn move_to_front(&mut self, links: &mut Links, slot: u32) {
         if self.list.front != slot {
             links.unlink(&mut self.list, slot);
             links.push_front(&mut self.list, slot);

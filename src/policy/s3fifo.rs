@@ -35,9 +35,9 @@ pub struct S3Fifo {
     small: Region,
     main: Region,
     ghosts: Ghosts,
-    small_share: Capacity,
+    small_capacity: Capacity,
     /// Whether the key of the new entry was a ghost.
-    returns: bool,
+    was_ghost: bool,
     /// Whether nothing has been evicted yet.
     is_filling: bool,
 }
@@ -52,34 +52,34 @@ const GHOSTS_PERCENT: u64 = 90;
 const USES_TO_STAY: u32 = 2;
 
 impl S3Fifo {
-    /// Returns the policy of a cache with the capacity `room`. Allocates nothing.
-    pub(super) fn new(room: Capacity) -> Self {
+    /// Returns the policy of a cache with the capacity `capacity`. Allocates nothing.
+    pub(super) fn new(capacity: Capacity) -> Self {
         Self {
             links: Links::default(),
             small: Region::default(),
             main: Region::default(),
             ghosts: Ghosts::default(),
-            small_share: room.part(SMALL_PERCENT, 1),
-            returns: false,
+            small_capacity: capacity.part(SMALL_PERCENT, 1),
+            was_ghost: false,
             is_filling: true,
         }
     }
 
     fn is_small_full(&self) -> bool {
-        let Capacity { entries, weight } = self.small_share;
+        let Capacity { entries, weight } = self.small_capacity;
         self.small.entries >= entries || weight != u64::MAX && self.small.weight >= weight
     }
 }
 
 impl<T: Moment> Policy<T> for S3Fifo {
     fn admit(&mut self, _: &Slab<T>, newcomer: NewEntry) -> bool {
-        self.returns = self.ghosts.take(newcomer.hash);
+        self.was_ghost = self.ghosts.take(newcomer.hash);
         true
     }
 
     fn on_claim(&mut self, slots: &mut Slab<T>, slot: u32, _: u32) {
-        let returns = core::mem::take(&mut self.returns);
-        let is_main = returns || self.is_filling && self.is_small_full();
+        let was_ghost = core::mem::take(&mut self.was_ghost);
+        let is_main = was_ghost || self.is_filling && self.is_small_full();
         slots.set_mark(slot, if is_main { MAIN } else { 0 });
         let queue = if is_main { &mut self.main } else { &mut self.small };
         queue.push(&mut self.links, slot, slots.weight(slot));
@@ -128,7 +128,7 @@ impl<T: Moment> Policy<T> for S3Fifo {
                     return Some(main);
                 }
                 slots.set_mark(main, mark - 1);
-                self.main.renew(&mut self.links, main);
+                self.main.move_to_front(&mut self.links, main);
             }
         }
     }

@@ -167,7 +167,7 @@ impl<T: Moment> Policy<T> for WTinyLfu {
         self.sketch.add(slots.hash(slot));
         match slots.mark(slot) as usize {
             PROBATION => self.move_to(slots, slot, PROTECTED),
-            region => self.regions[region].renew(&mut self.links, slot),
+            region => self.regions[region].move_to_front(&mut self.links, slot),
         }
         while self.regions[PROTECTED].exceeds(self.protected_capacity) {
             self.move_to(slots, self.regions[PROTECTED].list.back, PROBATION);

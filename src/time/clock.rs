@@ -61,10 +61,10 @@ pub trait Clock {
 /// assert_eq!(same.now(), Instant::from_nanos(7));
 /// ```
 #[derive(Debug, Clone, Default)]
-pub struct ManualClock(Shared<Hand>);
+pub struct ManualClock(Shared<ManualState>);
 
 #[derive(Debug, Default)]
-struct Hand {
+struct ManualState {
     nanos: SharedNumber,
     /// The tasks that wait for the clock to advance.
     #[cfg(feature = "std")]
@@ -85,7 +85,7 @@ impl ManualClock {
     /// Advances the clock by `span`.
     pub fn advance(&self, span: Duration) {
         let mut now = self.now();
-        while !self.0.nanos.change(now.as_nanos(), (now + span).as_nanos()) {
+        while !self.0.nanos.compare_and_set(now.as_nanos(), (now + span).as_nanos()) {
             now = self.now();
         }
         #[cfg(feature = "std")]
@@ -136,7 +136,7 @@ impl Clock for ManualClock {
 }
 
 /// Implements `Clock` for pointers to a clock.
-macro_rules! clock_behind {
+macro_rules! impl_clock_for_pointers {
     ($($(#[$when:meta])* $pointer:ty),+) => {$(
         $(#[$when])*
         impl<C: Clock + ?Sized> Clock for $pointer {
@@ -158,7 +158,7 @@ macro_rules! clock_behind {
     )+};
 }
 
-clock_behind!(&C, Box<C>, Rc<C>, #[cfg(target_has_atomic = "ptr")] Arc<C>);
+impl_clock_for_pointers!(&C, Box<C>, Rc<C>, #[cfg(target_has_atomic = "ptr")] Arc<C>);
 
 #[cfg(test)]
 mod tests {

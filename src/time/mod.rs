@@ -1,7 +1,7 @@
 //! Injected time: an [`Instant`] is a number of nanoseconds, a [`Clock`] returns the current one,
 //! and a [`Timer`] is set to when the next sweep is due.
 //!
-//! Modules up to layer five never read the platform's clock, so tests can use virtual time.
+//! The portable modules never read the platform's clock, so tests can use virtual time.
 
 mod clock;
 mod instant;

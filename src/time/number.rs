@@ -29,7 +29,7 @@ impl SharedNumber {
     }
 
     /// Sets `new` if the number is still `old`.
-    pub(super) fn change(&self, old: u64, new: u64) -> bool {
+    pub(super) fn compare_and_set(&self, old: u64, new: u64) -> bool {
         use core::sync::atomic::Ordering::Relaxed;
         self.0.compare_exchange(old, new, Relaxed, Relaxed).is_ok()
     }
@@ -45,7 +45,7 @@ impl SharedNumber {
         self.0.set(number);
     }
 
-    pub(super) fn change(&self, _old: u64, new: u64) -> bool {
+    pub(super) fn compare_and_set(&self, _old: u64, new: u64) -> bool {
         self.0.set(new);
         true
     }

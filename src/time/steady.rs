@@ -47,7 +47,7 @@ impl<C: Clock> SteadyClock<C> {
     /// Returns the time from which `ttl` counts: the coarse reading if the TTL is long.
     #[inline]
     pub(crate) fn start_of(&self, ttl: Duration) -> Instant {
-        if ttl >= LONG { self.recent() } else { self.now() }
+        if ttl >= COARSE_TTL_MIN { self.recent() } else { self.now() }
     }
 
     /// Converts `moment` to the time of the wrapped clock.
@@ -60,7 +60,7 @@ impl<C: Clock> SteadyClock<C> {
     /// The state is loaded before the clock is read, so that a thread that is preempted in between
     /// does not mistake its stale reading for a step back.
     #[inline]
-    fn show(&self, read: impl Fn(&C) -> Instant) -> Instant {
+    fn read_corrected(&self, read: impl Fn(&C) -> Instant) -> Instant {
         let (offset, latest) = (self.offset.get(), self.latest.get());
         let reading = read(&self.clock).as_nanos();
         let before = latest.wrapping_sub(offset);
@@ -86,28 +86,28 @@ impl<C: Clock> SteadyClock<C> {
         if reading < before && before - reading <= lag.as_nanos() {
             return Instant::from_nanos(latest);
         }
-        let shown =
+        let corrected =
             if reading < before { latest } else { latest.saturating_add(LEAP_MAX).min(LAST) };
         // Another thread may have corrected it already.
-        if self.offset.change(offset, shown.wrapping_sub(reading)) {
-            self.latest.set(shown);
+        if self.offset.compare_and_set(offset, corrected.wrapping_sub(reading)) {
+            self.latest.set(corrected);
         }
         Instant::from_nanos(self.latest.get())
     }
 }
 
 /// A TTL of at least this length may count from the coarse reading, and so end slightly early.
-const LONG: Duration = Duration::from_secs(10);
+const COARSE_TTL_MIN: Duration = Duration::from_secs(10);
 
 impl<C: Clock> Clock for SteadyClock<C> {
     #[inline]
     fn now(&self) -> Instant {
-        self.show(C::now)
+        self.read_corrected(C::now)
     }
 
     #[inline]
     fn recent(&self) -> Instant {
-        self.show(C::recent)
+        self.read_corrected(C::recent)
     }
 
     #[inline]
@@ -128,36 +128,36 @@ mod tests {
 
     #[test]
     fn after_a_step_back_time_goes_on_at_the_clocks_pace() {
-        let below = ManualClock::new();
-        let clock = SteadyClock::new(below.clone());
-        below.set(seconds(3600));
+        let inner = ManualClock::new();
+        let clock = SteadyClock::new(inner.clone());
+        inner.set(seconds(3600));
         assert_eq!(clock.now(), seconds(3600));
-        below.set(seconds(10));
+        inner.set(seconds(10));
         assert_eq!(clock.now(), seconds(3600));
-        below.set(seconds(15));
+        inner.set(seconds(15));
         assert_eq!((clock.now(), clock.to_clock(seconds(3610))), (seconds(3605), seconds(20)));
     }
 
     #[test]
     fn a_small_step_back_is_waited_out() {
-        let below = ManualClock::new();
-        let clock = SteadyClock::new(below.clone());
-        for (read, shown) in [(100, 100), (99, 100), (100, 100), (101, 101)] {
-            below.set(seconds(read));
-            assert_eq!(clock.now(), seconds(shown));
+        let inner = ManualClock::new();
+        let clock = SteadyClock::new(inner.clone());
+        for (read, corrected) in [(100, 100), (99, 100), (100, 100), (101, 101)] {
+            inner.set(seconds(read));
+            assert_eq!(clock.now(), seconds(corrected));
         }
     }
 
     #[test]
     fn wrong_readings_leave_time_to_come() {
-        let below = ManualClock::new();
-        let clock = SteadyClock::new(below.clone());
+        let inner = ManualClock::new();
+        let clock = SteadyClock::new(inner.clone());
         for _ in 0..4 {
-            below.set(Instant::NEVER);
+            inner.set(Instant::NEVER);
             clock.now();
-            below.set(Instant::ORIGIN);
+            inner.set(Instant::ORIGIN);
             let start = clock.now();
-            below.set(seconds(60));
+            inner.set(seconds(60));
             assert_eq!(clock.now(), start + Duration::from_secs(60));
         }
         assert!(clock.now() < Instant::from_nanos(LAST));
@@ -165,10 +165,10 @@ mod tests {
 
     #[test]
     fn time_ends_before_never() {
-        let below = ManualClock::new();
-        let clock = SteadyClock::new(below.clone());
+        let inner = ManualClock::new();
+        let clock = SteadyClock::new(inner.clone());
         for century in 1..=9 {
-            below.set(Instant::from_nanos(LEAP_MAX.saturating_mul(century)));
+            inner.set(Instant::from_nanos(LEAP_MAX.saturating_mul(century)));
             assert!(clock.now() < Instant::NEVER);
         }
         assert_eq!(clock.now(), Instant::from_nanos(LAST));

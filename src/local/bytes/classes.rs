@@ -19,7 +19,7 @@ const SIZES: [u16; CLASSES] = sizes();
 
 /// Returns the smallest class for a piece of `length` bytes, at most [`PIECE_MAX`].
 pub(super) fn class_of(length: usize) -> usize {
-    debug_assert!(length <= PIECE_MAX, "what is larger is cut into pieces");
+    debug_assert!(length <= PIECE_MAX, "larger pairs are split");
     SIZES.partition_point(|&size| usize::from(size) < length)
 }
 

@@ -15,4 +15,4 @@ mod pairs;
 
 pub use chunks::PIECE_HEADER;
 pub use classes::{CLASSES, PAGE, PIECE_MAX};
-pub use pairs::{BytePairs, NoRoom};
+pub use pairs::{BytePairs, OutOfMemory};

@@ -11,7 +11,7 @@ const PAYLOAD_MAX: usize = i32::MAX as usize - 16;
 
 /// Memory ran out. The pairs are unchanged; free pages may have been added.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct NoRoom;
+pub struct OutOfMemory;
 
 /// Keys and values as bytes.
 ///
@@ -47,14 +47,14 @@ impl BytePairs {
     ///
     /// # Errors
     ///
-    /// [`NoRoom`] if memory runs out.
-    pub fn reserve(&mut self, payloads: &[usize]) -> Result<(), NoRoom> {
+    /// [`OutOfMemory`] if memory runs out.
+    pub fn reserve(&mut self, payloads: &[usize]) -> Result<(), OutOfMemory> {
         let fits = payloads.iter().all(|&payload| payload <= PAYLOAD_MAX)
             && match payloads {
                 [payload] => self.chunks.reserve(self.chunks.extent(), *payload),
                 _ => self.chunks.reserve_all(payloads),
             };
-        if fits { self.reserve_index(payloads.len()) } else { Err(NoRoom) }
+        if fits { self.reserve_index(payloads.len()) } else { Err(OutOfMemory) }
     }
 
     /// Stores a pair in `slot` and writes its key. A pair with the same key that is there is
@@ -64,7 +64,7 @@ impl BytePairs {
     ///
     /// # Errors
     ///
-    /// [`NoRoom`] if memory runs out.
+    /// [`OutOfMemory`] if memory runs out.
     pub fn open(
         &mut self,
         slot: u32,
@@ -72,12 +72,12 @@ impl BytePairs {
         key: &[u8],
         value_length: usize,
         tag: u8,
-    ) -> Result<(), NoRoom> {
+    ) -> Result<(), OutOfMemory> {
         debug_assert!(tag < 32, "a tag has five bits");
         let shape = Shape { key_length: key.len(), value_length, tag };
-        let payload = key.len().checked_add(value_length).ok_or(NoRoom)?;
+        let payload = key.len().checked_add(value_length).ok_or(OutOfMemory)?;
         if payload > PAYLOAD_MAX || !self.chunks.reserve(slot, payload) {
-            return Err(NoRoom);
+            return Err(OutOfMemory);
         }
         let held = self.chunks.holds(slot);
         debug_assert!(!held || self.chunks.has_key(slot, key), "slot {slot} has another key");
@@ -86,7 +86,7 @@ impl BytePairs {
             self.reserve_index(1)?;
         }
         if !self.chunks.store_key(slot, hash, key, shape) {
-            return Err(NoRoom);
+            return Err(OutOfMemory);
         }
         if !held {
             let Self { chunks, index, key, .. } = self;
@@ -160,9 +160,9 @@ impl BytePairs {
     }
 
     /// Allocates memory for `count` more keys in the index.
-    fn reserve_index(&mut self, count: usize) -> Result<(), NoRoom> {
+    fn reserve_index(&mut self, count: usize) -> Result<(), OutOfMemory> {
         let Self { chunks, index, key, .. } = self;
-        index.try_reserve(count, |&slot| chunks.hash_of(slot, *key)).map_err(|_| NoRoom)
+        index.try_reserve(count, |&slot| chunks.hash_of(slot, *key)).map_err(|_| OutOfMemory)
     }
 
     /// Checks the invariants, including the bound on the memory overhead (docs/bytes.md).

@@ -178,8 +178,8 @@ impl<K, V, S> CacheBuilder<K, V, S> {
     /// Loads a key in the background when it is used after this part of its lifetime, such as 0.8:
     /// keys that are in use never expire. Needs a [`CacheBuilder::spawner`]. With
     /// [`CacheBuilder::sliding`] the part is that of the time since the last use.
-    pub fn refresh_ahead(mut self, part: f64) -> Self {
-        self.options.ahead = part;
+    pub fn refresh_ahead(mut self, fraction: f64) -> Self {
+        self.options.ahead = fraction;
         self
     }
 
@@ -204,7 +204,8 @@ impl<K, V, S> CacheBuilder<K, V, S> {
     {
         static NEXT_ID: AtomicUsize = AtomicUsize::new(0);
         let Self { entries, options } = self;
-        if (options.need_spawner() || options.soft_timeout.is_some()) && options.spawner.is_none() {
+        if (options.hits_may_load() || options.soft_timeout.is_some()) && options.spawner.is_none()
+        {
             return Err(ConfigError::NoSpawner);
         }
         let grace = options.while_revalidate.max(options.if_error);

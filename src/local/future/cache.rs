@@ -13,9 +13,9 @@ use core::time::Duration;
 
 use hashbrown::DefaultHashBuilder;
 
-use crate::local::sync::{self, Aged, Kind, Loaded, unfailing};
+use crate::local::sync::{self, AgedValue, LoadKind, Loaded, infallible};
 
-use super::loads::{Caller, Outcome, Output, Subject};
+use super::loads::{Caller, LoadId, Outcome, Output};
 use super::platform::{AnyError, BoxFuture, MaybeSend, MaybeSync};
 
 /// A cache that async tasks share: clones are handles of one cache, and every call takes `&self`.
@@ -62,12 +62,12 @@ pub(super) struct Options {
 
 impl Options {
     /// Whether a hit may have to begin a load.
-    pub(super) fn need_spawner(&self) -> bool {
+    pub(super) fn hits_may_load(&self) -> bool {
         !self.while_revalidate.is_zero() || self.ahead < 1.0
     }
 
     /// Whether a value that is served has to be loaded anew.
-    fn is_due<V>(&self, aged: &Aged<V>) -> bool {
+    fn is_due<V>(&self, aged: &AgedValue<V>) -> bool {
         let ahead = aged.ttl.as_secs_f64() * (1.0 - self.ahead);
         aged.left.is_zero() || (aged.ttl != Duration::MAX && aged.left.as_secs_f64() <= ahead)
     }
@@ -121,7 +121,7 @@ where
     where
         F: Future<Output = V> + MaybeSend + 'static,
     {
-        unfailing(self.load(&key, load, |value| Ok(Loaded::new(value))).await)
+        infallible(self.load(&key, load, |value| Ok(Loaded::new(value))).await)
     }
 
     /// As [`Cache::get_with`], for a load that may fail.
@@ -156,7 +156,7 @@ where
         Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
         F: Future<Output = V> + MaybeSend + 'static,
     {
-        unfailing(self.load(key, load, |value| Ok(Loaded::new(value))).await)
+        infallible(self.load(key, load, |value| Ok(Loaded::new(value))).await)
     }
 
     /// As [`Cache::get_or_load`], for a load that may fail.
@@ -193,7 +193,7 @@ where
         Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
         F: Future<Output = Loaded<V>> + MaybeSend + 'static,
     {
-        unfailing(self.load(key, load, Ok).await)
+        infallible(self.load(key, load, Ok).await)
     }
 
     /// As [`Cache::get_or_load_entry`], for a load that may fail.
@@ -211,14 +211,14 @@ where
         self.load(key, load, |loaded| loaded).await
     }
 
-    /// Returns the value of `key`, or that of `load`, whose output `split` turns into a result.
+    /// Returns the value of `key`, or that of `load`, whose output `into_result` turns into a result.
     ///
     /// `load` is kept outside the block: each `async fn` on its way would hold it several times.
     fn load<Q, E, F>(
         &self,
         key: &Q,
         load: F,
-        split: impl FnOnce(F::Output) -> Result<Loaded<V>, E> + Copy + MaybeSend + 'static,
+        into_result: impl FnOnce(F::Output) -> Result<Loaded<V>, E> + Copy + MaybeSend + 'static,
     ) -> impl Future<Output = Result<V, Arc<E>>>
     where
         K: Borrow<Q>,
@@ -227,16 +227,17 @@ where
         F: Future + MaybeSend + 'static,
     {
         let mut load = Some(load);
-        let mut own = move || {
+        let mut take_load = move || {
             let load = load.take()?;
-            Some(Box::pin(async move { split(load.await).map_err(erase) }) as BoxFuture<Output<V>>)
+            Some(Box::pin(async move { into_result(load.await).map_err(erase_error) })
+                as BoxFuture<Output<V>>)
         };
         async move {
-            let subject = (self.id, self.entries.0.hash(key), Kind::AsyncLoad);
-            let mut joined = if self.options.need_spawner() {
-                self.look_and_refresh(subject, key, &mut own)
+            let load_id = (self.id, self.entries.0.hash(key), LoadKind::AsyncLoad);
+            let mut joined = if self.options.hits_may_load() {
+                self.get_and_refresh(load_id, key, &mut take_load)
             } else {
-                Caller::join(&self.entries.0, subject, key, true)
+                Caller::join(&self.entries.0, load_id, key, true)
             };
             loop {
                 let mut caller = match joined {
@@ -247,7 +248,7 @@ where
                     self.options.soft_timeout.as_ref().filter(|_| self.stale(key).is_some());
                 let mut pause = soft_timeout.map(|start| start());
                 let outcome = poll_fn(|context| {
-                    let outcome = caller.poll_outcome(context, &mut own);
+                    let outcome = caller.poll_outcome(context, &mut take_load);
                     if outcome.is_pending()
                         && pause.take_if(|pause| pause.as_mut().poll(context).is_ready()).is_some()
                         && let Some(value) = self.stale(key)
@@ -257,38 +258,38 @@ where
                     }
                     outcome
                 });
-                if let Some(result) = outcome.await.and_then(typed) {
+                if let Some(result) = outcome.await.and_then(downcast_error) {
                     return result.or_else(|error| self.stale(key).ok_or(error));
                 }
                 drop(caller);
-                joined = self.join_unless(subject, key, || self.peek(key));
+                joined = self.join_unless(load_id, key, || self.peek(key));
             }
         }
     }
 
     /// Returns the value that may be served, and loads it in the background if that is due. If
     /// there is none, joins the load of `key` or begins one.
-    fn look_and_refresh<Q>(
+    fn get_and_refresh<Q>(
         &self,
-        subject: Subject,
+        load_id: LoadId,
         key: &Q,
-        own: impl FnOnce() -> Option<BoxFuture<Output<V>>>,
+        take_load: impl FnOnce() -> Option<BoxFuture<Output<V>>>,
     ) -> Result<V, Caller<'_, K, V, S>>
     where
         K: Borrow<Q>,
         Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
     {
-        let is_due = |aged: &Aged<V>| self.options.is_due(aged);
+        let is_due = |aged: &AgedValue<V>| self.options.is_due(aged);
         let inner = &self.entries.0;
         let Some(aged) = inner.aged(key, self.options.while_revalidate, Some(&is_due)) else {
-            return self.join_unless(subject, key, || self.peek(key));
+            return self.join_unless(load_id, key, || self.peek(key));
         };
         let renewed = || inner.aged(key, Duration::ZERO, None).filter(|aged| !is_due(aged));
         if is_due(&aged)
-            && let Err(mut caller) = self.join_unless(subject, key, || Some(renewed()?.value))
+            && let Err(mut caller) = self.join_unless(load_id, key, || Some(renewed()?.value))
             && caller.ticket().is_some()
         {
-            self.spawn(caller.detach(own()));
+            self.spawn(caller.detach(take_load()));
         }
         Ok(aged.value)
     }
@@ -306,7 +307,7 @@ impl<K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Cache<K, V, S
     /// Joins the load of `key`, or begins one unless `find` says that another has just ended.
     pub(super) fn join_unless<Q>(
         &self,
-        subject: Subject,
+        load_id: LoadId,
         key: &Q,
         find: impl FnOnce() -> Option<V>,
     ) -> Result<V, Caller<'_, K, V, S>>
@@ -314,7 +315,7 @@ impl<K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Cache<K, V, S
         K: Borrow<Q>,
         Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
     {
-        Caller::join(&self.entries.0, subject, key, false).or_else(|mut caller| {
+        Caller::join(&self.entries.0, load_id, key, false).or_else(|mut caller| {
             let Some(value) = caller.ticket().and_then(|_| find()) else { return Err(caller) };
             caller.end(Some(&Ok(value.clone())));
             Ok(value)
@@ -354,12 +355,12 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
 }
 
 /// Forgets the type of an error.
-pub(super) fn erase<E: MaybeSend + MaybeSync + 'static>(error: E) -> AnyError {
+pub(super) fn erase_error<E: MaybeSend + MaybeSync + 'static>(error: E) -> AnyError {
     Arc::new(Arc::new(error))
 }
 
 /// Returns an outcome, unless its error has another type than `E`.
-pub(super) fn typed<V, E: 'static>(outcome: Outcome<V>) -> Option<Result<V, Arc<E>>> {
+pub(super) fn downcast_error<V, E: 'static>(outcome: Outcome<V>) -> Option<Result<V, Arc<E>>> {
     outcome.map_or_else(|error| error.downcast_ref().cloned().map(Err), |value| Some(Ok(value)))
 }
 

@@ -7,9 +7,9 @@ use core::future::poll_fn;
 use core::hash::{BuildHasher, Hash};
 use core::pin::pin;
 
-use crate::local::sync::{Inner, Kind, Loaded, Op, unfailing};
+use crate::local::sync::{Inner, LoadKind, Loaded, Op, infallible};
 
-use super::cache::{Cache, erase, typed};
+use super::cache::{Cache, downcast_error, erase_error};
 use super::loads::{Caller, Step, poll_load};
 use super::platform::{MaybeSend, MaybeSync};
 
@@ -59,7 +59,7 @@ where
     /// Returns the entry, or loads its value and holds it for the default lifetime.
     pub async fn or_insert_with(self, load: impl Future<Output = V>) -> Entry<K, V> {
         let (result, is_fresh) = self.load(load, Ok).await;
-        Entry::new(self.key, unfailing(result), is_fresh)
+        Entry::new(self.key, infallible(result), is_fresh)
     }
 
     /// As [`or_insert_with`](Self::or_insert_with), for a load that may fail.
@@ -111,24 +111,25 @@ where
     {
         let Self { cache, key } = self;
         let (inner, hash) = (&cache.entries.0, cache.entries.0.hash(&key));
-        let subject = |kind| (cache.id, hash, kind);
-        let join = |kind| Caller::join(inner, subject(kind), &key, false).err();
+        let load_id = |kind| (cache.id, hash, kind);
+        let join = |kind| Caller::join(inner, load_id(kind), &key, false).err();
         let turn = loop {
-            if let Some(mut caller) = join(Kind::AsyncQueue)
+            if let Some(mut caller) = join(LoadKind::AsyncQueue)
                 && let Step::Run = poll_fn(|context| caller.poll_wait(context, false)).await
             {
                 break caller;
             }
         };
         // Its ticket says whether the key changes. A compute inside another of its key has none.
-        let mut writer = join(Kind::AsyncCompute);
+        let mut writer = join(LoadKind::AsyncCompute);
         writer.take_if(|writer| writer.ticket().is_none());
         let ticket = writer.as_mut().and_then(Caller::ticket);
         let old = ticket.map_or_else(|| cache.get(&key), |ticket| inner.restart(ticket));
         let op = {
             let entry = old.clone().map(|value| Entry::new(key.clone(), value, false));
             let mut compute = pin!(async { compute(entry).await });
-            poll_fn(|context| poll_load(subject(Kind::AsyncQueue), compute.as_mut(), context)).await
+            poll_fn(|context| poll_load(load_id(LoadKind::AsyncQueue), compute.as_mut(), context))
+                .await
         };
         match (&op, &mut writer) {
             (Op::Put(value), Some(writer)) => {
@@ -155,15 +156,15 @@ where
     }
 
     /// Returns the value or the error for the key, and whether it is that of `load`, whose output
-    /// `split` turns into a result.
+    /// `into_result` turns into a result.
     async fn load<F: Future, E: MaybeSend + MaybeSync + 'static>(
         &self,
         load: F,
-        split: impl FnOnce(F::Output) -> Result<V, E>,
+        into_result: impl FnOnce(F::Output) -> Result<V, E>,
     ) -> (Result<V, Arc<E>>, bool) {
         let Self { cache, key } = self;
-        let subject = (cache.id, cache.entries.0.hash(key), Kind::AsyncLoad);
-        let mut joined = Caller::join(&cache.entries.0, subject, key, true);
+        let load_id = (cache.id, cache.entries.0.hash(key), LoadKind::AsyncLoad);
+        let mut joined = Caller::join(&cache.entries.0, load_id, key, true);
         let mut caller = loop {
             let mut caller = match joined {
                 Ok(value) => return (Ok(value), false),
@@ -171,15 +172,15 @@ where
             };
             let step = poll_fn(|context| caller.poll_wait(context, false)).await;
             let Step::End(outcome) = step else { break caller };
-            if let Some(result) = outcome.and_then(typed) {
+            if let Some(result) = outcome.and_then(downcast_error) {
                 return (result, false);
             }
-            joined = cache.join_unless(subject, key, || cache.peek(key));
+            joined = cache.join_unless(load_id, key, || cache.peek(key));
         };
         let mut load = pin!(load);
-        let output = poll_fn(|context| poll_load(subject, load.as_mut(), context)).await;
-        let outcome = caller.finish(split(output).map(Loaded::new).map_err(erase));
-        (typed(outcome).unwrap_or_else(|| unreachable!("the error is this call's")), true)
+        let output = poll_fn(|context| poll_load(load_id, load.as_mut(), context)).await;
+        let outcome = caller.finish(into_result(output).map(Loaded::new).map_err(erase_error));
+        (downcast_error(outcome).unwrap_or_else(|| unreachable!("the error is this call's")), true)
     }
 }
 

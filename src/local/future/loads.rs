@@ -22,9 +22,9 @@ use core::task::{Context, Poll, Waker, ready};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use crate::local::sync::primitives::{Mutex, lock, thread_local};
-use crate::local::sync::{Inner, Kind, Loaded, Lookup, Ticket, Waiters};
+use crate::local::sync::{Inner, Joined, LoadKind, Loaded, Ticket, Waiters};
 
-use super::platform::{AnyError, BoxFuture, Common, MaybeSend};
+use super::platform::{AnyError, BoxFuture, MaybeSend, Shared};
 
 /// What a load returns. The type of its error is forgotten: others may load with another one.
 pub(super) type Output<V> = Result<Loaded<V>, AnyError>;
@@ -35,7 +35,7 @@ pub(super) type Outcome<V> = Result<V, AnyError>;
 /// One caller's part in a load. However it is dropped, the others go on.
 pub(super) struct Caller<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> {
     cache: Cow<'a, Arc<Inner<K, V, S>>>,
-    subject: Subject,
+    load_id: LoadId,
     role: Role<V>,
     /// The load of a leader, if another caller could go on with it.
     load: Option<BoxFuture<Output<V>>>,
@@ -44,7 +44,7 @@ pub(super) struct Caller<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: Bu
 }
 
 /// What is loaded: the id of the cache, the hash of the key, and the kind of call.
-pub(super) type Subject = (usize, u64, Kind);
+pub(super) type LoadId = (usize, u64, LoadKind);
 
 enum Role<V> {
     Leader(Ticket<V>),
@@ -67,27 +67,27 @@ pub(super) enum Step<V> {
 }
 
 impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a, K, V, S> {
-    /// Joins the load of `key` or begins one; with `looks` only if [`Cache::get`] finds no value.
+    /// Joins the load of `key` or begins one; with `reads_first` only if [`Cache::get`] finds no value.
     #[inline]
     pub(super) fn join<Q>(
         cache: &'a Arc<Inner<K, V, S>>,
-        subject @ (_, hash, kind): Subject,
+        load_id @ (_, hash, kind): LoadId,
         key: &Q,
-        looks: bool,
+        reads_first: bool,
     ) -> Result<V, Self>
     where
         K: Borrow<Q>,
         Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
     {
-        let role = match cache.join_async((hash, key), kind, looks, Flight::<V>::create) {
+        let role = match cache.join_async((hash, key), kind, reads_first, Flight::<V>::create) {
             Ok(value) => return Ok(value),
-            Err(Lookup::Leader(ticket)) => Role::Leader(ticket),
-            Err(Lookup::Waiter { waiters, is_same_key, .. }) => {
+            Err(Joined::Leader(ticket)) => Role::Leader(ticket),
+            Err(Joined::Waiter { waiters, is_same_key, .. }) => {
                 let flight = Flight::of(&waiters);
                 Role::Waiter { number: flight.add_waiter(), flight, is_same_key }
             }
         };
-        Err(Self { cache: Cow::Borrowed(cache), subject, role, load: None, is_inherited: false })
+        Err(Self { cache: Cow::Borrowed(cache), load_id, role, load: None, is_inherited: false })
     }
 
     /// Returns the ticket if this caller leads.
@@ -102,11 +102,11 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
         let Role::Waiter { flight, number, is_same_key } = &self.role else {
             return Poll::Ready(Step::Run);
         };
-        if POLLED.try_with(|polled| RefCell::borrow(polled).contains(&self.subject)) == Ok(true) {
+        if POLLED.try_with(|polled| RefCell::borrow(polled).contains(&self.load_id)) == Ok(true) {
             self.leave();
             return Poll::Ready(Step::Run);
         }
-        let is_queue = self.subject.2 == Kind::AsyncQueue;
+        let is_queue = self.load_id.2 == LoadKind::AsyncQueue;
         let (ticket, load) = match ready!(flight.poll(*number, is_queue, context.waker())) {
             Ok(orphan) => orphan,
             Err(outcome) => return Poll::Ready(Step::End(outcome.filter(|_| *is_same_key))),
@@ -125,18 +125,18 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
     }
 
     /// Waits for the outcome. As the leader it runs the load that it has inherited, or else that
-    /// of `own`, and leaves it to a waiter if it is dropped. `None`: the caller joins anew.
+    /// of `take_load`, and leaves it to a waiter if it is dropped. `None`: the caller joins anew.
     #[inline]
     pub(super) fn poll_outcome(
         &mut self,
         context: &mut Context<'_>,
-        mut own: impl FnMut() -> Option<BoxFuture<Output<V>>>,
+        mut take_load: impl FnMut() -> Option<BoxFuture<Output<V>>>,
     ) -> Poll<Option<Outcome<V>>> {
         if let Step::End(outcome) = ready!(self.poll_wait(context, true)) {
             return Poll::Ready(outcome);
         }
-        while let Some(mut load) = self.load.take().or_else(&mut own) {
-            match catch_unwind(AssertUnwindSafe(|| poll_load(self.subject, load.as_mut(), context)))
+        while let Some(mut load) = self.load.take().or_else(&mut take_load) {
+            match catch_unwind(AssertUnwindSafe(|| poll_load(self.load_id, load.as_mut(), context)))
             {
                 Ok(Poll::Ready(output)) => return Poll::Ready(Some(self.finish(output))),
                 Ok(Poll::Pending) => {
@@ -191,7 +191,7 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
     ) -> Caller<'static, K, V, S> {
         Caller {
             cache: Cow::Owned(Arc::clone(&self.cache)),
-            subject: self.subject,
+            load_id: self.load_id,
             role: mem::replace(&mut self.role, Role::Alone),
             load: self.load.take().or(load),
             is_inherited: self.is_inherited,
@@ -209,7 +209,7 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
             Role::Waiter { flight, number, .. } => (flight, Some(number), None),
             Role::Alone => return,
         };
-        let is_queue = self.subject.2 == Kind::AsyncQueue;
+        let is_queue = self.load_id.2 == LoadKind::AsyncQueue;
         if let Some((mut ticket, _load)) = flight.leave(number, orphan, is_queue) {
             self.cache.end_async(&mut ticket);
             // Somebody may have found the flight and not be among its waiters yet.
@@ -251,11 +251,11 @@ impl<V> Default for Flight<V> {
 
 impl<V: Clone + MaybeSend + 'static> Flight<V> {
     fn create() -> Waiters {
-        Arc::new(Common::<Self>::default())
+        Arc::new(Shared::<Self>::default())
     }
 
     fn of(waiters: &Waiters) -> Arc<Self> {
-        let flight = waiters.downcast_ref().map(Common::<Self>::get);
+        let flight = waiters.downcast_ref().map(Shared::<Self>::get);
         flight.unwrap_or_else(|| unreachable!("only tasks join the loads of tasks"))
     }
 
@@ -325,18 +325,18 @@ impl<V: Clone + MaybeSend + 'static> Flight<V> {
 
 thread_local! {
     /// The loads that this thread is polling, one inside the other.
-    static POLLED: RefCell<Vec<Subject>> = const { RefCell::new(Vec::new()) };
+    static POLLED: RefCell<Vec<LoadId>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Polls a load. A call inside it for the same `subject` does not wait for it.
+/// Polls a load. A call inside it for the same `load_id` does not wait for it.
 #[inline]
 pub(super) fn poll_load<F: Future + ?Sized>(
-    subject: Subject,
+    load_id: LoadId,
     load: Pin<&mut F>,
     context: &mut Context<'_>,
 ) -> Poll<F::Output> {
     // It fails only while the thread ends.
-    _ = POLLED.try_with(|polled| polled.borrow_mut().push(subject));
+    _ = POLLED.try_with(|polled| polled.borrow_mut().push(load_id));
     let _polled = Polled;
     load.poll(context)
 }

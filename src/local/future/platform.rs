@@ -22,9 +22,9 @@ pub(super) type AnyError = Arc<dyn Any + Send + Sync>;
 
 /// What all tasks share that can drive each other's futures: here those of all threads.
 #[derive(Default)]
-pub(super) struct Common<T>(Arc<T>);
+pub(super) struct Shared<T>(Arc<T>);
 
-impl<T> Common<T> {
+impl<T> Shared<T> {
     pub(super) fn get(&self) -> Arc<T> {
         self.0.clone()
     }

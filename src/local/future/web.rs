@@ -25,7 +25,7 @@ pub(super) type AnyError = Arc<dyn Any>;
 
 /// What all tasks share that can drive each other's futures: here those of one thread. So a cache
 /// can be sent to another, and be in a `static`, though its loads cannot.
-pub(super) struct Common<T> {
+pub(super) struct Shared<T> {
     /// The key of its value in [`VALUES`].
     id: usize,
     value: PhantomData<fn() -> T>,
@@ -35,14 +35,14 @@ thread_local! {
     static VALUES: RefCell<HashMap<usize, Box<dyn Any>>> = RefCell::default();
 }
 
-impl<T> Default for Common<T> {
+impl<T> Default for Shared<T> {
     fn default() -> Self {
         static NEXT: AtomicUsize = AtomicUsize::new(0);
         Self { id: NEXT.fetch_add(1, Relaxed), value: PhantomData }
     }
 }
 
-impl<T: Default + 'static> Common<T> {
+impl<T: Default + 'static> Shared<T> {
     pub(super) fn get(&self) -> Arc<T> {
         let found = VALUES.with_borrow_mut(|values| {
             let value = values.entry(self.id).or_insert_with(|| Box::new(Arc::<T>::default()));
@@ -52,7 +52,7 @@ impl<T: Default + 'static> Common<T> {
     }
 }
 
-impl<T> Drop for Common<T> {
+impl<T> Drop for Shared<T> {
     fn drop(&mut self) {
         // While a thread ends its values may be gone before its loads.
         drop(VALUES.try_with(|values| values.borrow_mut().remove(&self.id)));

@@ -37,7 +37,7 @@ impl SystemClock {
 
 /// Whether the target has a clock: without the feature `web` the standard library has none for
 /// wasm32-unknown-unknown.
-pub(super) const CAN_BE_READ: bool =
+pub(super) const IS_AVAILABLE: bool =
     cfg!(any(feature = "web", not(all(target_arch = "wasm32", target_os = "unknown"))));
 
 impl Default for SystemClock {

@@ -51,9 +51,9 @@ impl<K: Hash + Eq, V, S: BuildHasher> CacheBuilder<K, V, S> {
     pub fn build(self) -> Result<Cache<K, V, SystemClock, S>, ConfigError> {
         const {
             assert!(
-                clock::CAN_BE_READ,
+                clock::IS_AVAILABLE,
                 "the default clock needs the feature `web` of tidecache on this target; \
-                 or name another by `build_with_clock`"
+                 enable it, or pass a clock to `build_with_clock`"
             );
         }
         self.build_with_clock(SystemClock::new())

@@ -51,7 +51,7 @@ pub async fn sweep<F: Future<Output = ()>>(cache: impl Sweep, after: impl Fn(Dur
             Some(NextSweep::Never) => timer = None,
             Some(NextSweep::At(deadline, wait)) => {
                 if timer.as_ref().is_none_or(|(_, armed)| *armed > deadline) {
-                    let pause = Box::pin(after(wait.clamp(PAUSE, LONGEST)));
+                    let pause = Box::pin(after(wait.clamp(PAUSE, PAUSE_MAX)));
                     if timer.insert((pause, deadline)).0.as_mut().poll(context).is_ready() {
                         context.waker().wake_by_ref();
                     }
@@ -67,7 +67,7 @@ pub async fn sweep<F: Future<Output = ()>>(cache: impl Sweep, after: impl Fn(Dur
 const PAUSE: Duration = Duration::from_millis(250);
 
 /// The longest sleep, a day: browser timers overflow after 24 days.
-const LONGEST: Duration = Duration::from_secs(24 * 3600);
+const PAUSE_MAX: Duration = Duration::from_secs(24 * 3600);
 
 /// How [`sweep`] accesses a cache it does not own: a `Weak` to a `Mutex`, `RwLock` or `RefCell`.
 pub trait Sweep {

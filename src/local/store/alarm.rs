@@ -33,12 +33,12 @@ impl Alarm {
     #[inline]
     pub(super) fn note(&mut self, deadline: Instant) {
         if deadline < self.before {
-            self.ring();
+            self.wake();
         }
     }
 
     #[cold]
-    fn ring(&mut self) {
+    fn wake(&mut self) {
         self.before = Instant::ORIGIN;
         if let Some(waker) = self.waker.take() {
             waker.wake();
@@ -48,6 +48,6 @@ impl Alarm {
 
 impl Drop for Alarm {
     fn drop(&mut self) {
-        self.ring();
+        self.wake();
     }
 }

@@ -44,7 +44,7 @@ pub struct CacheBuilder<K, V, S = DefaultHashBuilder> {
     pub(super) hasher: S,
     pub(super) first_stamp: u32,
     /// Whether memory for all entries is allocated when the cache is built.
-    pub(super) takes_room: bool,
+    pub(super) preallocates: bool,
 }
 
 impl<K, V> CacheBuilder<K, V> {
@@ -60,7 +60,7 @@ impl<K, V> CacheBuilder<K, V> {
             sliding: false,
             hasher: DefaultHashBuilder::default(),
             first_stamp: 0,
-            takes_room: false,
+            preallocates: false,
         }
     }
 }
@@ -87,7 +87,7 @@ impl<K, V, S> CacheBuilder<K, V, S> {
     /// Limits the number of entries, like [`CacheBuilder::max_entries`], and allocates their memory
     /// when the cache is built, so that no insert waits for the cache to grow.
     pub fn with_capacity(mut self, entries: usize) -> Self {
-        self.takes_room = true;
+        self.preallocates = true;
         self.max_entries(entries)
     }
 
@@ -144,7 +144,7 @@ impl<K, V, S> CacheBuilder<K, V, S> {
             sliding: self.sliding,
             hasher,
             first_stamp: self.first_stamp,
-            takes_room: self.takes_room,
+            preallocates: self.preallocates,
         }
     }
 

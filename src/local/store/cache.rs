@@ -31,7 +31,7 @@ use super::refused::TooHeavy;
 use super::removal::{Removal, RemovalReason};
 use super::slots::Slots;
 use super::stats::Stats;
-use super::use_log::{LOG_LEN, UseLog};
+use super::use_log::{HitLog, LOG_LEN};
 
 /// A single-threaded cache with TTLs and limits on the number and weight of its entries.
 ///
@@ -66,7 +66,7 @@ pub struct Cache<K, V, C, S = DefaultHashBuilder> {
     /// The number of the next operation, below [`STAMP_LIMIT`] when it is used.
     pub(super) stamp: u32,
     /// Hits that have not been applied to the policy yet.
-    pub(super) uses: UseLog,
+    pub(super) hits: HitLog,
     pub(super) default_ttl: Duration,
     /// The TTL of each slot; only with sliding expiration.
     pub(super) sliding: Option<Vec<Duration>>,
@@ -75,7 +75,7 @@ pub struct Cache<K, V, C, S = DefaultHashBuilder> {
     /// Pairs removed by this operation. They are reported or dropped at its end, so that a panic
     /// there leaves the cache consistent. A refused pair that the caller borrows stays here until
     /// the next operation.
-    pub(super) left: Vec<(K, V, RemovalReason)>,
+    pub(super) removed: Vec<(K, V, RemovalReason)>,
 }
 
 impl<K, V, S> CacheBuilder<K, V, S> {
@@ -92,7 +92,7 @@ impl<K, V, S> CacheBuilder<K, V, S> {
     {
         let capacity = self.capacity()?;
         let (mut slots, mut pairs) = (Slots::new(self.kind, capacity), Pairs::new(self.hasher));
-        if self.takes_room {
+        if self.preallocates {
             slots.reserve(capacity.entries);
             pairs.reserve(capacity.entries);
         }
@@ -103,12 +103,12 @@ impl<K, V, S> CacheBuilder<K, V, S> {
             pass: None,
             alarm: Alarm::new(),
             stamp: self.first_stamp,
-            uses: UseLog { slots: [0; LOG_LEN], len: 0 },
+            hits: HitLog { slots: [0; LOG_LEN], len: 0 },
             default_ttl: self.default_ttl,
             sliding: self.sliding.then(Vec::new),
             weigher: self.weigher,
             listener: self.listener.map(Exclusive::new),
-            left: Vec::new(),
+            removed: Vec::new(),
         })
     }
 }
@@ -127,9 +127,9 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         let put = self.put(key, value, ttl);
         let held = put.is_ok();
         if let Err(refused) = put {
-            self.left.push((refused.key, refused.value, RemovalReason::Refused));
+            self.removed.push((refused.key, refused.value, RemovalReason::Refused));
         }
-        self.tell();
+        self.notify_listener();
         held
     }
 
@@ -156,7 +156,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         ttl: Duration,
     ) -> Result<(), TooHeavy<K, V>> {
         let put = self.put(key, value, ttl);
-        self.tell();
+        self.notify_listener();
         put.map(|_| ())
     }
 
@@ -166,15 +166,15 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         K: Borrow<Q>,
         Q: Hash + Eq + ?Sized,
     {
-        self.settle();
+        self.flush_hits();
         let hash = self.pairs.hash(key);
-        let living = self.living(hash, key);
-        if let Some(slot) = living {
+        let found = self.find_unexpired(hash, key);
+        if let Some(slot) = found {
             self.slots.remove(slot);
-            self.give_up(slot, hash, RemovalReason::Deleted);
+            self.take_pair(slot, hash, RemovalReason::Deleted);
         }
-        self.tell();
-        living.is_some()
+        self.notify_listener();
+        found.is_some()
     }
 
     /// Sets the entry for `key` to expire `ttl` from now. Returns false if it is missing or
@@ -184,28 +184,28 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         K: Borrow<Q>,
         Q: Hash + Eq + ?Sized,
     {
-        self.settle();
-        let living = self.living(self.pairs.hash(key), key);
-        if let Some(slot) = living {
+        self.flush_hits();
+        let found = self.find_unexpired(self.pairs.hash(key), key);
+        if let Some(slot) = found {
             let deadline = self.clock.start_of(ttl) + ttl;
             self.slots.set_deadline(slot, deadline);
             self.alarm.note(deadline);
-            self.note_ttl(slot, ttl);
+            self.set_ttl(slot, ttl);
         }
-        self.tell();
-        living.is_some()
+        self.notify_listener();
+        found.is_some()
     }
 
     /// Sets the counters back to zero.
     pub fn reset_stats(&mut self) {
-        self.settle();
+        self.flush_hits();
         *self.slots.stats_mut() = Stats::default();
     }
 
     /// Returns the slot of `key`, or frees it if it has expired. The caller notifies the listener.
     #[allow(clippy::inline_always)] // Each insert calls it.
     #[inline(always)]
-    pub(super) fn living<Q>(&mut self, hash: u32, key: &Q) -> Option<u32>
+    pub(super) fn find_unexpired<Q>(&mut self, hash: u32, key: &Q) -> Option<u32>
     where
         K: Borrow<Q>,
         Q: Eq + ?Sized,
@@ -222,7 +222,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
     #[inline(never)]
     pub(super) fn expire(&mut self, slot: u32, hash: u32) {
         self.slots.expire(slot);
-        self.give_up(slot, hash, RemovalReason::Expired);
+        self.take_pair(slot, hash, RemovalReason::Expired);
     }
 
     /// Reserves one stamp for each of `operations` and returns the first.
@@ -240,7 +240,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         self.stamp = self.slots.renumber();
     }
 
-    pub(super) fn note_ttl(&mut self, slot: u32, ttl: Duration) {
+    pub(super) fn set_ttl(&mut self, slot: u32, ttl: Duration) {
         let Some(ttls) = &mut self.sliding else { return };
         if slot as usize >= ttls.len() {
             ttls.resize(slot as usize + 1, Duration::MAX);
@@ -248,38 +248,38 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         ttls[slot as usize] = ttl;
     }
 
-    /// Moves the pairs of the slots that were evicted or expired to `left`.
-    pub(super) fn collect(&mut self) {
+    /// Moves the pairs of the slots that were evicted or expired to `removed`.
+    pub(super) fn collect_removals(&mut self) {
         if self.slots.removals().is_empty() {
             return;
         }
         for at in 0..self.slots.removals().len() {
             let Removal { slot, reason, hash } = self.slots.removals()[at];
-            self.give_up(slot, hash, reason);
+            self.take_pair(slot, hash, reason);
         }
         self.slots.clear_removals();
     }
 
-    pub(super) fn give_up(&mut self, slot: u32, hash: u32, reason: RemovalReason) {
+    pub(super) fn take_pair(&mut self, slot: u32, hash: u32, reason: RemovalReason) {
         if let Some(pair) = self.pairs.take(slot, hash) {
-            self.left.push((pair.key, pair.value, reason));
+            self.removed.push((pair.key, pair.value, reason));
         }
     }
 
     /// Passes the removed pairs to the listener, or drops them. Ends each operation that removes.
     #[inline]
-    pub(super) fn tell(&mut self) {
-        if self.left.is_empty() {
+    pub(super) fn notify_listener(&mut self) {
+        if self.removed.is_empty() {
             return;
         }
         if let Some(listener) = &mut self.listener {
             let listener = listener.get_mut();
-            for (key, value, reason) in self.left.drain(..) {
+            for (key, value, reason) in self.removed.drain(..) {
                 listener(key, value, reason);
             }
         }
-        self.left.clear();
-        self.left.shrink_to(LEFT_MAX);
+        self.removed.clear();
+        self.removed.shrink_to(REMOVED_CAPACITY);
     }
 
     /// Checks the invariants.
@@ -292,11 +292,11 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
     pub fn validate(&self) {
         self.slots.validate();
         self.pairs.validate(self.slots.slab());
-        let is_lent = |(.., reason): &(K, V, _)| *reason == RemovalReason::Refused;
-        let all_told = self.slots.removals().is_empty() && self.left.iter().all(is_lent);
-        assert!(all_told, "all left were told");
+        let is_borrowed = |(.., reason): &(K, V, _)| *reason == RemovalReason::Refused;
+        let is_reported = self.slots.removals().is_empty() && self.removed.iter().all(is_borrowed);
+        assert!(is_reported, "all removals were reported");
     }
 }
 
 /// The capacity that the buffer of removed pairs keeps between operations.
-const LEFT_MAX: usize = 16;
+const REMOVED_CAPACITY: usize = 16;

@@ -24,12 +24,12 @@ impl<K: Clone, V: Clone, C: Clone, S: Clone> Clone for Cache<K, V, C, S> {
             pass: self.pass,
             alarm: Alarm::new(),
             stamp: self.stamp,
-            uses: self.uses.clone(),
+            hits: self.hits.clone(),
             default_ttl: self.default_ttl,
             sliding: self.sliding.clone(),
             weigher: self.weigher.clone(),
             listener: None,
-            left: Vec::new(),
+            removed: Vec::new(),
         }
     }
 }

@@ -42,8 +42,8 @@ impl<T: Moment> Expiry<T> {
 
     /// Notes that an entry got `deadline`. O(1).
     pub(super) fn note(&mut self, deadline: T) {
-        self.earliest = lesser(self.earliest, deadline);
-        self.seen = lesser(self.seen, deadline);
+        self.earliest = earlier(self.earliest, deadline);
+        self.seen = earlier(self.seen, deadline);
     }
 
     /// Returns a time from which on a new deadline need not be passed to `note`. O(1).
@@ -73,10 +73,10 @@ impl<T: Moment> Expiry<T> {
         start..self.cursor
     }
 
-    /// Ends a step; `survivor` is the earliest unexpired deadline it found. If the pass has reached
+    /// Ends a step; `next_deadline` is the earliest unexpired deadline it found. If the pass has reached
     /// `extent`, it is complete and updates `earliest`.
-    pub(super) fn finish_step(&mut self, survivor: T, extent: u32) {
-        self.seen = lesser(self.seen, survivor);
+    pub(super) fn finish_step(&mut self, next_deadline: T, extent: u32) {
+        self.seen = earlier(self.seen, next_deadline);
         if self.cursor >= extent {
             self.cursor = 0;
             self.earliest = self.seen;
@@ -84,7 +84,7 @@ impl<T: Moment> Expiry<T> {
     }
 }
 
-fn lesser<T: Moment>(a: T, b: T) -> T {
+fn earlier<T: Moment>(a: T, b: T) -> T {
     if b < a { b } else { a }
 }
 
@@ -112,13 +112,13 @@ mod tests {
                 expiry.note(deadline);
             }
             let now = Instant::from_nanos(now.into());
-            let mut survivor = Instant::NEVER;
+            let mut next_deadline = Instant::NEVER;
             for slot in expiry.step(now, extent) {
                 let held = &mut deadlines[slot as usize];
                 *held = held.filter(|&deadline| deadline > now);
-                survivor = survivor.min(held.unwrap_or(Instant::NEVER));
+                next_deadline = next_deadline.min(held.unwrap_or(Instant::NEVER));
             }
-            expiry.finish_step(survivor, extent);
+            expiry.finish_step(next_deadline, extent);
             let first = deadlines.iter().flatten().min().copied();
             assert!(expiry.earliest() <= first.unwrap_or(Instant::NEVER));
         }
@@ -130,10 +130,10 @@ mod tests {
     }
 
     #[test]
-    fn a_step_on_the_way_waits_for_a_tick_of_the_clock() {
+    fn inserts_sweep_at_most_once_per_tick() {
         let at = |micros: u64| Instant::from_nanos(micros * 1_000);
         let mut expiry = Expiry::new();
-        assert!(!expiry.wants_step(at(1)), "nothing can be dead");
+        assert!(!expiry.wants_step(at(1)), "nothing can have expired");
         expiry.note(at(1));
         assert!(expiry.wants_step(at(1)));
         expiry.step(at(1), SWEEP_SLOTS * 2);

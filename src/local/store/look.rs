@@ -20,8 +20,8 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         Q: Hash + Eq + ?Sized,
     {
         let slot = self.pairs.find(self.pairs.hash(key), key)?;
-        let lives = self.clock.is_before(self.slots.deadline(slot));
-        self.pairs.get(slot).filter(|_| lives).map(|pair| &pair.value)
+        let is_fresh = self.clock.is_before(self.slots.deadline(slot));
+        self.pairs.get(slot).filter(|_| is_fresh).map(|pair| &pair.value)
     }
 
     /// Returns the entry for `key` with its metadata, without recording a use, hit or miss. O(1).
@@ -117,7 +117,7 @@ impl<K, V, C, S> Cache<K, V, C, S> {
     /// Returns the counters. O(1).
     pub fn stats(&self) -> Stats {
         let mut stats = self.slots.stats();
-        stats.hits += self.uses.len as u64;
+        stats.hits += self.hits.len as u64;
         stats
     }
 }

@@ -39,7 +39,7 @@ impl Created {
 }
 
 /// The smallest capacity that is allocated.
-const PLACES_MIN: usize = 4;
+const CAPACITY_MIN: usize = 4;
 
 /// The pairs of all slots.
 #[derive(Debug, Clone)]
@@ -85,7 +85,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Pairs<K, V, S> {
 
     /// Stores a pair with a new key in `slot` and returns the previous pair, whose hash was `old`.
     /// `slots` must already have the new hash; `limit` caps the index's growth. Amortised O(1).
-    #[allow(clippy::inline_always)] // It is the way of most inserts.
+    #[allow(clippy::inline_always)] // Most inserts take this path.
     #[inline(always)]
     pub(super) fn exchange(
         &mut self,
@@ -95,7 +95,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Pairs<K, V, S> {
         limit: u32,
     ) -> Option<Pair<K, V>> {
         let was_there = self.index.remove(old, slot);
-        debug_assert!(was_there, "the index led to slot {slot}");
+        debug_assert!(was_there, "slot {slot} must be in the index");
         let hash = slots.hash(slot);
         self.index.reserve_for(hash, limit, |slot| slots.hash(slot));
         self.index.insert(hash, slot);
@@ -106,7 +106,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Pairs<K, V, S> {
     #[cold]
     fn grow(&mut self, len: usize, limit: usize) {
         if len > self.of_slot.capacity() {
-            let room = (2 * self.of_slot.capacity()).clamp(PLACES_MIN, limit.max(PLACES_MIN));
+            let room = (2 * self.of_slot.capacity()).clamp(CAPACITY_MIN, limit.max(CAPACITY_MIN));
             self.of_slot.reserve_exact(room.max(len) - self.of_slot.len());
         }
         self.of_slot.resize_with(len, || None);
@@ -142,7 +142,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Pairs<K, V, S> {
     /// Takes the pair out of `slot`, whose key has this `hash`. O(1).
     pub(super) fn take(&mut self, slot: u32, hash: u32) -> Option<Pair<K, V>> {
         let was_there = self.index.remove(hash, slot);
-        debug_assert!(was_there, "the index led to slot {slot}");
+        debug_assert!(was_there, "slot {slot} must be in the index");
         self.of_slot[slot as usize].take()
     }
 

@@ -25,7 +25,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         K: Borrow<Q>,
         Q: Hash + Eq + ?Sized,
     {
-        let slot = self.used(key)?;
+        let slot = self.lookup(key)?;
         self.pairs.get(slot).map(|pair| &pair.value)
     }
 
@@ -36,7 +36,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         K: Borrow<Q>,
         Q: Hash + Eq + ?Sized,
     {
-        let slot = self.used(key)?;
+        let slot = self.lookup(key)?;
         self.pairs.get_mut(slot).map(|pair| &mut pair.value)
     }
 
@@ -61,11 +61,11 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         K: Borrow<Q>,
         Q: Hash + Eq + ?Sized,
     {
-        let slot = self.used(key)?;
-        let answer = change(&mut self.pairs.get_mut(slot)?.value);
-        self.weigh_again(slot);
-        self.tell();
-        Some(answer)
+        let slot = self.lookup(key)?;
+        let result = change(&mut self.pairs.get_mut(slot)?.value);
+        self.reweigh(slot);
+        self.notify_listener();
+        Some(result)
     }
 
     /// Returns the value of `key` and marks it used. On a miss, inserts the result of `make` with
@@ -77,7 +77,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
     /// ```
     /// let mut cache = tidecache::Cache::with_capacity(1_000);
     /// assert_eq!(cache.get_or_insert_with(7, || "Ada".to_string()), "Ada");
-    /// assert_eq!(cache.get_or_insert_with(7, || unreachable!("it is held")), "Ada");
+    /// assert_eq!(cache.get_or_insert_with(7, || unreachable!("it is cached")), "Ada");
     /// ```
     pub fn get_or_insert_with(&mut self, key: K, make: impl FnOnce() -> V) -> &V {
         let Ok(value) = self.try_get_or_insert_with(key, || Ok::<V, Infallible>(make()));
@@ -98,8 +98,8 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         key: K,
         make: impl FnOnce() -> Result<V, E>,
     ) -> Result<&V, E> {
-        let found = self.used(&key);
-        self.found_or_made(found, || Ok((key, make()?)))
+        let found = self.lookup(&key);
+        self.get_or_put(found, || Ok((key, make()?)))
     }
 
     /// Like [`Cache::get_or_insert_with`], with a borrowed key that is cloned only on a miss.
@@ -107,7 +107,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
     /// ```
     /// let mut cache = tidecache::Cache::<String, usize>::with_capacity(1_000);
     /// assert_eq!(cache.get_or_load("four", || 4), &4);
-    /// assert_eq!(cache.get_or_load("four", || unreachable!("it is held")), &4);
+    /// assert_eq!(cache.get_or_load("four", || unreachable!("it is cached")), &4);
     /// ```
     pub fn get_or_load<Q>(&mut self, key: &Q, load: impl FnOnce() -> V) -> &V
     where
@@ -132,12 +132,12 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         K: Borrow<Q>,
         Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
     {
-        let found = self.used(key);
-        self.found_or_made(found, || load().map(|value| (key.to_owned(), value)))
+        let found = self.lookup(key);
+        self.get_or_put(found, || load().map(|value| (key.to_owned(), value)))
     }
 
     /// Returns the value in the slot `found`, or else inserts and returns the result of `make`.
-    fn found_or_made<E>(
+    fn get_or_put<E>(
         &mut self,
         found: Option<u32>,
         make: impl FnOnce() -> Result<(K, V), E>,
@@ -147,17 +147,17 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         } else {
             let (key, value) = make()?;
             let put = self.put(key, value, self.default_ttl);
-            self.tell();
+            self.notify_listener();
             put.map_err(|TooHeavy { key, value, .. }| {
-                self.left.push((key, value, RemovalReason::Refused));
+                self.removed.push((key, value, RemovalReason::Refused));
             })
             .ok()
         };
         let value = match held {
             Some(slot) => self.pairs.get(slot).map(|pair| &pair.value),
-            None => self.left.last().map(|(_, value, _)| value),
+            None => self.removed.last().map(|(_, value, _)| value),
         };
-        Ok(value.expect("it is held or lent"))
+        Ok(value.expect("the value is in the cache or was just refused"))
     }
 
     /// Removes the entry for `key` and returns its value, without calling the listener for it.
@@ -167,8 +167,8 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         K: Borrow<Q>,
         Q: Hash + Eq + ?Sized,
     {
-        let slot = self.used(key)?;
-        self.settle();
+        let slot = self.lookup(key)?;
+        self.flush_hits();
         let hash = self.slots.slab().hash(slot);
         self.slots.remove(slot);
         self.pairs.take(slot, hash).map(|pair| pair.value)
@@ -176,7 +176,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
 
     /// Returns the slot of `key`, and logs the use or counts a miss.
     #[inline]
-    fn used<Q>(&mut self, key: &Q) -> Option<u32>
+    fn lookup<Q>(&mut self, key: &Q) -> Option<u32>
     where
         K: Borrow<Q>,
         Q: Hash + Eq + ?Sized,
@@ -186,11 +186,11 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         if let Some(slot) = found
             && self.clock.is_before(self.slots.deadline(slot))
         {
-            if self.uses.len == LOG_LEN {
-                self.settle();
+            if self.hits.len == LOG_LEN {
+                self.flush_hits();
             }
-            self.uses.slots[self.uses.len % LOG_LEN] = slot;
-            self.uses.len += 1;
+            self.hits.slots[self.hits.len % LOG_LEN] = slot;
+            self.hits.len += 1;
             if self.sliding.is_some() {
                 self.slide(slot);
             }
@@ -200,15 +200,15 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         None
     }
 
-    /// Counts a miss, and frees the slot `dead` if the lookup found an expired entry.
+    /// Counts a miss, and frees the slot `expired` if the lookup found an expired entry.
     #[inline(never)]
-    fn miss(&mut self, dead: Option<u32>, hash: u32) {
-        if let Some(slot) = dead {
-            self.settle();
+    fn miss(&mut self, expired: Option<u32>, hash: u32) {
+        if let Some(slot) = expired {
+            self.flush_hits();
             self.expire(slot, hash);
         }
         self.slots.stats_mut().misses += 1;
-        self.tell();
+        self.notify_listener();
     }
 
     /// Restarts the TTL of the entry in `slot`.
@@ -222,16 +222,16 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
 
     /// Applies the logged uses to the policy. Must be called before a slot is claimed or freed.
     #[inline]
-    pub(super) fn settle(&mut self) {
-        if self.uses.len != 0 {
-            self.tell_uses();
+    pub(super) fn flush_hits(&mut self) {
+        if self.hits.len != 0 {
+            self.apply_hits();
         }
     }
 
     #[inline(never)]
-    fn tell_uses(&mut self) {
-        let stamp = self.stamps(self.uses.len as u32);
-        self.slots.touch_all(&self.uses.slots[..self.uses.len], stamp);
-        self.uses.len = 0;
+    fn apply_hits(&mut self) {
+        let stamp = self.stamps(self.hits.len as u32);
+        self.slots.touch_all(&self.hits.slots[..self.hits.len], stamp);
+        self.hits.len = 0;
     }
 }

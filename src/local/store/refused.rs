@@ -25,7 +25,11 @@ impl<K, V> fmt::Debug for TooHeavy<K, V> {
 
 impl<K, V> fmt::Display for TooHeavy<K, V> {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "an entry of weight {} is too heavy for the cache", self.weight)
+        write!(
+            out,
+            "an entry of weight {} exceeds max_weight, or the policy did not admit it",
+            self.weight
+        )
     }
 }
 

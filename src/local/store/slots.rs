@@ -35,7 +35,7 @@ pub struct Slots<T, const IS_FAST: bool = FOR_SPEED> {
     slab: Slab<T>,
     policy: AnyPolicy,
     /// The policy's constructor arguments, for rebuilding it.
-    made_from: (PolicyKind, Capacity),
+    policy_args: (PolicyKind, Capacity),
     capacity: Capacity,
     expiry: Expiry<T>,
     removals: Vec<Removal>,
@@ -51,7 +51,7 @@ impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
         Self {
             slab: Slab::new(),
             policy: AnyPolicy::new(kind, capacity),
-            made_from: (kind, capacity),
+            policy_args: (kind, capacity),
             capacity,
             expiry: Expiry::new(),
             removals: Vec::new(),
@@ -84,10 +84,10 @@ impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
         if weight > self.capacity.weight {
             return None;
         }
-        self.sweep_on_the_way(now);
+        self.sweep_if_due(now);
         let newcomer = NewEntry { hash, weight, stamp };
-        if IS_FAST && self.is_only_full(weight) {
-            return self.take_over(newcomer, now, deadline);
+        if IS_FAST && self.is_full_unweighted(weight) {
+            return self.replace_victim(newcomer, now, deadline);
         }
         if !self.policy.get_mut().admit(&self.slab, newcomer) {
             return None;
@@ -117,7 +117,7 @@ impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
         }
         // Clear the old deadline first: the sweep must not free the slot that is being replaced.
         self.slab.set_deadline(slot, T::NEVER);
-        self.sweep_on_the_way(now);
+        self.sweep_if_due(now);
         self.set_deadline(slot, deadline);
         self.policy.get_mut().on_replace(&mut self.slab, slot, stamp, weight);
         self.slab.set_weight(slot, weight);
@@ -163,12 +163,12 @@ impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
         if !self.expiry.is_due(now) {
             return false;
         }
-        let mut survivor = T::NEVER;
+        let mut next_deadline = T::NEVER;
         let mut slots = self.expiry.step(now, self.slab.extent());
-        while let Some(slot) = self.slab.next_dead(&mut slots, now, &mut survivor) {
+        while let Some(slot) = self.slab.next_expired(&mut slots, now, &mut next_deadline) {
             self.evict(slot, now);
         }
-        self.expiry.finish_step(survivor, self.slab.extent());
+        self.expiry.finish_step(next_deadline, self.slab.extent());
         self.expiry.is_due(now)
     }
 
@@ -180,7 +180,7 @@ impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
 
     /// Starts again with no slots and a new policy, and returns the old slab.
     fn reset(&mut self) -> Slab<T> {
-        let (kind, initial) = self.made_from;
+        let (kind, initial) = self.policy_args;
         self.policy = AnyPolicy::new(kind, Capacity { entries: self.capacity.entries, ..initial });
         self.expiry = Expiry::new();
         core::mem::take(&mut self.slab)
@@ -211,7 +211,7 @@ impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
     /// that it was created with.
     pub fn limit_weight(&mut self, weight: u64, stamp: u32, now: T) {
         self.capacity.weight = weight;
-        while self.is_too_heavy_with(0) && self.give_up_one(NO_SLOT, stamp, now) {}
+        while self.exceeds_weight(0) && self.evict_one(NO_SLOT, stamp, now) {}
     }
 
     /// Changes the entry limit. It must be at least 1 and at least the current number of entries,
@@ -223,7 +223,7 @@ impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
 
     /// Evicts the policy's victim, to make room for a batch of entries. Amortised O(1).
     pub fn evict_victim(&mut self, stamp: u32, now: T) {
-        self.give_up_one(NO_SLOT, stamp, now);
+        self.evict_one(NO_SLOT, stamp, now);
     }
 
     /// Sets whether inserts also sweep. The default is true.
@@ -338,14 +338,14 @@ impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
     }
 
     /// Runs one step of the sweep if one is due.
-    fn sweep_on_the_way(&mut self, now: T) {
+    fn sweep_if_due(&mut self, now: T) {
         if self.sweeping && self.expiry.wants_step(now) {
             self.sweep(now);
         }
     }
 
     /// Whether adding `weight` would exceed the weight limit.
-    fn is_too_heavy_with(&self, weight: u64) -> bool {
+    fn exceeds_weight(&self, weight: u64) -> bool {
         self.capacity.weight != u64::MAX
             && self.slab.weight_held() + u128::from(weight) > u128::from(self.capacity.weight)
     }
@@ -354,18 +354,18 @@ impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
     /// makes room for one new entry of `weight`.
     fn make_room(&mut self, slot: u32, stamp: u32, now: T, weight: u64) {
         let entries = self.capacity.entries - u32::from(slot == NO_SLOT);
-        while self.slab.len() > entries || self.is_too_heavy_with(weight) {
-            if !self.give_up_one(slot, stamp, now) {
+        while self.slab.len() > entries || self.exceeds_weight(weight) {
+            if !self.evict_one(slot, stamp, now) {
                 return;
             }
         }
     }
 
     /// Evicts one entry other than `slot`. Returns false if there is none.
-    fn give_up_one(&mut self, slot: u32, stamp: u32, now: T) -> bool {
+    fn evict_one(&mut self, slot: u32, stamp: u32, now: T) -> bool {
         let victim = self.policy.get_mut().victim(&mut self.slab, slot, stamp);
         // A single entry always fits, so a victim exists. A panic would enlarge the wasm module.
-        debug_assert!(victim.is_some(), "what is too full or too heavy holds another entry");
+        debug_assert!(victim.is_some(), "a cache over its limit has a victim");
         if let Some(victim) = victim {
             self.evict(victim, now);
         }

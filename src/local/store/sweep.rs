@@ -28,15 +28,15 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
     /// whether any may remain that had expired when this pass began, so `while cache.advance() {}`
     /// terminates. Bounded work, meant for idle time. Inserts also sweep when the clock has moved.
     pub fn advance(&mut self) -> bool {
-        self.settle();
+        self.flush_hits();
         self.shrink();
         let (now, next) = (self.clock.now(), self.slots.next_deadline());
         let began = self.pass.filter(|&began| next <= began).unwrap_or(now);
         self.slots.sweep(now);
         let more = self.slots.next_deadline() <= began;
         self.pass = more.then_some(began);
-        self.collect();
-        self.tell();
+        self.collect_removals();
+        self.notify_listener();
         more
     }
 
@@ -55,14 +55,14 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
 
     /// Removes every entry and frees the memory. Keeps the counters. O(n).
     pub fn clear(&mut self) {
-        self.settle();
+        self.flush_hits();
         self.slots.clear();
         let pairs = self.pairs.clear();
         if self.listener.is_some() {
             let cleared = |pair: Pair<K, V>| (pair.key, pair.value, RemovalReason::Cleared);
-            self.left.extend(pairs.map(cleared));
+            self.removed.extend(pairs.map(cleared));
         }
-        self.tell();
+        self.notify_listener();
     }
 
     /// Removes expired entries and those for which `keep` returns false. Records no uses. O(n).
@@ -76,28 +76,28 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
     /// assert_eq!(cache.len(), 4);
     /// ```
     pub fn retain(&mut self, mut keep: impl FnMut(&K, &V) -> bool) {
-        self.settle();
+        self.flush_hits();
         let now = self.clock.now();
-        let mut leave = Vec::new();
+        let mut victims = Vec::new();
         for slot in 0..self.slots.slab().extent() {
             let Some(pair) = self.pairs.get(slot) else { continue };
             if self.slots.deadline(slot) <= now {
-                leave.push((slot, RemovalReason::Expired));
+                victims.push((slot, RemovalReason::Expired));
             } else if !keep(&pair.key, &pair.value) {
-                leave.push((slot, RemovalReason::Deleted));
+                victims.push((slot, RemovalReason::Deleted));
             }
         }
-        for (slot, reason) in leave {
+        for (slot, reason) in victims {
             let hash = self.slots.slab().hash(slot);
             if reason == RemovalReason::Expired {
                 self.expire(slot, hash);
             } else {
                 self.slots.remove(slot);
-                self.give_up(slot, hash, reason);
+                self.take_pair(slot, hash, reason);
             }
         }
         self.shrink();
-        self.tell();
+        self.notify_listener();
     }
 
     /// Frees memory if most entries have been removed. Amortised O(1).

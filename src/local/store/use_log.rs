@@ -2,7 +2,7 @@
 
 /// The slots that were hit since the log was last applied, in order.
 #[derive(Debug, Clone)]
-pub(super) struct UseLog {
+pub(super) struct HitLog {
     pub(super) slots: [u32; LOG_LEN],
     pub(super) len: usize,
 }

@@ -117,7 +117,7 @@ impl<K, V, S> Cache<K, V, S> {
     pub fn stats(&self) -> Stats {
         let expirations = self.0.expirations.load(Relaxed);
         let mut stats = Stats { expirations, ..Stats::default() };
-        self.0.table.each(|set| {
+        self.0.table.for_each(|set| {
             stats.hits += set.counts.hits;
             stats.misses += set.counts.misses;
             stats.evictions += set.counts.evictions;
@@ -128,25 +128,25 @@ impl<K, V, S> Cache<K, V, S> {
     /// Sets the counters back to zero. O(n), as [`Cache::stats`].
     pub fn reset_stats(&self) {
         self.0.expirations.store(0, Relaxed);
-        self.0.table.each(|set| set.counts = Counts::default());
+        self.0.table.for_each(|set| set.counts = Counts::default());
     }
 
     /// Returns how many bytes of memory the cache takes; what keys and values point to is theirs.
     /// O(n), as [`Cache::stats`].
     pub fn bytes(&self) -> usize {
         let mut bytes = self.0.table.bytes();
-        self.0.table.each(|set| bytes += set.bytes());
+        self.0.table.for_each(|set| bytes += set.bytes());
         bytes
     }
 }
 
 impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
-    /// Removes the expired entries. With a `reason` it also removes those that `is_gone` names, and
+    /// Removes the expired entries. With a `reason` it also removes those that `should_remove` names, and
     /// voids the loads. Returns a moment not later than the first deadline of those that stay.
     fn remove_all(
         &self,
         reason: Option<RemovalReason>,
-        mut is_gone: impl FnMut(&K, &V) -> bool,
+        mut should_remove: impl FnMut(&K, &V) -> bool,
     ) -> Instant {
         let (cutoff, mut earliest) = (self.cutoff(self.time.now()), Instant::NEVER);
         let mut walk = self.table.walk();
@@ -156,7 +156,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
                 if slot.deadline() <= cutoff {
                     return Some(RemovalReason::Expired);
                 }
-                reason.filter(|_| is_gone(&slot.key, &slot.value))
+                reason.filter(|_| should_remove(&slot.key, &slot.value))
             });
             if reason.is_some() {
                 let removed = || removals.iter().filter(|(_, why)| Some(*why) == reason);
@@ -182,7 +182,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
             }
             let mut removals = Removals::new();
             match self.evict_from(&mut cursor, by_weight, SAMPLE_MIN, &mut removals) {
-                Some(weight) => self.limits.give_weight(weight),
+                Some(weight) => self.limits.release_weight(weight),
                 // The rest is reserved by inserts that are under way.
                 None => thread::yield_now(),
             }
@@ -223,8 +223,8 @@ impl<K: Hash + Eq + Clone, V: Clone, S: BuildHasher> Iterator for Iter<'_, K, V,
             }
             let set = self.walk.next(&|key| self.inner.hash(key))?;
             let now = self.inner.time.now();
-            let living = set.slots().filter(|slot| slot.deadline() > now);
-            self.batch = living
+            let fresh = set.slots().filter(|slot| slot.deadline() > now);
+            self.batch = fresh
                 .map(|slot| (slot.key.clone(), slot.value.clone()))
                 .collect::<Vec<_>>()
                 .into_iter();

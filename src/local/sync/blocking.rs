@@ -9,8 +9,8 @@ use core::hash::{BuildHasher, Hash};
 use super::cache::Cache;
 use super::inner::Inner;
 use super::loaded::Loaded;
-use super::loads::{Kind, Outcome, Signal, Ticket, Waiting};
-use super::single_flight::Lookup;
+use super::loads::{LoadKind, Outcome, Signal, Ticket, Waiting};
+use super::single_flight::Joined;
 use super::table::SetGuard;
 
 /// What a compute does to its entry.
@@ -37,7 +37,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
     /// assert_eq!(cache.get_or_insert_with(7, || unreachable!()), "seven");
     /// ```
     pub fn get_or_insert_with(&self, key: K, load: impl FnOnce() -> V) -> V {
-        unfailing(self.try_get_or_insert_with(key, || Ok(load())))
+        infallible(self.try_get_or_insert_with(key, || Ok(load())))
     }
 
     /// As [`Cache::get_or_insert_with`], for a loader that may fail.
@@ -65,7 +65,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         K: Borrow<Q>,
         Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
     {
-        unfailing(self.try_get_or_load(key, || Ok(load())))
+        infallible(self.try_get_or_load(key, || Ok(load())))
     }
 
     /// As [`Cache::get_or_load`], for a loader that may fail.
@@ -102,7 +102,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         K: Borrow<Q>,
         Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
     {
-        unfailing(self.try_get_or_load_entry(key, || Ok(load())))
+        infallible(self.try_get_or_load_entry(key, || Ok(load())))
     }
 
     /// As [`Cache::get_or_load_entry`], for a loader that may fail.
@@ -142,9 +142,9 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         let (inner, hash) = (&*self.0, self.0.hash(&key));
         let mut leader = loop {
             let set = inner.lock(hash);
-            match inner.join::<K, K, _>(set, (hash, key), identity, Kind::Compute, Signal::of) {
-                Lookup::Leader(ticket) => break Leader { inner, ticket },
-                Lookup::Waiter { waiters, key: same, .. } => (key, _) = (same, waiters.wait()),
+            match inner.join::<K, K, _>(set, (hash, key), identity, LoadKind::Compute, Signal::of) {
+                Joined::Leader(ticket) => break Leader { inner, ticket },
+                Joined::Waiter { waiters, key: same, .. } => (key, _) = (same, waiters.wait()),
             }
         };
         loop {
@@ -162,12 +162,12 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         }
     }
 
-    /// Returns the value of a key, which `own` turns into a `K` if it has to be loaded.
+    /// Returns the value of a key, which `into_key` turns into a `K` if it has to be loaded.
     #[inline]
     fn load<Q, T, E>(
         &self,
         key: T,
-        own: impl Fn(T) -> K,
+        into_key: impl Fn(T) -> K,
         load: impl FnOnce() -> Result<Loaded<V>, E>,
     ) -> Result<V, Arc<E>>
     where
@@ -177,7 +177,9 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         E: Send + Sync + 'static,
     {
         let hash = self.0.hash(key.borrow());
-        self.0.get(hash, key.borrow()).or_else(|set| self.load_missed(set, (hash, key), own, load))
+        self.0
+            .get(hash, key.borrow())
+            .or_else(|set| self.load_missed(set, (hash, key), into_key, load))
     }
 
     /// Loads a key that its locked set does not have, or waits for the thread that does.
@@ -186,7 +188,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         &'a self,
         mut set: SetGuard<'a, K, V>,
         (hash, mut key): (u64, T),
-        own: impl Fn(T) -> K,
+        into_key: impl Fn(T) -> K,
         load: impl FnOnce() -> Result<Loaded<V>, E>,
     ) -> Result<V, Arc<E>>
     where
@@ -197,9 +199,9 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
     {
         let inner = &*self.0;
         loop {
-            match inner.join(set, (hash, key), &own, Kind::Load, Signal::of) {
-                Lookup::Leader(ticket) => return Leader { inner, ticket }.run(load),
-                Lookup::Waiter { waiters, is_same_key, key: same } => {
+            match inner.join(set, (hash, key), &into_key, LoadKind::Load, Signal::of) {
+                Joined::Leader(ticket) => return Leader { inner, ticket }.run(load),
+                Joined::Waiter { waiters, is_same_key, key: same } => {
                     key = same;
                     match waiters.wait() {
                         Outcome::Value(value) if is_same_key => return Ok(value),
@@ -225,7 +227,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
 }
 
 /// Returns the value of a load that cannot fail.
-pub(crate) fn unfailing<V>(loaded: Result<V, Arc<Infallible>>) -> V {
+pub(crate) fn infallible<V>(loaded: Result<V, Arc<Infallible>>) -> V {
     loaded.unwrap_or_else(|never| match *never {})
 }
 

@@ -9,7 +9,7 @@ use crate::time::{Clock, Instant};
 /// The clock of a cache.
 pub(super) struct Time {
     system: SystemClock,
-    given: Option<Box<dyn Clock + Send + Sync>>,
+    custom: Option<Box<dyn Clock + Send + Sync>>,
     /// How many nanoseconds earlier than now a recent moment may be.
     lag: u64,
 }
@@ -18,7 +18,7 @@ pub(super) struct Time {
 pub(super) const FOREVER: u64 = u64::MAX;
 
 /// Lifetimes of 10 s and more may begin at the recent moment, which is cheaper to read.
-const LONG: u64 = 10_000_000_000;
+const COARSE_TTL_MIN: u64 = 10_000_000_000;
 
 /// Returns a span in nanoseconds, [`FOREVER`] if they do not fit.
 #[inline]
@@ -27,21 +27,21 @@ pub(super) fn nanos(span: Duration) -> u64 {
 }
 
 impl Time {
-    pub(super) fn new(given: Option<Box<dyn Clock + Send + Sync>>) -> Self {
+    pub(super) fn new(custom: Option<Box<dyn Clock + Send + Sync>>) -> Self {
         let system = SystemClock::new();
-        Self { system, lag: nanos(given.as_ref().map_or(system.lag(), Clock::lag)), given }
+        Self { system, lag: nanos(custom.as_ref().map_or(system.lag(), Clock::lag)), custom }
     }
 
     /// Returns a moment that is not later than now and hardly earlier.
     #[inline]
     pub(super) fn recent(&self) -> Instant {
-        self.given.as_ref().map_or_else(|| self.system.recent(), Clock::recent)
+        self.custom.as_ref().map_or_else(|| self.system.recent(), Clock::recent)
     }
 
     /// Returns now.
     #[cold]
     pub(super) fn now(&self) -> Instant {
-        self.given.as_ref().map_or_else(|| self.system.now(), Clock::now)
+        self.custom.as_ref().map_or_else(|| self.system.now(), Clock::now)
     }
 
     /// Returns the latest moment that it may be when the clock shows `recent`.
@@ -61,7 +61,7 @@ impl Time {
     /// Returns the end of a lifetime that begins now; `recent` is what the clock showed.
     #[inline]
     pub(super) fn deadline(&self, ttl: u64, recent: Instant) -> Instant {
-        let start = if ttl >= LONG { recent } else { self.now() };
+        let start = if ttl >= COARSE_TTL_MIN { recent } else { self.now() };
         Instant::from_nanos(start.as_nanos().saturating_add(ttl))
     }
 }

@@ -120,7 +120,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
             set.hit(way, &self.table.ranks);
             return Ok(value);
         }
-        self.get_slowly(set, (hash, key), recent)
+        self.get_slow(set, (hash, key), recent)
     }
 
     /// Reads the clock for a read, and does what is due by then.
@@ -133,7 +133,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
 
     /// As [`Inner::get`], for an entry that may have expired, or that a hit moves or renews.
     #[inline(never)]
-    fn get_slowly<'a, Q>(
+    fn get_slow<'a, Q>(
         &'a self,
         mut set: SetGuard<'a, K, V>,
         (hash, key): (u64, &Q),
@@ -290,8 +290,8 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
 
     /// Gives back the room of a removed entry.
     fn release(&self, weight: u64, reason: RemovalReason) {
-        self.limits.give_weight(weight);
-        self.limits.give_entry();
+        self.limits.release_weight(weight);
+        self.limits.release_entry();
         self.count_expiration(reason);
     }
 

@@ -17,7 +17,7 @@ use super::limits::Reservation;
 use super::loads::Ticket;
 use super::primitives::atomic::Ordering::Relaxed;
 use super::primitives::thread;
-use super::ranks::{LOW, Victim};
+use super::ranks::{VALUABLE_RANK, Victim};
 use super::removals::Removals;
 use super::slot::{Extra, Slot};
 use super::table::SetGuard;
@@ -160,7 +160,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         }
         self.purge(set, self.cutoff(*recent), removals);
         let old = set.find(slot.fingerprint(), &slot.key);
-        if !reservation.spend(old.map_or(0, |way| set.extra(way).weight), extra.weight) {
+        if !reservation.commit(old.map_or(0, |way| set.extra(way).weight), extra.weight) {
             return None;
         }
         if let Some(way) = old {
@@ -168,28 +168,28 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         }
         let ranks = &self.table.ranks;
         let mark = set.note_miss(slot.fingerprint(), ranks);
-        if self.limits.take_entry() {
+        if self.limits.reserve_entry() {
             self.table.reserve(self.limits.entries());
             return Some(Room::Free(mark));
         }
         let own = set.victim(ranks);
         let is_probe = self.should_probe(set);
         let skip = if is_probe { usize::from(slot.fingerprint()) } else { 0 };
-        if (is_probe || own.is_none_or(|own| own.rank >= LOW))
+        if (is_probe || own.is_none_or(|own| own.rank >= VALUABLE_RANK))
             && !set.is_full()
-            && let Some(mut next) = self.table.try_next(set.place, skip)
+            && let Some(mut next) = self.table.try_next(set.position, skip)
             && let Some(other) = next.victim(ranks)
             && own.is_none_or(|own| other.rank < own.rank)
         {
-            self.limits.give_weight(next.extra(other.way).weight);
+            self.limits.release_weight(next.extra(other.way).weight);
             removals.push(next.evict(other.way), RemovalReason::Evicted);
             return Some(Room::Free(mark));
         }
         let Some(Victim { way, .. }) = own else {
-            self.limits.give_weight(extra.weight);
+            self.limits.release_weight(extra.weight);
             return None;
         };
-        self.limits.give_weight(set.extra(way).weight);
+        self.limits.release_weight(set.extra(way).weight);
         Some(Room::Victim(way, mark))
     }
 
@@ -214,7 +214,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         reservation: &mut Reservation<'_>,
         removals: &mut Removals<K, V>,
     ) {
-        let cursor = reservation.cursor.get_or_insert(self.table.number(set.place));
+        let cursor = reservation.cursor.get_or_insert(self.table.number(set.position));
         drop(set);
         let used = self.limits.weight();
         let lacks_weight = used.saturating_add(weight) > self.limits.weight_max();
@@ -256,7 +256,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         // Another thread may have emptied the set meanwhile.
         let Some(((_, way), mut set)) = victim(best?.1) else { return Some(0) };
         let weight = set.extra(way).weight;
-        self.limits.give_entry();
+        self.limits.release_entry();
         removals.push(set.evict(way), RemovalReason::Evicted);
         Some(weight)
     }
@@ -273,7 +273,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
     ) -> Option<bool> {
         let tags: alloc::vec::Vec<&str> = tags.iter().map(AsRef::as_ref).collect();
         let mut index = self.tags.lock();
-        if epoch.is_some_and(|epoch| !index.is_newer(epoch, &tags)) {
+        if epoch.is_some_and(|epoch| !index.is_unchanged_since(epoch, &tags)) {
             return None;
         }
         index.prune(|hash| self.count_tagged(hash) > 0);

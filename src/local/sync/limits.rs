@@ -73,7 +73,7 @@ impl Limits {
 
     /// Takes room for one more entry. While the cache is full this writes nothing.
     #[inline]
-    pub(super) fn take_entry(&self) -> bool {
+    pub(super) fn reserve_entry(&self) -> bool {
         let max = self.entries_max.load(Relaxed);
         let add = |held| if held < max { Some(held + 1) } else { None };
         self.used.entries.fetch_update(Relaxed, Relaxed, add).is_ok()
@@ -81,12 +81,12 @@ impl Limits {
 
     /// Gives back the room of an entry.
     #[inline]
-    pub(super) fn give_entry(&self) {
+    pub(super) fn release_entry(&self) {
         self.used.entries.fetch_sub(1, Relaxed);
     }
 
     #[inline]
-    pub(super) fn give_weight(&self, weight: u64) {
+    pub(super) fn release_weight(&self, weight: u64) {
         if weight != 0 {
             self.used.weight.fetch_sub(weight, Relaxed);
         }
@@ -109,10 +109,10 @@ impl<'a> Reservation<'a> {
 
     /// Takes room for `weight` in place of `old`: what is reserved, and what is free in the cache.
     #[inline]
-    pub(super) fn spend(&mut self, old: u64, weight: u64) -> bool {
+    pub(super) fn commit(&mut self, old: u64, weight: u64) -> bool {
         let (own, limits) = (old + self.weight, self.limits);
         if weight <= own {
-            limits.give_weight(own - weight);
+            limits.release_weight(own - weight);
         } else {
             let max = limits.weight_max();
             let add = |used: u64| used.checked_add(weight - own).filter(|&sum| sum <= max);
@@ -127,7 +127,7 @@ impl<'a> Reservation<'a> {
     /// Gives the weight back.
     #[inline]
     pub(super) fn release(&mut self) {
-        self.limits.give_weight(core::mem::take(&mut self.weight));
+        self.limits.release_weight(core::mem::take(&mut self.weight));
     }
 }
 

@@ -15,7 +15,7 @@ use super::primitives::{Condvar, Mutex, lock, thread_local};
 /// What runs for a key. A caller joins only its own kind: a thread that blocked for a task might
 /// keep it from running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum LoadKind {
     Load,
     Compute,
     AsyncLoad,
@@ -24,7 +24,7 @@ pub(crate) enum Kind {
     AsyncQueue,
 }
 
-impl Kind {
+impl LoadKind {
     /// Whether the result is a write to the key, made from its old value.
     #[inline]
     pub(super) const fn is_compute(self) -> bool {
@@ -92,7 +92,7 @@ pub(super) struct Load<K, V> {
     hash: u64,
     /// Tells it from others of the same hash.
     id: u32,
-    pub(super) kind: Kind,
+    pub(super) kind: LoadKind,
     pub(super) is_void: bool,
     thread: usize,
     /// `None` while the value is being stored.
@@ -104,7 +104,7 @@ pub(super) struct Load<K, V> {
 pub(crate) struct Ticket<V> {
     pub(super) hash: u64,
     id: u32,
-    pub(super) kind: Kind,
+    pub(super) kind: LoadKind,
     /// The count of tag invalidations when the load began.
     pub(super) epoch: u64,
     pub(super) is_registered: bool,
@@ -136,7 +136,7 @@ impl<K, V> Loads<K, V> {
     pub(super) fn joinable(
         &mut self,
         hash: u64,
-        kind: Kind,
+        kind: LoadKind,
         is_key: impl Fn(&K) -> bool,
     ) -> Option<&mut Load<K, V>> {
         self.0.as_ref()?;
@@ -144,20 +144,20 @@ impl<K, V> Loads<K, V> {
         self.with_hash(hash).find(|load| {
             let can_wait = match kind {
                 // A loader that asks for its own key would wait for itself.
-                Kind::Load | Kind::Compute => load.thread != thread,
+                LoadKind::Load | LoadKind::Compute => load.thread != thread,
                 // Futures of JavaScript are bound to their thread.
-                Kind::AsyncLoad | Kind::AsyncCompute | Kind::AsyncQueue => {
+                LoadKind::AsyncLoad | LoadKind::AsyncCompute | LoadKind::AsyncQueue => {
                     cfg!(not(target_arch = "wasm32")) || load.thread == thread
                 }
             };
-            let is_open = !load.is_void || matches!(kind, Kind::Compute | Kind::AsyncQueue);
+            let is_open = !load.is_void || matches!(kind, LoadKind::Compute | LoadKind::AsyncQueue);
             load.kind == kind && can_wait && is_open && load.key.as_ref().is_none_or(&is_key)
         })
     }
 
     /// Registers a load.
     #[inline]
-    pub(super) fn begin(&mut self, hash: u64, key: K, kind: Kind, epoch: u64) -> Ticket<V> {
+    pub(super) fn begin(&mut self, hash: u64, key: K, kind: LoadKind, epoch: u64) -> Ticket<V> {
         let (thread, key) = (current_thread(), Some(key));
         let load = Load { hash, id: 0, kind, is_void: false, thread, key, waiting: None };
         let id = if self.0.is_none() {
@@ -263,7 +263,7 @@ impl<K, V> Load<K, V> {
     /// A compute that writes to its own key would run for ever if that voided it.
     #[cold]
     fn void(&mut self) {
-        self.is_void |= self.kind != Kind::Compute || self.thread != current_thread();
+        self.is_void |= self.kind != LoadKind::Compute || self.thread != current_thread();
     }
 }
 

@@ -32,11 +32,11 @@ mod tasks;
 
 pub use all::Iter;
 pub use blocking::Op;
-pub(crate) use blocking::unfailing;
+pub(crate) use blocking::infallible;
 pub use builder::CacheBuilder;
 pub use cache::Cache;
 pub(crate) use inner::Inner;
 pub use loaded::Loaded;
-pub(crate) use loads::{Kind, Ticket, Waiters};
-pub(crate) use single_flight::Lookup;
-pub(crate) use tasks::Aged;
+pub(crate) use loads::{LoadKind, Ticket, Waiters};
+pub(crate) use single_flight::Joined;
+pub(crate) use tasks::AgedValue;

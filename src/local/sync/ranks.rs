@@ -17,7 +17,7 @@ use core::sync::atomic::{AtomicBool, AtomicU8, AtomicU16, AtomicU32};
 use super::bytes::WAYS;
 
 /// Entries that a set holds on average when the cache is full.
-pub(super) const FAIR: usize = 14;
+pub(super) const SET_ENTRIES: usize = 14;
 /// Evicted keys that a set remembers: a multiple of eight, which processors compare at once.
 const GHOSTS: usize = 24;
 
@@ -33,19 +33,19 @@ const GAPS: [u8; 3] = [4, 7, 10];
 const LONG_AGO: u8 = 11;
 
 /// Without other evidence, an entry that was never used again has this chance of a use while the
-/// set misses `FAIR` times. Others have a chance of one and more.
+/// set misses `SET_ENTRIES` times. Others have a chance of one and more.
 const FIRST_CHANCE: f32 = 0.05;
 /// The evidence that the chances begin with weighs as much as this many uses.
 const PRIOR: f32 = 2.0;
 /// Of what was counted, this part remains after each epoch.
-const FADE: f32 = 0.95;
+const DECAY: f32 = 0.95;
 /// Misses in the first epoch, and the least and most that the length grows to.
 const FIRST_EPOCH: u32 = 32;
 const EPOCH: RangeInclusive<u32> = 8_192..=1 << 20;
 /// All misses are sampled until there were this many and one for each entry, then one in 16.
-const WARM: u32 = 20_000;
+const WARMUP_MISSES: u32 = 20_000;
 /// Below this rank an entry is worth so little that the next set need not be asked.
-pub(super) const LOW: u16 = 120 << 8;
+pub(super) const VALUABLE_RANK: u16 = 120 << 8;
 
 /// The marks of a set's entries.
 #[derive(Debug, Clone, Copy)]
@@ -84,7 +84,7 @@ pub(super) struct Victim {
 const EMPTY: u8 = 0x3f;
 
 /// The mark after a use, by the one before.
-const USED: &[u8; MARKS] = &{
+const MARK_AFTER_HIT: &[u8; MARKS] = &{
     let mut used = [0; MARKS];
     let mut mark = 0;
     while mark < MARKS {
@@ -103,7 +103,7 @@ impl Marks {
     pub(super) fn hit(&mut self, way: usize) {
         self.hit_mark = self.by_way[way];
         self.hits = self.hits.saturating_add(1);
-        self.by_way[way] = USED[usize::from(self.hit_mark)];
+        self.by_way[way] = MARK_AFTER_HIT[usize::from(self.hit_mark)];
     }
 
     /// Returns the mark of the entry at `way`.
@@ -133,9 +133,9 @@ impl Marks {
             let rank = ranks.by_mark[usize::from(self.by_way[way])].load(Relaxed);
             if rank == u16::MAX { i32::MAX } else { score(rank, costs[way]) | i32::from(way as u8) }
         };
-        let bonus = i32::from(ranks.bonus.load(Relaxed));
+        let newest_penalty = i32::from(ranks.newest_penalty.load(Relaxed));
         let newest = score(usize::from(self.newest) % WAYS);
-        let newest = if newest == i32::MAX { newest } else { newest - bonus };
+        let newest = if newest == i32::MAX { newest } else { newest - newest_penalty };
         (0..WAYS).map(score).fold(newest, i32::min)
     }
 
@@ -153,8 +153,9 @@ impl Marks {
             places /= 2;
         }
         let newest = usize::from(self.newest) % WAYS;
-        let bonus = if self.by_way[newest] == EMPTY { 0 } else { ranks.bonus.load(Relaxed) };
-        let least = least[0].min(rank(newest).saturating_sub(bonus) | newest as u16);
+        let newest_penalty =
+            if self.by_way[newest] == EMPTY { 0 } else { ranks.newest_penalty.load(Relaxed) };
+        let least = least[0].min(rank(newest).saturating_sub(newest_penalty) | newest as u16);
         (least != u16::MAX).then_some(Victim { way: usize::from(least) % WAYS, rank: least & !15 })
     }
 }
@@ -180,7 +181,7 @@ impl Ghosts {
             let ghost =
                 self.fingerprints.iter().position(|&ghost| ghost == fingerprint).unwrap_or(0);
             self.fingerprints[ghost] = 0;
-            mark = USED[usize::from(self.marks[ghost])];
+            mark = MARK_AFTER_HIT[usize::from(self.marks[ghost])];
             if is_sampled {
                 ranks.count_uses(self.marks[ghost], 1);
             }
@@ -189,13 +190,13 @@ impl Ghosts {
             self.sample(marks, ranks);
         }
         marks.hits = 0;
-        self.pass(marks);
+        self.age(marks);
         mark
     }
 
     /// Lets all grow older. An age whose step is 2^n misses wide ends when 2^n divides the clock.
     #[inline]
-    fn pass(&mut self, marks: &mut Marks) {
+    fn age(&mut self, marks: &mut Marks) {
         marks.clock = marks.clock.wrapping_add(1);
         let end = (4 + 2 * marks.clock.trailing_zeros()).min(AGES as u32 - 1) as u8;
         for mark in &mut marks.by_way {
@@ -217,7 +218,7 @@ impl Ghosts {
         for (&mark, &fingerprint) in self.marks.iter().zip(&self.fingerprints) {
             ranks.count_entries(mark, u32::from(fingerprint != 0));
         }
-        add(&ranks.counts.passed, ranks.every.load(Relaxed).into());
+        add(&ranks.counts.misses, ranks.sample_period.load(Relaxed).into());
     }
 
     /// Remembers an evicted key.
@@ -237,12 +238,12 @@ impl Ghosts {
 pub(super) struct Ranks {
     by_mark: [AtomicU16; MARKS],
     /// The newest entry of a set has a rank lower by this, most of all while little is known.
-    bonus: AtomicU16,
-    /// One miss in `every` is sampled: 1 or 16.
-    every: AtomicU8,
+    newest_penalty: AtomicU16,
+    /// One miss in `sample_period` is sampled: 1 or 16.
+    sample_period: AtomicU8,
     is_learning: AtomicBool,
     /// Misses in this epoch.
-    length: AtomicU32,
+    epoch_length: AtomicU32,
     /// Misses in all epochs that have ended.
     total: AtomicU32,
     counts: Counts,
@@ -255,7 +256,7 @@ struct Counts {
     uses: [AtomicU32; MARKS],
     entries: [AtomicU32; MARKS],
     /// Misses since the epoch began.
-    passed: AtomicU32,
+    misses: AtomicU32,
 }
 
 /// Adds to a count of which a few may be lost.
@@ -268,15 +269,15 @@ impl Ranks {
     pub(super) fn new() -> Self {
         let ranks = Self {
             by_mark: [const { AtomicU16::new(0) }; MARKS],
-            bonus: AtomicU16::new(0),
-            every: AtomicU8::new(1),
+            newest_penalty: AtomicU16::new(0),
+            sample_period: AtomicU8::new(1),
             is_learning: AtomicBool::new(false),
-            length: AtomicU32::new(FIRST_EPOCH),
+            epoch_length: AtomicU32::new(FIRST_EPOCH),
             total: AtomicU32::new(0),
             counts: Counts {
                 uses: [const { AtomicU32::new(0) }; MARKS],
                 entries: [const { AtomicU32::new(0) }; MARKS],
-                passed: AtomicU32::new(0),
+                misses: AtomicU32::new(0),
             },
         };
         ranks.learn(0);
@@ -286,23 +287,26 @@ impl Ranks {
     #[inline]
     fn is_sampled(&self, hash: u16, clock: u8) -> bool {
         let drawn = (hash ^ u16::from(clock).wrapping_mul(0x9e37)).wrapping_mul(0x6a6d) >> 12;
-        drawn & u16::from(self.every.load(Relaxed) - 1) == 0
+        drawn & u16::from(self.sample_period.load(Relaxed) - 1) == 0
     }
 
     #[inline]
     fn count_uses(&self, mark: u8, uses: u32) {
-        add(&self.counts.uses[mark as usize], uses * u32::from(self.every.load(Relaxed)));
+        add(&self.counts.uses[mark as usize], uses * u32::from(self.sample_period.load(Relaxed)));
     }
 
     #[inline]
     fn count_entries(&self, mark: u8, entries: u32) {
-        add(&self.counts.entries[mark as usize], entries * u32::from(self.every.load(Relaxed)));
+        add(
+            &self.counts.entries[mark as usize],
+            entries * u32::from(self.sample_period.load(Relaxed)),
+        );
     }
 
     /// Whether it is time for [`Ranks::learn`].
     #[inline]
     pub(super) fn is_due(&self) -> bool {
-        self.counts.passed.load(Relaxed) >= self.length.load(Relaxed)
+        self.counts.misses.load(Relaxed) >= self.epoch_length.load(Relaxed)
     }
 
     /// Ends an epoch of a cache with so many entries: makes the ranks anew, unless another thread
@@ -317,15 +321,16 @@ impl Ranks {
         }
         self.by_mark[usize::from(EMPTY)].store(u16::MAX, Relaxed);
         let entries = u32::try_from(entries).unwrap_or(u32::MAX);
-        let total = self.total.load(Relaxed).saturating_add(self.counts.passed.swap(0, Relaxed));
+        let total = self.total.load(Relaxed).saturating_add(self.counts.misses.swap(0, Relaxed));
         self.total.store(total, Relaxed);
         let known = total as f32 / (3_000.0 + 0.1 * entries as f32);
-        self.bonus.store(u16::from(steps(1.0 + 14.5 / (1.0 + known)) - steps(1.0)) << 8, Relaxed);
-        let is_warm = total > entries.saturating_add(WARM);
-        self.every.store(if is_warm { 16 } else { 1 }, Relaxed);
+        self.newest_penalty
+            .store(u16::from(log_rate(1.0 + 14.5 / (1.0 + known)) - log_rate(1.0)) << 8, Relaxed);
+        let is_warm = total > entries.saturating_add(WARMUP_MISSES);
+        self.sample_period.store(if is_warm { 16 } else { 1 }, Relaxed);
         let most = entries.clamp(*EPOCH.start(), *EPOCH.end());
-        let length = self.length.load(Relaxed);
-        self.length.store((length + length / 2).min(most), Relaxed);
+        let epoch_length = self.epoch_length.load(Relaxed);
+        self.epoch_length.store((epoch_length + epoch_length / 2).min(most), Relaxed);
         self.is_learning.store(false, Relaxed);
     }
 
@@ -338,16 +343,16 @@ impl Ranks {
             let [uses, entries] =
                 [&self.counts.uses[mark], &self.counts.entries[mark]].map(|count| {
                     let old = count.load(Relaxed) as f32;
-                    count.store((old * FADE) as u32, Relaxed);
+                    count.store((old * DECAY) as u32, Relaxed);
                     old
                 });
-            let turns = f32::from(FIRST_AGE[age]) / FAIR as f32;
+            let turns = f32::from(FIRST_AGE[age]) / SET_ENTRIES as f32;
             let prior = match class / 4 {
                 0 => FIRST_CHANCE,
                 count => (1.0 + (count - 1) as f32 / 6.0) / (1.0 + turns / 4.0),
             };
             let width = f32::from(FIRST_AGE[age + 1] - FIRST_AGE[age]);
-            let chance = (uses + PRIOR) / (entries + PRIOR / prior * FAIR as f32) * width;
+            let chance = (uses + PRIOR) / (entries + PRIOR / prior * SET_ENTRIES as f32) * width;
             unused = (unused / (1.0 + chance)).max(1e-6);
             hits[age + 1] = hits[age] + unused * chance;
             time[age + 1] = time[age] + unused * width;
@@ -356,13 +361,14 @@ impl Ranks {
             let rate = |to: usize| (hits[to] - hits[age]) / (time[to] - time[age] + 1e-6);
             let best = (age + 1..=AGES).map(rate).fold(0.0, f32::max);
             // Of equal ranks, the older entry goes first.
-            let rank = u16::from(steps(best * FAIR as f32)) << 8 | ((AGES - 1 - age) << 4) as u16;
+            let rank = u16::from(log_rate(best * SET_ENTRIES as f32)) << 8
+                | ((AGES - 1 - age) << 4) as u16;
             self.by_mark[class * AGES + age].store(rank, Relaxed);
         }
     }
 }
 
-/// Returns the logarithm of a weight, in the steps of [`steps`].
+/// Returns the logarithm of a weight, in the steps of [`log_rate`].
 #[inline]
 pub(super) fn cost(weight: u64) -> u16 {
     ((weight as f32).to_bits() >> 19) as u16
@@ -377,7 +383,7 @@ pub(super) fn score(rank: u16, cost: u16) -> i32 {
 
 /// The logarithm of a rate, 16 steps for each doubling, 0 for 1/512 and less. Never 255: the place
 /// of an entry with that rank could be taken for an empty one.
-fn steps(rate: f32) -> u8 {
+fn log_rate(rate: f32) -> u8 {
     let bits = rate.max(1e-9).to_bits() >> 19;
     bits.saturating_sub((127 - 9) << 4).min(254) as u8
 }

@@ -20,7 +20,7 @@ use super::slot::{Extra, Slot};
 #[repr(C)]
 pub(super) struct Set<K, V> {
     /// A byte of each entry's hash, 0 where there is none.
-    tags: [u8; WAYS],
+    hash_bytes: [u8; WAYS],
     marks: Marks,
     /// How many bits of the hashes chose this set, or [`CLOSED`].
     pub(super) depth: u8,
@@ -61,7 +61,7 @@ pub(super) const CLOSED: u8 = u8::MAX;
 impl<K, V> Set<K, V> {
     pub(super) fn new(depth: u8) -> Self {
         Self {
-            tags: [0; WAYS],
+            hash_bytes: [0; WAYS],
             marks: Marks::default(),
             depth,
             counts: Counts::default(),
@@ -82,13 +82,13 @@ impl<K, V> Set<K, V> {
     /// Whether there is no entry.
     #[inline]
     pub(super) fn is_empty(&self) -> bool {
-        self.tags == [0; WAYS]
+        self.hash_bytes == [0; WAYS]
     }
 
     /// Whether all sixteen places are taken.
     #[inline]
     pub(super) fn is_full(&self) -> bool {
-        matches(&self.tags, 0).next().is_none()
+        matches(&self.hash_bytes, 0).next().is_none()
     }
 
     /// Whether there are more than sixteen entries.
@@ -106,26 +106,26 @@ impl<K, V> Set<K, V> {
         self.find_by(fingerprint, move |slot| slot.key.borrow() == key)
     }
 
-    /// Returns where the entry is that has this fingerprint and that `is_it`.
+    /// Returns where the entry is that has this fingerprint and that `is_match`.
     #[inline(always)]
     pub(super) fn find_by(
         &self,
         fingerprint: u16,
-        is_it: impl Fn(&Slot<K, V>) -> bool,
+        is_match: impl Fn(&Slot<K, V>) -> bool,
     ) -> Option<usize> {
-        let is_it = move |slot: &Slot<K, V>| slot.fingerprint() == fingerprint && is_it(slot);
-        for way in matches(&self.tags, tag(fingerprint)) {
-            if self.slots[way].as_ref().is_some_and(&is_it) {
+        let is_match = move |slot: &Slot<K, V>| slot.fingerprint() == fingerprint && is_match(slot);
+        for way in matches(&self.hash_bytes, hash_byte(fingerprint)) {
+            if self.slots[way].as_ref().is_some_and(&is_match) {
                 return Some(way);
             }
         }
-        if self.has_overflow() { self.find_in_overflow(is_it) } else { None }
+        if self.has_overflow() { self.find_in_overflow(is_match) } else { None }
     }
 
     #[cold]
     #[inline(never)]
-    fn find_in_overflow(&self, is_it: impl Fn(&Slot<K, V>) -> bool) -> Option<usize> {
-        self.overflow.iter().position(|(slot, _)| is_it(slot)).map(|at| at + WAYS)
+    fn find_in_overflow(&self, is_match: impl Fn(&Slot<K, V>) -> bool) -> Option<usize> {
+        self.overflow.iter().position(|(slot, _)| is_match(slot)).map(|at| at + WAYS)
     }
 
     /// Returns the entry at `way`, which [`Set::find`] or [`Set::victim`] has named.
@@ -191,7 +191,7 @@ impl<K, V> Set<K, V> {
         if self.extras.is_some() {
             self.set_extra(way, extra);
         }
-        if let Some(least) = self.place(way, slot, mark) {
+        if let Some(least) = self.store_at(way, slot, mark) {
             self.overflow.push((least, old));
         }
         way
@@ -199,8 +199,8 @@ impl<K, V> Set<K, V> {
 
     /// Lets an entry take the place `way`, and returns what was there.
     #[inline]
-    fn place(&mut self, way: usize, slot: Slot<K, V>, mark: u8) -> Option<Slot<K, V>> {
-        self.tags[way] = tag(slot.fingerprint());
+    fn store_at(&mut self, way: usize, slot: Slot<K, V>, mark: u8) -> Option<Slot<K, V>> {
+        self.hash_bytes[way] = hash_byte(slot.fingerprint());
         self.marks.enter(way, mark);
         self.slots[way].replace(slot)
     }
@@ -215,8 +215,8 @@ impl<K, V> Set<K, V> {
     #[inline]
     pub(super) fn add(&mut self, slot: Slot<K, V>, extra: Option<Extra>, mark: u8, ranks: &Ranks) {
         self.earliest = self.earliest.min(slot.deadline());
-        let way = if let Some(way) = matches(&self.tags, 0).next() {
-            self.place(way, slot, mark);
+        let way = if let Some(way) = matches(&self.hash_bytes, 0).next() {
+            self.store_at(way, slot, mark);
             way
         } else {
             self.displace(slot, extra.unwrap_or_default(), mark, ranks)
@@ -249,14 +249,14 @@ impl<K, V> Set<K, V> {
         if way >= WAYS {
             return Some(self.overflow.swap_remove(way - WAYS).0);
         }
-        self.tags[way] = 0;
+        self.hash_bytes[way] = 0;
         self.marks.leave(way);
         let slot = self.slots[way].take();
         if let Some((next, extra)) = self.overflow.pop() {
             if self.extras.is_some() {
                 self.set_extra(way, extra);
             }
-            self.place(way, next, 0);
+            self.store_at(way, next, 0);
         }
         slot
     }
@@ -314,7 +314,7 @@ impl<K, V> Set<K, V> {
             self.set_extra(way, extra);
         }
         let last = self.marks.of(way);
-        let old = self.place(way, slot, mark)?;
+        let old = self.store_at(way, slot, mark)?;
         self.ghosts.remember(old.fingerprint(), last, &mut self.marks);
         Some(old)
     }
@@ -341,12 +341,12 @@ impl<K, V> Set<K, V> {
         }
     }
 
-    /// Takes out the entries for which there is a `reason`, and hands them to `leave`, each with
+    /// Takes out the entries for which there is a `reason`, and hands them to `on_removed`, each with
     /// its weight.
     pub(super) fn remove_where(
         &mut self,
         mut reason: impl FnMut(&Slot<K, V>) -> Option<RemovalReason>,
-        mut leave: impl FnMut(Slot<K, V>, u64, RemovalReason),
+        mut on_removed: impl FnMut(Slot<K, V>, u64, RemovalReason),
     ) {
         let mut earliest = Instant::NEVER;
         let mut way = 0;
@@ -358,7 +358,7 @@ impl<K, V> Set<K, V> {
             if let Some(reason) = reason(slot) {
                 let weight = self.extra(way).weight;
                 if let Some(slot) = self.take(way) {
-                    leave(slot, weight, reason);
+                    on_removed(slot, weight, reason);
                 }
                 // Another may have come to this place from the overflow.
                 continue;
@@ -378,6 +378,6 @@ impl<K, V> Set<K, V> {
 
 /// Returns the byte of a hash that finds an entry: never 0, which is an empty place.
 #[inline]
-const fn tag(fingerprint: u16) -> u8 {
+const fn hash_byte(fingerprint: u16) -> u8 {
     if fingerprint as u8 == 0 { 1 } else { fingerprint as u8 }
 }

@@ -10,12 +10,12 @@ use crate::local::store::RemovalReason;
 
 use super::inner::{Inner, fingerprint};
 use super::loaded::Loaded;
-use super::loads::{Kind, Ticket, Waiters, Waiting};
+use super::loads::{LoadKind, Ticket, Waiters, Waiting};
 use super::removals::Removals;
 use super::table::SetGuard;
 
 /// What a caller finds for its key, which it has given as a `T`.
-pub(crate) enum Lookup<V, T, W = Waiters> {
+pub(crate) enum Joined<V, T, W = Waiters> {
     /// It runs the load, and has to end the ticket whatever happens.
     Leader(Ticket<V>),
     /// It waits for another. Unless `is_same_key`, only the hashes are known to be equal: then it
@@ -24,16 +24,16 @@ pub(crate) enum Lookup<V, T, W = Waiters> {
 }
 
 impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
-    /// Joins the load of a key by `wait`, or begins one with the key that `own` makes.
+    /// Joins the load of a key by `wait`, or begins one with the key that `into_key` makes.
     #[inline]
     pub(super) fn join<Q, T, W>(
         &self,
         mut set: SetGuard<'_, K, V>,
         (hash, key): (u64, T),
-        own: impl FnOnce(T) -> K,
-        kind: Kind,
+        into_key: impl FnOnce(T) -> K,
+        kind: LoadKind,
         wait: impl FnOnce(&mut Option<Waiting<V>>) -> W,
-    ) -> Lookup<V, T, W>
+    ) -> Joined<V, T, W>
     where
         K: Borrow<Q>,
         T: Borrow<Q>,
@@ -41,9 +41,9 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
     {
         if let Some(load) = set.loads.joinable(hash, kind, |other| other.borrow() == key.borrow()) {
             let is_same_key = load.key.is_some();
-            return Lookup::Waiter { waiters: wait(&mut load.waiting), is_same_key, key };
+            return Joined::Waiter { waiters: wait(&mut load.waiting), is_same_key, key };
         }
-        Lookup::Leader(set.loads.begin(hash, own(key), kind, self.tags.epoch()))
+        Joined::Leader(set.loads.begin(hash, into_key(key), kind, self.tags.epoch()))
     }
 
     /// Stores the result of a load and unregisters it; false if it is void, and still registered.

@@ -10,13 +10,13 @@ pub(super) struct Slot<K, V> {
     /// The deadline without its last 18 bits, a quarter of a millisecond. In their place: a bit
     /// that is always set, so that an empty slot takes no more room; whether the entry has tags;
     /// and 16 bits of the hash.
-    stamp: NonZeroU64,
+    packed: NonZeroU64,
     pub(super) key: K,
     pub(super) value: V,
 }
 
 /// The bit of a stamp that is always set.
-const FULL: NonZeroU64 = NonZeroU64::new(1 << 17).expect("it is not zero");
+const OCCUPIED: NonZeroU64 = NonZeroU64::new(1 << 17).expect("it is not zero");
 /// The bit that says whether the entry has tags.
 const TAGGED: u64 = 1 << 16;
 /// The bits of the deadline.
@@ -33,35 +33,35 @@ impl<K, V> Slot<K, V> {
     ) -> Self {
         let tagged = if is_tagged { TAGGED } else { 0 };
         let bits = deadline.as_nanos() & DEADLINE | tagged | u64::from(fingerprint);
-        Self { stamp: FULL | bits, key, value }
+        Self { packed: OCCUPIED | bits, key, value }
     }
 
     pub(super) fn is_tagged(&self) -> bool {
-        self.stamp.get() & TAGGED != 0
+        self.packed.get() & TAGGED != 0
     }
 
     /// Returns 16 bits of the key's hash.
     #[inline]
     pub(super) fn fingerprint(&self) -> u16 {
-        self.stamp.get() as u16
+        self.packed.get() as u16
     }
 
     /// Returns the moment from which on the entry is dead.
     #[inline]
     pub(super) fn deadline(&self) -> Instant {
-        let nanos = self.stamp.get() & DEADLINE;
+        let nanos = self.packed.get() & DEADLINE;
         if nanos == DEADLINE { Instant::NEVER } else { Instant::from_nanos(nanos) }
     }
 
     /// Whether the deadline is surely after `moment`.
     #[inline]
     pub(super) fn outlives(&self, moment: Instant) -> bool {
-        self.stamp.get() & DEADLINE > moment.as_nanos()
+        self.packed.get() & DEADLINE > moment.as_nanos()
     }
 
     pub(super) fn set_deadline(&mut self, deadline: Instant) {
-        let bits = deadline.as_nanos() & DEADLINE | self.stamp.get() & !DEADLINE;
-        self.stamp = FULL | bits;
+        let bits = deadline.as_nanos() & DEADLINE | self.packed.get() & !DEADLINE;
+        self.packed = OCCUPIED | bits;
     }
 }
 

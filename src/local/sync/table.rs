@@ -19,7 +19,7 @@ use super::prefetch::prefetch;
 use super::primitives::atomic::Ordering::{Acquire, Relaxed, Release};
 use super::primitives::atomic::{AtomicU32, AtomicUsize};
 use super::primitives::{Mutex, MutexGuard, lock};
-use super::ranks::{FAIR, Ranks};
+use super::ranks::{Ranks, SET_ENTRIES};
 use super::set::{CLOSED, Set};
 
 /// The most bits of a hash that choose a row.
@@ -27,7 +27,7 @@ const DEPTH_MAX: u32 = 24;
 
 /// Where a set is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct Position {
     column: usize,
     row: usize,
 }
@@ -63,14 +63,14 @@ pub(super) struct Table<K, V> {
 pub(super) struct Location<'a, K, V> {
     hash: u64,
     depth: u32,
-    place: Place,
+    position: Position,
     set: Option<&'a AlignedSet<K, V>>,
 }
 
 /// A set that is locked, and where it is.
 pub(super) struct SetGuard<'a, K, V> {
     set: MutexGuard<'a, Set<K, V>>,
-    pub(super) place: Place,
+    pub(super) position: Position,
 }
 
 impl<K, V> Deref for SetGuard<'_, K, V> {
@@ -93,21 +93,22 @@ impl<K, V> Table<K, V> {
     /// Returns a table for so many `entries`, and for more once they come. `columns` of a power of
     /// two times as many sets fit `limit` best.
     pub(super) fn new(entries: usize, limit: Option<usize>) -> Self {
-        let columns = limit.map_or(COLUMNS_FEW, |limit| {
-            let sets = limit.div_ceil(FAIR).max(1);
+        let columns = limit.map_or(COLUMNS_DEFAULT, |limit| {
+            let sets = limit.div_ceil(SET_ENTRIES).max(1);
             let depth = (sets.div_ceil(COLUMNS_MAX)).next_power_of_two().trailing_zeros();
             sets.div_ceil(1 << depth)
         });
-        let sets = entries.div_ceil(FAIR).max(1);
+        let sets = entries.div_ceil(SET_ENTRIES).max(1);
         let depth = sets.div_ceil(columns).next_power_of_two().trailing_zeros().min(DEPTH_MAX);
-        let rows = limit.map_or(ROWS_FEW, |limit| limit.div_ceil(FAIR).div_ceil(columns));
-        let rows = if rows > ROWS_MAX { ROWS_FEW } else { rows.next_power_of_two() };
+        let rows =
+            limit.map_or(ROWS_DEFAULT, |limit| limit.div_ceil(SET_ENTRIES).div_ceil(columns));
+        let rows = if rows > ROWS_MAX { ROWS_DEFAULT } else { rows.next_power_of_two() };
         let table = Self {
             first_rows: (0..rows).map(|_| OnceLock::new()).collect(),
             columns,
             ranks: Ranks::new(),
             depth: AtomicU32::new(depth),
-            grow_above: AtomicUsize::new((columns << depth) * FAIR),
+            grow_above: AtomicUsize::new((columns << depth) * SET_ENTRIES),
             segments: [const { OnceLock::new() }; DEPTH_MAX as usize + 1],
             walks: Mutex::new(0),
         };
@@ -145,24 +146,24 @@ impl<K, V> Table<K, V> {
         (((hash >> 32) * self.columns as u64) >> 32) as usize
     }
 
-    /// Returns the number of the set at `place`.
-    pub(super) fn number(&self, place: Place) -> usize {
-        place.column + place.row * self.columns
+    /// Returns the number of the set at `position`.
+    pub(super) fn number(&self, position: Position) -> usize {
+        position.column + position.row * self.columns
     }
 
     /// Locks the set of this number, counted round; `None` if it is closed.
     pub(super) fn lock_nth(&self, number: usize) -> Option<SetGuard<'_, K, V>> {
         let number = number % self.sets();
-        let place = Place { column: number % self.columns, row: number / self.columns };
-        self.row_at(place.row).get()?;
-        Some(self.lock_at(place)).filter(|set| set.depth != CLOSED)
+        let position = Position { column: number % self.columns, row: number / self.columns };
+        self.row_at(position.row).get()?;
+        Some(self.lock_at(position)).filter(|set| set.depth != CLOSED)
     }
 
     /// Shows all sets, one at a time.
-    pub(super) fn each(&self, mut see: impl FnMut(&mut Set<K, V>)) {
+    pub(super) fn for_each(&self, mut visit: impl FnMut(&mut Set<K, V>)) {
         for number in 0..self.sets() {
             if let Some(mut set) = self.lock_nth(number) {
-                see(&mut set);
+                visit(&mut set);
             }
         }
     }
@@ -186,37 +187,38 @@ impl<K, V> Table<K, V> {
         &rows[row - (1 << segment >> 1)]
     }
 
-    /// Returns the lock of the set at `place`.
+    /// Returns the lock of the set at `position`.
     #[inline]
-    fn mutex(&self, Place { column, row }: Place) -> &Mutex<Set<K, V>> {
+    fn mutex(&self, Position { column, row }: Position) -> &Mutex<Set<K, V>> {
         &self.row_at(row).get_or_init(|| self.row(CLOSED))[column].0
     }
 
     #[inline]
-    fn lock_at(&self, place: Place) -> SetGuard<'_, K, V> {
-        SetGuard { set: lock(self.mutex(place)), place }
+    fn lock_at(&self, position: Position) -> SetGuard<'_, K, V> {
+        SetGuard { set: lock(self.mutex(position)), position }
     }
 
     /// Finds the set of `hash` and begins to fetch its memory.
     #[inline(always)]
     pub(super) fn locate(&self, hash: u64) -> Location<'_, K, V> {
         let depth = self.depth.load(Acquire);
-        let place = Place { column: self.column(hash), row: hash as usize & ((1 << depth) - 1) };
-        let set = self.row_at(place.row).get().and_then(|sets| sets.get(place.column));
-        Location { hash, depth, place, set: set.inspect(|&set| prefetch(set)) }
+        let position =
+            Position { column: self.column(hash), row: hash as usize & ((1 << depth) - 1) };
+        let set = self.row_at(position.row).get().and_then(|sets| sets.get(position.column));
+        Location { hash, depth, position, set: set.inspect(|&set| prefetch(set)) }
     }
 
     /// Locks the set of a hash; `hash_of` says the hashes of keys that have to move.
     #[inline(always)]
     pub(super) fn lock<'a>(
         &'a self,
-        Location { hash, depth, place, set }: Location<'a, K, V>,
+        Location { hash, depth, position, set }: Location<'a, K, V>,
         hash_of: impl Fn(&K) -> u64,
     ) -> SetGuard<'a, K, V> {
         if let Some(Ok(set)) = set.map(|set| set.0.try_lock())
             && u32::from(set.depth) <= depth
         {
-            return SetGuard { set, place };
+            return SetGuard { set, position };
         }
         self.wait_or_open(hash, hash_of)
     }
@@ -229,7 +231,7 @@ impl<K, V> Table<K, V> {
         loop {
             let depth = self.depth.load(Acquire);
             let row = hash as usize & ((1 << depth) - 1);
-            let set = self.lock_at(Place { column, row });
+            let set = self.lock_at(Position { column, row });
             // A deeper one was split after we read the depth: the key may be in another.
             if u32::from(set.depth) <= depth {
                 return set;
@@ -245,7 +247,7 @@ impl<K, V> Table<K, V> {
     #[cold]
     fn open(&self, column: usize, row: usize, hash_of: &impl Fn(&K) -> u64) {
         let bit = row.ilog2();
-        let above = Place { column, row: row ^ 1 << bit };
+        let above = Position { column, row: row ^ 1 << bit };
         loop {
             let mut set = self.lock_at(above);
             if set.depth == CLOSED {
@@ -265,7 +267,7 @@ impl<K, V> Table<K, V> {
         let bit = 1_usize << set.depth;
         // Hashing is the user's code: all of it comes before anything moves.
         let hashes: Vec<u64> = set.slots().map(|slot| hash_of(&slot.key)).collect();
-        let mut other = self.lock_at(Place { row: set.place.row | bit, ..set.place });
+        let mut other = self.lock_at(Position { row: set.position.row | bit, ..set.position });
         set.split(&mut other, &hashes, bit as u64, &self.ranks);
         set.depth += 1;
         other.depth = set.depth;
@@ -274,10 +276,10 @@ impl<K, V> Table<K, V> {
     /// Locks a later set of the same row, counted round, if it is open and nobody holds it.
     pub(super) fn try_next(
         &self,
-        Place { column, row }: Place,
+        Position { column, row }: Position,
         skip: usize,
     ) -> Option<SetGuard<'_, K, V>> {
-        let next = Place { column: (column + 1 + skip) % self.columns, row };
+        let next = Position { column: (column + 1 + skip) % self.columns, row };
         if next.column == column {
             return None;
         }
@@ -286,7 +288,7 @@ impl<K, V> Table<K, V> {
             Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
             Err(TryLockError::WouldBlock) => return None,
         };
-        (set.depth != CLOSED).then_some(SetGuard { set, place: next })
+        (set.depth != CLOSED).then_some(SetGuard { set, position: next })
     }
 
     /// Adds sets if there are too few for so many entries, unless somebody walks over them.
@@ -306,7 +308,7 @@ impl<K, V> Table<K, V> {
         }
         self.add_segment(depth + 1);
         self.depth.store(depth + 1, Release);
-        self.grow_above.store((self.columns << (depth + 1)) * FAIR, Relaxed);
+        self.grow_above.store((self.columns << (depth + 1)) * SET_ENTRIES, Relaxed);
     }
 
     /// Begins a walk over all sets.
@@ -349,10 +351,10 @@ impl<K, V> Drop for Walk<'_, K, V> {
 
 /// The most first rows, and those of a table whose limit needs more or is not known.
 const ROWS_MAX: usize = 1024;
-const ROWS_FEW: usize = 16;
+const ROWS_DEFAULT: usize = 16;
 
 /// The most columns: a table for more entries begins with fewer sets and grows.
 const COLUMNS_MAX: usize = 256;
 
 /// The columns of a table that may stay small.
-const COLUMNS_FEW: usize = 4;
+const COLUMNS_DEFAULT: usize = 4;

@@ -33,7 +33,7 @@ pub(super) struct Index {
 }
 
 /// Fewer keys are not worth a look.
-const FEW: usize = 1024;
+const PRUNE_MIN: usize = 1024;
 
 /// The places of [`Index::epochs`].
 const EPOCHS: usize = 1024;
@@ -44,7 +44,7 @@ impl Tags {
         lock(&self.index)
     }
 
-    /// Returns the moment at which a load begins, for [`Index::is_newer`].
+    /// Returns the moment at which a load begins, for [`Index::is_unchanged_since`].
     #[inline]
     pub(super) fn epoch(&self) -> u64 {
         self.epoch.load(Acquire)
@@ -53,9 +53,9 @@ impl Tags {
     /// Forgets a tag and returns the hashes of the keys that had it. Loads that began before do not
     /// bring it back.
     pub(super) fn invalidate(&self, index: &mut Index, tag: &str) -> Vec<u64> {
-        let place = index.place(tag);
+        let epoch_index = index.epoch_index(tag);
         index.epochs.resize(EPOCHS, 0);
-        index.epochs[place] = self.epoch.fetch_add(1, Release) + 1;
+        index.epochs[epoch_index] = self.epoch.fetch_add(1, Release) + 1;
         let hashes: Vec<u64> = index.hashes.get(tag).into_iter().flatten().copied().collect();
         for &hash in &hashes {
             index.forget(hash);
@@ -82,12 +82,12 @@ impl Index {
     }
 
     /// Whether none of `tags` was invalidated after the `epoch` at which their load began.
-    pub(super) fn is_newer(&self, epoch: u64, tags: &[&str]) -> bool {
-        let last = |tag: &&str| self.epochs.get(self.place(tag)).copied().unwrap_or(0);
+    pub(super) fn is_unchanged_since(&self, epoch: u64, tags: &[&str]) -> bool {
+        let last = |tag: &&str| self.epochs.get(self.epoch_index(tag)).copied().unwrap_or(0);
         tags.iter().all(|tag| last(tag) <= epoch)
     }
 
-    fn place(&self, tag: &str) -> usize {
+    fn epoch_index(&self, tag: &str) -> usize {
         self.hashes.hasher().hash_one(tag) as usize % EPOCHS
     }
 
@@ -104,7 +104,7 @@ impl Index {
 
     /// Forgets the keys that have left, once there are twice as many as at the last time.
     pub(super) fn prune(&mut self, is_held: impl Fn(u64) -> bool) {
-        if self.tags.len() <= self.limit.max(FEW) {
+        if self.tags.len() <= self.limit.max(PRUNE_MIN) {
             return;
         }
         let gone: Vec<u64> = self.tags.keys().copied().filter(|&hash| !is_held(hash)).collect();

@@ -8,11 +8,11 @@ use core::time::Duration;
 
 use super::clock::FOREVER;
 use super::inner::{Inner, fingerprint};
-use super::loads::{Kind, Ticket, Waiters, Waiting};
-use super::single_flight::Lookup;
+use super::loads::{LoadKind, Ticket, Waiters, Waiting};
+use super::single_flight::Joined;
 
 /// A value, and how old it is.
-pub(crate) struct Aged<V> {
+pub(crate) struct AgedValue<V> {
     pub(crate) value: V,
     /// What remains of its time to live: zero if it is stale.
     pub(crate) left: Duration,
@@ -21,7 +21,7 @@ pub(crate) struct Aged<V> {
 }
 
 /// Says whether a value is to be loaded anew.
-type IsDue<'a, V> = &'a dyn Fn(&Aged<V>) -> bool;
+type IsDue<'a, V> = &'a dyn Fn(&AgedValue<V>) -> bool;
 
 impl<K: Hash + Eq, V: Clone, S: BuildHasher> Inner<K, V, S> {
     pub(crate) fn aged<Q>(
@@ -29,7 +29,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Inner<K, V, S> {
         key: &Q,
         window: Duration,
         is_due: Option<IsDue<'_, V>>,
-    ) -> Option<Aged<V>>
+    ) -> Option<AgedValue<V>>
     where
         K: Borrow<Q>,
         Q: Hash + Eq + ?Sized,
@@ -54,7 +54,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Inner<K, V, S> {
         let left = end.saturating_since(now);
         let ttl =
             if extra.ttl == FOREVER { Duration::MAX } else { Duration::from_nanos(extra.ttl) };
-        let aged = set.slot(way).map(|slot| Aged { value: slot.value.clone(), left, ttl })?;
+        let aged = set.slot(way).map(|slot| AgedValue { value: slot.value.clone(), left, ttl })?;
         if is_fresh && let Some(is_due) = is_due {
             // What is to be loaded anew keeps its time to live, by which the load sees that.
             self.renew(&mut set, way, self.sliding && !is_due(&aged), now);
@@ -68,10 +68,10 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Inner<K, V, S> {
     pub(crate) fn join_async<'a, Q>(
         &self,
         (hash, key): (u64, &'a Q),
-        kind: Kind,
+        kind: LoadKind,
         reads_first: bool,
         new_waiters: impl FnOnce() -> Waiters,
-    ) -> Result<V, Lookup<V, &'a Q>>
+    ) -> Result<V, Joined<V, &'a Q>>
     where
         K: Borrow<Q>,
         Q: Eq + ToOwned<Owned = K> + ?Sized,

@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_to_leave_are_remembered_and_the_often_used_longer() {
+    fn recent_ghosts_stay_and_frequently_used_ones_stay_longer() {
         let (mut ghosts, mut now) = (Ghosts::default(), Tick::FIRST);
         ghosts.fit(1_000);
         for hash in 0..30_000 {
@@ -136,6 +136,6 @@ mod tests {
         let found = [20_000..22_000, 20_001..22_001, 28_501..30_000]
             .map(|hashes| hashes.step_by(20).filter_map(|hash| ghosts.take(hash, now)).count());
         let is_so = found[0] > 85 && found[1] < 10 && found[2] > 55;
-        assert!(is_so, "often used ones of long ago, others, others of late: {found:?}");
+        assert!(is_so, "old and frequent, old, recent: {found:?}");
     }
 }

@@ -38,10 +38,10 @@ const EARLY: (f32, f32) = (1.0 / 64.0, 96.0);
 const LATE: (f32, f32) = (1.0 / 1024.0, 1024.0);
 /// The fraction by which counts decay each time their class is computed. It is lowered so that they
 /// last at least [`TURNS_REMEMBERED`] turns.
-const FADE: f32 = 0.05;
+const DECAY: f32 = 0.05;
 const TURNS_REMEMBERED: f32 = 30.0;
 /// With slower decay, an `f32` count could grow so large that adding 1 has no effect.
-const FADE_MIN: f32 = 0.002;
+const DECAY_MIN: f32 = 0.002;
 
 /// The factor by which a newcomer's worth must exceed the candidate's. An extra margin applies
 /// while there is little data; it is halved after (a constant, plus a number per entry) requests.
@@ -116,30 +116,30 @@ impl Learner {
     /// Computes the ranks of the next class (of all, the first time) and schedules the next step.
     fn learn(&mut self, entries: f32, span: f32) {
         let round = (self.interval * CLASSES as u32) as f32;
-        let fade = 1.0 - less(FADE, more(FADE_MIN, round / (TURNS_REMEMBERED * entries)));
+        let decay = 1.0 - min(DECAY, max(DECAY_MIN, round / (TURNS_REMEMBERED * entries)));
         let (next, is_first) = (self.steps as usize % CLASSES, self.ranks.allocate());
         for class in 0..CLASSES {
             if class == next || is_first {
-                self.ranks.learn(class, Scale { entries, span, fade });
+                self.ranks.learn(class, Scale { entries, span, decay });
             }
         }
         self.requests += self.interval as f32;
         let (requests, per_entry) = MARGIN_HALVED_AFTER;
         let known = self.requests / (requests + per_entry * entries);
-        let at_first = less(MARGIN_AT_FIRST, entries * entries / MARGIN_TINY);
+        let at_first = min(MARGIN_AT_FIRST, entries * entries / MARGIN_TINY);
         self.margin = logarithm(MARGIN + at_first / (1.0 + known)) - logarithm(1.0);
-        let [early, late] = [less(self.requests * EARLY.0, EARLY.1), self.requests * LATE.0];
-        self.interval = more(1.0, more(early, less(late, LATE.1))) as u32;
+        let [early, late] = [min(self.requests * EARLY.0, EARLY.1), self.requests * LATE.0];
+        self.interval = max(1.0, max(early, min(late, LATE.1))) as u32;
         self.step_after = self.interval;
     }
 }
 
 // In WebAssembly, `f32::min` and `f32::max` compile to function calls because they handle NaN.
 
-pub(super) fn less(one: f32, other: f32) -> f32 {
+pub(super) fn min(one: f32, other: f32) -> f32 {
     if one < other { one } else { other }
 }
 
-fn more(one: f32, other: f32) -> f32 {
+fn max(one: f32, other: f32) -> f32 {
     if one > other { one } else { other }
 }

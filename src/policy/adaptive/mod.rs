@@ -43,7 +43,7 @@ mod uses;
 use crate::index::{Moment, NO_SLOT, Slab};
 
 use self::hand::Hand;
-use self::learner::{Learner, less};
+use self::learner::{Learner, min};
 use self::newcomers::Newcomers;
 use self::ranks::logarithm;
 use self::uses::{COUNT_MAX, NEW, count};
@@ -57,7 +57,7 @@ pub struct Adaptive {
     learner: Learner,
     newcomers: Newcomers,
     hand: Hand,
-    room: Capacity,
+    capacity: Capacity,
     /// The number of entries at the last eviction; 0 before the first.
     full_at: u32,
     /// The estimated number of entries in the full cache, as of the last tick or step.
@@ -80,19 +80,19 @@ const NO_RANK: i32 = 1 << 16;
 /// How many slots the hand visits in one search for a candidate.
 const SEARCH: u32 = 16;
 /// The hand also visits two slots once in this many evictions.
-const EVICTIONS_A_MOVE: u32 = 4;
+const EVICTIONS_PER_MOVE: u32 = 4;
 /// A key's worth is divided by this root of its weight. Dividing by the weight itself would
 /// maximise the hit ratio, but lower the byte hit ratio.
 const WEIGHT_ROOT: i32 = 4;
 
 impl Adaptive {
-    /// Returns the policy of a cache with the capacity `room`. Allocates nothing.
-    pub(super) fn new(room: Capacity) -> Self {
+    /// Returns the policy of a cache with the capacity `capacity`. Allocates nothing.
+    pub(super) fn new(capacity: Capacity) -> Self {
         Self {
             learner: Learner::new(),
             newcomers: Newcomers::default(),
             hand: Hand::default(),
-            room,
+            capacity,
             full_at: 0,
             entries: 0,
             is_weighed: false,
@@ -111,14 +111,14 @@ impl Adaptive {
             self.learner.forget();
             self.hand.start_again();
         }
-        (self.room.entries, self.full_at) = (entries, 0);
+        (self.capacity.entries, self.full_at) = (entries, 0);
     }
 
     /// Does what [`Policy::on_hit`] would for each of `used`, in one loop for each tick.
     #[inline(always)]
     pub(crate) fn on_hits<T: Moment>(&mut self, slots: &mut Slab<T>, mut used: &[u32]) {
         while !used.is_empty() {
-            self.pass(slots);
+            self.count_request(slots);
             let (alike, rest) = used.split_at(used.len().min(self.learner.due as usize));
             self.learner.due -= alike.len() as u32 - 1;
             self.learner.ranks.count_hits(slots, alike, self.learner.now);
@@ -128,7 +128,7 @@ impl Adaptive {
 
     /// Counts a request.
     #[inline(always)]
-    fn pass<T: Moment>(&mut self, slots: &Slab<T>) {
+    fn count_request<T: Moment>(&mut self, slots: &Slab<T>) {
         self.learner.due -= 1;
         if self.learner.due == 0 {
             self.advance(slots);
@@ -142,11 +142,11 @@ impl Adaptive {
             // The cache was not full at the last eviction, or holds lighter entries now.
             self.full_at = 0;
         }
-        let Capacity { entries: limit, weight } = self.room;
+        let Capacity { entries: limit, weight } = self.capacity;
         let (len, held) = (slots.len() as f32, slots.weight_held() as u64 as f32);
         let fitting = if held > 0.0 { len * (weight as f32 / held) + 0.5 } else { f32::MAX };
         let entries =
-            if self.full_at == 0 { less(fitting, limit as f32) as u32 } else { self.full_at };
+            if self.full_at == 0 { min(fitting, limit as f32) as u32 } else { self.full_at };
         self.entries = if entries < ENTRIES_MAX { entries } else { slots.len() }.max(1);
         self.is_weighed = weight != u64::MAX && self.entries < limit;
         self.learner.advance(slots, self.entries);
@@ -156,7 +156,7 @@ impl Adaptive {
     #[inline(always)]
     fn rank(&self, mark: u32, weight: impl FnOnce() -> u64) -> i32 {
         let rank = self.learner.ranks.of(self.learner.now.cell(mark));
-        if self.is_weighed { rank - handicap(weight()) } else { rank }
+        if self.is_weighed { rank - weight_penalty(weight()) } else { rank }
     }
 
     /// Moves the hand over `count` slots, and keeps the lowest-ranked resident other than `except`
@@ -181,7 +181,7 @@ impl Adaptive {
 
     /// Returns the victim: either `newcomer`, whose rank is `rank`, or the candidate.
     #[inline(never)]
-    fn contest<T: Moment>(
+    fn choose_victim<T: Moment>(
         &mut self,
         slots: &Slab<T>,
         except: u32,
@@ -205,7 +205,7 @@ impl Adaptive {
 
     /// Records a ghost for a key that was evicted or refused.
     #[inline(always)]
-    fn bury(&mut self, hash: u32, mark: u32, entries: u32) {
+    fn add_ghost(&mut self, hash: u32, mark: u32, entries: u32) {
         self.learner.ghosts.fit(entries);
         self.learner.ghosts.put(hash, mark, self.learner.now);
     }
@@ -218,7 +218,7 @@ impl Adaptive {
         NewEntry { hash, weight, .. }: NewEntry,
     ) -> bool {
         let held = slots.weight_held() as u64;
-        let excess = self.room.excess(held.saturating_add(weight));
+        let excess = self.capacity.excess(held.saturating_add(weight));
         if excess == 0 {
             return true;
         }
@@ -233,26 +233,26 @@ impl Adaptive {
         let is_worth = is_proven && (self.candidate == NO_SLOT || rank > self.least);
         if !is_worth {
             // Counts this request, so that the key has a better chance next time.
-            self.bury(hash, mark, slots.len());
+            self.add_ghost(hash, mark, slots.len());
         }
         is_worth
     }
 }
 
 /// Returns the rank penalty for a weight.
-fn handicap(weight: u64) -> i32 {
+fn weight_penalty(weight: u64) -> i32 {
     (logarithm(weight as f32) - logarithm(1.0)) / WEIGHT_ROOT
 }
 
 impl<T: Moment> Policy<T> for Adaptive {
     #[inline(always)]
     fn admit(&mut self, slots: &Slab<T>, newcomer: NewEntry) -> bool {
-        self.pass(slots);
+        self.count_request(slots);
         self.incoming = match self.learner.ghosts.take(newcomer.hash, self.learner.now) {
             Some(mark) => self.learner.ranks.count_return(mark, self.learner.now),
             None => 0,
         };
-        newcomer.weight <= self.room.weight / HEAVY_DIVISOR || self.is_worth(slots, newcomer)
+        newcomer.weight <= self.capacity.weight / HEAVY_DIVISOR || self.is_worth(slots, newcomer)
     }
 
     #[inline(always)]
@@ -264,7 +264,7 @@ impl<T: Moment> Policy<T> for Adaptive {
 
     #[inline(always)]
     fn on_hit(&mut self, slots: &mut Slab<T>, slot: u32, _: u32) {
-        self.pass(slots);
+        self.count_request(slots);
         self.learner.ranks.count_hits(slots, &[slot], self.learner.now);
     }
 
@@ -282,7 +282,7 @@ impl<T: Moment> Policy<T> for Adaptive {
         }
         self.full_at = slots.len();
         self.evictions = self.evictions.wrapping_add(1);
-        if self.evictions.is_multiple_of(EVICTIONS_A_MOVE) {
+        if self.evictions.is_multiple_of(EVICTIONS_PER_MOVE) {
             self.search(slots, except, 2);
         }
         let newcomer = self.newcomers.pop(except);
@@ -292,11 +292,11 @@ impl<T: Moment> Policy<T> for Adaptive {
         }
         let has_chance = rank >= self.floor.min(self.least);
         let victim =
-            if has_chance { self.contest(slots, except, newcomer, rank) } else { newcomer };
+            if has_chance { self.choose_victim(slots, except, newcomer, rank) } else { newcomer };
         if newcomer != NO_SLOT {
             slots.set_mark(newcomer, slots.mark(newcomer) & !NEW);
         }
-        self.bury(slots.hash(victim), slots.mark(victim), self.full_at);
+        self.add_ghost(slots.hash(victim), slots.mark(victim), self.full_at);
         Some(victim)
     }
 

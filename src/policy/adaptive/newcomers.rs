@@ -16,15 +16,15 @@ pub(super) struct Newcomers {
 }
 
 /// The ring has one position for this many entries of the cache.
-const ENTRIES_A_PLACE: u32 = 200;
+const ENTRIES_PER_POSITION: u32 = 200;
 /// The ring is short because removing a newcomer searches it linearly.
-const PLACES_MAX: u32 = 128;
+const POSITIONS_MAX: u32 = 128;
 
 impl Newcomers {
     /// Resizes the ring for a cache of `entries`, if it is much too short or too long.
     #[inline(always)]
     pub(super) fn fit<T: Moment>(&mut self, slots: &mut Slab<T>, entries: u32) {
-        let wanted = (entries / ENTRIES_A_PLACE).clamp(1, PLACES_MAX) as usize;
+        let wanted = (entries / ENTRIES_PER_POSITION).clamp(1, POSITIONS_MAX) as usize;
         if wanted > 2 * self.ring.len() || self.ring.len() > 2 * wanted {
             self.reset(slots, wanted);
         }

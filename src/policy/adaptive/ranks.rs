@@ -34,7 +34,7 @@ pub(super) struct Scale {
     /// The requests per tick.
     pub(super) span: f32,
     /// The decay factor of the counts.
-    pub(super) fade: f32,
+    pub(super) decay: f32,
 }
 
 /// The weight of the prior, as a number of observed reuses.
@@ -104,7 +104,7 @@ impl Ranks {
     }
 
     /// Computes the ranks of one class, and decays its counts. About a microsecond.
-    pub(super) fn learn(&mut self, class: usize, Scale { entries, span, fade }: Scale) {
+    pub(super) fn learn(&mut self, class: usize, Scale { entries, span, decay }: Scale) {
         let uses = count(class as u32) as f32;
         // For a key that enters each bin: the probability that it leaves the bin unused, and the
         // expected time it spends there.
@@ -120,8 +120,8 @@ impl Ranks {
             let counts = &mut self.counts[class * BINS + bin];
             let chance = (counts.reuses + PRIOR_REUSES) / (counts.exposure + PRIOR_REUSES / prior);
             // The small terms avoid subnormal numbers, which are slow.
-            counts.reuses = counts.reuses * fade + 1e-9;
-            counts.exposure = counts.exposure * fade + 1e-9;
+            counts.reuses = counts.reuses * decay + 1e-9;
+            counts.exposure = counts.exposure * decay + 1e-9;
             let unused = 1.0 / (1.0 + chance * width);
             bins[bin] = [unused, unused * width];
             let (mut left, mut time, mut best) = (1.0, 0.0, 0.0);

@@ -52,7 +52,7 @@ const SPARSE: u32 = 8;
 const BATCH: usize = 1024;
 /// The records that the next scan reads per queued slot. It must read all records twice while half
 /// of the slots in `found` are queued, and that half can be as little as an eighth of the records.
-const RECORDS_A_PLACE: usize = 16;
+const RECORDS_PER_SLOT: usize = 16;
 
 impl Oldest {
     /// Returns the slot with the oldest mark other than `except`, and removes it from the queue:
@@ -65,7 +65,7 @@ impl Oldest {
     ) -> Option<u32> {
         let few = slots.extent() / SPARSE;
         if self.queue.is_empty() && slots.len() < few {
-            slots.gather(few);
+            slots.rebuild_free_list(few);
             self.forget();
         }
         let mut is_set_aside = false;
@@ -131,7 +131,7 @@ impl Oldest {
         }
         if wanted < slots.len() && self.places > self.found.slots.len() / 2 {
             self.scan.begin(self.found.until, stamp, wanted);
-            self.scan.step(slots, RECORDS_A_PLACE * (self.places - start));
+            self.scan.step(slots, RECORDS_PER_SLOT * (self.places - start));
         }
         true
     }
@@ -239,7 +239,7 @@ mod tests {
             let victim = oldest.next(&mut slots, NO_SLOT, stamp).expect("there are slots");
             let is_another = oldest.found.until != until;
             let all = if is_another { 2 * count as usize } else { oldest.scan.looked(&slots) };
-            assert!(round == 0 || all - looked <= 2 * RECORDS_A_PLACE * BATCH, "no long pause");
+            assert!(round == 0 || all - looked <= 2 * RECORDS_PER_SLOT * BATCH, "no long pause");
             if round % 5_000 == 0 {
                 let least = slots.records().iter().map(|record| record.mark).min();
                 assert_eq!(Some(slots.mark(victim)), least);
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn who_has_shrunk_does_not_pay_for_its_past() {
+    fn a_sparse_table_is_compacted() {
         let mut stamp = 100_000;
         let (mut slots, mut oldest) = filled(stamp);
         while slots.len() > 10 {

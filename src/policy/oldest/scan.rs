@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 use crate::index::{Moment, NO_SLOT, Slab};
 
 /// The base-2 logarithm of the number of wanted slots per bucket.
-const SLOTS_A_BUCKET_BITS: u32 = 6;
+const SLOTS_PER_BUCKET_BITS: u32 = 6;
 /// The base-2 logarithm of the maximum number of buckets.
 const BUCKET_BITS_MAX: u32 = 12;
 
@@ -54,7 +54,7 @@ impl MarkScan {
         if self.phase != ScanPhase::Idle {
             return false;
         }
-        let bits = u32::BITS - (wanted >> SLOTS_A_BUCKET_BITS).leading_zeros();
+        let bits = u32::BITS - (wanted >> SLOTS_PER_BUCKET_BITS).leading_zeros();
         let unused = (stamp - from).leading_zeros() + bits.min(BUCKET_BITS_MAX);
         let shift = u32::BITS.saturating_sub(unused);
         (self.found.from, self.found.until, self.found.shift) = (from, stamp, shift);

@@ -36,16 +36,22 @@ impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
 
     /// Whether the cache is full and unweighted, so that an insert evicts exactly one entry. O(1).
     #[inline]
-    pub(super) fn is_only_full(&self, weight: u64) -> bool {
+    pub(super) fn is_full_unweighted(&self, weight: u64) -> bool {
         self.slab.len() == self.capacity.entries && weight == 0 && self.slab.is_weightless()
     }
 
     /// Reuses the victim's slot for a new entry and reports the removal. Returns `None` if the
     /// policy does not admit the new entry. Amortised O(1).
-    pub(super) fn take_over(&mut self, newcomer: NewEntry, now: T, deadline: T) -> Option<u32> {
-        let passing = ReplaceVictim { slab: &mut self.slab, newcomer, deadline };
-        let Victim { slot, deadline: died, hash } = self.policy.accept::<IS_FAST, _, _>(passing)?;
-        self.report(slot, hash, died <= now);
+    pub(super) fn replace_victim(
+        &mut self,
+        newcomer: NewEntry,
+        now: T,
+        deadline: T,
+    ) -> Option<u32> {
+        let visitor = ReplaceVictim { slab: &mut self.slab, newcomer, deadline };
+        let Victim { slot, deadline: old_deadline, hash } =
+            self.policy.accept::<IS_FAST, _, _>(visitor)?;
+        self.report(slot, hash, old_deadline <= now);
         self.expiry.note(deadline);
         Some(slot)
     }
@@ -53,10 +59,10 @@ impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
     /// Whether [`Slots::exchange`] can be used instead of [`Slots::insert_hashed`]. O(1).
     #[inline]
     pub(in crate::local::store) fn can_exchange(&self, now: T, weight: u64) -> bool {
-        self.is_only_full(weight) && !self.expiry.is_due(now)
+        self.is_full_unweighted(weight) && !self.expiry.is_due(now)
     }
 
-    /// Like [`Slots::take_over`], but requires that no entry has expired, and returns the removal
+    /// Like [`Slots::replace_victim`], but requires that no entry has expired, and returns the removal
     /// instead of reporting it.
     #[inline]
     pub(in crate::local::store) fn exchange(
@@ -64,16 +70,16 @@ impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
         new: NewEntry,
         deadline: T,
     ) -> Option<Removal> {
-        let passing = ReplaceVictim { slab: &mut self.slab, newcomer: new, deadline };
-        let Victim { slot, hash, .. } = self.policy.accept::<IS_FAST, _, _>(passing)?;
+        let visitor = ReplaceVictim { slab: &mut self.slab, newcomer: new, deadline };
+        let Victim { slot, hash, .. } = self.policy.accept::<IS_FAST, _, _>(visitor)?;
         self.stats.evictions += 1;
         self.expiry.note(deadline);
         Some(Removal { slot, reason: RemovalReason::Evicted, hash })
     }
 
-    /// Counts and reports a removal: as an expiration if `was_dead`, otherwise as an eviction.
-    pub(super) fn report(&mut self, slot: u32, hash: u32, was_dead: bool) {
-        let reason = if was_dead {
+    /// Counts and reports a removal: as an expiration if `is_expired`, otherwise as an eviction.
+    pub(super) fn report(&mut self, slot: u32, hash: u32, is_expired: bool) {
+        let reason = if is_expired {
             self.stats.expirations += 1;
             RemovalReason::Expired
         } else {
@@ -127,7 +133,7 @@ impl<T: Moment> Visitor<T> for ReplaceVictim<'_, T> {
         let slot = policy.victim(slab, NO_SLOT, newcomer.stamp)?;
         let left = Victim { slot, deadline: slab.deadline(slot), hash: slab.hash(slot) };
         policy.on_release(slab, slot);
-        slab.pass_on(slot, newcomer.stamp, deadline, newcomer.hash);
+        slab.reuse(slot, newcomer.stamp, deadline, newcomer.hash);
         policy.on_claim(slab, slot, newcomer.stamp);
         Some(left)
     }

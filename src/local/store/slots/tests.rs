@@ -13,17 +13,17 @@ fn slots(entries: u32, weight: u64) -> Slots<Instant> {
     Slots::new(PolicyKind::Lru, Capacity { entries, weight })
 }
 
-fn given_up(slots: &Slots<Instant>) -> Vec<(u32, RemovalReason)> {
+fn reported(slots: &Slots<Instant>) -> Vec<(u32, RemovalReason)> {
     slots.removals().iter().map(|removal| (removal.slot, removal.reason)).collect()
 }
 
 #[test]
-fn a_dead_entry_that_gets_a_new_value_is_not_swept_by_that() {
+fn replacing_an_expired_entry_does_not_sweep_it() {
     let mut slots = slots(10, u64::MAX);
     let replaced = slots.insert_hashed(0, 0, at(0), at(1), 0).expect("there is room");
     slots.insert_hashed(1, 1, at(0), at(1), 0);
     assert!(slots.replace(replaced, 2, at(5), at(9), 0));
-    assert_eq!(given_up(&slots), [(1, RemovalReason::Expired)]);
+    assert_eq!(reported(&slots), [(1, RemovalReason::Expired)]);
     assert_eq!((slots.held(), slots.deadline(replaced)), (1, at(9)));
     slots.validate();
 }
@@ -33,13 +33,13 @@ fn a_slot_may_be_reported_and_taken_again_by_one_operation() {
     let mut slots = slots(1, u64::MAX);
     let first = slots.insert_hashed(0, 0, at(0), Instant::NEVER, 0);
     assert_eq!(slots.insert_hashed(1, 1, at(0), Instant::NEVER, 0), first);
-    assert_eq!(given_up(&slots), [(0, RemovalReason::Evicted)]);
+    assert_eq!(reported(&slots), [(0, RemovalReason::Evicted)]);
     slots.clear_removals();
     assert!(slots.removals().is_empty());
 }
 
 #[test]
-fn a_removal_tells_the_hash_of_the_key_that_left_and_not_of_the_one_that_came() {
+fn a_removal_has_the_hash_of_the_removed_key() {
     let mut slots = slots(1, u64::MAX);
     for (stamp, hash) in [(0, 7), (1, 8), (2, 9)] {
         slots.insert_hashed(hash, stamp, at(0), at(5), 0);
@@ -50,7 +50,7 @@ fn a_removal_tells_the_hash_of_the_key_that_left_and_not_of_the_one_that_came() 
 }
 
 #[test]
-fn what_is_too_heavy_changes_nothing_or_leaves() {
+fn a_too_heavy_insert_evicts_nothing_and_a_too_heavy_replacement_removes_its_entry() {
     let mut slots = slots(10, 5);
     let slot = slots.insert_hashed(0, 0, at(0), Instant::NEVER, 5).expect("it just fits");
     assert_eq!(slots.insert_hashed(1, 1, at(0), Instant::NEVER, 6), None);
@@ -61,7 +61,7 @@ fn what_is_too_heavy_changes_nothing_or_leaves() {
 }
 
 #[test]
-fn without_a_limit_no_weight_evicts_and_the_sum_stops_at_what_can_be_said() {
+fn without_a_limit_no_weight_evicts_and_the_total_saturates() {
     let mut slots = slots(10, u64::MAX);
     slots.insert_hashed(0, 0, at(0), Instant::NEVER, u64::MAX);
     let second = slots.insert_hashed(1, 1, at(0), Instant::NEVER, 7).expect("nothing is too heavy");
@@ -99,7 +99,7 @@ fn clear_gives_all_memory_back() {
 }
 
 #[test]
-fn the_end_of_time_frees_no_free_slot() {
+fn a_sweep_at_never_skips_free_slots() {
     let mut slots = slots(10, u64::MAX);
     let first = slots.insert_hashed(0, 0, at(0), at(1), 0).expect("there is room");
     slots.insert_hashed(1, 1, at(0), at(1), 0);
@@ -110,7 +110,7 @@ fn the_end_of_time_frees_no_free_slot() {
 }
 
 #[test]
-fn new_numbers_keep_the_order() {
+fn renumbering_keeps_the_order() {
     let mut slots = slots(3, u64::MAX);
     for stamp in [STAMP_LIMIT - 9, STAMP_LIMIT - 7, STAMP_LIMIT - 5] {
         slots.insert_hashed(stamp, stamp, at(0), Instant::NEVER, 0);
@@ -119,13 +119,13 @@ fn new_numbers_keep_the_order() {
     assert_eq!(slots.renumber(), 3);
     for (stamp, victim) in (3..).zip([1, 2, 0]) {
         slots.insert_hashed(stamp, stamp, at(0), Instant::NEVER, 0);
-        assert_eq!(given_up(&slots).last(), Some(&(victim, RemovalReason::Evicted)));
+        assert_eq!(reported(&slots).last(), Some(&(victim, RemovalReason::Evicted)));
         slots.validate();
     }
 }
 
 #[test]
-fn a_policy_goes_on_in_other_room() {
+fn every_policy_follows_a_resize() {
     for kind in PolicyKind::ALL {
         let capacity = Capacity { entries: 100, weight: u64::MAX };
         let mut slots: Slots<Instant> = Slots::new(kind, capacity);
