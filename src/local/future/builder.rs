@@ -1,4 +1,4 @@
-//! How a cache for async code is asked for.
+//! The builder of the async cache.
 
 use alloc::boxed::Box;
 use alloc::sync::Arc;
@@ -16,7 +16,7 @@ use crate::time::Clock;
 use super::cache::{Cache, Options};
 use super::platform::{BoxFuture, MaybeSend};
 
-/// The options of a [`Cache`]. Without any it has no limits, and its entries do not expire.
+/// The options of a [`Cache`]. By default it has no limits, and its entries do not expire.
 ///
 /// ```no_run
 /// use std::time::Duration;
@@ -26,7 +26,7 @@ use super::platform::{BoxFuture, MaybeSend};
 /// let cache = Cache::<String, String>::builder()
 ///     .max_entries(10_000)
 ///     .default_ttl(Duration::from_secs(60))
-///     // For ten minutes more callers get the old value at once, while a new one is loaded.
+///     // For ten more minutes, callers get the old value at once, while a new one is loaded.
 ///     .stale_while_revalidate(Duration::from_secs(600))
 ///     // For an hour they get it if loading fails.
 ///     .stale_if_error(Duration::from_secs(3600))
@@ -42,7 +42,7 @@ pub struct CacheBuilder<K, V, S = DefaultHashBuilder> {
 }
 
 impl<K, V> CacheBuilder<K, V> {
-    /// Returns a builder without options.
+    /// Returns a builder with the default options.
     pub fn new() -> Self {
         let (while_revalidate, if_error) = (Duration::ZERO, Duration::ZERO);
         let (spawner, soft_timeout) = (None, None);
@@ -52,15 +52,15 @@ impl<K, V> CacheBuilder<K, V> {
 }
 
 impl<K, V> Cache<K, V> {
-    /// Returns a builder without options.
+    /// Returns a builder with the default options.
     pub fn builder() -> CacheBuilder<K, V> {
         CacheBuilder::new()
     }
 }
 
 impl<K: Hash + Eq, V: Clone> Cache<K, V> {
-    /// Returns a cache for at most `max_entries` that do not expire by themselves. With zero it
-    /// holds nothing, and callers still share their loads.
+    /// Returns a cache for at most `max_entries` entries, with no default TTL. With zero it stores
+    /// nothing, but callers still share their loads.
     pub fn new(max_entries: usize) -> Self {
         let cache = Self::builder().max_entries(max_entries).build();
         cache.unwrap_or_else(|error| unreachable!("{error}"))
@@ -74,47 +74,47 @@ impl<K, V> Default for CacheBuilder<K, V> {
 }
 
 impl<K, V, S> CacheBuilder<K, V, S> {
-    /// As [`sync::CacheBuilder::max_entries`].
+    /// Like [`sync::CacheBuilder::max_entries`].
     pub fn max_entries(self, entries: usize) -> Self {
         self.map(|builder| builder.max_entries(entries))
     }
 
-    /// As [`sync::CacheBuilder::max_weight`].
+    /// Like [`sync::CacheBuilder::max_weight`].
     pub fn max_weight(self, weight: u64) -> Self {
         self.map(|builder| builder.max_weight(weight))
     }
 
-    /// As [`sync::CacheBuilder::with_capacity`].
+    /// Like [`sync::CacheBuilder::with_capacity`].
     pub fn with_capacity(self, entries: usize) -> Self {
         self.map(|builder| builder.with_capacity(entries))
     }
 
-    /// As [`sync::CacheBuilder::weigher`].
+    /// Like [`sync::CacheBuilder::weigher`].
     pub fn weigher(self, weigh: impl Fn(&K, &V) -> u64 + Send + Sync + 'static) -> Self {
         self.map(|builder| builder.weigher(weigh))
     }
 
-    /// As [`sync::CacheBuilder::default_ttl`]; the lifetime of all that is loaded.
+    /// Like [`sync::CacheBuilder::default_ttl`]; also the TTL of loaded values.
     pub fn default_ttl(self, ttl: Duration) -> Self {
         self.map(|builder| builder.default_ttl(ttl))
     }
 
-    /// As [`sync::CacheBuilder::time_to_idle`].
+    /// Like [`sync::CacheBuilder::time_to_idle`].
     pub fn time_to_idle(self, idle: Duration) -> Self {
         self.map(|builder| builder.time_to_idle(idle))
     }
 
-    /// As [`sync::CacheBuilder::expire_after`].
+    /// Like [`sync::CacheBuilder::expire_after`].
     pub fn expire_after(self, ttl: impl Fn(&K, &V) -> Duration + Send + Sync + 'static) -> Self {
         self.map(|builder| builder.expire_after(ttl))
     }
 
-    /// As [`sync::CacheBuilder::sliding`].
+    /// Like [`sync::CacheBuilder::sliding`].
     pub fn sliding(self, sliding: bool) -> Self {
         self.map(|builder| builder.sliding(sliding))
     }
 
-    /// As [`sync::CacheBuilder::on_removal`].
+    /// Like [`sync::CacheBuilder::on_removal`].
     pub fn on_removal(
         self,
         listener: impl Fn(K, V, RemovalReason) + Send + Sync + 'static,
@@ -122,12 +122,12 @@ impl<K, V, S> CacheBuilder<K, V, S> {
         self.map(|builder| builder.on_removal(listener))
     }
 
-    /// As [`sync::CacheBuilder::clock`].
+    /// Like [`sync::CacheBuilder::clock`].
     pub fn clock(self, clock: impl Clock + Send + Sync + 'static) -> Self {
         self.map(|builder| builder.clock(clock))
     }
 
-    /// As [`sync::CacheBuilder::hasher`].
+    /// Like [`sync::CacheBuilder::hasher`].
     pub fn hasher<T>(self, hasher: T) -> CacheBuilder<K, V, T> {
         self.map(|builder| builder.hasher(hasher))
     }
@@ -139,29 +139,28 @@ impl<K, V, S> CacheBuilder<K, V, S> {
         CacheBuilder { entries: change(self.entries), options: self.options }
     }
 
-    /// Lets callers who load a key have its old value at once for `window` after its lifetime,
-    /// while it is loaded in the background. Needs a [`CacheBuilder::spawner`].
+    /// For `window` after an entry expires, calls that load return its stale value at once and
+    /// reload it in the background. Requires a [`CacheBuilder::spawner`].
     ///
-    /// Such entries take room. Other calls than those that load and [`Cache::peek_stale`] treat
-    /// them as absent; `len` has to count the others, in O(n). The calls of [`Cache::entry`] load
-    /// in the foreground instead.
+    /// Stale entries count towards the limits. Only calls that load and [`Cache::peek_stale`] see
+    /// them, and `len` becomes O(n). The calls of [`Cache::entry`] load in the foreground instead.
     pub fn stale_while_revalidate(mut self, window: Duration) -> Self {
         self.options.while_revalidate = window;
         self
     }
 
-    /// Lets callers who load a key have its old value for `window` after its lifetime if the load
-    /// fails. Such entries take room, as with [`CacheBuilder::stale_while_revalidate`].
+    /// For `window` after an entry expires, calls that load return its stale value if the load
+    /// fails. Stale entries count towards the limits.
     pub fn stale_if_error(mut self, window: Duration) -> Self {
         self.options.if_error = window;
         self
     }
 
-    /// Lets callers wait no longer than `timeout` for a load if there is an old value that
-    /// [`CacheBuilder::stale_if_error`] allows: they get that, and the load goes on in the
-    /// background. Needs a [`CacheBuilder::spawner`]; not for the calls of [`Cache::entry`].
+    /// If a load takes longer than `timeout` and [`CacheBuilder::stale_if_error`] allows a stale
+    /// value, callers get that value and the load continues in the background. Requires a
+    /// [`CacheBuilder::spawner`]; does not apply to the calls of [`Cache::entry`].
     ///
-    /// `wait` is what the runtime has for that: `tokio::time::sleep`, in browsers
+    /// `wait` is the runtime's sleep function: `tokio::time::sleep`, or in browsers
     /// `gloo_timers::future::sleep`.
     pub fn soft_timeout<F>(
         mut self,
@@ -175,27 +174,27 @@ impl<K, V, S> CacheBuilder<K, V, S> {
         self
     }
 
-    /// Loads a key in the background when it is used after this part of its lifetime, such as 0.8:
-    /// keys that are in use never expire. Needs a [`CacheBuilder::spawner`]. With
-    /// [`CacheBuilder::sliding`] the part is that of the time since the last use.
+    /// Reloads an entry in the background when it is used after this fraction of its TTL, such as
+    /// 0.8, so that keys in use never expire. Requires a [`CacheBuilder::spawner`]. With
+    /// [`CacheBuilder::sliding`] the TTL counts from the last use.
     pub fn refresh_ahead(mut self, fraction: f64) -> Self {
         self.options.ahead = fraction;
         self
     }
 
-    /// Says how a future runs in the background: `|load| drop(tokio::spawn(load))`, in browsers
-    /// `wasm_bindgen_futures::spawn_local`. Errors of such loads are not reported: the old value
-    /// stays, and the next use begins another load.
+    /// Sets how a future is run in the background: `|load| drop(tokio::spawn(load))`, or in
+    /// browsers `wasm_bindgen_futures::spawn_local`. Errors of background loads are not reported:
+    /// the old value stays, and the next use begins another load.
     pub fn spawner(mut self, spawn: impl Fn(BoxFuture<()>) + Send + Sync + 'static) -> Self {
         self.options.spawner = Some(Arc::new(spawn));
         self
     }
 
-    /// Returns the cache.
+    /// Builds the cache.
     ///
     /// # Errors
     ///
-    /// Says which option cannot be fulfilled.
+    /// Returns an error if an option lacks the spawner or weigher that it requires.
     pub fn build(self) -> Result<Cache<K, V, S>, ConfigError>
     where
         K: Hash + Eq,

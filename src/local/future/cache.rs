@@ -1,4 +1,4 @@
-//! The calls of a cache for async code.
+//! The async `Cache`, and its loads that may outlive their caller.
 
 use alloc::borrow::ToOwned;
 use alloc::boxed::Box;
@@ -18,14 +18,15 @@ use crate::local::sync::{self, AgedValue, LoadKind, Loaded, infallible};
 use super::loads::{Caller, LoadId, Outcome, Output};
 use super::platform::{AnyError, BoxFuture, MaybeSend, MaybeSync};
 
-/// A cache that async tasks share: clones are handles of one cache, and every call takes `&self`.
+/// A cache that async tasks share. Clones are handles of the same cache, and every call takes
+/// `&self`.
 ///
 /// It needs no runtime, and works in browsers, where futures are not `Send`.
 ///
-/// Load by [`entry`](Self::entry) if the load borrows, or should end with its caller. Load by
+/// Use [`entry`](Self::entry) if the load borrows, or should end with its caller. Use
 /// [`get_with`](Self::get_with) if it should outlive its caller, or run in the background.
 ///
-/// The calls of [`sync::Cache`] are here, too, by [`Deref`]. Of those, `get_or_insert_with`,
+/// The methods of [`sync::Cache`] are available through [`Deref`]. Of those, `get_or_insert_with`,
 /// `try_get_or_insert_with` and `compute` **block the thread** while they wait.
 ///
 /// ```
@@ -34,7 +35,7 @@ use super::platform::{AnyError, BoxFuture, MaybeSend, MaybeSync};
 /// use tidecache::future::Cache;
 ///
 /// let cache = Cache::builder().max_entries(10_000).default_ttl(Duration::from_secs(300)).build()?;
-/// // Of all tasks that miss the key at once one loads it.
+/// // If several tasks miss the key, only one loads it.
 /// assert_eq!(cache.get_with("answer", async { 42 }).await, 42);
 /// assert_eq!(cache.get("answer"), Some(42));
 /// # Ok::<(), tidecache::ConfigError>(())
@@ -42,7 +43,7 @@ use super::platform::{AnyError, BoxFuture, MaybeSend, MaybeSync};
 /// ```
 pub struct Cache<K, V, S = DefaultHashBuilder> {
     pub(super) entries: sync::Cache<K, V, S>,
-    /// Tells its loads from those of other caches.
+    /// Distinguishes its loads from those of other caches.
     pub(super) id: usize,
     pub(super) options: Options,
 }
@@ -66,7 +67,7 @@ impl Options {
         !self.while_revalidate.is_zero() || self.ahead < 1.0
     }
 
-    /// Whether a value that is served has to be loaded anew.
+    /// Whether a value that is served should be reloaded.
     fn is_due<V>(&self, aged: &AgedValue<V>) -> bool {
         let ahead = aged.ttl.as_secs_f64() * (1.0 - self.ahead);
         aged.left.is_zero() || (aged.ttl != Duration::MAX && aged.left.as_secs_f64() <= ahead)
@@ -88,7 +89,7 @@ impl<K, V, S> Deref for Cache<K, V, S> {
     }
 }
 
-/// Tasks of all threads, statics and the contexts of web frameworks may have a cache.
+/// Static variables and the contexts of web frameworks need a cache to be `Send + Sync`.
 const _: () = {
     const fn is_shared<T: Send + Sync>() {}
     is_shared::<Cache<u8, u8>>();
@@ -100,15 +101,15 @@ where
     V: Clone + MaybeSend + 'static,
     S: BuildHasher + MaybeSend + MaybeSync + 'static,
 {
-    /// Returns the value of `key`, or loads it by `load` and holds it for the default lifetime. Of
-    /// tasks that miss a key at once one begins its load and the others wait for it.
+    /// Returns the value of `key`. On a miss, inserts the output of `load` with the default TTL. If
+    /// several tasks miss the same key, one runs its load and the others wait for it.
     ///
-    /// Only its caller polls `load`, so it sees that task's locals; a call that is kept but not
-    /// polled delays those who wait. If the call is dropped, one of them goes on with `load`. It is
-    /// dropped with the last, so give a load that may hang a timeout of its own.
+    /// Only its caller polls `load`, so it sees that task's locals, and a call that is kept but not
+    /// polled delays the waiters. If the call is dropped, a waiter continues `load`. It is dropped
+    /// with the last waiter, so give a load that may hang its own timeout.
     ///
-    /// What is inserted or removed for the key meanwhile holds: the loaded value is returned then,
-    /// not stored. If `load` panics, its own caller panics, and another loads anew.
+    /// If the key is written or removed during the load, the loaded value is returned but not
+    /// stored. If `load` panics, its own caller panics, and a waiter runs its own load.
     ///
     /// ```
     /// # futures::executor::block_on(async {
@@ -124,7 +125,7 @@ where
         infallible(self.load(&key, load, |value| Ok(Loaded::new(value))).await)
     }
 
-    /// As [`Cache::get_with`], for a load that may fail.
+    /// Like [`Cache::get_with`], for a load that may fail.
     ///
     /// ```
     /// # futures::executor::block_on(async {
@@ -137,8 +138,8 @@ where
     ///
     /// # Errors
     ///
-    /// What the load returns, unless the cache holds a value that may be served in its place
-    /// ([`CacheBuilder::stale_if_error`]); nothing is stored. All who wait get the same error.
+    /// Returns the load's error and stores nothing, unless [`CacheBuilder::stale_if_error`] allows
+    /// a stale value instead. All waiting callers get the same error.
     ///
     /// [`CacheBuilder::stale_if_error`]: super::CacheBuilder::stale_if_error
     pub async fn try_get_with<E, F>(&self, key: K, load: F) -> Result<V, Arc<E>>
@@ -149,7 +150,7 @@ where
         self.load(&key, load, |value| value.map(Loaded::new)).await
     }
 
-    /// As [`Cache::get_with`], with a borrowed key, which is cloned for a load alone.
+    /// Like [`Cache::get_with`], with a borrowed key that is cloned only on a miss.
     pub async fn get_or_load<Q, F>(&self, key: &Q, load: F) -> V
     where
         K: Borrow<Q>,
@@ -159,7 +160,7 @@ where
         infallible(self.load(key, load, |value| Ok(Loaded::new(value))).await)
     }
 
-    /// As [`Cache::get_or_load`], for a load that may fail.
+    /// Like [`Cache::get_or_load`], for a load that may fail.
     ///
     /// # Errors
     ///
@@ -174,7 +175,7 @@ where
         self.load(key, load, |value| value.map(Loaded::new)).await
     }
 
-    /// As [`Cache::get_or_load`], for a load that also says the lifetime and the tags of its value.
+    /// Like [`Cache::get_or_load`], for a load that also returns the TTL and tags of its value.
     ///
     /// ```
     /// # futures::executor::block_on(async {
@@ -196,7 +197,7 @@ where
         infallible(self.load(key, load, Ok).await)
     }
 
-    /// As [`Cache::get_or_load_entry`], for a load that may fail.
+    /// Like [`Cache::get_or_load_entry`], for a load that may fail.
     ///
     /// # Errors
     ///
@@ -211,9 +212,10 @@ where
         self.load(key, load, |loaded| loaded).await
     }
 
-    /// Returns the value of `key`, or that of `load`, whose output `into_result` turns into a result.
+    /// Returns the cached value of `key`, or else that of `load`.
     ///
-    /// `load` is kept outside the block: each `async fn` on its way would hold it several times.
+    /// This is not an `async fn`, because each of those would store `load` several times in its
+    /// future.
     fn load<Q, E, F>(
         &self,
         key: &Q,
@@ -267,7 +269,7 @@ where
         }
     }
 
-    /// Returns the value that may be served, and loads it in the background if that is due. If
+    /// Returns the value that may be served, and reloads it in the background if that is due. If
     /// there is none, joins the load of `key` or begins one.
     fn get_and_refresh<Q>(
         &self,
@@ -294,7 +296,7 @@ where
         Ok(aged.value)
     }
 
-    /// Lets a caller go on in the background.
+    /// Moves a caller's load, or its wait for one, to the background.
     fn spawn(&self, mut caller: Caller<'static, K, V, S>) {
         let Some(spawn) = &self.options.spawner else { return };
         spawn(Box::pin(async move {
@@ -304,7 +306,7 @@ where
 }
 
 impl<K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Cache<K, V, S> {
-    /// Joins the load of `key`, or begins one unless `find` says that another has just ended.
+    /// Joins the load of `key`, or begins one unless `find` returns a value that was just stored.
     pub(super) fn join_unless<Q>(
         &self,
         load_id: LoadId,
@@ -324,8 +326,8 @@ impl<K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Cache<K, V, S
 }
 
 impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
-    /// Returns the value of `key`, also if it is stale and still held: what a load can ask its
-    /// source to confirm, by an `ETag` for example. No use, no count. O(1).
+    /// Returns the value of `key` even if it is stale, for example to revalidate it by its `ETag`.
+    /// Records no use, hit or miss. O(1).
     ///
     /// ```
     /// # futures::executor::block_on(async {
@@ -344,7 +346,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         self.entries.0.aged(key, Duration::MAX, None).map(|aged| aged.value)
     }
 
-    /// Returns what is served if a load fails.
+    /// Returns the stale value that may be served if a load fails.
     pub(super) fn stale<Q>(&self, key: &Q) -> Option<V>
     where
         K: Borrow<Q>,
@@ -354,12 +356,12 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
     }
 }
 
-/// Forgets the type of an error.
+/// Erases the type of an error.
 pub(super) fn erase_error<E: MaybeSend + MaybeSync + 'static>(error: E) -> AnyError {
     Arc::new(Arc::new(error))
 }
 
-/// Returns an outcome, unless its error has another type than `E`.
+/// Restores the type of an outcome's error; `None` if it is not `E`.
 pub(super) fn downcast_error<V, E: 'static>(outcome: Outcome<V>) -> Option<Result<V, Arc<E>>> {
     outcome.map_or_else(|error| error.downcast_ref().cloned().map(Err), |value| Some(Ok(value)))
 }

@@ -1,4 +1,4 @@
-//! The entry calls, with moka's names: their loads stay with their callers.
+//! The entry API, with moka's names. Its loads end with their callers.
 
 use alloc::borrow::ToOwned;
 use alloc::sync::Arc;
@@ -27,7 +27,7 @@ impl<K, V, S> Cache<K, V, S> {
         EntrySelector { cache: self, key }
     }
 
-    /// As [`Cache::entry`], with a borrowed key. It is cloned also for a hit, for the [`Entry`].
+    /// Like [`Cache::entry`], with a borrowed key. It is cloned even on a hit, for the [`Entry`].
     pub fn entry_by_ref<Q>(&self, key: &Q) -> EntrySelector<'_, K, V, S>
     where
         K: Borrow<Q>,
@@ -37,12 +37,12 @@ impl<K, V, S> Cache<K, V, S> {
     }
 }
 
-/// A key of a cache, from [`Cache::entry`].
+/// A key of a cache, returned by [`Cache::entry`].
 ///
-/// Of tasks that miss a key at once one runs its load and the others wait for it. A load is dropped
-/// with its call; then, or if it panics, one of the others runs its own. It never runs in the
-/// background: a stale value is a miss. What is inserted or removed for the key during a load or a
-/// compute holds: the result is returned then, not stored.
+/// If several tasks miss the same key, one runs its load and the others wait for it. If that call
+/// is dropped or panics, a waiter runs its own load. Loads never run in the background, so a stale
+/// value is a miss. If the key is written or removed during a load or a compute, the result is
+/// returned but not stored.
 #[derive(Debug)]
 #[must_use = "it does nothing until one of its calls is awaited"]
 pub struct EntrySelector<'a, K, V, S> {
@@ -56,13 +56,13 @@ where
     V: Clone + MaybeSend + 'static,
     S: BuildHasher,
 {
-    /// Returns the entry, or loads its value and holds it for the default lifetime.
+    /// Returns the entry. On a miss, inserts the output of `load` with the default TTL.
     pub async fn or_insert_with(self, load: impl Future<Output = V>) -> Entry<K, V> {
         let (result, is_fresh) = self.load(load, Ok).await;
         Entry::new(self.key, infallible(result), is_fresh)
     }
 
-    /// As [`or_insert_with`](Self::or_insert_with), for a load that may fail.
+    /// Like [`or_insert_with`](Self::or_insert_with), for a load that may fail.
     ///
     /// # Errors
     ///
@@ -78,8 +78,8 @@ where
         Ok(Entry::new(self.key, value, is_fresh))
     }
 
-    /// As [`or_insert_with`](Self::or_insert_with), for a load that may find nothing. That is not
-    /// stored, and is the result of those who wait by this call.
+    /// Like [`or_insert_with`](Self::or_insert_with), for a load that may find nothing. `None` is
+    /// not stored, but other tasks waiting in this method get it too.
     pub async fn or_optionally_insert_with(
         self,
         load: impl Future<Output = Option<V>>,
@@ -89,9 +89,9 @@ where
         Some(Entry::new(self.key, result.ok()?, is_fresh))
     }
 
-    /// Gives `compute` the entry and does what it returns. The calls for one key run one after the
-    /// other, in their order; other calls do not wait for them, nor does
-    /// a blocking [`compute`](crate::sync::Cache::compute).
+    /// Passes the entry to `compute` and applies the [`Op`] that it returns. Calls for the same key
+    /// run one after the other, in order. Other methods do not wait for them, including the
+    /// blocking [`compute`](crate::sync::Cache::compute).
     ///
     /// ```
     /// # futures::executor::block_on(async {
@@ -120,7 +120,7 @@ where
                 break caller;
             }
         };
-        // Its ticket says whether the key changes. A compute inside another of its key has none.
+        // The ticket detects writes to the key. A compute nested in one of the same key has none.
         let mut writer = join(LoadKind::AsyncCompute);
         writer.take_if(|writer| writer.ticket().is_none());
         let ticket = writer.as_mut().and_then(Caller::ticket);
@@ -155,8 +155,7 @@ where
         }
     }
 
-    /// Returns the value or the error for the key, and whether it is that of `load`, whose output
-    /// `into_result` turns into a result.
+    /// Returns the value or error for the key, and whether it came from this call's `load`.
     async fn load<F: Future, E: MaybeSend + MaybeSync + 'static>(
         &self,
         load: F,
@@ -180,7 +179,7 @@ where
         let mut load = pin!(load);
         let output = poll_fn(|context| poll_load(load_id, load.as_mut(), context)).await;
         let outcome = caller.finish(into_result(output).map(Loaded::new).map_err(erase_error));
-        (downcast_error(outcome).unwrap_or_else(|| unreachable!("the error is this call's")), true)
+        (downcast_error(outcome).unwrap_or_else(|| unreachable!("this call made the error")), true)
     }
 }
 
@@ -203,7 +202,7 @@ impl<K, V> Entry<K, V> {
         &self.key
     }
 
-    /// Lends the value.
+    /// Returns a reference to the value.
     pub fn value(&self) -> &V {
         &self.value
     }
@@ -213,18 +212,18 @@ impl<K, V> Entry<K, V> {
         self.value
     }
 
-    /// Whether this very call has loaded or computed the value.
+    /// Whether this call loaded or computed the value.
     pub fn is_fresh(&self) -> bool {
         self.is_fresh
     }
 
-    /// Whether this call has computed the value in place of another.
+    /// Whether this call computed the value and replaced an old one.
     pub fn is_old_value_replaced(&self) -> bool {
         self.replaces
     }
 }
 
-/// What [`EntrySelector::and_compute_with`] has done.
+/// The result of [`EntrySelector::and_compute_with`].
 #[derive(Debug)]
 pub enum CompResult<K, V> {
     /// There was no entry, and none was put.

@@ -1,13 +1,14 @@
-//! The callers of one load: a leader, who alone polls it, and waiters, who are woken at its end.
+//! The callers of one load: a *leader* that polls it, and *waiters* that are woken when it ends.
 //!
-//! The entry's set knows the load by a [`Ticket`], which the leader holds. Only the first waiter
-//! allocates a [`Flight`]. A leader that is dropped leaves the ticket there, and its load if that
-//! is `'static`, and one waiter is woken to take them. It is the latest: where all callers have the
-//! same timeout, the earliest would be dropped next, and no load might ever end.
+//! The leader holds the [`Ticket`] by which the entry's set knows the load. The first waiter
+//! allocates a [`Flight`]. If the leader is dropped, it leaves the ticket there as an *orphan*,
+//! with its load if that is `'static`, and the newest waiter is woken to take over. With equal
+//! timeouts the oldest waiter would be dropped next, and the load might never finish.
 //!
 //! The computes of a key pass a ticket on in the same way, but in the order of their calls.
 //!
-//! A flight is locked alone, and no waker or load is run or dropped under its lock.
+//! No other lock is held together with that of a flight, and no waker or load is run or dropped
+//! under it.
 
 use alloc::borrow::{Cow, ToOwned};
 use alloc::collections::BTreeMap;
@@ -26,24 +27,24 @@ use crate::local::sync::{Inner, Joined, LoadKind, Loaded, Ticket, Waiters};
 
 use super::platform::{AnyError, BoxFuture, MaybeSend, Shared};
 
-/// What a load returns. The type of its error is forgotten: others may load with another one.
+/// The output of a load. The type of its error is erased, because other callers may use another.
 pub(super) type Output<V> = Result<Loaded<V>, AnyError>;
 
-/// What the callers of a load get.
+/// The result that the callers of a load get.
 pub(super) type Outcome<V> = Result<V, AnyError>;
 
-/// One caller's part in a load. However it is dropped, the others go on.
+/// One caller's part in a load. If it is dropped, the other callers continue.
 pub(super) struct Caller<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> {
     cache: Cow<'a, Arc<Inner<K, V, S>>>,
     load_id: LoadId,
     role: Role<V>,
-    /// The load of a leader, if another caller could go on with it.
+    /// The leader's load, if another caller could continue it.
     load: Option<BoxFuture<Output<V>>>,
     /// Whether another caller began that load.
     is_inherited: bool,
 }
 
-/// What is loaded: the id of the cache, the hash of the key, and the kind of call.
+/// The id of the cache, the hash of the key, and the kind of call.
 pub(super) type LoadId = (usize, u64, LoadKind);
 
 enum Role<V> {
@@ -54,20 +55,21 @@ enum Role<V> {
         number: u64,
         is_same_key: bool,
     },
-    /// It has left, or would wait for itself: what it loads is not stored.
+    /// It has left the load, or would wait for itself. Its own load is not stored.
     Alone,
 }
 
-/// What a caller does after waiting.
+/// The next step of a caller after waiting.
 pub(super) enum Step<V> {
     /// It runs a load.
     Run,
-    /// It returns this, or joins anew if there is nothing.
+    /// It returns this outcome, or joins again if there is none.
     End(Option<Outcome<V>>),
 }
 
 impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a, K, V, S> {
-    /// Joins the load of `key` or begins one; with `reads_first` only if [`Cache::get`] finds no value.
+    /// Joins the load of `key` or begins one. With `reads_first` a cached value is returned
+    /// instead.
     #[inline]
     pub(super) fn join<Q>(
         cache: &'a Arc<Inner<K, V, S>>,
@@ -95,8 +97,8 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
         if let Role::Leader(ticket) = &mut self.role { Some(ticket) } else { None }
     }
 
-    /// Waits until the load has ended, or this caller has to run one. With `inherits` that
-    /// may be the load of a leader who was dropped.
+    /// Waits until the load has ended or this caller has to run one. With `inherits` that may be
+    /// the load of a dropped leader.
     #[inline]
     pub(super) fn poll_wait(&mut self, context: &Context<'_>, inherits: bool) -> Poll<Step<V>> {
         let Role::Waiter { flight, number, is_same_key } = &self.role else {
@@ -124,8 +126,8 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
         Poll::Ready(Step::End(None))
     }
 
-    /// Waits for the outcome. As the leader it runs the load that it has inherited, or else that
-    /// of `take_load`, and leaves it to a waiter if it is dropped. `None`: the caller joins anew.
+    /// Waits for the outcome. A leader runs the load that it has inherited, or else that of
+    /// `take_load`. `None` means that the caller has to join again.
     #[inline]
     pub(super) fn poll_outcome(
         &mut self,
@@ -143,7 +145,7 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
                     self.load = Some(load);
                     return Poll::Pending;
                 }
-                // No caller panics for another's load.
+                // The panic of an inherited load is not this caller's: it runs its own load.
                 Err(_) if mem::take(&mut self.is_inherited) => {}
                 Err(panic) => resume_unwind(panic),
             }
@@ -151,7 +153,7 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
         Poll::Ready(None)
     }
 
-    /// Stores what was loaded, unless the key has changed meanwhile, and gives it to the waiters.
+    /// Stores the output, unless the key has changed meanwhile, and passes it to the waiters.
     #[inline]
     pub(super) fn finish(&mut self, output: Output<V>) -> Outcome<V> {
         let outcome = output.map(|loaded| {
@@ -163,7 +165,7 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
         outcome
     }
 
-    /// Changes the entry by the leader's ticket. If the weigher or listener panics, the load ends.
+    /// Changes the entry with the leader's ticket. Ends the load if the weigher or listener panics.
     #[inline]
     pub(super) fn write(&mut self, write: impl FnOnce(&Inner<K, V, S>, &mut Ticket<V>) -> bool) {
         let Role::Leader(ticket) = &mut self.role else { return };
@@ -173,7 +175,7 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
         }
     }
 
-    /// Ends the load that this caller leads. Without an outcome the waiters join anew.
+    /// Ends the load that this caller leads. Without an outcome the waiters join again.
     #[inline]
     pub(super) fn end(&mut self, outcome: Option<&Outcome<V>>) {
         let Role::Leader(ticket) = &mut self.role else { return };
@@ -184,7 +186,7 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
         }
     }
 
-    /// Moves this caller's part into one for the background, which runs `load` if it has none.
+    /// Moves this caller's role to a `'static` caller, which runs `load` if it has none yet.
     pub(super) fn detach(
         &mut self,
         load: Option<BoxFuture<Output<V>>>,
@@ -212,7 +214,7 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
         let is_queue = self.load_id.2 == LoadKind::AsyncQueue;
         if let Some((mut ticket, _load)) = flight.leave(number, orphan, is_queue) {
             self.cache.end_async(&mut ticket);
-            // Somebody may have found the flight and not be among its waiters yet.
+            // A caller may have found the flight but not be registered as a waiter yet.
             flight.end(None);
         }
     }
@@ -227,7 +229,7 @@ impl<K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Drop for Call
     }
 }
 
-/// What the callers of a load share.
+/// The state that the callers of a load share.
 struct Flight<V>(Mutex<State<V>>);
 
 struct State<V> {
@@ -238,7 +240,7 @@ struct State<V> {
     outcome: Option<Outcome<V>>,
 }
 
-/// What a leader that was dropped has left.
+/// The ticket and load of a dropped leader.
 type Orphan<V> = (Ticket<V>, Option<BoxFuture<Output<V>>>);
 
 impl<V> Default for Flight<V> {
@@ -267,7 +269,7 @@ impl<V: Clone + MaybeSend + 'static> Flight<V> {
         number
     }
 
-    /// Returns the orphan, with which the waiter becomes the leader, or the outcome.
+    /// Returns the orphan, which makes the waiter the leader, or the outcome.
     fn poll(
         &self,
         number: u64,
@@ -290,7 +292,7 @@ impl<V: Clone + MaybeSend + 'static> Flight<V> {
         Poll::Pending
     }
 
-    /// Takes a waiter out or an orphan in. Returns the orphan if nobody is left to lead.
+    /// Removes a waiter or adds an orphan. Returns the orphan if no waiter is left to take it.
     fn leave(
         &self,
         number: Option<u64>,
@@ -341,7 +343,7 @@ pub(super) fn poll_load<F: Future + ?Sized>(
     load.poll(context)
 }
 
-/// Takes the last load off [`POLLED`], also after a panic.
+/// Pops the last load from [`POLLED`], also after a panic.
 struct Polled;
 
 impl Drop for Polled {

@@ -1,7 +1,8 @@
-//! A cache for async code: [`Cache`] loads what it misses, on any runtime and in browsers.
+//! A cache for async code: [`Cache`] loads missing entries, on any runtime and in browsers.
 //!
-//! Its entries are those of [`sync::Cache`](crate::sync::Cache), and so are all calls that need no
-//! waiting. A load runs in the task of the caller who began it; the others are woken at its end.
+//! It wraps a [`sync::Cache`](crate::sync::Cache), which stores the entries and provides all calls
+//! that do not wait. A load runs in the task of the caller that began it, and other callers of the
+//! same key are woken when it ends. Only background refreshes need a spawner.
 
 mod builder;
 mod cache;

@@ -1,5 +1,5 @@
-//! What futures are on native platforms: `Send`, since tasks move between threads. `web.rs` takes
-//! the place of this file on wasm32.
+//! The bounds on futures for native platforms, where tasks move between threads. `web.rs` replaces
+//! this file on wasm32.
 
 use alloc::boxed::Box;
 use alloc::sync::Arc;
@@ -17,10 +17,10 @@ impl<T: Sync + ?Sized> MaybeSync for T {}
 /// A future on the heap: `Send` on native platforms, any on wasm32.
 pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
-/// An error of whatever type.
+/// An error of any type.
 pub(super) type AnyError = Arc<dyn Any + Send + Sync>;
 
-/// What all tasks share that can drive each other's futures: here those of all threads.
+/// A value shared by all tasks that can poll each other's futures: here the tasks of all threads.
 #[derive(Default)]
 pub(super) struct Shared<T>(Arc<T>);
 

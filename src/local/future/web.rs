@@ -1,4 +1,4 @@
-//! What futures are on wasm32: bound to their thread, as all that comes from JavaScript is.
+//! The bounds on futures for wasm32, where values from JavaScript are bound to their thread.
 
 use alloc::boxed::Box;
 use alloc::sync::Arc;
@@ -20,11 +20,11 @@ impl<T: ?Sized> MaybeSync for T {}
 /// A future on the heap: `Send` on native platforms, any on wasm32.
 pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T>>>;
 
-/// An error of whatever type.
+/// An error of any type.
 pub(super) type AnyError = Arc<dyn Any>;
 
-/// What all tasks share that can drive each other's futures: here those of one thread. So a cache
-/// can be sent to another, and be in a `static`, though its loads cannot.
+/// A value shared by all tasks that can poll each other's futures: here each thread has its own. So
+/// a cache is `Send + Sync` although its loads are not.
 pub(super) struct Shared<T> {
     /// The key of its value in [`VALUES`].
     id: usize,

@@ -17,8 +17,8 @@ use super::set::Counts;
 use super::table::Walk;
 
 impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
-    /// Keeps the entries for which `keep` returns true. It runs while a few entries are locked, and
-    /// must not use the cache. O(n).
+    /// Keeps only the entries for which `keep` returns true. `keep` runs under a lock and must not
+    /// use the cache. O(n).
     pub fn retain(&self, mut keep: impl FnMut(&K, &V) -> bool) {
         self.0.remove_all(Some(RemovalReason::Deleted), |key, value| !keep(key, value));
     }
@@ -28,10 +28,10 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         self.0.remove_all(Some(RemovalReason::Cleared), |_, _| true);
     }
 
-    /// Frees the memory of all dead entries. Gets and inserts do so step by step; a cache that
-    /// nobody uses needs this call. O(1) until a deadline has come, then O(n).
+    /// Frees all expired entries. Reads and inserts also do so, in small steps, so only an idle
+    /// cache needs this call. O(1) until a deadline passes, then O(n).
     ///
-    /// Returns for how long there will be nothing to free, [`Duration::MAX`] if nothing can die.
+    /// Returns the time until the next entry may expire, or [`Duration::MAX`] if none can.
     pub fn sweep(&self) -> Duration {
         let inner = &*self.0;
         let cutoff = inner.cutoff(inner.time.now());
@@ -48,8 +48,8 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         }
     }
 
-    /// Holds `value` for `key` with tags, by which [`Cache::invalidate_tag`] finds it; otherwise as
-    /// [`Cache::insert_with_ttl`]. The entry loses the tags of an older value.
+    /// Like [`Cache::insert_with_ttl`], with tags for [`Cache::invalidate_tag`]. They replace the
+    /// tags of any previous value.
     ///
     /// ```
     /// use std::time::Duration;
@@ -63,7 +63,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         self.0.insert(key, value, Some(ttl), tags)
     }
 
-    /// Removes the entries that have this tag, and returns how many there were. O(their number).
+    /// Removes the entries that have this tag, and returns their number. O(1) for each.
     pub fn invalidate_tag(&self, tag: &str) -> usize {
         let inner = &*self.0;
         let mut removals = Removals::new();
@@ -75,9 +75,9 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         removed
     }
 
-    /// Returns the living entries in no particular order, cloned a few at a time: what is inserted
-    /// or removed meanwhile may be among them or not, all others are, once. No use, no count. The
-    /// cache's index does not grow while an iterator lives: drop it before you insert very many.
+    /// Iterates over clones of the unexpired entries in no particular order, without recording
+    /// uses. An entry that is inserted or removed meanwhile may be missed; all others appear once.
+    /// The table does not grow while an iterator exists, so drop it before you insert many entries.
     pub fn iter(&self) -> Iter<'_, K, V, S>
     where
         K: Clone,
@@ -85,19 +85,18 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         Iter { inner: &self.0, walk: self.0.table.walk(), batch: Vec::new().into_iter() }
     }
 
-    /// Changes how many entries may be held; others leave until that fits. With zero the cache
-    /// holds nothing.
+    /// Changes the entry limit and evicts until the entries fit. With zero the cache holds nothing.
     ///
     /// # Errors
     ///
-    /// None: every number is accepted.
+    /// Never fails: every number is accepted.
     pub fn resize(&self, max_entries: usize) -> Result<(), ConfigError> {
         self.0.limits.set_entries_max(max_entries);
         self.0.shrink();
         Ok(())
     }
 
-    /// Changes how much weight may be held; entries leave until that fits.
+    /// Changes the weight limit and evicts until the entries fit.
     ///
     /// # Errors
     ///
@@ -113,7 +112,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
 }
 
 impl<K, V, S> Cache<K, V, S> {
-    /// Returns the counters. O(n), though only one look for a dozen entries.
+    /// Returns the counters. O(n): it visits each group of about a dozen entries.
     pub fn stats(&self) -> Stats {
         let expirations = self.0.expirations.load(Relaxed);
         let mut stats = Stats { expirations, ..Stats::default() };
@@ -131,8 +130,8 @@ impl<K, V, S> Cache<K, V, S> {
         self.0.table.for_each(|set| set.counts = Counts::default());
     }
 
-    /// Returns how many bytes of memory the cache takes; what keys and values point to is theirs.
-    /// O(n), as [`Cache::stats`].
+    /// Returns the cache's memory use in bytes. Memory that keys and values point to is not
+    /// counted. O(n), like [`Cache::stats`].
     pub fn bytes(&self) -> usize {
         let mut bytes = self.0.table.bytes();
         self.0.table.for_each(|set| bytes += set.bytes());
@@ -141,8 +140,8 @@ impl<K, V, S> Cache<K, V, S> {
 }
 
 impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
-    /// Removes the expired entries. With a `reason` it also removes those that `should_remove` names, and
-    /// voids the loads. Returns a moment not later than the first deadline of those that stay.
+    /// Removes the expired entries. With a `reason` it also removes those that `should_remove`
+    /// selects, and voids the loads. Returns a lower bound on the remaining deadlines.
     fn remove_all(
         &self,
         reason: Option<RemovalReason>,
@@ -172,7 +171,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         earliest
     }
 
-    /// Evicts until what is held fits.
+    /// Evicts until the entries fit the limits.
     fn shrink(&self) {
         let mut cursor = 0;
         loop {
@@ -190,14 +189,14 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         }
     }
 
-    /// Removes the entries with tags whose keys have this `hash`; returns how many lived.
+    /// Removes the tagged entries whose keys have this `hash`; returns how many were unexpired.
     fn remove_tagged(&self, hash: u64, removals: &mut Removals<K, V>) -> usize {
         let (mut set, mut removed, before) = (self.lock(hash), 0, removals.len());
         while let Some(way) = set.find_by(fingerprint(hash), |slot| self.is_tagged(slot, hash)) {
             removed +=
                 usize::from(self.remove_at(&mut set, way, RemovalReason::Invalidated, removals));
         }
-        // The index may name a key whose entry has lost its tags since: that key does not change.
+        // The index may list a key whose entry has lost its tags since. Its loads stay valid.
         let stays = set.find_by(fingerprint(hash), |slot| self.hash(&slot.key) == hash).is_some();
         if removals.len() > before || !stays {
             set.loads.void(hash, |_| true);
@@ -206,7 +205,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
     }
 }
 
-/// The living entries of a [`Cache`], cloned.
+/// An iterator over clones of the unexpired entries of a [`Cache`].
 pub struct Iter<'a, K, V, S> {
     inner: &'a Inner<K, V, S>,
     walk: Walk<'a, K, V>,

@@ -1,4 +1,4 @@
-//! The calls that run a closure for a key, and block the thread while another runs one.
+//! Loads and computes for threads, which block while another thread runs one for the same key.
 
 use alloc::borrow::ToOwned;
 use alloc::sync::Arc;
@@ -13,7 +13,7 @@ use super::loads::{LoadKind, Outcome, Signal, Ticket, Waiting};
 use super::single_flight::Joined;
 use super::table::SetGuard;
 
-/// What a compute does to its entry.
+/// The change that a compute makes to its entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Op<V> {
     /// Stores this value, as an insert does.
@@ -25,11 +25,11 @@ pub enum Op<V> {
 }
 
 impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
-    /// Returns the value of `key`, or makes it by `load` and holds it for the default lifetime. Of
-    /// callers that miss a key at once one runs its loader and the others wait for it.
+    /// Returns the value of `key`. On a miss, inserts the result of `load` with the default TTL. If
+    /// several callers miss the same key, one runs its loader and the others wait for it.
     ///
-    /// What is inserted or removed for the key meanwhile holds: the loaded value is returned then,
-    /// not stored. If `load` panics, the next caller runs its own.
+    /// If the key is written or removed during the load, the loaded value is returned but not
+    /// stored. If `load` panics, the next waiting caller runs its own.
     ///
     /// ```
     /// let cache = tidecache::sync::Cache::new(100);
@@ -40,12 +40,12 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         infallible(self.try_get_or_insert_with(key, || Ok(load())))
     }
 
-    /// As [`Cache::get_or_insert_with`], for a loader that may fail.
+    /// Like [`Cache::get_or_insert_with`], for a loader that may fail.
     ///
     /// # Errors
     ///
-    /// What the loader returns; nothing is stored then. All who wait for it get the same error, so
-    /// that an outage is not asked about once for each of them.
+    /// Returns the loader's error and stores nothing. All waiting callers get the same error, so
+    /// that a failing source is not called once for each of them.
     pub fn try_get_or_insert_with<E: Send + Sync + 'static>(
         &self,
         key: K,
@@ -54,7 +54,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         self.load::<K, K, E>(key, identity, || load().map(Loaded::new))
     }
 
-    /// As [`Cache::get_or_insert_with`], with a borrowed key, which is cloned for a load alone.
+    /// Like [`Cache::get_or_insert_with`], with a borrowed key that is cloned only on a miss.
     ///
     /// ```
     /// let cache = tidecache::sync::Cache::<String, String>::new(100);
@@ -68,7 +68,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         infallible(self.try_get_or_load(key, || Ok(load())))
     }
 
-    /// As [`Cache::get_or_load`], for a loader that may fail.
+    /// Like [`Cache::get_or_load`], for a loader that may fail.
     ///
     /// # Errors
     ///
@@ -86,8 +86,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         self.try_get_or_load_entry(key, || load().map(Loaded::new))
     }
 
-    /// As [`Cache::get_or_load`], for a loader that also says the lifetime and the tags of its
-    /// value.
+    /// Like [`Cache::get_or_load`], for a loader that also returns the TTL and tags of its value.
     ///
     /// ```
     /// use std::time::Duration;
@@ -105,7 +104,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         infallible(self.try_get_or_load_entry(key, || Ok(load())))
     }
 
-    /// As [`Cache::get_or_load_entry`], for a loader that may fail.
+    /// Like [`Cache::get_or_load_entry`], for a loader that may fail.
     ///
     /// # Errors
     ///
@@ -162,7 +161,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         }
     }
 
-    /// Returns the value of a key, which `into_key` turns into a `K` if it has to be loaded.
+    /// Returns the cached or loaded value of a key. `into_key` is called only to begin a load.
     #[inline]
     fn load<Q, T, E>(
         &self,
@@ -182,7 +181,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
             .or_else(|set| self.load_missed(set, (hash, key), into_key, load))
     }
 
-    /// Loads a key that its locked set does not have, or waits for the thread that does.
+    /// Loads a key that is missing from the locked `set`, or waits for the thread that does.
     #[inline(never)]
     fn load_missed<'a, Q, T, E>(
         &'a self,
@@ -205,7 +204,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
                     key = same;
                     match waiters.wait() {
                         Outcome::Value(value) if is_same_key => return Ok(value),
-                        // An error of another type is that of another call: this one loads itself.
+                        // If the error has another type, this call runs its own loader.
                         Outcome::Failed(error) if is_same_key => {
                             if let Ok(error) = error.downcast() {
                                 return Err(error);
@@ -231,7 +230,7 @@ pub(crate) fn infallible<V>(loaded: Result<V, Arc<Infallible>>) -> V {
     loaded.unwrap_or_else(|never| match *never {})
 }
 
-/// The caller who runs a load or a compute. However that ends, the waiters wake.
+/// The caller that runs a load or a compute. Dropping it wakes the waiters, also after a panic.
 struct Leader<'a, K: Hash + Eq, V, S: BuildHasher> {
     inner: &'a Inner<K, V, S>,
     ticket: Ticket<V>,

@@ -1,4 +1,4 @@
-//! How a shared cache is asked for.
+//! The builder of the shared cache.
 
 use alloc::boxed::Box;
 use alloc::sync::Arc;
@@ -20,8 +20,8 @@ use super::sweeper::Sweeper;
 use super::table::Table;
 use super::tags::Tags;
 
-/// The options of a [`Cache`]. Without any it has no limits, and its entries do not expire.
-/// With a size or a lifetime of zero the cache holds nothing, and callers still share their loads.
+/// The options of a [`Cache`]. By default it has no limits, and its entries do not expire. With a
+/// limit or TTL of zero the cache stores nothing, but callers still share their loads.
 ///
 /// ```
 /// use std::time::Duration;
@@ -54,7 +54,7 @@ pub struct CacheBuilder<K, V, S = DefaultHashBuilder> {
 }
 
 impl<K, V> CacheBuilder<K, V> {
-    /// Returns a builder without options.
+    /// Returns a builder with the default options.
     pub fn new() -> Self {
         Self {
             max_entries: None,
@@ -75,20 +75,20 @@ impl<K, V> CacheBuilder<K, V> {
 }
 
 impl<K, V> Cache<K, V> {
-    /// Returns a builder without options.
+    /// Returns a builder with the default options.
     pub fn builder() -> CacheBuilder<K, V> {
         CacheBuilder::new()
     }
 }
 
 impl<K: Hash + Eq, V: Clone> Cache<K, V> {
-    /// Returns a cache for at most `max_entries` that do not expire by themselves.
+    /// Returns a cache for at most `max_entries` entries, with no default TTL.
     pub fn new(max_entries: usize) -> Self {
         let cache = Self::builder().max_entries(max_entries).build();
         cache.unwrap_or_else(|error| unreachable!("{error}"))
     }
 
-    /// Returns the same as [`Cache::new`], and takes the memory for all entries at once.
+    /// Like [`Cache::new`], but allocates the memory for all entries at once.
     pub fn with_capacity(max_entries: usize) -> Self {
         let cache = Self::builder().with_capacity(max_entries).build();
         cache.unwrap_or_else(|error| unreachable!("{error}"))
@@ -102,41 +102,40 @@ impl<K, V> Default for CacheBuilder<K, V> {
 }
 
 impl<K, V, S> CacheBuilder<K, V, S> {
-    /// Holds at most this many entries.
+    /// Limits the number of entries.
     pub fn max_entries(mut self, entries: usize) -> Self {
         self.max_entries = Some(entries);
         self
     }
 
-    /// Holds at most this much weight; goes with [`CacheBuilder::weigher`].
+    /// Limits the total weight. Requires [`CacheBuilder::weigher`].
     pub fn max_weight(mut self, weight: u64) -> Self {
         self.max_weight = Some(weight);
         self
     }
 
-    /// Takes the memory for so many entries when the cache is built, which otherwise grows as it
-    /// fills. They are also the most that it holds, unless [`CacheBuilder::max_entries`] says
-    /// another number.
+    /// Allocates memory for this many entries when the cache is built; by default it grows as it
+    /// fills. This is also the entry limit, unless [`CacheBuilder::max_entries`] sets one.
     pub fn with_capacity(mut self, entries: usize) -> Self {
         self.capacity = Some(entries);
         self
     }
 
-    /// Weighs each entry once, when it is inserted, in a unit of yours. Of two entries that are
-    /// used equally often, the heavier is evicted first.
+    /// Weighs each entry once, when it is inserted, in any unit. Of two entries that are used
+    /// equally often, the heavier is evicted first.
     pub fn weigher(mut self, weigh: impl Fn(&K, &V) -> u64 + Send + Sync + 'static) -> Self {
         self.weigher = Some(Box::new(weigh));
         self
     }
 
-    /// Lets entries live for `ttl` unless their insert says otherwise.
+    /// Sets the TTL of entries that are inserted without one.
     pub fn default_ttl(mut self, ttl: Duration) -> Self {
         self.default_ttl = ttl;
         self
     }
 
-    /// Lets each entry live for the time that `rule` returns when it is inserted or loaded, at most
-    /// for [`CacheBuilder::default_ttl`]. A call that names a lifetime overrides both.
+    /// Computes the TTL of each entry when it is inserted or loaded, capped by
+    /// [`CacheBuilder::default_ttl`]. A TTL that is passed to a call overrides both.
     ///
     /// ```
     /// use std::time::Duration;
@@ -158,22 +157,22 @@ impl<K, V, S> CacheBuilder<K, V, S> {
         self
     }
 
-    /// Lets an entry expire when it was neither read nor written for `idle`, or at the end of its
-    /// lifetime if that comes first. [`Cache::peek`] and [`Cache::contains`] do not count as reads.
+    /// Expires an entry that was neither read nor written for `idle`, unless its TTL ends first.
+    /// [`Cache::peek`] and [`Cache::contains`] do not count as reads.
     pub fn time_to_idle(mut self, idle: Duration) -> Self {
         self.time_to_idle = idle;
         self
     }
 
-    /// Starts an entry's lifetime anew with each use.
+    /// Enables sliding expiration: each use of an entry restarts its TTL.
     pub fn sliding(mut self, sliding: bool) -> Self {
         self.sliding = sliding;
         self
     }
 
-    /// Gives `listener` every pair that leaves, with the reason, on the thread whose call caused
-    /// it; any get or write may report expired ones. The cache is not locked then: the listener may
-    /// use it. Pairs that a call returns, such as [`Cache::take`], are not given to it.
+    /// Calls `listener` with each removed key and value and the reason, on the thread whose call
+    /// removed them. Any read or write may report expired entries. No lock is held, so the listener
+    /// may use the cache. It is not called for entries that a call such as [`Cache::take`] returns.
     pub fn on_removal(
         mut self,
         listener: impl Fn(K, V, RemovalReason) + Send + Sync + 'static,
@@ -182,14 +181,14 @@ impl<K, V, S> CacheBuilder<K, V, S> {
         self
     }
 
-    /// Asks `clock` for the time instead of the system: for tests, or for the clock of a runtime.
+    /// Reads the time from `clock` instead of the system: for tests, or to follow a runtime's time.
     pub fn clock(mut self, clock: impl Clock + Send + Sync + 'static) -> Self {
         self.clock = Some(Box::new(SteadyClock::new(clock)));
         self
     }
 
-    /// Hashes keys with `hasher`. The standard one is fast and seeded for each cache, but not made
-    /// by cryptographers: choose another for keys that an attacker may pick.
+    /// Hashes keys with `hasher`. The default is fast and seeded per cache, but not
+    /// cryptographically secure: choose another if an attacker can pick the keys.
     pub fn hasher<T>(self, hasher: T) -> CacheBuilder<K, V, T> {
         CacheBuilder {
             max_entries: self.max_entries,
@@ -213,11 +212,11 @@ impl<K, V, S> CacheBuilder<K, V, S> {
         Self { grace, keeps_ttls, ..self }
     }
 
-    /// Returns the cache.
+    /// Builds the cache.
     ///
     /// # Errors
     ///
-    /// [`ConfigError::NoWeigher`] for a greatest weight without a weigher.
+    /// [`ConfigError::NoWeigher`] if `max_weight` is set without a weigher.
     pub fn build(self) -> Result<Cache<K, V, S>, ConfigError>
     where
         K: Hash + Eq,
@@ -231,7 +230,7 @@ impl<K, V, S> CacheBuilder<K, V, S> {
         let (default_ttl, time_to_idle) = (nanos(self.default_ttl), nanos(self.time_to_idle));
         let expires = default_ttl.min(time_to_idle) != FOREVER || self.expire_after.is_some();
         let renews = self.sliding || time_to_idle != FOREVER;
-        // How many entries a weight allows is not known: such a table begins small.
+        // With a weight limit the number of entries is unknown, so the table begins small.
         let limit = max_entries.filter(|_| self.max_weight.is_none());
         Ok(Cache(Arc::new(Inner {
             table: Table::new(self.capacity.unwrap_or(0), limit),

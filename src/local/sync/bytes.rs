@@ -1,12 +1,13 @@
 //! Compares 16 hash bytes at once, without intrinsics.
 
-/// How many entries a set finds by a byte of their hashes.
+/// The number of entries in a set that are searched at once.
 pub(super) const WAYS: usize = 16;
 
-/// Returns the places of the `bytes` that are `byte`, in their order.
+/// Returns the indices of the `bytes` that equal `byte`, in order. Compares all at once, without
+/// intrinsics.
 #[inline]
 pub(super) fn matches(bytes: &[u8; WAYS], byte: u8) -> impl Iterator<Item = usize> + use<> {
-    // The compiler makes one vector comparison of this.
+    // The compiler turns this into one vector comparison.
     let mut found = u128::from_le_bytes(bytes.map(|other| if other == byte { 0x80 } else { 0 }));
     core::iter::from_fn(move || {
         let way = core::num::NonZeroU128::new(found)?.trailing_zeros() as usize / 8;

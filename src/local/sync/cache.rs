@@ -1,4 +1,4 @@
-//! The calls of a shared cache.
+//! The shared `Cache` and its calls that do not load.
 
 use alloc::sync::Arc;
 use core::borrow::Borrow;
@@ -14,14 +14,14 @@ use crate::time::Instant;
 use super::inner::{Inner, fingerprint};
 use super::removals::Removals;
 
-/// A cache that threads share: clones are handles of one cache, and every call takes `&self`.
+/// A cache that threads share. Clones are handles of the same cache, and every call takes `&self`.
 ///
-/// Values are cloned out of it; wrap large ones in an [`Arc`]. An entry is dead at its deadline,
-/// and a dead entry is a miss, whether its memory was freed or not. While there is room nothing is
-/// evicted; then an entry leaves that is used little.
+/// Reads return clones of the values, so wrap large ones in an [`Arc`]. An entry expires at its
+/// deadline and is a miss from then on, even if its memory has not been freed yet. Nothing is
+/// evicted while there is room; after that, rarely used entries are.
 ///
-/// A call locks the dozen entries around its key. `Eq`, `Hash` and `Clone` of keys and values run
-/// under that lock and must not use the cache; loaders and listeners may.
+/// A call locks its key's group of about a dozen entries. `Eq`, `Hash` and `Clone` of keys and
+/// values run under that lock and must not use the cache; loaders and listeners may.
 ///
 /// ```
 /// use std::{thread, time::Duration};
@@ -47,7 +47,7 @@ impl<K, V, S> Clone for Cache<K, V, S> {
 }
 
 impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
-    /// Returns the value of `key` and notes its use; counts a hit or a miss. O(1).
+    /// Returns the value of `key` and marks it used; counts a hit or a miss. O(1).
     #[inline]
     pub fn get<Q>(&self, key: &Q) -> Option<V>
     where
@@ -57,19 +57,19 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         self.0.get(self.0.hash(key), key).ok()
     }
 
-    /// Holds `value` for `key` for the default lifetime; false if the lifetime is zero or the
-    /// cache is too small for the two. An older value leaves either way. O(1).
+    /// Inserts `value` with the default TTL. Returns false if that is zero or the entry exceeds the
+    /// capacity. Any previous value is removed in both cases. O(1).
     pub fn insert(&self, key: K, value: V) -> bool {
         self.0.insert(key, value, None, &[])
     }
 
-    /// Holds `value` for `key` for `ttl`, otherwise as [`Cache::insert`]. With a `ttl` of zero
-    /// nothing is held, with [`Duration::MAX`] the entry does not expire.
+    /// Like [`Cache::insert`], with the given `ttl`. With zero nothing is stored; with
+    /// [`Duration::MAX`] the entry never expires.
     pub fn insert_with_ttl(&self, key: K, value: V, ttl: Duration) -> bool {
         self.0.insert(key, value, Some(ttl), &[])
     }
 
-    /// Returns the value of `key` without noting a use or counting. O(1).
+    /// Returns the value of `key` without recording a use, a hit or a miss. O(1).
     pub fn peek<Q>(&self, key: &Q) -> Option<V>
     where
         K: Borrow<Q>,
@@ -81,7 +81,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         (!self.0.time.is_past(slot.deadline(), now)).then(|| slot.value.clone())
     }
 
-    /// Whether `key` has a living entry; no use, no count. O(1).
+    /// Whether `key` has an unexpired entry. Records no use, hit or miss. O(1).
     pub fn contains<Q>(&self, key: &Q) -> bool
     where
         K: Borrow<Q>,
@@ -90,8 +90,8 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         self.time_to_live(key).is_some()
     }
 
-    /// Returns for how long the entry of `key` still lives, [`Duration::MAX`] if it does not
-    /// expire; `None` if there is none. O(1).
+    /// Returns the remaining TTL of the entry for `key`: [`Duration::MAX`] if it never expires,
+    /// `None` if it is missing or expired. O(1).
     pub fn time_to_live<Q>(&self, key: &Q) -> Option<Duration>
     where
         K: Borrow<Q>,
@@ -106,7 +106,8 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         Some(deadline.saturating_since(self.0.time.now())).filter(|left| !left.is_zero())
     }
 
-    /// Lets the entry of `key` live for `ttl` from now on; false if there is none. O(1).
+    /// Sets the entry for `key` to expire `ttl` from now. Returns false if it is missing or
+    /// expired. O(1).
     pub fn touch<Q>(&self, key: &Q, ttl: Duration) -> bool
     where
         K: Borrow<Q>,
@@ -115,7 +116,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         self.0.touch(self.0.hash(key), key, ttl)
     }
 
-    /// Removes the entry of `key`; false if it had none that lived. O(1).
+    /// Removes the entry for `key`. Returns false if it is missing or expired. O(1).
     pub fn remove<Q>(&self, key: &Q) -> bool
     where
         K: Borrow<Q>,
@@ -126,7 +127,8 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         was_fresh
     }
 
-    /// Removes the entry of `key` and returns its value, which the listener does not get. O(1).
+    /// Removes the entry for `key` and returns its value, without calling the listener for it.
+    /// O(1).
     pub fn take<Q>(&self, key: &Q) -> Option<V>
     where
         K: Borrow<Q>,
@@ -151,14 +153,14 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         (self.0.remove(&mut set, (hash, key), RemovalReason::Deleted, &mut removals), removals)
     }
 
-    /// Returns how many entries are held, expired ones that are not yet freed included. O(1), and
-    /// without a lock: the count for metrics.
+    /// Returns the number of entries, including expired ones that have not been freed. O(1) and
+    /// without a lock, so it suits metrics.
     pub fn entry_count(&self) -> usize {
         self.0.limits.entries()
     }
 
-    /// Returns how many entries are alive. O(1) until the first deadline has come; then it frees
-    /// the dead, as [`Cache::sweep`] does, in O(n). [`Cache::entry_count`] never does.
+    /// Returns the number of unexpired entries. O(1) until a deadline passes; then it runs
+    /// [`Cache::sweep`], which is O(n). [`Cache::entry_count`] never does.
     pub fn len(&self) -> usize {
         self.sweep();
         if self.0.grace == 0 {
@@ -171,12 +173,12 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         count
     }
 
-    /// Whether no entry is alive. As [`Cache::len`].
+    /// Whether there is no unexpired entry. Costs as much as [`Cache::len`].
     pub fn is_empty(&self) -> bool {
         self.0.limits.entries() == 0 || self.len() == 0
     }
 
-    /// Returns the weight held, that of dead entries not yet freed included. O(1).
+    /// Returns the total weight, including expired entries that have not been freed. O(1).
     pub fn weight(&self) -> u64 {
         self.0.limits.weight()
     }

@@ -1,4 +1,4 @@
-//! The time of a cache: the system's, or that of a clock that its builder was given.
+//! The time source of a shared cache: the system's clock, or one from the builder.
 
 use alloc::boxed::Box;
 use core::time::Duration;
@@ -10,14 +10,14 @@ use crate::time::{Clock, Instant};
 pub(super) struct Time {
     system: SystemClock,
     custom: Option<Box<dyn Clock + Send + Sync>>,
-    /// How many nanoseconds earlier than now a recent moment may be.
+    /// How many nanoseconds a coarse reading may be behind.
     lag: u64,
 }
 
-/// The lifetime of an entry that does not expire, in nanoseconds.
+/// The TTL of an entry that does not expire, in nanoseconds.
 pub(super) const FOREVER: u64 = u64::MAX;
 
-/// Lifetimes of 10 s and more may begin at the recent moment, which is cheaper to read.
+/// A TTL of 10 s or more may count from the coarse reading, which is cheaper.
 const COARSE_TTL_MIN: u64 = 10_000_000_000;
 
 /// Returns a span in nanoseconds, [`FOREVER`] if they do not fit.
@@ -32,25 +32,25 @@ impl Time {
         Self { system, lag: nanos(custom.as_ref().map_or(system.lag(), Clock::lag)), custom }
     }
 
-    /// Returns a moment that is not later than now and hardly earlier.
+    /// Returns a cheap, coarse reading that is never ahead of the exact time.
     #[inline]
     pub(super) fn recent(&self) -> Instant {
         self.custom.as_ref().map_or_else(|| self.system.recent(), Clock::recent)
     }
 
-    /// Returns now.
+    /// Returns the exact time.
     #[cold]
     pub(super) fn now(&self) -> Instant {
         self.custom.as_ref().map_or_else(|| self.system.now(), Clock::now)
     }
 
-    /// Returns the latest moment that it may be when the clock shows `recent`.
+    /// Returns an upper bound on the exact time, given the coarse reading `recent`.
     #[inline]
     pub(super) fn latest(&self, recent: Instant) -> Instant {
         Instant::from_nanos(recent.as_nanos().saturating_add(self.lag))
     }
 
-    /// Whether `deadline` has come. Reads the clock exactly only where `recent` cannot tell.
+    /// Whether `deadline` has passed. Reads the exact time only if `recent` is too close to it.
     #[inline]
     pub(super) fn is_past(&self, deadline: Instant, recent: Instant) -> bool {
         deadline <= self.latest(recent)
@@ -58,7 +58,7 @@ impl Time {
             && (deadline <= recent || deadline <= self.now())
     }
 
-    /// Returns the end of a lifetime that begins now; `recent` is what the clock showed.
+    /// Returns the end of a TTL that begins now; `recent` is the coarse reading.
     #[inline]
     pub(super) fn deadline(&self, ttl: u64, recent: Instant) -> Instant {
         let start = if ttl >= COARSE_TTL_MIN { recent } else { self.now() };

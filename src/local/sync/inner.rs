@@ -1,7 +1,4 @@
-//! What the handles of one cache share, and how entries are read, expire and are removed.
-//!
-//! Locks are taken in this order: the tags, then a set. The listener and `Drop` of removed entries
-//! run when no lock is held, so both may use the cache.
+//! The state that all handles of a cache share, with its reads, inserts, removals and loads.
 
 use alloc::boxed::Box;
 use core::borrow::Borrow;
@@ -22,13 +19,13 @@ use super::sweeper::Sweeper;
 use super::table::{SetGuard, Table};
 use super::tags::Tags;
 
-/// Says what an entry weighs, or how long it lives.
+/// Computes the weight or the TTL of an entry.
 pub(super) type Rule<K, V, T> = Box<dyn Fn(&K, &V) -> T + Send + Sync>;
 
-/// Is given every pair that leaves.
+/// The removal listener.
 pub(super) type Listener<K, V> = Box<dyn Fn(K, V, RemovalReason) + Send + Sync>;
 
-/// The state of a cache. Spans of time are in nanoseconds.
+/// The state of a cache. Durations are in nanoseconds.
 pub(crate) struct Inner<K, V, S> {
     pub(super) table: Table<K, V>,
     pub(super) hasher: S,
@@ -38,7 +35,7 @@ pub(crate) struct Inner<K, V, S> {
     pub(super) sliding: bool,
     /// Whether a hit changes the deadline.
     pub(super) renews: bool,
-    /// For how long expired entries stay, to be served stale.
+    /// How long expired entries are kept to be served stale.
     pub(super) grace: u64,
     /// Whether each entry has an [`Extra`].
     pub(super) keeps_extras: bool,
@@ -54,7 +51,7 @@ pub(crate) struct Inner<K, V, S> {
 }
 
 impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
-    /// Returns the hash of a key. The table uses bits that some hashers hardly mix.
+    /// Returns the hash of a key, mixed again: the table uses bits in which some hashers are weak.
     #[inline]
     pub(crate) fn hash<Q: Hash + ?Sized>(&self, key: &Q) -> u64 {
         let product = u128::from(self.hasher.hash_one(key)) * 0x9e37_79b9_7f4a_7c15;
@@ -67,13 +64,13 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         self.table.lock(self.table.locate(hash), |key| self.hash(key))
     }
 
-    /// Returns a moment that is not later than now and hardly earlier; any while nothing expires.
+    /// Returns the coarse time. Reads no clock while no entry can expire.
     #[inline]
     pub(super) fn recent(&self) -> Instant {
         if self.expires.load(Relaxed) { self.time.recent() } else { Instant::ORIGIN }
     }
 
-    /// As [`Inner::recent`], for a call that gives an entry this lifetime.
+    /// Like [`Inner::recent`], for a call that gives an entry this TTL.
     #[inline]
     pub(super) fn recent_for(&self, ttl: Option<Duration>) -> Instant {
         if ttl.is_some_and(|ttl| ttl != Duration::MAX) && !self.expires.load(Relaxed) {
@@ -82,13 +79,14 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         self.recent()
     }
 
-    /// Returns the latest deadline of the entries that are to be removed at `now`.
+    /// Returns the deadline up to which entries are past their grace period at `now`.
     #[inline]
     pub(super) fn cutoff(&self, now: Instant) -> Instant {
         Instant::from_nanos(now.as_nanos().saturating_sub(self.grace))
     }
 
-    /// Returns the end of a `ttl` that begins now, and the deadline of an entry that has it.
+    /// Returns the end of a `ttl` that begins now, and the deadline, which the time to idle may
+    /// make earlier.
     #[inline]
     pub(super) fn deadlines(&self, ttl: u64, recent: Instant) -> (Instant, Instant) {
         let ttl_end = self.time.deadline(ttl, recent);
@@ -103,7 +101,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         V: Clone,
         Q: Eq + ?Sized,
     {
-        // The clock is read while the set is on its way from memory.
+        // Reading the clock overlaps with the prefetch of the set.
         let location = self.table.locate(hash);
         let recent = if self.expires.load(Relaxed) { self.tick() } else { Instant::ORIGIN };
         let mut set = self.table.lock(location, |key| self.hash(key));
@@ -123,7 +121,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         self.get_slow(set, (hash, key), recent)
     }
 
-    /// Reads the clock for a read, and does what is due by then.
+    /// Reads the coarse time, and runs a step of the sweep if one is due.
     #[inline(never)]
     pub(super) fn tick(&self) -> Instant {
         let recent = self.time.recent();
@@ -131,7 +129,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         recent
     }
 
-    /// As [`Inner::get`], for an entry that may have expired, or that a hit moves or renews.
+    /// The slow path of [`Inner::get`]: the entry may have expired, or the hit moves or renews it.
     #[inline(never)]
     fn get_slow<'a, Q>(
         &'a self,
@@ -201,7 +199,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         }
     }
 
-    /// Lets the entry of `key` live for `ttl` from now on; false if there is none.
+    /// Sets the entry for `key` to expire `ttl` from now; false if it is missing or expired.
     pub(super) fn touch<Q>(&self, hash: u64, key: &Q, ttl: Duration) -> bool
     where
         K: Borrow<Q>,
@@ -218,7 +216,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         is_fresh
     }
 
-    /// Whether the deadline of the entry at `way` has come; `recent` is what the clock showed.
+    /// Whether the entry at `way` has expired; `recent` is the coarse time.
     #[inline]
     pub(super) fn is_expired(&self, set: &SetGuard<'_, K, V>, way: usize, recent: Instant) -> bool {
         set.slot(way).is_some_and(|slot| self.time.is_past(slot.deadline(), recent))
@@ -259,7 +257,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
             .is_some_and(|way| self.remove_at(set, way, reason, removals))
     }
 
-    /// Removes an entry for `reason`; false if it had expired, which is the reason then.
+    /// Removes an entry for `reason`. If it has expired, reports that instead and returns false.
     pub(super) fn remove_at(
         &self,
         set: &mut SetGuard<'_, K, V>,
@@ -274,7 +272,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         !is_expired
     }
 
-    /// Removes the entries of a set for which there is a reason.
+    /// Removes the entries of a set for which `reason` returns one.
     #[inline(never)]
     pub(super) fn remove_where(
         &self,
@@ -288,7 +286,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         });
     }
 
-    /// Gives back the room of a removed entry.
+    /// Releases the capacity of a removed entry.
     fn release(&self, weight: u64, reason: RemovalReason) {
         self.limits.release_weight(weight);
         self.limits.release_entry();
@@ -317,7 +315,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         }
     }
 
-    /// Removes the expired entries of a few sets if it is time to. No lock is held.
+    /// Runs a step of the sweep if one is due. The caller must hold no lock.
     #[inline]
     pub(super) fn sweep_if_due(&self, recent: Instant) {
         if self.sweeper.is_due(self.cutoff(recent)) {
@@ -335,12 +333,12 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         self.notify(removals);
     }
 
-    /// Whether an entry has tags, and its key this hash.
+    /// Whether an entry has tags and its key has this hash.
     pub(super) fn is_tagged(&self, slot: &Slot<K, V>, hash: u64) -> bool {
         slot.is_tagged() && slot.fingerprint() == fingerprint(hash) && self.hash(&slot.key) == hash
     }
 
-    /// Gives removed entries to the listener, or drops them. No lock is held.
+    /// Passes removed entries to the listener, or drops them. The caller must hold no lock.
     #[inline]
     pub(super) fn notify(&self, removals: Removals<K, V>) {
         if let Some(listener) = &self.listener {
@@ -351,7 +349,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
     }
 }
 
-/// Returns the bits of a hash that are kept with its key: others than those that choose the set.
+/// Returns the 16 bits of a hash that are stored with its key. They do not select the set.
 #[inline]
 pub(super) const fn fingerprint(hash: u64) -> u16 {
     (hash >> 32) as u16

@@ -1,9 +1,9 @@
-//! The one way into the cache, and the evictions that make room.
+//! The insert path.
 //!
-//! The capacity holds at every moment: an entry first gets room, by count and by weight, and only
-//! then a slot. If the cache has too many entries, the victim is in the key's set or one other.
-//! If it has too much weight, the insert evicts from set after set and keeps the weight that it
-//! frees, so other writers cannot starve it.
+//! The limits hold at every moment: an entry reserves its count and weight before it gets a slot.
+//! At the entry limit, the victim comes from the key's set or one other. At the weight limit, the
+//! insert evicts from one set after another and keeps the freed weight, so other writers cannot
+//! starve it.
 
 use core::hash::{BuildHasher, Hash};
 use core::time::Duration;
@@ -22,19 +22,19 @@ use super::removals::Removals;
 use super::slot::{Extra, Slot};
 use super::table::SetGuard;
 
-/// The least and the most sets that are searched for one victim by weight.
+/// The minimum and maximum number of sets that are searched for one victim by weight.
 pub(super) const SAMPLE_MIN: usize = 4;
 const SAMPLE_MAX: usize = 32;
 
-/// How many inserts look for an overflow after one has met one.
+/// How many inserts probe a random set after one has found an overflow list.
 const PROBES: u8 = 16;
 
-/// An entry on its way into the cache.
+/// An entry that is about to be stored.
 pub(super) struct PendingInsert<K, V> {
     hash: u64,
     slot: Slot<K, V>,
     extra: Extra,
-    /// Whether its lifetime is zero.
+    /// Whether its TTL or time to idle is zero.
     is_expired: bool,
     recent: Instant,
 }
@@ -43,16 +43,16 @@ pub(super) struct PendingInsert<K, V> {
 enum Room {
     /// Nowhere: it has expired, or the cache is too small for it.
     Refused,
-    /// To the place of the old value of its key.
+    /// To the way of its key's previous value.
     Replace(usize),
-    /// To a free place, with this mark.
+    /// To a free way, with this mark.
     Free(u8),
-    /// To the place of an entry that it evicts, with this mark.
+    /// To the way of this victim, with this mark.
     Victim(usize, u8),
 }
 
 impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
-    /// Stores a value, for the cache's own lifetime if `ttl` is `None`; false if it is refused.
+    /// Stores a value, with the cache's own TTL if `ttl` is `None`. Returns false if it is refused.
     #[inline]
     pub(super) fn insert(&self, key: K, value: V, ttl: Option<Duration>, tags: &[&str]) -> bool {
         let (hash, recent, mut removals) = (self.hash(&key), self.recent_for(ttl), Removals::new());
@@ -85,8 +85,8 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         PendingInsert { hash, slot, extra: Extra { weight, ttl, ttl_end }, is_expired, recent }
     }
 
-    /// Stores an entry in its locked set, and ends the load that it comes from. Returns whether the
-    /// cache has taken it; `None` if the load is void.
+    /// Stores an entry in its locked set, and ends the load of `ticket`. Returns whether the entry
+    /// was stored, or `None` if the load is void.
     pub(super) fn put<'a>(
         &'a self,
         mut set: SetGuard<'a, K, V>,
@@ -145,7 +145,8 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         Some(true)
     }
 
-    /// Takes room for an entry as far as its set and one other can give it.
+    /// Reserves room for an entry, evicting from its set or one other. `None` if that is not
+    /// enough.
     #[inline]
     fn find_room(
         &self,
@@ -154,7 +155,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         reservation: &mut Reservation<'_>,
         removals: &mut Removals<K, V>,
     ) -> Option<Room> {
-        // In each round: the limit may have been lowered.
+        // Checked on every attempt, because the limit may have been lowered.
         if *is_expired || !self.limits.admits(extra.weight) {
             return Some(Room::Refused);
         }
@@ -193,8 +194,8 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         Some(Room::Victim(way, mark))
     }
 
-    /// Whether an insert into a full cache looks for its victim in a random set. Some do after one
-    /// has met an overflow: that is slow to search, and evictions in its own set never end it.
+    /// Whether an insert into a full cache looks for its victim in a random set. This shortens
+    /// overflow lists, which are slow to search and do not shrink by inserts into their own set.
     #[inline]
     fn should_probe(&self, set: &SetGuard<'_, K, V>) -> bool {
         let left = self.limits.used.probes.load(Relaxed);
@@ -218,8 +219,8 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         drop(set);
         let used = self.limits.weight();
         let lacks_weight = used.saturating_add(weight) > self.limits.weight_max();
-        // One heavy victim saves many light ones, so a heavy insert searches further. That ends if
-        // it finds light ones only.
+        // One heavy victim saves many light ones, so a heavy insert searches further. The search
+        // narrows with each eviction.
         let mean = (used / self.limits.entries().max(1) as u64).max(1);
         let lacking = weight.saturating_sub(reservation.weight).saturating_mul(2) / mean;
         let most = SAMPLE_MAX * 4 / (4 + removals.len());
@@ -227,15 +228,15 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         if let Some(freed) = self.evict_from(cursor, lacks_weight, sample, removals) {
             reservation.weight += freed;
         } else {
-            // Other inserts have reserved all the room: one of them needs ours.
+            // Other inserts have reserved all the room. Release ours so that one can finish.
             reservation.release();
             thread::yield_now();
         }
     }
 
-    /// Evicts the best victim of `sample` sets from `cursor` on, or of more if they are empty, and
-    /// moves the cursor past them. Returns the victim's weight, which the caller has to give back;
-    /// `None` if there is none.
+    /// Evicts the best victim of `sample` sets from `cursor` on, or of more if those are empty, and
+    /// moves the cursor past them. Returns the victim's weight, which the caller has to release, or
+    /// `None` if there is no victim.
     pub(super) fn evict_from(
         &self,
         cursor: &mut usize,
@@ -261,8 +262,8 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         Some(weight)
     }
 
-    /// Runs `put` and indexes the tags of what it stores; not if it comes from a load that began at
-    /// `epoch` and one of them was invalidated since.
+    /// Runs `put` and indexes the tags of the stored entry. Does neither if one of the tags was
+    /// invalidated after `epoch`, the start of the entry's load.
     #[cold]
     pub(super) fn with_tags(
         &self,
@@ -288,7 +289,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         self.lock(hash).slots().filter(|slot| self.is_tagged(slot, hash)).count()
     }
 
-    /// Does what follows a write, when no lock is held.
+    /// Notifies the listener and runs due maintenance. The caller must hold no lock.
     #[inline]
     pub(super) fn after_write(&self, removals: Removals<K, V>, recent: Instant) {
         self.notify(removals);

@@ -1,10 +1,10 @@
-//! How much a cache may hold, and how much it holds.
+//! The limits of a shared cache and their use.
 
 use super::primitives::atomic::Ordering::Relaxed;
 use super::primitives::atomic::{AtomicU8, AtomicU64, AtomicUsize};
 
-/// The capacity and what is taken of it. An entry takes its room before it comes in, so no moment
-/// sees more than the capacity.
+/// The capacity and how much of it is in use. An entry reserves its room before it is stored, so
+/// the capacity is never exceeded.
 #[derive(Debug)]
 pub(super) struct Limits {
     entries_max: AtomicUsize,
@@ -12,11 +12,11 @@ pub(super) struct Limits {
     pub(super) used: Used,
 }
 
-/// What writers change, in cache lines of its own.
+/// The counters that writers change, in their own cache lines.
 #[derive(Debug)]
 #[repr(align(128))]
 pub(super) struct Used {
-    /// How many inserts will still look for a set with an overflow.
+    /// How many more inserts probe a random set for an overflow list.
     pub(super) probes: AtomicU8,
     entries: AtomicUsize,
     weight: AtomicU64,
@@ -61,7 +61,7 @@ impl Limits {
         weight.max(1) <= self.weight_max() && self.entries_max.load(Relaxed) != 0
     }
 
-    /// Whether more entries are held than may be since a limit was lowered.
+    /// Whether there are too many entries, which happens after a limit was lowered.
     pub(super) fn has_excess_entries(&self) -> bool {
         self.entries() > if self.admits(0) { self.entries_max.load(Relaxed) } else { 0 }
     }
@@ -71,7 +71,7 @@ impl Limits {
         self.weight_max.load(Relaxed)
     }
 
-    /// Takes room for one more entry. While the cache is full this writes nothing.
+    /// Reserves room for one more entry. While the cache is full this writes nothing.
     #[inline]
     pub(super) fn reserve_entry(&self) -> bool {
         let max = self.entries_max.load(Relaxed);
@@ -79,7 +79,6 @@ impl Limits {
         self.used.entries.fetch_update(Relaxed, Relaxed, add).is_ok()
     }
 
-    /// Gives back the room of an entry.
     #[inline]
     pub(super) fn release_entry(&self) {
         self.used.entries.fetch_sub(1, Relaxed);
@@ -93,7 +92,7 @@ impl Limits {
     }
 }
 
-/// The weight that an insert has freed by evictions, and that no other can take.
+/// The weight that an insert has freed by evictions. No other insert can take it.
 pub(super) struct Reservation<'a> {
     limits: &'a Limits,
     pub(super) weight: u64,
@@ -107,7 +106,8 @@ impl<'a> Reservation<'a> {
         Self { limits, weight: 0, cursor: None }
     }
 
-    /// Takes room for `weight` in place of `old`: what is reserved, and what is free in the cache.
+    /// Replaces the weight `old` by `weight`, using the reservation and the cache's free weight.
+    /// Returns false if they are not enough.
     #[inline]
     pub(super) fn commit(&mut self, old: u64, weight: u64) -> bool {
         let (own, limits) = (old + self.weight, self.limits);
@@ -124,7 +124,7 @@ impl<'a> Reservation<'a> {
         true
     }
 
-    /// Gives the weight back.
+    /// Returns the reserved weight to the cache.
     #[inline]
     pub(super) fn release(&mut self) {
         self.limits.release_weight(core::mem::take(&mut self.weight));

@@ -4,8 +4,7 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-/// A loaded value with a lifetime or tags of its own: what the loader of
-/// [`Cache::get_or_load_entry`] returns.
+/// A loaded value with its own TTL or tags, returned by the loader of [`Cache::get_or_load_entry`].
 ///
 /// ```
 /// use std::time::Duration;
@@ -32,13 +31,13 @@ pub struct Loaded<V> {
 }
 
 impl<V> Loaded<V> {
-    /// Returns `value` with the default lifetime of the cache and without tags.
+    /// Wraps `value` with the cache's default TTL and no tags.
     pub const fn new(value: V) -> Self {
         Self { value, ttl: None, tags: Vec::new() }
     }
 
-    /// Lets the entry live for `ttl`. With zero the value is returned to those who wait for it, and
-    /// nothing is held; with [`Duration::MAX`] the entry does not expire.
+    /// Sets the TTL. With zero the value is returned to the waiting callers but not stored; with
+    /// [`Duration::MAX`] the entry never expires.
     pub const fn ttl(mut self, ttl: Duration) -> Self {
         self.ttl = Some(ttl);
         self

@@ -1,7 +1,8 @@
-//! The loads in flight of one set. The set's lock guards them, so they need no lock of their own.
+//! The loads in flight of one set, guarded by the set's lock.
 //!
-//! A write to a key voids its loads: callers who wait already get the value, but it is not stored,
-//! and later callers load anew. So what a load read before a write never comes after it.
+//! A write to a key *voids* its loads: callers that are already waiting get the loaded value, but
+//! it is not stored, and later callers start a new load. So a value that was read from the source
+//! before a write never overwrites it.
 
 use alloc::boxed::Box;
 use alloc::sync::Arc;
@@ -12,30 +13,30 @@ use hashbrown::HashTable;
 
 use super::primitives::{Condvar, Mutex, lock, thread_local};
 
-/// What runs for a key. A caller joins only its own kind: a thread that blocked for a task might
-/// keep it from running.
+/// The kind of a load. A caller joins only loads of its own kind, because a thread that blocks on a
+/// task could keep that task from running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LoadKind {
     Load,
     Compute,
     AsyncLoad,
     AsyncCompute,
-    /// The place at which the async computes of a key wait in turn. It stores nothing.
+    /// The queue in which the async computes of a key wait their turn. It stores nothing.
     AsyncQueue,
 }
 
 impl LoadKind {
-    /// Whether the result is a write to the key, made from its old value.
+    /// Whether the result is a write that depends on the key's old value.
     #[inline]
     pub(super) const fn is_compute(self) -> bool {
         matches!(self, Self::Compute | Self::AsyncCompute)
     }
 }
 
-/// What the tasks that wait for a load share. Its type belongs to the cache for async code.
+/// The state that the tasks waiting for a load share. Only the async cache knows its type.
 pub(crate) type Waiters = Arc<dyn Any + Send + Sync>;
 
-/// What the threads that wait for a load share.
+/// The state that the threads waiting for a load share.
 pub(super) struct Signal<V> {
     outcome: Mutex<Outcome<V>>,
     ended: Condvar,
@@ -71,7 +72,7 @@ impl<V> Signal<V> {
     }
 }
 
-/// How far a load is for which threads wait.
+/// The result of a load, for waiting threads.
 #[derive(Clone)]
 pub(super) enum Outcome<V> {
     Pending,
@@ -81,7 +82,7 @@ pub(super) enum Outcome<V> {
     Retry,
 }
 
-/// Who waits for a load. The first waiter allocates it.
+/// The waiters of a load. The first waiter allocates this.
 pub(super) enum Waiting<V> {
     Threads(Arc<Signal<V>>),
     Tasks(Waiters),
@@ -90,7 +91,7 @@ pub(super) enum Waiting<V> {
 /// One load or compute.
 pub(super) struct Load<K, V> {
     hash: u64,
-    /// Tells it from others of the same hash.
+    /// Distinguishes loads with the same hash.
     id: u32,
     pub(super) kind: LoadKind,
     pub(super) is_void: bool,
@@ -100,7 +101,7 @@ pub(super) struct Load<K, V> {
     pub(super) waiting: Option<Waiting<V>>,
 }
 
-/// What the caller who runs a load knows it by.
+/// The handle by which the *leader*, the caller that runs a load, refers to it.
 pub(crate) struct Ticket<V> {
     pub(super) hash: u64,
     id: u32,
@@ -108,11 +109,11 @@ pub(crate) struct Ticket<V> {
     /// The count of tag invalidations when the load began.
     pub(super) epoch: u64,
     pub(super) is_registered: bool,
-    /// Who has to be woken, once the load is unregistered.
+    /// The waiters to wake, once the load is unregistered.
     pub(super) waiting: Option<Waiting<V>>,
 }
 
-/// The loads of a set. Most sets have none, and the others one.
+/// The loads of a set. Most sets have none, and nearly all others have one.
 pub(super) struct Loads<K, V>(Option<Box<List<K, V>>>);
 
 struct List<K, V> {
@@ -130,8 +131,8 @@ impl<K, V> Loads<K, V> {
             .filter(move |load| load.hash == hash)
     }
 
-    /// Returns the load that a caller of this kind waits for. It may be for another key of the same
-    /// hash if its key is `None`.
+    /// Returns the load that a caller of this kind should wait for. If its key is `None`, it may
+    /// belong to another key with the same hash.
     #[inline]
     pub(super) fn joinable(
         &mut self,
@@ -199,8 +200,8 @@ impl<K, V> Loads<K, V> {
         loads.find(|load| ticket.is_for(load))?.key.as_ref()
     }
 
-    /// Whether the result of a load may be stored. A compute of its key comes first, since that has
-    /// read the entry already.
+    /// Whether the result of a load may be stored. A running compute of its key takes precedence,
+    /// because it has already read the entry.
     #[inline]
     pub(super) fn is_valid(&mut self, ticket: &Ticket<V>) -> bool {
         let is_alone = self.0.as_ref().is_none_or(|list| list.others.is_empty());
@@ -260,7 +261,7 @@ impl<K, V> Loads<K, V> {
 }
 
 impl<K, V> Load<K, V> {
-    /// A compute that writes to its own key would run for ever if that voided it.
+    /// A compute is not voided by its own writes to its key, or it would retry forever.
     #[cold]
     fn void(&mut self) {
         self.is_void |= self.kind != LoadKind::Compute || self.thread != current_thread();
@@ -274,12 +275,13 @@ impl<V> Ticket<V> {
     }
 }
 
-/// The keys of a set agree in the lowest and highest bits of their hashes, which `HashTable` uses.
+/// Rotates a hash for `HashTable`, which uses the lowest and highest bits: those are the same for
+/// all keys of a set.
 const fn mix(hash: u64) -> u64 {
     hash.rotate_right(24)
 }
 
-/// Returns a number that no other living thread has; cheaper than `thread::current`.
+/// Returns a number that is unique among running threads; cheaper than `thread::current`.
 #[inline]
 fn current_thread() -> usize {
     thread_local!(static MARKER: u8 = const { 0 });

@@ -1,11 +1,21 @@
-//! A cache for threads: [`Cache`] is a handle that is cloned and used by `&self`.
+//! A cache that threads share. [`Cache`] is a cloneable handle whose methods take `&self`.
 
-// Entries lie in sets of a dozen, each with its own lock (`set`), which `table` finds by the key's
-// hash. `inner` reads and removes entries, `insert` stores them, `ranks` chooses victims, `sweeper`
-// schedules expiration. `loads` lists the loads in flight of a set; `single_flight` begins and ends
-// them, for threads (`blocking`) and for the cache for async code (`tasks`).
+// The cache is a hash table of *sets*, each with about a dozen entries and its own lock (`set`).
+// `table` finds the set of a hash, and grows one set at a time. A hit locks one set and writes to
+// nothing else. A *way* is the index of an entry in its set.
+//
+// `Inner` is the state that all handles share (`inner`). Its limits hold at every moment, because
+// an insert reserves its room first (`limits`). The victim is chosen within a set, by hit rates
+// that the whole cache learns (`ranks`). Expired entries are removed on access and by an
+// incremental sweep (`sweeper`).
+//
+// Each set also lists its loads in flight (`loads`), so a miss and the start of its load take one
+// lock. Threads wait for a load in `blocking`; `tasks` has what the async cache needs for the same.
+//
+// Lock order: the tag index, then a set. Removed entries are dropped, and the listener is called,
+// only after all locks are released, so both may use the cache.
 
-#![expect(clippy::inline_always, reason = "a hit calls no function; left alone, it calls three")]
+#![expect(clippy::inline_always, reason = "without it a hit makes three calls instead of none")]
 
 mod all;
 mod blocking;

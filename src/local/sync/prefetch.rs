@@ -1,18 +1,18 @@
-//! Fetches the cache lines of a set together.
+//! Prefetches the cache lines of a set.
 //!
-//! A hit reads the head of its set, and only then knows its slot: two waits for memory, one after
-//! the other. With the prefetch they overlap.
+//! A hit reads the head of its set and only then knows its slot, so it would wait for memory twice.
+//! With the prefetch the two waits overlap.
 
 /// Bytes in a cache line.
 const LINE: usize = 64;
 
-/// Of a set that is larger, a call reads too small a part to fetch it all.
+/// Of a larger set only the head is prefetched, because a call reads little of the rest.
 const SIZE_MAX: usize = 16 * LINE;
 
-/// What every insert reads of a set: all before the slots.
+/// The part of a set before its slots, which every insert reads.
 const HEAD: usize = 3 * LINE;
 
-/// Hints that a set will be read. It changes nothing but time, and does nothing except on x86-64.
+/// Hints that a set will be read. Does nothing except on x86-64.
 #[inline(always)]
 pub(super) fn prefetch<T>(set: &T) {
     let size = if size_of::<T>() <= SIZE_MAX { size_of::<T>() } else { HEAD };

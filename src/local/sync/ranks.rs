@@ -1,14 +1,15 @@
 //! Eviction in a set: the victim is the entry with the fewest expected hits per unit of time, and
-//! per unit of weight where weight is what the cache lacks.
+//! per unit of weight when the weight limit is reached.
 //!
 //! Each entry has a *mark* of one byte. The high half is its class: how often it was used, and how
 //! long the last gap between two uses was. The low half is its age since the last use, in 16 steps
-//! that grow wider. The time of a set is the number of its misses, so a hit changes no age.
+//! of growing width. A set counts time in its misses, so a hit ages no other entry. A *ghost* is
+//! the fingerprint of an evicted key with its last mark.
 //!
 //! One miss in 16 is sampled. For each mark, [`Ranks`] counts how many entries and ghosts had it,
-//! and how many of these were used next. The quotient is the chance of a use. Now and then
-//! [`Ranks::learn`] turns the chances into ranks: the most hits per unit of time that keeping such
-//! an entry can bring. A ghost is the hash of an evicted key with its last mark.
+//! and how many of those were used next; the ratio is the probability of a use. After each *epoch*,
+//! [`Ranks::learn`] turns the probabilities into *ranks*: the best hit rate that keeping such an
+//! entry can yield.
 
 use core::ops::RangeInclusive;
 use core::sync::atomic::Ordering::Relaxed;
@@ -16,9 +17,9 @@ use core::sync::atomic::{AtomicBool, AtomicU8, AtomicU16, AtomicU32};
 
 use super::bytes::WAYS;
 
-/// Entries that a set holds on average when the cache is full.
+/// The average number of entries in a set of a full cache.
 pub(super) const SET_ENTRIES: usize = 14;
-/// Evicted keys that a set remembers: a multiple of eight, which processors compare at once.
+/// The ghosts per set: a multiple of eight, which vector instructions compare at once.
 const GHOSTS: usize = 24;
 
 /// Steps of age, and the first age of each in misses of the set.
@@ -29,22 +30,22 @@ const CLASSES: usize = 16;
 const MARKS: usize = CLASSES * AGES;
 /// The steps of age at which the next longer gap begins.
 const GAPS: [u8; 3] = [4, 7, 10];
-/// From this step of age on, a use counts half of the uses before it.
+/// A use at this step of age or later halves the count of earlier uses.
 const LONG_AGO: u8 = 11;
 
-/// Without other evidence, an entry that was never used again has this chance of a use while the
-/// set misses `SET_ENTRIES` times. Others have a chance of one and more.
+/// The prior probability that an entry without hits is used within [`SET_ENTRIES`] misses of its
+/// set. For entries with hits it is 1 or more.
 const FIRST_CHANCE: f32 = 0.05;
-/// The evidence that the chances begin with weighs as much as this many uses.
+/// The weight of the prior, as a number of observed uses.
 const PRIOR: f32 = 2.0;
-/// Of what was counted, this part remains after each epoch.
+/// The factor by which counts decay in each epoch.
 const DECAY: f32 = 0.95;
-/// Misses in the first epoch, and the least and most that the length grows to.
+/// The misses in the first epoch, and the range of the length that epochs grow to.
 const FIRST_EPOCH: u32 = 32;
 const EPOCH: RangeInclusive<u32> = 8_192..=1 << 20;
-/// All misses are sampled until there were this many and one for each entry, then one in 16.
+/// All misses are sampled until there were this many plus one per entry; after that one in 16.
 const WARMUP_MISSES: u32 = 20_000;
-/// Below this rank an entry is worth so little that the next set need not be asked.
+/// A victim with at least this rank is compared with that of a second set.
 pub(super) const VALUABLE_RANK: u16 = 120 << 8;
 
 /// The marks of a set's entries.
@@ -55,15 +56,16 @@ pub(super) struct Marks {
     /// Hits since the last miss, and the mark that the last one found.
     hits: u8,
     hit_mark: u8,
-    /// The place that was filled last.
+    /// The way that was filled last.
     newest: u8,
     /// Counts misses.
     clock: u8,
-    /// The ghost that is replaced next: here it takes no room, among the ghosts a word.
+    /// The ghost that is replaced next. It fits into padding here; in [`Ghosts`] it would add a
+    /// word.
     pub(super) next_ghost: u8,
 }
 
-/// The keys that were evicted last, by 16 bits of their hashes, with their last marks.
+/// The most recently evicted keys of a set.
 #[derive(Debug, Clone, Copy, Default)]
 #[repr(C)]
 pub(super) struct Ghosts {
@@ -79,11 +81,10 @@ pub(super) struct Victim {
     pub(super) rank: u16,
 }
 
-/// The mark of an empty place: a class that no entry has, at the age where marks stay. Its rank is
-/// above all others.
+/// The mark of an empty way: an unused class at the final age. It ranks above all others.
 const EMPTY: u8 = 0x3f;
 
-/// The mark after a use, by the one before.
+/// The mark after a use, indexed by the mark before it.
 const MARK_AFTER_HIT: &[u8; MARKS] = &{
     let mut used = [0; MARKS];
     let mut mark = 0;
@@ -112,21 +113,21 @@ impl Marks {
         self.by_way[way]
     }
 
-    /// Notes that the place `way` is empty.
+    /// Marks `way` as empty.
     #[inline]
     pub(super) fn leave(&mut self, way: usize) {
         self.by_way[way] = EMPTY;
     }
 
-    /// Notes that an entry with `mark` came to `way`.
+    /// Sets the mark of a new entry at `way`.
     #[inline]
     pub(super) fn enter(&mut self, way: usize, mark: u8) {
         self.by_way[way] = mark;
         self.newest = way as u8;
     }
 
-    /// Returns the lowest quotient of rank and weight, with the place in its last four bits. An
-    /// empty place has [`i32::MAX`].
+    /// Returns the lowest [`score`], with its way in the lowest four bits; [`i32::MAX`] if the set
+    /// is empty.
     #[inline]
     pub(super) fn least_weighted(&self, costs: &[u16; WAYS], ranks: &Ranks) -> i32 {
         let score = |way: usize| {
@@ -143,7 +144,7 @@ impl Marks {
     #[inline]
     pub(super) fn victim(&self, ranks: &Ranks) -> Option<Victim> {
         let rank = |way: usize| ranks.by_mark[usize::from(self.by_way[way])].load(Relaxed);
-        // Rounds of a tournament: a processor does the comparisons of one round at once.
+        // A tournament, so that the comparisons of each round are vectorised.
         let mut least: [u16; WAYS] = core::array::from_fn(|way| rank(way) | way as u16);
         let mut places = WAYS / 2;
         while places > 0 {
@@ -167,14 +168,13 @@ impl Default for Marks {
 }
 
 impl Ghosts {
-    /// Notes that the key with this `fingerprint` is new in a set of such `marks`; returns the mark
-    /// that its entry begins with.
+    /// Counts a miss of the key with this `fingerprint`, and returns the mark for its new entry.
     #[inline]
     pub(super) fn note_miss(&mut self, fingerprint: u16, marks: &mut Marks, ranks: &Ranks) -> u8 {
         let fingerprint = fingerprint.max(1);
         let is_sampled = ranks.is_sampled(fingerprint, marks.clock);
         let mut mark = 0;
-        // Compares all at once, then looks for the place only if there is one.
+        // Compares all at once, and searches for the index only if one matches.
         if self.fingerprints.iter().fold(0, |found, &ghost| found | u16::from(ghost == fingerprint))
             != 0
         {
@@ -194,7 +194,8 @@ impl Ghosts {
         mark
     }
 
-    /// Lets all grow older. An age whose step is 2^n misses wide ends when 2^n divides the clock.
+    /// Ages all marks by one miss. A step of age that is 2^n misses wide ends when 2^n divides the
+    /// clock.
     #[inline]
     fn age(&mut self, marks: &mut Marks) {
         marks.clock = marks.clock.wrapping_add(1);
@@ -231,25 +232,25 @@ impl Ghosts {
     }
 }
 
-/// What all sets of a cache share: 2.6 kB. Evictions read the ranks; one miss in 16 writes counts.
-/// Threads may overwrite one another's counts: that loses a sample and nothing else.
+/// The ranks and counts that all sets share: 2.6 kB. Evictions read the ranks, and sampled misses
+/// write the counts. Threads may overwrite each other's counts, which only loses a sample.
 #[derive(Debug)]
 #[repr(C, align(128))]
 pub(super) struct Ranks {
     by_mark: [AtomicU16; MARKS],
-    /// The newest entry of a set has a rank lower by this, most of all while little is known.
+    /// Subtracted from the rank of a set's newest entry; largest while there is little data.
     newest_penalty: AtomicU16,
     /// One miss in `sample_period` is sampled: 1 or 16.
     sample_period: AtomicU8,
     is_learning: AtomicBool,
-    /// Misses in this epoch.
+    /// The number of misses after which this epoch ends.
     epoch_length: AtomicU32,
     /// Misses in all epochs that have ended.
     total: AtomicU32,
     counts: Counts,
 }
 
-/// What samples write, apart from what evictions read.
+/// The counts, in other cache lines than the ranks.
 #[derive(Debug)]
 #[repr(C, align(128))]
 struct Counts {
@@ -259,7 +260,7 @@ struct Counts {
     misses: AtomicU32,
 }
 
-/// Adds to a count of which a few may be lost.
+/// Adds to a count without an atomic update, so concurrent additions may be lost.
 #[inline]
 fn add(count: &AtomicU32, more: u32) {
     count.store(count.load(Relaxed).saturating_add(more), Relaxed);
@@ -309,8 +310,8 @@ impl Ranks {
         self.counts.misses.load(Relaxed) >= self.epoch_length.load(Relaxed)
     }
 
-    /// Ends an epoch of a cache with so many entries: makes the ranks anew, unless another thread
-    /// does that already.
+    /// Ends an epoch and recomputes the ranks, unless another thread is doing so. `entries` is the
+    /// size of the cache.
     #[cold]
     pub(super) fn learn(&self, entries: usize) {
         if self.is_learning.swap(true, Relaxed) {
@@ -334,7 +335,7 @@ impl Ranks {
         self.is_learning.store(false, Relaxed);
     }
 
-    /// Makes the ranks of a class, and lets its counts fade.
+    /// Computes the ranks of a class, and decays its counts.
     fn rank(&self, class: usize) {
         // By step of age: hits and time until then, for an entry that is kept until its next use.
         let (mut hits, mut time, mut unused) = ([0f32; AGES + 1], [0f32; AGES + 1], 1f32);
@@ -368,21 +369,21 @@ impl Ranks {
     }
 }
 
-/// Returns the logarithm of a weight, in the steps of [`log_rate`].
+/// Returns the logarithm of a weight, on the scale of [`log_rate`].
 #[inline]
 pub(super) fn cost(weight: u64) -> u16 {
     ((weight as f32).to_bits() >> 19) as u16
 }
 
-/// Divides a rank by a weight to the power of 3/4, which has as many hits as the power of 1 and
-/// serves more bytes. The last four bits are zero.
+/// Divides a rank by a weight to the power of 3/4, which gives as many hits as the power of 1 and
+/// serves more bytes. The lowest four bits are zero.
 #[inline]
 pub(super) fn score(rank: u16, cost: u16) -> i32 {
     i32::from(rank) - i32::from(cost) * (256 * 3 / 4)
 }
 
-/// The logarithm of a rate, 16 steps for each doubling, 0 for 1/512 and less. Never 255: the place
-/// of an entry with that rank could be taken for an empty one.
+/// Returns the logarithm of a rate: 16 steps per doubling, 0 for 1/512 and less. Never 255, which
+/// is the rank of an empty way.
 fn log_rate(rate: f32) -> u8 {
     let bits = rate.max(1e-9).to_bits() >> 19;
     bits.saturating_sub((127 - 9) << 4).min(254) as u8

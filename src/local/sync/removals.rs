@@ -6,7 +6,8 @@ use crate::local::store::RemovalReason;
 
 use super::slot::Slot;
 
-/// Removed entries, kept until no lock is held: the listener and `Drop` may use the cache.
+/// The entries that a call has removed. They are kept until no lock is held, because the listener
+/// and `Drop` may use the cache. The first one needs no allocation.
 pub(super) struct Removals<K, V> {
     first: Option<(Slot<K, V>, RemovalReason)>,
     others: Vec<(Slot<K, V>, RemovalReason)>,

@@ -1,8 +1,8 @@
-//! A set: the entries behind one lock, some twelve of them.
+//! A set: about a dozen entries behind one lock.
 //!
-//! A search compares one byte of a key's hash with those of sixteen entries at once. What the cache
-//! holds while it has room may be more than that: the others are in an overflow list, are found by
-//! a linear search, and are evicted first.
+//! A lookup compares one byte of the key's hash with those of 16 *ways* at once. Nothing is evicted
+//! while the cache has room, so a set can have more entries than that. The rest is in an *overflow*
+//! list, which is searched linearly and evicted first.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -16,20 +16,20 @@ use super::loads::Loads;
 use super::ranks::{Ghosts, Marks, Ranks, Victim, cost, score};
 use super::slot::{Extra, Slot};
 
-/// The first 56 bytes are what a hit needs: with the lock before them they fill a cache line.
+/// A hit needs only the first 56 bytes, which share a cache line with the lock.
 #[repr(C)]
 pub(super) struct Set<K, V> {
     /// A byte of each entry's hash, 0 where there is none.
     hash_bytes: [u8; WAYS],
     marks: Marks,
-    /// How many bits of the hashes chose this set, or [`CLOSED`].
+    /// How many bits of a hash select this set's row, or [`CLOSED`].
     pub(super) depth: u8,
     pub(super) counts: Counts,
-    /// Never later than the first deadline of an entry.
+    /// A lower bound on the deadlines of the entries.
     pub(super) earliest: Instant,
     pub(super) loads: Loads<K, V>,
     extras: Option<Box<Extras>>,
-    /// Entries for which the sixteen have no place. There are some only while all places are taken.
+    /// The entries beyond the 16 ways. Empty unless all ways are taken.
     overflow: Vec<(Slot<K, V>, Extra)>,
     ghosts: Ghosts,
     slots: [Option<Slot<K, V>>; WAYS],
@@ -38,15 +38,15 @@ pub(super) struct Set<K, V> {
 #[cfg(target_pointer_width = "64")]
 const _: () = assert!(size_of::<Set<u64, u64>>() == 3 * 64 - 8 + 24 * WAYS, "three cache lines");
 
-/// What only some caches keep of the sixteen entries.
+/// The [`Extra`] of each way; allocated only in caches that need it.
 #[derive(Default)]
 struct Extras {
-    /// The logarithms of the weights, side by side for the search for a victim.
+    /// The logarithms of the weights, contiguous for the search for a victim.
     costs: [u16; WAYS],
     by_way: [Extra; WAYS],
 }
 
-/// What a set counts.
+/// The statistics of a set.
 #[derive(Debug, Clone, Copy, Default)]
 #[repr(C)]
 pub(super) struct Counts {
@@ -55,7 +55,7 @@ pub(super) struct Counts {
     pub(super) evictions: u64,
 }
 
-/// The depth of a set whose entries are still in the one that it will be split from.
+/// The depth of a set whose entries have not been split off from its parent yet.
 pub(super) const CLOSED: u8 = u8::MAX;
 
 impl<K, V> Set<K, V> {
@@ -85,7 +85,7 @@ impl<K, V> Set<K, V> {
         self.hash_bytes == [0; WAYS]
     }
 
-    /// Whether all sixteen places are taken.
+    /// Whether all 16 ways are taken.
     #[inline]
     pub(super) fn is_full(&self) -> bool {
         matches(&self.hash_bytes, 0).next().is_none()
@@ -97,7 +97,8 @@ impl<K, V> Set<K, V> {
         !self.overflow.is_empty()
     }
 
-    /// Returns where the entry of `key` is, dead or alive.
+    /// Returns the way of `key`, also if its entry has expired. Ways from 16 on are in the
+    /// overflow.
     #[inline(always)]
     pub(super) fn find<Q: Eq + ?Sized>(&self, fingerprint: u16, key: &Q) -> Option<usize>
     where
@@ -106,7 +107,7 @@ impl<K, V> Set<K, V> {
         self.find_by(fingerprint, move |slot| slot.key.borrow() == key)
     }
 
-    /// Returns where the entry is that has this fingerprint and that `is_match`.
+    /// Returns the way of the entry with this fingerprint for which `is_match` returns true.
     #[inline(always)]
     pub(super) fn find_by(
         &self,
@@ -128,7 +129,7 @@ impl<K, V> Set<K, V> {
         self.overflow.iter().position(|(slot, _)| is_match(slot)).map(|at| at + WAYS)
     }
 
-    /// Returns the entry at `way`, which [`Set::find`] or [`Set::victim`] has named.
+    /// Returns the entry at `way`.
     #[inline]
     pub(super) fn slot(&self, way: usize) -> Option<&Slot<K, V>> {
         match self.slots.get(way) {
@@ -137,7 +138,6 @@ impl<K, V> Set<K, V> {
         }
     }
 
-    /// Lets the entry at `way` live until `deadline`.
     pub(super) fn set_deadline(&mut self, way: usize, deadline: Instant) {
         self.earliest = self.earliest.min(deadline);
         let slot = match self.slots.get_mut(way) {
@@ -149,7 +149,7 @@ impl<K, V> Set<K, V> {
         }
     }
 
-    /// Returns what is kept of the entry at `way` beside its slot.
+    /// Returns the weight and TTL of the entry at `way`.
     #[inline]
     pub(super) fn extra(&self, way: usize) -> Extra {
         match &self.extras {
@@ -168,8 +168,7 @@ impl<K, V> Set<K, V> {
         }
     }
 
-    /// Notes a use of the entry at `way`. Returns where it is then: one of the overflow takes
-    /// the place of the victim.
+    /// Records a hit and returns the entry's new way: one in the overflow swaps with the victim.
     #[inline]
     pub(super) fn hit(&mut self, way: usize, ranks: &Ranks) -> usize {
         self.counts.hits += 1;
@@ -184,7 +183,7 @@ impl<K, V> Set<K, V> {
         self.displace(slot, extra, 0, ranks)
     }
 
-    /// Lets an entry take the place of the victim, which moves to the overflow.
+    /// Stores an entry in the way of the victim, which moves to the overflow.
     fn displace(&mut self, slot: Slot<K, V>, extra: Extra, mark: u8, ranks: &Ranks) -> usize {
         let way = self.marks.victim(ranks).map_or(0, |victim| victim.way);
         let old = self.extra(way);
@@ -197,7 +196,7 @@ impl<K, V> Set<K, V> {
         way
     }
 
-    /// Lets an entry take the place `way`, and returns what was there.
+    /// Stores an entry in `way`, and returns the previous one.
     #[inline]
     fn store_at(&mut self, way: usize, slot: Slot<K, V>, mark: u8) -> Option<Slot<K, V>> {
         self.hash_bytes[way] = hash_byte(slot.fingerprint());
@@ -205,13 +204,13 @@ impl<K, V> Set<K, V> {
         self.slots[way].replace(slot)
     }
 
-    /// Notes that a key is new here, and returns the mark that its entry begins with.
+    /// Counts a miss, and returns the mark for the key's new entry.
     #[inline]
     pub(super) fn note_miss(&mut self, fingerprint: u16, ranks: &Ranks) -> u8 {
         self.ghosts.note_miss(fingerprint, &mut self.marks, ranks)
     }
 
-    /// Adds an entry that the set does not have.
+    /// Adds an entry with a new key.
     #[inline]
     pub(super) fn add(&mut self, slot: Slot<K, V>, extra: Option<Extra>, mark: u8, ranks: &Ranks) {
         self.earliest = self.earliest.min(slot.deadline());
@@ -226,7 +225,7 @@ impl<K, V> Set<K, V> {
         }
     }
 
-    /// Gives the entry at `way` another value, and returns the old one.
+    /// Replaces the entry at `way`, keeping its mark, and returns the old one.
     pub(super) fn replace(
         &mut self,
         way: usize,
@@ -243,7 +242,7 @@ impl<K, V> Set<K, V> {
         }
     }
 
-    /// Takes out the entry at `way`.
+    /// Removes the entry at `way`.
     #[inline]
     pub(super) fn take(&mut self, way: usize) -> Option<Slot<K, V>> {
         if way >= WAYS {
@@ -261,7 +260,7 @@ impl<K, V> Set<K, V> {
         slot
     }
 
-    /// Returns the entry that goes next; `None` if there is none.
+    /// Returns the next victim; `None` if the set is empty.
     #[inline]
     pub(super) fn victim(&self, ranks: &Ranks) -> Option<Victim> {
         match self.overflow.len() {
@@ -270,7 +269,7 @@ impl<K, V> Set<K, V> {
         }
     }
 
-    /// Returns the lowest score of an entry, and its place. The score is the rank, divided by the
+    /// Returns the lowest score of an entry, and its way. The score is the rank, divided by the
     /// weight if `by_weight`.
     pub(super) fn scored_victim(&self, ranks: &Ranks, by_weight: bool) -> Option<(i32, usize)> {
         let Some(extras) = self.extras.as_ref().filter(|_| by_weight) else {
@@ -282,7 +281,7 @@ impl<K, V> Set<K, V> {
         overflow.zip(WAYS..).chain(own).min()
     }
 
-    /// Takes out the entry at `way` for another.
+    /// Evicts the entry at `way`, leaving a ghost.
     #[inline]
     pub(super) fn evict(&mut self, way: usize) -> Option<Slot<K, V>> {
         self.counts.evictions += 1;
@@ -292,8 +291,7 @@ impl<K, V> Set<K, V> {
         Some(slot)
     }
 
-    /// Lets an entry that the set does not have take the place of the one at `way`, which is
-    /// evicted.
+    /// Evicts the entry at `way` and adds one with a new key.
     #[inline]
     pub(super) fn evict_for(
         &mut self,
@@ -341,8 +339,8 @@ impl<K, V> Set<K, V> {
         }
     }
 
-    /// Takes out the entries for which there is a `reason`, and hands them to `on_removed`, each with
-    /// its weight.
+    /// Removes the entries for which `reason` returns one, and passes each with its weight to
+    /// `on_removed`.
     pub(super) fn remove_where(
         &mut self,
         mut reason: impl FnMut(&Slot<K, V>) -> Option<RemovalReason>,
@@ -360,7 +358,7 @@ impl<K, V> Set<K, V> {
                 if let Some(slot) = self.take(way) {
                     on_removed(slot, weight, reason);
                 }
-                // Another may have come to this place from the overflow.
+                // An entry from the overflow may have moved to this way.
                 continue;
             }
             earliest = earliest.min(slot.deadline());
@@ -369,14 +367,14 @@ impl<K, V> Set<K, V> {
         self.earliest = earliest;
     }
 
-    /// Returns how many bytes the set takes beside itself.
+    /// Returns the heap memory of the set in bytes.
     pub(super) fn bytes(&self) -> usize {
         let extras = if self.extras.is_some() { size_of::<Extras>() } else { 0 };
         extras + self.overflow.capacity() * size_of::<(Slot<K, V>, Extra)>()
     }
 }
 
-/// Returns the byte of a hash that finds an entry: never 0, which is an empty place.
+/// Returns the byte of a hash that lookups compare. It is never 0, which marks an empty way.
 #[inline]
 const fn hash_byte(fingerprint: u16) -> u8 {
     if fingerprint as u8 == 0 { 1 } else { fingerprint as u8 }

@@ -1,7 +1,6 @@
 //! Single-flight: one caller loads a key, and the others wait for it.
 //!
-//! A load locks its set twice: to miss and register, and to store and unregister. How callers wait
-//! is up to `blocking` for threads, and to the cache for async code.
+//! A load locks its set twice: to miss and register, and to store and unregister.
 
 use core::borrow::Borrow;
 use core::hash::{BuildHasher, Hash};
@@ -14,17 +13,17 @@ use super::loads::{LoadKind, Ticket, Waiters, Waiting};
 use super::removals::Removals;
 use super::table::SetGuard;
 
-/// What a caller finds for its key, which it has given as a `T`.
+/// The role of a caller that has missed its key, which it passed as a `T`.
 pub(crate) enum Joined<V, T, W = Waiters> {
-    /// It runs the load, and has to end the ticket whatever happens.
+    /// It runs the load, and must end the ticket even after a panic.
     Leader(Ticket<V>),
-    /// It waits for another. Unless `is_same_key`, only the hashes are known to be equal: then it
-    /// ignores the outcome and asks again.
+    /// It waits for the leader. Unless `is_same_key`, only the hashes are known to be equal; then
+    /// it ignores the outcome and tries again.
     Waiter { waiters: W, is_same_key: bool, key: T },
 }
 
 impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
-    /// Joins the load of a key by `wait`, or begins one with the key that `into_key` makes.
+    /// Joins the load of a key as a waiter, through `wait`, or begins one as its leader.
     #[inline]
     pub(super) fn join<Q, T, W>(
         &self,
@@ -46,7 +45,8 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         Joined::Leader(set.loads.begin(hash, into_key(key), kind, self.tags.epoch()))
     }
 
-    /// Stores the result of a load and unregisters it; false if it is void, and still registered.
+    /// Stores the result of a load and unregisters it. If it is void, returns false and leaves it
+    /// registered.
     #[inline]
     pub(crate) fn store(&self, ticket: &mut Ticket<V>, loaded: Loaded<V>) -> bool {
         let Loaded { value, ttl, tags } = loaded;
@@ -66,7 +66,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         stored.is_some()
     }
 
-    /// Removes the entry of a compute and unregisters it; false as [`Inner::store`].
+    /// Removes the entry of a compute and unregisters it. Returns false like [`Inner::store`].
     pub(crate) fn remove_for(&self, ticket: &mut Ticket<V>) -> bool {
         let (mut set, mut removals) = (self.lock(ticket.hash), Removals::new());
         if !set.loads.is_valid(ticket) {
@@ -79,7 +79,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         true
     }
 
-    /// Makes a ticket valid again, and returns the value of its key as a `get` does.
+    /// Makes the ticket of a compute valid again, and reads its key like a `get`.
     pub(crate) fn restart(&self, ticket: &Ticket<V>) -> Option<V>
     where
         V: Clone,
@@ -95,7 +95,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         self.hit(&mut set, way, recent)
     }
 
-    /// Unregisters a load if that is still to do. The ticket has its waiters then.
+    /// Unregisters a load if it is still registered, and moves its waiters to the ticket.
     #[inline]
     pub(super) fn unregister(&self, ticket: &mut Ticket<V>) {
         if ticket.is_registered {

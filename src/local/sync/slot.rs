@@ -7,15 +7,14 @@ use crate::time::Instant;
 /// A key with its value, its deadline and 16 bits of its hash.
 #[derive(Debug)]
 pub(super) struct Slot<K, V> {
-    /// The deadline without its last 18 bits, a quarter of a millisecond. In their place: a bit
-    /// that is always set, so that an empty slot takes no more room; whether the entry has tags;
-    /// and 16 bits of the hash.
+    /// The deadline without its lowest 18 bits (a quarter of a millisecond). Those hold
+    /// [`OCCUPIED`], [`TAGGED`] and the fingerprint.
     packed: NonZeroU64,
     pub(super) key: K,
     pub(super) value: V,
 }
 
-/// The bit of a stamp that is always set.
+/// A bit that is always set, so that `Option<Slot>` is no larger than `Slot`.
 const OCCUPIED: NonZeroU64 = NonZeroU64::new(1 << 17).expect("it is not zero");
 /// The bit that says whether the entry has tags.
 const TAGGED: u64 = 1 << 16;
@@ -46,14 +45,14 @@ impl<K, V> Slot<K, V> {
         self.packed.get() as u16
     }
 
-    /// Returns the moment from which on the entry is dead.
+    /// Returns when the entry expires.
     #[inline]
     pub(super) fn deadline(&self) -> Instant {
         let nanos = self.packed.get() & DEADLINE;
         if nanos == DEADLINE { Instant::NEVER } else { Instant::from_nanos(nanos) }
     }
 
-    /// Whether the deadline is surely after `moment`.
+    /// Whether the deadline is certainly after `moment`.
     #[inline]
     pub(super) fn outlives(&self, moment: Instant) -> bool {
         self.packed.get() & DEADLINE > moment.as_nanos()
@@ -65,7 +64,8 @@ impl<K, V> Slot<K, V> {
     }
 }
 
-/// What only some caches keep of an entry.
+/// The data of an entry that only caches with a weigher, sliding expiration, a time to idle or
+/// refresh-ahead need.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Extra {
     pub(super) weight: u64,

@@ -1,8 +1,8 @@
 //! Schedules the removal of expired entries.
 //!
-//! An insert removes those of its own set. Besides, each millisecond makes one step due, in which a
-//! read or a write looks at the next few sets. After a pause each call makes one of the missed
-//! steps, until all sets are done.
+//! An insert removes those of its own set. In addition, one *step* becomes due each millisecond, in
+//! which a read or write sweeps the next few sets. After an idle period each call makes up one
+//! missed step, until all sets are done. A *pass* visits all sets, for `Cache::sweep`.
 
 use core::ops::Range;
 
@@ -11,18 +11,18 @@ use crate::time::Instant;
 use super::primitives::atomic::Ordering::{Relaxed, SeqCst};
 use super::primitives::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 
-/// How far sweeping is.
+/// The progress of the sweep.
 #[derive(Debug)]
 pub(super) struct Sweeper {
-    /// Never later than the first deadline of an entry.
+    /// A lower bound on all deadlines.
     earliest: AtomicU64,
-    /// The first deadline that was noted since a pass over all entries began.
+    /// The earliest deadline that was noted since the current pass began.
     noted: AtomicU64,
-    /// Whether such a pass is under way.
+    /// Whether a pass is running.
     has_pass: AtomicBool,
     /// When the next step is due; never while one runs.
     next: AtomicU64,
-    /// The number of the set that it begins with.
+    /// The number of the first set of the next step.
     cursor: AtomicUsize,
 }
 
@@ -47,7 +47,7 @@ impl Sweeper {
     #[inline]
     pub(super) fn note(&self, deadline: Instant) {
         let nanos = deadline.as_nanos();
-        // In this order, and the end of a pass in the other one: one of the two sees the other.
+        // `Pass::end` uses the opposite order, so at least one of the two sees the other's write.
         for first in [&self.noted, &self.earliest] {
             if nanos < first.load(SeqCst) {
                 first.fetch_min(nanos, SeqCst);
@@ -55,13 +55,12 @@ impl Sweeper {
         }
     }
 
-    /// Returns a moment not later than the first deadline of an entry.
+    /// Returns a lower bound on all deadlines.
     pub(super) fn earliest(&self) -> Instant {
         Instant::from_nanos(self.earliest.load(Relaxed))
     }
 
-    /// Begins a pass over all entries that will know their first deadline; `None` if there is one
-    /// already.
+    /// Begins a pass; `None` if one is running already.
     pub(super) fn begin_pass(&self) -> Option<Pass<'_>> {
         if self.has_pass.swap(true, SeqCst) {
             return None;
@@ -76,7 +75,7 @@ impl Sweeper {
         self.earliest.load(Relaxed).max(self.next.load(Relaxed)) <= now.as_nanos()
     }
 
-    /// Begins a step in a table of so many sets, unless another thread has.
+    /// Begins a step in a table with this many `sets`, unless another thread has begun it.
     pub(super) fn begin_step(&self, now: Instant, sets: usize) -> Option<Step<'_>> {
         let claim = |due| (due <= now.as_nanos()).then_some(u64::MAX);
         let due = self.next.fetch_update(Relaxed, Relaxed, claim).ok()?;
@@ -101,11 +100,11 @@ impl Drop for Step<'_> {
     }
 }
 
-/// A pass over all entries. Until it ends the old earliest deadline stands, so others look, too.
+/// A running pass. The old bound stays until it ends, so concurrent callers also sweep.
 pub(super) struct Pass<'a>(&'a Sweeper);
 
 impl Pass<'_> {
-    /// Ends the pass, which has found `earliest` as the first deadline.
+    /// Ends the pass; `earliest` is the earliest deadline that it found.
     pub(super) fn end(self, earliest: Instant) {
         self.0.earliest.store(earliest.as_nanos(), SeqCst);
         self.0.earliest.fetch_min(self.0.noted.load(SeqCst), SeqCst);

@@ -1,12 +1,12 @@
-//! Where the sets are: a table that grows while others use it.
+//! The table of sets, which grows while it is in use.
 //!
-//! A hash chooses a *column* by its upper bits and a *row* by as many lower bits as the table is
-//! deep. To grow the table is to add as many rows as there are, all of them closed: a set opens
-//! when it is first asked for, and then takes its entries out of the set that had them (extendible
-//! hashing [1], a set at a time). So no insert moves more than a few sets, nor takes memory for
-//! more than a few rows, and nothing is moved twice by chance: each set knows its own depth.
+//! The upper bits of a hash select a *column*, and the lowest `depth` bits a *row*. The table grows
+//! by doubling its rows. The new sets are *closed*; on first use, a set *opens* by splitting its
+//! entries off from its parent (extendible hashing [1], one set at a time). So an insert rehashes
+//! only a few sets and allocates only a few rows. Each set stores its own depth.
 //!
-//! Locks: a set is locked before those below it in its column; others of its row are only tried.
+//! Lock order: a set before those in later rows of its column. Other sets of its row are only taken
+//! with `try_lock`.
 //!
 //! [1] R. Fagin et al., "Extendible hashing: a fast access method for dynamic files", TODS 1979.
 
@@ -32,14 +32,14 @@ pub(super) struct Position {
     row: usize,
 }
 
-/// A lock with its set, in cache lines of its own.
+/// A set and its lock, aligned to a cache line.
 #[repr(align(64))]
 struct AlignedSet<K, V>(Mutex<Set<K, V>>);
 
-/// The sets of a row. They take memory when the first of them is asked for.
+/// The sets of a row, allocated on first use.
 type Row<K, V> = OnceLock<Box<[AlignedSet<K, V>]>>;
 
-/// All rows that the table has grown by at once.
+/// The rows that one doubling has added.
 type Segment<K, V> = Box<[Row<K, V>]>;
 
 /// Sets by hash.
@@ -51,15 +51,15 @@ pub(super) struct Table<K, V> {
     depth: AtomicU32,
     /// With more entries than this the table grows.
     grow_above: AtomicUsize,
-    /// The first rows, a power of two: those that the limit needs are found at once.
+    /// The rows that the entry limit needs, a power of two. They are found without a segment.
     first_rows: Segment<K, V>,
-    /// The other rows, by the number of their bits.
+    /// The other rows, indexed by the bit length of their numbers.
     segments: [OnceLock<Segment<K, V>>; DEPTH_MAX as usize + 1],
-    /// How many walks are under way: the table does not grow meanwhile.
+    /// The number of running walks. The table does not grow during a walk.
     walks: Mutex<usize>,
 }
 
-/// Where the set of a hash was when the table had this depth.
+/// The set of a hash at the time when the table had this depth.
 pub(super) struct Location<'a, K, V> {
     hash: u64,
     depth: u32,
@@ -67,7 +67,7 @@ pub(super) struct Location<'a, K, V> {
     set: Option<&'a AlignedSet<K, V>>,
 }
 
-/// A set that is locked, and where it is.
+/// A locked set and its position.
 pub(super) struct SetGuard<'a, K, V> {
     set: MutexGuard<'a, Set<K, V>>,
     pub(super) position: Position,
@@ -90,8 +90,8 @@ impl<K, V> DerefMut for SetGuard<'_, K, V> {
 }
 
 impl<K, V> Table<K, V> {
-    /// Returns a table for so many `entries`, and for more once they come. `columns` of a power of
-    /// two times as many sets fit `limit` best.
+    /// Returns a table with memory for `entries`. The number of columns is chosen so that doubling
+    /// ends close to the size for `limit`.
     pub(super) fn new(entries: usize, limit: Option<usize>) -> Self {
         let columns = limit.map_or(COLUMNS_DEFAULT, |limit| {
             let sets = limit.div_ceil(SET_ENTRIES).max(1);
@@ -119,7 +119,7 @@ impl<K, V> Table<K, V> {
         table
     }
 
-    /// Adds the rows whose numbers have so many bits, still without sets.
+    /// Adds the rows whose numbers have this many `bits`, without their sets.
     fn add_segment(&self, bits: u32) {
         let rows = 1 << (bits - 1);
         if rows >= self.first_rows.len() {
@@ -128,7 +128,7 @@ impl<K, V> Table<K, V> {
         }
     }
 
-    /// Returns the sets of a row, which all have this depth.
+    /// Allocates the sets of a row, each with this depth.
     #[cold]
     fn row(&self, depth: u8) -> Box<[AlignedSet<K, V>]> {
         (0..self.columns).map(|_| AlignedSet(Mutex::new(Set::new(depth)))).collect()
@@ -151,7 +151,7 @@ impl<K, V> Table<K, V> {
         position.column + position.row * self.columns
     }
 
-    /// Locks the set of this number, counted round; `None` if it is closed.
+    /// Locks the set with this number, modulo the number of sets; `None` if it is closed.
     pub(super) fn lock_nth(&self, number: usize) -> Option<SetGuard<'_, K, V>> {
         let number = number % self.sets();
         let position = Position { column: number % self.columns, row: number / self.columns };
@@ -159,7 +159,7 @@ impl<K, V> Table<K, V> {
         Some(self.lock_at(position)).filter(|set| set.depth != CLOSED)
     }
 
-    /// Shows all sets, one at a time.
+    /// Locks and visits each open set in turn.
     pub(super) fn for_each(&self, mut visit: impl FnMut(&mut Set<K, V>)) {
         for number in 0..self.sets() {
             if let Some(mut set) = self.lock_nth(number) {
@@ -168,7 +168,7 @@ impl<K, V> Table<K, V> {
         }
     }
 
-    /// Returns how many bytes the sets take without their entries.
+    /// Returns the memory of the rows in bytes.
     pub(super) fn bytes(&self) -> usize {
         let rows = self.segments.iter().filter_map(OnceLock::get).flatten().chain(&self.first_rows);
         rows.filter_map(OnceLock::get).map(|sets| size_of_val(&**sets)).sum()
@@ -182,7 +182,7 @@ impl<K, V> Table<K, V> {
         }
         let segment = (usize::BITS - row.leading_zeros()) as usize;
         let Some(rows) = self.segments[segment].get() else {
-            unreachable!("rows come before depth")
+            unreachable!("a segment is added before the depth grows")
         };
         &rows[row - (1 << segment >> 1)]
     }
@@ -198,7 +198,7 @@ impl<K, V> Table<K, V> {
         SetGuard { set: lock(self.mutex(position)), position }
     }
 
-    /// Finds the set of `hash` and begins to fetch its memory.
+    /// Finds the set of `hash` and prefetches it.
     #[inline(always)]
     pub(super) fn locate(&self, hash: u64) -> Location<'_, K, V> {
         let depth = self.depth.load(Acquire);
@@ -208,7 +208,7 @@ impl<K, V> Table<K, V> {
         Location { hash, depth, position, set: set.inspect(|&set| prefetch(set)) }
     }
 
-    /// Locks the set of a hash; `hash_of` says the hashes of keys that have to move.
+    /// Locks the set of a hash. `hash_of` rehashes the keys if a set has to be split.
     #[inline(always)]
     pub(super) fn lock<'a>(
         &'a self,
@@ -223,7 +223,7 @@ impl<K, V> Table<K, V> {
         self.wait_or_open(hash, hash_of)
     }
 
-    /// Locks the set of `hash` if another thread holds it, or the table has grown.
+    /// The slow path of [`Table::lock`]: another thread holds the set, or the table has grown.
     #[cold]
     #[inline(never)]
     fn wait_or_open(&self, hash: u64, hash_of: impl Fn(&K) -> u64) -> SetGuard<'_, K, V> {
@@ -232,7 +232,7 @@ impl<K, V> Table<K, V> {
             let depth = self.depth.load(Acquire);
             let row = hash as usize & ((1 << depth) - 1);
             let set = self.lock_at(Position { column, row });
-            // A deeper one was split after we read the depth: the key may be in another.
+            // A deeper set was split after `depth` was read, so the key may have moved.
             if u32::from(set.depth) <= depth {
                 return set;
             }
@@ -243,7 +243,7 @@ impl<K, V> Table<K, V> {
         }
     }
 
-    /// Opens the set at `row`, which has a row above it.
+    /// Opens the set at `row`, which is not row 0, and any closed ancestors.
     #[cold]
     fn open(&self, column: usize, row: usize, hash_of: &impl Fn(&K) -> u64) {
         let bit = row.ilog2();
@@ -262,10 +262,10 @@ impl<K, V> Table<K, V> {
         }
     }
 
-    /// Gives the entries of `set` whose next bit is set to the set that is theirs.
+    /// Moves the entries whose next hash bit is 1 from `set` to its child.
     fn split(&self, set: &mut SetGuard<'_, K, V>, hash_of: &impl Fn(&K) -> u64) {
         let bit = 1_usize << set.depth;
-        // Hashing is the user's code: all of it comes before anything moves.
+        // Hashing runs the user's code and may panic, so it is finished before anything moves.
         let hashes: Vec<u64> = set.slots().map(|slot| hash_of(&slot.key)).collect();
         let mut other = self.lock_at(Position { row: set.position.row | bit, ..set.position });
         set.split(&mut other, &hashes, bit as u64, &self.ranks);
@@ -273,7 +273,7 @@ impl<K, V> Table<K, V> {
         other.depth = set.depth;
     }
 
-    /// Locks a later set of the same row, counted round, if it is open and nobody holds it.
+    /// Locks another set of the same row, `skip` after the next one, if it is open and unlocked.
     pub(super) fn try_next(
         &self,
         Position { column, row }: Position,
@@ -291,7 +291,7 @@ impl<K, V> Table<K, V> {
         (set.depth != CLOSED).then_some(SetGuard { set, position: next })
     }
 
-    /// Adds sets if there are too few for so many entries, unless somebody walks over them.
+    /// Doubles the table if it is too small for `entries` and no walk is running.
     #[inline]
     pub(super) fn reserve(&self, entries: usize) {
         if entries > self.grow_above.load(Relaxed) {
@@ -318,7 +318,7 @@ impl<K, V> Table<K, V> {
     }
 }
 
-/// The sets one after the other, each with all of its own entries and no others.
+/// A cursor over all sets. It splits them first, so that no entry moves during the walk.
 pub(super) struct Walk<'a, K, V> {
     table: &'a Table<K, V>,
     next: usize,
@@ -326,13 +326,13 @@ pub(super) struct Walk<'a, K, V> {
 }
 
 impl<'a, K, V> Walk<'a, K, V> {
-    /// Returns the next set that has entries of its own.
+    /// Locks and returns the next open set.
     pub(super) fn next(&mut self, hash_of: &impl Fn(&K) -> u64) -> Option<SetGuard<'a, K, V>> {
         let Self { table, .. } = *self;
         while self.next < self.sets {
             self.next += 1;
-            // The entries of a closed set have not left the one above, which splits before it is
-            // returned: so this one has none.
+            // A set that is still closed has no entries: its parent came earlier, and was split
+            // unless it was empty.
             let Some(mut set) = table.lock_nth(self.next - 1) else { continue };
             while u32::from(set.depth) < table.depth.load(Relaxed) && !set.is_empty() {
                 table.split(&mut set, hash_of);
@@ -349,12 +349,12 @@ impl<K, V> Drop for Walk<'_, K, V> {
     }
 }
 
-/// The most first rows, and those of a table whose limit needs more or is not known.
+/// The maximum length of `first_rows`, and its length if the limit needs more or is unknown.
 const ROWS_MAX: usize = 1024;
 const ROWS_DEFAULT: usize = 16;
 
-/// The most columns: a table for more entries begins with fewer sets and grows.
+/// The maximum number of columns. A larger table begins with one row and grows.
 const COLUMNS_MAX: usize = 256;
 
-/// The columns of a table that may stay small.
+/// The number of columns if the entry limit is unknown.
 const COLUMNS_DEFAULT: usize = 4;

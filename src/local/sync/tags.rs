@@ -1,8 +1,7 @@
-//! Which entries have a tag.
+//! The index from tags to the hashes of keys.
 //!
-//! Keys are known by their hashes. An entry says itself whether it has tags, so an insert without
-//! any takes no lock here. What has left the cache by itself is forgotten once it is the greater
-//! part.
+//! An entry has a bit that says whether it has tags, so inserts without tags do not lock the index.
+//! Evicted and expired keys stay in it until it has doubled, and are then pruned.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -25,33 +24,33 @@ pub(super) struct Tags {
 pub(super) struct Index {
     hashes: HashMap<Box<str>, HashSet<u64>>,
     tags: HashMap<u64, Vec<Box<str>>>,
-    /// So many keys and more are worth a look at which of them are still there.
+    /// The number of keys above which the index is pruned.
     limit: usize,
-    /// The epochs at which tags were invalidated last. Some tags share a place: then a load may be
-    /// forgotten for another's sake.
+    /// The epoch of each tag's last invalidation, by the hash of the tag. A collision only keeps a
+    /// load from being stored.
     epochs: Vec<u64>,
 }
 
-/// Fewer keys are not worth a look.
+/// An index with at most this many keys is not pruned.
 const PRUNE_MIN: usize = 1024;
 
-/// The places of [`Index::epochs`].
+/// The length of [`Index::epochs`].
 const EPOCHS: usize = 1024;
 
 impl Tags {
-    /// Locks the tags: they are locked before sets.
+    /// Locks the index. The caller must hold no set.
     pub(super) fn lock(&self) -> MutexGuard<'_, Index> {
         lock(&self.index)
     }
 
-    /// Returns the moment at which a load begins, for [`Index::is_unchanged_since`].
+    /// Returns the current epoch, which a load records for [`Index::is_unchanged_since`].
     #[inline]
     pub(super) fn epoch(&self) -> u64 {
         self.epoch.load(Acquire)
     }
 
-    /// Forgets a tag and returns the hashes of the keys that had it. Loads that began before do not
-    /// bring it back.
+    /// Removes a tag and returns the hashes of the keys that had it. Loads that are running now
+    /// cannot store an entry with it.
     pub(super) fn invalidate(&self, index: &mut Index, tag: &str) -> Vec<u64> {
         let epoch_index = index.epoch_index(tag);
         index.epochs.resize(EPOCHS, 0);
@@ -65,8 +64,8 @@ impl Tags {
 }
 
 impl Index {
-    /// Notes that the key of `hash` has these tags and no others, unless `is_shared` says that
-    /// another key has the same hash: then each has the tags of both.
+    /// Replaces the tags of the key with `hash`. If `is_shared` says that another key has the same
+    /// hash, both keys get the tags of both.
     pub(super) fn set(&mut self, hash: u64, tags: &[&str], is_shared: impl FnOnce() -> bool) {
         if self.tags.contains_key(&hash) && !is_shared() {
             self.forget(hash);
@@ -81,7 +80,7 @@ impl Index {
         self.tags.entry(hash).or_default().extend(tags.iter().map(|&tag| Box::from(tag)));
     }
 
-    /// Whether none of `tags` was invalidated after the `epoch` at which their load began.
+    /// Whether none of `tags` was invalidated after `epoch`.
     pub(super) fn is_unchanged_since(&self, epoch: u64, tags: &[&str]) -> bool {
         let last = |tag: &&str| self.epochs.get(self.epoch_index(tag)).copied().unwrap_or(0);
         tags.iter().all(|tag| last(tag) <= epoch)
@@ -102,7 +101,7 @@ impl Index {
         }
     }
 
-    /// Forgets the keys that have left, once there are twice as many as at the last time.
+    /// Removes the keys that are no longer cached, if the index has doubled since the last time.
     pub(super) fn prune(&mut self, is_held: impl Fn(u64) -> bool) {
         if self.tags.len() <= self.limit.max(PRUNE_MIN) {
             return;

@@ -1,5 +1,4 @@
-//! The calls that the cache for async code needs: stale entries, and loads whose callers do not
-//! block a thread.
+//! The calls that the async cache needs: reads of stale entries, and loads that block no thread.
 
 use alloc::borrow::ToOwned;
 use core::borrow::Borrow;
@@ -11,19 +10,21 @@ use super::inner::{Inner, fingerprint};
 use super::loads::{LoadKind, Ticket, Waiters, Waiting};
 use super::single_flight::Joined;
 
-/// A value, and how old it is.
+/// A value with its remaining and total TTL.
 pub(crate) struct AgedValue<V> {
     pub(crate) value: V,
-    /// What remains of its time to live: zero if it is stale.
+    /// The remaining TTL; zero if the value is stale.
     pub(crate) left: Duration,
-    /// The lifetime that it was given, if the cache keeps those.
+    /// The total TTL, if the cache stores it.
     pub(crate) ttl: Duration,
 }
 
-/// Says whether a value is to be loaded anew.
+/// Decides whether a value should be reloaded.
 type IsDue<'a, V> = &'a dyn Fn(&AgedValue<V>) -> bool;
 
 impl<K: Hash + Eq, V: Clone, S: BuildHasher> Inner<K, V, S> {
+    /// Returns the value of `key`, also if it has been stale for less than `window`. With `is_due`
+    /// this counts as a `get`; without it, as a `peek`.
     pub(crate) fn aged<Q>(
         &self,
         key: &Q,
@@ -56,7 +57,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Inner<K, V, S> {
             if extra.ttl == FOREVER { Duration::MAX } else { Duration::from_nanos(extra.ttl) };
         let aged = set.slot(way).map(|slot| AgedValue { value: slot.value.clone(), left, ttl })?;
         if is_fresh && let Some(is_due) = is_due {
-            // What is to be loaded anew keeps its time to live, by which the load sees that.
+            // The TTL of a value that is due does not slide, or its reload would find it fresh.
             self.renew(&mut set, way, self.sliding && !is_due(&aged), now);
         }
         Some(aged)
@@ -81,7 +82,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Inner<K, V, S> {
         found.map_err(|set| self.join::<Q, _, _>(set, (hash, key), Q::to_owned, kind, wait))
     }
 
-    /// Returns what the waiters of a registered load share.
+    /// Returns the state that the waiters of a registered load share.
     pub(crate) fn waiters(&self, ticket: &Ticket<V>, new: impl FnOnce() -> Waiters) -> Waiters {
         match self.lock(ticket.hash).loads.get(ticket) {
             Some(load) => tasks(&mut load.waiting, new),
@@ -94,7 +95,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Inner<K, V, S> {
         self.lock(ticket.hash).loads.get(ticket).is_none_or(|load| load.is_void)
     }
 
-    /// Ends a load. The first call returns what its waiters share, if there are any.
+    /// Ends a load. The first call returns the state of its waiters, if it has any.
     #[inline]
     pub(crate) fn end_async(&self, ticket: &mut Ticket<V>) -> Option<Waiters> {
         self.unregister(ticket);
@@ -105,7 +106,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Inner<K, V, S> {
     }
 }
 
-/// Returns what the waiters of a load share, which the first of them makes.
+/// Returns the state that the waiters of a load share; the first waiter creates it.
 #[cold]
 fn tasks<V>(waiting: &mut Option<Waiting<V>>, new: impl FnOnce() -> Waiters) -> Waiters {
     match waiting.get_or_insert_with(|| Waiting::Tasks(new())) {
