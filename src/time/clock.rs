@@ -1,4 +1,4 @@
-//! The `Clock` trait, and a manual clock for tests.
+//! The traits `Clock` and `Timer`, and a manual clock for tests.
 
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -159,6 +159,15 @@ macro_rules! impl_clock_for_pointers {
 }
 
 impl_clock_for_pointers!(&C, Box<C>, Rc<C>, #[cfg(target_has_atomic = "ptr")] Arc<C>);
+
+/// Receives the next time at which a cache should be advanced.
+///
+/// A cache sets at most one deadline. It is never later than the earliest expiry, and is absent if
+/// no entry can expire, so that an idle host can sleep.
+pub trait Timer {
+    /// Replaces the armed deadline; `None` disarms.
+    fn arm(&mut self, deadline: Option<Instant>);
+}
 
 #[cfg(test)]
 mod tests {

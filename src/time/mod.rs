@@ -7,9 +7,7 @@ mod clock;
 mod instant;
 mod number;
 mod steady;
-mod timer;
 
-pub use clock::{Clock, ManualClock};
+pub use clock::{Clock, ManualClock, Timer};
 pub use instant::Instant;
 pub(crate) use steady::SteadyClock;
-pub use timer::Timer;

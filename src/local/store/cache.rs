@@ -1,4 +1,4 @@
-//! The native cache: `Cache`, its constructor, and the calls that insert and remove.
+//! The single-threaded `Cache`. Its insert path is in `insert`, and its scans are in `sweep`.
 //!
 //! [`Slots`] decides on expiry, capacity and eviction; this wrapper maps keys to slots, stores the
 //! pairs and counts hits. A removed pair goes to exactly one place: it is returned to the caller,
@@ -12,26 +12,25 @@
 //! policy's state ([`crate::policy`]). A full cache takes at most 40 bytes per entry with `lru` or
 //! `fifo`, and 51 with `sieve`. [`Cache::bytes`] reports the total.
 
+use alloc::borrow::ToOwned;
 use alloc::vec::Vec;
 use core::borrow::Borrow;
+use core::convert::Infallible;
+use core::fmt;
 use core::hash::{BuildHasher, Hash};
 use core::time::Duration;
 
 use hashbrown::DefaultHashBuilder;
 
 use crate::policy::STAMP_LIMIT;
-use crate::time::{Clock, Instant, SteadyClock};
+use crate::time::{Clock, Instant, SteadyClock, Timer};
 
-use super::alarm::Alarm;
-use super::builder::{CacheBuilder, Listener};
-use super::config::ConfigError;
+use super::builder::{CacheBuilder, ConfigError, Listener};
+use super::entry::{Entry, Iter, Keys, Removal, RemovalReason, Stats, TooHeavy};
 use super::exclusive::{Exclusive, Weigher};
+use super::expiry::Alarm;
 use super::pairs::Pairs;
-use super::refused::TooHeavy;
-use super::removal::{Removal, RemovalReason};
 use super::slots::Slots;
-use super::stats::Stats;
-use super::use_log::{HitLog, LOG_LEN};
 
 /// A single-threaded cache with TTLs and limits on the number and weight of its entries.
 ///
@@ -66,7 +65,7 @@ pub struct Cache<K, V, C, S = DefaultHashBuilder> {
     /// The number of the next operation, below [`STAMP_LIMIT`] when it is used.
     pub(super) stamp: u32,
     /// Hits that have not been applied to the policy yet.
-    pub(super) hits: HitLog,
+    hits: HitLog,
     pub(super) default_ttl: Duration,
     /// The TTL of each slot; only with sliding expiration.
     pub(super) sliding: Option<Vec<Duration>>,
@@ -124,13 +123,9 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
     /// Like [`Cache::insert`], with the given `ttl`. With a `ttl` of zero the entry expires at once
     /// and evicts nothing; with [`Duration::MAX`] it never expires.
     pub fn insert_with_ttl(&mut self, key: K, value: V, ttl: Duration) -> bool {
-        let put = self.put(key, value, ttl);
-        let held = put.is_ok();
-        if let Err(refused) = put {
-            self.removed.push((refused.key, refused.value, RemovalReason::Refused));
-        }
+        let stored = self.put(key, value, ttl).map_err(|refused| self.note_refused(refused));
         self.notify_listener();
-        held
+        stored.is_ok()
     }
 
     /// Inserts `value` with the default TTL, or returns the key and value in the error.
@@ -266,6 +261,10 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
         }
     }
 
+    fn note_refused(&mut self, TooHeavy { key, value, .. }: TooHeavy<K, V>) {
+        self.removed.push((key, value, RemovalReason::Refused));
+    }
+
     /// Passes the removed pairs to the listener, or drops them. Ends each operation that removes.
     #[inline]
     pub(super) fn notify_listener(&mut self) {
@@ -300,3 +299,386 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
 
 /// The capacity that the buffer of removed pairs keeps between operations.
 const REMOVED_CAPACITY: usize = 16;
+
+/// Reads that count as uses.
+impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
+    /// Returns the value of `key` and marks it used; counts a hit or a miss. Amortised O(1).
+    #[inline]
+    pub fn get<Q>(&mut self, key: &Q) -> Option<&V>
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ?Sized,
+    {
+        let slot = self.lookup(key)?;
+        self.pairs.get(slot).map(|pair| &pair.value)
+    }
+
+    /// Returns the value of `key` mutably and marks it used; counts a hit or a miss. The entry is
+    /// not reweighed: if the change can alter its weight, use [`Cache::update`]. Amortised O(1).
+    pub fn get_mut<Q>(&mut self, key: &Q) -> Option<&mut V>
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ?Sized,
+    {
+        let slot = self.lookup(key)?;
+        self.pairs.get_mut(slot).map(|pair| &mut pair.value)
+    }
+
+    /// Calls `change` on the value of `key`, reweighs the entry and returns the result of `change`.
+    /// Marks the entry used and counts a hit or a miss. A heavier entry may evict others; one that
+    /// exceeds the weight limit on its own is removed as refused. Amortised O(1).
+    ///
+    /// ```
+    /// use tidecache::Cache;
+    ///
+    /// let mut cache = Cache::builder()
+    ///     .max_weight(100)
+    ///     .weigher(|_, list: &Vec<u8>| list.len() as u64)
+    ///     .build()?;
+    /// cache.insert("log", vec![1, 2]);
+    /// assert_eq!(cache.update("log", |list| list.pop()), Some(Some(2)));
+    /// assert_eq!(cache.weight(), 1);
+    /// # Ok::<(), tidecache::ConfigError>(())
+    /// ```
+    pub fn update<Q, R>(&mut self, key: &Q, change: impl FnOnce(&mut V) -> R) -> Option<R>
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ?Sized,
+    {
+        let slot = self.lookup(key)?;
+        let result = change(&mut self.pairs.get_mut(slot)?.value);
+        self.reweigh(slot);
+        self.notify_listener();
+        Some(result)
+    }
+
+    /// Returns the value of `key` and marks it used. On a miss, inserts the result of `make` with
+    /// the default TTL and returns that. Counts a hit or a miss. Amortised O(1).
+    ///
+    /// A value that the cache refuses ([`Cache::insert`]) is returned too. It is discarded by the
+    /// next operation that removes or inserts.
+    ///
+    /// ```
+    /// let mut cache = tidecache::Cache::with_capacity(1_000);
+    /// assert_eq!(cache.get_or_insert_with(7, || "Ada".to_string()), "Ada");
+    /// assert_eq!(cache.get_or_insert_with(7, || unreachable!("it is cached")), "Ada");
+    /// ```
+    pub fn get_or_insert_with(&mut self, key: K, make: impl FnOnce() -> V) -> &V {
+        let Ok(value) = self.try_get_or_insert_with(key, || Ok::<V, Infallible>(make()));
+        value
+    }
+
+    /// Like [`Cache::get_or_insert_with`], but `make` can fail, in which case nothing is inserted.
+    ///
+    /// # Errors
+    ///
+    /// Returns the error of `make`.
+    ///
+    /// # Panics
+    ///
+    /// Only if `make`, the weigher or the listener does.
+    pub fn try_get_or_insert_with<E>(
+        &mut self,
+        key: K,
+        make: impl FnOnce() -> Result<V, E>,
+    ) -> Result<&V, E> {
+        let found = self.lookup(&key);
+        self.get_or_put(found, || Ok((key, make()?)))
+    }
+
+    /// Like [`Cache::get_or_insert_with`], with a borrowed key that is cloned only on a miss.
+    ///
+    /// ```
+    /// let mut cache = tidecache::Cache::<String, usize>::with_capacity(1_000);
+    /// assert_eq!(cache.get_or_load("four", || 4), &4);
+    /// assert_eq!(cache.get_or_load("four", || unreachable!("it is cached")), &4);
+    /// ```
+    pub fn get_or_load<Q>(&mut self, key: &Q, load: impl FnOnce() -> V) -> &V
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
+    {
+        let Ok(value) = self.try_get_or_load(key, || Ok::<V, Infallible>(load()));
+        value
+    }
+
+    /// Like [`Cache::try_get_or_insert_with`], with a borrowed key that is cloned only to insert.
+    ///
+    /// # Errors
+    ///
+    /// Returns the error of `load`.
+    pub fn try_get_or_load<Q, E>(
+        &mut self,
+        key: &Q,
+        load: impl FnOnce() -> Result<V, E>,
+    ) -> Result<&V, E>
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
+    {
+        let found = self.lookup(key);
+        self.get_or_put(found, || load().map(|value| (key.to_owned(), value)))
+    }
+
+    /// Returns the value in the slot `found`, or else inserts and returns the result of `make`.
+    fn get_or_put<E>(
+        &mut self,
+        found: Option<u32>,
+        make: impl FnOnce() -> Result<(K, V), E>,
+    ) -> Result<&V, E> {
+        let held = if found.is_some() {
+            found
+        } else {
+            let (key, value) = make()?;
+            let put = self.put(key, value, self.default_ttl);
+            self.notify_listener();
+            put.map_err(|refused| self.note_refused(refused)).ok()
+        };
+        let value = match held {
+            Some(slot) => self.pairs.get(slot).map(|pair| &pair.value),
+            None => self.removed.last().map(|(_, value, _)| value),
+        };
+        Ok(value.expect("the value is in the cache or was just refused"))
+    }
+
+    /// Removes the entry for `key` and returns its value, without calling the listener for it.
+    /// Counts a hit or a miss. O(1).
+    pub fn take<Q>(&mut self, key: &Q) -> Option<V>
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ?Sized,
+    {
+        let slot = self.lookup(key)?;
+        self.flush_hits();
+        let hash = self.slots.slab().hash(slot);
+        self.slots.remove(slot);
+        self.pairs.take(slot, hash).map(|pair| pair.value)
+    }
+
+    /// Returns the slot of `key`, and logs the use or counts a miss.
+    #[inline]
+    fn lookup<Q>(&mut self, key: &Q) -> Option<u32>
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ?Sized,
+    {
+        let hash = self.pairs.hash(key);
+        let found = self.pairs.find(hash, key);
+        if let Some(slot) = found
+            && self.clock.is_before(self.slots.deadline(slot))
+        {
+            if self.hits.len == LOG_LEN {
+                self.flush_hits();
+            }
+            self.hits.slots[self.hits.len % LOG_LEN] = slot;
+            self.hits.len += 1;
+            if self.sliding.is_some() {
+                self.slide(slot);
+            }
+            return Some(slot);
+        }
+        self.miss(found, hash);
+        None
+    }
+
+    /// Counts a miss, and frees the slot `expired` if the lookup found an expired entry.
+    #[inline(never)]
+    fn miss(&mut self, expired: Option<u32>, hash: u32) {
+        if let Some(slot) = expired {
+            self.flush_hits();
+            self.expire(slot, hash);
+        }
+        self.slots.stats_mut().misses += 1;
+        self.notify_listener();
+    }
+
+    /// Restarts the TTL of the entry in `slot`.
+    #[inline(never)]
+    fn slide(&mut self, slot: u32) {
+        if let Some(ttls) = &self.sliding {
+            let ttl = ttls[slot as usize];
+            self.slots.set_deadline(slot, self.clock.start_of(ttl) + ttl);
+        }
+    }
+
+    /// Applies the logged uses to the policy. Must be called before a slot is claimed or freed.
+    #[inline]
+    pub(super) fn flush_hits(&mut self) {
+        if self.hits.len != 0 {
+            self.apply_hits();
+        }
+    }
+
+    #[inline(never)]
+    fn apply_hits(&mut self) {
+        let stamp = self.stamps(self.hits.len as u32);
+        self.slots.touch_all(&self.hits.slots[..self.hits.len], stamp);
+        self.hits.len = 0;
+    }
+}
+
+/// Read-only calls: they record no use, change no counter and free nothing.
+impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
+    /// Returns the value of `key` without recording a use, a hit or a miss. O(1).
+    pub fn peek<Q>(&self, key: &Q) -> Option<&V>
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ?Sized,
+    {
+        let slot = self.pairs.find(self.pairs.hash(key), key)?;
+        let is_fresh = self.clock.is_before(self.slots.deadline(slot));
+        self.pairs.get(slot).filter(|_| is_fresh).map(|pair| &pair.value)
+    }
+
+    /// Returns the entry for `key` with its metadata, without recording a use, hit or miss. O(1).
+    pub fn entry<Q>(&self, key: &Q) -> Option<Entry<'_, K, V>>
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ?Sized,
+    {
+        let slot = self.pairs.find(self.pairs.hash(key), key)?;
+        let now = self.clock.now();
+        let deadline = self.slots.deadline(slot);
+        let pair = self.pairs.get(slot).filter(|_| deadline > now)?;
+        let (key, value, created) = (&pair.key, &pair.value, pair.created.moment());
+        Some(Entry { key, value, weight: self.slots.weight_of(slot), created, deadline, now })
+    }
+
+    /// Whether `key` has an unexpired entry. Records no use, hit or miss. O(1).
+    pub fn contains<Q>(&self, key: &Q) -> bool
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ?Sized,
+    {
+        self.peek(key).is_some()
+    }
+
+    /// Returns the number of unexpired entries. O(1), but O(n) from the time a deadline passes
+    /// until an insert or [`Cache::advance`] has swept.
+    pub fn len(&self) -> usize {
+        if self.clock.is_before(self.slots.next_deadline()) {
+            return self.slots.held() as usize;
+        }
+        self.slots.count_unexpired(self.clock.now()) as usize
+    }
+
+    /// Whether there is no unexpired entry. O(1), plus the slots before the first unexpired one.
+    pub fn is_empty(&self) -> bool {
+        self.slots.held() == 0
+            || !self.clock.is_before(self.slots.next_deadline()) && self.iter().next().is_none()
+    }
+
+    /// Returns the total weight, including expired entries that have not been swept. O(1).
+    pub fn weight(&self) -> u64 {
+        self.slots.weight()
+    }
+
+    /// Iterates over the unexpired entries in no particular order, without recording uses.
+    pub fn iter(&self) -> Iter<'_, K, V> {
+        let records = self.slots.slab().records().iter();
+        Iter { pairs: self.pairs.of_slots(), records, now: self.clock.now() }
+    }
+
+    /// Iterates over the keys of the unexpired entries in no particular order.
+    pub fn keys(&self) -> Keys<'_, K, V> {
+        Keys(self.iter())
+    }
+
+    /// Returns when to call [`Cache::advance`] next, on the cache's clock, or `None` if no entry
+    /// can expire. This is the earliest deadline, or earlier if that entry was removed. O(1).
+    pub fn next_deadline(&self) -> Option<Instant> {
+        let next = self.slots.next_deadline();
+        (next != Instant::NEVER).then(|| self.clock.to_clock(next))
+    }
+
+    /// Returns the time until [`Cache::next_deadline`], for callers without the clock. O(1).
+    pub fn time_to_deadline(&self) -> Option<Duration> {
+        let next = self.slots.next_deadline();
+        (next != Instant::NEVER).then(|| next.saturating_since(self.clock.now()))
+    }
+
+    /// Sets `timer` to the time at which to call [`Cache::advance`] next. O(1).
+    pub fn arm(&self, timer: &mut impl Timer) {
+        timer.arm(self.next_deadline());
+    }
+
+    /// Returns the cache's memory use in bytes: entries, spare capacity, index and policy state.
+    /// Memory that keys and values point to is not counted. O(1).
+    pub fn bytes(&self) -> usize {
+        let ttls = self.sliding.as_ref().map_or(0, |ttls| ttls.capacity() * size_of::<Duration>());
+        self.slots.bytes() + self.pairs.bytes() + ttls
+    }
+}
+
+impl<'a, K: Hash + Eq, V, C: Clock, S: BuildHasher> IntoIterator for &'a Cache<K, V, C, S> {
+    type Item = (&'a K, &'a V);
+    type IntoIter = Iter<'a, K, V>;
+
+    fn into_iter(self) -> Iter<'a, K, V> {
+        self.iter()
+    }
+}
+
+impl<K, V, C, S> Cache<K, V, C, S> {
+    /// Returns the counters. O(1).
+    pub fn stats(&self) -> Stats {
+        let mut stats = self.slots.stats();
+        stats.hits += self.hits.len as u64;
+        stats
+    }
+}
+
+impl<K, V, C, S> fmt::Debug for Cache<K, V, C, S> {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.debug_struct("Cache")
+            .field("held", &self.slots.held())
+            .field("weight", &self.slots.weight())
+            .field("stats", &self.stats())
+            .finish_non_exhaustive()
+    }
+}
+
+/// The clone has the same entries, deadlines, eviction order, options and counters. It has no
+/// listener, because one that counts or frees removed entries would do so twice. O(n).
+///
+/// ```
+/// let mut cache = tidecache::Cache::with_capacity(10);
+/// cache.insert("a", 1);
+/// let before = cache.clone();
+/// cache.insert("a", 2);
+/// assert_eq!((before.peek("a"), cache.peek("a")), (Some(&1), Some(&2)));
+/// ```
+#[cfg(feature = "std")]
+impl<K: Clone, V: Clone, C: Clone, S: Clone> Clone for Cache<K, V, C, S> {
+    fn clone(&self) -> Self {
+        Self {
+            slots: self.slots.clone(),
+            pairs: self.pairs.clone(),
+            clock: self.clock.clone(),
+            pass: self.pass,
+            alarm: Alarm::new(),
+            stamp: self.stamp,
+            hits: self.hits.clone(),
+            default_ttl: self.default_ttl,
+            sliding: self.sliding.clone(),
+            weigher: self.weigher.clone(),
+            listener: None,
+            removed: Vec::new(),
+        }
+    }
+}
+
+/// The slots that were hit since the log was last applied, in order.
+///
+/// The log is applied to the policy when it is full and before the entries change, so the policy
+/// knows every use before it evicts. A hit therefore writes to no address that depends on the
+/// lookup (except with sliding expiration), which would keep the CPU from overlapping it with the
+/// next lookup.
+#[derive(Debug, Clone)]
+struct HitLog {
+    slots: [u32; LOG_LEN],
+    len: usize,
+}
+
+/// The capacity of the log.
+const LOG_LEN: usize = 64;

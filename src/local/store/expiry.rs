@@ -11,7 +11,10 @@
 //! A timer wheel would be exact, but costs 8 bytes and a link update per insert. A pass over a
 //! million slots reads 16 MB sequentially, in 245 steps.
 
+use core::task::Waker;
+
 use crate::index::Moment;
+use crate::time::Instant;
 
 /// Slots that one step of a sweep looks at.
 pub const SWEEP_SLOTS: u32 = 4096;
@@ -73,8 +76,8 @@ impl<T: Moment> Expiry<T> {
         start..self.cursor
     }
 
-    /// Ends a step; `next_deadline` is the earliest unexpired deadline it found. If the pass has reached
-    /// `extent`, it is complete and updates `earliest`.
+    /// Ends a step; `next_deadline` is the earliest unexpired deadline it found. If the pass has
+    /// reached `extent`, it is complete and updates `earliest`.
     pub(super) fn finish_step(&mut self, next_deadline: T, extent: u32) {
         self.seen = earlier(self.seen, next_deadline);
         if self.cursor >= extent {
@@ -86,6 +89,54 @@ impl<T: Moment> Expiry<T> {
 
 fn earlier<T: Moment>(a: T, b: T) -> T {
     if b < a { b } else { a }
+}
+
+/// The waker of a task that sleeps until the next deadline. An earlier deadline wakes the task, and
+/// so does dropping the cache.
+#[derive(Debug)]
+pub(super) struct Alarm {
+    /// Deadlines before this one wake the task.
+    before: Instant,
+    waker: Option<Waker>,
+}
+
+impl Alarm {
+    /// Returns an alarm that is not set.
+    pub(super) const fn new() -> Self {
+        Self { before: Instant::ORIGIN, waker: None }
+    }
+
+    /// Wakes `waker` as soon as an entry gets a deadline earlier than `before`.
+    #[cfg(feature = "std")]
+    pub(super) fn set(&mut self, before: Instant, waker: &Waker) {
+        self.before = before;
+        match &mut self.waker {
+            Some(old) => old.clone_from(waker),
+            None => self.waker = Some(waker.clone()),
+        }
+    }
+
+    /// Notes that an entry got `deadline`.
+    #[inline]
+    pub(super) fn note(&mut self, deadline: Instant) {
+        if deadline < self.before {
+            self.wake();
+        }
+    }
+
+    #[cold]
+    fn wake(&mut self) {
+        self.before = Instant::ORIGIN;
+        if let Some(waker) = self.waker.take() {
+            waker.wake();
+        }
+    }
+}
+
+impl Drop for Alarm {
+    fn drop(&mut self) {
+        self.wake();
+    }
 }
 
 #[cfg(test)]

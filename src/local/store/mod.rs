@@ -8,44 +8,29 @@
 //
 // Each operation of `Cache` finds the key's slot (`pairs`), updates `Slots`, collects the removed
 // pairs, and calls the listener last, when the cache is consistent again. Hits reach the policy in
-// batches (`reads`). Expired entries are freed on access and by an incremental sweep (`expiry`).
+// batches (`HitLog`). Expired entries are freed on access and by an incremental sweep (`expiry`).
 
-mod alarm;
 mod builder;
 mod cache;
-mod config;
-#[cfg(feature = "std")]
-mod copy;
 mod entry;
 mod exclusive;
 mod expiry;
-mod iter;
-mod look;
+mod insert;
 mod pairs;
-mod put;
-mod reads;
-mod refused;
-mod removal;
 mod slots;
-mod stats;
 mod sweep;
-mod use_log;
+
+pub use builder::{CacheBuilder, ConfigError};
+pub use cache::Cache;
+pub use entry::{Entry, Iter, Keys, RemovalReason, Stats, TooHeavy};
 
 #[doc(hidden)]
 pub use crate::policy::Capacity;
-pub use builder::CacheBuilder;
-pub use cache::Cache;
-pub use config::ConfigError;
-pub use entry::Entry;
+#[doc(hidden)]
+pub use entry::Removal;
 #[doc(hidden)]
 pub use expiry::SWEEP_SLOTS;
-pub use iter::{Iter, Keys};
-pub use refused::TooHeavy;
-#[doc(hidden)]
-pub use removal::Removal;
-pub use removal::RemovalReason;
 #[doc(hidden)]
 pub use slots::{FOR_SIZE, FOR_SPEED, Slots};
-pub use stats::Stats;
 #[doc(hidden)]
 pub use sweep::NextSweep;

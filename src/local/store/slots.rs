@@ -14,15 +14,12 @@ use alloc::vec::Vec;
 
 use crate::index::{FREE, Moment, NO_SLOT, Slab};
 use crate::policy::{
-    AnyPolicy, Candidates, Capacity, NewEntry, PolicyKind, STAMP_LIMIT, sort_by_mark,
+    AnyPolicy, Candidates, Capacity, NewEntry, Policy, PolicyKind, STAMP_LIMIT, Visitor,
+    sort_by_mark,
 };
 
-use super::expiry::Expiry;
-use super::removal::Removal;
-use super::stats::Stats;
-
-mod batch;
-mod compact;
+use super::entry::{Removal, RemovalReason, Stats};
+use super::expiry::{Expiry, SWEEP_SLOTS};
 
 /// Hot functions are compiled once for each policy, and a full cache has its own insert path.
 pub const FOR_SPEED: bool = true;
@@ -71,7 +68,7 @@ impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
     ///
     /// If the clock has advanced by a [tick](Moment::is_tick_after), one step of the sweep runs
     /// first, so that expired entries are freed before others are evicted. One step covers a cache
-    /// of up to [`SWEEP_SLOTS`](super::SWEEP_SLOTS) entries.
+    /// of up to [`SWEEP_SLOTS`] entries.
     pub fn insert_hashed(
         &mut self,
         hash: u32,
@@ -157,7 +154,7 @@ impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
         self.stats.expirations += 1;
     }
 
-    /// Frees the expired entries among the next [`SWEEP_SLOTS`](super::SWEEP_SLOTS) slots, and
+    /// Frees the expired entries among the next [`SWEEP_SLOTS`] slots, and
     /// returns whether there may be more. Bounded work.
     pub fn sweep(&mut self, now: T) -> bool {
         if !self.expiry.is_due(now) {
@@ -392,6 +389,157 @@ impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
         for record in self.slab.records() {
             assert!(record.deadline >= self.next_deadline(), "a deadline before the next one");
         }
+    }
+}
+
+/// Fast paths that dispatch on the policy once for several steps.
+impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
+    /// Records uses of `slots` in order, the first at `stamp`, and counts the hits. O(1) each.
+    pub fn touch_all(&mut self, slots: &[u32], stamp: u32) {
+        self.stats.hits += slots.len() as u64;
+        if let Some(policy) = self.policy.adaptive() {
+            return policy.on_hits(&mut self.slab, slots);
+        }
+        self.policy.accept::<IS_FAST, _, _>(RecordUses { slab: &mut self.slab, slots, stamp });
+    }
+
+    /// Has the `adaptive` policy replace its victim with a new entry with `hash`, and returns the
+    /// slot. The owner writes the record's deadline and hash, and counts the eviction, as with
+    /// [`Slots::candidates`]. Amortised O(1).
+    #[cfg(feature = "js-core")]
+    #[allow(clippy::inline_always)] // It has one caller.
+    #[inline(always)]
+    pub(crate) fn replace_adaptive_victim(&mut self, hash: u32) -> Option<u32> {
+        let (policy, slab) = (self.policy.adaptive()?, &mut self.slab);
+        policy.admit(slab, NewEntry { hash, weight: 0, stamp: 0 });
+        let slot = policy.victim(slab, NO_SLOT, 0)?;
+        policy.on_claim(slab, slot, 0);
+        Some(slot)
+    }
+
+    /// Whether the cache is full and unweighted, so that an insert evicts exactly one entry. O(1).
+    #[inline]
+    fn is_full_unweighted(&self, weight: u64) -> bool {
+        self.slab.len() == self.capacity.entries && weight == 0 && self.slab.is_weightless()
+    }
+
+    /// Reuses the victim's slot for a new entry and reports the removal. Returns `None` if the
+    /// policy does not admit the new entry. Amortised O(1).
+    fn replace_victim(&mut self, newcomer: NewEntry, now: T, deadline: T) -> Option<u32> {
+        let visitor = ReplaceVictim { slab: &mut self.slab, newcomer, deadline };
+        let victim = self.policy.accept::<IS_FAST, _, _>(visitor)?;
+        self.report(victim.slot, victim.hash, victim.deadline <= now);
+        self.expiry.note(deadline);
+        Some(victim.slot)
+    }
+
+    /// Whether [`Slots::exchange`] can be used instead of [`Slots::insert_hashed`]. O(1).
+    #[inline]
+    pub(super) fn can_exchange(&self, now: T, weight: u64) -> bool {
+        self.is_full_unweighted(weight) && !self.expiry.is_due(now)
+    }
+
+    /// Like [`Slots::replace_victim`], but requires that no entry has expired, and returns the
+    /// removal instead of reporting it.
+    #[inline]
+    pub(super) fn exchange(&mut self, new: NewEntry, deadline: T) -> Option<Removal> {
+        let visitor = ReplaceVictim { slab: &mut self.slab, newcomer: new, deadline };
+        let Evicted { slot, hash, .. } = self.policy.accept::<IS_FAST, _, _>(visitor)?;
+        self.stats.evictions += 1;
+        self.expiry.note(deadline);
+        Some(Removal { slot, reason: RemovalReason::Evicted, hash })
+    }
+
+    /// Counts and reports a removal: as an expiration if `is_expired`, otherwise as an eviction.
+    fn report(&mut self, slot: u32, hash: u32, is_expired: bool) {
+        let reason = if is_expired {
+            self.stats.expirations += 1;
+            RemovalReason::Expired
+        } else {
+            self.stats.evictions += 1;
+            RemovalReason::Evicted
+        };
+        self.removals.push(Removal { slot, reason, hash });
+    }
+}
+
+/// A visitor that records uses of `slots` in order, the first at `stamp`.
+struct RecordUses<'a, T> {
+    slab: &'a mut Slab<T>,
+    slots: &'a [u32],
+    stamp: u32,
+}
+
+impl<T: Moment> Visitor<T> for RecordUses<'_, T> {
+    type Output = ();
+
+    fn visit<P: Policy<T> + ?Sized>(self, policy: &mut P) {
+        for (stamp, &slot) in (self.stamp..).zip(self.slots) {
+            policy.on_hit(self.slab, slot, stamp);
+        }
+    }
+}
+
+/// A visitor that reuses the victim's slot for a new entry.
+struct ReplaceVictim<'a, T> {
+    slab: &'a mut Slab<T>,
+    newcomer: NewEntry,
+    deadline: T,
+}
+
+/// The slot, deadline and hash of the evicted entry.
+struct Evicted<T> {
+    slot: u32,
+    deadline: T,
+    hash: u32,
+}
+
+impl<T: Moment> Visitor<T> for ReplaceVictim<'_, T> {
+    /// `None` if the policy does not admit the new entry.
+    type Output = Option<Evicted<T>>;
+
+    fn visit<P: Policy<T> + ?Sized>(self, policy: &mut P) -> Option<Evicted<T>> {
+        let Self { slab, newcomer, deadline } = self;
+        if !policy.admit(slab, newcomer) {
+            return None;
+        }
+        let slot = policy.victim(slab, NO_SLOT, newcomer.stamp)?;
+        let evicted = Evicted { slot, deadline: slab.deadline(slot), hash: slab.hash(slot) };
+        policy.on_release(slab, slot);
+        slab.reuse(slot, newcomer.stamp, deadline, newcomer.hash);
+        policy.on_claim(slab, slot, newcomer.stamp);
+        Some(evicted)
+    }
+}
+
+/// Compaction: frees memory after most entries have been removed.
+impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
+    /// Whether enough slots are free to make compaction worthwhile. O(1).
+    pub fn is_sparse(&self) -> bool {
+        let extent = self.slab.extent();
+        extent > 2 * SWEEP_SLOTS && self.slab.len() < extent / 16
+    }
+
+    /// Moves the entries to the first slots, frees the rest and returns their old slots. O(n).
+    ///
+    /// Policies that store stamps keep their order. The others are rebuilt as if the entries had
+    /// been inserted in the order of `age`.
+    pub fn compact<A: Ord>(&mut self, age: impl Fn(u32) -> A) -> Vec<u32> {
+        let old = self.reset();
+        let held = (0..old.extent()).filter(|&slot| old.mark(slot) != FREE);
+        let mut order: Vec<u32> = held.collect();
+        if self.policy.get::<T>().keeps_stamps() {
+            order.sort_unstable_by_key(|&slot| old.mark(slot));
+        } else {
+            order.sort_by_key(|&slot| age(slot));
+        }
+        for (stamp, &from) in (0..).zip(&order) {
+            let entry = NewEntry { hash: old.hash(from), weight: old.weight(from), stamp };
+            // All fit, so none is refused.
+            self.policy.get_mut().admit(&self.slab, entry);
+            self.claim(entry, old.deadline(from));
+        }
+        order
     }
 }
 

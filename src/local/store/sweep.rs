@@ -9,8 +9,8 @@ use core::time::Duration;
 use crate::time::{Clock, Instant};
 
 use super::cache::Cache;
+use super::entry::RemovalReason;
 use super::pairs::Pair;
-use super::removal::RemovalReason;
 
 /// When the next step of the sweep is due.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

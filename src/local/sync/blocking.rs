@@ -7,10 +7,8 @@ use core::convert::{Infallible, identity};
 use core::hash::{BuildHasher, Hash};
 
 use super::cache::Cache;
-use super::inner::Inner;
-use super::loaded::Loaded;
-use super::loads::{LoadKind, Outcome, Signal, Ticket, Waiting};
-use super::single_flight::Joined;
+use super::inner::{Inner, Joined};
+use super::loads::{LoadKind, Loaded, Outcome, Signal, Ticket, Waiting};
 use super::table::SetGuard;
 
 /// The change that a compute makes to its entry.

@@ -1,6 +1,8 @@
 //! The shared `Cache` and its calls that do not load.
 
 use alloc::sync::Arc;
+use alloc::vec;
+use alloc::vec::Vec;
 use core::borrow::Borrow;
 use core::fmt;
 use core::hash::{BuildHasher, Hash};
@@ -8,11 +10,14 @@ use core::time::Duration;
 
 use hashbrown::DefaultHashBuilder;
 
-use crate::local::store::RemovalReason;
+use crate::local::store::{ConfigError, RemovalReason, Stats};
 use crate::time::Instant;
 
-use super::inner::{Inner, fingerprint};
-use super::removals::Removals;
+use super::inner::{Inner, SAMPLE_MIN, fingerprint};
+use super::primitives::atomic::Ordering::Relaxed;
+use super::primitives::thread;
+use super::set::{Counts, Removals};
+use super::table::Walk;
 
 /// A cache that threads share. Clones are handles of the same cache, and every call takes `&self`.
 ///
@@ -190,5 +195,236 @@ impl<K, V, S> fmt::Debug for Cache<K, V, S> {
             .field("held", &self.0.limits.entries())
             .field("weight", &self.0.limits.weight())
             .finish_non_exhaustive()
+    }
+}
+
+/// The calls that concern all entries.
+impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
+    /// Keeps only the entries for which `keep` returns true. `keep` runs under a lock and must not
+    /// use the cache. O(n).
+    pub fn retain(&self, mut keep: impl FnMut(&K, &V) -> bool) {
+        self.0.remove_all(Some(RemovalReason::Deleted), |key, value| !keep(key, value));
+    }
+
+    /// Removes all entries. O(n).
+    pub fn clear(&self) {
+        self.0.remove_all(Some(RemovalReason::Cleared), |_, _| true);
+    }
+
+    /// Frees all expired entries. Reads and inserts also do so, in small steps, so only an idle
+    /// cache needs this call. O(1) until a deadline passes, then O(n).
+    ///
+    /// Returns the time until the next entry may expire, or [`Duration::MAX`] if none can.
+    pub fn sweep(&self) -> Duration {
+        let inner = &*self.0;
+        let cutoff = inner.cutoff(inner.time.now());
+        if inner.sweeper.earliest() <= cutoff {
+            let pass = inner.sweeper.begin_pass();
+            let earliest = inner.remove_all(None, |_, _| false);
+            if let Some(pass) = pass {
+                pass.end(earliest);
+            }
+        }
+        match inner.sweeper.earliest() {
+            Instant::NEVER => Duration::MAX,
+            earliest => earliest.saturating_since(cutoff),
+        }
+    }
+
+    /// Like [`Cache::insert_with_ttl`], with tags for [`Cache::invalidate_tag`]. They replace the
+    /// tags of any previous value.
+    ///
+    /// ```
+    /// use std::time::Duration;
+    ///
+    /// let cache = tidecache::sync::Cache::new(100);
+    /// cache.insert_tagged("/users/1", "Ada", Duration::from_secs(60), &["users"]);
+    /// assert_eq!(cache.invalidate_tag("users"), 1);
+    /// assert_eq!(cache.get("/users/1"), None);
+    /// ```
+    pub fn insert_tagged(&self, key: K, value: V, ttl: Duration, tags: &[&str]) -> bool {
+        self.0.insert(key, value, Some(ttl), tags)
+    }
+
+    /// Removes the entries that have this tag, and returns their number. O(1) for each.
+    pub fn invalidate_tag(&self, tag: &str) -> usize {
+        let inner = &*self.0;
+        let mut removals = Removals::new();
+        let mut index = inner.tags.lock();
+        let hashes = inner.tags.invalidate(&mut index, tag);
+        let removed = hashes.iter().map(|&hash| inner.remove_tagged(hash, &mut removals)).sum();
+        drop(index);
+        inner.notify(removals);
+        removed
+    }
+
+    /// Iterates over clones of the unexpired entries in no particular order, without recording
+    /// uses. An entry that is inserted or removed meanwhile may be missed; all others appear once.
+    /// The table does not grow while an iterator exists, so drop it before you insert many entries.
+    pub fn iter(&self) -> Iter<'_, K, V, S>
+    where
+        K: Clone,
+    {
+        Iter { inner: &self.0, walk: self.0.table.walk(), batch: Vec::new().into_iter() }
+    }
+
+    /// Changes the entry limit and evicts until the entries fit. With zero the cache holds nothing.
+    ///
+    /// # Errors
+    ///
+    /// Never fails: every number is accepted.
+    pub fn resize(&self, max_entries: usize) -> Result<(), ConfigError> {
+        self.0.limits.set_entries_max(max_entries);
+        self.0.shrink();
+        Ok(())
+    }
+
+    /// Changes the weight limit and evicts until the entries fit.
+    ///
+    /// # Errors
+    ///
+    /// [`ConfigError::NoWeigher`] in a cache without a weigher.
+    pub fn resize_weight(&self, max_weight: u64) -> Result<(), ConfigError> {
+        if self.0.weigher.is_none() {
+            return Err(ConfigError::NoWeigher);
+        }
+        self.0.limits.set_weight_max(max_weight);
+        self.0.shrink();
+        Ok(())
+    }
+}
+
+impl<K, V, S> Cache<K, V, S> {
+    /// Returns the counters. O(n): it visits each group of about a dozen entries.
+    pub fn stats(&self) -> Stats {
+        let expirations = self.0.expirations.load(Relaxed);
+        let mut stats = Stats { expirations, ..Stats::default() };
+        self.0.table.for_each(|set| {
+            stats.hits += set.counts.hits;
+            stats.misses += set.counts.misses;
+            stats.evictions += set.counts.evictions;
+        });
+        stats
+    }
+
+    /// Sets the counters back to zero. O(n), as [`Cache::stats`].
+    pub fn reset_stats(&self) {
+        self.0.expirations.store(0, Relaxed);
+        self.0.table.for_each(|set| set.counts = Counts::default());
+    }
+
+    /// Returns the cache's memory use in bytes. Memory that keys and values point to is not
+    /// counted. O(n), like [`Cache::stats`].
+    pub fn bytes(&self) -> usize {
+        let mut bytes = self.0.table.bytes();
+        self.0.table.for_each(|set| bytes += set.bytes());
+        bytes
+    }
+}
+
+impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
+    /// Removes the expired entries. With a `reason` it also removes those that `should_remove`
+    /// selects, and voids the loads. Returns a lower bound on the remaining deadlines.
+    fn remove_all(
+        &self,
+        reason: Option<RemovalReason>,
+        mut should_remove: impl FnMut(&K, &V) -> bool,
+    ) -> Instant {
+        let (cutoff, mut earliest) = (self.cutoff(self.time.now()), Instant::NEVER);
+        let mut walk = self.table.walk();
+        while let Some(mut set) = walk.next(&|key| self.hash(key)) {
+            let mut removals = Removals::new();
+            self.remove_where(&mut set, &mut removals, |slot| {
+                if slot.deadline() <= cutoff {
+                    return Some(RemovalReason::Expired);
+                }
+                reason.filter(|_| should_remove(&slot.key, &slot.value))
+            });
+            if reason.is_some() {
+                let removed = || removals.iter().filter(|(_, why)| Some(*why) == reason);
+                set.loads.void_all(|key| {
+                    reason == Some(RemovalReason::Cleared)
+                        || removed().any(|(slot, _)| key.is_none_or(|key| *key == slot.key))
+                });
+            }
+            earliest = earliest.min(set.earliest);
+            drop(set);
+            self.notify(removals);
+        }
+        earliest
+    }
+
+    /// Evicts until the entries fit the limits.
+    fn shrink(&self) {
+        let mut cursor = 0;
+        loop {
+            let by_weight = self.limits.weight() > self.limits.weight_max();
+            if !by_weight && !self.limits.has_excess_entries() {
+                return;
+            }
+            let mut removals = Removals::new();
+            match self.evict_from(&mut cursor, by_weight, SAMPLE_MIN, &mut removals) {
+                Some(weight) => self.limits.release_weight(weight),
+                // The rest is reserved by inserts that are under way.
+                None => thread::yield_now(),
+            }
+            self.notify(removals);
+        }
+    }
+
+    /// Removes the tagged entries whose keys have this `hash`; returns how many were unexpired.
+    fn remove_tagged(&self, hash: u64, removals: &mut Removals<K, V>) -> usize {
+        let (mut set, mut removed, before) = (self.lock(hash), 0, removals.len());
+        while let Some(way) = set.find_by(fingerprint(hash), |slot| self.is_tagged(slot, hash)) {
+            removed +=
+                usize::from(self.remove_at(&mut set, way, RemovalReason::Invalidated, removals));
+        }
+        // The index may list a key whose entry has lost its tags since. Its loads stay valid.
+        let stays = set.find_by(fingerprint(hash), |slot| self.hash(&slot.key) == hash).is_some();
+        if removals.len() > before || !stays {
+            set.loads.void(hash, |_| true);
+        }
+        removed
+    }
+}
+
+/// An iterator over clones of the unexpired entries of a [`Cache`].
+pub struct Iter<'a, K, V, S> {
+    inner: &'a Inner<K, V, S>,
+    walk: Walk<'a, K, V>,
+    batch: vec::IntoIter<(K, V)>,
+}
+
+impl<K: Hash + Eq + Clone, V: Clone, S: BuildHasher> Iterator for Iter<'_, K, V, S> {
+    type Item = (K, V);
+
+    fn next(&mut self) -> Option<(K, V)> {
+        loop {
+            if let Some(pair) = self.batch.next() {
+                return Some(pair);
+            }
+            let set = self.walk.next(&|key| self.inner.hash(key))?;
+            let now = self.inner.time.now();
+            let fresh = set.slots().filter(|slot| slot.deadline() > now);
+            self.batch = fresh
+                .map(|slot| (slot.key.clone(), slot.value.clone()))
+                .collect::<Vec<_>>()
+                .into_iter();
+        }
+    }
+}
+
+impl<K, V, S> fmt::Debug for Iter<'_, K, V, S> {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.debug_struct("Iter").finish_non_exhaustive()
+    }
+}
+
+impl<'a, K: Hash + Eq + Clone, V: Clone, S: BuildHasher> IntoIterator for &'a Cache<K, V, S> {
+    type Item = (K, V);
+    type IntoIter = Iter<'a, K, V, S>;
+
+    fn into_iter(self) -> Iter<'a, K, V, S> {
+        self.iter()
     }
 }

@@ -8,13 +8,14 @@ use core::time::Duration;
 use crate::local::store::RemovalReason;
 use crate::time::Instant;
 
-use super::bytes::WAYS;
 use super::clock::{FOREVER, Time, nanos};
-use super::limits::Limits;
+use super::limits::{Limits, Reservation};
+use super::loads::{LoadKind, Loaded, Ticket, Waiters, Waiting};
 use super::primitives::atomic::Ordering::Relaxed;
 use super::primitives::atomic::{AtomicBool, AtomicU64};
-use super::removals::Removals;
-use super::slot::{Extra, Slot};
+use super::primitives::thread;
+use super::ranks::{VALUABLE_RANK, Victim, WAYS};
+use super::set::{Extra, Removals, Slot};
 use super::sweeper::Sweeper;
 use super::table::{SetGuard, Table};
 use super::tags::Tags;
@@ -72,7 +73,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
 
     /// Like [`Inner::recent`], for a call that gives an entry this TTL.
     #[inline]
-    pub(super) fn recent_for(&self, ttl: Option<Duration>) -> Instant {
+    fn recent_for(&self, ttl: Option<Duration>) -> Instant {
         if ttl.is_some_and(|ttl| ttl != Duration::MAX) && !self.expires.load(Relaxed) {
             self.expires.store(true, Relaxed);
         }
@@ -218,7 +219,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
 
     /// Whether the entry at `way` has expired; `recent` is the coarse time.
     #[inline]
-    pub(super) fn is_expired(&self, set: &SetGuard<'_, K, V>, way: usize, recent: Instant) -> bool {
+    fn is_expired(&self, set: &SetGuard<'_, K, V>, way: usize, recent: Instant) -> bool {
         set.slot(way).is_some_and(|slot| self.time.is_past(slot.deadline(), recent))
     }
 
@@ -294,7 +295,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
     }
 
     #[inline]
-    pub(super) fn count_expiration(&self, reason: RemovalReason) {
+    fn count_expiration(&self, reason: RemovalReason) {
         if reason == RemovalReason::Expired {
             self.expirations.fetch_add(1, Relaxed);
         }
@@ -302,12 +303,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
 
     /// Removes the entries of a set whose deadlines are not after `cutoff`.
     #[inline]
-    pub(super) fn purge(
-        &self,
-        set: &mut SetGuard<'_, K, V>,
-        cutoff: Instant,
-        removals: &mut Removals<K, V>,
-    ) {
+    fn purge(&self, set: &mut SetGuard<'_, K, V>, cutoff: Instant, removals: &mut Removals<K, V>) {
         if set.earliest <= cutoff {
             self.remove_where(set, removals, |slot| {
                 (slot.deadline() <= cutoff).then_some(RemovalReason::Expired)
@@ -317,7 +313,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
 
     /// Runs a step of the sweep if one is due. The caller must hold no lock.
     #[inline]
-    pub(super) fn sweep_if_due(&self, recent: Instant) {
+    fn sweep_if_due(&self, recent: Instant) {
         if self.sweeper.is_due(self.cutoff(recent)) {
             self.sweep_step(self.cutoff(recent));
         }
@@ -353,4 +349,384 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
 #[inline]
 pub(super) const fn fingerprint(hash: u64) -> u16 {
     (hash >> 32) as u16
+}
+
+/// The minimum and maximum number of sets that are searched for one victim by weight.
+pub(super) const SAMPLE_MIN: usize = 4;
+const SAMPLE_MAX: usize = 32;
+
+/// How many inserts probe a random set after one has found an overflow list.
+const PROBES: u8 = 16;
+
+/// An entry that is about to be stored.
+struct PendingInsert<K, V> {
+    hash: u64,
+    slot: Slot<K, V>,
+    extra: Extra,
+    /// Whether its TTL or time to idle is zero.
+    is_expired: bool,
+    recent: Instant,
+}
+
+/// Where an entry goes.
+enum Room {
+    /// Nowhere: it has expired, or the cache is too small for it.
+    Refused,
+    /// To the way of its key's previous value.
+    Replace(usize),
+    /// To a free way, with this mark.
+    Free(u8),
+    /// To the way of this victim, with this mark.
+    Victim(usize, u8),
+}
+
+/// The insert path. An entry reserves its count and weight before it gets a slot. At the entry
+/// limit, the victim comes from the key's set or one other. At the weight limit, the insert evicts
+/// from one set after another and keeps the freed weight, so other writers cannot starve it.
+impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
+    /// Stores a value, with the cache's own TTL if `ttl` is `None`. Returns false if it is refused.
+    #[inline]
+    pub(super) fn insert(&self, key: K, value: V, ttl: Option<Duration>, tags: &[&str]) -> bool {
+        let (hash, recent, mut removals) = (self.hash(&key), self.recent_for(ttl), Removals::new());
+        let pending = self.prepare((hash, key), value, ttl, !tags.is_empty(), recent);
+        let put = || self.put(self.lock(hash), pending, None, &mut removals);
+        let stored = if tags.is_empty() { put() } else { self.with_tags(hash, tags, None, put) };
+        self.after_write(removals, recent);
+        stored == Some(true)
+    }
+
+    /// Weighs an entry and finds its deadline.
+    #[inline]
+    fn prepare(
+        &self,
+        (hash, key): (u64, K),
+        value: V,
+        ttl: Option<Duration>,
+        is_tagged: bool,
+        recent: Instant,
+    ) -> PendingInsert<K, V> {
+        let weight = self.weigher.as_ref().map_or(0, |weigh| weigh(&key, &value));
+        let ttl = match (ttl, &self.expire_after) {
+            (Some(ttl), _) => nanos(ttl),
+            (None, Some(rule)) => nanos(rule(&key, &value)).min(self.default_ttl),
+            (None, None) => self.default_ttl,
+        };
+        let (ttl_end, deadline) = self.deadlines(ttl, recent);
+        let slot = Slot::new(fingerprint(hash), deadline, is_tagged, key, value);
+        let is_expired = ttl == 0 || self.time_to_idle == 0;
+        PendingInsert { hash, slot, extra: Extra { weight, ttl, ttl_end }, is_expired, recent }
+    }
+
+    /// Stores an entry in its locked set, and ends the load of `ticket`. Returns whether the entry
+    /// was stored, or `None` if the load is void.
+    fn put<'a>(
+        &'a self,
+        mut set: SetGuard<'a, K, V>,
+        pending: PendingInsert<K, V>,
+        ticket: Option<&mut Ticket<V>>,
+        removals: &mut Removals<K, V>,
+    ) -> Option<bool> {
+        let hash = pending.hash;
+        let mut reservation = Reservation::new(&self.limits);
+        let room = loop {
+            if ticket.as_ref().is_some_and(|ticket| !set.loads.is_valid(ticket)) {
+                if let Some(load) = ticket.and_then(|ticket| set.loads.get(ticket)) {
+                    load.key = Some(pending.slot.key);
+                }
+                drop(set);
+                return None;
+            }
+            if let Some(room) = self.find_room(&mut set, &pending, &mut reservation, removals) {
+                break room;
+            }
+            self.evict_elsewhere(set, pending.extra.weight, &mut reservation, removals);
+            set = self.lock(hash);
+        };
+        let PendingInsert { slot, extra, is_expired, .. } = pending;
+        let is_write = ticket.is_none_or(|ticket| {
+            set.loads.end(ticket);
+            ticket.kind.is_compute()
+        });
+        if is_write {
+            set.loads.void(hash, |key| *key == slot.key);
+        }
+        let (extra, ranks) = (self.keeps_extras.then_some(extra), &self.table.ranks);
+        let deadline = slot.deadline();
+        match room {
+            Room::Victim(way, mark) => {
+                removals.push(set.evict_for(way, slot, extra, mark, ranks), RemovalReason::Evicted);
+            }
+            Room::Free(mark) => set.add(slot, extra, mark, ranks),
+            Room::Replace(way) => {
+                let is_over = self.grace == 0 && self.is_expired(&set, way, self.recent());
+                let reason = if is_over { RemovalReason::Expired } else { RemovalReason::Replaced };
+                self.count_expiration(reason);
+                removals.push(set.replace(way, slot, extra), reason);
+            }
+            Room::Refused => {
+                if let Some(way) = set.find(slot.fingerprint(), &slot.key) {
+                    self.remove_at(&mut set, way, RemovalReason::Replaced, removals);
+                }
+                let reason =
+                    if is_expired { RemovalReason::Expired } else { RemovalReason::Refused };
+                removals.push(Some(slot), reason);
+                return Some(false);
+            }
+        }
+        self.sweeper.note(deadline);
+        Some(true)
+    }
+
+    /// Reserves room for an entry, evicting from its set or one other. `None` if that is not
+    /// enough.
+    #[inline]
+    fn find_room(
+        &self,
+        set: &mut SetGuard<'_, K, V>,
+        PendingInsert { slot, extra, is_expired, recent, .. }: &PendingInsert<K, V>,
+        reservation: &mut Reservation<'_>,
+        removals: &mut Removals<K, V>,
+    ) -> Option<Room> {
+        // Checked on every attempt, because the limit may have been lowered.
+        if *is_expired || !self.limits.admits(extra.weight) {
+            return Some(Room::Refused);
+        }
+        self.purge(set, self.cutoff(*recent), removals);
+        let old = set.find(slot.fingerprint(), &slot.key);
+        if !reservation.commit(old.map_or(0, |way| set.extra(way).weight), extra.weight) {
+            return None;
+        }
+        if let Some(way) = old {
+            return Some(Room::Replace(way));
+        }
+        let ranks = &self.table.ranks;
+        let mark = set.note_miss(slot.fingerprint(), ranks);
+        if self.limits.reserve_entry() {
+            self.table.reserve(self.limits.entries());
+            return Some(Room::Free(mark));
+        }
+        let own = set.victim(ranks);
+        let is_probe = self.should_probe(set);
+        let skip = if is_probe { usize::from(slot.fingerprint()) } else { 0 };
+        if (is_probe || own.is_none_or(|own| own.rank >= VALUABLE_RANK))
+            && !set.is_full()
+            && let Some(mut next) = self.table.try_next(set.position, skip)
+            && let Some(other) = next.victim(ranks)
+            && own.is_none_or(|own| other.rank < own.rank)
+        {
+            self.limits.release_weight(next.extra(other.way).weight);
+            removals.push(next.evict(other.way), RemovalReason::Evicted);
+            return Some(Room::Free(mark));
+        }
+        let Some(Victim { way, .. }) = own else {
+            self.limits.release_weight(extra.weight);
+            return None;
+        };
+        self.limits.release_weight(set.extra(way).weight);
+        Some(Room::Victim(way, mark))
+    }
+
+    /// Whether an insert into a full cache looks for its victim in a random set. This shortens
+    /// overflow lists, which are slow to search and do not shrink by inserts into their own set.
+    #[inline]
+    fn should_probe(&self, set: &SetGuard<'_, K, V>) -> bool {
+        let left = self.limits.used.probes.load(Relaxed);
+        let next = if set.has_overflow() { PROBES } else { left.saturating_sub(1) };
+        if next != left {
+            self.limits.used.probes.store(next, Relaxed);
+        }
+        next < left
+    }
+
+    /// Evicts one entry for an insert of this weight, from any set.
+    #[cold]
+    fn evict_elsewhere(
+        &self,
+        set: SetGuard<'_, K, V>,
+        weight: u64,
+        reservation: &mut Reservation<'_>,
+        removals: &mut Removals<K, V>,
+    ) {
+        let cursor = reservation.cursor.get_or_insert(self.table.number(set.position));
+        drop(set);
+        let used = self.limits.weight();
+        let lacks_weight = used.saturating_add(weight) > self.limits.weight_max();
+        // One heavy victim saves many light ones, so a heavy insert searches further. The search
+        // narrows with each eviction.
+        let mean = (used / self.limits.entries().max(1) as u64).max(1);
+        let lacking = weight.saturating_sub(reservation.weight).saturating_mul(2) / mean;
+        let most = SAMPLE_MAX * 4 / (4 + removals.len());
+        let sample = (lacking.min(most as u64) as usize).max(SAMPLE_MIN);
+        if let Some(freed) = self.evict_from(cursor, lacks_weight, sample, removals) {
+            reservation.weight += freed;
+        } else {
+            // Other inserts have reserved all the room. Release ours so that one can finish.
+            reservation.release();
+            thread::yield_now();
+        }
+    }
+
+    /// Evicts the best victim of `sample` sets from `cursor` on, or of more if those are empty, and
+    /// moves the cursor past them. Returns the victim's weight, which the caller has to release, or
+    /// `None` if there is no victim.
+    pub(super) fn evict_from(
+        &self,
+        cursor: &mut usize,
+        by_weight: bool,
+        sample: usize,
+        removals: &mut Removals<K, V>,
+    ) -> Option<u64> {
+        let victim = |number| {
+            let set = self.table.lock_nth(number)?;
+            Some((set.scored_victim(&self.table.ranks, by_weight)?, set))
+        };
+        let (start, mut best) = (*cursor, None);
+        while *cursor - start < self.table.sets() && (best.is_none() || *cursor - start < sample) {
+            let found = victim(*cursor).map(|((score, _), _)| (score, *cursor));
+            best = best.into_iter().chain(found).min();
+            *cursor += 1;
+        }
+        // Another thread may have emptied the set meanwhile.
+        let Some(((_, way), mut set)) = victim(best?.1) else { return Some(0) };
+        let weight = set.extra(way).weight;
+        self.limits.release_entry();
+        removals.push(set.evict(way), RemovalReason::Evicted);
+        Some(weight)
+    }
+
+    /// Runs `put` and indexes the tags of the stored entry. Does neither if one of the tags was
+    /// invalidated after `epoch`, the start of the entry's load.
+    #[cold]
+    fn with_tags(
+        &self,
+        hash: u64,
+        tags: &[impl AsRef<str>],
+        epoch: Option<u64>,
+        put: impl FnOnce() -> Option<bool>,
+    ) -> Option<bool> {
+        let tags: alloc::vec::Vec<&str> = tags.iter().map(AsRef::as_ref).collect();
+        let mut index = self.tags.lock();
+        if epoch.is_some_and(|epoch| !index.is_unchanged_since(epoch, &tags)) {
+            return None;
+        }
+        index.prune(|hash| self.count_tagged(hash) > 0);
+        let stored = put();
+        if stored == Some(true) {
+            index.set(hash, &tags, || self.count_tagged(hash) > 1);
+        }
+        stored
+    }
+
+    fn count_tagged(&self, hash: u64) -> usize {
+        self.lock(hash).slots().filter(|slot| self.is_tagged(slot, hash)).count()
+    }
+
+    /// Notifies the listener and runs due maintenance. The caller must hold no lock.
+    #[inline]
+    fn after_write(&self, removals: Removals<K, V>, recent: Instant) {
+        self.notify(removals);
+        if self.table.ranks.is_due() {
+            self.table.ranks.learn(self.limits.entries());
+        }
+        self.sweep_if_due(recent);
+    }
+}
+
+/// The role of a caller that has missed its key, which it passed as a `T`.
+pub(crate) enum Joined<V, T, W = Waiters> {
+    /// It runs the load, and must end the ticket even after a panic.
+    Leader(Ticket<V>),
+    /// It waits for the leader. Unless `is_same_key`, only the hashes are known to be equal; then
+    /// it ignores the outcome and tries again.
+    Waiter { waiters: W, is_same_key: bool, key: T },
+}
+
+/// Single-flight: one caller loads a key, and the others wait for it. A load locks its set twice:
+/// to miss and register, and to store and unregister.
+impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
+    /// Joins the load of a key as a waiter, through `wait`, or begins one as its leader.
+    #[inline]
+    pub(super) fn join<Q, T, W>(
+        &self,
+        mut set: SetGuard<'_, K, V>,
+        (hash, key): (u64, T),
+        into_key: impl FnOnce(T) -> K,
+        kind: LoadKind,
+        wait: impl FnOnce(&mut Option<Waiting<V>>) -> W,
+    ) -> Joined<V, T, W>
+    where
+        K: Borrow<Q>,
+        T: Borrow<Q>,
+        Q: Eq + ?Sized,
+    {
+        if let Some(load) = set.loads.joinable(hash, kind, |other| other.borrow() == key.borrow()) {
+            let is_same_key = load.key.is_some();
+            return Joined::Waiter { waiters: wait(&mut load.waiting), is_same_key, key };
+        }
+        Joined::Leader(set.loads.begin(hash, into_key(key), kind, self.tags.epoch()))
+    }
+
+    /// Stores the result of a load and unregisters it. If it is void, returns false and leaves it
+    /// registered.
+    #[inline]
+    pub(crate) fn store(&self, ticket: &mut Ticket<V>, loaded: Loaded<V>) -> bool {
+        let Loaded { value, ttl, tags } = loaded;
+        let (recent, mut removals) = (self.recent_for(ttl), Removals::new());
+        let (hash, epoch, is_tagged) = (ticket.hash, ticket.epoch, !tags.is_empty());
+        let put = || {
+            let mut set = self.lock(hash);
+            let key = set.loads.get(ticket).filter(|load| !load.is_void)?.key.take()?;
+            // The weigher and the expiry rule run without the lock.
+            let set = (self.weigher.is_none() && self.expire_after.is_none()).then_some(set);
+            let pending = self.prepare((hash, key), value, ttl, is_tagged, recent);
+            let set = set.unwrap_or_else(|| self.lock(hash));
+            self.put(set, pending, Some(ticket), &mut removals)
+        };
+        let stored = if is_tagged { self.with_tags(hash, &tags, Some(epoch), put) } else { put() };
+        self.after_write(removals, recent);
+        stored.is_some()
+    }
+
+    /// Removes the entry of a compute and unregisters it. Returns false like [`Inner::store`].
+    pub(crate) fn remove_for(&self, ticket: &mut Ticket<V>) -> bool {
+        let (mut set, mut removals) = (self.lock(ticket.hash), Removals::new());
+        if !set.loads.is_valid(ticket) {
+            return false;
+        }
+        let Some(key) = set.loads.end(ticket) else { return false };
+        self.remove(&mut set, (ticket.hash, &key), RemovalReason::Deleted, &mut removals);
+        drop(set);
+        self.notify(removals);
+        true
+    }
+
+    /// Makes the ticket of a compute valid again, and reads its key like a `get`.
+    pub(crate) fn restart(&self, ticket: &Ticket<V>) -> Option<V>
+    where
+        V: Clone,
+    {
+        let (recent, mut set) = (self.recent(), self.lock(ticket.hash));
+        set.loads.get(ticket)?.is_void = false;
+        let key = set.loads.key(ticket)?;
+        let found = set.find(fingerprint(ticket.hash), key);
+        let Some(way) = found.filter(|&way| !self.is_expired(&set, way, recent)) else {
+            set.counts.misses += 1;
+            return None;
+        };
+        self.hit(&mut set, way, recent)
+    }
+
+    /// Unregisters a load if it is still registered, and moves its waiters to the ticket.
+    #[inline]
+    pub(super) fn unregister(&self, ticket: &mut Ticket<V>) {
+        if ticket.is_registered {
+            self.cancel(ticket);
+        }
+    }
+
+    #[cold]
+    fn cancel(&self, ticket: &mut Ticket<V>) {
+        // The key is dropped after the lock.
+        let _key = self.lock(ticket.hash).loads.end(ticket);
+    }
 }

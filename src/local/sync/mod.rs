@@ -1,8 +1,8 @@
 //! A cache that threads share. [`Cache`] is a cloneable handle whose methods take `&self`.
 
 // The cache is a hash table of *sets*, each with about a dozen entries and its own lock (`set`).
-// `table` finds the set of a hash, and grows one set at a time. A hit locks one set and writes to
-// nothing else. A *way* is the index of an entry in its set.
+// `table` finds the set of a hash, and grows one set at a time. There is no global lock. A *way*
+// is the index of an entry in its set.
 //
 // `Inner` is the state that all handles share (`inner`). Its limits hold at every moment, because
 // an insert reserves its room first (`limits`). The victim is chosen within a set, by hit rates
@@ -17,36 +17,26 @@
 
 #![expect(clippy::inline_always, reason = "without it a hit makes three calls instead of none")]
 
-mod all;
 mod blocking;
 mod builder;
-mod bytes;
 mod cache;
 mod clock;
 mod inner;
-mod insert;
 mod limits;
-mod loaded;
 mod loads;
-mod prefetch;
 pub(crate) mod primitives;
 mod ranks;
-mod removals;
 mod set;
-mod single_flight;
-mod slot;
 mod sweeper;
 mod table;
 mod tags;
 mod tasks;
 
-pub use all::Iter;
 pub use blocking::Op;
 pub(crate) use blocking::infallible;
 pub use builder::CacheBuilder;
-pub use cache::Cache;
-pub(crate) use inner::Inner;
-pub use loaded::Loaded;
+pub use cache::{Cache, Iter};
+pub(crate) use inner::{Inner, Joined};
+pub use loads::Loaded;
 pub(crate) use loads::{LoadKind, Ticket, Waiters};
-pub(crate) use single_flight::Joined;
 pub(crate) use tasks::AgedValue;

@@ -15,8 +15,8 @@ use core::ops::RangeInclusive;
 use core::sync::atomic::Ordering::Relaxed;
 use core::sync::atomic::{AtomicBool, AtomicU8, AtomicU16, AtomicU32};
 
-use super::bytes::WAYS;
-
+/// The number of entries in a set that have a mark, and are searched at once.
+pub(super) const WAYS: usize = 16;
 /// The average number of entries in a set of a full cache.
 pub(super) const SET_ENTRIES: usize = 14;
 /// The ghosts per set: a multiple of eight, which vector instructions compare at once.
@@ -77,7 +77,7 @@ pub(super) struct Ghosts {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Victim {
     pub(super) way: usize,
-    /// In the high byte the rank, in the next four bits what decides between equal ranks.
+    /// The rank in the high byte, and a tie-breaker in the next four bits.
     pub(super) rank: u16,
 }
 

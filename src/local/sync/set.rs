@@ -7,14 +7,13 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::borrow::Borrow;
+use core::num::NonZeroU64;
 
 use crate::local::store::RemovalReason;
 use crate::time::Instant;
 
-use super::bytes::{WAYS, matches};
 use super::loads::Loads;
-use super::ranks::{Ghosts, Marks, Ranks, Victim, cost, score};
-use super::slot::{Extra, Slot};
+use super::ranks::{Ghosts, Marks, Ranks, Victim, WAYS, cost, score};
 
 /// A hit needs only the first 56 bytes, which share a cache line with the lock.
 #[repr(C)]
@@ -378,4 +377,152 @@ impl<K, V> Set<K, V> {
 #[inline]
 const fn hash_byte(fingerprint: u16) -> u8 {
     if fingerprint as u8 == 0 { 1 } else { fingerprint as u8 }
+}
+
+/// A key with its value, its deadline and 16 bits of its hash.
+#[derive(Debug)]
+pub(super) struct Slot<K, V> {
+    /// The deadline without its lowest 18 bits (a quarter of a millisecond). Those hold
+    /// [`OCCUPIED`], [`TAGGED`] and the fingerprint.
+    packed: NonZeroU64,
+    pub(super) key: K,
+    pub(super) value: V,
+}
+
+/// A bit that is always set, so that `Option<Slot>` is no larger than `Slot`.
+const OCCUPIED: NonZeroU64 = NonZeroU64::new(1 << 17).expect("it is not zero");
+/// The bit that says whether the entry has tags.
+const TAGGED: u64 = 1 << 16;
+/// The bits of the deadline.
+const DEADLINE: u64 = !0 << 18;
+
+impl<K, V> Slot<K, V> {
+    #[inline]
+    pub(super) fn new(
+        fingerprint: u16,
+        deadline: Instant,
+        is_tagged: bool,
+        key: K,
+        value: V,
+    ) -> Self {
+        let tagged = if is_tagged { TAGGED } else { 0 };
+        let bits = deadline.as_nanos() & DEADLINE | tagged | u64::from(fingerprint);
+        Self { packed: OCCUPIED | bits, key, value }
+    }
+
+    pub(super) fn is_tagged(&self) -> bool {
+        self.packed.get() & TAGGED != 0
+    }
+
+    /// Returns 16 bits of the key's hash.
+    #[inline]
+    pub(super) fn fingerprint(&self) -> u16 {
+        self.packed.get() as u16
+    }
+
+    /// Returns when the entry expires.
+    #[inline]
+    pub(super) fn deadline(&self) -> Instant {
+        let nanos = self.packed.get() & DEADLINE;
+        if nanos == DEADLINE { Instant::NEVER } else { Instant::from_nanos(nanos) }
+    }
+
+    /// Whether the deadline is certainly after `moment`.
+    #[inline]
+    pub(super) fn outlives(&self, moment: Instant) -> bool {
+        self.packed.get() & DEADLINE > moment.as_nanos()
+    }
+
+    pub(super) fn set_deadline(&mut self, deadline: Instant) {
+        let bits = deadline.as_nanos() & DEADLINE | self.packed.get() & !DEADLINE;
+        self.packed = OCCUPIED | bits;
+    }
+}
+
+/// The data of an entry that only caches with a weigher, sliding expiration, a time to idle or
+/// refresh-ahead need.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Extra {
+    pub(super) weight: u64,
+    /// The time to live in nanoseconds.
+    pub(super) ttl: u64,
+    /// When that ends. With a time to idle the slot's deadline may be earlier.
+    pub(super) ttl_end: Instant,
+}
+
+impl Default for Extra {
+    #[inline]
+    fn default() -> Self {
+        Self { weight: 0, ttl: 0, ttl_end: Instant::NEVER }
+    }
+}
+
+/// The entries that a call has removed. They are kept until no lock is held, because the listener
+/// and `Drop` may use the cache. The first one needs no allocation.
+pub(super) struct Removals<K, V> {
+    first: Option<(Slot<K, V>, RemovalReason)>,
+    others: Vec<(Slot<K, V>, RemovalReason)>,
+}
+
+impl<K, V> Removals<K, V> {
+    #[inline]
+    pub(super) const fn new() -> Self {
+        Self { first: None, others: Vec::new() }
+    }
+
+    #[inline]
+    pub(super) fn push(&mut self, slot: Option<Slot<K, V>>, reason: RemovalReason) {
+        let Some(slot) = slot else { return };
+        if self.first.is_none() {
+            self.first = Some((slot, reason));
+        } else {
+            self.others.push((slot, reason));
+        }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        usize::from(self.first.is_some()) + self.others.len()
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &(Slot<K, V>, RemovalReason)> {
+        self.first.iter().chain(&self.others)
+    }
+
+    /// Returns all in the order of their removal.
+    #[inline]
+    pub(super) fn into_all(self) -> impl Iterator<Item = (Slot<K, V>, RemovalReason)> {
+        self.first.into_iter().chain(self.others)
+    }
+}
+
+/// Returns the indices of the `bytes` that equal `byte`, in order. Compares all at once, without
+/// intrinsics.
+#[inline]
+pub(super) fn matches(bytes: &[u8; WAYS], byte: u8) -> impl Iterator<Item = usize> + use<> {
+    // The compiler turns this into one vector comparison.
+    let mut found = u128::from_le_bytes(bytes.map(|other| if other == byte { 0x80 } else { 0 }));
+    core::iter::from_fn(move || {
+        let way = core::num::NonZeroU128::new(found)?.trailing_zeros() as usize / 8;
+        found &= found - 1;
+        Some(way)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn it_finds_each_byte_and_no_other() {
+        for byte in [0, 1, 2, 127, 128, 129, 255] {
+            for other in [0_u8, 1, 2, 127, 128, 254, 255].into_iter().filter(|&own| own != byte) {
+                for way in 0..WAYS {
+                    let mut bytes = [other; WAYS];
+                    bytes[way] = byte;
+                    assert!(matches(&bytes, byte).eq([way]));
+                    assert!(matches(&bytes, other).eq((0..WAYS).filter(|&at| at != way)));
+                }
+            }
+        }
+    }
 }

@@ -15,7 +15,6 @@ use alloc::vec::Vec;
 use core::ops::{Deref, DerefMut};
 use std::sync::{OnceLock, TryLockError};
 
-use super::prefetch::prefetch;
 use super::primitives::atomic::Ordering::{Acquire, Relaxed, Release};
 use super::primitives::atomic::{AtomicU32, AtomicUsize};
 use super::primitives::{Mutex, MutexGuard, lock};
@@ -142,7 +141,7 @@ impl<K, V> Table<K, V> {
 
     /// Returns the column of a hash.
     #[inline]
-    pub(super) fn column(&self, hash: u64) -> usize {
+    fn column(&self, hash: u64) -> usize {
         (((hash >> 32) * self.columns as u64) >> 32) as usize
     }
 
@@ -358,3 +357,35 @@ const COLUMNS_MAX: usize = 256;
 
 /// The number of columns if the entry limit is unknown.
 const COLUMNS_DEFAULT: usize = 4;
+
+/// Bytes in a cache line.
+const LINE: usize = 64;
+
+/// Of a larger set only the head is prefetched, because a call reads little of the rest.
+const SIZE_MAX: usize = 16 * LINE;
+
+/// The part of a set before its slots, which every insert reads.
+const HEAD: usize = 3 * LINE;
+
+/// Prefetches the cache lines of a set; does nothing except on x86-64. A hit reads the head of its
+/// set and only then knows its slot, so without this it would wait for memory twice.
+#[inline(always)]
+pub(super) fn prefetch<T>(set: &T) {
+    let size = if size_of::<T>() <= SIZE_MAX { size_of::<T>() } else { HEAD };
+    for line in 1..size / LINE {
+        prefetch_line(core::ptr::from_ref(set).cast::<i8>().wrapping_add(line * LINE));
+    }
+}
+
+#[cfg(all(target_arch = "x86_64", target_feature = "sse"))]
+#[expect(unsafe_code, reason = "safe Rust has no prefetch")]
+#[inline(always)]
+fn prefetch_line(address: *const i8) {
+    use core::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
+    // SAFETY: (1) The target has SSE. (2) A prefetch neither reads nor writes for the program, and
+    // does not fault at any address, so it needs no lock.
+    unsafe { _mm_prefetch::<_MM_HINT_T0>(address) }
+}
+
+#[cfg(not(all(target_arch = "x86_64", target_feature = "sse")))]
+const fn prefetch_line(_: *const i8) {}

@@ -6,9 +6,8 @@ use core::hash::{BuildHasher, Hash};
 use core::time::Duration;
 
 use super::clock::FOREVER;
-use super::inner::{Inner, fingerprint};
+use super::inner::{Inner, Joined, fingerprint};
 use super::loads::{LoadKind, Ticket, Waiters, Waiting};
-use super::single_flight::Joined;
 
 /// A value with its remaining and total TTL.
 pub(crate) struct AgedValue<V> {

@@ -1,6 +1,5 @@
 //! Tests that call `Slots` directly, for behaviour that neither cache wrapper exposes.
 
-use crate::local::store::RemovalReason;
 use crate::time::Instant;
 
 use super::*;

@@ -5,5 +5,5 @@ import type { RemovalReason } from '../../base/types.js';
 export * from '../../wasm/numbers/local.js';
 export * from '../../wasm/numbers/policies.js';
 
-/** The reasons in the order of their numbers in `src/local/store/removal.rs`. */
+/** The reasons in the order of their numbers in `src/local/store/entry.rs`. */
 export const REASONS: readonly RemovalReason[] = ['evicted', 'expired'];

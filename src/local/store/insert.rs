@@ -8,9 +8,8 @@ use crate::policy::NewEntry;
 use crate::time::Clock;
 
 use super::cache::Cache;
+use super::entry::{Removal, RemovalReason, TooHeavy};
 use super::pairs::{Created, Pair};
-use super::refused::TooHeavy;
-use super::removal::{Removal, RemovalReason};
 
 impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
     /// Inserts a pair and returns its slot, or `NO_SLOT` if `ttl` is zero.
