@@ -51,8 +51,9 @@ pub async fn sweep<F: Future<Output = ()>>(cache: impl Sweep, after: impl Fn(Dur
             Some(NextSweep::Never) => timer = None,
             Some(NextSweep::At(deadline, wait)) => {
                 if timer.as_ref().is_none_or(|(_, armed)| *armed > deadline) {
-                    let pause = Box::pin(after(wait.clamp(PAUSE, PAUSE_MAX)));
-                    if timer.insert((pause, deadline)).0.as_mut().poll(context).is_ready() {
+                    let wait = wait.clamp(PAUSE, PAUSE_MAX);
+                    let (pause, _) = timer.insert((Box::pin(after(wait)), deadline));
+                    if pause.as_mut().poll(context).is_ready() {
                         context.waker().wake_by_ref();
                     }
                 }

@@ -162,15 +162,15 @@ fn a_listener_that_panics_leaves_the_cache_intact() {
 }
 
 #[test]
-fn a_wish_that_cannot_be_fulfilled_is_an_error_that_says_what_to_do() {
+fn an_invalid_option_is_an_error_that_says_what_to_do() {
     let build = |builder: CacheBuilder<u32, u32>| builder.build().map(|_| ()).unwrap_err();
     let new = CacheBuilder::<u32, u32>::new;
     let cases = [
-        (build(new().max_entries(0)), ConfigError::MaxEntries(0), "1 to 536870912"),
+        (build(new().max_entries(0)), ConfigError::MaxEntries(0), "1 and 536870912"),
         (build(new().max_entries(1 << 30)), ConfigError::MaxEntries(1 << 30), "1073741824"),
         (build(new().max_weight(0)), ConfigError::MaxWeight, "at least 1"),
-        (build(new().max_weight(9)), ConfigError::NoWeigher, "needs a weigher"),
-        (build(new().default_ttl(Duration::ZERO)), ConfigError::DefaultTtl, "more"),
+        (build(new().max_weight(9)), ConfigError::NoWeigher, "requires a weigher"),
+        (build(new().default_ttl(Duration::ZERO)), ConfigError::DefaultTtl, "than zero"),
     ];
     for (error, expected, says) in cases {
         assert_eq!(error, expected);
