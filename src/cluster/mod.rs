@@ -62,14 +62,12 @@ pub use coordinator::config::{Config, ConfigError, NODES_MAX, NodeConfig, Quorum
 #[doc(hidden)]
 pub use coordinator::event::{
     Action, ClientRequest, Error, Hit, Input, LoadLease, Missing, Outcome, Output, Purpose,
-    QuorumError,
+    QuorumError, Stats,
 };
 pub use coordinator::event::{Cause, Consistency};
 pub use coordinator::health::{NodeHealth, NodeState};
 #[doc(hidden)]
 pub use coordinator::placement::Placement;
-#[doc(hidden)]
-pub use coordinator::stats::Stats;
 #[doc(hidden)]
 pub use replica::{
     KnownVersion, Record, Replica, ReplicaConfig, SavedKey, SavedValue, SavedVersions,

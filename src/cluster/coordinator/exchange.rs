@@ -15,11 +15,9 @@ use core::mem;
 use core::time::Duration;
 
 use super::config::Config;
-use super::event::{Cause, Hit, Output, Purpose};
-use super::health::Budget;
+use super::event::{Cause, Hit, Output, Purpose, Stats};
+use super::health::{Budget, SeededRandom};
 use super::node::{LinkState, Node, NodeLimits, bytes_of};
-use super::random::SeededRandom;
-use super::stats::Stats;
 use super::window::WINDOW_START;
 use crate::cluster::clock::{HybridClock, Now};
 use crate::cluster::near::{NearCache, NearCopy, ReadStamp};

@@ -5,12 +5,11 @@
 //!
 //! [1] M. Brooker, "Exponential Backoff and Jitter", AWS Architecture Blog, 2015.
 //! [2] J. Dean, L. A. Barroso, "The Tail at Scale", CACM 2013.
+//! [3] G. Steele et al., "Fast splittable pseudorandom number generators", OOPSLA 2014.
 
 use core::time::Duration;
 
 use crate::time::Instant;
-
-use super::random::SeededRandom;
 
 /// The state and response time of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -178,6 +177,31 @@ const BACKOFF_MS_MIN: u64 = 50;
 const BACKOFF_MS_MAX: u64 = 5_000;
 const LATE_MIN: Duration = Duration::from_millis(5);
 const TOKENS_MAX: u32 = 10;
+
+/// The generator `SplitMix64` [3], for delays only and not for ids. It is written out here, so that
+/// a seed gives the same delays on every platform and in every version.
+#[derive(Debug, Clone)]
+pub(super) struct SeededRandom(u64);
+
+impl SeededRandom {
+    pub(super) const fn new(seed: u64) -> Self {
+        Self(seed)
+    }
+
+    /// Returns a random number of 64 bits. O(1).
+    pub(super) fn next(&mut self) -> u64 {
+        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mut word = self.0;
+        word = (word ^ (word >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        word = (word ^ (word >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        word ^ (word >> 31)
+    }
+
+    /// Returns a random number below `limit`; 0 if that is 0. O(1).
+    pub(super) fn below(&mut self, limit: u64) -> u64 {
+        ((u128::from(self.next()) * u128::from(limit)) >> 64) as u64
+    }
+}
 
 #[cfg(test)]
 mod tests {

@@ -417,6 +417,31 @@ impl KeyTable {
     }
 }
 
+/// Prefetches the records of several keys at once, so that the memory accesses overlap.
+#[cfg(feature = "node")]
+impl KeyTable {
+    /// Does each step for all keys, so that no access of a step waits for another.
+    pub(super) fn warm(&self, keys: &[&[u8]]) {
+        let mut places = [NO_SLOT; 16];
+        for (place, key) in places.iter_mut().zip(keys) {
+            // The first record with the hash. A wrong one does no harm here.
+            let found = self.index.find(hash(self.hash_key, key), |_| true);
+            *place = found.copied().unwrap_or(NO_SLOT);
+        }
+        let records = || places.iter().filter_map(|&place| self.known.get(place as usize));
+        let mut seen = records().fold(0, |seen, record| seen ^ record.place);
+        for record in records() {
+            seen ^= u32::from(record.touch_bytes()) ^ self.touch_slot(record.place);
+        }
+        core::hint::black_box(seen);
+    }
+
+    /// Reads the record of `slot`, if there is one.
+    fn touch_slot(&self, slot: u32) -> u32 {
+        self.slots.slab().records().get(slot as usize).map_or(0, |record| record.mark)
+    }
+}
+
 /// Converts the wall clock to the time of the slots.
 fn instant(ms: u64) -> Instant {
     Instant::from_nanos(ms.saturating_mul(1_000_000))

@@ -19,11 +19,9 @@
 
 mod floors;
 mod key_table;
-#[cfg(feature = "node")]
-mod prefetch;
-#[cfg(feature = "node")]
-mod scan;
 mod sweep;
+#[cfg(test)]
+mod tests;
 
 use super::rules::{Rule, Rules};
 use crate::cluster::wire::{DIGEST_VALUE_BYTES_MAX, ReplicaRecord, Reply, Request, Version};
@@ -378,9 +376,6 @@ fn gone(known: KeyState<'_>) -> Reply {
     Reply::Gone { version: known.version, expires_at_ms: known.expires_at_ms, dead: known.is_dead }
 }
 
-#[cfg(test)]
-mod tests;
-
 /// A record of a replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Record<'a> {
@@ -567,5 +562,40 @@ impl SavedVersions {
     #[must_use]
     pub fn merge(self, other: Self) -> Self {
         Self { floor: self.floor.max(other.floor), newest: self.newest.max(other.newest) }
+    }
+}
+
+#[cfg(feature = "node")]
+impl Replica {
+    /// Returns about `count` live keys below the index `end`, and the index for the next call; 0
+    /// stands for the highest index and, in the result, for the end. Does not count as a use.
+    ///
+    /// A key keeps its index, so a complete scan returns each key once that exists all the time.
+    /// New keys mostly get higher indexes, so the scan ends however many are added. O(count), plus
+    /// free records.
+    pub fn scan(&self, wall_ms: u64, end: usize, count: usize) -> (Vec<&[u8]>, usize) {
+        /// The number of records to examine for each key, and the minimum in total.
+        const PLACES_A_KEY: usize = 16;
+        const PLACES_MIN: usize = 4096;
+        let known = &self.memory.known;
+        let end = if end == 0 { known.len() } else { end.min(known.len()) };
+        let start = end.saturating_sub(PLACES_MIN.max(PLACES_A_KEY * count));
+        let mut keys = Vec::new();
+        for at in (start..end).rev() {
+            let record = &known[at];
+            let is_living = record.state() == key_table::HELD && record.expires_at_ms > wall_ms;
+            if is_living && record.version > self.floors.cleared_of(record.key()) {
+                keys.push(record.key());
+            }
+            if keys.len() == count {
+                return (keys, at);
+            }
+        }
+        (keys, start)
+    }
+
+    /// Prefetches the memory that requests for the first sixteen `keys` will read. O(keys).
+    pub fn warm(&self, keys: &[&[u8]]) {
+        self.memory.warm(keys);
     }
 }

@@ -9,8 +9,8 @@ use core::{fmt, mem};
 use super::encode::{Encoder, Protocol};
 use super::error::WireError;
 use super::limits::FRAME_BYTES_MAX;
-use super::message::Request;
 use super::nodes::KnownNodes;
+use super::request::Request;
 
 /// Collects RESP3 messages into frames of at most [`FRAME_BYTES_MAX`].
 ///

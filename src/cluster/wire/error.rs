@@ -4,8 +4,8 @@ use alloc::format;
 use core::fmt;
 
 use super::encode::Encoder;
+use super::limits::WIRE_PROTOCOL;
 use super::limits::{ARGUMENTS_MAX, DEPTH_MAX, KEY_BYTES_MAX, LINE_BYTES_MAX, VALUE_BYTES_MAX};
-use super::message::WIRE_PROTOCOL;
 
 /// Why bytes are not a valid message.
 ///

@@ -4,6 +4,9 @@
 //! decoder holds at most [`DECODER_BYTES_MAX`]. The limits are constants because both ends must
 //! have the same. `TC.HELLO` returns those that matter to clients.
 
+/// The version of the `TC.` commands, which these limits are part of.
+pub const WIRE_PROTOCOL: u64 = 1;
+
 /// The longest key in bytes. A longer one fails the command, not the connection.
 pub const KEY_BYTES_MAX: usize = 1024;
 

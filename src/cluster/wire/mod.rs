@@ -3,6 +3,7 @@
 //! Input from the network never causes a panic, nor allocations above the stated [limits]. Invalid
 //! messages are returned as errors.
 
+mod arguments;
 mod batch;
 mod command;
 mod encode;
@@ -10,24 +11,17 @@ mod encode;
 mod engine;
 mod error;
 mod frame;
-#[cfg(feature = "node")]
-mod glob;
 mod inline;
 #[cfg(feature = "node")]
 mod key_scan;
 pub mod limits;
-mod message;
 mod nodes;
 mod number;
-mod option;
 #[cfg(feature = "node")]
 mod pipeline;
-#[cfg(feature = "node")]
-mod refused;
 mod reply;
 mod request;
 mod resp;
-mod skip;
 #[cfg(feature = "node")]
 mod update;
 mod value;
@@ -35,6 +29,7 @@ mod version;
 
 #[allow(deprecated)]
 pub use crate::deprecated::Held;
+pub use arguments::Condition;
 pub use batch::Batch;
 #[cfg(feature = "node")]
 pub(crate) use command::Merge;
@@ -47,12 +42,12 @@ pub use error::{CommandError, WireError};
 pub use frame::{Frame, Words};
 #[cfg(feature = "node")]
 pub use key_scan::KeyScan;
-pub use message::{DIGEST_VALUE_BYTES_MAX, ReplicaRecord, Reply, Request, WIRE_PROTOCOL};
+pub use limits::WIRE_PROTOCOL;
 pub use nodes::KnownNodes;
-pub use option::Condition;
 #[cfg(feature = "node")]
 pub use pipeline::keys_ahead;
-pub use reply::{NO_AUTH, NO_PERM, Push, WRONG_PASS};
+pub use reply::{NO_AUTH, NO_PERM, Push, ReplicaRecord, Reply, WRONG_PASS};
+pub use request::{DIGEST_VALUE_BYTES_MAX, Request};
 pub(crate) use resp::Decoded;
 pub use resp::Decoder;
 #[cfg(feature = "node")]

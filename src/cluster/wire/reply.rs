@@ -1,4 +1,4 @@
-//! Encodes and decodes [`Reply`], and defines the errors of the standard commands.
+//! The replies and pushes of a replica, and the errors of a login.
 //!
 //! | reply | bytes |
 //! |---|---|
@@ -28,8 +28,7 @@ use alloc::vec::Vec;
 use super::encode::Encoder;
 use super::error::WireError;
 use super::frame::{Element, Frame, FrameReader};
-use super::limits::{FRAME_BYTES_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX};
-use super::message::{ReplicaRecord, Reply, WIRE_PROTOCOL};
+use super::limits::{FRAME_BYTES_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX, WIRE_PROTOCOL};
 use super::number;
 use super::number::Digits;
 use super::version::Version;
@@ -42,6 +41,91 @@ pub const WRONG_PASS: &[u8] = b"WRONGPASS invalid username-password pair or user
 
 /// The error for clients without the right to run a command.
 pub const NO_PERM: &[u8] = b"NOPERM this user has no permissions to access the key or command";
+
+/// A record of a replica.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ReplicaRecord {
+    /// The version of the record.
+    pub version: Version,
+    /// The deadline.
+    pub expires_at_ms: u64,
+    /// The encoding of the value.
+    pub flags: u32,
+    /// The value; `None` if it is long and only a digest was requested.
+    pub value: Option<Vec<u8>>,
+}
+
+/// The reply of one node.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Reply {
+    /// The settings of the node.
+    Hello {
+        /// The configuration epoch of the node.
+        epoch: u64,
+        /// The clock of the node.
+        wall_ms: u64,
+        /// The longest TTL that the node accepts.
+        max_ttl_ms: u64,
+        /// The longest timeout that the node accepts.
+        max_op_ms: u64,
+        /// How far the version of a write may be ahead of the node's clock.
+        max_drift_ms: u64,
+        /// The node refuses new versions up to this time: it may have lost writes that it
+        /// acknowledged before its last start.
+        floor_ms: u64,
+    },
+    /// The record of the key.
+    Held(ReplicaRecord),
+    /// The version of the key is known, but there is no value: it was evicted, deleted or expired.
+    Gone {
+        /// The last known version.
+        version: Version,
+        /// The deadline of that record.
+        expires_at_ms: u64,
+        /// Whether the record was deleted or has expired; false if it was evicted.
+        dead: bool,
+    },
+    /// Nothing is known of the key, except that the node may have forgotten versions up to the
+    /// floor.
+    Forgot {
+        /// The highest version that may have been forgotten.
+        floor: Version,
+    },
+    /// The write was applied, now or earlier.
+    Applied,
+    /// The delete was applied and removed a live record.
+    Removed,
+    /// The key has a newer version.
+    Superseded {
+        /// The newer version.
+        version: Version,
+    },
+    /// The version is too far ahead of the node's clock. Nothing was changed.
+    Clock {
+        /// The clock of the node.
+        wall_ms: u64,
+    },
+    /// The lease was granted.
+    Granted,
+    /// Another client has the lease.
+    Denied {
+        /// When that lease ends at the latest.
+        until_ms: u64,
+    },
+    /// The node is overloaded. Nothing was changed.
+    Busy,
+    /// The node has another configuration epoch. Nothing was changed.
+    Epoch {
+        /// The configuration epoch of the node.
+        epoch: u64,
+    },
+    /// The node refuses the request because of a limit, missing rights or an unknown command.
+    /// Nothing was changed.
+    Refused {
+        /// The reason: a code and a message.
+        reason: Vec<u8>,
+    },
+}
 
 impl Reply {
     /// Writes the reply.

@@ -1,4 +1,4 @@
-//! Encodes and decodes [`Request`], the commands with versions.
+//! The requests of a coordinator to a replica: the commands with versions.
 //!
 //! | command | what it is |
 //! |---|---|
@@ -25,10 +25,77 @@ use alloc::vec::Vec;
 use super::encode::{Encoder, Protocol};
 use super::error::{CommandError, WireError};
 use super::frame::{Words, checked, exactly};
-use super::limits::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
-use super::message::{Request, WIRE_PROTOCOL};
+use super::limits::{KEY_BYTES_MAX, VALUE_BYTES_MAX, WIRE_PROTOCOL};
 use super::number;
 use super::version::Version;
+
+/// A request to one node. Times are in milliseconds since 1970 by the clock of the node; the sender
+/// corrects for the difference to its own.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Request {
+    /// Greets the node; answered by [`Reply::Hello`](super::Reply::Hello).
+    Hello {
+        /// The configuration epoch of the client.
+        epoch: u64,
+        /// Whether the client has a near cache and needs a [`Push`] for each write.
+        ///
+        /// [`Push`]: super::Push
+        pushes: bool,
+    },
+    /// Reads the record of a key. With `digest`, without its value, unless that is short
+    /// ([`DIGEST_VALUE_BYTES_MAX`]).
+    Get {
+        /// The key.
+        key: Vec<u8>,
+        /// Whether the version is sufficient.
+        digest: bool,
+    },
+    /// Writes a record: a normal write, a hint or a repair. Answered by `Applied`, or by
+    /// `Removed` if a delete removed a live record.
+    Put {
+        /// The key.
+        key: Vec<u8>,
+        /// The version of the record.
+        version: Version,
+        /// The deadline.
+        expires_at_ms: u64,
+        /// The encoding of the value.
+        flags: u32,
+        /// The value; `None` for a delete.
+        value: Option<Vec<u8>>,
+    },
+    /// Extends the deadline of a record with exactly this version. Answered by `Applied`,
+    /// or by the state of the key if it has no such record: gone, superseded or forgot.
+    Touch {
+        /// The key.
+        key: Vec<u8>,
+        /// The version of the record.
+        version: Version,
+        /// The new deadline.
+        expires_at_ms: u64,
+    },
+    /// Raises the floor of a namespace, which removes its records. Answered by `Applied`,
+    /// or by `Superseded` if it is raised and the node has seen a higher version.
+    Clear {
+        /// The part of the keys before the first `:`; empty for all keys.
+        namespace: Vec<u8>,
+        /// Records up to this version are removed.
+        version: Version,
+    },
+    /// Asks for the lease to load a key.
+    Lease {
+        /// The key.
+        key: Vec<u8>,
+        /// The client that asks.
+        holder: u64,
+        /// The duration of the lease.
+        ttl_ms: u64,
+    },
+}
+
+/// The longest value that is returned despite `digest`, since that costs less than a second
+/// request.
+pub const DIGEST_VALUE_BYTES_MAX: usize = 4096;
 
 impl Request {
     /// Appends the request to `out` as a command.

@@ -7,13 +7,13 @@ use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::cmp::Ordering::{Greater, Less};
 
+use super::arguments::Condition::{IfAbsent, IfPresent};
+use super::arguments::{Condition, NAME_BYTES_MAX, duration, upper};
 use super::encode::Encoder;
 use super::error::CommandError;
 use super::frame::{Words, checked, exactly, integer};
 use super::limits::VALUE_BYTES_MAX;
 use super::number;
-use super::option::Condition::{IfAbsent, IfPresent};
-use super::option::{Condition, NAME_BYTES_MAX, duration, upper};
 
 /// A command on the entry of one key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
