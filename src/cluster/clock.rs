@@ -70,7 +70,7 @@ impl Sample {
 }
 
 /// Corrected time, and the hybrid logical clock for versions.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct HybridClock {
     /// The best sample of each node.
     samples: Vec<(u32, Sample)>,
@@ -92,18 +92,8 @@ pub(super) struct HybridClock {
 }
 
 impl HybridClock {
-    pub(super) const fn new(writer: u64) -> Self {
-        Self {
-            samples: Vec::new(),
-            refusals: Vec::new(),
-            samples_min: 0,
-            sample: None,
-            asked: None,
-            last: 0,
-            observed: 0,
-            writer,
-            is_doubted: false,
-        }
+    pub(super) fn new(writer: u64) -> Self {
+        Self { writer, ..Self::default() }
     }
 
     pub(super) const fn is_set(&self) -> bool {
@@ -121,8 +111,8 @@ impl HybridClock {
     pub(super) fn wants_time(&mut self, now: Now, drift_ms: u64) -> bool {
         let Some(sample) = self.sample else { return false };
         let age = now.since(sample.taken);
-        let parted = age.saturating_sub(now.instant.saturating_since(sample.taken.instant));
-        let is_young = age <= SAMPLE_AGE_MAX && parted <= Duration::from_millis(drift_ms);
+        let divergence = age.saturating_sub(now.instant.saturating_since(sample.taken.instant));
+        let is_young = age <= SAMPLE_AGE_MAX && divergence <= Duration::from_millis(drift_ms);
         let is_good = is_young && self.is_precise(drift_ms) && !self.is_doubted;
         let was_asked = self.asked.is_some_and(|asked| now.since(asked) < ASK_PAUSE);
         if is_good || was_asked {
@@ -267,7 +257,7 @@ mod tests {
         assert_eq!(clock.wall_ms(at(130, 35)), 1_000_035);
     }
 
-    /// The client's own clock was set a minute ahead: what was heard before is a minute off.
+    /// The client's own clock was set a minute ahead: the earlier sample is a minute off.
     #[test]
     fn a_sample_that_refutes_a_more_precise_one_takes_its_place() {
         let mut clock = HybridClock::new(1);
@@ -328,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_names_any_time_breaks_nothing() {
+    fn extreme_times_of_a_node_overflow_nothing() {
         let mut clock = HybridClock::new(1);
         clock.measure(at(0, 0), 0, u64::MAX, Duration::from_secs(1), u64::MAX);
         clock.observe(Version::new(u64::MAX, u16::MAX, u64::MAX));
@@ -347,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn of_those_who_refuse_one_cannot_set_the_clock_back_alone() {
+    fn a_single_refusal_cannot_set_the_clock_back() {
         let (now, zero) = (at(0, 9_000_000), Duration::ZERO);
         for order in [[0, 1], [1, 0]] {
             let mut clock = HybridClock::new(1);
@@ -363,12 +353,12 @@ mod tests {
             clock.measure(now, 2, 1_000_100, zero, 500);
             assert_eq!(clock.wall_ms(now), 1_000_000);
             clock.measure(now, 1, 7, zero, 500);
-            assert_eq!(clock.wall_ms(now), 5, "two of three are one");
+            assert_eq!(clock.wall_ms(now), 5, "two of three are a majority");
         }
     }
 
     #[test]
-    fn a_reset_draws_as_another_writer() {
+    fn a_reset_changes_the_id_of_the_writer() {
         let mut clock = HybridClock::new(7);
         let refused = clock.tick(at(0, 9_000_000));
         clock.refused(at(0, 9_000_000), 0, 1_000, Duration::ZERO);

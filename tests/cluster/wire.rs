@@ -154,16 +154,6 @@ fn the_longest_key_and_value_fit_a_frame_and_longer_ones_are_not_sent() {
 }
 
 #[test]
-fn a_message_that_no_frame_holds_stands_alone() {
-    let (mut batch, long) = (Batch::new(), vec![7; FRAME_BYTES_MAX]);
-    assert_eq!(batch.write(|out| out.bulk(&long)), None);
-    let full = batch.write(|out| out.simple(b"OK")).expect("nothing fits beside it");
-    assert!(full.len() > long.len());
-    assert_eq!(batch.take(), Some(b"+OK\r\n".to_vec()));
-    assert_eq!(batch.take(), None);
-}
-
-#[test]
 fn a_reason_too_long_for_a_line_comes_back_as_it_went() {
     let reply = Reply::Refused { reason: vec![b'x'; LINE_BYTES_MAX + 1] };
     assert_eq!(replies(&encode(&reply, Protocol::Resp3)), [reply]);

@@ -16,13 +16,13 @@
 
 use core::time::Duration;
 
-use crate::cluster::coordinator::exchange::{Exchange, OperationTime};
-use crate::cluster::coordinator::operation::{Event, Operation, Task};
-use crate::cluster::coordinator::write::{Subject, Write};
+use super::Coordinator;
+use super::exchange::{Event, Exchange, OperationTime};
+use super::node::Node;
+use super::operation::{Operation, Task};
+use super::write::Write;
 use crate::index::Sequence;
 use crate::time::Instant;
-
-use super::Coordinator;
 
 #[derive(Debug, Default)]
 pub(super) struct AdmissionQueue {
@@ -103,11 +103,8 @@ impl Coordinator {
         self.admission.reads += usize::from(is_read);
         // From now on, this client must not read its copy of the value that it overwrites.
         if let Task::Write(Write { subject, .. }) = task {
-            let (now, version) = (self.exchange.now.instant, self.exchange.tick());
-            match subject {
-                Subject::Record { key, .. } => self.exchange.near.write(now, key, version),
-                Subject::Floor { namespace } => self.exchange.near.clear(now, namespace, version),
-            }
+            let version = self.exchange.tick();
+            subject.invalidate_copies(&mut self.exchange, version);
         }
     }
 
@@ -119,11 +116,11 @@ impl Coordinator {
         }
         let quorum = self.exchange.config.quorum;
         let least = quorum.read.min(quorum.write);
-        let lost = self.exchange.lost();
+        let lost = self.exchange.select(Node::is_lost);
         // Whether the nodes of `room` among `nodes` are enough, or all that there are.
         let is_enough = |nodes: u32, room: u32, needed: u32| {
-            let there = nodes & !lost;
-            (there & room).count_ones() >= needed.min(there.count_ones())
+            let connected = nodes & !lost;
+            (connected & room).count_ones() >= needed.min(connected.count_ones())
         };
         let mut next = 0;
         // The nodes for which a held write waits. Later writes must not overtake it.
@@ -186,7 +183,7 @@ impl Coordinator {
 /// There is an overload if this part of the queue is less than half as old as its first request.
 const YOUNGER_PART: usize = 8;
 
-pub(in crate::cluster::coordinator) const WAITING_MAX: usize = 10_000;
+pub(super) const WAITING_MAX: usize = 10_000;
 
 /// No request is queued while the values in the queue have at least this many bytes.
 const WAITING_BYTES_MAX: usize = 64 << 20;

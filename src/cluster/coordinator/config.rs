@@ -189,10 +189,9 @@ mod tests {
 
     #[test]
     fn the_default_is_two_of_three() {
-        let of = |nodes| Quorum::of_nodes(nodes);
-        assert_eq!(of(1), Quorum { replicas: 1, read: 1, write: 1 });
-        assert_eq!(of(2), Quorum { replicas: 2, read: 1, write: 2 });
-        assert_eq!(of(7), Quorum { replicas: 3, read: 2, write: 2 });
+        assert_eq!(Quorum::of_nodes(1), Quorum { replicas: 1, read: 1, write: 1 });
+        assert_eq!(Quorum::of_nodes(2), Quorum { replicas: 2, read: 1, write: 2 });
+        assert_eq!(Quorum::of_nodes(7), Quorum { replicas: 3, read: 2, write: 2 });
         assert_eq!(Quorum::of_reads(4, 2), Quorum { replicas: 4, read: 2, write: 3 });
     }
 }

@@ -1,4 +1,4 @@
-//! The messages between the coordinator and the nodes.
+//! The messages between the coordinator and the nodes, and the state of their connections.
 //!
 //! Operations send messages with [`Exchange::send`] and get the answers with the index of the
 //! replica and a tag. What an answer says about the clock, the version or the health of its node is
@@ -7,27 +7,23 @@
 //! The number and size of messages in flight to a node are limited ([`Node::is_busy`]). Beyond
 //! that, a message fails at once with [`Cause::Busy`].
 
-mod links;
-
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::mem;
 use core::time::Duration;
 
 use super::config::Config;
-use super::event::{Cause, Hit, Output, Purpose, Stats};
+use super::event::{Cause, Output, Purpose, Stats};
 use super::health::{Budget, SeededRandom};
-use super::node::{LinkState, Node, NodeLimits, bytes_of};
-use super::window::WINDOW_START;
+use super::node::{LinkState, Node, NodeLimits};
+use super::window::{WINDOW_START, Window};
 use crate::cluster::clock::{HybridClock, Now};
-use crate::cluster::near::{NearCache, NearCopy, ReadStamp};
+use crate::cluster::near::NearCache;
 use crate::cluster::replica::namespace_of;
 use crate::cluster::rules::Rule;
-use crate::cluster::wire::{DIGEST_VALUE_BYTES_MAX, Push, ReplicaRecord, Reply, Request, Version};
+use crate::cluster::wire::{DIGEST_VALUE_BYTES_MAX, ReplicaRecord, Reply, Request, Version};
 use crate::index::{Sequence, sort_few};
 use crate::time::Instant;
-
-use links::NodeListAgreement;
 
 /// The state that all operations share.
 #[derive(Debug)]
@@ -44,22 +40,32 @@ pub(super) struct Exchange {
     pub(super) current: OperationTime,
     /// When the client's last stall ended, and how long it was.
     pub(super) stall: (Instant, Duration),
-    nodes: Vec<Node>,
-    pending: Sequence<Pending>,
+    pub(super) nodes: Vec<Node>,
+    pub(super) pending: Sequence<Pending>,
     /// The weight of all nodes.
     weight: u64,
     /// The mean length of the values that were read last.
     read_bytes: usize,
-    outputs: VecDeque<Output>,
+    pub(super) outputs: VecDeque<Output>,
     /// Messages that were dropped because the node refused the greeting.
-    refused: Vec<(u32, u64, Cause)>,
+    pub(super) refused: Vec<(u32, u64, Cause)>,
     /// The nodes to reconnect to, one bit each.
-    dials: u32,
+    pub(super) dials: u32,
     /// The nodes whose links need a check, one bit each.
-    checks: u32,
-    agreement: NodeListAgreement,
-    random: SeededRandom,
-    wants_time: bool,
+    pub(super) checks: u32,
+    /// Whether this client has other nodes configured than the other clients. Then it sends no
+    /// requests, since it would look for keys on other replicas.
+    ///
+    /// Each node accepts the list of nodes that it receives first, so some nodes may accept a list
+    /// that others refuse. Therefore one refusal is enough. A client that all nodes have accepted
+    /// before goes on: a restarted node may have received a wrong list first, and only counts as
+    /// missing.
+    pub(super) is_apart: bool,
+    /// Whether all nodes have accepted the client at the same time, and most still do.
+    is_established: bool,
+    pub(super) random: SeededRandom,
+    /// Whether to ask the nodes for their time.
+    pub(super) wants_time: bool,
 }
 
 /// The start and timeout of an operation, and the ids of its messages.
@@ -86,7 +92,7 @@ impl OperationTime {
 }
 
 #[derive(Debug)]
-struct Pending {
+pub(super) struct Pending {
     node: u32,
     is_hello: bool,
     to: Correlation,
@@ -107,26 +113,33 @@ pub(super) struct Correlation {
     pub(super) tag: u8,
 }
 
+/// What happens to an operation.
 #[derive(Debug)]
-pub(super) struct Completion {
-    pub(super) operation: u64,
-    pub(super) to: Correlation,
-    pub(super) result: Result<Reply, Cause>,
+pub(super) enum Event {
+    Start,
+    /// The answer to one of its messages, or why there is none.
+    Answer(Correlation, Result<Reply, Cause>),
+    Wake,
 }
 
 impl Exchange {
     pub(super) fn new(config: Config) -> Self {
         let now = Now { instant: Instant::ORIGIN, wall_ms: 0 };
+        let Config { max_ttl: ttl, max_op, rules, .. } = config;
+        let (nodes, hash_key) = (config.nodes.len(), [config.seed, config.writer]);
+        let mut near = NearCache::new(nodes, config.near, config.near_life, hash_key, namespace_of);
+        near.set_checks(rules.holds(Rule::NearVoid), rules.holds(Rule::NearGap));
         Self {
             now,
             clock: HybridClock::new(config.writer),
             budget: Budget::default(),
             stats: Stats::default(),
-            limits: Limits::of(&config),
-            near: near_cache(&config),
+            // These apply until the nodes have sent theirs.
+            limits: Limits { ttl, read: max_op, write: max_op, drift_ms: DRIFT_MS },
+            near,
             current: OperationTime::new(0, now, Duration::ZERO),
             stall: (now.instant, Duration::ZERO),
-            nodes: config.nodes.iter().map(|_| Node::new()).collect(),
+            nodes: config.nodes.iter().map(|_| Node::default()).collect(),
             pending: Sequence::default(),
             weight: 0,
             read_bytes: 0,
@@ -134,8 +147,9 @@ impl Exchange {
             refused: Vec::new(),
             dials: 0,
             checks: 0,
-            agreement: NodeListAgreement::default(),
-            random: SeededRandom::new(config.seed),
+            is_apart: false,
+            is_established: false,
+            random: SeededRandom(config.seed),
             wants_time: false,
             config,
         }
@@ -157,13 +171,13 @@ impl Exchange {
         let widest = self.nodes.iter().fold(WINDOW_START, |most, node| most.max(node.window.size));
         let state = &mut self.nodes[node as usize];
         match state.link {
-            _ if self.agreement.is_apart && !is_hello => return Err(Cause::Nodes),
+            _ if self.is_apart && !is_hello => return Err(Cause::Nodes),
             LinkState::Down(cause) => return Err(cause),
             LinkState::Refused(cause) if !is_hello => return Err(cause),
             _ if !is_allowed => return Err(Cause::Refused),
             _ => {}
         }
-        let bytes = bytes_of(&message);
+        let bytes = message.value().len();
         if state.is_busy(bytes, widest) && !is_hello {
             self.stats.busy += 1;
             return Err(if state.link == LinkState::Dialed { Cause::Down } else { Cause::Busy });
@@ -188,14 +202,14 @@ impl Exchange {
         Ok(())
     }
 
-    /// Handles an answer and records what it says about its node. Returns `None` if no operation
-    /// waits for it.
+    /// Handles an answer and records what it says about its node. Returns the operation that waits
+    /// for it, and its event.
     pub(super) fn settle(
         &mut self,
         node: u32,
         id: u64,
         result: Result<Reply, Cause>,
-    ) -> Option<Completion> {
+    ) -> Option<(u64, Event)> {
         self.link_heard(node, id, result.as_ref().ok());
         let state = self.nodes.get_mut(node as usize)?;
         if self.pending.get(id).is_none_or(|pending| pending.node != node) {
@@ -232,13 +246,13 @@ impl Exchange {
         // Only `Reply::Hello` accepts a greeting. Any other answer refuses it, except that a node
         // which has accepted one before may be overloaded.
         let is_up = self.nodes[node as usize].link == LinkState::Up;
-        let is_passing = is_up && matches!(result, Ok(Reply::Hello { .. }) | Err(Cause::Busy));
-        let is_refused = is_hello && !is_passing;
+        let is_tolerated = is_up && matches!(result, Ok(Reply::Hello { .. }) | Err(Cause::Busy));
+        let is_refused = is_hello && !is_tolerated;
         if is_reply && (is_refused || matches!(result, Err(Cause::Epoch | Cause::Nodes))) {
             let cause = result.as_ref().err().copied();
             self.link_refused(node, cause.unwrap_or(Cause::Refused));
         }
-        Some(Completion { operation: id / MESSAGES_MAX, to, result })
+        Some((id / MESSAGES_MAX, Event::Answer(to, result)))
     }
 
     /// Records what a reply says about its node.
@@ -248,9 +262,11 @@ impl Exchange {
         }
         match *reply {
             Reply::Hello { wall_ms, max_ttl_ms, max_op_ms, max_drift_ms, floor_ms, .. } => {
-                self.link_greeted(node);
+                let state = &mut self.nodes[node as usize];
+                (state.greetings, state.link, state.refuses_nodes) = (0, LinkState::Up, false);
+                self.update_agreement();
                 let [ttl, op] = [max_ttl_ms, max_op_ms].map(Duration::from_millis);
-                self.take_limits(node, NodeLimits { ttl, op, drift_ms: max_drift_ms, floor_ms });
+                self.set_limits(node, NodeLimits { ttl, op, drift_ms: max_drift_ms, floor_ms });
                 self.clock.measure(self.now, node, wall_ms, round_trip, self.limits.drift_ms);
             }
             Reply::Held(ReplicaRecord { version, .. })
@@ -278,16 +294,6 @@ impl Exchange {
         self.wants_time = true;
     }
 
-    /// Requests the time of the nodes if the current time is not precise enough.
-    pub(super) fn look_at_clock(&mut self) {
-        self.wants_time |= self.clock.wants_time(self.now, self.limits.drift_ms);
-    }
-
-    /// Whether to ask the nodes for their time; resets the request.
-    pub(super) fn take_wants_time(&mut self) -> bool {
-        core::mem::take(&mut self.wants_time)
-    }
-
     /// Keeps what is still valid after a change of nodes: the clock, the outputs for the
     /// application, the random number generator and the statistics. Connections, messages, hints
     /// and near copies are dropped.
@@ -312,19 +318,14 @@ impl Exchange {
         }
     }
 
-    /// Removes the messages of the current operation before it sends new ones, so that a late
-    /// answer is not mistaken for a new one. They do not count as failures.
-    pub(super) fn forget_messages(&mut self) {
-        self.forget(self.current.base);
-    }
-
-    /// Removes the messages with ids from `base` and returns their nodes.
-    fn forget(&mut self, base: u64) -> Vec<u32> {
+    /// Removes the messages with ids from `base`, so that late answers are ignored, and returns
+    /// their nodes.
+    pub(super) fn forget(&mut self, base: u64) -> Vec<u32> {
         let ids: Vec<u64> = self.pending.numbers(base..base + MESSAGES_MAX).collect();
         let mut nodes = Vec::new();
         for id in ids {
             if let Some(pending) = self.take_pending(id) {
-                self.nodes[pending.node as usize].unqueue(id);
+                self.nodes[pending.node as usize].queue.retain(|(queued, _)| *queued != id);
                 nodes.push(pending.node);
             }
         }
@@ -353,12 +354,11 @@ impl Exchange {
         Some(output)
     }
 
-    pub(super) fn push(&mut self, output: Output) {
-        self.outputs.push_back(output);
-    }
-
-    pub(super) fn in_flight(&self) -> usize {
-        self.pending.len()
+    /// Tells the application which near copies to drop.
+    pub(super) fn output_drops(&mut self) {
+        while let Some(key) = self.near.pop_dropped() {
+            self.outputs.push_back(Output::Drop { key: key.to_vec() });
+        }
     }
 
     pub(super) fn wall_ms(&self) -> u64 {
@@ -385,17 +385,17 @@ impl Exchange {
     }
 
     /// Returns when the fraction `part` / `of` of the current operation's timeout has passed.
-    pub(super) fn part(&self, (part, of): (u32, u32)) -> Instant {
-        self.current.started.instant + self.share(part, of)
+    pub(super) fn at_fraction(&self, (part, of): (u32, u32)) -> Instant {
+        self.current.started.instant + self.fraction(part, of)
     }
 
     /// Whether that fraction has passed by either clock.
     pub(super) fn is_past(&self, (part, of): (u32, u32)) -> bool {
-        self.now.since(self.current.started) >= self.share(part, of)
+        self.now.since(self.current.started) >= self.fraction(part, of)
     }
 
     /// Returns that fraction of the timeout.
-    fn share(&self, part: u32, of: u32) -> Duration {
+    fn fraction(&self, part: u32, of: u32) -> Duration {
         let nanos = self.current.timeout.as_nanos() as u64;
         Duration::from_nanos(nanos / u64::from(of) * u64::from(part))
     }
@@ -404,18 +404,14 @@ impl Exchange {
     /// timeout, two thirds while most nodes are loaded, or half as long again as the median node
     /// takes. Otherwise reads would ask one more replica just when the connections are full.
     pub(super) fn replica_timeout(&self) -> Duration {
-        let least = if self.is_crowded() { self.share(2, 3) } else { self.share(1, 4) };
+        let least = if self.is_crowded() { self.fraction(2, 3) } else { self.fraction(1, 4) };
         let least_us = least.as_secs() * 1_000_000 + u64::from(least.subsec_micros());
         let times = self.nodes.iter().map(|node| u64::from(node.health.mean_us) * 3 / 2);
         let slow = times.filter(|&us| us > least_us);
         let slower = |us: u64| slow.clone().filter(|&other| other >= us).count();
         let median = slow.clone().filter(|&us| 2 * slower(us) > self.nodes.len()).max();
         // The times may be those of a client that was blocked, so some is left for another replica.
-        median.map_or(least, |us| Duration::from_micros(us).min(self.share(7, 8)))
-    }
-
-    pub(super) fn below(&mut self, limit: u64) -> u64 {
-        self.random.below(limit)
+        median.map_or(least, |us| Duration::from_micros(us).min(self.fraction(7, 8)))
     }
 }
 
@@ -455,17 +451,9 @@ pub(super) struct Limits {
     pub(super) drift_ms: u64,
 }
 
-impl Limits {
-    /// Returns the limits that apply until the nodes have sent theirs.
-    const fn of(config: &Config) -> Self {
-        let Config { max_ttl: ttl, max_op, .. } = *config;
-        Self { ttl, read: max_op, write: max_op, drift_ms: DRIFT_MS }
-    }
-}
-
 impl Exchange {
     /// Records the limits of a node, and sends the messages that waited for them.
-    fn take_limits(&mut self, node: u32, allowed: NodeLimits) {
+    fn set_limits(&mut self, node: u32, allowed: NodeLimits) {
         let state = &mut self.nodes[node as usize];
         state.allowed = Some(allowed);
         for (id, output) in state.queue.drain(..) {
@@ -480,7 +468,7 @@ impl Exchange {
             }
             self.outputs.push_back(output);
         }
-        self.share_limits();
+        self.combine_limits();
     }
 
     /// Whether the limits of `node` allow a message of the current operation.
@@ -492,7 +480,7 @@ impl Exchange {
     }
 
     /// Computes the limits for requests. O(n log n) for a few nodes.
-    fn share_limits(&mut self) {
+    fn combine_limits(&mut self) {
         let quorum = self.config.quorum;
         let ttls = self.sorted_limits(self.config.max_ttl, |allowed| allowed.ttl);
         let ops = self.sorted_limits(self.config.max_op, |allowed| allowed.op);
@@ -512,55 +500,222 @@ impl Exchange {
     /// Returns a limit of every node in ascending order, with `default` for those that have not
     /// sent theirs.
     fn sorted_limits(&self, default: Duration, of: fn(NodeLimits) -> Duration) -> Vec<Duration> {
-        let mut sorted_limits: Vec<Duration> =
+        let mut limits: Vec<Duration> =
             self.nodes.iter().map(|node| node.allowed.map_or(default, of)).collect();
-        sort_few(&mut sorted_limits, |&span| span);
-        sorted_limits
+        sort_few(&mut limits, |&span| span);
+        limits
     }
 }
 
 /// The maximum clock difference until the nodes have sent theirs.
 const DRIFT_MS: u64 = 500;
 
-/// The near cache of a coordinator: what it learns from pushes and reads.
+/// The connections to the nodes, their health and their load.
 impl Exchange {
-    pub(super) fn take_push(&mut self, node: u32, push: &Push) {
+    /// Records a new connection. The caller sends the greeting.
+    pub(super) fn link_up(&mut self, node: u32) {
+        let state = &mut self.nodes[node as usize];
+        state.link = LinkState::Greeted;
+        (state.is_full, state.window) = (false, Window::default());
+        state.identity.conflict = None;
+        state.silence.end(None);
+        self.near.reset_node(node);
+    }
+
+    /// Records a lost connection and returns its unanswered messages. `has_dialer`: it can be
+    /// restored on request.
+    pub(super) fn link_down(&mut self, node: u32, has_dialer: bool) -> Vec<u64> {
+        let state = &mut self.nodes[node as usize];
+        state.has_dialer = has_dialer;
+        let cause = match state.link {
+            LinkState::Refused(cause @ (Cause::Auth | Cause::Nodes)) => cause,
+            LinkState::Refused(Cause::Refused) if state.identity.conflict.is_some() => {
+                Cause::Refused
+            }
+            _ => Cause::Down,
+        };
+        state.identity.unlink(self.now.instant);
+        state.identity.conflict.take_if(|_| cause != Cause::Refused);
+        if state.silence.is_silent {
+            // This attempt has not shown that the node is down: the calls get another.
+            state.dialed = None;
+            state.silence.give_up();
+        }
+        state.silence.end(None);
+        state.link = LinkState::Down(cause);
+        state.refuses_nodes &= cause == Cause::Nodes;
+        state.queue.clear();
+        self.near.reset_node(node);
+        self.update_agreement();
+        self.pending.iter().filter(|(_, it)| it.node == node).map(|(id, _)| id).collect()
+    }
+
+    /// Records a reply, or the failure of a message, also if no operation waits for it any more.
+    fn link_heard(&mut self, node: u32, id: u64, reply: Option<&Reply>) {
+        let Some(state) = self.nodes.get_mut(node as usize) else { return };
+        let was_silent = state.silence.is_silent && state.link == LinkState::Up;
+        state.silence.settle(self.now.instant, id, reply);
+        if let Some(allowed) = state.allowed.filter(|_| was_silent) {
+            self.set_limits(node, allowed);
+        }
+    }
+
+    /// Counts how long each link has owed a reply. `are_awaited`: requests wait for any to open.
+    pub(super) fn watch_links(&mut self, are_awaited: bool) {
         let now = self.now.instant;
-        match push {
-            Push::Invalidate { key, version, seq } => {
-                self.near.pushed_write(now, node, *seq, key, *version);
+        for (node, state) in (0..).zip(&mut self.nodes) {
+            if state.silence.due.is_some_and(|due| due <= now) {
+                let since = state.silence.since.filter(|_| state.link == LinkState::Up);
+                let sent = self.pending.iter().filter_map(|(_, it)| {
+                    (it.node == node && Some(it.sent.instant) <= since).then_some(it.bytes)
+                });
+                let needs_check = state.silence.count(now, sent.reduce(|sum, bytes| sum + bytes));
+                self.checks |= u32::from(needs_check) << node;
             }
-            Push::Clear { namespace, version, seq } => {
-                self.near.pushed_clear(now, node, *seq, namespace, *version);
-            }
+            let is_opening = matches!(state.link, LinkState::Opening | LinkState::Dialed);
+            let is_awaited = (are_awaited && is_opening) || state.in_flight > 0 || state.is_full;
+            state.silence.arm(now, is_awaited && !state.is_lost());
         }
     }
 
-    /// Whether the near cache may keep what a read has found.
-    pub(super) fn keep(&mut self, ticket: ReadStamp, key: &[u8], hit: &Hit) -> bool {
-        let Hit { version, expires_at_ms, node, .. } = *hit;
-        self.near.fill(self.now.instant, ticket, NearCopy { key, version, expires_at_ms, node })
+    /// Updates `is_apart`, after a node has accepted or refused this client or was lost.
+    fn update_agreement(&mut self) {
+        let refusals = self.nodes.iter().filter(|node| node.refuses_nodes).count();
+        self.is_established &= 2 * refusals <= self.nodes.len();
+        self.is_established |= self.nodes.iter().all(|node| node.link == LinkState::Up);
+        self.is_apart = refusals > 0 && !self.is_established;
     }
 
-    /// Returns the version of the near copy of `key`, if it is valid at `now`. The deadline can
-    /// only be checked with a precise clock, since no node is asked.
-    pub(super) fn near_version(&self, now: Now, key: &[u8]) -> Option<Version> {
-        let version = self.near.version(now.instant, self.clock.wall_ms(now), key)?;
-        self.clock.is_precise(self.limits.drift_ms).then_some(version)
+    /// Requests a new connection to `node` if it was lost, unless that has failed since the current
+    /// operation began. Returns whether a message to the node will get an answer or fail with the
+    /// connection.
+    pub(super) fn dial(&mut self, node: u32) -> bool {
+        if self.is_apart {
+            return false;
+        }
+        let begun = self.current.started.instant;
+        let state = &mut self.nodes[node as usize];
+        let is_new = state.dialed.is_none_or(|dialed| dialed < begun);
+        if state.has_dialer && is_new && state.link == LinkState::Down(Cause::Down) {
+            state.link = LinkState::Dialed;
+            state.dialed = Some(self.now.instant);
+            self.dials |= 1 << node;
+        }
+        state.has_dialer
+            && matches!(state.link, LinkState::Dialed | LinkState::Greeted | LinkState::Up)
     }
 
-    /// Tells the application which near copies to drop.
-    pub(super) fn output_drops(&mut self) {
-        while let Some(key) = self.near.pop_dropped() {
-            self.outputs.push_back(Output::Drop { key: key.to_vec() });
+    pub(super) fn dial_all(&mut self) {
+        self.current.started = self.now;
+        (0..self.nodes.len() as u32).for_each(|node| _ = self.dial(node));
+    }
+
+    /// Records that a node refused the greeting. Messages that wait for it fail.
+    pub(super) fn link_refused(&mut self, node: u32, cause: Cause) {
+        let state = &mut self.nodes[node as usize];
+        state.link = LinkState::Refused(cause);
+        state.refuses_nodes = cause == Cause::Nodes;
+        let ids = state.queue.drain(..).map(|(id, _)| id);
+        self.refused.extend(ids.map(|id| (node, id, cause)));
+        self.update_agreement();
+    }
+
+    /// Records that a node did not answer in time.
+    pub(super) fn blame(&mut self, node: u32) {
+        self.nodes[node as usize].health.failed(self.now.instant, &mut self.random);
+    }
+
+    /// Sorts `replicas` for a read: fast nodes first, failing ones last, and otherwise as placed.
+    /// Under load, room counts instead of speed: all reads would rush to the fastest.
+    pub(super) fn order<T>(&self, replicas: &mut [T], number: fn(&T) -> u32) {
+        let node = |replica: &T| &self.nodes[number(replica) as usize];
+        let is_full = replicas.iter().any(|replica| !self.has_room(node(replica)));
+        let late = (is_full || self.is_crowded()).then(|| self.replica_timeout());
+        sort_few(replicas, |replica| {
+            let (node, mut order) = (node(replica), node(replica).order());
+            if late.is_some_and(|late| node.health.round_trip() <= late) {
+                order.3 = u32::from(!self.has_room(node));
+            }
+            order
+        });
+    }
+
+    /// Whether `node`, which was asked `at`, takes longer than usual. If so, the next reads prefer
+    /// other nodes from now on, without waiting for this answer.
+    pub(super) fn is_slow(&mut self, node: u32, at: Instant) -> bool {
+        let waited = self.now.instant.saturating_since(at);
+        let is_slow = waited >= self.nodes[node as usize].health.late_after();
+        if is_slow {
+            self.nodes[node as usize].health.late(waited);
+        }
+        is_slow
+    }
+
+    /// Returns the nodes that have room for a value of `bytes`, or no connection; one bit each.
+    pub(super) fn with_room(&self, bytes: usize) -> u32 {
+        self.select(|node| node.is_lost() || (self.has_room(node) && node.has_room_for(bytes)))
+    }
+
+    fn has_room(&self, node: &Node) -> bool {
+        !node.is_full && node.load(self.pending.len(), self.weight) < node.window.size
+    }
+
+    /// Whether most nodes are loaded.
+    fn is_crowded(&self) -> bool {
+        2 * self.nodes.iter().filter(|node| self.is_loaded(node)).count() > self.nodes.len()
+    }
+
+    /// Whether half of the window of `node` is in use.
+    fn is_loaded(&self, node: &Node) -> bool {
+        let messages = self.pending.len();
+        2 * messages >= node.window.size && 2 * node.load(messages, self.weight) >= node.window.size
+    }
+
+    /// Returns how long an answer takes at least and usually, of those of `nodes` that are loaded.
+    pub(super) fn pace(&self, nodes: u32) -> Option<(Duration, Duration)> {
+        (0..)
+            .zip(&self.nodes)
+            .filter(|(at, node)| nodes & 1 << at != 0 && self.is_loaded(node))
+            .filter_map(|(_, node)| Some((node.window.shortest?, node.health.round_trip())))
+            .reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)))
+    }
+
+    /// Returns the nodes with a property, one bit each.
+    pub(super) fn select(&self, has: impl Fn(&Node) -> bool) -> u32 {
+        let nodes = (0..).zip(&self.nodes).filter(|(_, node)| has(node));
+        nodes.fold(0, |bits, (at, _)| bits | 1 << at)
+    }
+
+    /// Whether at least `needed` of `nodes` have answered a message after `since`.
+    pub(super) fn has_heard(&self, nodes: u32, needed: u32, since: Instant) -> bool {
+        let heard = nodes & self.select(|node| node.health.last_answer > Some(since));
+        heard.count_ones() >= needed.max(1)
+    }
+
+    /// Returns why `node` has not answered, which may not even have been sent a message.
+    pub(super) fn why_silent(&self, node: u32) -> Cause {
+        match self.nodes[node as usize].link {
+            _ if self.is_apart => Cause::Nodes,
+            LinkState::Down(cause) | LinkState::Refused(cause) => cause,
+            LinkState::Dialed => Cause::Down,
+            LinkState::Opening | LinkState::Greeted | LinkState::Up => Cause::Timeout,
         }
     }
-}
 
-fn near_cache(config: &Config) -> NearCache<Version> {
-    let (nodes, rules) = (config.nodes.len(), config.rules);
-    let hash_key = [config.seed, config.writer];
-    let mut near = NearCache::new(nodes, config.near, config.near_life, hash_key, namespace_of);
-    near.leave_out(!rules.holds(Rule::NearVoid), !rules.holds(Rule::NearGap));
-    near
+    /// As [`why_silent`](Self::why_silent), for the current operation, which may have time left.
+    pub(super) fn why_missing(&self, node: u32) -> Cause {
+        match self.why_silent(node) {
+            Cause::Timeout if !self.is_past((1, 1)) => Cause::Pending,
+            // The request did not have its turn in time.
+            Cause::Timeout if self.current.sent == 0 && self.clock.is_set() => Cause::Busy,
+            cause => cause,
+        }
+    }
+
+    /// Whether so many nodes refuse this client that no quorum is possible.
+    pub(super) fn has_no_quorum(&self) -> bool {
+        let nodes = 0..self.nodes.len() as u32;
+        let left = nodes.filter(|&node| self.why_silent(node) != Cause::Auth).count();
+        self.is_apart || left < self.config.quorum.read.min(self.config.quorum.write) as usize
+    }
 }

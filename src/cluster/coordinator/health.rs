@@ -33,13 +33,13 @@ pub enum NodeState {
 }
 
 /// The recent answers and failures of one node.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Health {
     /// The last response times in microseconds; 0 for those still missing.
     round_trips: [u32; SAMPLES],
     next: usize,
     pub(super) mean_us: u32,
-    last_answer: Option<Instant>,
+    pub(super) last_answer: Option<Instant>,
     failures: u32,
     /// How often the breaker has opened since the last answer.
     openings: u32,
@@ -49,28 +49,14 @@ pub(super) struct Health {
 }
 
 impl Health {
-    pub(super) const fn new() -> Self {
-        Self {
-            round_trips: [0; SAMPLES],
-            next: 0,
-            mean_us: 0,
-            last_answer: None,
-            failures: 0,
-            openings: 0,
-            probe_at: None,
-            is_probing: false,
-        }
-    }
-
     /// Records an answer at `now` after `round_trip`, and closes the breaker.
     pub(super) fn answered(&mut self, now: Instant, round_trip: Duration) {
         let us = u32::try_from(round_trip.as_micros()).unwrap_or(u32::MAX).max(1);
         self.round_trips[self.next] = us;
         self.next = (self.next + 1) % SAMPLES;
         // Nodes that are asked last answer little but greetings, so old values must not persist.
-        let was_heard = self.last_answer.replace(now);
-        let is_old =
-            was_heard.is_none_or(|last_answer| now.saturating_since(last_answer) >= MEAN_AGE_MAX);
+        let before = self.last_answer.replace(now);
+        let is_old = before.is_none_or(|before| now.saturating_since(before) >= MEAN_AGE_MAX);
         let mean = if is_old { us } else { self.mean_us };
         self.mean_us = mean - mean / 8 + us / 8;
         self.failures = 0;
@@ -103,10 +89,6 @@ impl Health {
     /// Records that a probe is sent. If it fails, the breaker stays open for longer.
     pub(super) const fn probing(&mut self) {
         self.is_probing = true;
-    }
-
-    pub(super) const fn last_answer(&self) -> Option<Instant> {
-        self.last_answer
     }
 
     pub(super) const fn round_trip(&self) -> Duration {
@@ -181,25 +163,16 @@ const TOKENS_MAX: u32 = 10;
 /// The generator `SplitMix64` [3], for delays only and not for ids. It is written out here, so that
 /// a seed gives the same delays on every platform and in every version.
 #[derive(Debug, Clone)]
-pub(super) struct SeededRandom(u64);
+pub(super) struct SeededRandom(pub(super) u64);
 
 impl SeededRandom {
-    pub(super) const fn new(seed: u64) -> Self {
-        Self(seed)
-    }
-
-    /// Returns a random number of 64 bits. O(1).
-    pub(super) fn next(&mut self) -> u64 {
+    /// Returns a random number below `limit`; 0 if that is 0. O(1).
+    pub(super) fn below(&mut self, limit: u64) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut word = self.0;
         word = (word ^ (word >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         word = (word ^ (word >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        word ^ (word >> 31)
-    }
-
-    /// Returns a random number below `limit`; 0 if that is 0. O(1).
-    pub(super) fn below(&mut self, limit: u64) -> u64 {
-        ((u128::from(self.next()) * u128::from(limit)) >> 64) as u64
+        ((u128::from(word ^ (word >> 31)) * u128::from(limit)) >> 64) as u64
     }
 }
 
@@ -209,7 +182,7 @@ mod tests {
 
     #[test]
     fn five_failures_open_the_breaker_and_one_answer_closes_it() {
-        let (mut health, mut random) = (Health::new(), SeededRandom::new(1));
+        let (mut health, mut random) = (Health::default(), SeededRandom(1));
         for _ in 0..4 {
             health.failed(Instant::ORIGIN, &mut random);
         }
@@ -225,7 +198,7 @@ mod tests {
     fn a_probe_that_fails_opens_the_breaker_for_longer_up_to_five_seconds() {
         let mut longest = [0; 12];
         for seed in 0..300 {
-            let (mut health, mut random) = (Health::new(), SeededRandom::new(seed));
+            let (mut health, mut random) = (Health::default(), SeededRandom(seed));
             (0..4).for_each(|_| health.failed(Instant::ORIGIN, &mut random));
             for longest in &mut longest {
                 health.failed(Instant::ORIGIN, &mut random);

@@ -5,54 +5,8 @@
 
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
-use alloc::vec::Vec;
 
-use crate::cluster::wire::{Request, Version};
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum MissedWrite {
-    /// A write of a key.
-    Record(HintedRecord),
-    /// A clear of a namespace, which may be applied twice.
-    Floor { namespace: Vec<u8>, version: Version },
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct HintedRecord {
-    pub(super) key: Vec<u8>,
-    pub(super) version: Version,
-    pub(super) expires_at_ms: u64,
-    pub(super) flags: u32,
-    /// `None` for a delete.
-    pub(super) value: Option<Vec<u8>>,
-}
-
-impl MissedWrite {
-    pub(super) fn into_message(self) -> Request {
-        match self {
-            Self::Record(HintedRecord { key, version, expires_at_ms, flags, value }) => {
-                Request::Put { key, version, expires_at_ms, flags, value }
-            }
-            Self::Floor { namespace, version } => Request::Clear { namespace, version },
-        }
-    }
-
-    /// Returns when the hint becomes useless; deletes and clears never do.
-    fn end_ms(&self) -> u64 {
-        match self {
-            Self::Record(record) if record.value.is_some() => record.expires_at_ms,
-            _ => u64::MAX,
-        }
-    }
-
-    fn bytes(&self) -> usize {
-        let own = match self {
-            Self::Record(record) => record.key.len() + record.value.as_ref().map_or(0, Vec::len),
-            Self::Floor { namespace, .. } => namespace.len(),
-        };
-        own + RECORD_BYTES
-    }
-}
+use crate::cluster::wire::Request;
 
 #[derive(Debug, Default)]
 pub(super) struct Hints {
@@ -60,24 +14,34 @@ pub(super) struct Hints {
     bytes: usize,
 }
 
-/// A missed write, and the time at which it expires.
+/// A missed [`Request::Put`] or [`Request::Clear`], and the time at which the hint expires.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Hint {
-    pub(super) missed: Arc<MissedWrite>,
+    pub(super) missed: Arc<Request>,
     until_ms: u64,
+}
+
+impl Hint {
+    fn bytes(&self) -> usize {
+        RECORD_BYTES + self.missed.key().len() + self.missed.value().len()
+    }
 }
 
 impl Hints {
     /// Stores a write that was missed at `wall_ms`, and drops the oldest ones if there are too
     /// many. Amortised O(1).
-    pub(super) fn push(&mut self, wall_ms: u64, missed: Arc<MissedWrite>) {
-        let until_ms = missed.end_ms().min(wall_ms + AGE_MS_MAX);
+    pub(super) fn push(&mut self, wall_ms: u64, missed: Arc<Request>) {
+        let mut until_ms = wall_ms + AGE_MS_MAX;
+        // Deletes and clears stay useful after their deadline.
+        if let Request::Put { value: Some(_), expires_at_ms, .. } = *missed {
+            until_ms = until_ms.min(expires_at_ms);
+        }
         self.keep(Hint { missed, until_ms });
     }
 
     /// Stores a hint that could not be delivered, with the same expiry.
     pub(super) fn keep(&mut self, hint: Hint) {
-        self.bytes += hint.missed.bytes();
+        self.bytes += hint.bytes();
         self.queue.push_back(hint);
         while self.queue.len() > HINTS_MAX || self.bytes > HINT_BYTES_MAX {
             self.pop();
@@ -100,7 +64,7 @@ impl Hints {
 
     fn pop(&mut self) -> Option<Hint> {
         let hint = self.queue.pop_front()?;
-        self.bytes -= hint.missed.bytes();
+        self.bytes -= hint.bytes();
         Some(hint)
     }
 }
@@ -117,10 +81,11 @@ mod tests {
     use alloc::vec;
 
     use super::*;
+    use crate::cluster::wire::Version;
 
-    fn record(expires_at_ms: u64, bytes: usize) -> Arc<MissedWrite> {
+    fn record(expires_at_ms: u64, bytes: usize) -> Arc<Request> {
         let (key, version, value) = (vec![], Version::new(1, 0, 1), Some(vec![0; bytes]));
-        Arc::new(MissedWrite::Record(HintedRecord { key, version, expires_at_ms, flags: 0, value }))
+        Arc::new(Request::Put { key, version, expires_at_ms, flags: 0, value })
     }
 
     #[test]
@@ -130,7 +95,7 @@ mod tests {
             hints.push(0, record(5, 10));
         }
         assert_eq!(hints.len(), HINTS_MAX);
-        assert_eq!(hints.take(5), None, "they die with their records");
+        assert_eq!(hints.take(5), None, "they expire with their records");
         for _ in 0..4 {
             hints.push(0, record(u64::MAX, HINT_BYTES_MAX / 3));
         }

@@ -1,7 +1,7 @@
 //! Which node answers at an address, so that a quorum counts nodes and not addresses.
 //!
-//! A node draws its identity when it starts, and tells it with each greeting. So a new identity is
-//! a restart, but one that comes back was running while another answered at its address.
+//! A node draws its identity when it starts, and sends it with each greeting. A new identity
+//! means a restart. If an earlier identity returns, several nodes answer at the same address.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -9,7 +9,7 @@ use core::time::Duration;
 use super::config::NODES_MAX;
 use crate::time::Instant;
 
-/// The identities that have answered at one address. 0 stands for a node that tells none.
+/// The identities that have answered at one address. 0 stands for a node that sends none.
 #[derive(Debug, Default)]
 pub(super) struct Identity {
     pub(super) current: u64,
@@ -33,7 +33,7 @@ pub(super) enum Conflict {
 }
 
 impl Identity {
-    /// Records who has answered, and returns whether several nodes share the address.
+    /// Records the identity in an answer, and returns whether several nodes share the address.
     pub(super) fn record(&mut self, now: Instant, identity: u64) -> bool {
         let is_shared = |until: Option<Instant>| until > Some(now);
         if identity != self.current {

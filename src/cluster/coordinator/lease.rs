@@ -27,7 +27,7 @@ use crate::cluster::wire::{Reply, Request, Version};
 use crate::time::Instant;
 
 use super::event::{Action, Cause, Consistency, LoadLease, Outcome, Purpose};
-use super::exchange::{Correlation, Exchange};
+use super::exchange::{Correlation, Event, Exchange};
 use super::read::Read;
 
 /// A read that ends with a value or with the lease to load it.
@@ -67,75 +67,65 @@ impl Load {
         Self { key, waits, replicas, phase, asked: 0, denied: None, is_granted: false, known }
     }
 
-    pub(super) fn start(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
-        let LoadPhase::Reading(read) = &mut self.phase else { return None };
-        let outcome = read.start(exchange);
-        self.after_read(exchange, outcome)
-    }
-
-    /// Handles an answer to the read or to the request for a lease.
-    pub(super) fn answer(
-        &mut self,
-        exchange: &mut Exchange,
-        to: Correlation,
-        result: Result<Reply, Cause>,
-    ) -> Option<Outcome> {
-        match &mut self.phase {
-            LoadPhase::Reading(read) if to.tag < TAG_LEASE => {
-                let outcome = read.answer(exchange, to, result);
+    pub(super) fn handle(&mut self, exchange: &mut Exchange, event: Event) -> Option<Outcome> {
+        let now = exchange.now.instant;
+        match (&mut self.phase, event) {
+            (LoadPhase::Reading(_), Event::Answer(to, _)) if to.tag >= TAG_LEASE => None,
+            (LoadPhase::Reading(read), event) => {
+                let from = if let Event::Answer(to, _) = event { Some(to.index) } else { None };
+                let outcome = read.handle(exchange, event);
                 // No version that this client draws now passes a floor that is ahead.
-                let version = read.version(to.index as usize);
+                let version = from.map_or(Version::ZERO, |from| read.version(from as usize));
                 if version > self.known && version < exchange.tick() {
                     self.known = version;
                 }
-                self.after_read(exchange, outcome)
+                self.after_read(exchange, outcome?)
             }
-            LoadPhase::Leasing(replica, _) if to.tag == TAG_LEASE + self.asked % TAGS => {
-                let replica = *replica;
-                match result {
-                    Ok(Reply::Granted) if self.denied.is_some() || !self.waits => {
-                        self.is_granted = true;
-                        self.read_again(exchange)
-                    }
-                    Ok(Reply::Granted) => Some(self.grant(exchange)),
-                    Ok(Reply::Denied { .. }) if !self.waits => {
-                        self.phase = LoadPhase::Done;
-                        Some(Outcome::Miss)
-                    }
-                    Ok(Reply::Denied { until_ms }) => {
-                        // The timeout runs again: the other client is still loading.
-                        exchange.current.restart(exchange.now);
-                        let now = exchange.now.instant;
-                        let denied = *self.denied.get_or_insert(now);
-                        let waited = now.saturating_since(denied);
-                        self.phase = LoadPhase::Waiting(now + pause(exchange, waited, until_ms));
-                        None
-                    }
-                    Ok(_) | Err(_) => self.ask(exchange, replica + 1),
-                }
+            (&mut LoadPhase::Leasing(replica, _), Event::Answer(to, result))
+                if to.tag == TAG_LEASE + self.asked % TAGS =>
+            {
+                self.after_lease(exchange, replica, &result)
             }
-            _ => None,
+            (&mut LoadPhase::Leasing(replica, asked), Event::Wake)
+                if now >= asked + exchange.replica_timeout() =>
+            {
+                self.ask(exchange, replica + 1)
+            }
+            (LoadPhase::Waiting(until), Event::Wake) if now >= *until => self.read_again(exchange),
+            (LoadPhase::Leasing(..) | LoadPhase::Waiting(_) | LoadPhase::Done, _) => None,
         }
     }
 
-    pub(super) fn wake(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
-        let now = exchange.now.instant;
-        match &mut self.phase {
-            LoadPhase::Reading(read) => {
-                let outcome = read.wake(exchange);
-                self.after_read(exchange, outcome)
+    /// Handles the answer of `replica` to the request for a lease.
+    fn after_lease(
+        &mut self,
+        exchange: &mut Exchange,
+        replica: usize,
+        result: &Result<Reply, Cause>,
+    ) -> Option<Outcome> {
+        match *result {
+            Ok(Reply::Granted) if self.denied.is_some() || !self.waits => {
+                self.is_granted = true;
+                self.read_again(exchange)
             }
-            LoadPhase::Leasing(replica, asked) => {
-                let (replica, is_late) = (*replica, now >= *asked + exchange.replica_timeout());
-                if is_late { self.ask(exchange, replica + 1) } else { None }
+            Ok(Reply::Granted) => Some(self.grant(exchange)),
+            Ok(Reply::Denied { .. }) if !self.waits => {
+                self.phase = LoadPhase::Done;
+                Some(Outcome::Miss)
             }
-            LoadPhase::Waiting(until) if now < *until => None,
-            LoadPhase::Waiting(_) => self.read_again(exchange),
-            LoadPhase::Done => None,
+            Ok(Reply::Denied { until_ms }) => {
+                // The timeout runs again: the other client is still loading.
+                exchange.current.restart(exchange.now);
+                let now = exchange.now.instant;
+                let waited = now.saturating_since(*self.denied.get_or_insert(now));
+                self.phase = LoadPhase::Waiting(now + pause(exchange, waited, until_ms));
+                None
+            }
+            Ok(_) | Err(_) => self.ask(exchange, replica + 1),
         }
     }
 
-    /// Returns when to call [`Load::wake`].
+    /// Returns when to handle [`Event::Wake`].
     pub(super) fn next_wake(&self, exchange: &Exchange) -> Option<Instant> {
         match &self.phase {
             LoadPhase::Reading(read) => read.next_wake(exchange),
@@ -154,15 +144,16 @@ impl Load {
     }
 
     fn read_again(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
-        exchange.forget_messages();
+        // A late answer to the last read must not count for this one.
+        exchange.forget(exchange.current.base);
         let (replicas, key) = (self.replicas.clone(), self.key.clone());
         let read = Read::new(exchange, replicas, key, Consistency::Quorum);
         self.phase = LoadPhase::Reading(read);
-        self.start(exchange)
+        self.handle(exchange, Event::Start)
     }
 
-    fn after_read(&mut self, exchange: &mut Exchange, read: Option<Outcome>) -> Option<Outcome> {
-        match read? {
+    fn after_read(&mut self, exchange: &mut Exchange, read: Outcome) -> Option<Outcome> {
+        match read {
             Outcome::Miss if self.is_granted => Some(self.grant(exchange)),
             Outcome::Miss => self.ask(exchange, 0),
             other => {
@@ -225,8 +216,7 @@ impl Release {
             let (key, holder) = (self.key.clone(), exchange.config.writer);
             let message = Request::Lease { key, holder, ttl_ms: self.ttl_ms };
             // If this fails, the lease ends by itself.
-            let _ =
-                exchange.send(node, Correlation { index, tag: TAG_LEASE }, Purpose::Lease, message);
+            _ = exchange.send(node, Correlation { index, tag: TAG_LEASE }, Purpose::Lease, message);
         }
         Outcome::Released
     }
@@ -235,7 +225,7 @@ impl Release {
 /// Returns the pause before the next read while another client loads until `until_ms`: a quarter of
 /// the time `waited` so far, so that a long load causes few reads, but no longer than the lease.
 fn pause(exchange: &mut Exchange, waited: Duration, until_ms: u64) -> Duration {
-    let least = Duration::from_millis(10 + exchange.below(20));
+    let least = Duration::from_millis(10 + exchange.random.below(20));
     let left = Duration::from_millis(until_ms.saturating_sub(exchange.wall_ms()) + 1);
     let longest = left.max(PAUSE_MIN).min(exchange.replica_timeout());
     (waited / 4).clamp(least, PAUSE_MAX).min(longest)

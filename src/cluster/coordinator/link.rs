@@ -50,7 +50,7 @@ struct OutgoingFrame {
 }
 
 /// The state of the connection to one node, which may be closed.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct NodeLink {
     is_up: bool,
     kind: u32,
@@ -62,32 +62,16 @@ pub(crate) struct NodeLink {
     full_bytes: usize,
     /// The greeting at the start of each frame, if frames have their own answers.
     greeting: Option<Request>,
-    awaited: VecDeque<SentMessage>,
+    awaited: Awaited,
     /// Frames without an answer, by their numbers, if frames have their own answers.
     unanswered: Vec<(u32, Vec<SentMessage>)>,
     taken: u32,
-    greeted: PendingGreeting,
-    decoder: Decoder,
 }
 
 impl NodeLink {
     /// Returns a closed connection.
     pub(crate) fn new() -> Self {
-        Self {
-            is_up: false,
-            kind: ORDERED,
-            aliases: 0,
-            batch: Batch::new(),
-            gathered: Vec::new(),
-            full: VecDeque::new(),
-            full_bytes: 0,
-            greeting: None,
-            awaited: VecDeque::new(),
-            unanswered: Vec::new(),
-            taken: 0,
-            greeted: None,
-            decoder: Decoder::of_replies(),
-        }
+        Self::default()
     }
 
     /// Records that the connection is open. `greeting` is the start of every frame, if frames have
@@ -115,70 +99,46 @@ impl NodeLink {
             return Err(WireError::Request);
         }
         // A silent link is sent nothing but greetings, and a port is never replaced.
-        let mut last = self.awaited.iter().rev().take(2 * GREETINGS_MAX);
+        let mut last = self.awaited.sent.iter().rev().take(2 * GREETINGS_MAX);
         if sent.is_hello
             && last.len() == 2 * GREETINGS_MAX
             && last.all(|sent| sent.is_hello || sent.id == NODES)
         {
             return Ok(());
         }
-        let greeting = self.greeting.take();
-        // With this kind of connection, pushes may be impossible even if the coordinator asks for
-        // them.
-        let message = greeting.as_ref().filter(|_| sent.is_hello).unwrap_or(message);
-        let keep_ms = if greeting.is_some() { known.keep_ms } else { 0 };
-        let known = KnownNodes { keep_ms, ..*known };
-        let added = self.write(sent, message, greeting.as_ref(), &known);
-        self.greeting = greeting;
-        added
-    }
-
-    fn write(
-        &mut self,
-        sent: SentMessage,
-        message: &Request,
-        greeting: Option<&Request>,
-        known: &KnownNodes<'_>,
-    ) -> Result<(), WireError> {
-        self.greet(sent, greeting, known)?;
+        let keep_ms = if self.greeting.is_some() { known.keep_ms } else { 0 };
+        let known = &KnownNodes { keep_ms, ..*known };
         let split = if sent.is_hello {
-            self.batch.greeting(message, known)?
+            // The link's own greeting has priority: it may have no pushes, whatever is asked for.
+            self.batch.greeting(self.greeting.as_ref().unwrap_or(message), known)?
         } else {
+            self.start_frame(known)?;
             self.batch.request(message)?
         };
         if let Some(bytes) = split {
             self.full_bytes += bytes.len();
             self.full.push_back(OutgoingFrame { bytes, sent: mem::take(&mut self.gathered) });
-            if greeting.is_some() && !sent.is_hello {
+            if self.greeting.is_some() && !sent.is_hello {
                 // The message starts the next frame. It is written again after the greeting.
                 self.batch.take();
-                self.greet(sent, greeting, known)?;
+                self.start_frame(known)?;
                 let split = self.batch.request(message)?;
                 debug_assert!(split.is_none(), "a frame has room for one message and a greeting");
             }
         }
         self.gathered.push(sent);
         if sent.is_hello {
-            self.gathered.push(SentMessage { id: NODES, is_hello: false, ends: 0 });
+            self.gathered.push(SentMessage::added(NODES));
         }
         Ok(())
     }
 
     /// Starts a frame that has its own answer with a greeting.
-    fn greet(
-        &mut self,
-        first: SentMessage,
-        greeting: Option<&Request>,
-        known: &KnownNodes<'_>,
-    ) -> Result<(), WireError> {
-        if let Some(greeting) = greeting.filter(|_| self.batch.is_empty() && !first.is_hello) {
+    fn start_frame(&mut self, known: &KnownNodes<'_>) -> Result<(), WireError> {
+        if let Some(greeting) = self.greeting.as_ref().filter(|_| self.batch.is_empty()) {
             let split = self.batch.greeting(greeting, known)?;
             debug_assert!(split.is_none(), "it was empty");
-            self.gathered.extend([NO_REQUEST, NODES].map(|id| SentMessage {
-                id,
-                is_hello: false,
-                ends: 0,
-            }));
+            self.gathered.extend([NO_REQUEST, NODES].map(SentMessage::added));
         }
         Ok(())
     }
@@ -192,7 +152,7 @@ impl NodeLink {
     /// frame waits while a megabyte is unanswered.
     pub(crate) fn take_frame(&mut self) -> Option<Vec<u8>> {
         let length = self.full.front().map_or(self.batch.len(), |frame| frame.bytes.len());
-        let unanswered: usize = self.awaited.iter().map(|sent| sent.ends).sum();
+        let unanswered: usize = self.awaited.sent.iter().map(|sent| sent.ends).sum();
         if length > SHORT_BYTES && unanswered > 0 && unanswered + length > UNANSWERED_BYTES_MAX {
             return None;
         }
@@ -209,7 +169,7 @@ impl NodeLink {
             last.ends = bytes.len();
         }
         if self.greeting.is_none() {
-            self.awaited.extend(sent);
+            self.awaited.sent.extend(sent);
         } else {
             self.unanswered.push((self.taken, sent));
             self.taken += 1;
@@ -219,8 +179,7 @@ impl NodeLink {
 
     /// Processes the bytes of a connection with ordered replies.
     pub(crate) fn receive(&mut self, reader: &mut ReplyReader<'_>, bytes: &[u8]) -> LinkReport {
-        let sent = (&mut self.awaited, &mut self.greeted);
-        read_replies(reader, &mut self.decoder, sent, self.aliases, bytes)
+        self.awaited.read(reader, self.aliases, bytes)
     }
 
     /// Processes the result of a frame with its own answer. Messages without a reply have failed.
@@ -234,22 +193,21 @@ impl NodeLink {
         let Some(at) = self.unanswered.iter().position(|(number, _)| *number == frame) else {
             return LinkReport::default();
         };
-        let mut sent = VecDeque::from(self.unanswered.swap_remove(at).1);
-        let (mut report, mut greeted) = (LinkReport::default(), None);
+        let sent = self.unanswered.swap_remove(at).1.into();
+        let (mut awaited, mut report) =
+            (Awaited { sent, ..Awaited::default() }, LinkReport::default());
         match status {
-            ANSWERED => {
-                let (decoder, awaited) = (&mut Decoder::of_replies(), (&mut sent, &mut greeted));
-                report = read_replies(reader, decoder, awaited, self.aliases, bytes);
-                sent.extend(greeted.map(|(hello, _)| hello));
-            }
+            ANSWERED => report = awaited.read(reader, self.aliases, bytes),
             NO_AUTH | NO_PERM | BUSY => {
-                for sent in sent.drain(..) {
-                    reader.take(sent, refusal(status), &mut greeted, &mut report);
+                while let Some(sent) = awaited.sent.pop_front() {
+                    awaited.take(reader, sent, refusal(status), &mut report);
                 }
                 report.is_refused |= status != BUSY;
             }
             FAILED.. => {}
         }
+        let Awaited { mut sent, greeted, .. } = awaited;
+        sent.extend(greeted.map(|(hello, _)| hello));
         // An incomplete answer says nothing about the next frame, but a node that does not answer
         // the greeting is not reachable.
         report.is_broken = status == LOST || sent.iter().any(|sent| sent.is_hello);
@@ -294,11 +252,18 @@ pub(crate) struct SentMessage {
     pub(crate) ends: usize,
 }
 
+impl SentMessage {
+    /// Returns a message that the link adds itself.
+    const fn added(id: u64) -> Self {
+        Self { id, is_hello: false, ends: 0 }
+    }
+}
+
 /// The id of a greeting that was added here. Those of the coordinator are greater than 1.
-pub(crate) const NO_REQUEST: u64 = 0;
+const NO_REQUEST: u64 = 0;
 
 /// The id of the list of nodes after a greeting.
-pub(crate) const NODES: u64 = 1;
+const NODES: u64 = 1;
 
 /// What the replies say about the connection.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
@@ -318,9 +283,6 @@ pub(crate) struct ReplyReader<'a> {
     pub(crate) coordinator: &'a mut Coordinator,
 }
 
-/// The reply to a greeting, until that to the list of nodes arrives.
-pub(crate) type PendingGreeting = Option<(SentMessage, Reply)>;
-
 impl LinkReport {
     /// Whether the connection has to be closed.
     pub(crate) const fn is_over(self) -> bool {
@@ -329,29 +291,6 @@ impl LinkReport {
 }
 
 impl ReplyReader<'_> {
-    /// Handles the reply to a message. The reply to a greeting is passed on when the node has
-    /// accepted the list of nodes.
-    pub(crate) fn take(
-        &mut self,
-        sent: SentMessage,
-        reply: Reply,
-        greeted: &mut PendingGreeting,
-        report: &mut LinkReport,
-    ) {
-        let is_unlike =
-            matches!(&reply, Reply::Refused { reason } if reason.starts_with(b"NODES "));
-        report.is_refused |= is_unlike;
-        if sent.id == NODES {
-            if let Some((sent, hello)) = greeted.take() {
-                self.report_reply(sent, if is_unlike { reply } else { hello }, report);
-            }
-        } else if sent.is_hello && matches!(reply, Reply::Hello { .. }) {
-            *greeted = Some((sent, reply));
-        } else {
-            self.report_reply(sent, reply, report);
-        }
-    }
-
     fn report_reply(&mut self, sent: SentMessage, reply: Reply, report: &mut LinkReport) {
         let Self { node, now, .. } = *self;
         if sent.is_hello {
@@ -380,40 +319,58 @@ impl ReplyReader<'_> {
     }
 }
 
-/// Decodes messages. The next reply belongs to the first message in `awaited`.
-pub(crate) fn read_replies(
-    reader: &mut ReplyReader<'_>,
-    decoder: &mut Decoder,
-    (awaited, greeted): (&mut VecDeque<SentMessage>, &mut PendingGreeting),
-    aliases: u32,
-    mut bytes: &[u8],
-) -> LinkReport {
-    let mut report = LinkReport::default();
-    loop {
-        match decoder.decode(&mut bytes) {
-            Ok(Some(frame)) if frame.is_push() => reader.push(frame),
-            Ok(Some(frame)) => {
-                let (Ok(reply), Some(&sent)) = (Reply::decode(frame), awaited.front()) else {
-                    report.is_broken = true;
-                    return report;
-                };
-                let ReplyReader { node, now, .. } = *reader;
-                if matches!(reply, Reply::Hello { .. })
-                    && !reader.coordinator.identify(now, node, aliases, Reply::identity(frame))
-                {
-                    return LinkReport { is_refused: true, ..report };
-                }
-                awaited.pop_front();
-                reader.take(sent, reply, greeted, &mut report);
+/// Messages whose replies arrive in their order.
+#[derive(Debug, Default)]
+struct Awaited {
+    sent: VecDeque<SentMessage>,
+    /// The reply to a greeting, until that to the list of nodes arrives.
+    greeted: Option<(SentMessage, Reply)>,
+    decoder: Decoder,
+}
+
+impl Awaited {
+    /// Decodes replies and pushes, and passes them on.
+    fn read(&mut self, reader: &mut ReplyReader<'_>, aliases: u32, mut bytes: &[u8]) -> LinkReport {
+        let mut report = LinkReport::default();
+        while let Ok(Some(frame)) = self.decoder.decode(&mut bytes) {
+            if frame.is_push() {
+                reader.push(frame);
+                continue;
             }
-            Ok(None) => {
-                report.is_broken = decoder.finish().is_err();
-                return report;
+            let (Ok(reply), Some(&sent)) = (Reply::decode(frame), self.sent.front()) else {
+                return LinkReport { is_broken: true, ..report };
+            };
+            let ReplyReader { node, now, .. } = *reader;
+            if matches!(reply, Reply::Hello { .. })
+                && !reader.coordinator.identify(now, node, aliases, Reply::identity(frame))
+            {
+                return LinkReport { is_refused: true, ..report };
             }
-            Err(_) => {
-                report.is_broken = true;
-                return report;
+            self.sent.pop_front();
+            self.take(reader, sent, reply, &mut report);
+        }
+        LinkReport { is_broken: self.decoder.finish().is_err(), ..report }
+    }
+
+    /// Handles the reply to a message. The reply to a greeting is passed on when the node has
+    /// accepted the list of nodes.
+    fn take(
+        &mut self,
+        reader: &mut ReplyReader<'_>,
+        sent: SentMessage,
+        reply: Reply,
+        report: &mut LinkReport,
+    ) {
+        let differs = matches!(&reply, Reply::Refused { reason } if reason.starts_with(b"NODES "));
+        report.is_refused |= differs;
+        if sent.id == NODES {
+            if let Some((sent, hello)) = self.greeted.take() {
+                reader.report_reply(sent, if differs { reply } else { hello }, report);
             }
+        } else if sent.is_hello && matches!(reply, Reply::Hello { .. }) {
+            self.greeted = Some((sent, reply));
+        } else {
+            reader.report_reply(sent, reply, report);
         }
     }
 }

@@ -4,6 +4,11 @@
 //! [`Coordinator::poll`] until it returns `None`, and sets its timer to [`Coordinator::deadline`].
 //! The result depends only on the events and their times, on every platform.
 //!
+//! A request becomes an operation (`operation.rs`): a read, a write, a touch or a load, each with
+//! its own file. It waits for room (`admission.rs`), and then sends messages to the replicas of its
+//! key (`placement.rs`) through the `Exchange`, which records what the answers say about each node
+//! (`node.rs`). Drivers turn messages into frames with `link.rs`.
+//!
 //! Every operation ends by its deadline, also repairs, hints and probes. So an idle coordinator
 //! needs no timer, except to probe connected nodes that do not answer.
 
@@ -33,24 +38,26 @@ mod write;
 use alloc::collections::BinaryHeap;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
-use core::mem;
 use core::time::Duration;
+use core::{iter, mem};
 
 use self::admission::{AdmissionQueue, WAITING_MAX};
 use self::config::{Config, ConfigError};
-use self::event::{Action, Cause, ClientRequest, Error, Input, Outcome, Output, Stats};
-use self::exchange::{Completion, Exchange, OperationTime};
-use self::health::NodeHealth;
+use self::event::{Action, Cause, ClientRequest, Error, Hit, Input, Outcome, Output, Stats};
+use self::exchange::{Event, Exchange, OperationTime};
+use self::health::{NodeHealth, NodeState};
 use self::identity::Conflict;
 use self::lease::{LEASE_MS, Load, Release};
-use self::operation::{Event, HintDelivery, Operation, Task};
+use self::node::{LinkState, Node};
+use self::operation::{HintDelivery, Operation, Task};
 use self::placement::Placement;
 use self::read::Read;
 use self::touch::Touch;
 use self::write::{Subject, Write};
 use crate::cluster::clock::Now;
-use crate::cluster::wire::{KnownNodes, Reply, Version};
-use crate::index::{Sequence, sort_few};
+use crate::cluster::near::NearCopy;
+use crate::cluster::wire::{KnownNodes, Push, Reply, Version};
+use crate::index::{Sequence, gather, sort_few};
 use crate::time::Instant;
 
 /// The client's side of the cluster.
@@ -97,7 +104,8 @@ impl Coordinator {
         self.handle_as(now, input, true);
     }
 
-    /// The same; unless it `waits`, a load ends with a miss if another client has the lease.
+    /// As [`handle`](Self::handle). Without `waits`, a load is a miss if another client has the
+    /// lease.
     pub(crate) fn handle_as(&mut self, now: Now, input: Input, waits: bool) {
         self.exchange.now = now;
         let is_lost = matches!(input, Input::Lost { .. });
@@ -110,13 +118,14 @@ impl Coordinator {
             Input::Request(request) => self.open(request, waits),
             Input::Reply { node, id, reply } => self.settle(node, id, Ok(reply)),
             Input::Failed { node, id } => self.settle(node, id, Err(Cause::Down)),
-            Input::Push { node, push } => self.exchange.take_push(node, &push),
+            Input::Push { node, push } => self.handle_push(node, &push),
+            // After a change of epoch, an event may still name an old node.
             Input::Up { node }
             | Input::Down { node }
             | Input::Lost { node }
             | Input::Stranger { node }
             | Input::Congested { node, .. }
-                if !self.exchange.has_node(node) => {}
+                if node >= self.node_count() => {}
             Input::Up { node } => {
                 self.exchange.link_up(node);
                 self.greet(node);
@@ -128,7 +137,9 @@ impl Coordinator {
                 }
             }
             Input::Stranger { node } => self.exchange.link_refused(node, Cause::Auth),
-            Input::Congested { node, is_full } => self.exchange.set_full(node, is_full),
+            Input::Congested { node, is_full } => {
+                self.exchange.nodes[node as usize].is_full = is_full;
+            }
             Input::Wake => {}
         }
         self.run_maintenance(!may_stall);
@@ -170,7 +181,10 @@ impl Coordinator {
 
     /// Returns the version of the near copy of `key`, if it is valid at `now`. O(1).
     pub fn near_version(&self, now: Now, key: &[u8]) -> Option<Version> {
-        self.exchange.near_version(now, key)
+        let Exchange { near, clock, limits, .. } = &self.exchange;
+        let version = near.version(now.instant, clock.wall_ms(now), key)?;
+        // The deadline can only be checked with a precise clock, since no node is asked.
+        clock.is_precise(limits.drift_ms).then_some(version)
     }
 
     /// Whether the near copy of `key` is valid at `now`. O(1).
@@ -180,7 +194,11 @@ impl Coordinator {
 
     /// Returns the state of each node, in the order of the configuration.
     pub fn nodes(&self) -> Vec<NodeHealth> {
-        self.exchange.health()
+        let health = |node: &Node| NodeHealth {
+            state: if self.is_apart() { NodeState::Down } else { node.state() },
+            round_trip: node.health.round_trip(),
+        };
+        self.exchange.nodes.iter().map(health).collect()
     }
 
     /// Returns why a node has not answered.
@@ -188,17 +206,25 @@ impl Coordinator {
         self.exchange.why_silent(node)
     }
 
-    /// Returns when all connected nodes will accept every write, if one of them may still refuse
-    /// some because it has just started.
+    /// Returns when all connected nodes accept every new version, unless they do already.
+    /// For a moment after its start, a node refuses some, since it may have forgotten writes that
+    /// it acknowledged. Nodes whose clock is far off are ignored.
     pub fn warm_at(&self, now: Now) -> Option<Instant> {
-        self.exchange.warm_at(now)
+        let Exchange { clock, nodes, limits, .. } = &self.exchange;
+        let wall_ms = clock.wall_ms(now);
+        let cold = nodes.iter().filter(|node| node.link == LinkState::Up);
+        let left_ms =
+            cold.filter_map(|node| node.allowed?.floor_ms.saturating_add(1).checked_sub(wall_ms));
+        let left_ms =
+            left_ms.filter(|left_ms| *left_ms <= limits.drift_ms.saturating_mul(2)).max()?;
+        (left_ms > 0).then(|| now.instant + Duration::from_millis(left_ms))
     }
 
     /// Whether this client has other nodes configured than the other clients, and therefore may not
     /// send requests. The driver then has to close its connections and retry later, since each of
     /// them would lock the other clients out.
     pub const fn is_apart(&self) -> bool {
-        self.exchange.is_apart()
+        self.exchange.is_apart
     }
 
     /// Returns the longest timeout of any operation.
@@ -213,13 +239,14 @@ impl Coordinator {
 
     /// Returns the nodes to reconnect to after [`Input::Lost`], one bit each, and clears the list.
     pub fn take_dials(&mut self) -> u32 {
-        self.exchange.take_dials()
+        mem::take(&mut self.exchange.dials)
     }
 
     /// Returns when to send [`Input::Wake`] if there is no other event before.
     pub fn deadline(&self) -> Option<Instant> {
         let timer = self.timers.first().map(|(at, _)| at);
-        timer.into_iter().chain(self.exchange.next_probe()).min()
+        let nodes = self.exchange.nodes.iter().flat_map(|node| [node.probe_at(), node.silence.due]);
+        nodes.flatten().chain(timer).min()
     }
 
     /// Returns the statistics.
@@ -252,51 +279,60 @@ impl Coordinator {
         }
     }
 
-    /// Whether `node` is connected and answers.
-    pub fn is_up(&self, node: u32) -> bool {
-        self.exchange.is_up(node)
-    }
-
     /// Returns the number of operations, messages and hints, for tests against leaks.
     pub fn load(&self) -> [usize; 3] {
-        let nodes = 0..self.exchange.config.nodes.len() as u32;
-        let hints = nodes.map(|node| self.exchange.hints(node)).sum();
-        [self.operations.len(), self.exchange.in_flight(), hints]
+        let hints = self.exchange.nodes.iter().map(|node| node.hints.len()).sum();
+        [self.operations.len(), self.exchange.pending.len(), hints]
+    }
+
+    const fn node_count(&self) -> u32 {
+        self.exchange.nodes.len() as u32
+    }
+
+    fn handle_push(&mut self, node: u32, push: &Push) {
+        let (now, near) = (self.exchange.now.instant, &mut self.exchange.near);
+        let (Push::Invalidate { seq, .. } | Push::Clear { seq, .. }) = push;
+        near.count_push(node, *seq);
+        match push {
+            Push::Invalidate { key, version, .. } => near.write(now, key, *version),
+            Push::Clear { namespace, version, .. } => near.clear(now, namespace, *version),
+        }
     }
 
     fn open(&mut self, request: ClientRequest, waits: bool) {
         let ClientRequest { id, timeout, action } = request;
         if let Some(error) = self.refusal(&action, timeout) {
-            self.exchange.push(Output::Done { id, outcome: Outcome::Failed(error) });
+            self.exchange.outputs.push_back(Output::Done { id, outcome: Outcome::Failed(error) });
             return;
         }
-        if self.admission.is_full() {
-            let error = Error::TooMany { most: WAITING_MAX as u32 };
-            self.exchange.push(Output::Done { id, outcome: Outcome::Failed(error) });
-            return;
-        }
-        self.exchange.look_at_clock();
-        self.greet_refusing();
+        let Exchange { clock, limits, wants_time, now, .. } = &mut self.exchange;
+        *wants_time |= clock.wants_time(*now, limits.drift_ms);
+        // A node that refused the list of nodes is asked again on the same connection, since some
+        // transports cannot reconnect.
+        self.greet_all(|node| node.link == LinkState::Refused(Cause::Nodes) && node.in_flight == 0);
         let task = self.task(action, waits);
         self.spawn(Some(id), timeout, task);
     }
 
-    /// Returns why the limits of the nodes forbid a request.
+    /// Returns why a request is beyond the limits of the nodes or of the queue.
     fn refusal(&self, action: &Action, timeout: Duration) -> Option<Error> {
         let limits = self.exchange.limits;
-        let longest = match action {
-            Action::Get { .. } => limits.read,
-            Action::Load { .. } | Action::Touch { .. } => limits.read.min(limits.write),
-            _ => limits.write,
-        };
-        let ttl = match *action {
-            Action::Put { ttl, .. } | Action::Touch { ttl, .. } | Action::Fill { ttl, .. } => ttl,
-            _ => Duration::ZERO,
+        let (longest, ttl) = match *action {
+            Action::Get { .. } => (limits.read, Duration::ZERO),
+            Action::Load { .. } => (limits.read.min(limits.write), Duration::ZERO),
+            Action::Touch { ttl, .. } => (limits.read.min(limits.write), ttl),
+            Action::Put { ttl, .. } | Action::Fill { ttl, .. } => (limits.write, ttl),
+            Action::Delete { .. }
+            | Action::Clear { .. }
+            | Action::Release { .. }
+            | Action::Renew { .. } => (limits.write, Duration::ZERO),
         };
         if timeout > longest {
             Some(Error::TimeoutTooLong { longest })
+        } else if ttl > limits.ttl {
+            Some(Error::TtlTooLong { longest: limits.ttl })
         } else {
-            (ttl > limits.ttl).then_some(Error::TtlTooLong { longest: limits.ttl })
+            self.admission.is_full().then_some(Error::TooMany { most: WAITING_MAX as u32 })
         }
     }
 
@@ -319,7 +355,7 @@ impl Coordinator {
                 Task::Touch(Touch::new(exchange, replicas(&key), key, ttl))
             }
             Action::Clear { namespace } => {
-                let nodes = (0..exchange.config.nodes.len() as u32).collect();
+                let nodes = (0..self.node_count()).collect();
                 Task::Write(Write::new(exchange, nodes, Subject::Floor { namespace }))
             }
             Action::Load { key } => Task::Load(Load::new(exchange, replicas(&key), key, waits)),
@@ -345,7 +381,7 @@ impl Coordinator {
             request,
             current,
             task,
-            ticket: self.exchange.near.ticket(),
+            stamp: self.exchange.near.stamp(),
             is_parked,
             has_outcome: request.is_none(),
             is_written: false,
@@ -368,8 +404,8 @@ impl Coordinator {
     }
 
     fn settle(&mut self, node: u32, id: u64, result: Result<Reply, Cause>) {
-        if let Some(Completion { operation, to, result }) = self.exchange.settle(node, id, result) {
-            self.run(operation, Event::Answer(to, result));
+        if let Some((operation, event)) = self.exchange.settle(node, id, result) {
+            self.run(operation, event);
         }
     }
 
@@ -380,6 +416,7 @@ impl Coordinator {
             self.admission.renew(&self.exchange, id, &mut operation.current);
         }
         self.exchange.current = operation.current;
+        let now = self.exchange.now.instant;
         let has_no_quorum = operation.is_parked && self.exchange.has_no_quorum();
         let is_over = operation.is_over(self.exchange.now) || has_no_quorum;
         let outcome = if !is_over && !operation.is_parked {
@@ -392,14 +429,16 @@ impl Coordinator {
         operation.current = self.exchange.current;
         if let (Some(mut outcome), Some(request)) = (outcome, operation.request) {
             if let (Outcome::Hit(hit), Some(key)) = (&mut outcome, operation.task.key()) {
+                let Hit { version, expires_at_ms, node, .. } = *hit;
+                let copy = NearCopy { key, version, expires_at_ms, node };
                 // An answer that has waited through a stall is older than a copy may be.
                 hit.may_keep = operation.current.extensions == 0
-                    && self.exchange.keep(operation.ticket, key, hit);
+                    && self.exchange.near.fill(now, operation.stamp, copy);
                 self.exchange.output_drops();
             }
             operation.has_outcome = true;
             operation.is_written = matches!(outcome, Outcome::Stored { .. });
-            self.exchange.push(Output::Done { id: request, outcome });
+            self.exchange.outputs.push_back(Output::Done { id: request, outcome });
         }
         let next = operation.task.next_wake(&self.exchange).filter(|_| !operation.is_parked);
         // A write that has succeeded may still have to be sent to a node whose clock is behind.
@@ -409,11 +448,10 @@ impl Coordinator {
         }
         // The task has just handled its timers: waking it again at the same time could loop for
         // ever.
-        let now = self.exchange.now.instant;
         let next = next.map(|next| if next > now { next } else { now + Duration::from_millis(1) });
         let deadline = operation.deadline();
         let wake_at = next.map_or(deadline, |next| next.max(operation.paused_until).min(deadline));
-        if core::mem::replace(&mut operation.wake_at, wake_at) != wake_at {
+        if mem::replace(&mut operation.wake_at, wake_at) != wake_at {
             self.timers.push(wake_at, id);
         }
     }
@@ -425,29 +463,39 @@ impl Coordinator {
         }
         self.exchange.abandon(id);
         match operation.task {
-            Task::Hello(node) if self.exchange.wants_greeting(node) => self.greet(node),
-            Task::Hints(HintDelivery { node, .. }) => {
-                self.delivering &= !(1 << node);
+            Task::Hello(node) => {
+                // It is unanswered, and no probe will send another one.
+                let Node { link, health, .. } = &self.exchange.nodes[node as usize];
+                if *link == LinkState::Greeted && !health.is_open() {
+                    self.greet(node);
+                }
             }
-            _ => {}
+            Task::Hints(HintDelivery { node, hints, .. }) => {
+                self.delivering &= !(1 << node);
+                let stored = &mut self.exchange.nodes[node as usize].hints;
+                hints.into_iter().flatten().for_each(|undelivered| stored.keep(undelivered));
+            }
+            Task::Write(write) if operation.is_written && self.exchange.config.hints => {
+                write.leave_hints(&mut self.exchange);
+            }
+            Task::Write(_) | Task::Read(_) | Task::Touch(_) | Task::Load(_) | Task::Release(_) => {}
         }
-        operation.task.close(&mut self.exchange, operation.is_written);
     }
 }
 
-/// What a driver has to ask and tell about its links: whether they are silent, and where they lead.
+/// Checks of the links: whether they are silent, and to which node they lead.
 impl Coordinator {
     /// Returns the nodes whose links need a check, one bit each, and clears the list.
     ///
     /// A check is a second connection to the same address, with a `PING`. If that is answered while
     /// the link [is silent](Self::is_silent), close both, report the loss, and connect again.
     pub fn take_checks(&mut self) -> u32 {
-        self.exchange.take_checks()
+        mem::take(&mut self.exchange.checks)
     }
 
     /// Whether the link to `node`, or the attempt to open one, has owed a reply for seconds.
     pub fn is_silent(&self, node: u32) -> bool {
-        self.exchange.is_silent(node)
+        self.exchange.nodes.get(node as usize).is_some_and(|node| node.silence.is_silent)
     }
 
     /// Takes the identity in a greeting of `node`, 0 for none, before that reply is handled.
@@ -457,23 +505,47 @@ impl Coordinator {
     /// report the loss: there is a [conflict](Self::conflict), or the node has restarted.
     pub fn identify(&mut self, now: Now, node: u32, aliases: u32, identity: u64) -> bool {
         self.exchange.now = now;
+        let (now, state) = (now.instant, &mut self.exchange.nodes[node as usize]);
+        let is_up = state.link == LinkState::Up;
+        if is_up && identity == state.identity.current {
+            return true;
+        }
+        state.identity.unlink(now);
+        // When the oldest request began that may have counted answers.
         let requests = || self.operations.iter().filter(|(_, it)| !it.has_outcome && !it.is_parked);
         let oldest = || requests().map(|(_, it)| it.current.started.instant).min();
-        let is_usable = self.exchange.identify((node, aliases), identity, oldest);
-        if !is_usable {
+        let mut conflict = state.identity.record(now, identity).then_some(Conflict::Shared);
+        for (at, Node { identity: other, .. }) in self.exchange.nodes.iter().enumerate() {
+            if identity == 0 || at == node as usize {
+                continue;
+            }
+            if other.has_counted(identity, oldest) {
+                conflict = conflict.or(Some(Conflict::SameAs(at)));
+            } else if other.is_linked && aliases & 1 << at != 0 {
+                conflict = Some(Conflict::Shared);
+            }
+        }
+        let state = &mut self.exchange.nodes[node as usize].identity;
+        (state.conflict, state.is_linked) = (conflict, conflict.is_none() && !is_up);
+        let is_linked = state.is_linked;
+        if conflict.is_some() {
+            self.exchange.link_refused(node, Cause::Refused);
+        }
+        if !is_linked {
             self.run_maintenance(false);
         }
-        is_usable
+        is_linked
     }
 
     /// Returns why `node` does not count although it answers, with the remedy, in UTF-8.
     pub fn conflict(&self, node: u32) -> Option<Vec<u8>> {
-        let (what, id): (&[u8], &[u8]) = match self.exchange.conflict(node)? {
-            Conflict::SameAs(other) => {
-                (b"the same node as ", &self.exchange.config.nodes[other].id)
-            }
-            Conflict::Shared => (b"several nodes at the same time", b""),
-        };
+        let (what, id): (&[u8], &[u8]) =
+            match self.exchange.nodes.get(node as usize)?.identity.conflict? {
+                Conflict::SameAs(other) => {
+                    (b"the same node as ", &self.exchange.config.nodes[other].id)
+                }
+                Conflict::Shared => (b"several nodes at the same time", b""),
+            };
         let remedy = b"; give each node an address of its own, not that of a load balancer";
         Some([b"its address leads to ", what, id, remedy].concat())
     }
@@ -484,7 +556,7 @@ impl Coordinator {
     /// Runs probes, greetings and hints; with `runs_timers` also the expired timers.
     fn run_maintenance(&mut self, runs_timers: bool) {
         let now = self.exchange.now.instant;
-        while let Some((node, id, cause)) = self.exchange.take_refused() {
+        while let Some((node, id, cause)) = self.exchange.refused.pop() {
             self.settle(node, id, Err(cause));
         }
         while let Some((at, id)) = self.timers.first()
@@ -496,16 +568,16 @@ impl Coordinator {
                 self.run(id, Event::Wake);
             }
         }
-        while let Some(node) = self.exchange.take_probe() {
-            self.greet(node);
+        let is_due = |node: &Node| node.probe_at().is_some_and(|at| at <= now);
+        while let Some(node) = self.exchange.nodes.iter().position(is_due) {
+            self.exchange.nodes[node].health.probing();
+            self.greet(node as u32);
         }
-        if self.exchange.take_wants_time() {
-            for node in self.exchange.linked() {
-                self.greet(node);
-            }
+        if mem::take(&mut self.exchange.wants_time) {
+            self.greet_all(Node::is_connected);
         }
         if !self.parked.is_empty() && self.exchange.has_no_quorum() {
-            for id in core::mem::take(&mut self.parked) {
+            for id in mem::take(&mut self.parked) {
                 self.run(id, Event::Wake);
             }
         }
@@ -514,12 +586,12 @@ impl Coordinator {
             self.exchange.dial_all();
         }
         if self.exchange.clock.is_set() {
-            for id in core::mem::take(&mut self.parked) {
+            for id in mem::take(&mut self.parked) {
                 self.enqueue(id);
             }
             self.admit();
         }
-        for node in 0..self.exchange.config.nodes.len() as u32 {
+        for node in 0..self.node_count() {
             self.deliver_hints(node);
         }
         self.exchange.watch_links(!self.parked.is_empty());
@@ -530,16 +602,19 @@ impl Coordinator {
     }
 
     /// Sends a greeting. If there is no answer, it is sent again, since the connection may be dead.
+    /// It waits longer each time, so that it succeeds on slow connections too.
     fn greet(&mut self, node: u32) {
-        let patience = self.exchange.greeting_patience(node);
-        self.spawn(None, patience, Task::Hello(node));
+        let greetings = &mut self.exchange.nodes[node as usize].greetings;
+        let timeout = GREETING_TIMEOUT * (1 << GREETING_DOUBLINGS_MAX.min(*greetings));
+        *greetings += 1;
+        self.spawn(None, timeout, Task::Hello(node));
     }
 
-    /// Greets the nodes again that refused this client because of its list of nodes and whose
-    /// connection is still open. Some transports cannot reconnect, so it is not closed.
-    fn greet_refusing(&mut self) {
-        for node in self.exchange.refusing() {
-            self.greet(node);
+    fn greet_all(&mut self, is_wanted: impl Fn(&Node) -> bool) {
+        for node in 0..self.node_count() {
+            if is_wanted(&self.exchange.nodes[node as usize]) {
+                self.greet(node);
+            }
         }
     }
 
@@ -555,19 +630,23 @@ impl Coordinator {
 
     /// Sends some of the missed writes to a node that is connected again.
     fn deliver_hints(&mut self, node: u32) {
-        let is_ready = self.exchange.hints(node) > 0 && self.exchange.is_up(node);
+        let Node { hints, link, health, .. } = &mut self.exchange.nodes[node as usize];
+        let is_ready = hints.len() > 0 && *link == LinkState::Up && !health.is_open();
         if !is_ready || self.delivering & 1 << node != 0 {
             return;
         }
         self.delivering |= 1 << node;
-        let mut hints = Vec::new();
-        while hints.len() < HINTS_AT_ONCE {
-            let Some(hint) = self.exchange.take_hint(node) else { break };
-            hints.push(Some(hint));
-        }
+        let wall_ms = self.exchange.clock.wall_ms(self.exchange.now);
+        let hints = gather(iter::from_fn(|| hints.take(wall_ms)).take(HINTS_AT_ONCE).map(Some));
         self.spawn(None, HINTS_TIMEOUT, Task::Hints(HintDelivery { node, hints, waits: false }));
     }
 }
+
+/// How long to wait for the answer to the first greeting. The time doubles with each further one.
+const GREETING_TIMEOUT: Duration = Duration::from_millis(250);
+
+/// The maximum number of doublings, which gives four seconds.
+const GREETING_DOUBLINGS_MAX: u32 = 4;
 
 /// Hints without an answer are sent again after this.
 const HINTS_TIMEOUT: Duration = Duration::from_secs(1);
@@ -575,7 +654,7 @@ const HINTS_TIMEOUT: Duration = Duration::from_secs(1);
 /// The maximum number of hints in flight to a node.
 const HINTS_AT_ONCE: usize = 16;
 
-/// Time in which the client did not run is not held against the nodes.
+/// Time in which the client did not run does not count towards timeouts.
 ///
 /// While an event loop is blocked nothing is sent or received, and afterwards timers run before
 /// connections are read. A stall shows as a timer that is overdue. It began at some time after the
@@ -583,7 +662,7 @@ const HINTS_AT_ONCE: usize = 16;
 /// back, and their timers pause, so that no replica counts as late whose answer only has to be
 /// read.
 impl Coordinator {
-    /// Has an overdue timer count as a stall of the client, which extends the timeouts. For drivers
+    /// Counts an overdue timer as a stall of the client, which extends the timeouts. For drivers
     /// that send [`Input::Wake`](crate::cluster::Input::Wake) on time whenever they can run.
     pub const fn excuse_stalls(&mut self) {
         self.last_event = Some(self.exchange.now.instant);
@@ -630,27 +709,27 @@ const EXTENSIONS_MAX: u8 = 3;
 /// operation ends, its old timer stays as a stale one. [`Timers::forget`] removes stale timers when
 /// they are first, and all of them when they are the majority.
 #[derive(Debug, Default)]
-pub(super) struct Timers {
+struct Timers {
     heap: BinaryHeap<Reverse<(Instant, u64)>>,
 }
 
 impl Timers {
-    pub(super) fn push(&mut self, at: Instant, operation: u64) {
+    fn push(&mut self, at: Instant, operation: u64) {
         self.heap.push(Reverse((at, operation)));
     }
 
     /// Returns the next timer; with equal times, that of the oldest operation. O(1).
-    pub(super) fn first(&self) -> Option<(Instant, u64)> {
+    fn first(&self) -> Option<(Instant, u64)> {
         self.heap.peek().map(|first| first.0)
     }
 
-    pub(super) fn pop(&mut self) {
+    fn pop(&mut self) {
         self.heap.pop();
     }
 
     /// Removes stale timers, so that the first one is valid and there are few more timers than
     /// `operations`. Amortised O(log n).
-    pub(super) fn forget(&mut self, operations: usize, is_stale: impl Fn(Instant, u64) -> bool) {
+    fn forget(&mut self, operations: usize, is_stale: impl Fn(Instant, u64) -> bool) {
         if self.heap.len() > 2 * operations + STALE_MIN {
             self.heap.retain(|Reverse((at, operation))| !is_stale(*at, *operation));
         }
@@ -662,7 +741,7 @@ impl Timers {
     }
 
     #[cfg(any(test, debug_assertions))]
-    pub(super) fn holds(&self, at: Instant, operation: u64) -> bool {
+    fn holds(&self, at: Instant, operation: u64) -> bool {
         self.heap.iter().any(|timer| timer.0 == (at, operation))
     }
 }

@@ -7,13 +7,13 @@ use crate::cluster::wire::Request;
 use crate::time::Instant;
 
 use super::event::{Cause, Output};
-use super::health::Health;
+use super::health::{Health, NodeState};
 use super::hint::Hints;
 use super::identity::Identity;
 use super::silence::Silence;
 use super::window::Window;
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Node {
     pub(super) link: LinkState,
     /// Whether it last refused this client because of its list of nodes.
@@ -22,7 +22,9 @@ pub(super) struct Node {
     pub(super) has_dialer: bool,
     /// When that was last requested.
     pub(super) dialed: Option<Instant>,
+    /// Whether the send buffer of the connection is full.
     pub(super) is_full: bool,
+    /// The number of unanswered messages.
     pub(super) in_flight: usize,
     /// The expected length of those messages and their answers.
     pub(super) weight: u64,
@@ -58,14 +60,18 @@ impl NodeLimits {
             | Request::Touch { version, expires_at_ms, .. } => {
                 u128::from(expires_at_ms.saturating_sub(version.ms())) > self.ttl.as_millis()
             }
-            _ => false,
+            Request::Hello { .. }
+            | Request::Get { .. }
+            | Request::Clear { .. }
+            | Request::Lease { .. } => false,
         }
     }
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) enum LinkState {
     /// It is not yet known whether there is a connection. Messages wait.
+    #[default]
     Opening,
     /// There is no connection, for this reason.
     Down(Cause),
@@ -78,43 +84,34 @@ pub(super) enum LinkState {
     Refused(Cause),
 }
 
-impl LinkState {
-    /// Whether a greeting can be sent.
-    pub(super) const fn is_there(self) -> bool {
-        matches!(self, Self::Greeted | Self::Up | Self::Refused(_))
-    }
-}
-
 impl Node {
-    /// Returns a node whose connection is being opened.
-    pub(super) fn new() -> Self {
-        Self {
-            link: LinkState::Opening,
-            refuses_nodes: false,
-            has_dialer: false,
-            dialed: None,
-            is_full: false,
-            in_flight: 0,
-            weight: 0,
-            window: Window::new(),
-            bytes: 0,
-            greetings: 0,
-            allowed: None,
-            health: Health::new(),
-            silence: Silence::default(),
-            identity: Identity::default(),
-            hints: Hints::default(),
-            queue: Vec::new(),
+    /// Whether a greeting can be sent.
+    pub(super) const fn is_connected(&self) -> bool {
+        matches!(self.link, LinkState::Greeted | LinkState::Up | LinkState::Refused(_))
+    }
+
+    pub(super) const fn is_lost(&self) -> bool {
+        matches!(self.link, LinkState::Down(_))
+    }
+
+    /// Returns when a probe is due.
+    pub(super) fn probe_at(&self) -> Option<Instant> {
+        self.health.probe_at().filter(|_| self.is_connected())
+    }
+
+    pub(super) fn state(&self) -> NodeState {
+        match self.link {
+            LinkState::Down(_) | LinkState::Dialed | LinkState::Refused(_) => NodeState::Down,
+            LinkState::Up if !self.health.is_open() && !self.silence.is_silent => NodeState::Up,
+            LinkState::Up | LinkState::Greeted | LinkState::Opening => NodeState::Suspect,
         }
     }
 
     /// Returns the sort key for the order in which a read asks its replicas.
     pub(super) fn order(&self) -> (bool, bool, bool, u32) {
         let (is_open, mean_us) = self.health.order();
-        let is_unreachable =
-            matches!(self.link, LinkState::Down(_) | LinkState::Dialed | LinkState::Refused(_));
         let is_failing = is_open || self.silence.is_silent;
-        (is_unreachable, is_failing, self.link != LinkState::Up, mean_us)
+        (self.state() == NodeState::Down, is_failing, self.link != LinkState::Up, mean_us)
     }
 
     /// Returns how much of its window is in use: its share, by weight, of the `messages` to all
@@ -135,18 +132,6 @@ impl Node {
     pub(super) const fn is_busy(&self, bytes: usize, widest: usize) -> bool {
         let is_over = bytes > 0 && self.bytes > 0 && self.bytes + bytes > BEHIND_BYTES_MAX;
         self.is_full || self.in_flight >= 4 * widest + 256 || is_over
-    }
-
-    /// Removes the message `id` if it still waits for the greeting.
-    pub(super) fn unqueue(&mut self, id: u64) {
-        self.queue.retain(|(of, _)| *of != id);
-    }
-}
-
-pub(super) fn bytes_of(message: &Request) -> usize {
-    match message {
-        Request::Put { value: Some(value), .. } => value.len(),
-        _ => 0,
     }
 }
 

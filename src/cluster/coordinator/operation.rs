@@ -10,9 +10,10 @@ use crate::cluster::near::ReadStamp;
 use crate::cluster::wire::{Reply, Request};
 use crate::time::Instant;
 
+use super::config::Config;
 use super::event::{Action, Cause, Outcome, Purpose};
-use super::exchange::{Correlation, Exchange, OperationTime};
-use super::hint::{Hint, MissedWrite};
+use super::exchange::{Correlation, Event, Exchange, OperationTime};
+use super::hint::Hint;
 use super::lease::{Load, Release};
 use super::read::Read;
 use super::touch::Touch;
@@ -27,7 +28,7 @@ pub(super) struct Operation {
     pub(super) current: OperationTime,
     pub(super) task: Task,
     /// The stamp for the near cache.
-    pub(super) ticket: ReadStamp,
+    pub(super) stamp: ReadStamp,
     /// Whether it waits for the time of the first node, or for room on the connections.
     pub(super) is_parked: bool,
     /// Whether its outcome was reported.
@@ -63,13 +64,6 @@ pub(super) struct HintDelivery {
     pub(super) waits: bool,
 }
 
-#[derive(Debug)]
-pub(super) enum Event {
-    Start,
-    Answer(Correlation, Result<Reply, Cause>),
-    Wake,
-}
-
 impl Operation {
     pub(super) fn is_over(&self, now: Now) -> bool {
         now.since(self.current.started) >= self.current.timeout
@@ -83,66 +77,23 @@ impl Operation {
 impl Task {
     /// Handles an event. Returns the outcome once.
     pub(super) fn handle(&mut self, exchange: &mut Exchange, event: Event) -> Option<Outcome> {
-        match event {
-            Event::Start => self.start(exchange),
-            Event::Answer(to, result) => match self {
-                Self::Read(read) => read.answer(exchange, to, result),
-                Self::Write(write) => write.answer(exchange, to, &result),
-                Self::Touch(touch) => touch.answer(exchange, to, result),
-                Self::Load(load) => load.answer(exchange, to, result),
-                Self::Release(_) | Self::Hello(_) => None,
-                Self::Hints(delivery) => {
-                    match result {
-                        Ok(Reply::Clock { .. }) | Err(Cause::Busy | Cause::Auth) => {
-                            delivery.waits = true;
-                        }
-                        // The node would refuse it again.
-                        Ok(_) | Err(Cause::Refused) => delivery.hints[to.index as usize] = None,
-                        Err(_) => {}
-                    }
-                    None
-                }
-            },
-            Event::Wake => match self {
-                Self::Read(read) => read.wake(exchange),
-                Self::Write(write) => write.wake(exchange),
-                Self::Touch(touch) => touch.wake(exchange),
-                Self::Load(load) => load.wake(exchange),
-                Self::Release(_) | Self::Hello(_) | Self::Hints(_) => None,
-            },
-        }
-    }
-
-    fn start(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
-        match self {
-            Self::Read(read) => read.start(exchange),
-            Self::Write(write) => write.start(exchange),
-            Self::Touch(touch) => touch.start(exchange),
-            Self::Load(load) => load.start(exchange),
-            Self::Release(release) => Some(release.start(exchange)),
-            Self::Hello(node) => {
-                let pushes = exchange.config.near > 0;
-                let message = Request::Hello { epoch: exchange.config.epoch, pushes };
+        match (self, event) {
+            (Self::Read(read), event) => return read.handle(exchange, event),
+            (Self::Write(write), event) => return write.handle(exchange, event),
+            (Self::Touch(touch), event) => return touch.handle(exchange, event),
+            (Self::Load(load), event) => return load.handle(exchange, event),
+            (Self::Release(release), Event::Start) => return Some(release.start(exchange)),
+            (Self::Hello(node), Event::Start) => {
+                let Config { epoch, near, .. } = exchange.config;
+                let message = Request::Hello { epoch, pushes: near > 0 };
                 // If the connection was lost, the greeting is sent with the next one.
-                let _ =
-                    exchange.send(*node, Correlation { index: 0, tag: 0 }, Purpose::Hello, message);
-                None
+                _ = exchange.send(*node, Correlation { index: 0, tag: 0 }, Purpose::Hello, message);
             }
-            Self::Hints(HintDelivery { node, hints, waits }) => {
-                for (index, hint) in (0..).zip(hints) {
-                    let Some(Hint { missed, .. }) = hint else { continue };
-                    let message = MissedWrite::clone(missed).into_message();
-                    // Hints that could not be sent remain, and are stored again at the end.
-                    let sent =
-                        exchange.send(*node, Correlation { index, tag: 0 }, Purpose::Hint, message);
-                    *waits |= sent == Err(Cause::Busy);
-                    if sent == Err(Cause::Refused) {
-                        *hint = None;
-                    }
-                }
-                None
-            }
+            (Self::Hints(delivery), Event::Start) => delivery.start(exchange),
+            (Self::Hints(delivery), Event::Answer(to, result)) => delivery.answer(to, &result),
+            (Self::Release(_) | Self::Hello(_) | Self::Hints(_), _) => {}
         }
+        None
     }
 
     /// Returns the key, if a quorum of its replicas is needed.
@@ -150,7 +101,7 @@ impl Task {
         match self {
             Self::Read(read) => Some(&read.key),
             Self::Load(load) => Some(&load.key),
-            Self::Touch(touch) => Some(touch.key()),
+            Self::Touch(touch) => Some(&touch.read.key),
             Self::Write(Write { subject: Subject::Record { key, .. }, .. }) => Some(key),
             Self::Write(_) | Self::Release(_) | Self::Hello(_) | Self::Hints(_) => None,
         }
@@ -184,7 +135,7 @@ impl Task {
             Self::Write(write) => write.next_wake(exchange),
             Self::Touch(touch) => touch.next_wake(exchange),
             Self::Load(load) => load.next_wake(exchange),
-            Self::Hints(delivery) if delivery.waits => Some(exchange.part((1, 1))),
+            Self::Hints(delivery) if delivery.waits => Some(exchange.at_fraction((1, 1))),
             Self::Release(_) | Self::Hello(_) | Self::Hints(_) => None,
         }
     }
@@ -200,16 +151,28 @@ impl Task {
             Self::Hello(_) | Self::Hints(_) => None,
         }
     }
+}
 
-    /// Finishes the operation. `is_written`: it was a write that succeeded.
-    pub(super) fn close(self, exchange: &mut Exchange, is_written: bool) {
-        match self {
-            Self::Write(write) if is_written => write.leave_hints(exchange),
-            Self::Hints(HintDelivery { node, hints, .. }) => {
-                let undelivered = hints.into_iter().flatten();
-                undelivered.for_each(|hint| exchange.keep_hint(node, hint));
+impl HintDelivery {
+    /// Sends the hints. Those that cannot be sent remain, and are stored again at the end.
+    fn start(&mut self, exchange: &mut Exchange) {
+        for index in 0..self.hints.len() as u32 {
+            let Some(Hint { missed, .. }) = &self.hints[index as usize] else { continue };
+            let to = Correlation { index, tag: 0 };
+            match exchange.send(self.node, to, Purpose::Hint, Request::clone(missed)) {
+                Err(Cause::Busy) => self.waits = true,
+                Err(Cause::Refused) => self.hints[index as usize] = None,
+                Ok(()) | Err(_) => {}
             }
-            _ => {}
+        }
+    }
+
+    fn answer(&mut self, to: Correlation, result: &Result<Reply, Cause>) {
+        match result {
+            Ok(Reply::Clock { .. }) | Err(Cause::Busy | Cause::Auth) => self.waits = true,
+            // The node has applied it, or would refuse it again.
+            Ok(_) | Err(Cause::Refused) => self.hints[to.index as usize] = None,
+            Err(_) => {}
         }
     }
 }

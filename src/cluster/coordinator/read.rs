@@ -17,13 +17,12 @@
 //! would make reads fail as soon as the budget is empty.
 
 use alloc::vec::Vec;
-use core::time::Duration;
 
 use super::config::ReadRepair;
 use super::event::{
     Action, Cause, Consistency, Error, Hit, Missing, Outcome, Purpose, QuorumError,
 };
-use super::exchange::{Correlation, Exchange};
+use super::exchange::{Correlation, Event, Exchange};
 use crate::cluster::rules::Rule;
 use crate::cluster::wire::{ReplicaRecord, Reply, Request, Version};
 use crate::index::{gather, sort_few};
@@ -41,7 +40,7 @@ pub(super) struct Read {
     is_widened: bool,
     has_hedged: bool,
     repair: ReadRepair,
-    how: Consistency,
+    consistency: Consistency,
     is_done: bool,
 }
 
@@ -50,57 +49,74 @@ impl Read {
         exchange: &Exchange,
         replicas: Vec<u32>,
         key: Vec<u8>,
-        how: Consistency,
+        consistency: Consistency,
     ) -> Self {
         let config = &exchange.config;
         let total = replicas.len();
-        let needed = match how {
+        let needed = match consistency {
             Consistency::One => 1,
             Consistency::Quorum => config.quorum.read as usize,
             Consistency::All => total,
         };
         // Also after a read of all N replicas, since the next one may ask only R.
         let read = config.quorum.read as usize;
-        let goes_back = how == Consistency::One || 2 * read <= total;
-        let waits = config.read_repair == ReadRepair::Blocking && !goes_back;
+        let may_regress = consistency == Consistency::One || 2 * read <= total;
+        let waits = config.read_repair == ReadRepair::Blocking && !may_regress;
         let knowers = if waits && config.rules.holds(Rule::Knowers) { total - read + 1 } else { 0 };
+        let replica = |node| ReadReplica { node, ..ReadReplica::default() };
         Self {
             key,
-            replicas: replicas.into_iter().map(ReadReplica::new).collect(),
+            replicas: replicas.into_iter().map(replica).collect(),
             needed,
             knowers,
             is_widened: false,
             has_hedged: false,
-            repair: if how == Consistency::One { ReadRepair::Off } else { config.read_repair },
-            how,
+            repair: if consistency == Consistency::One {
+                ReadRepair::Off
+            } else {
+                config.read_repair
+            },
+            consistency,
             is_done: false,
         }
     }
 
     pub(super) fn into_action(self) -> Action {
-        Action::Get { key: self.key, consistency: self.how }
+        Action::Get { key: self.key, consistency: self.consistency }
     }
 
     pub(super) fn nodes(&self) -> Vec<u32> {
         self.replicas.iter().map(|replica| replica.node).collect()
     }
 
-    pub(super) fn start(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
+    pub(super) fn handle(&mut self, exchange: &mut Exchange, event: Event) -> Option<Outcome> {
+        match event {
+            Event::Start => self.start(exchange),
+            Event::Answer(to, result) => self.answer(exchange, to, result),
+            Event::Wake if self.is_done => {}
+            Event::Wake => self.wake(exchange),
+        }
+        if self.is_done {
+            return None;
+        }
+        let outcome = self.verdict(exchange)?;
+        self.is_done = true;
+        if self.repair != ReadRepair::Off {
+            self.repair_all(exchange);
+        }
+        Some(outcome)
+    }
+
+    fn start(&mut self, exchange: &mut Exchange) {
         exchange.order(&mut self.replicas, |replica| replica.node);
         exchange.budget.count_read();
         exchange.stats.reads += 1;
         for replica in 0..self.needed {
             self.ask(exchange, replica, Purpose::Read);
         }
-        self.judge(exchange)
     }
 
-    pub(super) fn answer(
-        &mut self,
-        exchange: &mut Exchange,
-        to: Correlation,
-        result: Result<Reply, Cause>,
-    ) -> Option<Outcome> {
+    fn answer(&mut self, exchange: &Exchange, to: Correlation, result: Result<Reply, Cause>) {
         let now = exchange.now.instant;
         let replica = &mut self.replicas[to.index as usize];
         if to.tag == TAG_READ {
@@ -116,17 +132,19 @@ impl Read {
                 Ok(None) => replica.fail(Cause::Refused, now),
                 Err(cause) => replica.fail(cause, now),
             }
-        } else {
-            replica.repair.answer(to.tag, &result);
+        } else if to.tag == replica.repair.tag {
+            replica.repair.state = match result {
+                Ok(Reply::Applied | Reply::Removed | Reply::Superseded { .. }) => {
+                    RepairState::Knows
+                }
+                Ok(_) => RepairState::Refused,
+                Err(cause) => RepairState::Failed(cause),
+            };
         }
-        if self.is_done { None } else { self.judge(exchange) }
     }
 
     /// Handles a timer: finds late replicas, and asks others instead.
-    pub(super) fn wake(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
-        if self.is_done {
-            return None;
-        }
+    fn wake(&mut self, exchange: &mut Exchange) {
         let timeout = exchange.replica_timeout();
         let now = exchange.now.instant;
         for replica in &mut self.replicas {
@@ -139,18 +157,19 @@ impl Read {
                     replica.fail(Cause::Timeout, now);
                 }
             }
-            replica.repair.give_up(now, timeout);
+            if replica.repair.sent_at().is_some_and(|at| now >= at + timeout) {
+                replica.repair.state = RepairState::Failed(Cause::Timeout);
+            }
         }
         self.hedge(exchange);
-        self.judge(exchange)
     }
 
-    /// Returns when to call [`Read::wake`].
+    /// Returns when to handle [`Event::Wake`].
     pub(super) fn next_wake(&self, exchange: &Exchange) -> Option<Instant> {
         if self.is_done {
             return None;
         }
-        let can_hedge = exchange.config.hedge && !self.has_hedged && self.has_idle();
+        let can_hedge = exchange.config.hedge && !self.has_hedged && self.idle().is_some();
         let (timeout, mut next) = (exchange.replica_timeout(), Instant::NEVER);
         for replica in &self.replicas {
             let asked = replica.asked.filter(|_| replica.is_waiting());
@@ -158,7 +177,7 @@ impl Read {
                 next = next.min(at + timeout);
             }
             if let Some(at) = asked.filter(|_| can_hedge && replica.is_prompt()) {
-                next = next.min(at + exchange.late_after(replica.node));
+                next = next.min(at + exchange.nodes[replica.node as usize].health.late_after());
             }
         }
         (next < Instant::NEVER).then_some(next)
@@ -176,15 +195,6 @@ impl Read {
     }
 
     /// Evaluates all answers. Returns the outcome once there is one.
-    fn judge(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
-        let outcome = self.verdict(exchange)?;
-        self.is_done = true;
-        if self.repair != ReadRepair::Off {
-            self.repair_all(exchange);
-        }
-        Some(outcome)
-    }
-
     fn verdict(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
         if !self.has_quorum(exchange) {
             return (!self.can_reach_quorum(exchange)).then(|| self.failure(exchange));
@@ -219,11 +229,8 @@ impl Read {
     /// Whether R replicas have answered. Asks further ones in place of those that failed or are
     /// late.
     fn has_quorum(&mut self, exchange: &mut Exchange) -> bool {
-        let count = |replicas: &[ReadReplica], is: fn(&ReadReplica) -> bool| {
-            replicas.iter().filter(|s| is(s)).count()
-        };
-        let answered = count(&self.replicas, |replica| replica.answer.is_some());
-        while answered + count(&self.replicas, ReadReplica::is_prompt) < self.needed {
+        let answered = self.count(|replica| replica.answer.is_some());
+        while answered + self.count(ReadReplica::is_prompt) < self.needed {
             let may = exchange.config.rules.holds(Rule::FailoverFree) || exchange.budget.take();
             let Some(idle) = self.idle().filter(|_| may) else { break };
             exchange.stats.failovers += 1;
@@ -252,12 +259,12 @@ impl Read {
             let is_newer = |known: &ReplicaAnswer| known.is_exact && known.version >= version;
             replica.repair.knows(version) || replica.answer.as_ref().is_some_and(is_newer)
         };
-        let count = self.replicas.iter().filter(|replica| knows(replica)).count();
+        let count = self.count(knows);
         if count >= self.knowers {
             return true;
         }
         let missing = self.knowers - count;
-        let mut sent = self.replicas.iter().filter(|it| it.repair.sent_at().is_some()).count();
+        let mut sent = self.count(|it| it.repair.sent_at().is_some());
         // Prefers replicas that have answered: they are reachable and have an older version.
         let mut order: Vec<usize> = (0..self.replicas.len()).collect();
         sort_few(&mut order, |&at| (self.replicas[at].answer.is_none(), self.replicas[at].is_late));
@@ -277,7 +284,7 @@ impl Read {
         if self.replicas.iter().any(|replica| replica.repair.sent_at().is_some()) {
             return None;
         }
-        let reached = self.replicas.iter().filter(|it| it.repair.failure().is_none()).count();
+        let reached = self.count(|it| it.repair.failure().is_none());
         Some(if reached < self.knowers { self.failure(exchange) } else { Outcome::Miss })
     }
 
@@ -294,9 +301,9 @@ impl Read {
         let Some(newest) = newest else { return };
         let version = self.version(newest);
         for replica in 0..self.replicas.len() {
-            let trails = |known: &ReplicaAnswer| known.version < version;
-            let trails = self.replicas[replica].answer.as_ref().is_some_and(trails);
-            if trails && self.replicas[replica].repair.is_before(version) {
+            let is_older = |known: &ReplicaAnswer| known.version < version;
+            let is_older = self.replicas[replica].answer.as_ref().is_some_and(is_older);
+            if is_older && self.replicas[replica].repair.is_before(version) {
                 self.repair(exchange, replica, newest);
             }
         }
@@ -305,12 +312,13 @@ impl Read {
     fn repair(&mut self, exchange: &mut Exchange, to: usize, from: usize) {
         let Some(known) = self.replicas[from].answer.as_ref() else { return };
         let (message, version) = (known.to_message(&self.key, exchange.wall_ms()), known.version);
-        let tag = self.replicas[to].repair.next_tag();
+        let tag = self.replicas[to].repair.tag + 1;
         let address = Correlation { index: to as u32, tag };
         let sent = exchange.send(self.replicas[to].node, address, Purpose::Repair, message);
         exchange.stats.repairs += 1;
-        let at = exchange.now.instant;
-        self.replicas[to].repair.sent(sent.map(|()| at), version, tag);
+        let state =
+            sent.map_or_else(RepairState::Failed, |()| RepairState::Sent(exchange.now.instant));
+        self.replicas[to].repair = Repair { version, tag, state };
     }
 
     /// Asks one more replica if one is slower than usual and the budget allows it.
@@ -379,7 +387,7 @@ impl Read {
 
     fn failure(&self, exchange: &Exchange) -> Outcome {
         let now = exchange.now.instant;
-        let asked = self.replicas.iter().filter(|replica| replica.asked.is_some()).count();
+        let asked = self.count(|replica| replica.asked.is_some());
         let missing = |replica: &ReadReplica| replica.missing(now, exchange.is_past((1, 1)));
         let causes = gather(self.replicas.iter().filter_map(missing));
         Outcome::Failed(Error::Quorum(QuorumError {
@@ -389,29 +397,20 @@ impl Read {
             causes,
         }))
     }
-}
 
-/// The tag of a read request; repairs have higher ones.
-const TAG_READ: u8 = 0;
+    fn count(&self, is_counted: impl Fn(&ReadReplica) -> bool) -> usize {
+        self.replicas.iter().filter(|replica| is_counted(replica)).count()
+    }
 
-/// The replicas that a read can still ask.
-impl Read {
     /// Returns the best replica that was not asked yet.
     fn idle(&self) -> Option<usize> {
         self.replicas.iter().position(|replica| replica.asked.is_none())
     }
 
-    fn has_idle(&self) -> bool {
-        self.idle().is_some()
-    }
-
     /// Whether R replicas have answered or may do so. If not, requests new connections to lost
     /// nodes.
     fn can_reach_quorum(&mut self, exchange: &mut Exchange) -> bool {
-        let is_enough = |read: &Self| {
-            read.replicas.iter().filter(|replica| replica.may_answer()).count() >= read.needed
-        };
-        if is_enough(self) {
+        if self.count(ReadReplica::may_answer) >= self.needed {
             return true;
         }
         for replica in 0..self.replicas.len() {
@@ -421,9 +420,12 @@ impl Read {
                 self.ask(exchange, replica, Purpose::Failover);
             }
         }
-        is_enough(self)
+        self.count(ReadReplica::may_answer) >= self.needed
     }
 }
+
+/// The tag of a read request; repairs have higher ones.
+const TAG_READ: u8 = 0;
 
 /// The repair of one replica by a read.
 ///
@@ -432,6 +434,7 @@ impl Read {
 #[derive(Debug, Default)]
 struct Repair {
     version: Version,
+    /// Distinguishes its answer from those to earlier repairs.
     tag: u8,
     state: RepairState,
 }
@@ -447,43 +450,9 @@ enum RepairState {
 }
 
 impl Repair {
-    /// Returns the tag for the next repair, which distinguishes its answer from earlier ones.
-    const fn next_tag(&self) -> u8 {
-        self.tag + 1
-    }
-
-    /// Records that `version` was sent, or why it could not be.
-    fn sent(&mut self, at: Result<Instant, Cause>, version: Version, tag: u8) {
-        self.version = version;
-        self.tag = tag;
-        self.state = at.map_or_else(RepairState::Failed, RepairState::Sent);
-    }
-
-    /// Handles the answer to the repair with this tag.
-    fn answer(&mut self, tag: u8, result: &Result<Reply, Cause>) {
-        if tag != self.tag {
-            return;
-        }
-        self.state = match *result {
-            Ok(Reply::Applied | Reply::Removed | Reply::Superseded { .. }) => RepairState::Knows,
-            Ok(_) => RepairState::Refused,
-            Err(cause) => RepairState::Failed(cause),
-        };
-    }
-
-    /// Marks the repair as failed if it was sent more than `patience` ago.
-    fn give_up(&mut self, now: Instant, patience: Duration) {
-        if self.sent_at().is_some_and(|at| now >= at + patience) {
-            self.state = RepairState::Failed(Cause::Timeout);
-        }
-    }
-
     /// Returns when the unanswered repair was sent.
     const fn sent_at(&self) -> Option<Instant> {
-        match self.state {
-            RepairState::Sent(at) => Some(at),
-            _ => None,
-        }
+        if let RepairState::Sent(at) = self.state { Some(at) } else { None }
     }
 
     /// Whether neither `version` nor a higher one was sent.
@@ -497,15 +466,12 @@ impl Repair {
     }
 
     const fn failure(&self) -> Option<Cause> {
-        match self.state {
-            RepairState::Failed(cause) => Some(cause),
-            _ => None,
-        }
+        if let RepairState::Failed(cause) = self.state { Some(cause) } else { None }
     }
 }
 
 /// The state of one replica in a read.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct ReadReplica {
     node: u32,
     asked: Option<Instant>,
@@ -528,18 +494,6 @@ struct ReplicaAnswer {
 }
 
 impl ReadReplica {
-    fn new(node: u32) -> Self {
-        Self {
-            node,
-            asked: None,
-            is_open: false,
-            is_late: false,
-            answer: None,
-            failure: None,
-            repair: Repair::default(),
-        }
-    }
-
     /// Whether a request is unanswered and not late.
     const fn is_waiting(&self) -> bool {
         self.is_open && !self.is_late
@@ -578,24 +532,17 @@ impl ReadReplica {
 impl ReplicaAnswer {
     /// Returns the answer in a reply; `None` if it is none.
     fn new(reply: Reply) -> Option<Self> {
-        let known = |version, expires_at_ms| Self {
-            version,
-            is_exact: true,
-            is_dead: false,
-            held: None,
-            expires_at_ms,
+        let (version, expires_at_ms, is_dead) = match reply {
+            Reply::Held(ReplicaRecord { version, expires_at_ms, .. }) => {
+                (version, expires_at_ms, false)
+            }
+            Reply::Gone { version, expires_at_ms, dead } => (version, expires_at_ms, dead),
+            Reply::Forgot { floor } => (floor, u64::MAX, false),
+            _ => return None,
         };
-        match reply {
-            Reply::Held(held) => {
-                let known = known(held.version, held.expires_at_ms);
-                Some(Self { held: Some(held), ..known })
-            }
-            Reply::Gone { version, expires_at_ms, dead } => {
-                Some(Self { is_dead: dead, ..known(version, expires_at_ms) })
-            }
-            Reply::Forgot { floor } => Some(Self { is_exact: false, ..known(floor, u64::MAX) }),
-            _ => None,
-        }
+        let is_exact = !matches!(reply, Reply::Forgot { .. });
+        let held = if let Reply::Held(held) = reply { Some(held) } else { None };
+        Some(Self { version, is_exact, is_dead, held, expires_at_ms })
     }
 
     /// Whether the record is deleted, or has expired at `wall_ms`.

@@ -17,7 +17,7 @@ use crate::time::Instant;
 /// How long a link has owed a reply.
 #[derive(Debug, Default)]
 pub(super) struct Silence {
-    /// Since when it owes one.
+    /// Since when a reply is outstanding.
     pub(super) since: Option<Instant>,
     /// When to count the next second, or to ask for the next check.
     pub(super) due: Option<Instant>,
@@ -45,7 +45,7 @@ impl Silence {
 
     /// Records the end of message `id`. If a later one is unanswered, the link owes a reply from
     /// now on, also if no call waits for it any more.
-    pub(super) fn hear(&mut self, now: Instant, id: u64, reply: Option<&Reply>) {
+    pub(super) fn settle(&mut self, now: Instant, id: u64, reply: Option<&Reply>) {
         let owed = self.last_sent.filter(|&last| last != id);
         self.end(reply);
         (self.last_sent, self.since) = (owed, owed.map(|_| now));
@@ -82,5 +82,5 @@ const SECOND: Duration = Duration::from_secs(1);
 const SILENT_SECONDS: usize = 3;
 const CHECK_EVERY: Duration = Duration::from_secs(2);
 
-/// What a slow line carries.
+/// The throughput of a slow connection.
 const BYTES_A_SECOND: usize = 128 << 10;

@@ -18,15 +18,17 @@ use crate::cluster::wire::{Reply, Request};
 use crate::index::gather;
 use crate::time::Instant;
 
-use super::event::{Action, Cause, Consistency, Error, Missing, Outcome, Purpose, QuorumError};
-use super::exchange::{Correlation, Exchange};
+use super::event::{
+    Action, Cause, Consistency, Error, Hit, Missing, Outcome, Purpose, QuorumError,
+};
+use super::exchange::{Correlation, Event, Exchange};
 use super::read::Read;
 use super::write::{Subject, Write};
 use crate::cluster::rules::Rule;
 
 #[derive(Debug)]
 pub(super) struct Touch {
-    read: Read,
+    pub(super) read: Read,
     ttl: Duration,
     phase: TouchPhase,
 }
@@ -72,29 +74,16 @@ impl Touch {
         Self { read, ttl, phase: TouchPhase::Reading }
     }
 
-    pub(super) fn key(&self) -> &[u8] {
-        &self.read.key
-    }
-
     pub(super) fn into_action(self) -> Action {
         Action::Touch { key: self.read.key, ttl: self.ttl }
     }
 
-    pub(super) fn start(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
-        let outcome = self.read.start(exchange);
-        self.after_read(exchange, outcome)
-    }
-
-    /// Handles an answer to the read or to the touch.
-    pub(super) fn answer(
-        &mut self,
-        exchange: &mut Exchange,
-        to: Correlation,
-        result: Result<Reply, Cause>,
-    ) -> Option<Outcome> {
-        match &mut self.phase {
-            TouchPhase::Touching { replicas, .. } if to.tag == TAG_TOUCH => {
-                let replica = &mut replicas[to.index as usize];
+    pub(super) fn handle(&mut self, exchange: &mut Exchange, event: Event) -> Option<Outcome> {
+        match (&mut self.phase, event) {
+            (TouchPhase::Putting(write), event) => write.handle(exchange, event),
+            (phase, Event::Answer(Correlation { index, tag: TAG_TOUCH }, result)) => {
+                let TouchPhase::Touching { replicas, .. } = phase else { return None };
+                let replica = &mut replicas[index as usize];
                 replica.at = exchange.now.instant;
                 replica.state = match result {
                     Ok(Reply::Applied) => TouchState::Applied,
@@ -105,31 +94,20 @@ impl Touch {
                 };
                 self.judge(exchange, false)
             }
-            TouchPhase::Putting(write) => write.answer(exchange, to, &result),
-            TouchPhase::Done if to.tag == TAG_TOUCH => None,
-            _ => {
-                let outcome = self.read.answer(exchange, to, result);
-                self.after_read(exchange, outcome)
-            }
-        }
-    }
-
-    pub(super) fn wake(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
-        match &mut self.phase {
-            TouchPhase::Reading => {
-                let outcome = self.read.wake(exchange);
-                self.after_read(exchange, outcome)
-            }
-            TouchPhase::Touching { begun, .. } => {
+            (TouchPhase::Touching { begun, .. }, Event::Wake) => {
                 let is_late = exchange.now.instant >= *begun + exchange.replica_timeout();
                 self.judge(exchange, is_late)
             }
-            TouchPhase::Putting(write) => write.wake(exchange),
-            TouchPhase::Done => None,
+            // Answers to the read may also arrive after its outcome.
+            (_, event) => match self.read.handle(exchange, event)? {
+                Outcome::Hit(hit) => self.extend(exchange, hit),
+                Outcome::Miss => Some(Outcome::Touched(false)),
+                failure => Some(failure),
+            },
         }
     }
 
-    /// Returns when to call [`Touch::wake`].
+    /// Returns when to handle [`Event::Wake`].
     pub(super) fn next_wake(&self, exchange: &Exchange) -> Option<Instant> {
         match &self.phase {
             TouchPhase::Reading => self.read.next_wake(exchange),
@@ -150,22 +128,18 @@ impl Touch {
         match &mut self.phase {
             TouchPhase::Putting(write) => write.expire(exchange),
             TouchPhase::Touching { begun, replicas } => failure(exchange, *begun, replicas),
-            _ => self.read.expire(exchange),
+            TouchPhase::Reading | TouchPhase::Done => self.read.expire(exchange),
         }
     }
 
-    fn after_read(&mut self, exchange: &mut Exchange, read: Option<Outcome>) -> Option<Outcome> {
-        let hit = match read? {
-            Outcome::Hit(hit) => hit,
-            Outcome::Miss => return Some(Outcome::Touched(false)),
-            other => return Some(other),
-        };
+    /// Sends the new deadline for what the read has found.
+    fn extend(&mut self, exchange: &mut Exchange, hit: Hit) -> Option<Outcome> {
         let nodes = self.read.nodes();
         if !exchange.config.rules.holds(Rule::TouchKeepsVersion) {
             let (key, value, flags, ttl) = (self.read.key.clone(), hit.value, hit.flags, self.ttl);
             let subject = Subject::Record { key, value: Some(value), flags, ttl };
             let mut write = Write::new(exchange, nodes, subject);
-            let outcome = write.start(exchange);
+            let outcome = write.handle(exchange, Event::Start);
             self.phase = TouchPhase::Putting(write);
             return outcome;
         }
@@ -176,7 +150,9 @@ impl Touch {
         // Only if W is larger than R may the quorum need further nodes.
         let may_lack = exchange.config.quorum.write > exchange.config.quorum.read;
         for (index, node) in (0..).zip(nodes) {
-            let _ = may_lack && exchange.dial(node);
+            if may_lack {
+                exchange.dial(node);
+            }
             let (key, version) = (self.read.key.clone(), hit.version);
             let message = Request::Touch { key, version, expires_at_ms };
             let sent =

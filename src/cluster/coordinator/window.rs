@@ -18,11 +18,13 @@ pub(super) struct Window {
     pub(super) shortest: Option<Duration>,
 }
 
-impl Window {
-    pub(super) const fn new() -> Self {
+impl Default for Window {
+    fn default() -> Self {
         Self { size: WINDOW_START, shortest: None }
     }
+}
 
+impl Window {
     /// Records the answer to a message that was one of `in_flight`, for a call with `timeout`.
     pub(super) fn answered(&mut self, in_flight: usize, round_trip: Duration, timeout: Duration) {
         // With 48 bits, which are three days, nothing overflows.

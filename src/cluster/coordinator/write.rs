@@ -25,10 +25,9 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::event::{Action, Cause, Error, LoadLease, Missing, Outcome, Purpose, QuorumError};
-use super::exchange::{Correlation, Exchange};
-use super::hint::{HintedRecord, MissedWrite};
+use super::exchange::{Correlation, Event, Exchange};
 use crate::cluster::rules::Rule;
-use crate::cluster::wire::{Reply, Version};
+use crate::cluster::wire::{Reply, Request, Version};
 use crate::index::{gather, sort_few};
 use crate::time::Instant;
 
@@ -42,13 +41,13 @@ pub(super) struct Write {
     replicas: Vec<WriteReplica>,
     needed: usize,
     /// With this many answers, every acknowledged write is known to one of the replicas.
-    meeting: usize,
+    overlap: usize,
     round: u8,
     rounds_max: u8,
     /// Whether the clock was reset and the first round started again.
     has_restarted: bool,
     removed: bool,
-    pub(super) is_done: bool,
+    is_done: bool,
 }
 
 #[derive(Debug)]
@@ -59,6 +58,17 @@ pub(super) enum Subject {
     Floor { namespace: Vec<u8> },
 }
 
+impl Subject {
+    /// Drops the client's own near copies below `version`, since no node pushes its writes to it.
+    pub(super) fn invalidate_copies(&self, exchange: &mut Exchange, version: Version) {
+        let now = exchange.now.instant;
+        match self {
+            Self::Record { key, .. } => exchange.near.write(now, key, version),
+            Self::Floor { namespace } => exchange.near.clear(now, namespace, version),
+        }
+    }
+}
+
 impl Write {
     pub(super) fn new(exchange: &Exchange, replicas: Vec<u32>, subject: Subject) -> Self {
         let total = replicas.len();
@@ -67,14 +77,15 @@ impl Write {
         let missing = (quorum.replicas - quorum.write) as usize;
         let is_floor = matches!(subject, Subject::Floor { .. });
         let reaches_all = is_floor && exchange.config.rules.holds(Rule::ClearAllNodes);
-        let replica = |node| WriteReplica::new(node, exchange.now.instant);
+        let replica =
+            |node| WriteReplica { node, state: WriteState::Waiting, at: exchange.now.instant };
         Self {
             subject,
             version: Version::ZERO,
             age: Duration::ZERO,
             replicas: replicas.into_iter().map(replica).collect(),
             needed: if reaches_all { total - missing } else { write },
-            meeting: total - write + 1,
+            overlap: total - write + 1,
             round: 1,
             rounds_max: ROUNDS_MAX,
             has_restarted: false,
@@ -104,35 +115,37 @@ impl Write {
         }
     }
 
-    pub(super) fn start(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
-        if self.rounds_max == 1 && !exchange.config.rules.holds(Rule::FillBeforeLoad) {
+    pub(super) fn handle(&mut self, exchange: &mut Exchange, event: Event) -> Option<Outcome> {
+        match event {
+            Event::Start => self.start(exchange),
+            Event::Answer(to, result) => {
+                // In a later round, the record is already removed.
+                self.removed |= matches!(result, Ok(Reply::Removed));
+                if to.tag != self.tag() {
+                    return None;
+                }
+                self.answer(exchange, to.index as usize, &result);
+            }
+            Event::Wake => self.send_early(exchange),
+        }
+        if self.is_done { None } else { self.judge(exchange) }
+    }
+
+    fn start(&mut self, exchange: &mut Exchange) {
+        let is_fill = self.rounds_max == 1;
+        if !is_fill || !exchange.config.rules.holds(Rule::FillBeforeLoad) {
             self.version = exchange.tick();
         }
-        if self.rounds_max > 1 {
-            self.version = exchange.tick();
-        } else if let Subject::Record { ttl, .. } = self.subject {
+        if is_fill && let Subject::Record { ttl, .. } = self.subject {
             // The version was drawn before the load, but the TTL starts now.
             let age_ms = exchange.wall_ms().saturating_sub(self.version.ms());
             let room = exchange.limits.ttl.saturating_sub(ttl);
             self.age = Duration::from_millis(age_ms).min(room);
         }
         self.send_all(exchange);
-        self.judge(exchange)
     }
 
-    /// Handles an answer, unless it belongs to an earlier round.
-    pub(super) fn answer(
-        &mut self,
-        exchange: &mut Exchange,
-        to: Correlation,
-        result: &Result<Reply, Cause>,
-    ) -> Option<Outcome> {
-        // In a later round, the record is already removed.
-        self.removed |= matches!(result, Ok(Reply::Removed));
-        if to.tag != self.tag() {
-            return None;
-        }
-        let replica = to.index as usize;
+    fn answer(&mut self, exchange: &mut Exchange, replica: usize, result: &Result<Reply, Cause>) {
         self.replicas[replica].at = exchange.now.instant;
         self.replicas[replica].state = match *result {
             Ok(Reply::Applied | Reply::Removed) => WriteState::Applied,
@@ -148,19 +161,14 @@ impl Write {
             Ok(_) => WriteState::Failed(Cause::Refused),
             Err(cause) => WriteState::Failed(cause),
         };
-        if self.is_done {
-            return None;
-        }
-        if let (Ok(Reply::Clock { .. }), WriteState::Failed(_)) =
-            (result, self.replicas[replica].state)
-        {
+        let has_failed = matches!(self.replicas[replica].state, WriteState::Failed(_));
+        if has_failed && !self.is_done && matches!(result, Ok(Reply::Clock { .. })) {
             self.restart(exchange);
         }
-        self.judge(exchange)
     }
 
-    /// Handles a timer: sends early versions again, and starts the second round.
-    pub(super) fn wake(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
+    /// Sends the write again to replicas whose clocks have caught up with its version.
+    fn send_early(&mut self, exchange: &mut Exchange) {
         for replica in 0..self.replicas.len() {
             if let WriteState::Early(at) = self.replicas[replica].state
                 && at <= exchange.now.instant
@@ -168,12 +176,11 @@ impl Write {
                 self.send(exchange, replica);
             }
         }
-        if self.is_done { None } else { self.judge(exchange) }
     }
 
-    /// Returns when to call [`Write::wake`].
+    /// Returns when to handle [`Event::Wake`].
     pub(super) fn next_wake(&self, exchange: &Exchange) -> Option<Instant> {
-        let patience = exchange.part(self.patience());
+        let patience = exchange.at_fraction(self.patience());
         let patience = (!self.is_done && patience > exchange.now.instant).then_some(patience);
         let early = |replica: &WriteReplica| {
             if let WriteState::Early(at) = replica.state { Some(at) } else { None }
@@ -190,12 +197,12 @@ impl Write {
     /// After a successful write, stores hints for the replicas that missed it.
     pub(super) fn leave_hints(&self, exchange: &mut Exchange) {
         let mut missed = None;
-        for replica in &self.replicas {
-            if matches!(
-                replica.state,
-                WriteState::Waiting | WriteState::Early(_) | WriteState::Failed(_)
-            ) {
-                exchange.hint(replica.node, missed.get_or_insert_with(|| Arc::new(self.record())));
+        for &WriteReplica { node, state, .. } in &self.replicas {
+            if let WriteState::Waiting | WriteState::Early(_) | WriteState::Failed(_) = state {
+                let missed = missed.get_or_insert_with(|| Arc::new(self.message()));
+                let wall_ms = exchange.wall_ms();
+                exchange.nodes[node as usize].hints.push(wall_ms, Arc::clone(missed));
+                exchange.stats.hints += 1;
             }
         }
     }
@@ -212,7 +219,13 @@ impl Write {
         let counts_superseded = self.round > 1 || !rules.holds(Rule::SupersededNoAck);
         let mut tally = AckCount::default();
         for replica in &self.replicas {
-            tally.record(replica.state);
+            match replica.state {
+                WriteState::Applied => tally.applied += 1,
+                WriteState::Superseded(_) => tally.superseded += 1,
+                WriteState::Forgot(_) => tally.forgot += 1,
+                WriteState::Waiting | WriteState::Early(_) => tally.open += 1,
+                WriteState::Failed(_) => {}
+            }
         }
         let forgot_acks = if rules.holds(Rule::ForgotNoAck) { 0 } else { tally.forgot };
         let superseded_acks = if counts_superseded { tally.superseded } else { 0 };
@@ -247,9 +260,9 @@ impl Write {
         // is not expected to acknowledge once floors are needed.
         let needs_floors = exact + open < self.needed;
         let for_acks = self.needed.saturating_sub(exact);
-        let for_meeting = self.meeting.saturating_sub(exact);
-        let floors = if needs_floors { for_acks.max(for_meeting) } else { 0 };
-        if exact + floors.min(tally.forgot) < self.meeting || floors > tally.forgot {
+        let for_overlap = self.overlap.saturating_sub(exact);
+        let floors = if needs_floors { for_acks.max(for_overlap) } else { 0 };
+        if exact + floors.min(tally.forgot) < self.overlap || floors > tally.forgot {
             let may_come = tally.open > 0;
             return (!may_come).then(|| self.failure(exchange));
         }
@@ -287,7 +300,7 @@ impl Write {
         let latest_ms = wall_ms.saturating_add(exchange.limits.drift_ms);
         let ahead_ms = self.version.ms().saturating_sub(latest_ms);
         let at = exchange.now.instant + Duration::from_millis(ahead_ms + 1);
-        if at < exchange.part((1, 1)) {
+        if at < exchange.at_fraction((1, 1)) {
             WriteState::Early(at)
         } else {
             WriteState::Failed(Cause::Clock)
@@ -318,11 +331,7 @@ impl Write {
     }
 
     fn send_all(&mut self, exchange: &mut Exchange) {
-        let now = exchange.now.instant;
-        match &self.subject {
-            Subject::Record { key, .. } => exchange.near.write(now, key, self.version),
-            Subject::Floor { namespace } => exchange.near.clear(now, namespace, self.version),
-        }
+        self.subject.invalidate_copies(exchange, self.version);
         for replica in 0..self.replicas.len() {
             self.send(exchange, replica);
         }
@@ -330,26 +339,26 @@ impl Write {
 
     fn send(&mut self, exchange: &mut Exchange, replica: usize) {
         let to = Correlation { index: replica as u32, tag: self.tag() };
-        let message = self.record().into_message();
+        let message = self.message();
         let result = exchange.send(self.replicas[replica].node, to, Purpose::Write, message);
         self.replicas[replica].state =
             result.map_or_else(WriteState::Failed, |()| WriteState::Waiting);
     }
 
-    /// Returns the record or floor of this round.
-    fn record(&self) -> MissedWrite {
+    /// Returns the request of this round.
+    fn message(&self) -> Request {
         let version = self.version;
         match &self.subject {
             Subject::Floor { namespace } => {
-                MissedWrite::Floor { namespace: namespace.clone(), version }
+                Request::Clear { namespace: namespace.clone(), version }
             }
-            Subject::Record { key, value, flags, ttl } => MissedWrite::Record(HintedRecord {
+            Subject::Record { key, value, flags, ttl } => Request::Put {
                 key: key.clone(),
                 version,
                 expires_at_ms: version.ms() + (*ttl + self.age).as_millis() as u64,
                 flags: *flags,
                 value: value.clone(),
-            }),
+            },
         }
     }
 
@@ -386,30 +395,14 @@ impl Write {
 /// After this many rounds that floors have refused, the write fails.
 const ROUNDS_MAX: u8 = 8;
 
-/// Counts the replicas of a write by state.
+/// The numbers of replicas by [`WriteState`].
 #[derive(Debug, Clone, Copy, Default)]
 struct AckCount {
-    /// The write was applied.
     applied: usize,
-    /// The replica has a newer version.
     superseded: usize,
-    /// The replica only has a floor, which is not below the version.
     forgot: usize,
     /// There is no answer yet.
     open: usize,
-}
-
-impl AckCount {
-    /// Counts one replica. Repeated answers of a replica cannot make a quorum.
-    fn record(&mut self, state: WriteState) {
-        match state {
-            WriteState::Applied => self.applied += 1,
-            WriteState::Superseded(_) => self.superseded += 1,
-            WriteState::Forgot(_) => self.forgot += 1,
-            WriteState::Waiting | WriteState::Early(_) => self.open += 1,
-            WriteState::Failed(_) => {}
-        }
-    }
 }
 
 /// The state of one replica in a write.
@@ -421,27 +414,22 @@ struct WriteReplica {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum WriteState {
+enum WriteState {
     /// No answer yet.
     Waiting,
     /// The version is ahead of the replica's clock. The write is sent again at this time.
     Early(Instant),
     Applied,
+    /// The replica has this newer version.
     Superseded(Version),
+    /// The replica only has this floor, which is not below the version.
     Forgot(Version),
     Failed(Cause),
 }
 
 impl WriteReplica {
-    const fn new(node: u32, now: Instant) -> Self {
-        Self { node, state: WriteState::Waiting, at: now }
-    }
-
     const fn floor(&self) -> Option<Version> {
-        match self.state {
-            WriteState::Forgot(floor) => Some(floor),
-            _ => None,
-        }
+        if let WriteState::Forgot(floor) = self.state { Some(floor) } else { None }
     }
 
     fn cause(&self, exchange: &Exchange) -> Cause {

@@ -83,7 +83,7 @@ struct PushSequence {
     /// The number that its next push should have.
     next_seq: u64,
     /// The stamp at which pushes were last known to be missing.
-    broken: u64,
+    gap_at: u64,
 }
 
 impl<V: Copy + Ord> NearCache<V> {
@@ -106,7 +106,7 @@ impl<V: Copy + Ord> NearCache<V> {
             copies: VersionQueue::new(hash_key),
             writes: VersionQueue::new(hash_key),
             clears: NameMap::default(),
-            nodes: alloc::vec![PushSequence { next_seq: SEQ_FIRST, broken: 0 }; nodes],
+            nodes: alloc::vec![PushSequence { next_seq: SEQ_FIRST, gap_at: 0 }; nodes],
             stamp: 0,
             forgotten: 0,
             dropped: VecDeque::new(),
@@ -115,15 +115,14 @@ impl<V: Copy + Ord> NearCache<V> {
         }
     }
 
-    /// Turns off checks, for mutation tests in the simulator.
+    /// Sets whether overtaking writes and missing pushes are noticed, for mutation tests.
     #[doc(hidden)]
-    pub fn leave_out(&mut self, voids: bool, gaps: bool) {
-        self.checks_writes = !voids;
-        self.checks_gaps = !gaps;
+    pub fn set_checks(&mut self, writes: bool, gaps: bool) {
+        (self.checks_writes, self.checks_gaps) = (writes, gaps);
     }
 
     /// Returns the stamp for a read that is sent now. O(1).
-    pub const fn ticket(&self) -> ReadStamp {
+    pub const fn stamp(&self) -> ReadStamp {
         ReadStamp(self.stamp)
     }
 
@@ -137,8 +136,8 @@ impl<V: Copy + Ord> NearCache<V> {
     /// Adds a copy of what a read has found. Returns false if the copy must not be kept, since a
     /// newer version was written or may have been. Before it is stored, drop the copies that
     /// [`NearCache::pop_dropped`] returns.
-    pub fn fill(&mut self, now: Instant, ticket: ReadStamp, found: NearCopy<'_, V>) -> bool {
-        if self.entries_max == 0 || self.is_void(ticket, &found) {
+    pub fn fill(&mut self, now: Instant, read_at: ReadStamp, found: NearCopy<'_, V>) -> bool {
+        if self.entries_max == 0 || self.is_outdated(read_at, &found) {
             return false;
         }
         let NearCopy { key, version, expires_at_ms, node } = found;
@@ -161,14 +160,28 @@ impl<V: Copy + Ord> NearCache<V> {
         true
     }
 
-    /// Reports a write of `key` by this client, which no node pushes to it.
+    /// Reports a write of `key`, by this client or in a push. Drops an older copy, and remembers
+    /// the write.
     pub fn write(&mut self, now: Instant, key: &[u8], version: V) {
-        if self.entries_max > 0 {
-            self.invalidate(now, key, version);
+        if self.entries_max == 0 {
+            return;
+        }
+        self.advance(now);
+        if self.copies.get(key).is_some_and(|copy| copy.version < version) {
+            self.drop_copy(key);
+        }
+        let (key, version) = match self.writes.remove(key) {
+            Some(write) => (write.key, version.max(write.version)),
+            None => (key.into(), version),
+        };
+        let number = self.next_stamp();
+        self.writes.push(number, VersionedKey { key, version, node: 0, expires_at_ms: 0, at: now });
+        while self.writes.len() > self.writes_max() {
+            self.forget_oldest_write();
         }
     }
 
-    /// Reports a clear by this client.
+    /// Reports a clear, by this client or in a push.
     pub fn clear(&mut self, now: Instant, namespace: &[u8], version: V) {
         self.advance(now);
         if self.entries_max == 0 {
@@ -180,36 +193,25 @@ impl<V: Copy + Ord> NearCache<V> {
         if self.clears.len() > CLEARS_MAX {
             self.forget_oldest_clear();
         }
-        let is_in = |key: &[u8]| namespace.is_empty() || (self.namespace_of)(key) == namespace;
-        let is_old = |copy: &&VersionedKey<V>| is_in(&copy.key) && copy.version <= version;
-        let old = self.copies.iter().filter(is_old);
-        for key in gather(old.map(|copy| Arc::clone(&copy.key))) {
-            self.drop_copy(&key);
+        let namespace_of = self.namespace_of;
+        let is_in = |key: &[u8]| namespace.is_empty() || namespace_of(key) == namespace;
+        self.drop_copies(|copy| is_in(&copy.key) && copy.version <= version);
+    }
+
+    /// Reports the number of a push, before its write or clear.
+    pub fn count_push(&mut self, node: u32, seq: u64) {
+        let Some(peer) = self.nodes.get_mut(node as usize) else { return };
+        let has_gap = seq > peer.next_seq;
+        // A push that is late or repeated does not lower the number.
+        peer.next_seq = peer.next_seq.max(seq.saturating_add(1));
+        if has_gap && self.checks_gaps {
+            self.flush_node(node);
         }
-    }
-
-    /// Reports a push about a write.
-    pub fn pushed_write(&mut self, now: Instant, node: u32, seq: u64, key: &[u8], version: V) {
-        self.count(node, seq);
-        self.write(now, key, version);
-    }
-
-    /// Reports a push about a clear.
-    pub fn pushed_clear(
-        &mut self,
-        now: Instant,
-        node: u32,
-        seq: u64,
-        namespace: &[u8],
-        version: V,
-    ) {
-        self.count(node, seq);
-        self.clear(now, namespace, version);
     }
 
     /// Reports a new or lost connection to `node`: its copies are dropped, and its next push has
     /// the first number again. O(copies).
-    pub fn relink(&mut self, node: u32) {
+    pub fn reset_node(&mut self, node: u32) {
         if let Some(peer) = self.nodes.get_mut(node as usize) {
             peer.next_seq = SEQ_FIRST;
             self.flush_node(node);
@@ -247,9 +249,9 @@ impl<V: Copy + Ord> NearCache<V> {
         self.writes.validate();
     }
 
-    fn is_void(&self, ticket: ReadStamp, found: &NearCopy<'_, V>) -> bool {
-        let broken = self.nodes.get(found.node as usize).map_or(u64::MAX, |node| node.broken);
-        if broken > ticket.0 || self.forgotten > ticket.0 {
+    fn is_outdated(&self, read_at: ReadStamp, found: &NearCopy<'_, V>) -> bool {
+        let gap_at = self.nodes.get(found.node as usize).map_or(u64::MAX, |node| node.gap_at);
+        if gap_at > read_at.0 || self.forgotten > read_at.0 {
             return true;
         }
         let is_written =
@@ -261,39 +263,15 @@ impl<V: Copy + Ord> NearCache<V> {
         self.checks_writes && (is_written || is_cleared)
     }
 
-    /// Drops the copy of `key` if it is older than `version`, and remembers the write.
-    fn invalidate(&mut self, now: Instant, key: &[u8], version: V) {
-        self.advance(now);
-        if self.copies.get(key).is_some_and(|copy| copy.version < version) {
-            self.drop_copy(key);
-        }
-        let (key, version) = match self.writes.remove(key) {
-            Some(write) => (write.key, version.max(write.version)),
-            None => (key.into(), version),
-        };
-        let number = self.next_stamp();
-        self.writes.push(number, VersionedKey { key, version, node: 0, expires_at_ms: 0, at: now });
-        while self.writes.len() > self.writes_max() {
-            self.forget_oldest_write();
-        }
-    }
-
-    /// Checks the number of a push.
-    fn count(&mut self, node: u32, seq: u64) {
-        let Some(peer) = self.nodes.get_mut(node as usize) else { return };
-        let has_gap = seq > peer.next_seq;
-        // A push that is late or repeated does not lower the number.
-        peer.next_seq = peer.next_seq.max(seq.saturating_add(1));
-        if has_gap && self.checks_gaps {
-            self.flush_node(node);
-        }
-    }
-
     fn flush_node(&mut self, node: u32) {
         let stamp = self.next_stamp();
-        self.nodes[node as usize].broken = stamp;
-        let its = self.copies.iter().filter(|copy| copy.node == node);
-        for key in gather(its.map(|copy| Arc::clone(&copy.key))) {
+        self.nodes[node as usize].gap_at = stamp;
+        self.drop_copies(|copy| copy.node == node);
+    }
+
+    fn drop_copies(&mut self, is_invalid: impl Fn(&VersionedKey<V>) -> bool) {
+        let invalid = self.copies.iter().filter(|copy| is_invalid(copy));
+        for key in gather(invalid.map(|copy| Arc::clone(&copy.key))) {
             self.drop_copy(&key);
         }
     }

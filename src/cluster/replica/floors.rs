@@ -11,9 +11,9 @@
 use alloc::vec;
 use alloc::vec::Vec;
 
+use super::ReplicaConfig;
 use crate::cluster::wire::Version;
-use crate::index::NameMap;
-use crate::index::{HashKey, hash};
+use crate::index::{HashKey, NameMap, hash};
 
 /// The floors of one node: 16 bytes each, one for four entries.
 #[derive(Debug)]
@@ -37,14 +37,10 @@ struct Cleared {
 }
 
 impl Floors {
-    /// Returns the floors for a node with this many entries, all at zero.
-    pub(super) fn new(entries: u32, hash_key: HashKey) -> Self {
-        Self::at(entries, hash_key, Version::ZERO)
-    }
-
     /// Returns floors that are all at `unknown`. Unlike a clear, that removes no known key.
-    pub(super) fn at(entries: u32, hash_key: HashKey, unknown: Version) -> Self {
-        let cells = vec![Version::ZERO; entries as usize / 4 + 1];
+    pub(super) fn new(config: &ReplicaConfig, unknown: Version) -> Self {
+        let (hash_key, cells) =
+            (config.hash_key, vec![Version::ZERO; config.entries as usize / 4 + 1]);
         Self { hash_key, cells, unknown, all: Version::ZERO, namespaces: NameMap::default() }
     }
 

@@ -38,12 +38,12 @@ pub(super) struct KeyState<'a> {
 /// The position of a key, which is looked up once for each request. Valid until a key is removed.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct KeyPosition {
-    pub(super) hash: u64,
+    hash: u64,
     /// [`NO_SLOT`] if the table does not have the key.
     at: u32,
 }
 
-/// What the keys of a table take.
+/// The number and weight of the keys of a table.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Usage {
     /// The number of keys with a value.
@@ -59,7 +59,7 @@ pub(super) struct KeyTable {
     pub(super) known: Vec<KeyRecord>,
     free: u32,
     /// The index of each key's record.
-    pub(super) index: HashTable<u32>,
+    index: HashTable<u32>,
     pub(super) slots: Slots<Instant>,
     /// The index of the record for each slot.
     owners: Vec<u32>,
@@ -69,10 +69,12 @@ pub(super) struct KeyTable {
     next_gone: u64,
     gone_max: usize,
     gone_weight_max: u64,
-    forgotten: VecDeque<(Box<[u8]>, Version)>,
-    rejects_next: bool,
+    /// The forgotten keys with their last versions, until the replica has raised their floors.
+    pub(super) forgotten: VecDeque<(Box<[u8]>, Version)>,
+    /// Whether to refuse the next value, as the policy may at any time.
+    pub(super) rejects_next: bool,
     rules: Rules,
-    pub(super) hash_key: HashKey,
+    hash_key: HashKey,
 }
 
 impl KeyTable {
@@ -99,13 +101,13 @@ impl KeyTable {
         }
     }
 
-    /// Returns what all keys take. O(1).
+    /// Returns the usage of all keys. O(1).
     pub(super) fn usage(&self) -> Usage {
         let weight = self.slots.weight() + self.gone_weight;
         Usage { held: self.slots.held() as usize, gone: self.gone.len(), weight }
     }
 
-    /// Returns what the keys take that are counted with their version. O(keys).
+    /// Returns the usage of the keys for which `is_counted` is true. O(keys).
     pub(super) fn usage_of(&self, is_counted: impl Fn(&[u8], Version) -> bool) -> Usage {
         let mut usage = Usage::default();
         for record in
@@ -137,7 +139,8 @@ impl KeyTable {
     /// Returns the position of `key`. O(1); the key is hashed only here.
     pub(super) fn seek(&self, key: &[u8]) -> KeyPosition {
         let hash = hash(self.hash_key, key);
-        KeyPosition { hash, at: self.place_of(hash, key).unwrap_or(NO_SLOT) }
+        let at = self.index.find(hash, |&at| self.known[at as usize].key() == key);
+        KeyPosition { hash, at: at.copied().unwrap_or(NO_SLOT) }
     }
 
     /// Returns the state of the key at `found`.
@@ -147,11 +150,10 @@ impl KeyTable {
 
     fn at(&self, at: u32) -> KeyState<'_> {
         let record = &self.known[at as usize];
-        let (flags, value) =
-            record.value().map_or((0, None), |(flags, value)| (flags, Some(value)));
+        let (flags, value) = record.value().unzip();
         let KeyRecord { version, expires_at_ms, .. } = *record;
         let is_dead = record.state() == DEAD;
-        KeyState { version, expires_at_ms, flags, value, is_dead }
+        KeyState { version, expires_at_ms, flags: flags.unwrap_or(0), value, is_dead }
     }
 
     /// Iterates over the keys without a value, the oldest first, and then over those with one.
@@ -206,17 +208,11 @@ impl KeyTable {
         let RecordWrite { version, expires_at_ms, flags, value, .. } = write;
         let value = value.filter(|_| expires_at_ms > wall_ms);
         let is_dead = value.is_none();
-        let is_rejected = !is_dead && core::mem::take(&mut self.rejects_next);
+        let is_rejected = !is_dead && mem::take(&mut self.rejects_next);
         let value = value.filter(|_| !is_rejected);
         let slot = value.and_then(|value| {
             let weight = (key.len() + value.len()) as u64 + ENTRY_BYTES;
-            if self.is_held(found) {
-                self.reclaim(found.at, wall_ms, expires_at_ms, weight)
-            } else {
-                self.leave(found);
-                // The policy identifies keys by hash, also evicted ones.
-                self.claim(wall_ms, expires_at_ms, found.hash as u32, weight)
-            }
+            self.claim(found, wall_ms, expires_at_ms, weight)
         });
         if value.is_some() && slot.is_none() {
             self.slots.stats_mut().evictions += 1;
@@ -247,20 +243,6 @@ impl KeyTable {
         self.bound_gone();
     }
 
-    /// Marks the key at `found` as expired.
-    pub(super) fn expire(&mut self, found: KeyPosition) {
-        self.remove_value(found, true);
-    }
-
-    /// Evicts the key at `found`, if it has a value.
-    pub(super) fn evict(&mut self, found: KeyPosition) {
-        self.remove_value(found, false);
-    }
-
-    pub(super) fn reject_next(&mut self) {
-        self.rejects_next = true;
-    }
-
     /// Removes the key at `found` without raising its floor, since its namespace was cleared up to
     /// its version or above. Returns its new position.
     pub(super) fn forget(&mut self, found: KeyPosition) -> KeyPosition {
@@ -271,15 +253,6 @@ impl KeyTable {
         KeyPosition { at: NO_SLOT, ..found }
     }
 
-    /// Returns the next forgotten key with its last version.
-    pub(super) fn pop_forgotten(&mut self) -> Option<(Box<[u8]>, Version)> {
-        self.forgotten.pop_front()
-    }
-
-    fn place_of(&self, hash: u64, key: &[u8]) -> Option<u32> {
-        self.index.find(hash, |&at| self.known[at as usize].key() == key).copied()
-    }
-
     /// Adds a record for a new key and returns its index.
     fn add(&mut self, hashed: u64, record: KeyRecord) -> u32 {
         let at = if self.free == NO_SLOT {
@@ -287,7 +260,7 @@ impl KeyTable {
             self.known.len() as u32 - 1
         } else {
             let at = self.free;
-            self.free = core::mem::replace(&mut self.known[at as usize], record).place;
+            self.free = mem::replace(&mut self.known[at as usize], record).place;
             at
         };
         let Self { known, hash_key, .. } = self;
@@ -318,23 +291,27 @@ impl KeyTable {
         }
     }
 
-    /// Returns a slot for a new entry, after evicting others if necessary.
-    fn claim(&mut self, wall_ms: u64, expires: u64, hash: u32, weight: u64) -> Option<u32> {
+    /// Returns the slot for a new value of the key at `found`, after evicting others if necessary.
+    /// If the policy refuses the value, the key has neither a slot nor a queue number.
+    fn claim(
+        &mut self,
+        found: KeyPosition,
+        wall_ms: u64,
+        expires: u64,
+        weight: u64,
+    ) -> Option<u32> {
         let stamp = self.next_stamp();
         let (now, deadline) = (instant(wall_ms), instant(expires));
-        let slot = self.slots.insert_hashed(hash, stamp, now, deadline, weight);
+        let slot = if self.is_held(found) {
+            let slot = self.known[found.at as usize].place;
+            self.slots.replace(slot, stamp, now, deadline, weight).then_some(slot)
+        } else {
+            self.leave(found);
+            // The policy identifies keys by hash, also evicted ones.
+            self.slots.insert_hashed(found.hash as u32, stamp, now, deadline, weight)
+        };
         self.drop_removed();
         slot
-    }
-
-    /// Keeps the slot of an entry for a new value. If the policy refuses that, the slot is free.
-    fn reclaim(&mut self, at: u32, wall_ms: u64, expires: u64, weight: u64) -> Option<u32> {
-        let stamp = self.next_stamp();
-        let (now, deadline) = (instant(wall_ms), instant(expires));
-        let slot = self.known[at as usize].place;
-        let is_kept = self.slots.replace(slot, stamp, now, deadline, weight);
-        self.drop_removed();
-        is_kept.then_some(slot)
     }
 
     /// Removes the values of the keys that were evicted.
@@ -349,7 +326,7 @@ impl KeyTable {
     }
 
     /// Removes the value and the slot of the key at `found`, if it has them.
-    fn remove_value(&mut self, found: KeyPosition, is_dead: bool) {
+    pub(super) fn remove_value(&mut self, found: KeyPosition, is_dead: bool) {
         if self.is_held(found) {
             self.leave(found);
             self.drop_value(found.at, is_dead);
@@ -404,7 +381,7 @@ impl KeyTable {
         assert_eq!(self.index.len(), self.gone.len() + self.slots.held() as usize);
         for &at in &self.index {
             let record = &self.known[at as usize];
-            assert_eq!(self.place_of(hash(self.hash_key, record.key()), record.key()), Some(at));
+            assert_eq!(self.seek(record.key()).at, at);
             assert_eq!(record.value().is_some(), record.state() == HELD);
             if record.state() == HELD {
                 assert_eq!(self.owners[record.place as usize], at);
@@ -431,14 +408,11 @@ impl KeyTable {
         let records = || places.iter().filter_map(|&place| self.known.get(place as usize));
         let mut seen = records().fold(0, |seen, record| seen ^ record.place);
         for record in records() {
-            seen ^= u32::from(record.touch_bytes()) ^ self.touch_slot(record.place);
+            let ends = record.bytes.first().unwrap_or(&0) ^ record.bytes.last().unwrap_or(&0);
+            let slot = self.slots.slab().records().get(record.place as usize);
+            seen ^= u32::from(ends) ^ slot.map_or(0, |slot| slot.mark);
         }
         core::hint::black_box(seen);
-    }
-
-    /// Reads the record of `slot`, if there is one.
-    fn touch_slot(&self, slot: u32) -> u32 {
-        self.slots.slab().records().get(slot as usize).map_or(0, |record| record.mark)
     }
 }
 
@@ -456,7 +430,7 @@ pub(super) struct KeyRecord {
     bytes: Box<[u8]>,
     /// In the state [`HELD`], the slot of the entry. For a key without a value, the lower half of
     /// its queue number. For a free record, the index of the next free one.
-    pub(super) place: u32,
+    place: u32,
     /// The length of the key, with the state in the lowest two bits.
     shape: u32,
 }
@@ -464,9 +438,9 @@ pub(super) struct KeyRecord {
 /// The value is here.
 pub(super) const HELD: u32 = 0;
 /// The value was evicted.
-pub(super) const EVICTED: u32 = 1;
+const EVICTED: u32 = 1;
 /// The value was deleted or has expired.
-pub(super) const DEAD: u32 = 2;
+const DEAD: u32 = 2;
 /// The record is not in use.
 const FREE: u32 = 3;
 /// The weight of an entry in addition to its key and value.
@@ -474,23 +448,17 @@ pub(super) const ENTRY_BYTES: u64 = 64;
 
 impl KeyRecord {
     /// Returns a record of `key` without a version.
-    pub(super) fn new(key: &[u8]) -> Self {
+    fn new(key: &[u8]) -> Self {
         let shape = (key.len() as u32) << 2 | FREE;
         let (version, bytes) = (Version::ZERO, key.into());
         Self { version, expires_at_ms: 0, bytes, place: NO_SLOT, shape }
     }
 
     /// Returns a record of `key` with a value in `slot`.
-    pub(super) fn held(key: &[u8], slot: u32, flags: u32, value: &[u8]) -> Self {
+    fn held(key: &[u8], slot: u32, flags: u32, value: &[u8]) -> Self {
         let shape = (key.len() as u32) << 2 | HELD;
         let bytes = [key, &flags.to_le_bytes(), value].concat().into_boxed_slice();
         Self { version: Version::ZERO, expires_at_ms: 0, bytes, place: slot, shape }
-    }
-
-    /// Reads the first and last byte of key and value, to prefetch them.
-    #[cfg(feature = "node")]
-    pub(super) fn touch_bytes(&self) -> u8 {
-        self.bytes.first().copied().unwrap_or(0) ^ self.bytes.last().copied().unwrap_or(0)
     }
 
     fn key_length(&self) -> usize {
@@ -505,20 +473,20 @@ impl KeyRecord {
         self.shape & 3
     }
 
-    pub(super) fn is_free(&self) -> bool {
+    fn is_free(&self) -> bool {
         self.state() == FREE
     }
 
-    pub(super) fn set_state(&mut self, state: u32, place: u32) {
+    fn set_state(&mut self, state: u32, place: u32) {
         (self.shape, self.place) = (self.shape & !3 | state, place);
     }
 
-    pub(super) fn value(&self) -> Option<(u32, &[u8])> {
+    fn value(&self) -> Option<(u32, &[u8])> {
         let (flags, value) = self.bytes[self.key_length()..].split_first_chunk()?;
         Some((u32::from_le_bytes(*flags), value))
     }
 
-    pub(super) fn hold(&mut self, slot: u32, flags: u32, value: &[u8]) {
+    fn hold(&mut self, slot: u32, flags: u32, value: &[u8]) {
         self.set_state(HELD, slot);
         let (start, flags) = (self.key_length(), flags.to_le_bytes());
         let end = start + flags.len();
@@ -530,18 +498,18 @@ impl KeyRecord {
         }
     }
 
-    pub(super) fn drop_value(&mut self) {
+    fn drop_value(&mut self) {
         if self.bytes.len() > self.key_length() {
             self.bytes = self.key().into();
         }
     }
 
-    pub(super) fn gone_weight(&self) -> u64 {
+    fn gone_weight(&self) -> u64 {
         self.key_length() as u64 + ENTRY_BYTES
     }
 
     /// Returns the key and frees the record; `free` is the next free one.
-    pub(super) fn release(&mut self, free: u32) -> Box<[u8]> {
+    fn release(&mut self, free: u32) -> Box<[u8]> {
         self.drop_value();
         (self.shape, self.place) = (FREE, free);
         mem::take(&mut self.bytes)

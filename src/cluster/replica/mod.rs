@@ -12,7 +12,7 @@
 //!
 //! A node that starts empty may have lost acknowledged writes. It sets all floors to its wall clock
 //! plus the maximum drift, since no version above that can have been acknowledged. A node that
-//! was stopped in order can continue with what it knew (`saved.rs`).
+//! was stopped in order can continue with what it knew ([`SavedVersions`]).
 //!
 //! The replica does no I/O and gets the wall clock as an argument. A request costs O(log n) for the
 //! queue of keys without a value, otherwise O(1); a clear also a small part of its sweep.
@@ -91,12 +91,26 @@ impl KnownVersion {
     }
 }
 
+/// A record, borrowed from its replica.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Record<'a> {
+    /// The version of the record.
+    pub version: Version,
+    /// The deadline, in milliseconds since 1970.
+    pub expires_at_ms: u64,
+    /// The encoding of the value; 0 for a plain string of bytes.
+    pub flags: u32,
+    /// The value.
+    pub value: &'a [u8],
+}
+
 #[derive(Clone, Copy)]
 struct RecordWrite<'a> {
     version: Version,
     expires_at_ms: u64,
     flags: u32,
     value: Option<&'a [u8]>,
+    /// Whether it may pass a floor, which only a mutation test allows.
     is_exempt: bool,
 }
 
@@ -104,10 +118,10 @@ struct RecordWrite<'a> {
 #[derive(Debug)]
 pub struct Replica {
     config: ReplicaConfig,
-    memory: KeyTable,
+    table: KeyTable,
     floors: Floors,
     sweep: Sweep,
-    leases: Leases,
+    leases: NameMap<Lease>,
     /// The highest version that was ever applied.
     newest: Version,
     /// The milliseconds of the floor at the start.
@@ -117,18 +131,12 @@ pub struct Replica {
 impl Replica {
     /// Returns a node that starts empty at `wall_ms`. All floors are that plus the maximum drift.
     pub fn new(config: ReplicaConfig, wall_ms: u64) -> Self {
-        let mut floors = Floors::new(config.entries, config.hash_key);
         let start_floor_ms = wall_ms + config.max_drift_ms;
-        if config.rules.holds(Rule::Memory) {
-            floors.raise_all(Version::new(start_floor_ms, u16::MAX, u64::MAX));
+        let mut replica = Self { start_floor_ms, ..Self::resume(config, SavedVersions::default()) };
+        if replica.config.rules.holds(Rule::Memory) {
+            replica.floors.raise_all(Version::new(start_floor_ms, u16::MAX, u64::MAX));
         }
-        Self::with_floors(config, floors, start_floor_ms)
-    }
-
-    fn with_floors(config: ReplicaConfig, floors: Floors, start_floor_ms: u64) -> Self {
-        let (memory, newest) = (KeyTable::new(&config), Version::ZERO);
-        let (sweep, leases) = (Sweep::default(), Leases::default());
-        Self { config, memory, floors, sweep, leases, newest, start_floor_ms }
+        replica
     }
 
     /// Answers a request. `wall_ms` is the clock of the node.
@@ -153,10 +161,7 @@ impl Replica {
                 self.touch(wall_ms, &key, version, expires_at_ms)
             }
             Request::Clear { namespace, version } => self.clear(wall_ms, &namespace, version),
-            Request::Lease { key, holder, ttl_ms } => {
-                let ttl_ms = ttl_ms.min(self.config.max_op_ms);
-                self.leases.ask(&key, holder, wall_ms, wall_ms + ttl_ms)
-            }
+            Request::Lease { key, holder, ttl_ms } => self.lease(wall_ms, &key, holder, ttl_ms),
         }
     }
 
@@ -168,7 +173,7 @@ impl Replica {
 
     /// Returns the version of `key`, which is at the position `found`. O(1).
     fn know_at(&self, found: KeyPosition, key: &[u8]) -> KnownVersion {
-        match self.memory.find(found) {
+        match self.table.find(found) {
             Some(known) => KnownVersion::Exact(known.version),
             None => KnownVersion::Floor(self.floors.of(key)),
         }
@@ -176,225 +181,21 @@ impl Replica {
 
     /// Returns the record of `key`. Does not count as a use.
     pub fn held(&mut self, wall_ms: u64, key: &[u8]) -> Option<ReplicaRecord> {
-        let known = self.known(wall_ms, key)?;
-        let value = known.value?;
-        let (version, expires_at_ms, flags) = (known.version, known.expires_at_ms, known.flags);
+        let Record { version, expires_at_ms, flags, value } = self.peek(wall_ms, key)?;
         Some(ReplicaRecord { version, expires_at_ms, flags, value: Some(value.to_vec()) })
     }
 
-    /// Returns the number of entries, and that of keys whose values are gone. O(1); O(keys) while
-    /// the records of a clear are being removed.
-    pub fn counts(&self) -> (usize, usize) {
-        let usage = self.usage();
-        (usage.held, usage.gone)
-    }
-
-    /// Returns how many values were evicted or not admitted.
-    #[cfg(feature = "node")]
-    pub(crate) fn evictions(&self) -> u64 {
-        self.memory.slots.stats().evictions
-    }
-
-    /// Returns the highest version that was ever applied.
-    pub const fn newest(&self) -> Version {
-        self.newest
-    }
-
-    /// Evicts `key`, as the policy may at any time.
-    #[doc(hidden)]
-    pub fn evict(&mut self, key: &[u8]) {
-        self.memory.evict(self.memory.seek(key));
-        self.drain(0);
-    }
-
-    /// Refuses the next value, as the policy may at any time.
-    #[doc(hidden)]
-    pub fn reject_next(&mut self) {
-        self.memory.reject_next();
-    }
-
-    /// Raises every floor, for the mutation test that starts from versions it has seen.
-    #[doc(hidden)]
-    pub fn raise_floors(&mut self, floor: Version) {
-        self.floors = Floors::new(self.config.entries, self.config.hash_key);
-        self.floors.raise_all(floor);
-    }
-
-    /// Checks the invariants.
-    ///
-    /// # Panics
-    ///
-    /// Panics if one is violated.
-    #[cfg(any(test, debug_assertions))]
-    pub fn validate(&self) {
-        self.memory.validate();
-    }
-
-    fn hello(&self, wall_ms: u64, epoch: u64) -> Reply {
-        let ReplicaConfig { max_ttl_ms, max_op_ms, max_drift_ms, .. } = self.config;
-        if epoch != self.config.epoch {
-            return Reply::Epoch { epoch: self.config.epoch };
-        }
-        let floor_ms = self.start_floor_ms;
-        Reply::Hello { epoch, wall_ms, max_ttl_ms, max_op_ms, max_drift_ms, floor_ms }
-    }
-
-    fn get(&mut self, wall_ms: u64, key: &[u8], digest: bool) -> Reply {
-        let found = self.settle(wall_ms, key);
-        self.memory.touch(found);
-        let Some(known) = self.memory.find(found) else {
-            return Reply::Forgot { floor: self.floors.of(key) };
-        };
-        let Some(value) = known.value else { return gone(known) };
-        let is_whole = !digest || value.len() <= DIGEST_VALUE_BYTES_MAX;
-        Reply::Held(ReplicaRecord {
-            version: known.version,
-            expires_at_ms: known.expires_at_ms,
-            flags: known.flags,
-            value: is_whole.then(|| value.to_vec()),
-        })
-    }
-
-    /// Applies a record if its version is above the known one, or equal to it and that is exact.
-    fn apply(&mut self, wall_ms: u64, key: &[u8], write: RecordWrite<'_>) -> Reply {
-        if let Some(refusal) = self.refuse(wall_ms, &write) {
-            return refusal;
-        }
-        self.sweep_for(write.value);
-        let found = self.settle(wall_ms, key);
-        self.apply_at(wall_ms, found, key, write)
-    }
-
-    /// Returns why a record must not be stored under any key.
-    fn refuse(&self, wall_ms: u64, write: &RecordWrite<'_>) -> Option<Reply> {
-        if write.version.ms() > wall_ms + self.config.max_drift_ms {
-            return Some(Reply::Clock { wall_ms });
-        }
-        let is_long = write.expires_at_ms > write.version.ms() + self.config.max_ttl_ms;
-        is_long.then(|| Reply::Refused { reason: b"TTL the record would live too long".to_vec() })
-    }
-
-    /// Applies a record to `key`, which is at the position `found`.
-    fn apply_at(
-        &mut self,
-        wall_ms: u64,
-        found: KeyPosition,
-        key: &[u8],
-        write: RecordWrite<'_>,
-    ) -> Reply {
-        let version = write.version;
-        match self.know_at(found, key) {
-            KnownVersion::Exact(known) if known > version => {
-                return Reply::Superseded { version: known };
-            }
-            KnownVersion::Exact(known) if known == version => {
-                self.memory.extend(found, write.expires_at_ms);
-                let is_ack = self.config.rules.holds(Rule::EqualApplied);
-                return if is_ack { Reply::Applied } else { Reply::Superseded { version } };
-            }
-            KnownVersion::Floor(floor) if floor >= version && !write.is_exempt => {
-                return Reply::Forgot { floor };
-            }
-            KnownVersion::Exact(_) | KnownVersion::Floor(_) => {}
-        }
-        let removes = write.value.is_none() && self.memory.is_held(found);
-        self.newest = self.newest.max(version);
-        self.memory.set(found, wall_ms, key, write);
-        self.drain(wall_ms);
-        if removes { Reply::Removed } else { Reply::Applied }
-    }
-
-    /// Extends the deadline of a record with exactly this version.
-    fn touch(&mut self, wall_ms: u64, key: &[u8], version: Version, expires_at_ms: u64) -> Reply {
-        if expires_at_ms > version.ms() + self.config.max_ttl_ms {
-            return Reply::Refused { reason: b"TTL the record would live too long".to_vec() };
-        }
-        let found = self.settle(wall_ms, key);
-        let Some(known) = self.memory.find(found) else {
-            return Reply::Forgot { floor: self.floors.of(key) };
-        };
-        if known.version != version {
-            return Reply::Superseded { version: known.version };
-        }
-        if known.value.is_none() {
-            return gone(known);
-        }
-        self.memory.extend(found, expires_at_ms);
-        Reply::Applied
-    }
-
-    /// Raises the floor of a namespace. If the node has seen a higher version, it answers with
-    /// that: otherwise the record of an acknowledged write could survive the clear.
-    fn clear(&mut self, wall_ms: u64, namespace: &[u8], version: Version) -> Reply {
-        if version.ms() > wall_ms + self.config.max_drift_ms {
-            return Reply::Clock { wall_ms };
-        }
-        self.hide(namespace, version);
-        if self.newest > version {
-            return Reply::Superseded { version: self.newest };
-        }
-        Reply::Applied
-    }
-
-    /// Returns the exact state of a key, after expiry and clears.
-    fn known(&mut self, wall_ms: u64, key: &[u8]) -> Option<KeyState<'_>> {
-        let found = self.settle(wall_ms, key);
-        self.memory.find(found)
-    }
-
-    /// Applies expiry and clears to a key, and returns its position.
-    fn settle(&mut self, wall_ms: u64, key: &[u8]) -> KeyPosition {
-        let found = self.memory.seek(key);
-        let Some(known) = self.memory.find(found) else { return found };
-        if known.version <= self.floors.cleared_of(key) {
-            return self.memory.forget(found);
-        }
-        if known.value.is_none() || known.expires_at_ms > wall_ms {
-            return found;
-        }
-        self.memory.expire(found);
-        self.drain(wall_ms);
-        // The key may have been forgotten.
-        self.memory.seek(key)
-    }
-
-    /// Raises the floors of keys that the table has forgotten. This is not needed once the record
-    /// and all older ones have expired and no operation can still write one.
-    fn drain(&mut self, wall_ms: u64) {
-        let ReplicaConfig { max_ttl_ms, max_op_ms, max_drift_ms, .. } = self.config;
-        while let Some((key, version)) = self.memory.pop_forgotten() {
-            let grace_ms = max_ttl_ms + 2 * max_drift_ms + max_op_ms;
-            let is_past = version.ms() + grace_ms < wall_ms;
-            if !is_past && self.config.rules.holds(Rule::Memory) {
-                self.floors.raise_cell(&key, version);
-            }
-        }
-    }
-}
-
-fn gone(known: KeyState<'_>) -> Reply {
-    Reply::Gone { version: known.version, expires_at_ms: known.expires_at_ms, dead: known.is_dead }
-}
-
-/// A record of a replica.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Record<'a> {
-    /// The version of the record.
-    pub version: Version,
-    /// The deadline, in milliseconds since 1970.
-    pub expires_at_ms: u64,
-    /// The encoding of the value; 0 for a plain string of bytes.
-    pub flags: u32,
-    /// The value.
-    pub value: &'a [u8],
-}
-
-impl Replica {
     /// Returns the live record of `key`. Counts as a use. O(1), allocates nothing.
     pub fn read(&mut self, wall_ms: u64, key: &[u8]) -> Option<Record<'_>> {
         let found = self.settle(wall_ms, key);
-        self.memory.touch(found);
-        record(self.memory.find(found)?)
+        self.table.touch(found);
+        record(self.table.find(found)?)
+    }
+
+    /// Returns the live record of `key`. Does not count as a use. O(1), allocates nothing.
+    pub fn peek(&mut self, wall_ms: u64, key: &[u8]) -> Option<Record<'_>> {
+        let found = self.settle(wall_ms, key);
+        record(self.table.find(found)?)
     }
 
     /// Writes `record`: deadline, flags and value, or `None` to delete. `tick` gets the known
@@ -415,53 +216,227 @@ impl Replica {
         (version, refusal.unwrap_or_else(|| self.apply_at(wall_ms, found, key, write)))
     }
 
-    /// Returns the live record of `key`. Does not count as a use. O(1), allocates nothing.
-    pub fn peek(&mut self, wall_ms: u64, key: &[u8]) -> Option<Record<'_>> {
-        record(self.known(wall_ms, key)?)
+    /// Returns the number of entries, and that of keys whose values are gone. O(1); O(keys) while
+    /// the records of a clear are being removed.
+    pub fn counts(&self) -> (usize, usize) {
+        let usage = self.usage();
+        (usage.held, usage.gone)
     }
-}
 
-fn record(known: KeyState<'_>) -> Option<Record<'_>> {
-    let value = known.value?;
-    let (version, expires_at_ms, flags) = (known.version, known.expires_at_ms, known.flags);
-    Some(Record { version, expires_at_ms, flags, value })
-}
+    /// Returns how many values were evicted or not admitted.
+    #[cfg(feature = "node")]
+    pub(crate) fn evictions(&self) -> u64 {
+        self.table.slots.stats().evictions
+    }
 
-/// Leases: which client loads a missing key.
-///
-/// A lease is no lock, and two loads are harmless. So a node that has restarted or has too many
-/// leases grants every request.
-#[derive(Debug, Default)]
-struct Leases {
-    granted: NameMap<GrantedLease>,
-}
+    /// Returns the highest version that was ever applied.
+    pub const fn newest(&self) -> Version {
+        self.newest
+    }
 
-#[derive(Debug)]
-struct GrantedLease {
-    holder: u64,
-    until_ms: u64,
-}
+    /// Evicts `key`, as the policy may at any time.
+    #[doc(hidden)]
+    pub fn evict(&mut self, key: &[u8]) {
+        self.table.remove_value(self.table.seek(key), false);
+        self.drain(0);
+    }
 
-impl Leases {
-    /// Grants the lease for `key` to `holder` until `until_ms`, unless another client has it. A
-    /// holder returns its lease by asking for one that has already ended. O(n).
-    fn ask(&mut self, key: &[u8], holder: u64, now_ms: u64, until_ms: u64) -> Reply {
-        let lease = self.granted.get(key).filter(|lease| lease.until_ms > now_ms);
+    /// Refuses the next value, as the policy may at any time.
+    #[doc(hidden)]
+    pub fn reject_next(&mut self) {
+        self.table.rejects_next = true;
+    }
+
+    /// Raises every floor, for the mutation test that starts from versions it has seen.
+    #[doc(hidden)]
+    pub fn raise_floors(&mut self, floor: Version) {
+        self.floors = Floors::new(&self.config, Version::ZERO);
+        self.floors.raise_all(floor);
+    }
+
+    /// Checks the invariants.
+    ///
+    /// # Panics
+    ///
+    /// Panics if one is violated.
+    #[cfg(any(test, debug_assertions))]
+    pub fn validate(&self) {
+        self.table.validate();
+    }
+
+    fn hello(&self, wall_ms: u64, epoch: u64) -> Reply {
+        let ReplicaConfig { max_ttl_ms, max_op_ms, max_drift_ms, .. } = self.config;
+        if epoch != self.config.epoch {
+            return Reply::Epoch { epoch: self.config.epoch };
+        }
+        let floor_ms = self.start_floor_ms;
+        Reply::Hello { epoch, wall_ms, max_ttl_ms, max_op_ms, max_drift_ms, floor_ms }
+    }
+
+    fn get(&mut self, wall_ms: u64, key: &[u8], digest: bool) -> Reply {
+        let found = self.settle(wall_ms, key);
+        self.table.touch(found);
+        let Some(known) = self.table.find(found) else {
+            return Reply::Forgot { floor: self.floors.of(key) };
+        };
+        let KeyState { version, expires_at_ms, flags, value: Some(value), .. } = known else {
+            return gone(known);
+        };
+        let value = (!digest || value.len() <= DIGEST_VALUE_BYTES_MAX).then(|| value.to_vec());
+        Reply::Held(ReplicaRecord { version, expires_at_ms, flags, value })
+    }
+
+    /// Applies a record if its version is above the known one, or equal to it and that is exact.
+    fn apply(&mut self, wall_ms: u64, key: &[u8], write: RecordWrite<'_>) -> Reply {
+        if let Some(refusal) = self.refuse(wall_ms, &write) {
+            return refusal;
+        }
+        self.sweep_for(write.value);
+        let found = self.settle(wall_ms, key);
+        self.apply_at(wall_ms, found, key, write)
+    }
+
+    /// Returns why a record must not be stored under any key.
+    fn refuse(&self, wall_ms: u64, write: &RecordWrite<'_>) -> Option<Reply> {
+        if write.version.ms() > wall_ms + self.config.max_drift_ms {
+            return Some(Reply::Clock { wall_ms });
+        }
+        let is_long = write.expires_at_ms > write.version.ms() + self.config.max_ttl_ms;
+        is_long.then(|| Reply::Refused { reason: TTL_LONG.to_vec() })
+    }
+
+    /// Applies a record to `key`, which is at the position `found`.
+    fn apply_at(
+        &mut self,
+        wall_ms: u64,
+        found: KeyPosition,
+        key: &[u8],
+        write: RecordWrite<'_>,
+    ) -> Reply {
+        let version = write.version;
+        match self.know_at(found, key) {
+            KnownVersion::Exact(known) if known > version => {
+                return Reply::Superseded { version: known };
+            }
+            KnownVersion::Exact(known) if known == version => {
+                self.table.extend(found, write.expires_at_ms);
+                let is_ack = self.config.rules.holds(Rule::EqualApplied);
+                return if is_ack { Reply::Applied } else { Reply::Superseded { version } };
+            }
+            KnownVersion::Floor(floor) if floor >= version && !write.is_exempt => {
+                return Reply::Forgot { floor };
+            }
+            KnownVersion::Exact(_) | KnownVersion::Floor(_) => {}
+        }
+        let removes = write.value.is_none() && self.table.is_held(found);
+        self.newest = self.newest.max(version);
+        self.table.set(found, wall_ms, key, write);
+        self.drain(wall_ms);
+        if removes { Reply::Removed } else { Reply::Applied }
+    }
+
+    /// Extends the deadline of a record with exactly this version.
+    fn touch(&mut self, wall_ms: u64, key: &[u8], version: Version, expires_at_ms: u64) -> Reply {
+        if expires_at_ms > version.ms() + self.config.max_ttl_ms {
+            return Reply::Refused { reason: TTL_LONG.to_vec() };
+        }
+        let found = self.settle(wall_ms, key);
+        let Some(known) = self.table.find(found) else {
+            return Reply::Forgot { floor: self.floors.of(key) };
+        };
+        if known.version != version {
+            return Reply::Superseded { version: known.version };
+        }
+        if known.value.is_none() {
+            return gone(known);
+        }
+        self.table.extend(found, expires_at_ms);
+        Reply::Applied
+    }
+
+    /// Raises the floor of a namespace. If the node has seen a higher version, it answers with
+    /// that: otherwise the record of an acknowledged write could survive the clear.
+    fn clear(&mut self, wall_ms: u64, namespace: &[u8], version: Version) -> Reply {
+        if version.ms() > wall_ms + self.config.max_drift_ms {
+            return Reply::Clock { wall_ms };
+        }
+        self.hide(namespace, version);
+        if self.newest > version {
+            return Reply::Superseded { version: self.newest };
+        }
+        Reply::Applied
+    }
+
+    /// Grants the lease for `key` to `holder`, unless another client has it. A holder returns its
+    /// lease by asking for one of no duration. O(leases).
+    ///
+    /// A lease is no lock, and two loads are harmless. So a node that has restarted or has too many
+    /// leases grants every request.
+    fn lease(&mut self, wall_ms: u64, key: &[u8], holder: u64, ttl_ms: u64) -> Reply {
+        let lease = self.leases.get(key).filter(|lease| lease.until_ms > wall_ms);
         if let Some(lease) = lease.filter(|lease| lease.holder != holder) {
             return Reply::Denied { until_ms: lease.until_ms };
         }
-        if until_ms <= now_ms {
-            self.granted.remove(key);
+        let until_ms = wall_ms + ttl_ms.min(self.config.max_op_ms);
+        if until_ms == wall_ms {
+            self.leases.remove(key);
             return Reply::Granted;
         }
-        if self.granted.len() >= LEASES_MAX {
-            self.granted.retain(|lease| lease.until_ms > now_ms);
+        if self.leases.len() >= LEASES_MAX {
+            self.leases.retain(|lease| lease.until_ms > wall_ms);
         }
-        if self.granted.len() < LEASES_MAX {
-            self.granted.insert(key, GrantedLease { holder, until_ms });
+        if self.leases.len() < LEASES_MAX {
+            self.leases.insert(key, Lease { holder, until_ms });
         }
         Reply::Granted
     }
+
+    /// Applies expiry and clears to a key, and returns its position.
+    fn settle(&mut self, wall_ms: u64, key: &[u8]) -> KeyPosition {
+        let found = self.table.seek(key);
+        let Some(known) = self.table.find(found) else { return found };
+        if known.version <= self.floors.cleared_of(key) {
+            return self.table.forget(found);
+        }
+        if known.value.is_none() || known.expires_at_ms > wall_ms {
+            return found;
+        }
+        self.table.remove_value(found, true);
+        self.drain(wall_ms);
+        // The key may have been forgotten.
+        self.table.seek(key)
+    }
+
+    /// Raises the floors of keys that the table has forgotten. This is not needed once the record
+    /// and all older ones have expired and no operation can still write one.
+    fn drain(&mut self, wall_ms: u64) {
+        let ReplicaConfig { max_ttl_ms, max_op_ms, max_drift_ms, .. } = self.config;
+        while let Some((key, version)) = self.table.forgotten.pop_front() {
+            let grace_ms = max_ttl_ms + 2 * max_drift_ms + max_op_ms;
+            let is_past = version.ms() + grace_ms < wall_ms;
+            if !is_past && self.config.rules.holds(Rule::Memory) {
+                self.floors.raise_cell(&key, version);
+            }
+        }
+    }
+}
+
+const TTL_LONG: &[u8] = b"TTL the record would live too long";
+
+fn gone(known: KeyState<'_>) -> Reply {
+    Reply::Gone { version: known.version, expires_at_ms: known.expires_at_ms, dead: known.is_dead }
+}
+
+fn record(known: KeyState<'_>) -> Option<Record<'_>> {
+    let KeyState { version, expires_at_ms, flags, value, .. } = known;
+    Some(Record { version, expires_at_ms, flags, value: value? })
+}
+
+/// The right of one client to load a missing key.
+#[derive(Debug)]
+struct Lease {
+    holder: u64,
+    until_ms: u64,
 }
 
 /// The maximum number of leases. Beyond that, every request is granted.
@@ -469,9 +444,9 @@ const LEASES_MAX: usize = 1024;
 
 /// What a replica knows apart from single keys.
 ///
-/// A replica that continues is like one that was unreachable for a while: of no key does it know
-/// less than before. That holds only if it has answered nothing since it was saved. So the node
-/// saves after its last answer, and removes what it has saved before its first one.
+/// A replica that continues is like one that was unreachable for a while: it knows at least the
+/// same version of every key. That holds only if it has answered nothing since it was saved. So the
+/// node saves after its last answer, and removes what it has saved before its first one.
 ///
 /// All floors are saved as one, the highest. So nothing depends on the hash keys, the capacity or
 /// the number of threads, and what was written while the node was away is still above the floor.
@@ -518,7 +493,7 @@ impl Replica {
     /// Returns what [`restore`](Self::restore) needs: the keys without a value, the oldest first,
     /// and then the entries. O(keys).
     pub fn saved_keys(&self, wall_ms: u64) -> impl Iterator<Item = SavedKey<&[u8]>> {
-        let keys = self.memory.iter().filter(|(key, it)| it.version > self.floors.cleared_of(key));
+        let keys = self.table.iter().filter(|(key, it)| it.version > self.floors.cleared_of(key));
         keys.map(move |(key, known)| {
             let value = match known.value {
                 Some(value) if known.expires_at_ms > wall_ms => {
@@ -534,8 +509,15 @@ impl Replica {
     /// Returns a replica that continues a saved one of the same epoch. It must not answer before
     /// every saved key was passed to [`restore`](Self::restore).
     pub fn resume(config: ReplicaConfig, saved: SavedVersions) -> Self {
-        let floors = Floors::at(config.entries, config.hash_key, saved.floor);
-        Self { newest: saved.newest, ..Self::with_floors(config, floors, saved.floor.ms()) }
+        Self {
+            table: KeyTable::new(&config),
+            floors: Floors::new(&config, saved.floor),
+            sweep: Sweep::default(),
+            leases: NameMap::default(),
+            newest: saved.newest,
+            start_floor_ms: saved.floor.ms(),
+            config,
+        }
     }
 
     /// Adds a saved key, within the limits that hold now: it may evict others, and lives no longer
@@ -546,13 +528,13 @@ impl Replica {
         let (flags, value) = match &saved.value {
             SavedValue::Held(flags, value) => (*flags, Some(value.as_ref())),
             SavedValue::Evicted if expires_at_ms > wall_ms => {
-                self.memory.reject_next();
+                self.table.rejects_next = true;
                 (0, Some(&[][..]))
             }
             SavedValue::Evicted | SavedValue::Dead => (0, None),
         };
         let write = RecordWrite { version, expires_at_ms, flags, value, is_exempt: false };
-        self.memory.set(self.memory.seek(key), wall_ms, key, write);
+        self.table.set(self.table.seek(key), wall_ms, key, write);
         self.drain(wall_ms);
     }
 }
@@ -577,7 +559,7 @@ impl Replica {
         /// The number of records to examine for each key, and the minimum in total.
         const PLACES_A_KEY: usize = 16;
         const PLACES_MIN: usize = 4096;
-        let known = &self.memory.known;
+        let known = &self.table.known;
         let end = if end == 0 { known.len() } else { end.min(known.len()) };
         let start = end.saturating_sub(PLACES_MIN.max(PLACES_A_KEY * count));
         let mut keys = Vec::new();
@@ -596,6 +578,6 @@ impl Replica {
 
     /// Prefetches the memory that requests for the first sixteen `keys` will read. O(keys).
     pub fn warm(&self, keys: &[&[u8]]) {
-        self.memory.warm(keys);
+        self.table.warm(keys);
     }
 }

@@ -31,23 +31,23 @@ impl Replica {
         if !self.is_sweeping() {
             return;
         }
-        let Self { memory, floors, sweep, .. } = self;
-        let end = memory.places().min(sweep.next + count);
+        let Self { table, floors, sweep, .. } = self;
+        let end = table.places().min(sweep.next + count);
         for place in sweep.next..end {
-            memory.forget_if(place, |key, version| version <= floors.cleared_of(key));
+            table.forget_if(place, |key, version| version <= floors.cleared_of(key));
         }
         sweep.next = end;
-        if end == memory.places() {
+        if end == table.places() {
             (sweep.passes, sweep.next) = (sweep.passes + 1, 0);
         }
     }
 
-    /// Returns what the records take, without hidden ones. O(1); O(keys) during a sweep.
+    /// Returns the usage of the records that are not hidden. O(1); O(keys) during a sweep.
     pub(crate) fn usage(&self) -> Usage {
         if self.is_sweeping() {
-            self.memory.usage_of(|key, version| version > self.floors.cleared_of(key))
+            self.table.usage_of(|key, version| version > self.floors.cleared_of(key))
         } else {
-            self.memory.usage()
+            self.table.usage()
         }
     }
 
@@ -56,7 +56,7 @@ impl Replica {
         // A pass that has begun has missed some of them.
         self.sweep.passes_due = self.sweep.passes + 1 + u64::from(self.sweep.next > 0);
         self.floors.raise(namespace, version, self.sweep.passes_due);
-        self.sweep(CLEAR_PLACES + self.memory.places() / CLEARS_A_PASS);
+        self.sweep(CLEAR_PLACES + self.table.places() / CLEARS_A_PASS);
         self.floors.bound(self.sweep.passes);
     }
 

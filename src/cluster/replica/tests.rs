@@ -1,11 +1,11 @@
 //! Tests of a single replica in virtual time.
 
 use alloc::format;
-use alloc::vec::Vec;
 
 use super::*;
 
 const WALL: u64 = 1_000_000;
+const START_FLOOR: Version = Version::new(500, u16::MAX, u64::MAX);
 
 fn replica(entries: u32) -> Replica {
     let config = ReplicaConfig { entries, max_ttl_ms: 10_000, ..ReplicaConfig::default() };
@@ -18,14 +18,9 @@ fn put(replica: &mut Replica, key: &str, ms: u64, value: Option<&str>) -> Reply 
 }
 
 fn put_until(replica: &mut Replica, key: &str, ms: u64, end: u64, value: Option<&str>) -> Reply {
-    let request = Request::Put {
-        key: key.into(),
-        version: Version::new(ms, 0, 1),
-        expires_at_ms: end,
-        flags: 0,
-        value: value.map(Into::into),
-    };
-    let reply = replica.handle(WALL, request);
+    let (key, version, value) = (key.into(), version(ms), value.map(Into::into));
+    let reply =
+        replica.handle(WALL, Request::Put { key, version, expires_at_ms: end, flags: 0, value });
     replica.validate();
     reply
 }
@@ -55,13 +50,13 @@ fn a_dead_key_stays_known_and_stays_dead() {
 }
 
 #[test]
-fn a_forgotten_key_leaves_a_floor_that_no_write_passes_under() {
+fn a_forgotten_key_leaves_a_floor_that_refuses_lower_versions() {
     let mut replica = replica(1);
     for (at, key) in ["a", "b", "c", "d", "e"].iter().enumerate() {
         assert_eq!(put(&mut replica, key, WALL + at as u64, Some("value")), Reply::Applied);
     }
     let floor = version(WALL + 1);
-    assert_eq!(replica.know(WALL, b"a"), KnownVersion::Floor(floor), "a and b fell out of two");
+    assert_eq!(replica.know(WALL, b"a"), KnownVersion::Floor(floor), "only two keys stay known");
     assert_eq!(put(&mut replica, "a", WALL, Some("old")), Reply::Forgot { floor });
     assert_eq!(put(&mut replica, "a", WALL + 9, Some("new")), Reply::Applied);
 }
@@ -76,15 +71,12 @@ fn an_empty_start_refuses_all_that_it_may_have_acknowledged() {
 }
 
 #[test]
-fn a_version_ahead_of_the_clock_and_a_life_too_long_are_refused() {
+fn a_version_ahead_of_the_clock_and_a_ttl_too_long_are_refused() {
     let mut replica = replica(8);
     assert_eq!(put(&mut replica, "a", WALL + 501, Some("v")), Reply::Clock { wall_ms: WALL });
     let reply = put_until(&mut replica, "a", WALL, WALL + 10_001, Some("v"));
     assert!(matches!(reply, Reply::Refused { .. }));
-    assert_eq!(
-        replica.know(WALL, b"a"),
-        KnownVersion::Floor(Version::new(500, u16::MAX, u64::MAX))
-    );
+    assert_eq!(replica.know(WALL, b"a"), KnownVersion::Floor(START_FLOOR));
 }
 
 #[test]
@@ -106,12 +98,10 @@ fn a_clear_forgets_its_namespace_and_says_what_it_may_have_missed() {
     let mut replica = replica(8);
     put(&mut replica, "user:1", WALL - 5, Some("value"));
     put(&mut replica, "page:1", WALL, Some("value"));
-    let clear = Request::Clear { namespace: b"user".to_vec(), version: version(WALL - 1) };
-    assert_eq!(replica.handle(WALL, clear), Reply::Superseded { version: version(WALL) });
+    assert_eq!(clear(&mut replica, "user", WALL - 1), Reply::Superseded { version: version(WALL) });
     assert_eq!(replica.know(WALL, b"user:1"), KnownVersion::Floor(version(WALL - 1)));
     assert!(replica.held(WALL, b"page:1").is_some());
-    let clear = Request::Clear { namespace: Vec::new(), version: version(WALL + 1) };
-    assert_eq!(replica.handle(WALL, clear), Reply::Applied);
+    assert_eq!(clear(&mut replica, "", WALL + 1), Reply::Applied);
     assert_eq!(replica.held(WALL, b"page:1"), None);
 }
 
@@ -131,10 +121,10 @@ fn one_holder_has_a_lease_until_it_ends_or_is_given_back() {
 /// When a key and all its older records have expired, no floor is needed. One would refuse writes
 /// of other keys without a reason.
 #[test]
-fn a_dead_key_that_falls_out_after_its_grace_raises_no_floor() {
+fn a_dead_key_that_is_forgotten_after_its_grace_raises_no_floor() {
     // The longest TTL, twice the maximum drift, and the longest timeout.
     let grace_ms = 10_000 + 2 * 500 + 5_000;
-    for (late_ms, floor) in [(0, version(WALL)), (1, Version::new(500, u16::MAX, u64::MAX))] {
+    for (late_ms, floor) in [(0, version(WALL)), (1, START_FLOOR)] {
         let mut replica = replica(1);
         assert_eq!(put(&mut replica, "a", WALL, None), Reply::Applied);
         let now = WALL + grace_ms + late_ms;
@@ -148,8 +138,8 @@ fn a_dead_key_that_falls_out_after_its_grace_raises_no_floor() {
     }
 }
 
-fn clear(replica: &mut Replica, namespace: &str, ms: u64) {
-    replica.handle(WALL, Request::Clear { namespace: namespace.into(), version: version(ms) });
+fn clear(replica: &mut Replica, namespace: &str, ms: u64) -> Reply {
+    replica.handle(WALL, Request::Clear { namespace: namespace.into(), version: version(ms) })
 }
 
 /// Writes `count` keys with this prefix, without checking the invariants each time.
@@ -223,7 +213,7 @@ fn a_replica_that_continues_answers_as_before_and_takes_what_it_has_missed() {
         put(&mut before, key, WALL - 10 + at as u64, (key != "deleted").then_some(key));
     }
     before.evict(b"evicted");
-    before.handle(WALL, Request::Clear { namespace: "old".into(), version: version(WALL - 5) });
+    clear(&mut before, "old", WALL - 5);
     let mut after = Replica::resume(before.config.clone(), before.saved_versions());
     before.saved_keys(WALL).for_each(|key| after.restore(WALL, &key));
     after.validate();

@@ -112,7 +112,8 @@ impl Tokens {
 /// The scope of a connection without a token.
 static ALL: Scope = Scope::ALL;
 
-/// Compares all bytes, without stopping at a difference.
+/// Compares all bytes, without stopping at a difference. The crate `subtle` would stop at different
+/// lengths, and nodes in JavaScript do not have it.
 fn is_equal(token: &[u8], given: &[u8]) -> bool {
     let mut difference = token.len() ^ given.len();
     for (&byte, &other) in given.iter().zip(token.iter().cycle()) {
@@ -139,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_with_an_end_opens_nothing_after_it() {
+    fn an_expired_token_is_refused() {
         let scope = Scope { expires_ms: 100, ..Scope::ALL };
         let tokens = Tokens::new([Token { secret: b"brief".to_vec(), scope }].into());
         assert_eq!(tokens.trust(99, b"brief"), Trust::Scoped(0));
@@ -149,8 +150,7 @@ mod tests {
     #[test]
     fn a_token_is_never_shown() {
         let tokens = Tokens::new([Vec::from("secret").into()].into());
-        assert!(
-            !format!("{tokens:?}").contains("115") && !format!("{tokens:?}").contains("secret")
-        );
+        let shown = format!("{tokens:?}");
+        assert!(!shown.contains("115") && !shown.contains("secret"));
     }
 }

@@ -2,24 +2,25 @@
 //!
 //! Each host has its own thread, and each connection is a session of one host. Commands on keys of
 //! another host are executed there by a [`ShardExecutor`], which returns the replies. Commands
-//! about all keys are sent to all hosts, whose [`HostTotals`] are added. Changes are passed on to
+//! about all keys are sent to all hosts, whose `HostTotals` are added. Changes are passed on to
 //! the sessions of other hosts as [`Invalidations`].
 
 use alloc::vec::Vec;
 use std::sync::{Arc, Mutex};
 
+use super::access::Trust;
 use super::agreement::Agreement;
-use super::commands::Prefetcher;
-use super::host::{Host, HostTotals};
+use super::host::Host;
+use super::info;
+use super::prefetch::Prefetcher;
 use super::shard::{Invalidations, ShardPlacement};
-use super::{commands, info};
-use crate::cluster::wire::{Client, Command, Decoder, Encoder, Protocol, Words};
+use super::state::SessionState;
+use crate::cluster::wire::{Client, Command, Decoder, Protocol};
 
 /// Executes commands of sessions that belong to other hosts.
 #[derive(Debug)]
 pub struct ShardExecutor {
     decoder: Decoder,
-    prefetcher: Prefetcher,
 }
 
 /// A session of another host.
@@ -41,7 +42,7 @@ pub struct Replies {
 
 impl Default for ShardExecutor {
     fn default() -> Self {
-        Self { decoder: Decoder::of_commands(), prefetcher: Prefetcher::default() }
+        Self { decoder: Decoder::of_commands() }
     }
 }
 
@@ -49,7 +50,7 @@ impl ShardExecutor {
     /// Executes the commands in `input`, which the session has already checked, and removes them
     /// from it. Stops when the replies have `room` bytes.
     ///
-    /// The reply to `INFO` is a [`HostTotals`] as bytes, that to `CLIENT LIST` its lines. `HELLO`
+    /// The reply to `INFO` is a `HostTotals` as bytes, that to `CLIENT LIST` its lines. `HELLO`
     /// has no reply; it changes the protocol of the later ones.
     pub fn receive(
         &mut self,
@@ -62,25 +63,26 @@ impl ShardExecutor {
         // The initial capacity suits a pipeline.
         let (bytes, ends) = (Vec::with_capacity(512), Vec::with_capacity(16));
         let mut replies = Replies { bytes, ends, taken: 0 };
+        let mut prefetcher = Prefetcher::default();
+        let mut session = SessionState::new(remote.session, Trust::Known, remote.protocol);
+        session.has_greeted = true;
         while replies.bytes.len() < room {
-            self.prefetcher.ahead(host, input);
+            prefetcher.ahead(host, input);
             let Ok(Some(frame)) = self.decoder.decode(input) else { break };
-            let (from, out) =
-                (remote.session, &mut Encoder::new(&mut replies.bytes, remote.protocol));
+            let out = &mut session.encoder(&mut replies.bytes);
             match Command::parse(frame) {
-                Ok(Command::Request(request)) => host.handle(from, wall_ms, request).encode(out),
                 Ok(Command::Hello { protocol, .. }) => {
                     remote.protocol = protocol.unwrap_or(remote.protocol);
+                    session.protocol = remote.protocol;
                     continue;
                 }
                 Ok(Command::Info { .. }) => out.bulk(&host.totals().to_bytes()),
                 Ok(Command::Client(Client::List)) => out.bulk(info::list(host, wall_ms).as_bytes()),
-                Ok(command) => commands::run(host, from, wall_ms, &command, out),
+                Ok(command) => session.run(host, wall_ms, command, frame, &mut replies.bytes),
                 Err(error) => error.encode(out),
             }
             replies.ends.push(replies.bytes.len() as u32);
         }
-        self.prefetcher = Prefetcher::default();
         replies
     }
 }
@@ -128,22 +130,6 @@ impl Host {
         self.shard.agreement = Some(agreement);
     }
 
-    /// Moves the keys of this host to the front and returns their number.
-    pub(super) fn own_first(&self, keys: &mut [&[u8]]) -> usize {
-        let ShardPlacement { at, hosts, .. } = self.shard.place;
-        if hosts == 1 {
-            return keys.len();
-        }
-        let mut own = 0;
-        for one in 0..keys.len() {
-            if self.shard.place.of_key(keys[one]) == at {
-                keys.swap(own, one);
-                own += 1;
-            }
-        }
-        own
-    }
-
     /// Whether sessions of this host have subscribed to changes.
     pub const fn has_subscribers(&self) -> bool {
         self.subscribers > 0
@@ -167,23 +153,12 @@ impl Host {
     /// Sends the changes of another host to the sessions of this one.
     pub fn push_changes(&mut self, wall_ms: u64, changes: &Invalidations) {
         for (from, change) in &changes.0 {
-            self.tell(*from, wall_ms, Some(change));
+            self.queue_pushes(*from, wall_ms, Some(change));
         }
     }
 
     /// Tells the sessions of this host that changes were lost.
     pub fn push_gap(&mut self, wall_ms: u64) {
-        self.tell(0, wall_ms, None);
-    }
-
-    /// Returns the sections that an `INFO` names, for [`info`](Self::info).
-    pub fn sections(names: Words<'_>) -> u8 {
-        info::sections(names)
-    }
-
-    /// Answers `INFO` for all hosts of a node, whose sum is `totals`, with these
-    /// [sections](Self::sections).
-    pub fn info(&self, wall_ms: u64, totals: &HostTotals, sections: u8, out: &mut Encoder<'_>) {
-        info::info(self, totals, wall_ms, sections, out);
+        self.queue_pushes(0, wall_ms, None);
     }
 }

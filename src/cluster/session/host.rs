@@ -2,7 +2,7 @@
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-use core::{fmt, mem};
+use core::mem;
 
 use super::access::{Token, Tokens, Trust};
 use super::agreement::Agreement;
@@ -16,7 +16,7 @@ use crate::index::Sequence;
 use crate::time::Instant;
 
 /// The configuration of a host. `Debug` prints no tokens.
-#[derive(Clone)]
+#[derive(Debug, Clone)]
 pub struct HostConfig {
     /// The configuration of its replica.
     pub replica: ReplicaConfig,
@@ -48,17 +48,17 @@ pub(super) struct Peer {
 /// A node: a replica and the state that its connections share.
 #[derive(Debug)]
 pub struct Host {
-    config: HostConfig,
-    tokens: Tokens,
-    replica: Replica,
+    pub(super) config: HostConfig,
+    pub(super) tokens: Tokens,
+    pub(super) replica: Replica,
     clock: HybridClock,
-    peers: Sequence<Peer>,
+    pub(super) peers: Sequence<Peer>,
     pub(super) subscribers: usize,
     /// Sessions with pushes that [`pop_waiting`](Self::pop_waiting) has not returned yet.
     waiting: VecDeque<u64>,
-    stats: HostStats,
-    started_ms: u64,
-    pub(super) agreement: Agreement,
+    pub(super) stats: HostStats,
+    pub(super) started_ms: u64,
+    agreement: Agreement,
     /// Tells clients whether two addresses lead to one node: below 2⁶³, random, and the same for
     /// all hosts of a node. 0 for none.
     pub(crate) identity: u64,
@@ -197,15 +197,48 @@ impl Host {
         self.agreement = agreement;
     }
 
+    /// Answers a `TC.NODES`, which replaces an earlier one. Returns whether the list is accepted.
+    pub(super) fn join(
+        &mut self,
+        session: u64,
+        wall_ms: u64,
+        known: &KnownNodes<'_>,
+        out: &mut Encoder<'_>,
+    ) -> bool {
+        self.leave(session);
+        let joined = self.with_agreement(|agreement| agreement.join(wall_ms, known));
+        let agrees = joined.is_ok();
+        if let Some(peer) = self.peers.get_mut(session) {
+            peer.has_joined = joined == Ok(true);
+            peer.refusal = joined.err().unwrap_or_default();
+        }
+        if agrees {
+            out.ok();
+        } else {
+            self.subscribe(session, None);
+            self.refuse(session, out);
+        }
+        agrees
+    }
+
+    /// Writes why a session is refused: it has another list of nodes, or has not sent the epoch.
+    pub(super) fn refuse(&mut self, session: u64, out: &mut Encoder<'_>) {
+        let epoch = self.replica_config().epoch;
+        match self.peers.get_mut(session) {
+            Some(peer) if !peer.refusal.is_empty() => out.error(&peer.refusal),
+            _ => Reply::Epoch { epoch }.encode(out),
+        }
+    }
+
     /// Removes a session from the agreement on nodes.
-    pub(super) fn leave(&mut self, session: u64) {
-        let joined = self.peer_mut(session).map(|peer| &mut peer.has_joined);
-        if joined.is_some_and(core::mem::take) {
+    fn leave(&mut self, session: u64) {
+        let joined = self.peers.get_mut(session).map(|peer| &mut peer.has_joined);
+        if joined.is_some_and(mem::take) {
             self.with_agreement(Agreement::leave);
         }
     }
 
-    pub(super) fn with_agreement<T>(&mut self, work: impl FnOnce(&mut Agreement) -> T) -> T {
+    fn with_agreement<T>(&mut self, work: impl FnOnce(&mut Agreement) -> T) -> T {
         #[cfg(feature = "node")]
         if let Some(shared) = &self.shard.agreement {
             // A panic cannot have left it half changed.
@@ -213,36 +246,6 @@ impl Host {
             return work(&mut shared);
         }
         work(&mut self.agreement)
-    }
-
-    /// Returns the name of the node.
-    pub fn id(&self) -> &[u8] {
-        &self.config.id
-    }
-
-    pub(super) const fn tokens(&self) -> &Tokens {
-        &self.tokens
-    }
-
-    pub(super) const fn stats_mut(&mut self) -> &mut HostStats {
-        &mut self.stats
-    }
-
-    pub(super) const fn started_ms(&self) -> u64 {
-        self.started_ms
-    }
-
-    /// Whether the session exists. A change of the epoch ends it.
-    pub(super) fn knows(&self, session: u64) -> bool {
-        self.peers.get(session).is_some()
-    }
-
-    pub(super) fn peers(&self) -> impl Iterator<Item = (u64, &Peer)> {
-        self.peers.iter()
-    }
-
-    pub(super) fn peer_mut(&mut self, session: u64) -> Option<&mut Peer> {
-        self.peers.get_mut(session)
     }
 
     /// Starts pushes to a session, limited by its trust, or stops them with `None`.
@@ -260,20 +263,16 @@ impl Host {
 
     /// Answers a versioned request of the session `from`, and sends the change to the others.
     pub(super) fn handle(&mut self, from: u64, wall_ms: u64, request: Request) -> Reply {
-        let change = if self.is_heard() { Invalidation::of(&request) } else { None };
+        let change = if self.is_subscribed() { Invalidation::of(&request) } else { None };
         let is_get = matches!(request, Request::Get { .. });
         let reply = self.replica.handle(wall_ms, request);
         if is_get {
-            self.count_read(matches!(reply, Reply::Held(_)));
+            self.stats.count_read(matches!(reply, Reply::Held(_)));
         }
-        let is_applied = match &change {
-            Some(Invalidation::Write { .. }) => matches!(reply, Reply::Applied | Reply::Removed),
-            // The floor is raised even if the node has seen a higher version.
-            Some(Invalidation::Clear { .. }) => {
-                matches!(reply, Reply::Applied | Reply::Superseded { .. })
-            }
-            None => false,
-        };
+        // A clear raises the floor even if the node has seen a higher version.
+        let is_clear = matches!(change, Some(Invalidation::Clear { .. }));
+        let is_applied = matches!(reply, Reply::Applied | Reply::Removed)
+            || is_clear && matches!(reply, Reply::Superseded { .. });
         if let Some(change) = change.filter(|_| is_applied) {
             self.publish(from, wall_ms, &change);
         }
@@ -286,30 +285,11 @@ impl Host {
         &mut self.replica
     }
 
-    /// Returns some live keys below an index, and the index to continue with.
-    #[cfg(feature = "node")]
-    pub(super) fn scan(&self, wall_ms: u64, end: usize, count: usize) -> (Vec<&[u8]>, usize) {
-        self.replica.scan(wall_ms, end, count)
-    }
-
-    /// Prefetches the memory that commands for `keys` will read.
-    #[cfg(feature = "node")]
-    pub(super) fn warm(&self, keys: &[&[u8]]) {
-        self.replica.warm(keys);
-    }
-
     /// Returns the live record of `key`. Counts as a use, and in the statistics.
     pub(super) fn read(&mut self, wall_ms: u64, key: &[u8]) -> Option<Record<'_>> {
-        let Self { replica, stats, .. } = self;
-        let record = replica.read(wall_ms, key);
-        stats.hits += u64::from(record.is_some());
-        stats.misses += u64::from(record.is_none());
+        let record = self.replica.read(wall_ms, key);
+        self.stats.count_read(record.is_some());
         record
-    }
-
-    /// Returns the live record of `key`. Counts neither as a use nor in the statistics.
-    pub(super) fn peek(&mut self, wall_ms: u64, key: &[u8]) -> Option<Record<'_>> {
-        self.replica.peek(wall_ms, key)
     }
 
     /// Writes a record for the session `from`, with a version of the node above that of `key`, and
@@ -324,7 +304,7 @@ impl Host {
         let Self { replica, clock, .. } = self;
         let tick = |known| tick_above(clock, wall_ms, known);
         let (version, reply) = replica.write(wall_ms, key, record, tick);
-        if self.is_heard() && matches!(reply, Reply::Applied | Reply::Removed) {
+        if self.is_subscribed() && matches!(reply, Reply::Applied | Reply::Removed) {
             self.publish(from, wall_ms, &Invalidation::Write { key: key.to_vec(), version });
         }
         reply
@@ -335,13 +315,8 @@ impl Host {
         tick_above(&mut self.clock, wall_ms, self.replica.newest())
     }
 
-    fn count_read(&mut self, is_hit: bool) {
-        self.stats.hits += u64::from(is_hit);
-        self.stats.misses += u64::from(!is_hit);
-    }
-
     /// Whether any session has subscribed to changes.
-    const fn is_heard(&self) -> bool {
+    const fn is_subscribed(&self) -> bool {
         #[cfg(feature = "node")]
         if self.shard.has_remote_subscribers {
             return true;
@@ -351,16 +326,16 @@ impl Host {
 
     /// Sends a change to every subscriber but the session that made it, on all hosts of the node.
     fn publish(&mut self, from: u64, wall_ms: u64, change: &Invalidation) {
-        self.tell(from, wall_ms, Some(change));
+        self.queue_pushes(from, wall_ms, Some(change));
         #[cfg(feature = "node")]
         if self.shard.has_remote_subscribers {
-            self.shard.changes.push(from, change.clone());
+            self.shard.changes.0.push((from, change.clone()));
         }
     }
 
     /// Queues a push for every subscriber of this host but the session that made the change.
     /// `None`: the change was lost. O(connections).
-    pub(super) fn tell(&mut self, from: u64, wall_ms: u64, change: Option<&Invalidation>) {
+    pub(super) fn queue_pushes(&mut self, from: u64, wall_ms: u64, change: Option<&Invalidation>) {
         let Self { peers, waiting, stats, .. } = self;
         peers.for_each_mut(|id, peer| {
             let is_wanted = |outbox: &&mut Outbox| change.is_none_or(|change| outbox.wants(change));
@@ -384,53 +359,6 @@ fn tick_above(clock: &mut HybridClock, wall_ms: u64, known: Version) -> Version 
     clock.tick(Now { instant: Instant::from_nanos(0), wall_ms })
 }
 
-impl fmt::Debug for HostConfig {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.debug_struct("HostConfig")
-            .field("replica", &self.replica)
-            .field("id", &self.id)
-            .field("tokens", &self.tokens.len())
-            .field("sessions_max", &self.sessions_max)
-            .finish_non_exhaustive()
-    }
-}
-
-/// Compares the list of nodes of a client with that of the other clients.
-impl Host {
-    /// Answers a `TC.NODES`, which replaces an earlier one. Returns whether the list is accepted.
-    pub(super) fn join(
-        &mut self,
-        session: u64,
-        wall_ms: u64,
-        known: &KnownNodes<'_>,
-        out: &mut Encoder<'_>,
-    ) -> bool {
-        self.leave(session);
-        let joined = self.with_agreement(|agreement| agreement.join(wall_ms, known));
-        let agrees = joined.is_ok();
-        if let Some(peer) = self.peer_mut(session) {
-            peer.has_joined = joined == Ok(true);
-            peer.refusal = joined.err().unwrap_or_default();
-        }
-        if agrees {
-            out.ok();
-        } else {
-            self.subscribe(session, None);
-            self.refuse(session, out);
-        }
-        agrees
-    }
-
-    /// Writes why a session is refused: it has another list of nodes, or has not sent the epoch.
-    pub(super) fn refuse(&mut self, session: u64, out: &mut Encoder<'_>) {
-        let epoch = self.replica_config().epoch;
-        match self.peer_mut(session) {
-            Some(peer) if !peer.refusal.is_empty() => out.error(&peer.refusal),
-            _ => Reply::Epoch { epoch }.encode(out),
-        }
-    }
-}
-
 /// Counts since the start of the node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct HostStats {
@@ -452,6 +380,13 @@ pub struct HostStats {
     pub pushes: u64,
     /// Pushes that were dropped because the subscriber did not read fast enough.
     pub skipped: u64,
+}
+
+impl HostStats {
+    fn count_read(&mut self, is_hit: bool) {
+        self.hits += u64::from(is_hit);
+        self.misses += u64::from(!is_hit);
+    }
 }
 
 /// The statistics and sizes of one or more hosts.
@@ -501,7 +436,7 @@ impl HostTotals {
         }
     }
 
-    pub(super) fn to_bytes(mut self) -> alloc::vec::Vec<u8> {
+    pub(super) fn to_bytes(mut self) -> Vec<u8> {
         self.numbers().into_iter().flat_map(|number| number.to_le_bytes()).collect()
     }
 

@@ -13,7 +13,7 @@ pub trait CommandInterceptor {
     fn take(
         &mut self,
         host: &mut Host,
-        asked: &CommandContext<'_>,
+        context: &CommandContext<'_>,
         out: &mut Vec<u8>,
     ) -> Intercepted;
 
@@ -34,7 +34,7 @@ pub struct CommandContext<'a> {
     pub has_greeted: bool,
 }
 
-/// Who answers a command.
+/// Whether the session or the interceptor answers a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Intercepted {
     /// The session answers it.

@@ -37,10 +37,11 @@ mod info;
 mod interceptor;
 mod outbox;
 #[cfg(feature = "node")]
-mod scan;
+mod prefetch;
 mod scope;
 #[cfg(feature = "node")]
 mod shard;
+mod state;
 #[cfg(feature = "node")]
 mod transaction;
 

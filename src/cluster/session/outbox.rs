@@ -25,7 +25,10 @@ impl Invalidation {
             Request::Clear { namespace, version } => {
                 Some(Self::Clear { namespace: namespace.clone(), version: *version })
             }
-            _ => None,
+            Request::Hello { .. }
+            | Request::Get { .. }
+            | Request::Touch { .. }
+            | Request::Lease { .. } => None,
         }
     }
 }
@@ -59,7 +62,7 @@ impl Outbox {
     ///
     /// After the token has expired, the subscriber gets a gap in the numbers and then nothing more.
     /// So it drops its copies, which would no longer be invalidated. A token that may not read
-    /// gets a gap for each change, which tells it no name.
+    /// gets a gap for each change, without the key.
     pub(super) fn add(&mut self, wall_ms: u64, change: Option<&Invalidation>) -> bool {
         self.is_over = self.scope.is_over(wall_ms);
         let is_open = self.scope.reads && !self.is_over && self.bytes.len() < UNSENT_BYTES_MAX;
@@ -97,4 +100,4 @@ impl Outbox {
 }
 
 /// No pushes are added while at least this many bytes wait.
-pub(super) const UNSENT_BYTES_MAX: usize = 1 << 20;
+const UNSENT_BYTES_MAX: usize = 1 << 20;

@@ -65,102 +65,55 @@ fn prefix_of(namespace: &[u8]) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::wire::{Command, Decoder, Request, Version};
+    use crate::cluster::wire::{Command, Decoder};
 
-    fn allows(scope: &Scope, line: &str) -> bool {
-        let mut decoder = Decoder::of_commands();
-        let mut input = line.as_bytes();
-        let frame = decoder.decode(&mut input).expect("a command").expect("a whole one");
-        scope.allows(Command::parse(frame).expect("a known one").access())
-    }
-
-    #[test]
-    fn a_prefix_opens_the_keys_that_begin_with_it() {
-        let scope = Scope { prefix: b"user:".to_vec(), ..Scope::ALL };
-        #[cfg(feature = "node")]
-        for (line, expected) in [
-            ("SCAN 0 MATCH user:*\n", true),
-            ("SCAN 0 MATCH user*\n", false),
-            ("SCAN 0 COUNT 10\n", false),
-            ("KEYS user:*\n", true),
-            ("KEYS *\n", false),
-            ("INCR user:1\n", true),
-            ("INCR page:1\n", false),
-        ] {
-            assert_eq!(allows(&scope, line), expected, "{line}");
-        }
-        for line in ["GET user:1\n", "SET user:1 a\n", "MGET user:1 user:2\n", "PING\n"] {
-            assert!(allows(&scope, line), "{line}");
-        }
-        let refused = [
-            "GET page:1\n",
-            "GET user\n",
-            "MGET user:1 page:1\n",
-            "MSET user:1 a page:1 b\n",
-            "DEL user:1 page:1\n",
-            "EXISTS page:1\n",
-            "EXPIRE page:1 1\n",
-            "FLUSHDB\n",
-            "CLIENT LIST\n",
-            "DBSIZE\n",
+    /// Checks which of three tokens may run each command: one for the prefix `user:`, one that
+    /// only reads, and one that only writes.
+    fn check(table: &[(&str, [bool; 3])]) {
+        let scopes = [
+            Scope { prefix: b"user:".to_vec(), ..Scope::ALL },
+            Scope { writes: false, ..Scope::ALL },
+            Scope { reads: false, ..Scope::ALL },
         ];
-        for line in refused {
-            assert!(!allows(&scope, line), "{line}");
+        for (lines, expected) in table {
+            for line in lines.split(", ").map(|line| [line.as_bytes(), b"\n"].concat()) {
+                let mut decoder = Decoder::of_commands();
+                let frame = decoder.decode(&mut &line[..]).expect("valid").expect("complete");
+                let command = Command::parse(frame).expect("a known command");
+                let allowed = scopes.each_ref().map(|scope| scope.allows(command.access()));
+                assert_eq!(allowed, *expected, "{}", line.escape_ascii());
+            }
         }
     }
 
     #[test]
-    fn who_may_read_may_not_write_and_the_other_way_round() {
-        let reader = Scope { writes: false, ..Scope::ALL };
-        let writer = Scope { reads: false, ..Scope::ALL };
-        for line in ["GET a\n", "MGET a\n", "TTL a\n", "EXISTS a\n", "DBSIZE\n"] {
-            assert!(allows(&reader, line) && !allows(&writer, line), "{line}");
-        }
-        for line in ["SET a b\n", "DEL a\n", "PEXPIRE a 1\n", "MSET a b\n", "FLUSHDB\n"] {
-            assert!(!allows(&reader, line) && allows(&writer, line), "{line}");
-        }
-        #[cfg(feature = "node")]
-        for (line, reads, writes) in [
-            ("STRLEN a\n", true, false),
-            ("SETEX a 1 b\n", false, true),
-            ("SET a b GET\n", false, false),
-            ("GETDEL a\n", false, false),
-            ("INCR a\n", false, false),
-        ] {
-            let allowed = (allows(&reader, line), allows(&writer, line));
-            assert_eq!(allowed, (reads, writes), "{line}");
-        }
+    fn a_token_allows_only_its_keys_and_its_kind_of_access() {
+        check(&[
+            ("PING", [true, true, true]),
+            ("GET user:1, MGET user:1 user:2, TTL user:1, EXISTS user:1", [true, true, false]),
+            ("GET page:1, GET user, MGET user:1 page:1, EXISTS page:1", [false, true, false]),
+            ("DBSIZE, CLIENT LIST", [false, true, false]),
+            ("SET user:1 a, PEXPIRE user:1 1, TC.CLEAR user 0123456789abcdef", [true, false, true]),
+            ("MSET user:1 a page:1 b, DEL user:1 page:1, EXPIRE page:1 1", [false, false, true]),
+            ("TC.CLEAR use 0123456789abcdef, TC.CLEAR page 0123456789abcdef", [false, false, true]),
+            ("FLUSHDB, TC.CLEAR '' 0123456789abcdef", [false, false, true]),
+        ]);
     }
 
     #[cfg(feature = "node")]
     #[test]
-    fn a_scope_holds_for_entries_of_an_engine_too() {
-        let scope = Scope { prefix: b"user:".to_vec(), ..Scope::ALL };
-        let reader = Scope { writes: false, ..Scope::ALL };
-        let writer = Scope { reads: false, ..Scope::ALL };
-        for line in ["TC.FETCH user:1\n", "TC.ENGINE 1\n", "TC.WATCH ON\n"] {
-            assert!(allows(&scope, line) && allows(&reader, line), "{line}");
-        }
-        for line in ["TC.STORE user:1 a 1\n", "TC.EXTEND user:1 1\n", "TC.CLAIM user:1 t 1\n"] {
-            assert!(allows(&scope, line) && allows(&writer, line), "{line}");
-            assert!(!allows(&reader, line), "{line}");
-        }
-        for line in ["TC.FETCH user:1 page:1\n", "TC.STORE page a 1\n", "TC.YIELD page t\n"] {
-            assert!(!allows(&scope, line), "{line}");
-        }
-        assert!(!allows(&scope, "TC.WIPE\n") && !allows(&reader, "TC.WIPE\n"));
-        assert!(allows(&scope, "TC.WIPE user:\n") && !allows(&scope, "TC.WIPE use\n"));
-        assert!(!allows(&writer, "TC.WATCH ON\n") && !allows(&writer, "TC.FETCH a\n"));
-    }
-
-    #[test]
-    fn a_namespace_is_cleared_by_who_has_all_of_its_keys() {
-        let scope = Scope { prefix: b"user:".to_vec(), ..Scope::ALL };
-        let clear = |namespace: &str| {
-            let (namespace, version) = (namespace.into(), Version::ZERO);
-            scope.allows(Command::Request(Request::Clear { namespace, version }).access())
-        };
-        assert!(clear("user"));
-        assert!(!clear("use") && !clear("page") && !clear(""));
+    fn a_scope_holds_for_the_commands_of_the_server_and_of_a_gateway() {
+        check(&[
+            ("SCAN 0 MATCH user:*, KEYS user:*, STRLEN user:1", [true, true, false]),
+            ("SCAN 0 MATCH user*, SCAN 0 COUNT 10, KEYS *", [false, true, false]),
+            ("INCR user:1, SET user:1 b GET, GETDEL user:1", [true, false, false]),
+            ("INCR page:1", [false, false, false]),
+            ("TC.ENGINE 1", [true, true, true]),
+            ("TC.FETCH user:1, TC.WATCH ON", [true, true, false]),
+            ("TC.FETCH user:1 page:1", [false, true, false]),
+            ("SETEX user:1 1 b, TC.STORE user:1 a 1, TC.EXTEND user:1 1", [true, false, true]),
+            ("TC.CLAIM user:1 t 1, TC.WIPE user:", [true, false, true]),
+            ("TC.STORE page a 1, TC.YIELD page t, TC.WIPE, TC.WIPE use", [false, false, true]),
+        ]);
     }
 }

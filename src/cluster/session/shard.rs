@@ -22,8 +22,24 @@ pub struct ShardPlacement {
 impl ShardPlacement {
     /// Returns the host that continues a `SCAN`; 0 if it does not exist.
     pub const fn of_cursor(&self, cursor: u64) -> usize {
-        let at = host_of(cursor);
+        let at = (cursor % HOSTS_MAX) as usize;
         if at < self.hosts { at } else { 0 }
+    }
+
+    /// Returns the index at which this host continues a `SCAN`. `None` for an unknown cursor, or
+    /// one from a node with more threads, which ends the scan.
+    pub(super) fn index_of(&self, cursor: u64) -> Option<usize> {
+        let index = usize::try_from(cursor / HOSTS_MAX).unwrap_or(usize::MAX);
+        (cursor % HOSTS_MAX == self.at as u64).then_some(index)
+    }
+
+    /// Returns the cursor that continues at `index`; for 0 with the next host, if there is one.
+    pub(super) const fn cursor_at(&self, index: usize) -> u64 {
+        if index == 0 {
+            ((self.at + 1) % self.hosts) as u64
+        } else {
+            index as u64 * HOSTS_MAX + self.at as u64
+        }
     }
 
     /// Returns the host of a key.
@@ -45,12 +61,8 @@ impl Default for Shard {
     /// Returns the state of a host that has all keys.
     fn default() -> Self {
         let place = ShardPlacement { at: 0, hosts: 1, hash_key: [0; 2] };
-        Self {
-            place,
-            has_remote_subscribers: false,
-            changes: Invalidations::default(),
-            agreement: None,
-        }
+        let changes = Invalidations::default();
+        Self { place, has_remote_subscribers: false, changes, agreement: None }
     }
 }
 
@@ -75,15 +87,8 @@ impl Invalidations {
     pub const fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
-
-    pub(super) fn push(&mut self, from: u64, change: Invalidation) {
-        self.0.push((from, change));
-    }
 }
 
-pub(super) const fn host_of(cursor: u64) -> usize {
-    (cursor & ((1 << HOST_BITS) - 1)) as usize
-}
-
-/// The number of bits for the host in a cursor; a node has at most 64 hosts.
-pub(super) const HOST_BITS: u32 = 6;
+/// The maximum number of hosts. A cursor of `SCAN` is an index in the table of a host times this,
+/// plus the number of the host.
+const HOSTS_MAX: u64 = 64;

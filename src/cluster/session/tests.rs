@@ -19,7 +19,7 @@ use core::borrow::Borrow;
 use super::{Host, HostConfig, Scope, Session, SessionStatus, Token, Trust};
 use crate::cluster::replica::ReplicaConfig;
 use crate::cluster::wire::limits::FRAME_BYTES_MAX;
-use crate::cluster::wire::{Decoder, Protocol, Push, Reply, Request, Value, Version};
+use crate::cluster::wire::{Decoder, Frame, Protocol, Push, Reply, Request, Value, Version};
 
 /// The start of the node, long enough before [`NOW`] for its floors to be below it.
 const START: u64 = 1_000_000;
@@ -57,10 +57,10 @@ fn feed(host: &mut Host, session: &mut Session, mut bytes: &[u8]) -> (Vec<u8>, S
     let mut all = Vec::new();
     loop {
         let mut frame = Vec::new();
-        let standing = session.receive(host, NOW, &mut bytes, &mut frame);
+        let status = session.receive(host, NOW, &mut bytes, &mut frame);
         all.append(&mut frame);
-        if standing != SessionStatus::More {
-            return (all, standing);
+        if status != SessionStatus::More {
+            return (all, status);
         }
     }
 }
@@ -74,44 +74,31 @@ fn say(host: &mut Host, session: &mut Session, commands: &str) -> String {
 fn ask(host: &mut Host, session: &mut Session, request: impl Borrow<Request>) -> Reply {
     let mut bytes = Vec::new();
     request.borrow().encode(&mut bytes).expect("it is short");
-    let (answer, _) = feed(host, session, &bytes);
-    let mut decoder = Decoder::of_replies();
-    let frame = decoder.decode(&mut &answer[..]).expect("it is RESP").expect("it is whole");
-    Reply::decode(frame).expect("it is a reply")
+    decode(&feed(host, session, &bytes).0, Reply::decode).remove(0).expect("it is a reply")
 }
 
 fn put(key: &str, ms: u64) -> Request {
-    Request::Put {
-        key: key.into(),
-        version: Version::new(ms, 0, 1),
-        expires_at_ms: ms + 5_000,
-        flags: 3,
-        value: Some(b"value".into()),
-    }
+    let (key, version, value) = (key.into(), Version::new(ms, 0, 1), Some(b"value".into()));
+    Request::Put { key, version, expires_at_ms: ms + 5_000, flags: 3, value }
 }
 
-/// Returns the values in the replies.
-fn values(mut bytes: &[u8]) -> Vec<Value> {
-    let mut decoder = Decoder::of_replies();
-    let mut all = Vec::new();
+/// Returns what `parse` makes of each message in `bytes`.
+fn decode<T>(mut bytes: &[u8], parse: impl Fn(Frame<'_>) -> T) -> Vec<T> {
+    let (mut decoder, mut all) = (Decoder::of_replies(), Vec::new());
     while let Some(frame) = decoder.decode(&mut bytes).expect("it is RESP") {
-        all.push(frame.value());
+        all.push(parse(frame));
     }
     decoder.finish().expect("nothing is cut");
     all
+}
+
+fn values(bytes: &[u8]) -> Vec<Value> {
+    decode(bytes, |frame: Frame<'_>| frame.value())
 }
 
 /// Returns the pushes for a session.
 fn pushed(host: &mut Host, session: &Session) -> Vec<Push> {
-    let bytes = host.pushes(session);
-    let mut input = &bytes[..];
-    let mut decoder = Decoder::of_replies();
-    let mut all = Vec::new();
-    while let Some(frame) = decoder.decode(&mut input).expect("it is RESP") {
-        all.push(Push::decode(frame).expect("it is a push"));
-    }
-    decoder.finish().expect("nothing is cut");
-    all
+    decode(&host.pushes(session), |frame| Push::decode(frame).expect("it is a push"))
 }
 
 #[test]
@@ -136,22 +123,22 @@ fn a_frame_of_replies_is_bounded_and_ends_with_a_whole_message() {
     let set = [&b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$716800\r\n"[..], &value, b"\r\n"].concat();
     assert_eq!(feed(&mut host, &mut session, &set).0, b"+OK\r\n");
     let mut input = &b"GET a\r\nGET a\r\nPING\r\n"[..];
-    let (mut frames, mut standing) = (Vec::new(), SessionStatus::More);
-    while standing == SessionStatus::More {
+    let (mut frames, mut status) = (Vec::new(), SessionStatus::More);
+    while status == SessionStatus::More {
         let mut frame = Vec::new();
-        standing = session.receive(&mut host, NOW, &mut input, &mut frame);
+        status = session.receive(&mut host, NOW, &mut input, &mut frame);
         assert!(frame.len() <= FRAME_BYTES_MAX);
         frames.push(values(&frame).len());
     }
-    assert_eq!((frames, standing), (vec![1, 2], SessionStatus::Open));
+    assert_eq!((frames, status), (vec![1, 2], SessionStatus::Open));
 }
 
 #[test]
 fn a_quit_ends_the_session_and_what_comes_after_it_is_not_run() {
     let mut host = host();
     let mut session = stranger(&mut host);
-    let (answer, standing) = feed(&mut host, &mut session, b"SET a 1\r\nQUIT\r\nSET a 2\r\n");
-    assert_eq!((&answer[..], standing), (&b"+OK\r\n+OK\r\n"[..], SessionStatus::Ended));
+    let (answer, status) = feed(&mut host, &mut session, b"SET a 1\r\nQUIT\r\nSET a 2\r\n");
+    assert_eq!((&answer[..], status), (&b"+OK\r\n+OK\r\n"[..], SessionStatus::Ended));
     assert_eq!(feed(&mut host, &mut session, b"PING\r\n"), (Vec::new(), SessionStatus::Ended));
     let mut other = stranger(&mut host);
     assert_eq!(say(&mut host, &mut other, "GET a\r\n"), "$1\r\n1\r\n");

@@ -54,14 +54,6 @@ impl Batch {
         Ok(self.split(start))
     }
 
-    /// Adds what `write` writes: one message, or several that stay in one frame.
-    #[must_use = "send the full frame"]
-    pub fn write(&mut self, write: impl FnOnce(&mut Encoder<'_>)) -> Option<Vec<u8>> {
-        let start = self.bytes.len();
-        write(&mut Encoder::new(&mut self.bytes, Protocol::Resp3));
-        self.split(start)
-    }
-
     /// Returns the current frame and starts a new one; `None` if it is empty.
     pub fn take(&mut self) -> Option<Vec<u8>> {
         let bytes = mem::take(&mut self.bytes);

@@ -7,25 +7,30 @@
 //! Names and options ignore case. Commands that are not listed in [`Command`] are refused, and so
 //! are unknown options: a `SET` that ignored `KEEPTTL` would do something else.
 //!
+//! A new command needs a variant of [`Command`], its syntax in [`Command::parse`] and a row of
+//! `COMMAND` in this file. The compiler then asks for its access, and for its execution by a node
+//! (`session/commands.rs`) and by a gateway (`node/engine/commands.rs`).
+//!
 //! [1] "Redis commands", <https://redis.io/docs/latest/commands/>.
 
 use core::fmt;
 use core::time::Duration;
 
-use super::arguments::{Condition, NAME_BYTES_MAX, duration, upper};
+use super::arguments::{
+    Condition, NAME_BYTES_MAX, Parsed, checked, exactly, integer, keys, leading, millis, optional,
+    positive_millis, upper,
+};
 use super::encode::Protocol;
 #[cfg(feature = "node")]
 use super::engine::EngineCommand;
 use super::error::CommandError;
-use super::frame::{Frame, Words, checked, exactly, integer, keys};
+use super::frame::{Frame, Words};
 #[cfg(feature = "node")]
 use super::key_scan::KeyScan;
 use super::nodes::KnownNodes;
 use super::request::Request;
 #[cfg(feature = "node")]
-use super::update;
-#[cfg(feature = "node")]
-use super::update::{Transaction, Update};
+use super::update::{self, Update};
 
 /// One command. Keys are at most [`KEY_BYTES_MAX`](super::limits::KEY_BYTES_MAX) long.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -144,6 +149,18 @@ pub enum Command<'a> {
     Engine(EngineCommand<'a>),
 }
 
+/// The commands around a transaction.
+#[cfg(feature = "node")]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Transaction {
+    /// `MULTI`: collect the following commands.
+    Multi,
+    /// `EXEC`: execute them.
+    Exec,
+    /// `DISCARD`: forget them.
+    Discard,
+}
+
 /// What a command does to entries. Tokens are checked by it, and it decides on which thread or
 /// engine the command runs.
 #[derive(Debug, Clone, Copy)]
@@ -248,23 +265,19 @@ impl<'a> Command<'a> {
     ///
     /// The error to answer if the message is not a valid command. The connection stays usable.
     pub fn parse(frame: Frame<'a>) -> Result<Self, CommandError> {
-        let Some((name, words)) = frame.words()?.split_first() else {
-            return Err(CommandError::Shape);
-        };
+        let ([given], words) = frame.words()?.split().ok_or(CommandError::Shape)?;
         let mut buffer = [0; NAME_BYTES_MAX];
-        let given = name;
-        let name = upper(given, &mut buffer).ok_or(CommandError::Unknown)?;
+        let name = upper(given, &mut buffer);
         match name {
             b"GET" => one_key("get", words).map(|key| Self::Get { key }),
+            // Further options make it an update.
             #[cfg(feature = "node")]
             b"SET" => set(words).or_else(|_| update::set(words).map(Self::Update)),
             #[cfg(not(feature = "node"))]
             b"SET" => set(words),
-            b"PING" => ping(words),
+            b"PING" => optional("ping", words).map(|message| Self::Ping { message }),
             b"DEL" => keys("del", words).map(|keys| Self::Del { keys }),
             b"UNLINK" => keys("unlink", words).map(|keys| Self::Del { keys }),
-            #[cfg(feature = "node")]
-            b"SCAN" => KeyScan::parse(words).map(Self::Scan),
             b"MGET" => keys("mget", words).map(|keys| Self::MGet { keys }),
             b"EXISTS" => keys("exists", words).map(|keys| Self::Exists { keys }),
             b"MSET" => mset(words),
@@ -286,8 +299,8 @@ impl<'a> Command<'a> {
             b"TC.NODES" => KnownNodes::parse(words).map(Self::Nodes),
             [b'T', b'C', b'.', name @ ..] => {
                 #[cfg(feature = "node")]
-                if let Some(engine) = EngineCommand::parse(name, words) {
-                    return engine.map(Self::Engine);
+                if let Some(engine) = EngineCommand::parse(name, words)? {
+                    return Ok(Self::Engine(engine));
                 }
                 Request::parse(name, words).map(Self::Request)
             }
@@ -374,33 +387,22 @@ impl<'a> Command<'a> {
 
     /// Parses the commands that only the native server has; `name` is `given` in upper case.
     #[cfg(feature = "node")]
-    fn parse_more(given: &[u8], name: &[u8], words: Words<'a>) -> Result<Self, CommandError> {
+    fn parse_more(given: &[u8], name: &[u8], words: Words<'a>) -> Parsed<Self> {
+        let transaction = |name, command| exactly(name, words).map(|[]| Self::Transaction(command));
         match name {
-            b"MULTI" => exactly("multi", words).map(|[]| Self::Transaction(Transaction::Multi)),
-            b"EXEC" => exactly("exec", words).map(|[]| Self::Transaction(Transaction::Exec)),
-            b"DISCARD" => {
-                exactly("discard", words).map(|[]| Self::Transaction(Transaction::Discard))
-            }
+            b"MULTI" => transaction("multi", Transaction::Multi),
+            b"EXEC" => transaction("exec", Transaction::Exec),
+            b"DISCARD" => transaction("discard", Transaction::Discard),
+            b"SCAN" => KeyScan::parse(words).map(Self::Scan),
             b"KEYS" => exactly("keys", words).map(|[pattern]| Self::Keys(KeyScan::all(pattern))),
             b"TOUCH" => keys("touch", words).map(|keys| Self::Exists { keys }),
             b"FLUSHALL" => flush(words),
             b"ECHO" => exactly("echo", words).map(|[text]| Self::Ping { message: Some(text) }),
             b"TIME" => exactly("time", words).map(|[]| Self::Time),
-            _ => match update::parse(name, words) {
-                Some(update) => update.map(Self::Update),
-                None => Err(refusal(given)),
-            },
+            _ => update::parse(name, words).ok_or_else(|| refusal(given))?.map(Self::Update),
         }
     }
 }
-
-impl PartialEq for Words<'_> {
-    fn eq(&self, other: &Self) -> bool {
-        self.iter().eq(other.iter())
-    }
-}
-
-impl Eq for Words<'_> {}
 
 impl fmt::Debug for Login<'_> {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -408,39 +410,26 @@ impl fmt::Debug for Login<'_> {
     }
 }
 
-fn ping(words: Words<'_>) -> Result<Command<'_>, CommandError> {
-    if words.len() > 1 {
-        return Err(CommandError::Arity("ping"));
-    }
-    Ok(Command::Ping { message: words.get(0) })
-}
-
-fn set(words: Words<'_>) -> Result<Command<'_>, CommandError> {
-    let mut rest = words.iter();
-    let (Some(key), Some(value)) = (rest.next(), rest.next()) else {
-        return Err(CommandError::Arity("set"));
-    };
+fn set(words: Words<'_>) -> Parsed<Command<'_>> {
+    let ([key, value], options) = leading("set", words)?;
     let (key, mut ttl, mut condition) = (checked(key)?, None, Condition::Always);
-    while let Some(option) = rest.next() {
-        let mut buffer = [0; NAME_BYTES_MAX];
-        match upper(option, &mut buffer) {
-            Some(name @ (b"EX" | b"PX")) if ttl.is_none() => {
-                let number = integer(rest.next().ok_or(CommandError::Syntax)?)?;
+    let mut options = options.iter();
+    while let Some(option) = options.next() {
+        match upper(option, &mut [0; NAME_BYTES_MAX]) {
+            name @ (b"EX" | b"PX") if ttl.is_none() => {
+                let number = options.next().ok_or(CommandError::Syntax)?;
                 let unit_ms = if name == b"EX" { 1000 } else { 1 };
-                ttl = duration(number, unit_ms).filter(|ttl| !ttl.is_zero());
-                if ttl.is_none() {
-                    return Err(CommandError::Ttl("set"));
-                }
+                ttl = Some(Duration::from_millis(positive_millis("set", number, unit_ms)?));
             }
-            Some(b"NX") if condition == Condition::Always => condition = Condition::IfAbsent,
-            Some(b"XX") if condition == Condition::Always => condition = Condition::IfPresent,
+            b"NX" if condition == Condition::Always => condition = Condition::IfAbsent,
+            b"XX" if condition == Condition::Always => condition = Condition::IfPresent,
             _ => return Err(CommandError::Syntax),
         }
     }
     Ok(Command::Set { key, value, ttl, condition })
 }
 
-fn mset(pairs: Words<'_>) -> Result<Command<'_>, CommandError> {
+fn mset(pairs: Words<'_>) -> Parsed<Command<'_>> {
     if pairs.is_empty() || !pairs.len().is_multiple_of(2) {
         return Err(CommandError::Arity("mset"));
     }
@@ -448,31 +437,25 @@ fn mset(pairs: Words<'_>) -> Result<Command<'_>, CommandError> {
     Ok(Command::MSet { pairs })
 }
 
-fn expire<'a>(
-    name: &'static str,
-    unit_ms: i64,
-    words: Words<'a>,
-) -> Result<Command<'a>, CommandError> {
+fn expire<'a>(name: &'static str, unit_ms: i64, words: Words<'a>) -> Parsed<Command<'a>> {
     let [key, number] = exactly(name, words)?;
-    let ttl = duration(integer(number)?, unit_ms).ok_or(CommandError::Ttl(name))?;
+    let ttl = Duration::from_millis(millis(name, number, unit_ms)?);
     Ok(Command::Expire { key: checked(key)?, ttl })
 }
 
-fn flush(words: Words<'_>) -> Result<Command<'_>, CommandError> {
-    let mut buffer = [0; NAME_BYTES_MAX];
-    let is_known = match words.get(0) {
-        None => true,
-        Some(mode) => matches!(upper(mode, &mut buffer), Some(b"ASYNC" | b"SYNC")),
-    };
-    if is_known && words.len() < 2 { Ok(Command::FlushDb) } else { Err(CommandError::Syntax) }
+fn flush(words: Words<'_>) -> Parsed<Command<'_>> {
+    match upper(words.get(0).unwrap_or(b"SYNC"), &mut [0; NAME_BYTES_MAX]) {
+        b"ASYNC" | b"SYNC" if words.len() < 2 => Ok(Command::FlushDb),
+        _ => Err(CommandError::Syntax),
+    }
 }
 
-fn select(words: Words<'_>) -> Result<Command<'_>, CommandError> {
+fn select(words: Words<'_>) -> Parsed<Command<'_>> {
     let [index] = exactly("select", words)?;
     if integer(index)? == 0 { Ok(Command::Select) } else { Err(CommandError::Database) }
 }
 
-fn auth(words: Words<'_>) -> Result<Command<'_>, CommandError> {
+fn auth(words: Words<'_>) -> Parsed<Command<'_>> {
     match (words.get(0), words.get(1), words.len()) {
         (Some(password), None, _) => Ok(Command::Auth(Login { user: b"default", password })),
         (Some(user), Some(password), 2) => Ok(Command::Auth(Login { user, password })),
@@ -481,7 +464,7 @@ fn auth(words: Words<'_>) -> Result<Command<'_>, CommandError> {
     }
 }
 
-fn hello(words: Words<'_>) -> Result<Command<'_>, CommandError> {
+fn hello(words: Words<'_>) -> Parsed<Command<'_>> {
     let mut rest = words.iter();
     let protocol = match rest.next() {
         None => None,
@@ -491,25 +474,21 @@ fn hello(words: Words<'_>) -> Result<Command<'_>, CommandError> {
     };
     let (mut login, mut name) = (None, None);
     while let Some(option) = rest.next() {
-        let mut buffer = [0; NAME_BYTES_MAX];
-        match (upper(option, &mut buffer), rest.next()) {
-            (Some(b"AUTH"), Some(user)) => {
+        match (upper(option, &mut [0; NAME_BYTES_MAX]), rest.next()) {
+            (b"AUTH", Some(user)) => {
                 let password = rest.next().ok_or(CommandError::Syntax)?;
                 login = Some(Login { user, password });
             }
-            (Some(b"SETNAME"), Some(given)) => name = Some(given),
+            (b"SETNAME", Some(given)) => name = Some(given),
             _ => return Err(CommandError::Syntax),
         }
     }
     Ok(Command::Hello { protocol, login, name })
 }
 
-fn client(words: Words<'_>) -> Result<Client<'_>, CommandError> {
-    let Some((name, words)) = words.split_first() else {
-        return Err(CommandError::Arity("client"));
-    };
-    let mut buffer = [0; NAME_BYTES_MAX];
-    match upper(name, &mut buffer).unwrap_or_default() {
+fn client(words: Words<'_>) -> Parsed<Client<'_>> {
+    let ([name], words) = leading("client", words)?;
+    match upper(name, &mut [0; NAME_BYTES_MAX]) {
         b"ID" => exactly("client|id", words).map(|[]| Client::Id),
         b"INFO" => exactly("client|info", words).map(|[]| Client::Info),
         b"LIST" => exactly("client|list", words).map(|[]| Client::List),
@@ -521,9 +500,85 @@ fn client(words: Words<'_>) -> Result<Client<'_>, CommandError> {
     }
 }
 
-fn one_key<'a>(name: &'static str, words: Words<'a>) -> Result<&'a [u8], CommandError> {
+fn one_key<'a>(name: &'static str, words: Words<'a>) -> Parsed<&'a [u8]> {
     let [key] = exactly(name, words)?;
     checked(key)
+}
+
+/// The name of a command, the number of its words (a minimum if negative), whether it reads or
+/// writes, and the positions of its keys: first, last and step.
+pub(crate) type CommandInfo = (&'static str, i64, &'static str, (i64, i64, i64));
+
+const NO_KEY: (i64, i64, i64) = (0, 0, 0);
+const ONE_KEY: (i64, i64, i64) = (1, 1, 1);
+const ALL_KEYS: (i64, i64, i64) = (1, -1, 1);
+
+const COMMANDS: &[CommandInfo] = &[
+    ("auth", -2, "fast", NO_KEY),
+    ("client", -2, "fast", NO_KEY),
+    ("command", -1, "fast", NO_KEY),
+    ("dbsize", 1, "readonly", NO_KEY),
+    ("del", -2, "write", ALL_KEYS),
+    ("exists", -2, "readonly", ALL_KEYS),
+    ("expire", 3, "write", ONE_KEY),
+    ("flushdb", -1, "write", NO_KEY),
+    ("get", 2, "readonly", ONE_KEY),
+    ("hello", -1, "fast", NO_KEY),
+    ("info", -1, "fast", NO_KEY),
+    ("mget", -2, "readonly", ALL_KEYS),
+    ("mset", -3, "write", (1, -1, 2)),
+    ("pexpire", 3, "write", ONE_KEY),
+    ("ping", -1, "fast", NO_KEY),
+    ("pttl", 2, "readonly", ONE_KEY),
+    ("quit", -1, "fast", NO_KEY),
+    ("select", 2, "fast", NO_KEY),
+    ("set", -3, "write", ONE_KEY),
+    ("tc.clear", 3, "write", NO_KEY),
+    ("tc.get", -2, "readonly", ONE_KEY),
+    ("tc.hello", -3, "fast", NO_KEY),
+    ("tc.lease", 4, "write", ONE_KEY),
+    ("tc.nodes", -4, "fast", NO_KEY),
+    ("tc.put", -5, "write", ONE_KEY),
+    ("tc.touch", 4, "write", ONE_KEY),
+    ("ttl", 2, "readonly", ONE_KEY),
+    ("unlink", -2, "write", ALL_KEYS),
+];
+
+/// Commands that only the native server has.
+#[cfg(feature = "node")]
+const MORE_COMMANDS: &[CommandInfo] = &[
+    ("append", 3, "write", ONE_KEY),
+    ("decr", 2, "write", ONE_KEY),
+    ("decrby", 3, "write", ONE_KEY),
+    ("discard", 1, "fast", NO_KEY),
+    ("echo", 2, "fast", NO_KEY),
+    ("exec", 1, "fast", NO_KEY),
+    ("expireat", -3, "write", ONE_KEY),
+    ("flushall", -1, "write", NO_KEY),
+    ("getdel", 2, "write", ONE_KEY),
+    ("getex", -2, "write", ONE_KEY),
+    ("getset", 3, "write", ONE_KEY),
+    ("incr", 2, "write", ONE_KEY),
+    ("incrby", 3, "write", ONE_KEY),
+    ("keys", 2, "readonly", NO_KEY),
+    ("multi", 1, "fast", NO_KEY),
+    ("persist", 2, "write", ONE_KEY),
+    ("pexpireat", -3, "write", ONE_KEY),
+    ("psetex", 4, "write", ONE_KEY),
+    ("scan", -2, "readonly", NO_KEY),
+    ("setex", 4, "write", ONE_KEY),
+    ("setnx", 3, "write", ONE_KEY),
+    ("strlen", 2, "readonly", ONE_KEY),
+    ("time", 1, "fast", NO_KEY),
+    ("touch", -2, "readonly", ALL_KEYS),
+    ("type", 2, "readonly", ONE_KEY),
+];
+#[cfg(not(feature = "node"))]
+const MORE_COMMANDS: &[CommandInfo] = &[];
+
+/// Returns the rows of `COMMAND`.
+pub(crate) fn catalog() -> impl Iterator<Item = &'static CommandInfo> {
+    COMMANDS.iter().chain(MORE_COMMANDS)
 }
 
 /// Returns the error for a command that is not supported. It contains the name only if Redis has

@@ -78,7 +78,7 @@ impl<'a> Encoder<'a> {
         if let Ok(number) = i64::try_from(number) {
             return self.integer(number);
         }
-        self.big_number(Digits::of(number).as_bytes());
+        self.big_number(&Digits::of(number));
     }
 
     /// Writes a string.
@@ -167,7 +167,7 @@ impl<'a> Encoder<'a> {
 
     /// Writes a number as a string, as in commands.
     pub fn bulk_digits(&mut self, number: u64) {
-        self.bulk(Digits::of(number).as_bytes());
+        self.bulk(&Digits::of(number));
     }
 
     fn digits_or_bulk(&mut self, kind: u8, text: &[u8]) {
@@ -192,7 +192,7 @@ impl<'a> Encoder<'a> {
     }
 
     fn digits(&mut self, number: u64) {
-        self.out.extend_from_slice(Digits::of(number).as_bytes());
+        self.out.extend_from_slice(&Digits::of(number));
         self.out.extend_from_slice(b"\r\n");
     }
 }

@@ -49,24 +49,21 @@ pub enum WireError {
 
 impl fmt::Display for WireError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let what = match self {
-            Self::Type(byte) => return write!(out, "unexpected byte 0x{byte:02x}"),
-            Self::Line => {
-                return write!(out, "a line ends with CR LF after {LINE_BYTES_MAX} bytes");
-            }
-            Self::TooLong => return write!(out, "longer than {VALUE_BYTES_MAX} bytes"),
-            Self::TooMany => return write!(out, "more than {ARGUMENTS_MAX} elements"),
-            Self::TooDeep => return write!(out, "nested deeper than {DEPTH_MAX}"),
-            Self::Number => "invalid number",
-            Self::Length => "invalid length",
-            Self::Ending => "a string ends with CR LF",
-            Self::Quotes => "unbalanced quotes in request",
-            Self::Http => "this is not an HTTP port",
-            Self::Truncated => "the frame ends in the middle of a message",
-            Self::Reply => "neither a reply nor a push",
-            Self::Request => "a key or a value is too long to be sent",
-        };
-        out.write_str(what)
+        match self {
+            Self::Type(byte) => write!(out, "unexpected byte 0x{byte:02x}"),
+            Self::Line => write!(out, "a line must end with CR LF within {LINE_BYTES_MAX} bytes"),
+            Self::TooLong => write!(out, "longer than {VALUE_BYTES_MAX} bytes"),
+            Self::TooMany => write!(out, "more than {ARGUMENTS_MAX} elements"),
+            Self::TooDeep => write!(out, "nested deeper than {DEPTH_MAX}"),
+            Self::Number => out.write_str("invalid number"),
+            Self::Length => out.write_str("invalid length"),
+            Self::Ending => out.write_str("a string must end with CR LF"),
+            Self::Quotes => out.write_str("unbalanced quotes in request"),
+            Self::Http => out.write_str("this is not an HTTP port"),
+            Self::Truncated => out.write_str("the frame ends in the middle of a message"),
+            Self::Reply => out.write_str("neither a reply nor a push"),
+            Self::Request => out.write_str("a key or a value is too long to be sent"),
+        }
     }
 }
 
@@ -116,31 +113,26 @@ pub enum CommandError {
 
 impl fmt::Display for CommandError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let line = match self {
-            Self::Arity(name) => {
-                return write!(out, "ERR wrong number of arguments for '{name}' command");
+        match self {
+            Self::Arity(name) => write!(out, "ERR wrong number of arguments for '{name}' command"),
+            Self::Unsupported(name, why) => write!(out, "ERR unknown command '{name}': {why}"),
+            Self::Ttl(name) => write!(out, "ERR invalid expire time in '{name}' command"),
+            Self::Greeting(client) => write!(
+                out,
+                "NOPROTO this node speaks version 1, the client {client}; upgrade the older"
+            ),
+            Self::Key => write!(out, "ERR key is longer than {KEY_BYTES_MAX} bytes"),
+            Self::Shape => out.write_str("ERR a command is an array of strings"),
+            Self::Unknown => out.write_str("ERR unknown command"),
+            Self::Subcommand => out.write_str("ERR unknown subcommand"),
+            Self::Syntax => out.write_str("ERR syntax error"),
+            Self::Integer => out.write_str("ERR value is not an integer or out of range"),
+            Self::Database => {
+                out.write_str("ERR DB index is out of range: there is only database 0")
             }
-            Self::Unsupported(name, why) => {
-                return write!(out, "ERR unknown command '{name}': {why}");
-            }
-            Self::Ttl(name) => return write!(out, "ERR invalid expire time in '{name}' command"),
-            Self::Greeting(client) => {
-                return write!(
-                    out,
-                    "NOPROTO this node speaks version 1, the client {client}; upgrade the older"
-                );
-            }
-            Self::Key => return write!(out, "ERR key is longer than {KEY_BYTES_MAX} bytes"),
-            Self::Shape => "ERR a command is an array of strings",
-            Self::Unknown => "ERR unknown command",
-            Self::Subcommand => "ERR unknown subcommand",
-            Self::Syntax => "ERR syntax error",
-            Self::Integer => "ERR value is not an integer or out of range",
-            Self::Database => "ERR DB index is out of range: there is only database 0",
-            Self::Protocol => "NOPROTO unsupported protocol version",
-            Self::Version => "ERR a version is 16 bytes",
-        };
-        out.write_str(line)
+            Self::Protocol => out.write_str("NOPROTO unsupported protocol version"),
+            Self::Version => out.write_str("ERR a version is 16 bytes"),
+        }
     }
 }
 

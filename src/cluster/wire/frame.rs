@@ -3,10 +3,9 @@
 //! The scanner returns a flat list of elements in their order; an aggregate is followed by its
 //! elements. So commands are parsed without a tree, which [`Frame::value`] builds if needed.
 
-use core::fmt;
+use core::{array, fmt};
 
 use super::error::{CommandError, WireError};
-use super::limits::KEY_BYTES_MAX;
 use super::number;
 use super::version::Version;
 
@@ -27,7 +26,7 @@ impl TextSpan {
     }
 }
 
-/// An element of a message, in 16 bytes.
+/// An element of a message.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum Element {
     Bulk(TextSpan),
@@ -45,6 +44,8 @@ pub(super) enum Element {
     /// The number of pairs.
     Map(u32),
 }
+
+const _: () = assert!(size_of::<Element>() == 16, "as `DECODER_BYTES_MAX` counts it");
 
 /// A complete message.
 ///
@@ -92,10 +93,6 @@ impl<'a> Frame<'a> {
             }
             _ => out.extend_from_slice(self.bytes),
         }
-    }
-
-    pub(super) fn reader(self) -> FrameReader<'a> {
-        FrameReader { bytes: self.bytes, tokens: self.tokens }
     }
 }
 
@@ -147,24 +144,20 @@ impl<'a> Words<'a> {
         self.iter().step_by(2).zip(self.iter().skip(1).step_by(2))
     }
 
-    /// Returns the first word and the others.
-    pub(super) fn split_first(self) -> Option<(&'a [u8], Self)> {
-        let first = self.get(0)?;
-        Some((first, Self { tokens: &self.tokens[1..], ..self }))
-    }
-
-    /// Returns the words as an array if there are exactly `N`.
-    pub(super) fn all<const N: usize>(self) -> Option<[&'a [u8]; N]> {
-        if self.len() != N {
-            return None;
-        }
-        let mut words = [&[][..]; N];
-        for (at, word) in words.iter_mut().enumerate() {
-            *word = self.get(at)?;
-        }
-        Some(words)
+    /// Returns the first `N` words and the others; `None` if there are fewer.
+    pub(super) fn split<const N: usize>(self) -> Option<([&'a [u8]; N], Self)> {
+        let rest = Self { tokens: self.tokens.get(N..)?, ..self };
+        Some((array::from_fn(|at| self.get(at).unwrap_or_default()), rest))
     }
 }
+
+impl PartialEq for Words<'_> {
+    fn eq(&self, other: &Self) -> bool {
+        self.iter().eq(other.iter())
+    }
+}
+
+impl Eq for Words<'_> {}
 
 impl fmt::Debug for Words<'_> {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -172,15 +165,9 @@ impl fmt::Debug for Words<'_> {
     }
 }
 
-/// Reads the elements of a message in order. Any other element than the expected one is a
+/// Reads the elements of a copy of the frame in order. Any other element than the expected one is a
 /// [`WireError::Reply`].
-#[derive(Clone, Copy)]
-pub(super) struct FrameReader<'a> {
-    bytes: &'a [u8],
-    tokens: &'a [Element],
-}
-
-impl<'a> FrameReader<'a> {
+impl<'a> Frame<'a> {
     pub(super) fn token(&mut self) -> Result<Element, WireError> {
         let (first, rest) = self.tokens.split_first().ok_or(WireError::Reply)?;
         self.tokens = rest;
@@ -193,10 +180,7 @@ impl<'a> FrameReader<'a> {
 
     /// Returns a string.
     pub(super) fn text(&mut self) -> Result<&'a [u8], WireError> {
-        match self.token()? {
-            Element::Bulk(span) | Element::Simple(span) => Ok(self.text_of(span)),
-            _ => Err(WireError::Reply),
-        }
+        self.text_or_null()?.ok_or(WireError::Reply)
     }
 
     /// Returns a string, or `None` for null.
@@ -231,42 +215,5 @@ impl<'a> FrameReader<'a> {
     /// Checks that no elements remain.
     pub(super) fn end(&self) -> Result<(), WireError> {
         if self.tokens.is_empty() { Ok(()) } else { Err(WireError::Reply) }
-    }
-}
-
-/// Returns `key` unless it is too long.
-pub(super) fn checked(key: &[u8]) -> Result<&[u8], CommandError> {
-    if key.len() <= KEY_BYTES_MAX { Ok(key) } else { Err(CommandError::Key) }
-}
-
-/// Returns the arguments of the command `name` if they are one or more keys.
-pub(super) fn keys<'a>(name: &'static str, words: Words<'a>) -> Result<Words<'a>, CommandError> {
-    if words.is_empty() {
-        return Err(CommandError::Arity(name));
-    }
-    words.iter().try_for_each(|key| checked(key).map(drop))?;
-    Ok(words)
-}
-
-/// Returns the arguments of the command `name` if there are exactly `N`.
-pub(super) fn exactly<'a, const N: usize>(
-    name: &'static str,
-    words: Words<'a>,
-) -> Result<[&'a [u8]; N], CommandError> {
-    words.all().ok_or(CommandError::Arity(name))
-}
-
-/// Parses an argument as a number.
-pub(super) fn integer(text: &[u8]) -> Result<i64, CommandError> {
-    number::signed(text).ok_or(CommandError::Integer)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_token_is_sixteen_bytes() {
-        assert_eq!(size_of::<Element>(), 16);
     }
 }

@@ -45,8 +45,7 @@ fn word<'a>(mut text: &'a [u8], out: &mut Vec<u8>) -> Result<&'a [u8], WireError
     loop {
         match text {
             [] => return Ok(text),
-            [b'"', rest @ ..] => return double_quoted(rest, out),
-            [b'\'', rest @ ..] => return single_quoted(rest, out),
+            [quote @ (b'"' | b'\''), rest @ ..] => return quoted(*quote, rest, out),
             [byte, rest @ ..] if byte.is_ascii_whitespace() => return Ok(rest),
             [byte, rest @ ..] => {
                 out.push(*byte);
@@ -56,62 +55,32 @@ fn word<'a>(mut text: &'a [u8], out: &mut Vec<u8>) -> Result<&'a [u8], WireError
     }
 }
 
-fn double_quoted<'a>(mut text: &'a [u8], out: &mut Vec<u8>) -> Result<&'a [u8], WireError> {
+/// Appends the text up to the closing `quote`, which must end the word, and returns the rest.
+fn quoted<'a>(quote: u8, mut text: &'a [u8], out: &mut Vec<u8>) -> Result<&'a [u8], WireError> {
     loop {
         let (byte, rest) = match text {
-            [b'"', rest @ ..] => return after_quote(rest),
-            [b'\\', b'x', high, low, rest @ ..] if is_hex(*high) && is_hex(*low) => {
-                (hex(*high) << 4 | hex(*low), rest)
-            }
-            [b'\\', byte, rest @ ..] => (unescape(*byte), rest),
-            [byte, rest @ ..] => (*byte, rest),
-            [] => return Err(WireError::Quotes),
-        };
-        out.push(byte);
-        text = rest;
-    }
-}
-
-fn single_quoted<'a>(mut text: &'a [u8], out: &mut Vec<u8>) -> Result<&'a [u8], WireError> {
-    loop {
-        let (byte, rest) = match text {
-            [b'\'', rest @ ..] => return after_quote(rest),
+            [b'\\', escape, rest @ ..] if quote == b'"' => unescape(*escape, rest),
             [b'\\', b'\'', rest @ ..] => (b'\'', rest),
-            [byte, rest @ ..] => (*byte, rest),
-            [] => return Err(WireError::Quotes),
+            [byte, rest @ ..] if *byte != quote => (*byte, rest),
+            [_, rest @ ..] if rest.first().is_none_or(u8::is_ascii_whitespace) => return Ok(rest),
+            _ => return Err(WireError::Quotes),
         };
         out.push(byte);
         text = rest;
     }
 }
 
-/// Checks that the word ends after its closing quote.
-fn after_quote(rest: &[u8]) -> Result<&[u8], WireError> {
-    match rest.first() {
-        Some(byte) if !byte.is_ascii_whitespace() => Err(WireError::Quotes),
-        _ => Ok(rest),
-    }
-}
-
-fn unescape(byte: u8) -> u8 {
-    match byte {
-        b'n' => b'\n',
-        b'r' => b'\r',
-        b't' => b'\t',
-        b'b' => 8,
-        b'a' => 7,
-        other => other,
-    }
-}
-
-fn is_hex(byte: u8) -> bool {
-    byte.is_ascii_hexdigit()
-}
-
-fn hex(digit: u8) -> u8 {
-    match digit {
-        b'0'..=b'9' => digit - b'0',
-        _ => (digit | 0x20) - b'a' + 10,
+/// Returns the byte that an escape stands for, and the text after it.
+fn unescape(escape: u8, rest: &[u8]) -> (u8, &[u8]) {
+    let hex = |at: usize| char::from(*rest.get(at)?).to_digit(16);
+    match (escape, hex(0).zip(hex(1))) {
+        (b'x', Some((high, low))) => ((high << 4 | low) as u8, &rest[2..]),
+        (b'n', _) => (b'\n', rest),
+        (b'r', _) => (b'\r', rest),
+        (b't', _) => (b'\t', rest),
+        (b'b', _) => (8, rest),
+        (b'a', _) => (7, rest),
+        _ => (escape, rest),
     }
 }
 
@@ -130,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn words_are_parted_and_quoted_as_redis_does() {
+    fn words_are_separated_and_quoted_as_redis_does() {
         let is = |line: &str, expected: &[&[u8]]| {
             let expected: Vec<_> = expected.iter().map(|word| word.to_vec()).collect();
             assert_eq!(words(line.as_bytes()), Ok(expected), "{line}");
@@ -152,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn a_browser_is_turned_away() {
+    fn a_request_of_a_browser_is_refused() {
         for line in [&b"POST / HTTP/1.1\r\n"[..], b"Host: localhost:6379\r\n"] {
             assert_eq!(words(line), Err(WireError::Http));
         }

@@ -3,9 +3,9 @@
 //!
 //! Crates for globs match paths or UTF-8, with other rules for sets and escapes.
 
+use super::arguments::{Parsed, checked, integer, leading, unsigned};
 use super::error::CommandError;
-use super::frame::{Words, checked, integer};
-use super::number;
+use super::frame::Words;
 
 /// `SCAN cursor [MATCH pattern] [COUNT count] [TYPE type]`
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -21,17 +21,14 @@ pub struct KeyScan<'a> {
 }
 
 impl<'a> KeyScan<'a> {
-    pub(super) fn parse(words: Words<'a>) -> Result<Self, CommandError> {
-        let Some((cursor, words)) = words.split_first() else {
-            return Err(CommandError::Arity("scan"));
-        };
-        let cursor = number::unsigned(cursor).ok_or(CommandError::Integer)?;
+    pub(super) fn parse(words: Words<'a>) -> Parsed<Self> {
+        let ([cursor], words) = leading("scan", words)?;
+        let cursor = unsigned(cursor)?;
         let mut scan = Self { cursor, pattern: None, count: COUNT, has_strings: true };
         if !words.len().is_multiple_of(2) {
             return Err(CommandError::Syntax);
         }
-        let (names, values) = (words.iter().step_by(2), words.iter().skip(1).step_by(2));
-        for (name, value) in names.zip(values) {
+        for (name, value) in words.pairs() {
             if name.eq_ignore_ascii_case(b"MATCH") {
                 scan.pattern = Some(checked(value)?);
             } else if name.eq_ignore_ascii_case(b"COUNT") {
@@ -58,7 +55,14 @@ impl<'a> KeyScan<'a> {
 
     /// Whether every key that matches the pattern starts with `prefix`.
     pub fn is_below(&self, prefix: &[u8]) -> bool {
-        begins_with(self.pattern.unwrap_or_default(), prefix)
+        let mut pattern = self.pattern.unwrap_or_default();
+        prefix.iter().all(|&byte| match pattern {
+            [b'*' | b'?' | b'[', ..] | [] => false,
+            [b'\\', literal, rest @ ..] | [literal, rest @ ..] => {
+                pattern = rest;
+                *literal == byte
+            }
+        })
     }
 }
 
@@ -92,19 +96,6 @@ fn matches(pattern: &[u8], text: &[u8]) -> bool {
     }
 }
 
-/// Whether every match of the pattern starts with `prefix`.
-fn begins_with(mut pattern: &[u8], prefix: &[u8]) -> bool {
-    prefix.iter().all(|&byte| {
-        let literal = match pattern {
-            [b'*' | b'?' | b'[', ..] | [] => return false,
-            [b'\\', escaped, rest @ ..] => (escaped, rest),
-            [literal, rest @ ..] => (literal, rest),
-        };
-        pattern = literal.1;
-        *literal.0 == byte
-    })
-}
-
 /// Matches one byte with the first part of the pattern, which is not `*`. Returns the rest of the
 /// pattern.
 fn step(pattern: &[u8], byte: Option<u8>) -> Option<&[u8]> {
@@ -112,13 +103,10 @@ fn step(pattern: &[u8], byte: Option<u8>) -> Option<&[u8]> {
     match pattern {
         [] => None,
         [b'?', rest @ ..] => Some(rest),
-        [b'[', b'^', set @ ..] => {
-            let (has, rest) = set_has(set, byte);
-            (!has).then_some(rest)
-        }
         [b'[', set @ ..] => {
-            let (has, rest) = set_has(set, byte);
-            has.then_some(rest)
+            let excluded = set.strip_prefix(b"^");
+            let (has, rest) = set_has(excluded.unwrap_or(set), byte);
+            (has == excluded.is_none()).then_some(rest)
         }
         [b'\\', literal, rest @ ..] | [literal, rest @ ..] => (*literal == byte).then_some(rest),
     }
@@ -186,12 +174,12 @@ mod tests {
     }
 
     #[test]
-    fn a_pattern_tells_with_what_its_keys_begin() {
+    fn a_pattern_is_below_the_prefix_of_all_its_matches() {
         for (pattern, expected) in
             [("user:*", true), (r"us\er:1", true), ("user*", false), ("use?:*", false), ("", false)]
         {
-            assert_eq!(begins_with(pattern.as_bytes(), b"user:"), expected, "{pattern}");
+            assert_eq!(KeyScan::all(pattern.as_bytes()).is_below(b"user:"), expected, "{pattern}");
         }
-        assert!(begins_with(b"*", b""));
+        assert!(KeyScan::all(b"*").is_below(b""));
     }
 }

@@ -16,9 +16,7 @@ mod inline;
 mod key_scan;
 pub mod limits;
 mod nodes;
-mod number;
-#[cfg(feature = "node")]
-mod pipeline;
+pub(super) mod number;
 mod reply;
 mod request;
 mod resp;
@@ -33,27 +31,26 @@ pub use arguments::Condition;
 pub use batch::Batch;
 #[cfg(feature = "node")]
 pub(crate) use command::Merge;
-pub(crate) use command::{Access, Target};
+#[cfg(feature = "node")]
+pub use command::Transaction;
+pub(crate) use command::{Access, CommandInfo, Target, catalog};
 pub use command::{Client, Command, Login};
 pub use encode::{Encoder, Protocol};
 #[cfg(feature = "node")]
-pub use engine::{ENGINE_PROTOCOL, EngineCommand, StoreCondition};
+pub(crate) use engine::{ENGINE_PROTOCOL, EngineCommand, StoreCondition};
 pub use error::{CommandError, WireError};
 pub use frame::{Frame, Words};
 #[cfg(feature = "node")]
 pub use key_scan::KeyScan;
 pub use limits::WIRE_PROTOCOL;
 pub use nodes::KnownNodes;
-#[cfg(feature = "node")]
-pub use pipeline::keys_ahead;
 pub use reply::{NO_AUTH, NO_PERM, Push, ReplicaRecord, Reply, WRONG_PASS};
 pub use request::{DIGEST_VALUE_BYTES_MAX, Request};
 pub(crate) use resp::Decoded;
 pub use resp::Decoder;
 #[cfg(feature = "node")]
 pub use update::{
-    Change, NewTtl, SetReply, StoredValue, Transaction, TtlCondition, Update, UpdateAction,
-    UpdateReply,
+    Change, NewTtl, SetReply, StoredValue, TtlCondition, Update, UpdateAction, UpdateReply,
 };
 pub use value::Value;
 pub use version::Version;

@@ -8,10 +8,10 @@
 
 use alloc::vec::Vec;
 
+use super::arguments::{Parsed, checked, leading, unsigned};
 use super::encode::Encoder;
-use super::error::CommandError;
-use super::frame::{Words, checked};
-use super::number::{self, Digits};
+use super::frame::Words;
+use super::number::Digits;
 use crate::index::hash;
 
 /// The nodes that a client knows.
@@ -40,28 +40,21 @@ impl<'a> KnownNodes<'a> {
         if text.len() > IDS_BYTES_MAX {
             let all = hash([0; 2], &text);
             text.truncate(IDS_BYTES_MAX);
-            text.extend_from_slice(Digits::of(all).as_bytes());
+            text.extend_from_slice(&Digits::of(all));
         }
         text
     }
 
     /// Writes the command.
     pub fn encode(&self, encoder: &mut Encoder<'_>) {
-        encoder.array(4);
-        encoder.bulk(b"TC.NODES");
-        encoder.bulk(self.ids);
-        encoder.bulk_digits(self.spread);
-        encoder.bulk_digits(self.keep_ms);
+        let (spread, keep) = (Digits::of(self.spread), Digits::of(self.keep_ms));
+        encoder.command(&[b"TC.NODES", self.ids, &spread, &keep]);
     }
 
     /// Parses the arguments of the command.
-    pub(super) fn parse(words: Words<'a>) -> Result<Self, CommandError> {
-        let (Some(ids), Some(spread), Some(keep)) = (words.get(0), words.get(1), words.get(2))
-        else {
-            return Err(CommandError::Arity("tc.nodes"));
-        };
-        let number = |digits| number::unsigned(digits).ok_or(CommandError::Integer);
-        Ok(Self { ids: checked(ids)?, spread: number(spread)?, keep_ms: number(keep)? })
+    pub(super) fn parse(words: Words<'a>) -> Parsed<Self> {
+        let ([ids, spread, keep], _) = leading("tc.nodes", words)?;
+        Ok(Self { ids: checked(ids)?, spread: unsigned(spread)?, keep_ms: unsigned(keep)? })
     }
 }
 

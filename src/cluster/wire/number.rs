@@ -3,7 +3,7 @@
 //! `core::fmt` would add half to the size of the cluster's WebAssembly module.
 
 /// Parses `digits`; `None` if there are other characters or it overflows.
-pub(super) fn unsigned(digits: &[u8]) -> Option<u64> {
+pub(crate) fn unsigned(digits: &[u8]) -> Option<u64> {
     if digits.is_empty() {
         return None;
     }
@@ -73,8 +73,12 @@ impl Digits {
             }
         }
     }
+}
 
-    pub(super) fn as_bytes(&self) -> &[u8] {
+impl core::ops::Deref for Digits {
+    type Target = [u8];
+
+    fn deref(&self) -> &[u8] {
         &self.digits[self.start..]
     }
 }
@@ -120,7 +124,7 @@ mod tests {
     #[test]
     fn digits_are_written_as_they_are_read() {
         for number in [0, 9, 10, 1 << 32, u64::MAX] {
-            assert_eq!(unsigned(Digits::of(number).as_bytes()), Some(number));
+            assert_eq!(unsigned(&Digits::of(number)), Some(number));
         }
     }
 }

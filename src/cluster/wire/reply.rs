@@ -27,10 +27,9 @@ use alloc::vec::Vec;
 
 use super::encode::Encoder;
 use super::error::WireError;
-use super::frame::{Element, Frame, FrameReader};
+use super::frame::{Element, Frame};
 use super::limits::{FRAME_BYTES_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX, WIRE_PROTOCOL};
-use super::number;
-use super::number::Digits;
+use super::number::{self, Digits};
 use super::version::Version;
 
 /// The error for clients without valid credentials, as in Redis.
@@ -146,23 +145,27 @@ impl Reply {
                     encoder.unsigned(number);
                 }
             }
-            Self::Held(ref held) => encode_held(held, encoder),
+            Self::Held(ReplicaRecord { version, expires_at_ms, flags, ref value }) => {
+                start_with(encoder, b"held", version, 3);
+                encoder.unsigned(expires_at_ms);
+                encoder.integer(i64::from(flags));
+                encoder.bulk_or_null(value.as_deref());
+            }
             Self::Gone { version, expires_at_ms, dead } => {
-                start(encoder, if dead { b"dead" } else { b"gone" }, 2);
-                encoder.bulk(&version.to_bytes());
+                start_with(encoder, if dead { b"dead" } else { b"gone" }, version, 1);
                 encoder.unsigned(expires_at_ms);
             }
-            Self::Forgot { floor } => encode_version(b"forgot", floor, encoder),
+            Self::Forgot { floor } => start_with(encoder, b"forgot", floor, 0),
             Self::Applied => encoder.ok(),
             Self::Removed => encoder.simple(b"REMOVED"),
-            Self::Superseded { version } => encode_version(b"superseded", version, encoder),
+            Self::Superseded { version } => start_with(encoder, b"superseded", version, 0),
             Self::Granted => encoder.simple(b"GRANTED"),
             Self::Denied { until_ms } => {
                 start(encoder, b"denied", 1);
                 encoder.unsigned(until_ms);
             }
-            Self::Clock { wall_ms } => encode_number_error(CLOCK, wall_ms, encoder),
-            Self::Epoch { epoch } => encode_number_error(EPOCH, epoch, encoder),
+            Self::Clock { wall_ms } => encoder.error(&[CLOCK, &Digits::of(wall_ms)].concat()),
+            Self::Epoch { epoch } => encoder.error(&[EPOCH, &Digits::of(epoch)].concat()),
             Self::Busy => encoder.error(b"BUSY too much to do, nothing changed"),
             Self::Refused { ref reason } => encode_refused(reason, encoder),
         }
@@ -173,30 +176,28 @@ impl Reply {
     /// # Errors
     ///
     /// [`WireError::Reply`] if it is unknown.
-    pub fn decode(frame: Frame<'_>) -> Result<Self, WireError> {
-        let mut reader = frame.reader();
-        let reply = match reader.token()? {
-            Element::Array(_) => decode_array(&mut reader)?,
-            Element::Simple(text) | Element::Bulk(text) => match reader.text_of(text) {
+    pub fn decode(mut frame: Frame<'_>) -> Result<Self, WireError> {
+        let reply = match frame.token()? {
+            Element::Array(_) => decode_array(&mut frame)?,
+            Element::Simple(text) | Element::Bulk(text) => match frame.text_of(text) {
                 b"OK" => Self::Applied,
                 b"REMOVED" => Self::Removed,
                 b"GRANTED" => Self::Granted,
                 _ => return Err(WireError::Reply),
             },
-            Element::Error(line) => decode_error(reader.text_of(line)),
+            Element::Error(line) => decode_error(frame.text_of(line)),
             _ => return Err(WireError::Reply),
         };
-        reader.end()?;
+        frame.end()?;
         Ok(reply)
     }
 
     /// Returns the identity in a [`Reply::Hello`]; 0 if it has none.
     #[cfg(any(feature = "client", feature = "js-client"))]
-    pub(crate) fn identity(hello: Frame<'_>) -> u64 {
-        let mut reader = hello.reader();
+    pub(crate) fn identity(mut frame: Frame<'_>) -> u64 {
         // The header, the name and ten numbers come first.
-        (0..12).for_each(|_| _ = reader.token());
-        reader.unsigned().unwrap_or(0)
+        (0..12).for_each(|_| _ = frame.token());
+        frame.unsigned().unwrap_or(0)
     }
 }
 
@@ -209,24 +210,10 @@ fn start(encoder: &mut Encoder<'_>, name: &[u8], values: usize) {
     encoder.simple(name);
 }
 
-fn encode_version(name: &[u8], version: Version, encoder: &mut Encoder<'_>) {
-    start(encoder, name, 1);
+/// Starts an array with a name, a version and `more` values.
+fn start_with(encoder: &mut Encoder<'_>, name: &[u8], version: Version, more: usize) {
+    start(encoder, name, 1 + more);
     encoder.bulk(&version.to_bytes());
-}
-
-fn encode_held(held: &ReplicaRecord, encoder: &mut Encoder<'_>) {
-    start(encoder, b"held", 4);
-    encoder.bulk(&held.version.to_bytes());
-    encoder.unsigned(held.expires_at_ms);
-    encoder.integer(i64::from(held.flags));
-    match &held.value {
-        Some(value) => encoder.bulk(value),
-        None => encoder.null(),
-    }
-}
-
-fn encode_number_error(word: &[u8], number: u64, encoder: &mut Encoder<'_>) {
-    encoder.error(&[word, Digits::of(number).as_bytes()].concat());
 }
 
 fn encode_refused(reason: &[u8], encoder: &mut Encoder<'_>) {
@@ -256,42 +243,41 @@ fn decode_error(line: &[u8]) -> Reply {
 }
 
 /// Parses the elements of an array. The caller checks that none remain.
-fn decode_array(reader: &mut FrameReader<'_>) -> Result<Reply, WireError> {
-    Ok(match reader.text()? {
+fn decode_array(frame: &mut Frame<'_>) -> Result<Reply, WireError> {
+    Ok(match frame.text()? {
         b"held" => Reply::Held(ReplicaRecord {
-            version: reader.version()?,
-            expires_at_ms: reader.unsigned()?,
-            flags: reader.unsigned()?.try_into().map_err(|_| WireError::Reply)?,
-            value: reader.text_or_null()?.map(<[u8]>::to_vec),
+            version: frame.version()?,
+            expires_at_ms: frame.unsigned()?,
+            flags: frame.unsigned()?.try_into().map_err(|_| WireError::Reply)?,
+            value: frame.text_or_null()?.map(<[u8]>::to_vec),
         }),
         name @ (b"gone" | b"dead") => Reply::Gone {
-            version: reader.version()?,
-            expires_at_ms: reader.unsigned()?,
+            version: frame.version()?,
+            expires_at_ms: frame.unsigned()?,
             dead: name == b"dead",
         },
-        b"forgot" => Reply::Forgot { floor: reader.version()? },
-        b"superseded" => Reply::Superseded { version: reader.version()? },
-        b"denied" => Reply::Denied { until_ms: reader.unsigned()? },
-        b"hello" => decode_hello(reader)?,
+        b"forgot" => Reply::Forgot { floor: frame.version()? },
+        b"superseded" => Reply::Superseded { version: frame.version()? },
+        b"denied" => Reply::Denied { until_ms: frame.unsigned()? },
+        b"hello" => decode_hello(frame)?,
         _ => return Err(WireError::Reply),
     })
 }
 
-fn decode_hello(reader: &mut FrameReader<'_>) -> Result<Reply, WireError> {
-    if reader.unsigned()? != WIRE_PROTOCOL {
+fn decode_hello(frame: &mut Frame<'_>) -> Result<Reply, WireError> {
+    if frame.unsigned()? != WIRE_PROTOCOL {
         return Err(WireError::Reply);
     }
-    let (epoch, wall_ms) = (reader.unsigned()?, reader.unsigned()?);
-    let (max_ttl_ms, max_op_ms) = (reader.unsigned()?, reader.unsigned()?);
-    let (max_drift_ms, floor_ms) = (reader.unsigned()?, reader.unsigned()?);
+    let (epoch, wall_ms) = (frame.unsigned()?, frame.unsigned()?);
+    let (max_ttl_ms, max_op_ms) = (frame.unsigned()?, frame.unsigned()?);
+    let (max_drift_ms, floor_ms) = (frame.unsigned()?, frame.unsigned()?);
     // No write could succeed with other values for the clock or the limits.
     let is_sane = wall_ms < 1 << Version::MS_BITS && max_ttl_ms > 0 && max_op_ms > 0;
     if !is_sane {
         return Err(WireError::Reply);
     }
-    let hello = Reply::Hello { epoch, wall_ms, max_ttl_ms, max_op_ms, max_drift_ms, floor_ms };
-    reader.skip();
-    Ok(hello)
+    frame.skip();
+    Ok(Reply::Hello { epoch, wall_ms, max_ttl_ms, max_op_ms, max_drift_ms, floor_ms })
 }
 
 /// A message for near caches about a change.
@@ -339,12 +325,11 @@ impl Push {
     /// # Errors
     ///
     /// [`WireError::Reply`] if it is unknown; the connection stays usable.
-    pub fn decode(frame: Frame<'_>) -> Result<Self, WireError> {
-        let mut reader = frame.reader();
-        let Element::Push(4) = reader.token()? else { return Err(WireError::Reply) };
-        let name = reader.text()?;
-        let (key, version, seq) = (reader.text()?.to_vec(), reader.version()?, reader.unsigned()?);
-        reader.end()?;
+    pub fn decode(mut frame: Frame<'_>) -> Result<Self, WireError> {
+        let Element::Push(4) = frame.token()? else { return Err(WireError::Reply) };
+        let name = frame.text()?;
+        let (key, version, seq) = (frame.text()?.to_vec(), frame.version()?, frame.unsigned()?);
+        frame.end()?;
         match name {
             b"invalidate" => Ok(Self::Invalidate { key, version, seq }),
             b"clear" => Ok(Self::Clear { namespace: key, version, seq }),

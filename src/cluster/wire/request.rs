@@ -22,11 +22,12 @@
 
 use alloc::vec::Vec;
 
+use super::arguments::{Parsed, checked, exactly, leading, optional, unsigned};
 use super::encode::{Encoder, Protocol};
 use super::error::{CommandError, WireError};
-use super::frame::{Words, checked, exactly};
+use super::frame::Words;
 use super::limits::{KEY_BYTES_MAX, VALUE_BYTES_MAX, WIRE_PROTOCOL};
-use super::number;
+use super::number::Digits;
 use super::version::Version;
 
 /// A request to one node. Times are in milliseconds since 1970 by the clock of the node; the sender
@@ -98,81 +99,85 @@ pub enum Request {
 pub const DIGEST_VALUE_BYTES_MAX: usize = 4096;
 
 impl Request {
+    /// Returns the key or the namespace; empty for a greeting.
+    pub(crate) fn key(&self) -> &[u8] {
+        match self {
+            Self::Hello { .. } => &[],
+            Self::Get { key, .. }
+            | Self::Put { key, .. }
+            | Self::Touch { key, .. }
+            | Self::Lease { key, .. }
+            | Self::Clear { namespace: key, .. } => key,
+        }
+    }
+
+    /// Returns the value; empty if there is none.
+    pub(crate) fn value(&self) -> &[u8] {
+        if let Self::Put { value: Some(value), .. } = self { value } else { &[] }
+    }
+
     /// Appends the request to `out` as a command.
     ///
     /// # Errors
     ///
     /// [`WireError::Request`] if the key or value is too long; then nothing is written.
     pub fn encode(&self, out: &mut Vec<u8>) -> Result<(), WireError> {
-        let (key, value) = match self {
-            Self::Hello { .. } => (&[][..], None),
-            Self::Get { key, .. } | Self::Touch { key, .. } | Self::Lease { key, .. } => {
-                (&key[..], None)
-            }
-            Self::Clear { namespace, .. } => (&namespace[..], None),
-            Self::Put { key, value, .. } => (&key[..], value.as_deref()),
-        };
-        let value_bytes = value.map_or(0, <[u8]>::len);
-        if key.len() > KEY_BYTES_MAX || value_bytes > VALUE_BYTES_MAX {
+        if self.key().len() > KEY_BYTES_MAX || self.value().len() > VALUE_BYTES_MAX {
             return Err(WireError::Request);
         }
-        let encoder = &mut Encoder::new(out, Protocol::Resp3);
+        let digits = Digits::of;
         match *self {
             Self::Hello { epoch, pushes } => {
-                start(encoder, b"TC.HELLO", 2 + usize::from(pushes));
-                encoder.bulk_digits(WIRE_PROTOCOL);
-                encoder.bulk_digits(epoch);
-                if pushes {
-                    encoder.bulk(b"PUSH");
-                }
+                let option = pushes.then_some(&b"PUSH"[..]);
+                write(out, &[b"TC.HELLO", &digits(WIRE_PROTOCOL), &digits(epoch)], option);
             }
             Self::Get { ref key, digest } => {
-                start(encoder, b"TC.GET", 1 + usize::from(digest));
-                encoder.bulk(key);
-                if digest {
-                    encoder.bulk(b"DIGEST");
-                }
+                write(out, &[b"TC.GET", key], digest.then_some(b"DIGEST"));
             }
             Self::Put { ref key, version, expires_at_ms, flags, ref value } => {
-                start(encoder, b"TC.PUT", 4 + usize::from(value.is_some()));
-                encoder.bulk(key);
-                encoder.bulk(&version.to_bytes());
-                encoder.bulk_digits(expires_at_ms);
-                encoder.bulk_digits(u64::from(flags));
-                if let Some(value) = value {
-                    encoder.bulk(value);
-                }
+                let (expires, flags) = (digits(expires_at_ms), digits(flags.into()));
+                write(
+                    out,
+                    &[b"TC.PUT", key, &version.to_bytes(), &expires, &flags],
+                    value.as_deref(),
+                );
             }
             Self::Touch { ref key, version, expires_at_ms } => {
-                start(encoder, b"TC.TOUCH", 3);
-                encoder.bulk(key);
-                encoder.bulk(&version.to_bytes());
-                encoder.bulk_digits(expires_at_ms);
+                write(out, &[b"TC.TOUCH", key, &version.to_bytes(), &digits(expires_at_ms)], None);
             }
             Self::Clear { ref namespace, version } => {
-                start(encoder, b"TC.CLEAR", 2);
-                encoder.bulk(namespace);
-                encoder.bulk(&version.to_bytes());
+                write(out, &[b"TC.CLEAR", namespace, &version.to_bytes()], None);
             }
             Self::Lease { ref key, holder, ttl_ms } => {
-                start(encoder, b"TC.LEASE", 3);
-                encoder.bulk(key);
-                encoder.bulk_digits(holder);
-                encoder.bulk_digits(ttl_ms);
+                write(out, &[b"TC.LEASE", key, &digits(holder), &digits(ttl_ms)], None);
             }
         }
         Ok(())
     }
 
     /// Parses the command `name`, without its `TC.`.
-    pub(super) fn parse(name: &[u8], words: Words<'_>) -> Result<Self, CommandError> {
+    pub(super) fn parse(name: &[u8], words: Words<'_>) -> Parsed<Self> {
         match name {
-            b"GET" => get(words),
-            b"PUT" => put(words),
+            b"GET" => {
+                let ([key], rest) = leading("tc.get", words)?;
+                let digest = has_option("tc.get", rest, b"DIGEST")?;
+                Ok(Self::Get { key: owned(key)?, digest })
+            }
+            b"PUT" => {
+                let ([key, version, expires, flags], rest) = leading("tc.put", words)?;
+                let value = optional("tc.put", rest)?;
+                Ok(Self::Put {
+                    key: owned(key)?,
+                    version: of_bytes(version)?,
+                    expires_at_ms: unsigned(expires)?,
+                    flags: unsigned(flags)?.try_into().map_err(|_| CommandError::Integer)?,
+                    value: value.map(<[u8]>::to_vec),
+                })
+            }
             b"TOUCH" => {
                 let [key, version, expires] = exactly("tc.touch", words)?;
                 let (key, version) = (owned(key)?, of_bytes(version)?);
-                Ok(Self::Touch { key, version, expires_at_ms: number(expires)? })
+                Ok(Self::Touch { key, version, expires_at_ms: unsigned(expires)? })
             }
             b"CLEAR" => {
                 let [namespace, version] = exactly("tc.clear", words)?;
@@ -180,70 +185,43 @@ impl Request {
             }
             b"LEASE" => {
                 let [key, holder, ttl] = exactly("tc.lease", words)?;
-                let (holder, ttl_ms) = (number(holder)?, number(ttl)?);
+                let (holder, ttl_ms) = (unsigned(holder)?, unsigned(ttl)?);
                 Ok(Self::Lease { key: owned(key)?, holder, ttl_ms })
             }
-            b"HELLO" => hello(words),
+            b"HELLO" => {
+                let ([protocol, epoch], rest) = leading("tc.hello", words)?;
+                let pushes = has_option("tc.hello", rest, b"PUSH")?;
+                match unsigned(protocol)? {
+                    WIRE_PROTOCOL => Ok(Self::Hello { epoch: unsigned(epoch)?, pushes }),
+                    other => Err(CommandError::Greeting(other as usize)),
+                }
+            }
             _ => Err(CommandError::Unknown),
         }
     }
 }
 
-fn hello(words: Words<'_>) -> Result<Request, CommandError> {
-    let ([protocol, epoch], pushes) = match words.all::<3>() {
-        Some([protocol, epoch, option]) if option.eq_ignore_ascii_case(b"PUSH") => {
-            ([protocol, epoch], true)
-        }
-        Some(_) => return Err(CommandError::Syntax),
-        None => (exactly("tc.hello", words)?, false),
-    };
-    match number(protocol)? {
-        WIRE_PROTOCOL => {}
-        other => return Err(CommandError::Greeting(other as usize)),
+/// Writes a command with an optional `last` argument.
+fn write(out: &mut Vec<u8>, words: &[&[u8]], last: Option<&[u8]>) {
+    let mut encoder = Encoder::new(out, Protocol::Resp3);
+    encoder.array(words.len() + usize::from(last.is_some()));
+    for word in words.iter().chain(&last) {
+        encoder.bulk(word);
     }
-    Ok(Request::Hello { epoch: number(epoch)?, pushes })
 }
 
-fn get(words: Words<'_>) -> Result<Request, CommandError> {
-    let (key, digest) = match (words.get(0), words.get(1), words.len()) {
-        (Some(key), None, _) => (key, false),
-        (Some(key), Some(option), 2) if option.eq_ignore_ascii_case(b"DIGEST") => (key, true),
-        (Some(_), Some(_), 2) => return Err(CommandError::Syntax),
-        _ => return Err(CommandError::Arity("tc.get")),
-    };
-    Ok(Request::Get { key: owned(key)?, digest })
+/// Whether `rest` is `option`; otherwise it must be empty.
+fn has_option(name: &'static str, rest: Words<'_>, option: &[u8]) -> Parsed<bool> {
+    match optional(name, rest)? {
+        Some(word) if !word.eq_ignore_ascii_case(option) => Err(CommandError::Syntax),
+        given => Ok(given.is_some()),
+    }
 }
 
-fn put(words: Words<'_>) -> Result<Request, CommandError> {
-    let ([key, version, expires, flags], value) = match words.all::<5>() {
-        Some([key, version, expires, flags, value]) => {
-            ([key, version, expires, flags], Some(value))
-        }
-        None => (exactly("tc.put", words)?, None),
-    };
-    Ok(Request::Put {
-        key: owned(key)?,
-        version: of_bytes(version)?,
-        expires_at_ms: number(expires)?,
-        flags: number(flags)?.try_into().map_err(|_| CommandError::Integer)?,
-        value: value.map(<[u8]>::to_vec),
-    })
-}
-
-/// Writes the header and name of a command with `words` arguments.
-fn start(encoder: &mut Encoder<'_>, name: &[u8], words: usize) {
-    encoder.array(1 + words);
-    encoder.bulk(name);
-}
-
-fn owned(key: &[u8]) -> Result<Vec<u8>, CommandError> {
+fn owned(key: &[u8]) -> Parsed<Vec<u8>> {
     checked(key).map(<[u8]>::to_vec)
 }
 
-fn of_bytes(version: &[u8]) -> Result<Version, CommandError> {
+fn of_bytes(version: &[u8]) -> Parsed<Version> {
     version.try_into().map(Version::from_bytes).map_err(|_| CommandError::Version)
-}
-
-fn number(digits: &[u8]) -> Result<u64, CommandError> {
-    number::unsigned(digits).ok_or(CommandError::Integer)
 }

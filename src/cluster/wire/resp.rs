@@ -12,6 +12,8 @@
 //! commands, that is arrays of strings and inline commands, so clients cannot make it store
 //! anything else.
 //!
+//! The crate `redis` has a parser too, but it needs std, copies every value and has no limits.
+//!
 //! [1] S. Sanfilippo, "RESP3 specification", <https://github.com/redis/redis-specifications>.
 
 use alloc::vec::Vec;
@@ -38,6 +40,7 @@ use super::{inline, number};
 /// decoder.finish()?;
 /// # Ok::<(), tidecache::wire::WireError>(())
 /// ```
+#[derive(Default)]
 pub struct Decoder {
     scanner: Scanner,
     /// The received part of an incomplete message, or an inline command after its quotes were
@@ -68,16 +71,12 @@ enum Whole<'a> {
 impl Decoder {
     /// Returns a decoder for servers: arrays of strings, and inline commands.
     pub fn of_commands() -> Self {
-        Self::new(Scanner::new(true))
+        Self { scanner: Scanner { takes_commands: true, ..Scanner::default() }, ..Self::default() }
     }
 
-    /// Returns a decoder for clients: values of all types.
+    /// Returns a decoder for clients: values of all types. It is the default.
     pub fn of_replies() -> Self {
-        Self::new(Scanner::new(false))
-    }
-
-    fn new(scanner: Scanner) -> Self {
-        Self { scanner, partial: Vec::new(), is_delivered: false, skipper: None, failed: None }
+        Self::default()
     }
 
     /// Returns the next complete message and removes it from `input`; `None` when `input` is
@@ -97,9 +96,7 @@ impl Decoder {
         match self.advance(input) {
             Ok(whole) => Ok(whole.map(|whole| self.frame(whole))),
             Err(error) => {
-                let takes_commands = self.scanner.takes_commands();
-                *self = Self::new(Scanner::new(takes_commands));
-                self.failed = Some(error);
+                *self = Self { failed: Some(error), ..Self::default() };
                 Err(error)
             }
         }
@@ -141,21 +138,20 @@ impl Decoder {
     pub fn finish(&self) -> Result<(), WireError> {
         match self.failed {
             Some(error) => Err(error),
-            None if self.is_skipping() => Err(WireError::Truncated),
-            None if self.is_delivered || self.partial.is_empty() => Ok(()),
+            None if !self.is_skipping() && (self.is_delivered || self.partial.is_empty()) => Ok(()),
             None => Err(WireError::Truncated),
         }
     }
 
     /// Returns the allocated memory in bytes. O(1).
     pub fn bytes(&self) -> usize {
-        self.partial.capacity() + self.scanner.bytes()
+        self.partial.capacity() + self.scanner.tokens.capacity() * size_of::<Element>()
     }
 
     fn frame<'a>(&'a self, whole: Whole<'a>) -> Frame<'a> {
         match whole {
-            Whole::Input(bytes) => Frame::new(bytes, self.scanner.tokens()),
-            Whole::Partial => Frame::new(&self.partial, self.scanner.tokens()),
+            Whole::Input(bytes) => Frame::new(bytes, &self.scanner.tokens),
+            Whole::Partial => Frame::new(&self.partial, &self.scanner.tokens),
         }
     }
 
@@ -171,17 +167,9 @@ impl Decoder {
                 }
                 self.add(input);
             }
-            let scan = self.scanner.scan(if is_partial { &self.partial } else { input })?;
-            match scan {
-                ScanProgress::Whole(end) => {
-                    let whole =
-                        if is_partial { Whole::Partial } else { Whole::Input(take(input, end)) };
-                    if !self.scanner.is_empty_command() {
-                        self.is_delivered = true;
-                        return Ok(Some(whole));
-                    }
-                    self.reset();
-                }
+            let whole = match self.scanner.scan(if is_partial { &self.partial } else { input })? {
+                ScanProgress::Whole(_) if is_partial => Whole::Partial,
+                ScanProgress::Whole(end) => Whole::Input(take(input, end)),
                 ScanProgress::Inline(end) => {
                     let line = if is_partial {
                         mem::take(&mut self.partial)
@@ -189,20 +177,20 @@ impl Decoder {
                         take(input, end).to_vec()
                     };
                     self.reset();
-                    self.scanner.split(&line, &mut self.partial)?;
-                    if !self.scanner.is_empty_command() {
-                        self.is_delivered = true;
-                        return Ok(Some(Whole::Partial));
-                    }
-                    self.reset();
+                    inline::split(&line, &mut self.partial, &mut self.scanner.tokens)?;
+                    Whole::Partial
                 }
-                ScanProgress::Line | ScanProgress::Body if is_partial => {}
-                ScanProgress::Line | ScanProgress::Body => {
-                    let rest = take(input, input.len());
-                    self.grow(rest);
+                ScanProgress::Incomplete if is_partial => continue,
+                ScanProgress::Incomplete => {
+                    self.grow(mem::take(input));
                     return Ok(None);
                 }
+            };
+            if !self.scanner.is_empty_command() {
+                self.is_delivered = true;
+                return Ok(Some(whole));
             }
+            self.reset();
         }
     }
 
@@ -265,15 +253,12 @@ const TOKENS_KEPT: usize = 1024;
 
 /// The result of a scan.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum ScanProgress {
+enum ScanProgress {
     /// The message is complete and has this length.
     Whole(usize),
     /// An inline command is complete and has this length, with the line break.
     Inline(usize),
-    /// The end of a line is missing.
-    Line,
-    /// A part of a string is missing.
-    Body,
+    Incomplete,
 }
 
 /// An aggregate with missing elements.
@@ -293,12 +278,13 @@ struct StringBody {
     len: usize,
 }
 
+/// Finds the elements of a message.
 ///
 /// Each byte is read once, however the input is divided: the scanner stores its position, the
 /// number of missing elements of each open aggregate, and how far it has searched for the end of a
 /// line. It stores no bytes; the caller passes the message from its first byte each time.
 #[derive(Debug, Default)]
-pub(super) struct Scanner {
+struct Scanner {
     /// Whether it accepts only commands: arrays of strings, and inline commands.
     takes_commands: bool,
     tokens: Vec<Element>,
@@ -314,30 +300,14 @@ pub(super) struct Scanner {
 }
 
 impl Scanner {
-    pub(super) fn new(takes_commands: bool) -> Self {
-        Self { takes_commands, ..Self::default() }
-    }
-
-    pub(super) fn tokens(&self) -> &[Element] {
-        &self.tokens
-    }
-
-    pub(super) fn takes_commands(&self) -> bool {
-        self.takes_commands
-    }
-
     /// Returns how many bytes of a string are missing after the first `held`; `None` if the end of
     /// a line is missing.
-    pub(super) fn missing(&self, held: usize) -> Option<usize> {
+    fn missing(&self, held: usize) -> Option<usize> {
         self.body.map(|body| (body.start + body.len + 2).saturating_sub(held))
     }
 
-    pub(super) fn bytes(&self) -> usize {
-        self.tokens.capacity() * size_of::<Element>()
-    }
-
     /// Prepares for the next message, and frees memory that few messages need.
-    pub(super) fn reset(&mut self) {
+    fn reset(&mut self) {
         self.tokens.clear();
         if self.tokens.capacity() > TOKENS_KEPT {
             self.tokens = Vec::new();
@@ -347,29 +317,24 @@ impl Scanner {
     }
 
     /// Whether the message is an empty command, which is ignored as in Redis.
-    pub(super) fn is_empty_command(&self) -> bool {
+    fn is_empty_command(&self) -> bool {
         self.takes_commands && matches!(self.tokens[..], [Element::Array(0) | Element::Null])
     }
 
-    /// Splits an inline command into words: their text goes to `out`, their elements to the list.
-    pub(super) fn split(&mut self, line: &[u8], out: &mut Vec<u8>) -> Result<(), WireError> {
-        inline::split(line, out, &mut self.tokens)
-    }
-
     /// Continues the scan. `bytes` starts with the first byte of the message.
-    pub(super) fn scan(&mut self, bytes: &[u8]) -> Result<ScanProgress, WireError> {
+    fn scan(&mut self, bytes: &[u8]) -> Result<ScanProgress, WireError> {
         loop {
             let is_element = if let Some(body) = self.body {
                 if self.missing(bytes.len()) > Some(0) {
-                    return Ok(ScanProgress::Body);
+                    return Ok(ScanProgress::Incomplete);
                 }
                 self.end_body(bytes, body)?;
                 true
             } else {
-                let Some(&kind) = bytes.get(self.at) else { return Ok(ScanProgress::Line) };
+                let Some(&kind) = bytes.get(self.at) else { return Ok(ScanProgress::Incomplete) };
                 let is_inline = self.allow(kind)?;
                 let Some(line) = self.line(bytes, is_inline)? else {
-                    return Ok(ScanProgress::Line);
+                    return Ok(ScanProgress::Incomplete);
                 };
                 if is_inline {
                     return Ok(ScanProgress::Inline(self.at));
@@ -383,7 +348,7 @@ impl Scanner {
     }
 
     /// Returns the position at which the current line must have ended.
-    pub(super) fn line_limit(&self) -> usize {
+    fn line_limit(&self) -> usize {
         (self.at + LINE_BYTES_MAX).min(FRAME_BYTES_MAX)
     }
 

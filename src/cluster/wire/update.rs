@@ -4,14 +4,15 @@
 
 use alloc::string::ToString;
 use alloc::vec::Vec;
-use core::cmp::Ordering;
-use core::cmp::Ordering::{Greater, Less};
+use core::cmp::Ordering::{self, Greater, Less};
 
-use super::arguments::Condition::{IfAbsent, IfPresent};
-use super::arguments::{Condition, NAME_BYTES_MAX, duration, upper};
+use super::arguments::Condition::{self, Always, IfAbsent, IfPresent};
+use super::arguments::{
+    NAME_BYTES_MAX, Parsed, checked, exactly, integer, leading, millis, positive_millis, upper,
+};
 use super::encode::Encoder;
 use super::error::CommandError;
-use super::frame::{Words, checked, exactly, integer};
+use super::frame::Words;
 use super::limits::VALUE_BYTES_MAX;
 use super::number;
 
@@ -22,17 +23,6 @@ pub struct Update<'a> {
     pub key: &'a [u8],
     /// What happens to its entry.
     pub action: UpdateAction<'a>,
-}
-
-/// The commands around a transaction.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Transaction {
-    /// `MULTI`: collect the following commands.
-    Multi,
-    /// `EXEC`: execute them.
-    Exec,
-    /// `DISCARD`: forget them.
-    Discard,
 }
 
 /// What an [`Update`] does.
@@ -161,10 +151,6 @@ impl UpdateReply {
     fn length(value: &[u8]) -> Self {
         Self::Integer(i64::try_from(value.len()).unwrap_or(i64::MAX))
     }
-
-    fn value(stored: Option<StoredValue<'_>>) -> Self {
-        stored.map_or(Self::Null, |stored| Self::Value(stored.value.to_vec()))
-    }
 }
 
 impl Update<'_> {
@@ -188,230 +174,182 @@ impl Update<'_> {
 
     /// Decides what happens to the entry, which is `None` if there is none.
     pub fn apply(&self, now_ms: u64, stored: Option<StoredValue<'_>>) -> (Change, UpdateReply) {
+        let (exists, former) = (stored.is_some(), stored.map(|stored| stored.value));
+        let present_ms = stored.and_then(|stored| stored.expires_at_ms);
         let until = |ttl| match ttl {
             NewTtl::None => None,
-            NewTtl::Kept => stored.and_then(|stored| stored.expires_at_ms),
+            NewTtl::Kept => present_ms,
             NewTtl::For(ttl_ms) => Some(now_ms.saturating_add(ttl_ms)),
             NewTtl::Until(end_ms) => Some(end_ms),
         };
-        if let UpdateAction::Set { value, ttl, condition, reply } = self.action {
-            let is_met = match condition {
-                Condition::Always => true,
-                Condition::IfAbsent => stored.is_none(),
-                Condition::IfPresent => stored.is_some(),
-            };
-            let reply = match reply {
-                SetReply::Former => UpdateReply::value(stored),
-                SetReply::Integer => UpdateReply::Integer(is_met.into()),
-                SetReply::Ok if is_met => UpdateReply::Ok,
-                SetReply::Ok => UpdateReply::Null,
-            };
-            let end_ms = until(ttl);
-            return match end_ms {
-                _ if !is_met => (Change::None, reply),
-                Some(end_ms) if end_ms <= now_ms => (Change::Remove, reply),
-                _ => (Change::Put(value.to_vec(), end_ms), reply),
-            };
-        }
-        if let UpdateAction::Add(_) | UpdateAction::Append(_) = self.action {
-            return self.extend(stored);
-        }
-        let Some(StoredValue { value, expires_at_ms }) = stored else {
-            let reply = match self.action {
-                UpdateAction::GetDel | UpdateAction::GetEx(_) => UpdateReply::Null,
-                UpdateAction::Type => UpdateReply::Type("none"),
-                _ => UpdateReply::Integer(0),
-            };
-            return (Change::None, reply);
-        };
-        let expire = |end_ms: Option<u64>| match end_ms {
-            Some(end_ms) if end_ms <= now_ms => Change::Remove,
-            _ => Change::Expire(end_ms),
-        };
+        let is_past = |ttl| until(ttl).is_some_and(|end_ms| end_ms <= now_ms);
+        let expire = |ttl| if is_past(ttl) { Change::Remove } else { Change::Expire(until(ttl)) };
+        let read = || former.map_or(UpdateReply::Null, |value| UpdateReply::Value(value.to_vec()));
         match self.action {
-            UpdateAction::GetDel => (Change::Remove, UpdateReply::value(stored)),
-            UpdateAction::GetEx(None) => (Change::None, UpdateReply::value(stored)),
-            UpdateAction::GetEx(Some(ttl)) => (expire(until(ttl)), UpdateReply::value(stored)),
-            UpdateAction::Expire { ttl, condition } => {
-                let end_ms = until(ttl);
-                let is_met = condition.allows(expires_at_ms, end_ms);
-                let change = if is_met { expire(end_ms) } else { Change::None };
-                (change, UpdateReply::Integer(is_met.into()))
+            UpdateAction::Set { value, ttl, condition, reply } => {
+                let is_met = condition.allows(exists);
+                let reply = match reply {
+                    SetReply::Former => read(),
+                    SetReply::Integer => UpdateReply::Integer(is_met.into()),
+                    SetReply::Ok if is_met => UpdateReply::Ok,
+                    SetReply::Ok => UpdateReply::Null,
+                };
+                match (is_met, is_past(ttl)) {
+                    (false, _) => (Change::None, reply),
+                    (true, true) => (Change::Remove, reply),
+                    (true, false) => (Change::Put(value.to_vec(), until(ttl)), reply),
+                }
             }
-            UpdateAction::Persist if expires_at_ms.is_none() => {
+            UpdateAction::GetDel if exists => (Change::Remove, read()),
+            UpdateAction::GetEx(Some(ttl)) if exists => (expire(ttl), read()),
+            UpdateAction::GetDel | UpdateAction::GetEx(_) => (Change::None, read()),
+            UpdateAction::Expire { ttl, condition }
+                if exists && condition.allows(present_ms, until(ttl)) =>
+            {
+                (expire(ttl), UpdateReply::Integer(1))
+            }
+            UpdateAction::Persist if present_ms.is_some() => {
+                (Change::Expire(None), UpdateReply::Integer(1))
+            }
+            UpdateAction::Expire { .. } | UpdateAction::Persist => {
                 (Change::None, UpdateReply::Integer(0))
             }
-            UpdateAction::Persist => (Change::Expire(None), UpdateReply::Integer(1)),
-            UpdateAction::Length => (Change::None, UpdateReply::length(value)),
-            _ => (Change::None, UpdateReply::Type("string")),
-        }
-    }
-
-    /// Adds to a number or a text. The TTL stays.
-    fn extend(&self, stored: Option<StoredValue<'_>>) -> (Change, UpdateReply) {
-        let error = |text| (Change::None, UpdateReply::Error(text));
-        let expires_at_ms = stored.and_then(|stored| stored.expires_at_ms);
-        let former = stored.map(|stored| stored.value);
-        if let UpdateAction::Append(text) = self.action {
-            let value = [former.unwrap_or_default(), text].concat();
-            if value.len() > VALUE_BYTES_MAX {
-                return error("ERR the value would be longer than 1 MiB");
+            UpdateAction::Add(count) => match add(former.unwrap_or(b"0"), count) {
+                Ok(sum) => {
+                    (Change::Put(sum.to_string().into(), present_ms), UpdateReply::Integer(sum))
+                }
+                Err(text) => (Change::None, UpdateReply::Error(text)),
+            },
+            UpdateAction::Append(text) => {
+                let value = [former.unwrap_or_default(), text].concat();
+                if value.len() > VALUE_BYTES_MAX {
+                    return (Change::None, UpdateReply::Error(TOO_LONG));
+                }
+                let reply = UpdateReply::length(&value);
+                (Change::Put(value, present_ms), reply)
             }
-            let reply = UpdateReply::length(&value);
-            return (Change::Put(value, expires_at_ms), reply);
+            UpdateAction::Length => (Change::None, UpdateReply::length(former.unwrap_or_default())),
+            UpdateAction::Type if exists => (Change::None, UpdateReply::Type("string")),
+            UpdateAction::Type => (Change::None, UpdateReply::Type("none")),
         }
-        let UpdateAction::Add(count) = self.action else { return error("ERR syntax error") };
-        // Only the form that this command writes: no zeros or signs before the digits.
-        let number = former.map_or(Some(0), |text| {
-            number::signed(text).filter(|number| number.to_string().as_bytes() == text)
-        });
-        let Some(number) = number else {
-            return error("ERR value is not an integer or out of range");
-        };
-        let Some(sum) = number.checked_add(count) else {
-            return error("ERR increment or decrement would overflow");
-        };
-        (Change::Put(sum.to_string().into(), expires_at_ms), UpdateReply::Integer(sum))
     }
+}
+
+const TOO_LONG: &str = "ERR the value would be longer than 1 MiB";
+
+/// Adds to a number in the form that `INCR` writes: without zeros or a plus before the digits.
+fn add(text: &[u8], count: i64) -> Result<i64, &'static str> {
+    let number = number::signed(text).filter(|number| number.to_string().as_bytes() == text);
+    let number = number.ok_or("ERR value is not an integer or out of range")?;
+    number.checked_add(count).ok_or("ERR increment or decrement would overflow")
 }
 
 impl TtlCondition {
     fn allows(self, present_ms: Option<u64>, new_ms: Option<u64>) -> bool {
         let (present, new) = (present_ms.unwrap_or(u64::MAX), new_ms.unwrap_or(u64::MAX));
-        let is_there = match self.presence {
-            Condition::Always => true,
-            Condition::IfAbsent => present_ms.is_none(),
-            Condition::IfPresent => present_ms.is_some(),
-        };
-        is_there && self.order.is_none_or(|order| new.cmp(&present) == order)
+        self.presence.allows(present_ms.is_some())
+            && self.order.is_none_or(|order| new.cmp(&present) == order)
     }
 }
 
 /// Parses a command that changes one entry; `None` if `name` is another.
-pub(super) fn parse<'a>(name: &[u8], words: Words<'a>) -> Option<Result<Update<'a>, CommandError>> {
+pub(super) fn parse<'a>(name: &[u8], words: Words<'a>) -> Option<Parsed<Update<'a>>> {
+    let one = |name, action| exactly(name, words).and_then(|[key]| update(key, action));
     let add = |name, sign: i64| {
         let [key, count] = exactly(name, words)?;
         let count = integer(count)?.checked_mul(sign).ok_or(CommandError::Integer)?;
-        Ok((key, UpdateAction::Add(count)))
+        update(key, UpdateAction::Add(count))
     };
-    let one = |name, action| exactly(name, words).map(|[key]| (key, action));
-    let parsed = match name {
-        b"SETEX" => set_for("setex", 1000, words),
-        b"PSETEX" => set_for("psetex", 1, words),
-        b"SETNX" => exactly("setnx", words).map(|[key, value]| {
-            (key, stored(value, NewTtl::None, Condition::IfAbsent, SetReply::Integer))
-        }),
-        b"GETSET" => exactly("getset", words).map(|[key, value]| {
-            (key, stored(value, NewTtl::None, Condition::Always, SetReply::Former))
-        }),
+    let set_for = |name, unit_ms| {
+        let [key, ttl, value] = exactly(name, words)?;
+        let ttl = NewTtl::For(positive_millis(name, ttl, unit_ms)?);
+        update(key, UpdateAction::Set { value, ttl, condition: Always, reply: SetReply::Ok })
+    };
+    let set_if = |name, condition, reply| {
+        let [key, value] = exactly(name, words)?;
+        update(key, UpdateAction::Set { value, ttl: NewTtl::None, condition, reply })
+    };
+    Some(match name {
+        b"SETEX" => set_for("setex", 1000),
+        b"PSETEX" => set_for("psetex", 1),
+        b"SETNX" => set_if("setnx", IfAbsent, SetReply::Integer),
+        b"GETSET" => set_if("getset", Always, SetReply::Former),
         b"GETDEL" => one("getdel", UpdateAction::GetDel),
-        b"GETEX" => get_for(words),
-        b"EXPIRE" => expire("expire", (1000, false), words),
-        b"PEXPIRE" => expire("pexpire", (1, false), words),
-        b"EXPIREAT" => expire("expireat", (1000, true), words),
-        b"PEXPIREAT" => expire("pexpireat", (1, true), words),
+        b"GETEX" => getex(words),
+        b"EXPIRE" => expire("expire", 1000, NewTtl::For, words),
+        b"PEXPIRE" => expire("pexpire", 1, NewTtl::For, words),
+        b"EXPIREAT" => expire("expireat", 1000, NewTtl::Until, words),
+        b"PEXPIREAT" => expire("pexpireat", 1, NewTtl::Until, words),
         b"PERSIST" => one("persist", UpdateAction::Persist),
         b"INCR" => one("incr", UpdateAction::Add(1)),
         b"DECR" => one("decr", UpdateAction::Add(-1)),
         b"INCRBY" => add("incrby", 1),
         b"DECRBY" => add("decrby", -1),
-        b"APPEND" => exactly("append", words).map(|[key, text]| (key, UpdateAction::Append(text))),
+        b"APPEND" => {
+            exactly("append", words).and_then(|[key, text]| update(key, UpdateAction::Append(text)))
+        }
         b"STRLEN" => one("strlen", UpdateAction::Length),
         b"TYPE" => one("type", UpdateAction::Type),
         _ => return None,
-    };
-    Some(parsed.and_then(|(key, action)| Ok(Update { key: checked(key)?, action })))
+    })
 }
 
-/// A key and what happens to its entry.
-type KeyAction<'a> = Result<(&'a [u8], UpdateAction<'a>), CommandError>;
-
-const fn stored(
-    value: &[u8],
-    ttl: NewTtl,
-    condition: Condition,
-    reply: SetReply,
-) -> UpdateAction<'_> {
-    UpdateAction::Set { value, ttl, condition, reply }
-}
-
-/// Parses a `SET` with any options.
-pub(super) fn set(words: Words<'_>) -> Result<Update<'_>, CommandError> {
-    let mut rest = words.iter();
-    let (Some(key), Some(value)) = (rest.next(), rest.next()) else {
-        return Err(CommandError::Arity("set"));
-    };
-    let (mut ttl, mut condition, mut reply) = (None, Condition::Always, SetReply::Ok);
-    while let Some(option) = rest.next() {
-        let mut buffer = [0; NAME_BYTES_MAX];
-        match upper(option, &mut buffer).unwrap_or_default() {
-            b"NX" if condition == Condition::Always => condition = Condition::IfAbsent,
-            b"XX" if condition == Condition::Always => condition = Condition::IfPresent,
-            b"GET" => reply = SetReply::Former,
-            b"KEEPTTL" if ttl.is_none() => ttl = Some(NewTtl::Kept),
-            name if ttl.is_none() => ttl = Some(ttl_option("set", name, rest.next())?),
-            _ => return Err(CommandError::Syntax),
-        }
-    }
-    let action = stored(value, ttl.unwrap_or(NewTtl::None), condition, reply);
+fn update<'a>(key: &'a [u8], action: UpdateAction<'a>) -> Parsed<Update<'a>> {
     Ok(Update { key: checked(key)?, action })
 }
 
-fn set_for<'a>(name: &'static str, unit_ms: i64, words: Words<'a>) -> KeyAction<'a> {
-    let [key, ttl, value] = exactly(name, words)?;
-    let ttl = duration(integer(ttl)?, unit_ms).filter(|ttl| !ttl.is_zero());
-    let ttl = ttl.ok_or(CommandError::Ttl(name))?;
-    let ttl = NewTtl::For(ttl.as_millis() as u64);
-    Ok((key, stored(value, ttl, Condition::Always, SetReply::Ok)))
+/// Parses a `SET` with any options.
+pub(super) fn set(words: Words<'_>) -> Parsed<Update<'_>> {
+    let ([key, value], options) = leading("set", words)?;
+    let (mut ttl, mut condition, mut reply) = (None, Always, SetReply::Ok);
+    let mut options = options.iter();
+    while let Some(option) = options.next() {
+        match upper(option, &mut [0; NAME_BYTES_MAX]) {
+            b"NX" if condition == Always => condition = IfAbsent,
+            b"XX" if condition == Always => condition = IfPresent,
+            b"GET" => reply = SetReply::Former,
+            b"KEEPTTL" if ttl.is_none() => ttl = Some(NewTtl::Kept),
+            _ if ttl.is_none() => ttl = Some(ttl_option("set", option, options.next())?),
+            _ => return Err(CommandError::Syntax),
+        }
+    }
+    update(key, UpdateAction::Set { value, ttl: ttl.unwrap_or(NewTtl::None), condition, reply })
 }
 
-fn get_for(words: Words<'_>) -> KeyAction<'_> {
-    let Some((key, options)) = words.split_first() else {
-        return Err(CommandError::Arity("getex"));
-    };
-    let mut buffer = [0; NAME_BYTES_MAX];
-    let option = upper(options.get(0).unwrap_or_default(), &mut buffer).unwrap_or_default();
-    let ttl = match (option, options.len()) {
-        (_, 0) => None,
-        (b"PERSIST", 1) => Some(NewTtl::None),
-        (name, 2) => Some(ttl_option("getex", name, options.get(1))?),
+fn getex(words: Words<'_>) -> Parsed<Update<'_>> {
+    let ([key], options) = leading("getex", words)?;
+    let ttl = match (options.get(0), options.len()) {
+        (None, _) => None,
+        (Some(option), 1) if option.eq_ignore_ascii_case(b"PERSIST") => Some(NewTtl::None),
+        (Some(option), 2) => Some(ttl_option("getex", option, options.get(1))?),
         _ => return Err(CommandError::Syntax),
     };
-    Ok((key, UpdateAction::GetEx(ttl)))
+    update(key, UpdateAction::GetEx(ttl))
 }
 
 /// Parses `EX`, `PX`, `EXAT` or `PXAT` with its number.
-fn ttl_option(
-    command: &'static str,
-    name: &[u8],
-    number: Option<&[u8]>,
-) -> Result<NewTtl, CommandError> {
-    let (unit_ms, is_time) = match name {
-        b"EX" => (1000, false),
-        b"PX" => (1, false),
-        b"EXAT" => (1000, true),
-        b"PXAT" => (1, true),
-        _ => return Err(CommandError::Syntax),
-    };
-    let number = integer(number.ok_or(CommandError::Syntax)?)?;
-    let ttl = duration(number, unit_ms).filter(|ttl| !ttl.is_zero());
-    let ms = ttl.ok_or(CommandError::Ttl(command))?.as_millis() as u64;
-    Ok(if is_time { NewTtl::Until(ms) } else { NewTtl::For(ms) })
+fn ttl_option(name: &'static str, option: &[u8], number: Option<&[u8]>) -> Parsed<NewTtl> {
+    let number = number.ok_or(CommandError::Syntax)?;
+    match upper(option, &mut [0; NAME_BYTES_MAX]) {
+        b"EX" => positive_millis(name, number, 1000).map(NewTtl::For),
+        b"PX" => positive_millis(name, number, 1).map(NewTtl::For),
+        b"EXAT" => positive_millis(name, number, 1000).map(NewTtl::Until),
+        b"PXAT" => positive_millis(name, number, 1).map(NewTtl::Until),
+        _ => Err(CommandError::Syntax),
+    }
 }
 
 fn expire<'a>(
     name: &'static str,
-    (unit_ms, is_time): (i64, bool),
+    unit_ms: i64,
+    new_ttl: fn(u64) -> NewTtl,
     words: Words<'a>,
-) -> KeyAction<'a> {
-    let (Some(key), Some(number)) = (words.get(0), words.get(1)) else {
-        return Err(CommandError::Arity(name));
-    };
-    let ms = duration(integer(number)?, unit_ms).ok_or(CommandError::Ttl(name))?.as_millis() as u64;
+) -> Parsed<Update<'a>> {
+    let ([key, number], options) = leading(name, words)?;
+    let ttl = new_ttl(millis(name, number, unit_ms)?);
     let mut condition = TtlCondition::default();
-    for option in words.iter().skip(2) {
-        let mut buffer = [0; NAME_BYTES_MAX];
-        match upper(option, &mut buffer).unwrap_or_default() {
+    for option in options.iter() {
+        match upper(option, &mut [0; NAME_BYTES_MAX]) {
             b"NX" if condition.presence != IfPresent => condition.presence = IfAbsent,
             b"XX" if condition.presence != IfAbsent => condition.presence = IfPresent,
             b"GT" if condition.order != Some(Less) => condition.order = Some(Greater),
@@ -422,6 +360,5 @@ fn expire<'a>(
     if condition.presence == IfAbsent && condition.order.is_some() {
         return Err(CommandError::Syntax);
     }
-    let ttl = if is_time { NewTtl::Until(ms) } else { NewTtl::For(ms) };
-    Ok((key, UpdateAction::Expire { ttl, condition }))
+    update(key, UpdateAction::Expire { ttl, condition })
 }

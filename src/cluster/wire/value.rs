@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use super::encode::Encoder;
-use super::frame::{Element, Frame, FrameReader};
+use super::frame::{Element, Frame};
 use super::number;
 
 /// A value of RESP3. `NaN` is not equal to itself.
@@ -55,18 +55,9 @@ impl Value {
             Self::Double(number) => encoder.double(*number),
             Self::Boolean(is_true) => encoder.boolean(*is_true),
             Self::Null => encoder.null(),
-            Self::Array(values) => {
-                encoder.array(values.len());
-                encode_all(values, encoder);
-            }
-            Self::Set(values) => {
-                encoder.set(values.len());
-                encode_all(values, encoder);
-            }
-            Self::Push(values) => {
-                encoder.push(values.len());
-                encode_all(values, encoder);
-            }
+            Self::Array(values) => encode_all(encoder, Encoder::array, values),
+            Self::Set(values) => encode_all(encoder, Encoder::set, values),
+            Self::Push(values) => encode_all(encoder, Encoder::push, values),
             Self::Map(pairs) => {
                 encoder.map(pairs.len());
                 for (key, value) in pairs {
@@ -78,7 +69,12 @@ impl Value {
     }
 }
 
-fn encode_all(values: &[Value], encoder: &mut Encoder<'_>) {
+fn encode_all<'a>(
+    encoder: &mut Encoder<'a>,
+    header: fn(&mut Encoder<'a>, usize),
+    values: &[Value],
+) {
+    header(encoder, values.len());
     for value in values {
         value.encode(encoder);
     }
@@ -86,35 +82,35 @@ fn encode_all(values: &[Value], encoder: &mut Encoder<'_>) {
 
 impl Frame<'_> {
     /// Returns the message as a tree. O(n). Allocates in proportion to the bytes received.
-    pub fn value(self) -> Value {
-        build(&mut self.reader())
+    pub fn value(mut self) -> Value {
+        build(&mut self)
     }
 }
 
 /// Builds the next value. The recursion is as deep as the nesting, which the scanner limits.
-fn build(reader: &mut FrameReader<'_>) -> Value {
+fn build(frame: &mut Frame<'_>) -> Value {
     // Cannot fail: the scanner has counted the elements.
-    let Ok(token) = reader.token() else { return Value::Null };
+    let Ok(token) = frame.token() else { return Value::Null };
     match token {
-        Element::Bulk(span) => Value::Bulk(reader.text_of(span).to_vec()),
-        Element::Simple(span) => Value::Simple(reader.text_of(span).to_vec()),
-        Element::Error(span) => Value::Error(reader.text_of(span).to_vec()),
-        Element::Verbatim(span) => match reader.text_of(span) {
+        Element::Bulk(span) => Value::Bulk(frame.text_of(span).to_vec()),
+        Element::Simple(span) => Value::Simple(frame.text_of(span).to_vec()),
+        Element::Error(span) => Value::Error(frame.text_of(span).to_vec()),
+        Element::Verbatim(span) => match frame.text_of(span) {
             [a, b, c, _, text @ ..] => {
                 Value::Verbatim { format: [*a, *b, *c], text: text.to_vec() }
             }
             other => Value::Bulk(other.to_vec()),
         },
-        Element::Double(span) => Value::Double(number::double(reader.text_of(span))),
-        Element::Big(span) => Value::Big(reader.text_of(span).to_vec()),
+        Element::Double(span) => Value::Double(number::double(frame.text_of(span))),
+        Element::Big(span) => Value::Big(frame.text_of(span).to_vec()),
         Element::Integer(number) => Value::Integer(number),
         Element::Boolean(is_true) => Value::Boolean(is_true),
         Element::Null => Value::Null,
-        Element::Array(len) => Value::Array((0..len).map(|_| build(reader)).collect()),
-        Element::Set(len) => Value::Set((0..len).map(|_| build(reader)).collect()),
-        Element::Push(len) => Value::Push((0..len).map(|_| build(reader)).collect()),
+        Element::Array(len) => Value::Array((0..len).map(|_| build(frame)).collect()),
+        Element::Set(len) => Value::Set((0..len).map(|_| build(frame)).collect()),
+        Element::Push(len) => Value::Push((0..len).map(|_| build(frame)).collect()),
         Element::Map(pairs) => {
-            Value::Map((0..pairs).map(|_| (build(reader), build(reader))).collect())
+            Value::Map((0..pairs).map(|_| (build(frame), build(frame))).collect())
         }
     }
 }

@@ -81,16 +81,16 @@ fn a_wrong_token_is_refused_without_being_repeated() {
 }
 
 #[test]
-fn who_has_guessed_too_often_is_not_told_which_token_is_right() {
+fn after_too_many_guesses_even_the_right_token_is_refused() {
     let busy = "-BUSY too many wrong tokens, come back later\r\n";
     for login in ["AUTH secret", "AUTH no", "HELLO 3 AUTH default secret"] {
         let mut host = guarded();
         let mut session = stranger(&mut host);
         session.limit_guesses(2);
         let all = format!("AUTH a\r\nAUTH b\r\n{login}\r\nAUTH secret\r\nDBSIZE\r\n");
-        let (answer, standing) = feed(&mut host, &mut session, all.as_bytes());
+        let (answer, status) = feed(&mut host, &mut session, all.as_bytes());
         assert_eq!(String::from_utf8_lossy(&answer), format!("{WRONG}{WRONG}{busy}"), "{login}");
-        assert_eq!((standing, session.guesses()), (SessionStatus::Ended, 0));
+        assert_eq!((status, session.guesses()), (SessionStatus::Ended, 0));
         assert!(!session.is_admitted());
     }
 }
@@ -164,8 +164,8 @@ fn a_new_epoch_is_an_empty_start_that_ends_the_old_sessions() {
     let mut old = peer(&mut host, true);
     assert_eq!(ask(&mut host, &mut old, put("a", NOW)), Reply::Applied);
     host.restart(NOW, EPOCH + 1);
-    let (answer, standing) = feed(&mut host, &mut old, b"PING\r\n");
-    assert_eq!((&answer[..], standing), (&b"-EPOCH 8\r\n"[..], SessionStatus::Ended));
+    let (answer, status) = feed(&mut host, &mut old, b"PING\r\n");
+    assert_eq!((&answer[..], status), (&b"-EPOCH 8\r\n"[..], SessionStatus::Ended));
     let mut new = stranger(&mut host);
     let hello = Request::Hello { epoch: EPOCH + 1, pushes: false };
     assert!(matches!(ask(&mut host, &mut new, hello), Reply::Hello { epoch: 8, .. }));

@@ -1,12 +1,7 @@
 //! Tests of the comparison of the clients' lists of nodes.
 
-use alloc::format;
-use alloc::string::String;
-use alloc::vec::Vec;
-
-use super::{EPOCH, NOW, feed, host, say};
-use crate::cluster::session::{Agreement, Host, Session, SessionStatus, Trust};
-use crate::cluster::wire::Protocol;
+use super::*;
+use crate::cluster::session::Agreement;
 
 const GET: &str = "TC.GET k\r\n";
 
@@ -20,13 +15,13 @@ fn join(host: &mut Host, said: &str) -> (Session, String) {
 }
 
 fn is_served(host: &mut Host, session: &mut Session) -> bool {
-    let (answer, standing) = feed(host, session, GET.as_bytes());
-    assert_eq!(standing, SessionStatus::Open);
+    let (answer, status) = feed(host, session, GET.as_bytes());
+    assert_eq!(status, SessionStatus::Open);
     answer.starts_with(b"*2\r\n+forgot")
 }
 
 #[test]
-fn who_knows_other_nodes_than_the_others_is_refused_until_they_are_gone() {
+fn a_client_with_other_nodes_is_refused_until_the_others_are_gone() {
     let mut host = host();
     let (mut first, answer) = join(&mut host, "a:1,b:1 5 0");
     let (second, _) = join(&mut host, "a:1,b:1 5 0");
@@ -52,28 +47,28 @@ fn caches_with_other_weights_or_replicas_of_the_same_nodes_are_served() {
 }
 
 #[test]
-fn who_is_in_another_epoch_keeps_nobody_out() {
+fn a_client_in_another_epoch_locks_nobody_out() {
     let mut host = host();
-    let mut old = super::peer(&mut host, false);
+    let mut old = peer(&mut host, false);
     let greeting = format!("TC.HELLO 1 {}\r\nTC.NODES a,b,c 9 0\r\n", EPOCH - 1);
     assert!(say(&mut host, &mut old, &greeting).starts_with("-EPOCH"));
     assert_eq!(join(&mut host, "a,b,c,d 5 0").1, "+OK");
 }
 
 #[test]
-fn who_says_nothing_is_served_whatever_others_know() {
+fn a_client_that_sends_no_list_is_served() {
     let mut host = host();
-    let mut old = super::peer(&mut host, false);
+    let mut old = peer(&mut host, false);
     let (_first, answer) = join(&mut host, "a,b 5 0");
     assert!(answer == "+OK" && is_served(&mut host, &mut old));
 }
 
 #[test]
-fn who_looks_in_the_same_places_or_at_one_node_is_served_whatever_it_calls_them() {
+fn names_may_differ_with_the_same_placement_or_a_single_node() {
     let mut host = host();
     let (alone, _) = join(&mut host, "z 7 0");
     let (_first, answer) = join(&mut host, "a,b 5 0");
-    assert_eq!(answer, "+OK", "who looks at one node keeps nobody out");
+    assert_eq!(answer, "+OK", "a client of one node locks nobody out");
     host.close(&alone);
     assert_eq!(join(&mut host, "x,y 5 0").1, "+OK");
     assert_eq!(join(&mut host, "z 7 0").1, "+OK");
@@ -81,7 +76,7 @@ fn who_looks_in_the_same_places_or_at_one_node_is_served_whatever_it_calls_them(
 }
 
 #[test]
-fn what_the_node_was_told_counts_for_all() {
+fn a_configured_list_applies_to_all_clients() {
     let mut host = host();
     host.agree(Agreement::of(&mut [b"b:1", b"a:1"]));
     let (_, answer) = join(&mut host, "x:1 5 0");

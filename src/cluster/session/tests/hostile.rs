@@ -53,10 +53,10 @@ fn noise_never_panics_nor_costs_more_than_is_said() {
             if noise.below(5) == 0 {
                 bytes.truncate(noise.below(bytes.len() as u64 + 1) as usize);
             }
-            let (answer, standing) = feed(&mut host, &mut session, &bytes);
+            let (answer, status) = feed(&mut host, &mut session, &bytes);
             values(&answer);
             assert!(session.bytes() <= DECODER_BYTES_MAX + FRAME_BYTES_MAX, "seed {seed}");
-            if standing == SessionStatus::Ended {
+            if status == SessionStatus::Ended {
                 host.close(&session);
                 session = stranger(&mut host);
             }
@@ -73,9 +73,9 @@ fn what_is_no_command_ends_the_session_and_what_came_before_it_stands() {
         (b"POST /v1/frames HTTP/1.1\r\n", "-ERR Protocol error: this is not an HTTP port\r\n"),
     ] {
         let mut session = stranger(&mut host);
-        let (answer, standing) = feed(&mut host, &mut session, &[b"PING\r\n", garbage].concat());
+        let (answer, status) = feed(&mut host, &mut session, &[b"PING\r\n", garbage].concat());
         assert_eq!(answer, [&b"+PONG\r\n"[..], complaint.as_bytes()].concat());
-        assert_eq!(standing, SessionStatus::Ended);
+        assert_eq!(status, SessionStatus::Ended);
         host.close(&session);
     }
 }
@@ -97,8 +97,8 @@ fn a_stranger_cannot_make_the_node_keep_a_long_message() {
     let header = b"*2\r\n$4\r\nAUTH\r\n$1048576\r\n";
     let long = [&header[..], &vec![b'x'; 100 << 10]].concat();
     let mut session = stranger(&mut host);
-    let (answer, standing) = feed(&mut host, &mut session, &long);
-    assert_eq!(standing, SessionStatus::Ended);
+    let (answer, status) = feed(&mut host, &mut session, &long);
+    assert_eq!(status, SessionStatus::Ended);
     assert!(answer.starts_with(b"-ERR Protocol error: log in"));
     let mut session = stranger(&mut host);
     assert_eq!(feed(&mut host, &mut session, b"*1\r\n$1048577\r\n").1, SessionStatus::Ended);

@@ -16,13 +16,9 @@ fn every_applied_write_is_pushed_to_all_subscribers_but_the_writer() {
     let version = Version::new(NOW, 0, 1);
     let touch = Request::Touch { key: b"a".into(), version, expires_at_ms: NOW + 6_000 };
     assert_eq!(ask(&mut host, &mut writer, touch), Reply::Applied);
-    let delete = Request::Put {
-        key: b"a".into(),
-        version: Version::new(NOW + 1, 0, 1),
-        expires_at_ms: NOW + 5_000,
-        flags: 0,
-        value: None,
-    };
+    let (key, newer) = (b"a".into(), Version::new(NOW + 1, 0, 1));
+    let delete =
+        Request::Put { key, version: newer, expires_at_ms: NOW + 5_000, flags: 0, value: None };
     assert_eq!(ask(&mut host, &mut writer, delete), Reply::Removed);
     let clear = Request::Clear { namespace: b"n".into(), version };
     assert!(
@@ -30,7 +26,11 @@ fn every_applied_write_is_pushed_to_all_subscribers_but_the_writer() {
         "a floor is raised all the same"
     );
     assert_eq!(host.pop_waiting(), Some(reader.id()));
-    assert_eq!(host.pop_waiting(), None, "once, and neither the writer nor who did not ask");
+    assert_eq!(
+        host.pop_waiting(),
+        None,
+        "once, and neither the writer nor a client without pushes"
+    );
     let cleared = Push::Clear { namespace: b"n".into(), version, seq: 3 };
     assert_eq!(
         pushed(&mut host, &reader),
@@ -64,14 +64,10 @@ fn pushes_beyond_the_bound_are_left_out_and_leave_a_gap() {
     }
     let bytes = host.pushes(&reader);
     assert!((1 << 20..FRAME_BYTES_MAX).contains(&bytes.len()), "{} bytes", bytes.len());
-    let kept = values(&bytes).len() as u64 - 1;
-    let mut frame = &bytes[..];
-    let (mut decoder, mut last) = (Decoder::of_replies(), None);
-    while let Some(frame) = decoder.decode(&mut frame).expect("it is RESP") {
-        last = Some(Push::decode(frame).expect("it is a push"));
-    }
+    let mut pushes = decode(&bytes, Push::decode);
+    let (last, kept) = (pushes.pop(), pushes.len() as u64);
     let gap = Push::Invalidate { key: Vec::new(), version: Version::ZERO, seq: count + 1 };
-    assert_eq!(last, Some(gap), "the gap is told with what had room");
+    assert_eq!(last, Some(Ok(gap)), "the gap follows the pushes that had room");
     assert_eq!((host.stats().pushes, host.stats().skipped), (kept, count - kept));
     assert!(kept < count);
     assert_eq!(ask(&mut host, &mut writer, put("b", NOW)), Reply::Applied);
@@ -80,7 +76,7 @@ fn pushes_beyond_the_bound_are_left_out_and_leave_a_gap() {
 }
 
 #[test]
-fn who_has_a_token_that_is_over_hears_of_a_gap_and_of_no_name() {
+fn a_subscriber_with_an_expired_token_gets_a_gap_and_no_key() {
     let scope = Scope { prefix: b"a".to_vec(), expires_ms: NOW + 1, ..Scope::ALL };
     let tokens = vec![Token { secret: b"brief".to_vec(), scope }];
     let mut host = Host::new(HostConfig { tokens, ..config() }, START);

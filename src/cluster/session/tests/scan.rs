@@ -89,11 +89,11 @@ fn keys_that_stay_are_found_while_others_come_go_and_change() {
 fn hosts_that_share_out_the_keys_are_gone_through_one_after_the_other() {
     let place = |at| ShardPlacement { at, hosts: 3, hash_key: [1, 2] };
     let mut hosts = [large(), large(), large()];
-    let (mut visit, mut guest) =
+    let (mut executor, mut remote) =
         (ShardExecutor::default(), RemoteSession { session: 9, protocol: Protocol::Resp3 });
     let mut said = |host: &mut Host, line: &str| -> Vec<u8> {
         let mut input = line.as_bytes();
-        visit.receive(host, &mut guest, NOW, &mut input, usize::MAX).take().to_vec()
+        executor.receive(host, &mut remote, NOW, &mut input, usize::MAX).take().to_vec()
     };
     for (at, host) in hosts.iter_mut().enumerate() {
         host.set_shard(place(at));

@@ -10,7 +10,7 @@ fn second() -> Host {
     host
 }
 
-const GUEST: RemoteSession = RemoteSession { session: 2, protocol: Protocol::Resp2 };
+const REMOTE: RemoteSession = RemoteSession { session: 2, protocol: Protocol::Resp2 };
 
 fn all(mut replies: Replies) -> Vec<String> {
     let mut all = Vec::new();
@@ -21,24 +21,24 @@ fn all(mut replies: Replies) -> Vec<String> {
 }
 
 #[test]
-fn a_visit_does_commands_one_by_one_in_their_protocol() {
-    let (mut host, mut visit, mut guest) = (second(), ShardExecutor::default(), GUEST);
+fn an_executor_runs_commands_one_by_one_in_their_protocol() {
+    let (mut host, mut executor, mut remote) = (second(), ShardExecutor::default(), REMOTE);
     let mut input = &b"SET a 1\r\nGET b\r\nHELLO 3\r\nGET b\r\nNOSUCH\r\nDEL a\r\n"[..];
-    let replies = visit.receive(&mut host, &mut guest, NOW, &mut input, usize::MAX);
-    let told = all(replies);
-    assert_eq!(told[..3], ["+OK\r\n", "$-1\r\n", "_\r\n"]);
-    assert!(told[3].starts_with("-ERR unknown command") && told[4] == ":1\r\n");
-    assert!(input.is_empty() && guest.protocol == Protocol::Resp3 && told.len() == 5);
+    let replies = executor.receive(&mut host, &mut remote, NOW, &mut input, usize::MAX);
+    let text = all(replies);
+    assert_eq!(text[..3], ["+OK\r\n", "$-1\r\n", "_\r\n"]);
+    assert!(text[3].starts_with("-ERR unknown command") && text[4] == ":1\r\n");
+    assert!(input.is_empty() && remote.protocol == Protocol::Resp3 && text.len() == 5);
 }
 
 #[test]
-fn a_visit_stops_where_its_replies_have_no_room() {
-    let (mut host, mut visit, mut guest) = (second(), ShardExecutor::default(), GUEST);
+fn an_executor_stops_where_its_replies_have_no_room() {
+    let (mut host, mut executor, mut remote) = (second(), ShardExecutor::default(), REMOTE);
     let mut input = &b"SET a 12345\r\nGET a\r\nGET a\r\nGET a\r\n"[..];
-    let mut replies = visit.receive(&mut host, &mut guest, NOW, &mut input, 10);
+    let mut replies = executor.receive(&mut host, &mut remote, NOW, &mut input, 10);
     assert_eq!(input, b"GET a\r\nGET a\r\n");
     assert_eq!(replies.take(), b"+OK\r\n");
-    replies.append(visit.receive(&mut host, &mut guest, NOW, &mut input, 10));
+    replies.append(executor.receive(&mut host, &mut remote, NOW, &mut input, 10));
     assert_eq!(all(replies), ["$5\r\n12345\r\n"; 2]);
     assert_eq!(input, b"GET a\r\n");
 }
@@ -56,48 +56,46 @@ fn sessions_of_different_hosts_have_different_numbers() {
 }
 
 #[test]
-fn keys_are_shared_out_evenly_and_each_host_knows_its_own() {
+fn keys_are_distributed_evenly_over_the_hosts() {
     let place = ShardPlacement { at: 1, hosts: 3, hash_key: [1, 2] };
-    let names: Vec<String> = (0..3_000).map(|number| format!("key:{number}")).collect();
     let mut counts = [0; 3];
-    for name in &names {
-        counts[place.of_key(name.as_bytes())] += 1;
+    for number in 0..3_000 {
+        counts[place.of_key(format!("key:{number}").as_bytes())] += 1;
     }
     assert!(counts.iter().all(|count| (900..1_100).contains(count)), "{counts:?}");
-    let mut host = host();
-    let mut keys: Vec<&[u8]> = names.iter().map(String::as_bytes).collect();
-    assert_eq!(host.own_first(&mut keys), 3_000, "one by itself has all");
-    host.set_shard(place);
-    let own = host.own_first(&mut keys);
-    assert_eq!(own, counts[1]);
-    assert!(keys[..own].iter().all(|key| place.of_key(key) == 1));
 }
 
 #[test]
-fn listeners_hear_of_changes_elsewhere_and_that_they_have_missed_some() {
+fn subscribers_get_the_changes_of_other_hosts_or_a_gap() {
     let (mut one, mut other) = (host(), second());
     let listener = peer(&mut one, true);
     other.set_remote_subscribers(true);
-    let mut visit = ShardExecutor::default();
-    visit.receive(&mut other, &mut { GUEST }, NOW, &mut &b"SET a 1\r\nGET a\r\n"[..], usize::MAX);
+    let mut executor = ShardExecutor::default();
+    executor.receive(
+        &mut other,
+        &mut { REMOTE },
+        NOW,
+        &mut &b"SET a 1\r\nGET a\r\n"[..],
+        usize::MAX,
+    );
     let changes = other.take_changes();
     assert!(changes.len() == 1 && !other.has_changes());
     one.push_changes(NOW, &changes);
     assert_eq!(one.pop_waiting(), Some(listener.id()));
-    let told = String::from_utf8_lossy(&one.pushes(&listener)).into_owned();
-    assert!(told.contains("invalidate") && told.ends_with(":1\r\n"), "{told}");
+    let text = String::from_utf8_lossy(&one.pushes(&listener)).into_owned();
+    assert!(text.contains("invalidate") && text.ends_with(":1\r\n"), "{text}");
     one.push_gap(NOW);
     assert_eq!(one.pop_waiting(), Some(listener.id()));
-    let told = String::from_utf8_lossy(&one.pushes(&listener)).into_owned();
-    assert!(told.ends_with(":3\r\n"), "number 2 is missing: {told}");
+    let text = String::from_utf8_lossy(&one.pushes(&listener)).into_owned();
+    assert!(text.ends_with(":3\r\n"), "number 2 is missing: {text}");
 }
 
 #[test]
-fn tallies_add_up_and_travel_as_bytes() {
-    let (mut host, mut guest) = (second(), GUEST);
+fn totals_add_up_and_travel_as_bytes() {
+    let (mut host, mut remote) = (second(), REMOTE);
     let input = &mut &b"SET a 1\r\nGET a\r\nGET b\r\nINFO\r\n"[..];
     let mut replies =
-        ShardExecutor::default().receive(&mut host, &mut guest, NOW, input, usize::MAX);
+        ShardExecutor::default().receive(&mut host, &mut remote, NOW, input, usize::MAX);
     for expected in [&b"+OK\r\n"[..], b"$1\r\n1\r\n", b"$-1\r\n"] {
         assert_eq!(replies.take(), expected);
     }

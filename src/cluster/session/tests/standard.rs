@@ -2,48 +2,45 @@
 
 use super::*;
 
-/// Runs each command after `>` and compares its reply with the lines that follow.
-fn dialogue(host: &mut Host, session: &mut Session, lines: &[(&str, &str)]) {
-    for (command, answer) in lines {
-        let said = say(host, session, &format!("{command}\r\n"));
-        assert_eq!(said, *answer, "to {command}");
+/// Runs the commands in a new session, compares their replies, and returns the session.
+fn dialogue(host: &mut Host, protocol: Protocol, lines: &[(&str, &str)]) -> Session {
+    let mut session = host.open(NOW, Trust::Stranger, protocol).expect("there is room");
+    for (command, reply) in lines {
+        assert_eq!(say(host, &mut session, &format!("{command}\r\n")), *reply, "to {command}");
     }
+    session
 }
 
 #[test]
 fn values_are_set_read_counted_and_removed() {
+    let lines = [
+        ("GET a", "$-1\r\n"),
+        ("SET a 1", "+OK\r\n"),
+        ("GET a", "$1\r\n1\r\n"),
+        ("SET a 2 NX", "$-1\r\n"),
+        ("SET b 2 XX", "$-1\r\n"),
+        ("SET a 2 XX", "+OK\r\n"),
+        ("SET b 3 NX EX 10", "+OK\r\n"),
+        ("MGET a b c", "*3\r\n$1\r\n2\r\n$1\r\n3\r\n$-1\r\n"),
+        ("MSET c 4 d ''", "+OK\r\n"),
+        ("EXISTS a a c x", ":3\r\n"),
+        ("DBSIZE", ":4\r\n"),
+        ("DEL a x a", ":1\r\n"),
+        ("GET d", "$0\r\n\r\n"),
+        ("SELECT 0", "+OK\r\n"),
+        ("UNLINK b x", ":1\r\n"),
+        ("FLUSHDB", "+OK\r\n"),
+        ("EXISTS b c d", ":0\r\n"),
+        ("HELLO 4", "-NOPROTO unsupported protocol version\r\n"),
+        ("NOSUCH a", "-ERR unknown command\r\n"),
+    ];
     let mut host = host();
-    let mut session = host.open(NOW, Trust::Stranger, Protocol::Resp2).expect("there is room");
-    dialogue(
-        &mut host,
-        &mut session,
-        &[
-            ("GET a", "$-1\r\n"),
-            ("SET a 1", "+OK\r\n"),
-            ("GET a", "$1\r\n1\r\n"),
-            ("SET a 2 NX", "$-1\r\n"),
-            ("SET b 2 XX", "$-1\r\n"),
-            ("SET a 2 XX", "+OK\r\n"),
-            ("SET b 3 NX EX 10", "+OK\r\n"),
-            ("MGET a b c", "*3\r\n$1\r\n2\r\n$1\r\n3\r\n$-1\r\n"),
-            ("MSET c 4 d ''", "+OK\r\n"),
-            ("EXISTS a a c x", ":3\r\n"),
-            ("DBSIZE", ":4\r\n"),
-            ("DEL a x a", ":1\r\n"),
-            ("GET d", "$0\r\n\r\n"),
-            ("SELECT 0", "+OK\r\n"),
-            ("UNLINK b x", ":1\r\n"),
-            ("FLUSHDB", "+OK\r\n"),
-            ("EXISTS b c d", ":0\r\n"),
-            ("HELLO 4", "-NOPROTO unsupported protocol version\r\n"),
-            ("NOSUCH a", "-ERR unknown command\r\n"),
-        ],
-    );
+    dialogue(&mut host, Protocol::Resp2, &lines);
     assert_eq!((host.stats().hits, host.stats().misses), (4, 2));
 }
 
 #[test]
-fn who_has_selected_another_database_reaches_no_entry_until_it_selects_this_one() {
+fn entries_are_refused_while_another_database_is_selected() {
     let mut host = host();
     let mut session = stranger(&mut host);
     assert_eq!(say(&mut host, &mut session, "SET cart full\r\n"), "+OK\r\n");
@@ -72,96 +69,94 @@ fn who_has_selected_another_database_reaches_no_entry_until_it_selects_this_one(
     ];
     for select in ["SELECT 1", "select 16", "SELECT x", "SELECT -1", "SELECT"] {
         // As from clients that do not wait for the replies, in a transaction or not.
-        let said =
+        let reply =
             say(&mut host, &mut session, &format!("MULTI\r\n{select}\r\nFLUSHDB\r\nEXEC\r\n"));
-        assert!(said.lines().all(|line| line.starts_with("-ERR ")), "{select}: {said}");
+        assert!(reply.lines().all(|line| line.starts_with("-ERR ")), "{select}: {reply}");
         for command in entries {
-            let said = say(&mut host, &mut session, &format!("{command}\r\n"));
-            assert!(said.starts_with("-ERR DB index is out of range: "), "{command}: {said}");
+            let reply = say(&mut host, &mut session, &format!("{command}\r\n"));
+            assert!(reply.starts_with("-ERR DB index is out of range: "), "{command}: {reply}");
         }
         for command in ["PING", "HELLO 3", "AUTH default a", "CLIENT ID", "INFO server", "RESET"] {
-            let said = say(&mut host, &mut session, &format!("{command}\r\nGET cart\r\n"));
-            assert!(!said.starts_with("-ERR DB") && said.contains("-ERR DB"), "{command}: {said}");
+            let reply = say(&mut host, &mut session, &format!("{command}\r\nGET cart\r\n"));
+            assert!(
+                !reply.starts_with("-ERR DB") && reply.contains("-ERR DB"),
+                "{command}: {reply}"
+            );
         }
-        let said = say(&mut host, &mut session, "SELECT 0\r\nGET cart\r\n");
-        assert_eq!(said, "+OK\r\n$4\r\nfull\r\n", "after {select}");
+        let reply = say(&mut host, &mut session, "SELECT 0\r\nGET cart\r\n");
+        assert_eq!(reply, "+OK\r\n$4\r\nfull\r\n", "after {select}");
     }
 }
 
 #[test]
-fn a_database_that_was_refused_to_a_stranger_is_not_taken_for_this_one_after_the_login() {
+fn a_database_that_was_selected_before_the_login_stays_selected() {
     let mut host = guarded();
     for (select, answer) in [("SELECT 1", "-ERR DB"), ("SELECT 0", ":0")] {
         let mut session = stranger(&mut host);
-        let said = say(&mut host, &mut session, &format!("{select}\r\nAUTH secret\r\nDBSIZE\r\n"));
-        assert!(said.lines().nth(2).is_some_and(|line| line.starts_with(answer)), "{said}");
+        let reply = say(&mut host, &mut session, &format!("{select}\r\nAUTH secret\r\nDBSIZE\r\n"));
+        assert!(reply.lines().nth(2).is_some_and(|line| line.starts_with(answer)), "{reply}");
     }
 }
 
 #[test]
-fn lives_are_told_lengthened_shortened_and_ended() {
+fn ttls_are_read_extended_shortened_and_ended() {
+    let lines = [
+        ("SET a 1", "+OK\r\n"),
+        ("TTL a", ":86400\r\n"),
+        ("TTL x", ":-2\r\n"),
+        ("PTTL x", ":-2\r\n"),
+        ("SET a 1 PX 1499", "+OK\r\n"),
+        ("TTL a", ":1\r\n"),
+        ("PTTL a", ":1499\r\n"),
+        ("EXPIRE a 100", ":1\r\n"),
+        ("TTL a", ":100\r\n"),
+        ("PEXPIRE a 50", ":1\r\n"),
+        ("PTTL a", ":50\r\n"),
+        ("GET a", "$1\r\n1\r\n"),
+        ("EXPIRE x 1", ":0\r\n"),
+        ("EXPIRE a -1", ":1\r\n"),
+        ("EXISTS a", ":0\r\n"),
+        ("SET a 1 EX 0", "-ERR invalid expire time in 'set' command\r\n"),
+        ("SET a 1 EX 86400", "+OK\r\n"),
+    ];
     let mut host = host();
-    let mut session = stranger(&mut host);
-    dialogue(
-        &mut host,
-        &mut session,
-        &[
-            ("SET a 1", "+OK\r\n"),
-            ("TTL a", ":86400\r\n"),
-            ("TTL x", ":-2\r\n"),
-            ("PTTL x", ":-2\r\n"),
-            ("SET a 1 PX 1499", "+OK\r\n"),
-            ("TTL a", ":1\r\n"),
-            ("PTTL a", ":1499\r\n"),
-            ("EXPIRE a 100", ":1\r\n"),
-            ("TTL a", ":100\r\n"),
-            ("PEXPIRE a 50", ":1\r\n"),
-            ("PTTL a", ":50\r\n"),
-            ("GET a", "$1\r\n1\r\n"),
-            ("EXPIRE x 1", ":0\r\n"),
-            ("EXPIRE a -1", ":1\r\n"),
-            ("EXISTS a", ":0\r\n"),
-            ("SET a 1 EX 0", "-ERR invalid expire time in 'set' command\r\n"),
-            ("SET a 1 EX 86400", "+OK\r\n"),
-        ],
-    );
+    let mut session = dialogue(&mut host, Protocol::Resp3, &lines);
     for command in ["SET a 1 EX 86401", "EXPIRE a 86401", "SET a 1 PX 9223372036854775807"] {
-        let said = say(&mut host, &mut session, &format!("{command}\r\n"));
-        assert!(said.starts_with("-TTL the node keeps nothing that long"), "to {command}: {said}");
+        let reply = say(&mut host, &mut session, &format!("{command}\r\n"));
+        assert!(
+            reply.starts_with("-TTL the node keeps nothing that long"),
+            "to {command}: {reply}"
+        );
     }
 }
 
 #[cfg(feature = "node")]
 #[test]
 fn an_entry_without_a_ttl_has_the_longest_one_and_counts_as_without() {
+    let lines = [
+        ("INCR a", ":1\r\n"),
+        ("PERSIST a", ":0\r\n"),
+        ("EXPIRE a 60 XX", ":0\r\n"),
+        ("EXPIRE a 60 NX", ":1\r\n"),
+        ("INCR a", ":2\r\n"),
+        ("TTL a", ":60\r\n"),
+        ("EXPIRE a 60 NX", ":0\r\n"),
+        ("PERSIST a", ":1\r\n"),
+        ("TTL a", ":86400\r\n"),
+        ("SET a 1 EXAT 1", "+OK\r\n"),
+        ("EXISTS a", ":0\r\n"),
+        ("LPUSH a b", "-ERR unknown command 'lpush': the values of this cache are strings\r\n"),
+    ];
     let mut host = host();
-    let mut session = stranger(&mut host);
-    dialogue(
-        &mut host,
-        &mut session,
-        &[
-            ("INCR a", ":1\r\n"),
-            ("PERSIST a", ":0\r\n"),
-            ("EXPIRE a 60 XX", ":0\r\n"),
-            ("EXPIRE a 60 NX", ":1\r\n"),
-            ("INCR a", ":2\r\n"),
-            ("TTL a", ":60\r\n"),
-            ("EXPIRE a 60 NX", ":0\r\n"),
-            ("PERSIST a", ":1\r\n"),
-            ("TTL a", ":86400\r\n"),
-            ("SET a 1 EXAT 1", "+OK\r\n"),
-            ("EXISTS a", ":0\r\n"),
-            ("LPUSH a b", "-ERR unknown command 'lpush': the values of this cache are strings\r\n"),
-        ],
-    );
+    let mut session = dialogue(&mut host, Protocol::Resp3, &lines);
     for command in ["SETEX a 86401 1", "SET a 1 KEEPTTL EX 1", "SET a 1 PXAT 9223372036854775807"] {
-        let said = say(&mut host, &mut session, &format!("{command}\r\nEXISTS a\r\n"));
-        assert!(said.starts_with('-') && said.ends_with(":0\r\n"), "to {command}: {said}");
+        let reply = say(&mut host, &mut session, &format!("{command}\r\nEXISTS a\r\n"));
+        assert!(reply.starts_with('-') && reply.ends_with(":0\r\n"), "to {command}: {reply}");
     }
 }
 
 #[test]
-fn a_value_dies_at_its_deadline() {
+fn a_value_expires_at_its_deadline() {
     let mut host = host();
     let mut session = stranger(&mut host);
     assert_eq!(say(&mut host, &mut session, "SET a 1 PX 100\r\n"), "+OK\r\n");
@@ -191,7 +186,7 @@ fn a_cluster_reads_what_a_tool_has_set_and_the_other_way_round() {
 }
 
 #[test]
-fn a_shorter_life_keeps_the_codecs_flags() {
+fn a_shorter_ttl_keeps_the_codecs_flags() {
     let mut host = host();
     let (mut tool, mut client) = (stranger(&mut host), peer(&mut host, false));
     assert_eq!(ask(&mut host, &mut client, put("a", NOW)), Reply::Applied);
@@ -246,8 +241,8 @@ fn the_catalogue_lists_what_is_answered() {
     for name in names {
         let Value::Bulk(name) = name else { unreachable!("a name is a string") };
         let mut session = stranger(&mut host);
-        let said = feed(&mut host, &mut session, &[&name[..], b" a b c d e f g\r\n"].concat()).0;
-        assert!(!said.starts_with(b"-ERR unknown command"), "{name:?}");
+        let reply = feed(&mut host, &mut session, &[&name[..], b" a b c d e f g\r\n"].concat()).0;
+        assert!(!reply.starts_with(b"-ERR unknown command"), "{name:?}");
         host.close(&session);
     }
     let listed = say(&mut host, &mut session, "COMMAND INFO GET nope\r\n");
