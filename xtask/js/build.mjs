@@ -138,8 +138,6 @@ async function readStamped(name) {
 /** Writes the modules to pkg/, and as strings to target/wasm/NAME/inline.js; returns the strings. */
 async function writeModules() {
   const texts = {
-    // It decodes the others.
-    digits: (await readModule('digits')).toString('base64'),
     // Only `tidecache/http` on a server loads it, and always from its text.
     slots: writeModuleText(await readModule('slots')),
   };
@@ -155,6 +153,10 @@ async function writeModules() {
     await writeFile(`${inline}.js`, `export const text =\n  "${text}";\n`);
     await writeFile(`${inline}.d.ts`, 'export declare const text: string;\n');
   }
+  // This module decodes the others.
+  const decoder = inRoot('target/wasm/digits/bytes');
+  await writeFile(`${decoder}.js`, `export const bytes = [${[...(await readModule('digits'))]}];\n`);
+  await writeFile(`${decoder}.d.ts`, 'export declare const bytes: number[];\n');
   return texts;
 }
 

@@ -3,17 +3,12 @@
  * Base64 makes it a third larger after gzip.
  */
 
-import { text as digits } from '../../../target/wasm/digits/inline.js';
+import { bytes as digits } from '../../../target/wasm/digits/bytes.js';
 
 /** The exports of `src/wasm/digits.rs`. */
 interface Digits {
   readonly memory: WebAssembly.Memory;
   read(length: number): number;
-}
-
-/** Returns the codes of characters below 256 as bytes. */
-function bytesOf(text: string): Uint8Array<ArrayBuffer> {
-  return Uint8Array.from(text, (character) => character.charCodeAt(0));
 }
 
 /**
@@ -24,14 +19,14 @@ function bytesOf(text: string): Uint8Array<ArrayBuffer> {
  * because JavaScript that runs only once takes five times as long.
  */
 export function readModuleText(text: string): Uint8Array<ArrayBuffer> {
-  const decoder = new WebAssembly.Instance(new WebAssembly.Module(bytesOf(atob(digits))));
+  const decoder = new WebAssembly.Instance(new WebAssembly.Module(new Uint8Array(digits)));
   const { memory, read } = decoder.exports as unknown as Digits;
   const from = read(0);
   const target = new Uint8Array(memory.buffer, from);
   const { TextEncoder: Encoder } = globalThis as Partial<typeof globalThis>;
   if (Encoder === undefined) {
     // Jest's jsdom has no `TextEncoder`. This takes milliseconds instead of a fifth of one.
-    target.set(bytesOf(text));
+    target.set(Array.from(text, (character) => character.charCodeAt(0)));
   } else {
     new Encoder().encodeInto(text, target);
   }

@@ -35,10 +35,18 @@ export class Pending<V> {
 }
 
 /** Node's diagnostics channels, on which lru-cache publishes its operations. */
-const channels = nodeBuiltin('diagnostics_channel') as
-  Record<'channel' | 'tracingChannel', (name: string) => { hasSubscribers: boolean }> | undefined;
+export const channels = nodeBuiltin('diagnostics_channel') as
+  Record<'channel' | 'tracingChannel', (name: string) => Channel> | undefined;
 const metrics = channels?.channel('lru-cache:metrics');
-const tracing = channels?.tracingChannel?.('lru-cache');
+
+export interface Channel {
+  readonly hasSubscribers: boolean;
+}
+
+/** Warns that subscribers of lru-cache's channels get nothing. */
+export function warnOfChannels(): void {
+  warnOnce("LRUCache does not publish on lru-cache's diagnostics channels; use status");
+}
 
 /** The entries of one cache. */
 export class Entries<K, V> {
@@ -117,10 +125,9 @@ export class Entries<K, V> {
   /** Stores a value or fetch, unless it is too large. `ended` is the fetch whose value it is. */
   set(key: K, kept: V | Pending<V>, options?: SetOptions<K, V>, ended?: Pending<V>): void {
     const { cache, slots } = this;
-    if (metrics?.hasSubscribers || (ended && tracing?.hasSubscribers)) {
-      warnOnce("LRUCache does not publish on lru-cache's diagnostics channels; use status");
-    }
-    const size = this.#sizeOf(key, kept, options);
+    if (metrics?.hasSubscribers) warnOfChannels();
+    const mayHaveSize = this.sizes ?? options ?? cache.sizeCalculation;
+    const size = mayHaveSize ? this.#sizeOf(key, kept, options) : 0;
     if (size !== 0 && cache.maxEntrySize !== 0 && size > cache.maxEntrySize) {
       this.delete(key, 'set');
       Object.assign(options?.status ?? {}, { set: 'miss', maxEntrySizeExceeded: true });
