@@ -2,6 +2,7 @@
 //!
 //! A *step* samples some entries and ghosts to estimate the exposure of their cells, and computes
 //! the ranks of one class. At first there is a step after each request, later after every 1,024th.
+//! Only evictions read ranks, so steps compute none before [`Learner::start_ranking`].
 
 use crate::index::{FREE, Moment, Slab};
 
@@ -27,6 +28,9 @@ pub(super) struct Learner {
     /// The requests before the last step.
     requests: f32,
     steps: u32,
+    /// The scale of the last step.
+    scale: Scale,
+    is_ranking: bool,
 }
 
 /// The ticks per *turn*, which is as many requests as the cache has entries.
@@ -66,6 +70,8 @@ impl Learner {
             interval: 0,
             requests: 0.0,
             steps: 0,
+            scale: Scale::default(),
+            is_ranking: false,
         }
     }
 
@@ -73,6 +79,14 @@ impl Learner {
     pub(super) fn forget(&mut self) {
         self.ranks.forget();
         (self.due, self.step_after, self.interval, self.requests) = (1, 0, 0, 0.0);
+    }
+
+    /// Computes all ranks, unless the steps keep them up to date already. Needs a step before it.
+    #[inline(never)]
+    pub(super) fn start_ranking(&mut self) {
+        if !core::mem::replace(&mut self.is_ranking, true) {
+            (0..CLASSES).for_each(|class| self.ranks.learn(class, self.scale));
+        }
     }
 
     /// Runs the tick or step that is due. `entries` is the size of the full cache.
@@ -113,16 +127,17 @@ impl Learner {
         }
     }
 
-    /// Computes the ranks of the next class (of all, the first time) and schedules the next step.
+    /// Computes the ranks of the next class, decays its counts, and schedules the next step.
     fn learn(&mut self, entries: f32, span: f32) {
         let round = (self.interval * CLASSES as u32) as f32;
         let decay = 1.0 - min(DECAY, max(DECAY_MIN, round / (TURNS_REMEMBERED * entries)));
-        let (next, is_first) = (self.steps as usize % CLASSES, self.ranks.allocate());
-        for class in 0..CLASSES {
-            if class == next || is_first {
-                self.ranks.learn(class, Scale { entries, span, decay });
-            }
+        let class = self.steps as usize % CLASSES;
+        self.scale = Scale { entries, span };
+        self.ranks.allocate();
+        if self.is_ranking {
+            self.ranks.learn(class, self.scale);
         }
+        self.ranks.decay(class, decay);
         self.requests += self.interval as f32;
         let (requests, per_entry) = MARGIN_HALVED_AFTER;
         let known = self.requests / (requests + per_entry * entries);

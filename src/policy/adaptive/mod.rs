@@ -150,6 +150,9 @@ impl Adaptive {
         self.entries = if entries < ENTRIES_MAX { entries } else { slots.len() }.max(1);
         self.is_weighed = weight != u64::MAX && self.entries < limit;
         self.learner.advance(slots, self.entries);
+        if slots.len() >= entries / 2 {
+            self.learner.start_ranking();
+        }
     }
 
     /// Returns the rank of a key with this mark and weight.
@@ -227,6 +230,7 @@ impl Adaptive {
         let displaced = displaced - logarithm(2.0);
         let mark = self.learner.now.mark(self.incoming);
         self.is_weighed = true;
+        self.learner.start_ranking();
         self.search(slots, NO_SLOT, SEARCH);
         let rank = self.rank(mark, || weight) - displaced / WEIGHT_ROOT;
         let is_proven = count(mark) == COUNT_MAX || count(mark).cast_signed() >= displaced / 16;
@@ -279,6 +283,9 @@ impl<T: Moment> Policy<T> for Adaptive {
     fn victim(&mut self, slots: &mut Slab<T>, except: u32, _: u32) -> Option<u32> {
         if slots.len() <= u32::from(except != NO_SLOT) {
             return None;
+        }
+        if self.full_at == 0 {
+            self.learner.start_ranking();
         }
         self.full_at = slots.len();
         self.evictions = self.evictions.wrapping_add(1);

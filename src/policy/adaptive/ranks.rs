@@ -27,14 +27,12 @@ struct Counts {
 }
 
 /// The parameters for computing ranks, besides the counts.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Scale {
     /// The number of entries in the full cache.
     pub(super) entries: f32,
     /// The requests per tick.
     pub(super) span: f32,
-    /// The decay factor of the counts.
-    pub(super) decay: f32,
 }
 
 /// The weight of the prior, as a number of observed reuses.
@@ -52,14 +50,12 @@ const PRIOR_HALVED_AT: f32 = 2.0;
 const LEAST: i32 = logarithm(1.0 / 512.0);
 
 impl Ranks {
-    /// Allocates the tables; returns false if they already exist.
-    pub(super) fn allocate(&mut self) -> bool {
-        let is_new = self.ranks.is_empty();
-        if is_new {
+    /// Allocates the tables, unless they exist.
+    pub(super) fn allocate(&mut self) {
+        if self.ranks.is_empty() {
             self.ranks = vec![0; CELLS];
             self.counts = vec![Counts::default(); CELLS];
         }
-        is_new
     }
 
     pub(super) fn forget(&mut self) {
@@ -103,8 +99,17 @@ impl Ranks {
         self.counts[cell].exposure += exposure;
     }
 
-    /// Computes the ranks of one class, and decays its counts. About a microsecond.
-    pub(super) fn learn(&mut self, class: usize, Scale { entries, span, decay }: Scale) {
+    /// Multiplies the counts of one class by `decay`.
+    pub(super) fn decay(&mut self, class: usize, decay: f32) {
+        for counts in &mut self.counts[class * BINS..][..BINS] {
+            // The small terms avoid subnormal numbers, which are slow.
+            counts.reuses = counts.reuses * decay + 1e-9;
+            counts.exposure = counts.exposure * decay + 1e-9;
+        }
+    }
+
+    /// Computes the ranks of one class. About a microsecond.
+    pub(super) fn learn(&mut self, class: usize, Scale { entries, span }: Scale) {
         let uses = count(class as u32) as f32;
         // For a key that enters each bin: the probability that it leaves the bin unused, and the
         // expected time it spends there.
@@ -117,11 +122,8 @@ impl Ranks {
             } else {
                 (PRIOR_USED + (uses - 1.0) * PRIOR_PER_USE) / (entries + end / PRIOR_HALVED_AT)
             };
-            let counts = &mut self.counts[class * BINS + bin];
+            let counts = self.counts[class * BINS + bin];
             let chance = (counts.reuses + PRIOR_REUSES) / (counts.exposure + PRIOR_REUSES / prior);
-            // The small terms avoid subnormal numbers, which are slow.
-            counts.reuses = counts.reuses * decay + 1e-9;
-            counts.exposure = counts.exposure * decay + 1e-9;
             let unused = 1.0 / (1.0 + chance * width);
             bins[bin] = [unused, unused * width];
             let (mut left, mut time, mut best) = (1.0, 0.0, 0.0);

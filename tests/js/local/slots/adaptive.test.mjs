@@ -123,6 +123,17 @@ test('an eviction is counted and its deadline kept when memory grows for the gho
   assert.deepEqual([...cache.sync.keys()], ['first']);
 });
 
+test('a cache that was never near its limit keeps its popular keys when it shrinks', () => {
+  const cache = new TTLCache({ maxSize: 100_000, evictionPolicy, random: () => 0.5 });
+  const isPopular = (id) => id % 50 === 0;
+  const ids = Array.from({ length: 2_000 }, (_, id) => id);
+  hitRatio(cache.sync, ids);
+  for (let round = 0; round < 2_000; round++) hitRatio(cache.sync, ids.filter(isPopular));
+  cache.maxSize = 400;
+  const kept = [...cache.sync.keys()].filter(isPopular).length;
+  assert.ok(kept >= 30, `${kept} of 40`);
+});
+
 test('a cache that shrinks from 200,000 entries to 100 stays quick and learns', () => {
   const ids = Array.from({ length: 100_000 }, (_, at) => at % 150);
   const [small, shrunk] = [100, 200_000].map((maxSize) => {
