@@ -155,7 +155,10 @@ async function writeModules() {
   }
   // This module decodes the others.
   const decoder = inRoot('target/wasm/digits/bytes');
-  await writeFile(`${decoder}.js`, `export const bytes = [${[...(await readModule('digits'))]}];\n`);
+  await writeFile(
+    `${decoder}.js`,
+    `export const bytes = [${[...(await readModule('digits'))]}];\n`,
+  );
   await writeFile(`${decoder}.d.ts`, 'export declare const bytes: number[];\n');
   return texts;
 }

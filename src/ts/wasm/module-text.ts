@@ -1,6 +1,6 @@
 /**
  * A module as text in 91 characters. Servers compress it as well as the module itself, whereas
- * Base64 makes it a third larger after gzip.
+ * Base64, which the platform could decode, makes it a third larger after gzip.
  */
 
 import { bytes as digits } from '../../../target/wasm/digits/bytes.js';

@@ -15,7 +15,7 @@ type Instantiate = (options: { module: WebAssembly.Module }) => { memory: WebAss
 export interface WasmModule {
   /** The memory of the instance, after it was created. */
   linearMemory: WebAssembly.Memory | undefined;
-  /** Returns the module that the entry contains; not set if the caller has to provide it. */
+  /** Returns the module that the entry contains. Throws if the caller has to provide it. */
   moduleSource(this: void): ModuleSource;
   /** The compilation in progress of {@link compileLater}. */
   underWay: Promise<void> | undefined;
@@ -88,7 +88,7 @@ export function wasmModule(instantiate: Instantiate, stamp = '', advice = ''): W
     },
     async compileLater(load) {
       while (!self.linearMemory) {
-        // A caller who brings a module waits for nobody else's, which may fail or never come.
+        // A call with its own module does not wait for another, which may fail or never end.
         const isOwn = load !== undefined || !self.underWay;
         if (isOwn) {
           const own = compile(load).finally(() => {

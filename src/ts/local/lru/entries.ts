@@ -2,24 +2,22 @@
  * The entries of `LRUCache`: keeps slots, TTLs and sizes consistent.
  *
  * A slot holds a value or a {@link Pending} fetch, which has the previous value. A cache pays only
- * for what it uses: TTLs, sizes and callbacks each have a part that is missing otherwise.
+ * for what it uses: its {@link Ages}, sizes and {@link Callbacks} exist only if it needs them.
  */
 
-import { wrongType } from '../../base/errors.js';
+import { platformDateNow, setIdleTimer } from '../../base/clock.js';
+import { describe, wrongType } from '../../base/errors.js';
 import { nodeBuiltin } from '../../base/platform.js';
+import { DELAY_MAX_MS } from '../../base/waiting.js';
 import { warnOnce } from '../../base/warning.js';
 import { core } from '../../wasm/core.js';
-import { Ages } from './ages.js';
-import { isPositive } from './check-options.js';
-import { Disposals } from './disposals.js';
 import { LruSlots } from './lru-slots.js';
-import { platformPerf } from './platform-perf.js';
-import type { DisposeReason, GetOptions, LRUOptions, LRUStatus, Perf } from './types.js';
-import type { SetOptions, SizeCalculator } from './types.js';
+import type { DisposeReason, GetOptions, InsertReason, LRUOptions, LRUStatus } from './types.js';
+import type { Perf, SetOptions, SizeCalculator } from './types.js';
 
 type Getting<K, V> = GetOptions & Pick<SetOptions<K, V>, 'status'>;
-type Callbacks = 'dispose' | 'disposeAfter' | 'onInsert';
-type Functions = Callbacks | 'fetchMethod' | 'memoMethod' | 'sizeCalculation' | 'perf';
+type Called = 'dispose' | 'disposeAfter' | 'onInsert';
+type Functions = Called | 'fetchMethod' | 'memoMethod' | 'sizeCalculation' | 'perf';
 
 /** The properties of the cache, which are the defaults of its calls. Programs may assign them. */
 export interface Settings<K, V> extends Required<Omit<LRUOptions<K, V>, Functions>> {
@@ -54,23 +52,23 @@ export class Entries<K, V> {
   readonly slots: LruSlots;
   readonly perf: Perf;
   ages: Ages | undefined;
-  told: Disposals<K, V> | undefined;
+  callbacks: Callbacks<K, V> | undefined;
   readonly sizes: number[] | undefined;
   /** Total size of the entries. */
   weight = 0;
   /** Whether a slot may hold a fetch. Until then a hit does not read its value's memory. */
   #hasFetched = false;
 
-  constructor(cache: Settings<K, V>, options: Pick<LRUOptions<K, V>, Callbacks | 'perf'>) {
+  constructor(cache: Settings<K, V>, options: Pick<LRUOptions<K, V>, Called | 'perf'>) {
     core.compileSync();
     this.cache = cache;
     this.slots = new LruSlots(cache.max, cache.maxSize, cache.evictionPolicy, (slot) => {
-      this.#leave(slot, 'evict');
+      this.#noteRemoval(slot, 'evict');
     });
     this.perf = options.perf ?? platformPerf;
     this.sizes = cache.maxEntrySize === 0 ? undefined : [];
     if (options.dispose || options.disposeAfter || options.onInsert) {
-      this.told = new Disposals(options);
+      this.callbacks = new Callbacks(cache, options);
     }
     if (cache.ttl !== 0) this.#trackAges();
   }
@@ -81,8 +79,7 @@ export class Entries<K, V> {
 
   /** Returns the value in `slot`; during a fetch the previous one. */
   valueAt(slot: number): V | undefined {
-    const kept = this.slots.valueAt(slot);
-    return this.#isPending(kept) ? kept.stale : (kept as V);
+    return this.#unwrap(this.slots.valueAt(slot));
   }
 
   /** Returns the fetch in `slot`, if there is one. */
@@ -139,7 +136,7 @@ export class Entries<K, V> {
     if (slot === undefined) {
       slot = slots.add(key, kept, size);
     } else if (!this.#exchange(slot, kept, size, options, ended)) {
-      this.ages?.arm(slot, 0);
+      this.ages?.setTimer(slot, 0);
       slot = undefined;
     }
     if (slot !== undefined) {
@@ -150,17 +147,17 @@ export class Entries<K, V> {
       if (before === undefined || !(options?.noUpdateTTL ?? cache.noUpdateTTL)) {
         ages?.begin(slot, ttl || 0, options?.start);
       }
-      if (options?.status ?? this.told) {
+      if (options?.status ?? this.callbacks) {
         this.#report(slot, before, options?.status);
       }
     }
-    this.told?.tell(cache);
+    this.callbacks?.run();
   }
 
-  /** Puts a fetch in the place of the value of `key`, which is no use of it. */
+  /** Replaces the value of `key` by a fetch. Not a use. */
   setPending(key: K, pending: Pending<V>, size: number): void {
     this.#hasFetched = true;
-    this.told ??= new Disposals({});
+    this.callbacks ??= new Callbacks(this.cache, {});
     const slot = pending.stale === undefined ? undefined : this.slots.find(key);
     if (slot === undefined) {
       // The TTL starts with the value.
@@ -174,10 +171,10 @@ export class Entries<K, V> {
   delete(key: K, reason: DisposeReason): boolean {
     const slot = this.slots.find(key);
     if (slot !== undefined) {
-      this.#leave(slot, reason);
-      this.slots.free(slot);
+      this.#noteRemoval(slot, reason);
+      this.slots.remove(slot, 'deleted');
     }
-    this.told?.tell(this.cache);
+    this.callbacks?.run();
     return slot !== undefined;
   }
 
@@ -187,35 +184,38 @@ export class Entries<K, V> {
     if (pending === undefined) {
       this.delete(this.keyAt(slot), 'expire');
     } else {
-      this.told?.left(pending.stale, this.keyAt(slot), 'expire');
+      this.callbacks?.queueDispose(pending.stale, this.keyAt(slot), 'expire');
       pending.stale = undefined;
       this.ages?.begin(slot, 0);
-      this.told?.tell(this.cache);
+      this.callbacks?.run();
     }
   }
 
   /** Removes all entries. */
   clear(): void {
-    if (this.told !== undefined || this.ages?.purge) {
+    if (this.callbacks !== undefined || this.ages?.purge) {
       for (const slot of this.slots.inOrder()) {
-        this.#leave(slot, 'delete');
+        this.#noteRemoval(slot, 'delete');
       }
     }
-    this.slots.freeAll();
+    this.slots.clear();
     this.sizes?.splice(0);
     this.weight = 0;
-    this.told?.tell(this.cache);
+    this.callbacks?.run();
   }
 
   /** Evicts entries until one had a value, and returns that value. */
   pop(): V | undefined {
     let value: V | undefined;
-    while (value === undefined && this.slots.held !== 0) {
-      const kept = this.slots.evict();
-      value = this.#isPending(kept) ? kept.stale : (kept as V);
+    while (value === undefined && this.slots.size !== 0) {
+      value = this.#unwrap(this.slots.evict());
     }
-    this.told?.tell(this.cache);
+    this.callbacks?.run();
     return value;
+  }
+
+  #unwrap(kept: unknown): V | undefined {
+    return this.#isPending(kept) ? kept.stale : (kept as V);
   }
 
   #isPending(kept: unknown): kept is Pending<V> {
@@ -255,11 +255,11 @@ export class Entries<K, V> {
       return isPositive(given) ? given : this.cache.backgroundFetchSize;
     }
     if (typeof calculate !== 'function') {
-      throw wrongType('beside maxSize or maxEntrySize give size, or a function sizeCalculation');
+      throw wrongType('the cache has maxSize or maxEntrySize; give size or sizeCalculation');
     }
     const size = calculate(kept, key);
     if (!isPositive(size)) {
-      throw wrongType(`sizeCalculation gave ${String(size)}; give a positive integer`);
+      throw wrongType(`sizeCalculation gave ${describe(size)}; give a positive integer`);
     }
     return size;
   }
@@ -275,10 +275,14 @@ export class Entries<K, V> {
     const value = this.valueAt(slot);
     const pending = this.pendingAt(slot);
     if (pending !== undefined && pending !== ended) {
-      this.told?.ended(pending.controller, 'replaced');
+      this.callbacks?.queueAbort(pending.controller, 'replaced');
     }
-    if (this.told && value !== kept && !(options?.noDisposeOnSet ?? this.cache.noDisposeOnSet)) {
-      this.told.left(value, this.keyAt(slot), 'set');
+    if (
+      this.callbacks &&
+      value !== kept &&
+      !(options?.noDisposeOnSet ?? this.cache.noDisposeOnSet)
+    ) {
+      this.callbacks.queueDispose(value, this.keyAt(slot), 'set');
     }
     if (options?.status && value !== undefined && (pending || value !== kept)) {
       options.status.oldValue = value;
@@ -287,12 +291,12 @@ export class Entries<K, V> {
     return this.slots.exchange(slot, kept, size);
   }
 
-  /** Tells `onInsert` and the status of a value that was stored in the place of `before`. */
+  /** Reports to `onInsert` and `status` that a value has replaced `before`. */
   #report(slot: number, before: V | undefined, status: LRUStatus<K, V> | undefined): void {
     const value = this.valueAt(slot) as V;
     const set = before === undefined ? 'add' : before === value ? 'update' : 'replace';
     if (this.pendingAt(slot) === undefined) {
-      this.told?.came(value, this.keyAt(slot), set);
+      this.callbacks?.queueInsert(value, this.keyAt(slot), set);
     }
     if (status) {
       const sizes = this.sizes && { entrySize: this.sizes[slot], totalCalculatedSize: this.weight };
@@ -308,15 +312,247 @@ export class Entries<K, V> {
     }
   }
 
-  #leave(slot: number, reason: DisposeReason): void {
-    if (this.told !== undefined) {
+  #noteRemoval(slot: number, reason: DisposeReason): void {
+    if (this.callbacks !== undefined) {
       const pending = this.pendingAt(slot);
       if (pending !== undefined) {
-        this.told.ended(pending.controller, reason === 'evict' ? 'evicted' : 'deleted');
+        this.callbacks.queueAbort(pending.controller, reason === 'evict' ? 'evicted' : 'deleted');
       }
-      this.told.left(this.valueAt(slot), this.keyAt(slot), reason);
+      this.callbacks.queueDispose(this.valueAt(slot), this.keyAt(slot), reason);
     }
     this.#weigh(slot, 0);
-    this.ages?.arm(slot, 0);
+    this.ages?.setTimer(slot, 0);
+  }
+}
+
+/** Whether `number` is a whole number of at least 1. */
+export function isPositive(number: unknown): number is number {
+  return Number.isInteger(number) && (number as number) > 0;
+}
+
+/**
+ * Start and length of each entry's TTL, by slot. It exists from the first TTL of a cache on.
+ *
+ * As in lru-cache, a TTL of 0 is none, an entry is stale only when its age is greater than its TTL,
+ * and a reading of the clock is used for `ttlResolution` milliseconds.
+ */
+class Ages {
+  readonly #cache: { readonly ttlResolution: number };
+  readonly #perf: Perf;
+  /** Called for each entry soon after it became stale, if it is given. */
+  readonly purge: ((slot: number) => void) | undefined;
+  /** For each slot the start of its TTL, then the TTL. `NaN` makes it an array of doubles. */
+  readonly #spans = [NaN, 0];
+  readonly #clearTimers: ((() => void) | undefined)[] = [];
+  /** The reading of the clock that is in use; 0: none. */
+  #reading = 0;
+  /** `setTimeout` at that time. If it was a fake and has been replaced, its timer never fires. */
+  #readingTimers: unknown;
+
+  constructor(cache: { ttlResolution: number }, perf: Perf, purge?: (slot: number) => void) {
+    this.#cache = cache;
+    this.#perf = perf;
+    this.purge = purge;
+  }
+
+  /** Starts the TTL of `slot`. */
+  begin(slot: number, ttl: number, start?: number): void {
+    const spans = this.#spans;
+    while (spans.length <= 2 * slot) {
+      spans.push(0, 0);
+    }
+    spans[2 * slot] = ttl === 0 ? 0 : (start ?? this.#perf.now());
+    spans[2 * slot + 1] = ttl;
+    this.setTimer(slot, ttl);
+  }
+
+  /** Restarts the TTL of `slot`, if it has one. */
+  renew(slot: number): void {
+    this.begin(slot, this.ttlOf(slot));
+  }
+
+  /** Returns the TTL of `slot`, 0 without one. */
+  ttlOf(slot: number): number {
+    return this.#spans[2 * slot + 1] ?? 0;
+  }
+
+  /** Returns when the TTL of `slot` started, 0 without one. */
+  startOf(slot: number): number {
+    return this.#spans[2 * slot] || 0;
+  }
+
+  /** Whether the entry in `slot` is stale. */
+  isStale(slot: number): boolean {
+    const ttl = this.ttlOf(slot);
+    return ttl !== 0 && this.#now() - this.#spans[2 * slot]! > ttl;
+  }
+
+  /** Returns the rest of the TTL of `slot`, `Infinity` without one. */
+  left(slot: number): number {
+    const ttl = this.ttlOf(slot);
+    return ttl ? ttl - (this.#now() - this.startOf(slot)) : Infinity;
+  }
+
+  /** Writes the TTL of `slot` into a status, if it has one. */
+  report(slot: number, status: LRUStatus<unknown, unknown>): void {
+    const [ttl, start] = [this.ttlOf(slot), this.startOf(slot)];
+    if (ttl) {
+      const now = this.#now();
+      Object.assign(status, { ttl, start, now, remainingTTL: ttl - (now - start) });
+    }
+  }
+
+  /** Replaces the timer of `slot` by one for `ttl`, or by none if that is 0. */
+  setTimer(slot: number, ttl: number): void {
+    if (this.purge !== undefined) {
+      this.#clearTimers[slot]?.();
+      this.#clearTimers[slot] = ttl === 0 ? undefined : this.#wait(slot, ttl);
+    }
+  }
+
+  #now(): number {
+    return this.#reading !== 0 && this.#readingTimers === setTimeout ? this.#reading : this.#read();
+  }
+
+  #read(): number {
+    const now = this.#perf.now();
+    if (this.#cache.ttlResolution > 0) {
+      this.#reading = now;
+      this.#readingTimers = setTimeout;
+      setIdleTimer(() => (this.#reading = 0), this.#cache.ttlResolution);
+    }
+    return now;
+  }
+
+  /** Checks `slot` after `left` milliseconds, or after the longest delay of a timer. */
+  #wait(slot: number, left: number): () => void {
+    const check = (): void => {
+      const passed = this.#perf.now() - begun;
+      if (this.isStale(slot)) {
+        this.purge?.(slot);
+      } else if (passed >= delay / 2 || passed < 0) {
+        // Exactly at the end of its TTL an entry is not stale yet. If the clock stands still, as
+        // with fake timers, it never becomes stale, so no further timer is set.
+        this.setTimer(slot, this.left(slot) || 1);
+      }
+    };
+    const begun = this.#perf.now();
+    const delay = Math.min(left + 1, DELAY_MAX_MS);
+    return setIdleTimer(check, delay);
+  }
+}
+
+/** The platform's own clock, from its first reading on: Node takes a millisecond to load it. */
+let own: Perf | undefined;
+let current: Perf | undefined;
+/** `ownLatest` is the time of the platform's own clock when a fake one was last read. */
+const times = { offset: 0, latest: 0, ownLatest: 0 };
+
+/**
+ * The default clock: the current `performance`. Fake timers replace it by one that starts at 0, and
+ * restore it later. In both cases the time continues from where it was.
+ */
+const platformPerf: Perf = {
+  now() {
+    const perf = globalThis.performance ?? Date;
+    if (perf !== current) {
+      current = perf;
+      if (own === undefined && Date.now === platformDateNow) {
+        own = perf;
+        times.ownLatest = own.now();
+      }
+      times.offset = perf === own ? Math.max(0, times.latest - times.ownLatest) : times.latest;
+    }
+    if (perf !== own && own !== undefined) {
+      times.ownLatest = own.now();
+    }
+    return (times.latest = perf.now() + times.offset);
+  },
+};
+
+/** How many callbacks may run inside one another. */
+const DEPTH_MAX = 64;
+
+/**
+ * The callbacks of one cache, and the calls that are due.
+ *
+ * lru-cache calls `dispose` during an operation and forbids it to use the cache. Here it is called
+ * after the operation and may use the cache. `disposeAfter` comes after `dispose`. Fetches that
+ * have lost their slot are aborted before both, because their methods may listen to that and use
+ * the cache.
+ */
+class Callbacks<K, V> {
+  readonly dispose: LRUOptions<K, V>['dispose'];
+  readonly disposeAfter: LRUOptions<K, V>['disposeAfter'];
+  readonly onInsert: LRUOptions<K, V>['onInsert'];
+  /** The `this` of the callbacks. */
+  readonly #cache: object;
+  readonly #aborts = new Queue();
+  readonly #calls = new Queue();
+  readonly #lateCalls = new Queue();
+  #depth = 0;
+
+  constructor(cache: object, options: Pick<LRUOptions<K, V>, Called>) {
+    // lru-cache ignores what is not a function.
+    const read = <F>(given: F): F | undefined => (typeof given === 'function' ? given : undefined);
+    this.#cache = cache;
+    this.dispose = read(options.dispose);
+    this.disposeAfter = read(options.disposeAfter);
+    this.onInsert = read(options.onInsert);
+  }
+
+  queueDispose(value: V | undefined, key: K, reason: DisposeReason): void {
+    if (value !== undefined) {
+      this.#calls.add(this.dispose, value, key, reason);
+      this.#lateCalls.add(this.disposeAfter, value, key, reason);
+    }
+  }
+
+  queueInsert(value: V, key: K, reason: InsertReason): void {
+    this.#calls.add(this.onInsert, value, key, reason);
+  }
+
+  queueAbort(controller: AbortController, reason: string): void {
+    this.#aborts.add(() => controller.abort(new Error(reason)));
+  }
+
+  /** Makes the queued calls. Beyond {@link DEPTH_MAX} it leaves them to an outer `run`. */
+  run(): void {
+    while (this.#depth < DEPTH_MAX) {
+      const call = this.#aborts.take() ?? this.#calls.take() ?? this.#lateCalls.take();
+      if (call === undefined) return;
+      this.#depth++;
+      try {
+        Reflect.apply(call.callback, this.#cache, call.args);
+      } finally {
+        this.#depth--;
+      }
+    }
+  }
+}
+
+interface Call {
+  readonly callback: (...args: never) => void;
+  readonly args: unknown[];
+  next: Call | undefined;
+}
+
+/** Calls in their order, as a linked list: `shift` of a long array moves all of it. */
+class Queue {
+  #first: Call | undefined;
+  #last: Call | undefined;
+
+  add(callback: Call['callback'] | undefined, ...args: unknown[]): void {
+    if (callback !== undefined) {
+      const call = { callback, args, next: undefined };
+      this.#last = this.#last === undefined ? (this.#first = call) : (this.#last.next = call);
+    }
+  }
+
+  take(): Call | undefined {
+    const call = this.#first;
+    this.#first = call?.next;
+    this.#last = this.#first && this.#last;
+    return call;
   }
 }

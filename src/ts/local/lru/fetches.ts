@@ -14,7 +14,7 @@ import type { Fetcher, FetchOptions, LRUStatus } from './types.js';
 /** Created at the first fetch, since that would slow down every import. */
 let tracing: Channel | undefined;
 
-/** Returns the value of `key` if it is fresh or may be stale, else the Promise of its fetch. */
+/** Returns the value of `key` if it is fresh or stale values are allowed, else the Promise of its fetch. */
 export function fetchValue<K, V, FC>(
   entries: Entries<K, V>,
   method: Fetcher<K, V, FC>,
@@ -46,7 +46,7 @@ export function fetchValue<K, V, FC>(
 class Fetch<K, V, FC> extends Pending<V> {
   readonly #entries: Entries<K, V>;
   readonly #key: K;
-  /** With all defaults. The method may change them. */
+  /** The options with the cache's defaults. The method may change them. */
   readonly #options: FetchOptions<K, V, FC>;
   /** Why the callers no longer wait, so that the result is only stored. */
   #late: 'timeout' | 'abort' | undefined;
@@ -111,21 +111,21 @@ class Fetch<K, V, FC> extends Pending<V> {
     try {
       value = await this.#outcome(call);
     } catch (error) {
-      this.#note({ fetchRejected: true, fetchError: error as Error });
+      this.#report({ fetchRejected: true, fetchError: error as Error });
       return this.#fail(error);
     }
     if (this.#late === 'timeout') {
-      this.#note({ fetchTimedOut: true, returnedStale: true });
+      this.#report({ fetchTimedOut: true, returnedStale: true });
       return this.stale;
     }
     if (signal.aborted) {
-      this.#note({ fetchAborted: true, fetchError: signal.reason as Error });
+      this.#report({ fetchAborted: true, fetchError: signal.reason as Error });
       if (!this.#options.ignoreFetchAbort || value === undefined) {
         return this.#fail(signal.reason);
       }
     }
-    this.#note(signal.aborted ? { fetchAbortIgnored: true } : { fetchResolved: true });
-    this.#settle(value);
+    this.#report(signal.aborted ? { fetchAbortIgnored: true } : { fetchResolved: true });
+    this.#store(value);
     return value;
   }
 
@@ -156,24 +156,24 @@ class Fetch<K, V, FC> extends Pending<V> {
       given.then((value) => {
         clearTimeout(timer);
         if (this.#late) {
-          this.#note({ fetchResolved: true });
-          this.#settle(value);
+          this.#report({ fetchResolved: true });
+          this.#store(value);
         }
         resolve(value);
       }, reject);
       given.catch(() => {
         clearTimeout(timer);
-        if (this.#late) this.#withdraw();
+        if (this.#late) this.#release();
       });
     });
   }
 
   /** Stores the result, if the fetch still has its slot. */
-  #settle(value: V | undefined): void {
+  #store(value: V | undefined): void {
     if (value === undefined) {
-      this.#withdraw(true);
+      this.#release(true);
     } else if (this.#slot() !== undefined) {
-      this.#note({ fetchUpdated: true, value });
+      this.#report({ fetchUpdated: true, value });
       this.#entries.set(this.#key, value, this.#options, this);
     }
   }
@@ -183,17 +183,17 @@ class Fetch<K, V, FC> extends Pending<V> {
     // Read first, because the removal aborts the fetch.
     const late = this.#late;
     if (!late || (this.stale === undefined && !this.#options.ignoreFetchAbort)) {
-      this.#withdraw();
+      this.#release();
     }
     if (!late && !this.#options.allowStaleOnFetchRejection) {
       throw error;
     }
-    this.#note(this.stale === undefined ? {} : { returnedStale: true });
+    this.#report(this.stale === undefined ? {} : { returnedStale: true });
     return this.stale;
   }
 
   /** Removes the fetch from its slot. `keeps`: restores the previous value. */
-  #withdraw(
+  #release(
     keeps = this.#options.allowStaleOnFetchRejection || this.#options.noDeleteOnFetchRejection,
   ): void {
     const slot = this.#slot();
@@ -210,7 +210,7 @@ class Fetch<K, V, FC> extends Pending<V> {
     return slot !== undefined && this.#entries.pendingAt(slot) === this ? slot : undefined;
   }
 
-  #note(facts: LRUStatus<K, V>): void {
+  #report(facts: LRUStatus<K, V>): void {
     Object.assign(this.#options.status ?? {}, facts);
   }
 }

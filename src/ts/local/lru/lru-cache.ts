@@ -5,11 +5,12 @@
  * compares them. docs/from-lru-cache.md lists the differences.
  */
 
-import { CacheError, named } from '../../base/errors.js';
+import { CacheError, describe, named, wrongType } from '../../base/errors.js';
 import { checkFormat } from '../../base/format.js';
 import { EvictionPolicy } from '../../base/types.js';
-import { checkOptions, isPositive } from './check-options.js';
-import { Entries } from './entries.js';
+import { checkFunction, readPolicy } from '../../base/options.js';
+import { warnOnce } from '../../base/warning.js';
+import { Entries, isPositive } from './entries.js';
 import { fetchValue } from './fetches.js';
 import type { Disposer, DisposeReason, Inserter, InsertReason, SizeCalculator } from './types.js';
 import type { Fetcher, FetcherFetchOptions, FetcherOptions, FetchOptions } from './types.js';
@@ -107,7 +108,7 @@ export class LRUCache<K, V, FC = unknown> {
 
   /** Number of entries, including stale ones. */
   get size(): number {
-    return this.#entries.slots.held;
+    return this.#entries.slots.size;
   }
 
   /** Total size of the entries. */
@@ -121,15 +122,15 @@ export class LRUCache<K, V, FC = unknown> {
   }
 
   get dispose(): LRUOptions<K, V>['dispose'] {
-    return this.#entries.told?.dispose;
+    return this.#entries.callbacks?.dispose;
   }
 
   get disposeAfter(): LRUOptions<K, V>['disposeAfter'] {
-    return this.#entries.told?.disposeAfter;
+    return this.#entries.callbacks?.disposeAfter;
   }
 
   get onInsert(): LRUOptions<K, V>['onInsert'] {
-    return this.#entries.told?.onInsert;
+    return this.#entries.callbacks?.onInsert;
   }
 
   /**
@@ -324,7 +325,7 @@ export class LRUCache<K, V, FC = unknown> {
     if (this.memoMethod === undefined) {
       throw new Error('no memoMethod provided to constructor');
     }
-    // A status tells nothing of the get and the set.
+    // `status` does not report the get and the set.
     const { context, forceRefresh, status, ...rest } = options;
     let value = this.#entries.get(key, rest);
     if (status) status.memo = value === undefined || forceRefresh ? 'miss' : 'hit';
@@ -345,7 +346,7 @@ export class LRUCache<K, V, FC = unknown> {
     }
   }
 
-  /** Writes what all calls tell into the status of `options`, and returns that. */
+  /** Writes the fields that all calls report into `options.status`, and returns that. */
   #report(op: string, key: K, options: MemoOptions<K, V>, value?: V): LRUStatus<K, V> {
     const { status = {}, context, forceRefresh } = options;
     if (value !== undefined) status.value = value;
@@ -407,7 +408,45 @@ export declare namespace LRUCache {
   export type MemoizerMemoOptions<K, V, FC = unknown> = MemoizerOptions<K, V, FC>['options'];
 }
 
-/** Returns a pair if both parts are there: lru-cache lists no key `undefined`, only its value. */
+/** Returns a pair unless a part is `undefined`: lru-cache does not list that key, only its value. */
 function pairOf<K, V>(key: K, value: V | undefined): [K, V] | undefined {
   return key === undefined || value === undefined ? undefined : [key, value];
+}
+
+/** Throws a `TypeError` for options that lru-cache refuses, and warns where it warns. */
+function checkOptions<K, V, FC>(options: LRUOptions<K, V, FC>): void {
+  const { max = 0, maxSize = 0, maxEntrySize = 0, ttl, perf, sizeCalculation } = options;
+  checkInteger(max, 'max');
+  checkInteger(maxSize, 'maxSize');
+  checkInteger(options.backgroundFetchSize, 'backgroundFetchSize');
+  checkInteger(maxEntrySize, 'maxEntrySize', true);
+  checkInteger(ttl, 'ttl', true);
+  checkInteger(options.staleFetchTimeout, 'staleFetchTimeout', true);
+  if (max === 0 && maxSize === 0 && !ttl) {
+    throw wrongType('give max, maxSize or ttl');
+  }
+  if (maxSize !== 0 && maxEntrySize > maxSize) {
+    throw wrongType('maxEntrySize is above maxSize; give at most maxSize');
+  }
+  if (perf !== undefined && typeof perf?.now !== 'function') {
+    throw wrongType('perf has no method now(); give a clock like performance');
+  }
+  checkFunction(sizeCalculation || undefined, 'sizeCalculation');
+  checkFunction(options.memoMethod, 'memoMethod');
+  checkFunction(options.fetchMethod, 'fetchMethod');
+  if (sizeCalculation && maxSize === 0 && !maxEntrySize) {
+    throw wrongType('cannot set sizeCalculation without setting maxSize or maxEntrySize');
+  }
+  if (options.evictionPolicy !== undefined) readPolicy(options.evictionPolicy);
+  if (max === 0 && maxSize === 0 && !options.ttlAutopurge) {
+    warnOnce('an LRUCache with only a ttl grows without limit; give max, maxSize or ttlAutopurge');
+  }
+}
+
+/** Throws unless `number` is positive or none. `isLax`: `false` and `null` are none, too. */
+function checkInteger(number: unknown, name: string, isLax = false): void {
+  const isNone = number === undefined || number === 0;
+  if (!isNone && !isPositive(number) && !(isLax && !number && !Number.isNaN(number))) {
+    throw wrongType(`${name} is ${describe(number)}; give a positive integer`);
+  }
 }

@@ -1,24 +1,22 @@
 /**
  * The slots of an `LRUCache`, with keys of any type and without deadlines.
  *
- * lru-cache keeps stale entries until they are read or evicted in their turn. So
- * `src/ts/local/lru/ages.ts` has the TTLs, and the entries in the slots never expire.
+ * lru-cache keeps stale entries until they are read or evicted. So entries never expire here, and
+ * `entries.ts` has their TTLs.
  */
 
-import { EVICT, LRU, NO_SLOT, REMOVALS, REMOVE } from '../slots/board.js';
-import type { KeyIndex } from '../../base/storage.js';
+import { EVICT, LRU, NO_SLOT, REMOVALS } from '../slots/board.js';
+import type { HashIndex } from '../slots/hash-index.js';
+import { hashOf } from '../../base/hash.js';
 import { refreshViews, words } from '../../wasm/memory.js';
 import type { Config } from '../../base/options.js';
 import { SlotTable } from '../slots/slot-table.js';
 import type { EvictionPolicy } from '../../base/types.js';
-import { AnyIndex } from './any-index.js';
 import { Order } from './order.js';
 
 /** Keys and values in slots. A slot is free if it has no value; its key may be `undefined`. */
 export class LruSlots extends SlotTable<unknown> {
-  declare index: AnyIndex;
-  /** Number of entries. */
-  held = 0;
+  declare index: HashIndex;
   /** The last key that was not found, if it was not added since; `undefined`: none. */
   missed: unknown;
   /** Exists from an iteration on, until its log is full. */
@@ -35,17 +33,15 @@ export class LruSlots extends SlotTable<unknown> {
       random: Math.random,
     } as unknown as Config<unknown>);
     this.onRemoval = (slot, reason) => {
-      if (reason !== 'replaced') {
-        this.#noteRemoval(slot);
-        evicted(slot);
-      }
+      if (reason !== 'replaced') this.#order?.remove(slot);
+      if (reason === 'evicted') evicted(slot);
     };
   }
 
   /** Returns the slot of `key`, which may be of any type. */
   find(key: unknown): number | undefined {
     const { index } = this;
-    const slot = typeof key === 'string' ? index.find(key) : index.others?.get(key);
+    const slot = typeof key === 'string' ? index.find(key) : index.map?.find(key as string);
     if (slot === undefined) {
       this.missed = key;
     }
@@ -68,11 +64,13 @@ export class LruSlots extends SlotTable<unknown> {
   /** Stores a new entry. Returns its slot, `undefined` if the policy refuses it. */
   add(key: unknown, value: unknown, weight: number): number | undefined {
     this.missed = undefined;
+    if (typeof key !== 'string') {
+      this.index.keepMap();
+    }
     const slot = this.insert(key as string, value, 0, Infinity, weight);
     if (slot === NO_SLOT) {
       return undefined;
     }
-    this.held++;
     this.#noteNewest(slot);
     return slot;
   }
@@ -83,7 +81,7 @@ export class LruSlots extends SlotTable<unknown> {
       this.use(slot);
       this.setValueAt(slot, value);
     } else if (this.replace(this.keyAt(slot), value, slot, 0, Infinity, weight) === NO_SLOT) {
-      this.#noteRemoval(slot);
+      this.#order?.remove(slot);
       return false;
     }
     if (this.policy === LRU) {
@@ -92,19 +90,9 @@ export class LruSlots extends SlotTable<unknown> {
     return true;
   }
 
-  /** Frees `slot` without a callback. */
-  free(slot: number): void {
-    this.core.act(REMOVE, slot, 0);
-    this.index.delete(this.keyAt(slot), slot);
-    this.forgetPair(slot);
-    this.#noteRemoval(slot);
-  }
-
-  /** Frees all slots without callbacks. */
-  freeAll(): void {
-    this.clear();
+  override clear(): void {
+    super.clear();
     this.#dropOrder();
-    this.held = 0;
   }
 
   /**
@@ -140,12 +128,12 @@ export class LruSlots extends SlotTable<unknown> {
     refreshViews();
     const slot = words[words[this.board + REMOVALS]! >>> 2]!;
     const kept = this.valueAt(slot);
-    this.playRemovals();
+    this.applyRemovals();
     return kept;
   }
 
-  protected override makeIndex(maxSize: number): KeyIndex {
-    return new AnyIndex(maxSize, this.pairs, this.seed, this);
+  protected override hashKey(key: unknown): number {
+    return hashOf(textOf(key), this.seed);
   }
 
   #noteNewest(slot: number): void {
@@ -154,13 +142,23 @@ export class LruSlots extends SlotTable<unknown> {
     }
   }
 
-  #noteRemoval(slot: number): void {
-    this.held--;
-    this.#order?.remove(slot);
-  }
-
   #dropOrder(): void {
     this.#order?.close();
     this.#order = undefined;
   }
+}
+
+/** A number for each object that was a key, so that policies recognise it. */
+const numbers = new WeakMap<object, number>();
+let numbered = 0;
+
+/** Returns a text for a key of any type. Policies add up the uses of keys with the same text. */
+function textOf(key: unknown): string {
+  if (Object(key) !== key) {
+    return typeof key === 'string' ? key : `${typeof key} ${String(key)}`;
+  }
+  if (!numbers.has(key as object)) {
+    numbers.set(key as object, ++numbered);
+  }
+  return `object ${numbers.get(key as object)}`;
 }

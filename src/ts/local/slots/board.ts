@@ -1,4 +1,4 @@
-/** What `src/ts/local/slots` reads and asks of `src/wasm/local.rs`, by number. */
+/** The numbers of the actions, board fields and policies of `src/wasm/local.rs`. */
 
 import type { RemovalReason } from '../../base/types.js';
 

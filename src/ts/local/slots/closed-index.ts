@@ -3,23 +3,10 @@
 import { CacheError } from '../../base/errors.js';
 import type { KeyIndex } from '../../base/storage.js';
 
-/** An index that throws at each use. */
-export class ClosedIndex implements KeyIndex {
-  find(): never {
-    throw closedError();
-  }
+export const CLOSED_INDEX: KeyIndex = { find: fail, put: fail, delete: fail, clear: fail };
 
-  put(): never {
-    throw closedError();
-  }
-
-  delete(): never {
-    throw closedError();
-  }
-
-  clear(): never {
-    throw closedError();
-  }
+function fail(): never {
+  throw closedError();
 }
 
 /** Returns the error for the use of a closed cache. */

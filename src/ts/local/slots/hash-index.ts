@@ -1,5 +1,14 @@
 /**
- * The index from keys to slots: a hash table that hashes six characters of a key if that is enough.
+ * The index from keys to slots: a hash table that hashes only a few characters of a key.
+ *
+ * Hashing a whole key takes longer than the rest of a hit, and JavaScript has no access to the
+ * hashes of its engine. So the index starts with the cheapest hash, and takes the next of these
+ * steps when too many keys collide. Keys with equal hashes are always compared.
+ *
+ * 1. One *sample* of six characters: the last ones, or those that end where two keys differ.
+ * 2. The length, and a sample of three characters at each of up to nine such places.
+ * 3. The whole key. Large tables start here. Long keys go into a `Map` instead.
+ * 4. A `Map`, if keys were crafted to collide in spite of the cache's random seed.
  */
 
 import { wrongKey } from '../../base/errors.js';
@@ -9,116 +18,104 @@ import { ADAPTIVE, KNOWS_HASHES } from './board.js';
 import { MapIndex } from './map-index.js';
 import { refreshViews, words } from '../../wasm/memory.js';
 
-/** How many characters of a key are hashed. Shorter keys are hashed completely. */
+/** The length of a single sample. Shorter keys are hashed whole. */
 const SAMPLE = 6;
-/** If a search passes more keys with the same hash than this, other characters are hashed. */
-const ALIKE_MAX = 4;
-/**
- * The same if more than one new key in so many meets one with the same hash, for a while. Under
- * `adaptive` fewer may, since it recognises keys by this hash.
- */
-const KEYS_A_DOUBT = 4;
-const KEYS_A_DOUBT_ADAPTIVE = 64;
-const DOUBT_MAX = 512;
-/** With more short samples than this, all characters are hashed. */
 const SAMPLES_MAX = 9;
-/** The same if a key that is found comes after more keys with the same hash than this. */
-const CROWD = 16;
-/** Keys longer than this go into a `Map` instead, since the engine keeps their hashes. */
-const LONG = 32;
-/** V8 gives strings of about this length or more a hash of their length alone. */
-const TOO_LONG = 16_000;
-/** Longer than any key. */
-const NO_KEY = 2 ** 30 - 1;
-/** Larger tables hash all characters: six digits distinguish at most a million keys. */
-const SAMPLED_PLACES_MAX = 1 << 18;
+
+/** If a miss passes more keys with its hash than this, the samples change. */
+const COLLISIONS_MAX = 4;
+/** If a hit passes more keys with its hash than this, whole keys are hashed. */
+const HIT_COLLISIONS_MAX = 16;
 /**
- * Tables that have grown beyond this size do, too: above it, hashing all keys again takes over 10
- * ms.
+ * A new key with the hash of another adds a penalty to a score, and any other subtracts 1. Above
+ * the maximum the samples change. `adaptive` recognises keys by this hash, so it tolerates less.
  */
-const GROWN_PLACES_MAX = 1 << 16;
+const PENALTY = 4;
+const PENALTY_ADAPTIVE = 64;
+const SCORE_MAX = 512;
+
+/** Keys longer than this are faster in a `Map` than hashed whole. */
+const LONG = 32;
+/** V8 hashes only the length of strings from about this length on, which makes a `Map` slow. */
+const TOO_LONG = 16_000;
+
+/** Larger tables hash whole keys: six digits distinguish at most a million keys. */
+const SAMPLED_BUCKETS_MAX = 1 << 18;
+/** So do tables that outgrow this size and their limit: later a rehash would take over 10 ms. */
+const GROWN_BUCKETS_MAX = 1 << 16;
 /**
- * Longest search from a key's own place; a longer one means that an attacker chose the keys. At
- * five eighths full, with four million entries, about 160 places are expected by chance (ln n / (a
- * - 1 - ln a)).
+ * The longest search; a longer one means that an attacker chose the keys. At five eighths full,
+ * with four million entries, about 160 probes are expected by chance (ln n / (a - 1 - ln a)).
  */
 const PROBES_MAX = 1024;
 /** The same while samples are hashed; a longer search means that they are too similar. */
 const SAMPLED_PROBES_MAX = 256;
-/** The places of a new table: 64 bytes, which V8 keeps on its heap, at a tenth of the cost. */
-const FIRST_PLACES = 8;
-/** Most entries of a limit up to which a table grows eightfold. Beyond its limit it doubles. */
-const PLANNED_MAX = 1 << 20;
-/** Up to so many entries get a table of twice the size, which makes misses faster. */
-const FEW = 1 << 12;
 
-/** A cache whose records contain the hashes of the index, or whole ones for its policy. */
-interface Keeper {
+/** The buckets of a new table: 64 bytes, which V8 keeps on its heap, at a tenth of the cost. */
+const FIRST_BUCKETS = 8;
+/** A table grows eightfold up to the size for its limit, or for this many entries; then twofold. */
+const PLANNED_MAX = 1 << 20;
+/** Caches of up to this many entries get a table of twice the size, which makes misses faster. */
+const SMALL_CACHE = 1 << 12;
+
+/** The cache of an index. Each of its records has a field for a hash. */
+interface Owner {
   readonly policy: number;
   /** Position of the records in memory, in units of 8 bytes. */
   readonly records: number;
 }
 
 /**
- * An open-addressing table of `[hash, slot + 1]` with linear probing and backward-shift deletion
- * [1]: eight bytes a place, at most five eighths full, no tombstones.
+ * An open-addressing table of buckets `[hash, slot + 1]` with linear probing and backward-shift
+ * deletion [1]: eight bytes a bucket, at most five eighths full, no tombstones.
  *
- * Hashing all of a key takes longer than the rest of a hit, and JavaScript has no access to the
- * hashes of its engine. So all but large tables hash six characters: the last ones, or, if many
- * keys have the same, those that end where two of these keys differ. If that is not enough, they
- * hash the length and three characters at each of up to nine such places. Keys with equal hashes
- * are compared. Each cache has its own seed. If a search nevertheless passes more than
- * {@link PROBES_MAX} places, the index becomes a `Map`.
- *
- * `& mask` and `| 0` after `>>>` or a read of `words` keep V8 from computing with doubles.
+ * `& mask` after `>>>` keeps V8 from computing with doubles.
  *
  * [1] D. E. Knuth, "The Art of Computer Programming", vol. 3, 6.4, algorithm R.
  */
 export class HashIndex implements KeyIndex {
-  table = new Int32Array(2 * FIRST_PLACES);
-  mask = FIRST_PLACES - 1;
-  /** By how many bits a hash is shifted to get the key's own place. */
+  table = new Int32Array(2 * FIRST_BUCKETS);
+  mask = FIRST_BUCKETS - 1;
+  /** A hash shifted by this many bits is the key's home bucket. */
   shift = Math.clz32(this.mask);
   size = 0;
-  /** At which size the table grows: at five eighths; at a quarter on the way to its limit. */
-  room = 5;
+  /** The table grows above this size: five eighths; a quarter until it has the planned size. */
+  sizeMax = 5;
+  /** Replaces the table if it is set. */
   map: MapIndex | undefined;
-  /**
-   * Shortest key of which only six characters are hashed; `Infinity` if all keys are hashed
-   * completely, {@link NO_KEY} if there are several samples.
-   */
-  least = SAMPLE;
-  /** Distance of the last hashed character from the end of a key, while there is one sample. */
+  sharesHash = false;
+  /** False from step 3 on. A `Map` for long keys leaves it true, and can become a table again. */
+  isSampling = true;
+  /** In step 1 the distance of the sample's last character from the end of a key, else 0. */
   back = 1;
-  /** The same for each sample; empty until the first change. */
-  readonly backs: number[] = [];
-  /** Grows by `doubtStep` with a new key whose hash was `doubted`, and falls with each other. */
-  doubted = 0;
-  doubt = 0;
-  readonly doubtStep: number;
-  /** The last key that was not found, which is often inserted next, and its hash. */
+  /** That distance for each sample, or its negative index; empty until the first change. */
+  samples: number[] = [];
+  score = 0;
+  penalty = PENALTY;
+  /** The hash of the last miss that collided. */
+  collidedHash = 0;
+  /** The key of the last miss, which is often inserted next, and its hash. */
   missed: string | undefined;
-  seen = 0;
+  missedHash = 0;
   readonly seed: number;
   readonly pairs: readonly unknown[];
-  /** The places for the cache's limit. */
+  /** The buckets for the cache's limit. */
   readonly #planned: number;
-  readonly #keeper: Keeper | undefined;
-  /** Whether the hash that {@link delete} receives is the one in the table. */
-  readonly #isTold: boolean;
+  readonly #owner: Owner | undefined;
 
-  constructor(maxSize: number, pairs: readonly unknown[], seed: number, keeper?: Keeper) {
-    this.#planned = placesFor(maxSize === Infinity ? 16 : Math.min(maxSize, PLANNED_MAX));
+  constructor(maxSize: number, pairs: readonly unknown[], seed: number, owner?: Owner) {
+    this.#planned = bucketsFor(maxSize === Infinity ? 16 : Math.min(maxSize, PLANNED_MAX));
+    this.#owner = owner;
     this.pairs = pairs;
     this.seed = seed;
-    const isAdaptive = keeper?.policy === ADAPTIVE;
-    this.doubtStep = isAdaptive ? KEYS_A_DOUBT_ADAPTIVE : KEYS_A_DOUBT;
-    this.#keeper = keeper && (isAdaptive || !KNOWS_HASHES[keeper.policy]) ? keeper : undefined;
-    if (this.#planned > SAMPLED_PLACES_MAX) {
-      this.least = Infinity;
+    // The other policies that recognise keys need hashes of whole keys in the records.
+    this.sharesHash = !!owner && (owner.policy === ADAPTIVE || !KNOWS_HASHES[owner.policy]);
+    if (owner?.policy === ADAPTIVE) {
+      this.penalty = PENALTY_ADAPTIVE;
     }
-    // Without a keeper the records have hashes of all characters, which large tables use too.
-    this.#isTold = this.#keeper !== undefined || this.least === Infinity;
+    if (this.#planned > SAMPLED_BUCKETS_MAX) {
+      this.#hashWhole(FIRST_BUCKETS);
+    }
   }
 
   find(key: string): number | undefined {
@@ -129,131 +126,88 @@ export class HashIndex implements KeyIndex {
     if (map !== undefined) {
       return map.find(key);
     }
-    const hash = this.#hash(key);
+    const hash = this.#compute(key);
     const at = 2 * (hash >>> this.shift);
-    // Most keys are in their own place.
+    // Most keys are in their home bucket.
     const found = table[at + 1]!;
     if (found !== 0 && table[at] === hash && this.pairs[2 * found - 2] === key) {
       return found - 1;
     }
-    return this.#walk(key, hash);
+    return this.#search(key, hash);
   }
 
-  #walk(key: string, hash: number): number | undefined {
+  #search(key: string, hash: number): number | undefined {
     const { table, mask, pairs } = this;
-    let alike = 0;
+    let collisions = 0;
     let other = key;
-    for (let place = (hash >>> this.shift) & mask; ; place = (place + 1) & mask) {
-      const slot = table[2 * place + 1]! - 1;
+    for (let bucket = (hash >>> this.shift) & mask; ; bucket = (bucket + 1) & mask) {
+      const slot = table[2 * bucket + 1]! - 1;
       if (slot < 0) {
-        if (alike !== 0) {
-          this.doubted = hash;
-          if ((alike > ALIKE_MAX || this.doubt > DOUBT_MAX) && this.least !== Infinity) {
-            this.#lookElsewhere(key, other, alike > ALIKE_MAX);
-            return undefined;
-          }
-        }
         this.missed = key;
-        this.seen = hash;
+        this.missedHash = hash;
+        if (collisions !== 0) {
+          this.#noteCollisions(key, other, collisions);
+        }
         return undefined;
       }
-      if (table[2 * place] === hash) {
+      if (table[2 * bucket] === hash) {
         other = pairs[2 * slot] as string;
         if (other === key) {
-          if (alike > CROWD && this.least !== Infinity) {
-            this.#hashWhole(mask + 1);
+          if (collisions > HIT_COLLISIONS_MAX && this.isSampling) {
+            this.#hashWhole();
           }
           return slot;
         }
-        alike++;
+        collisions++;
       }
     }
   }
 
-  /** Returns the hash of `key`, 0 for a `Map`. That of the last key that was missed is known. */
   hash(key: string): number {
-    return this.map !== undefined ? 0 : key === this.missed ? this.seen : this.#hash(key);
+    return key === this.missed ? this.missedHash : this.#compute(key);
   }
 
-  /** Returns the hash of the index if the records keep that, else one of all of `key`. */
-  policyHash(key: string): number {
-    const isEnough = (this.#isTold || this.least === Infinity) && this.map === undefined;
-    return isEnough ? this.hash(key) : hashOf(key, this.seed);
+  #compute(key: string): number {
+    const { back, seed } = this;
+    return back !== 0 && key.length >= SAMPLE
+      ? hashSample(key, back, seed)
+      : hashSamples(key, this.samples, seed);
   }
 
-  #hash(key: string): number {
-    return key.length < this.least ? this.#hashMore(key) : sampleOf(key, this.back, this.seed);
-  }
-
-  #hashMore(key: string): number {
-    const { backs } = this;
-    if (this.least !== NO_KEY || key.length < 3 * backs.length) {
-      return hashOf(key, this.seed);
-    }
-    let hash = Math.imul(this.seed ^ key.length, 0x9e3779b1);
-    for (const back of backs) {
-      const last = Math.max(key.length - back, 2);
-      const seeded =
-        hash ^
-        key.charCodeAt(last) ^
-        (key.charCodeAt(last - 1) << 10) ^
-        (key.charCodeAt(last - 2) << 20);
-      hash = Math.imul(seeded ^ (seeded >>> 13), 0x9e3779b1);
-    }
-    return hash;
-  }
-
-  put(key: string, slot: number, hash = this.hash(key)): void {
+  put(key: string, slot: number, recordHash?: number): void {
     if (this.map !== undefined) {
-      this.map.put(key, slot);
-      if (key.length >= TOO_LONG && this.least === SAMPLE) {
-        this.map = undefined;
-        this.#hashWhole(placesFor(this.pairs.length / 2));
-      }
+      this.#putInMap(key, slot);
       return;
     }
-    if (hash === this.doubted) {
-      this.doubt += this.doubtStep;
-    } else if (this.doubt !== 0) {
-      this.doubt--;
-    }
-    if (this.size >= this.room) {
-      const full = this.mask + 1;
-      const places = Math.max(2 * full, Math.min(8 * full, this.#planned));
-      if (this.least !== Infinity && places > Math.max(GROWN_PLACES_MAX, this.#planned)) {
-        this.#hashWhole(places);
-        return;
-      }
-      this.#grow(places);
-    }
-    const walked = this.#place(hash, slot);
-    if (this.least !== Infinity) {
-      if (walked > SAMPLED_PROBES_MAX) {
-        this.#hashWhole(this.mask + 1);
-      }
-    } else if (walked > PROBES_MAX) {
-      this.#becomeMap();
+    const hash = this.sharesHash && recordHash !== undefined ? recordHash : this.hash(key);
+    this.score =
+      hash === this.collidedHash ? this.score + this.penalty : Math.max(this.score - 1, 0);
+    const probes = this.#place(hash, slot);
+    if (this.size > this.sizeMax) {
+      this.#grow();
+    } else if (probes > (this.isSampling ? SAMPLED_PROBES_MAX : PROBES_MAX)) {
+      this.#giveUpHash();
     }
   }
 
-  delete(key: string, slot: number, told?: number): void {
+  delete(key: string, slot: number, recordHash?: number): void {
     if (this.map !== undefined) {
       this.map.delete(key);
       return;
     }
     const { table, mask, shift } = this;
-    const own = told === undefined || !this.#isTold ? this.#hash(key) : told;
+    const own = this.sharesHash && recordHash !== undefined ? recordHash : this.#compute(key);
     let hole = (own >>> shift) & mask;
     while (table[2 * hole + 1] !== slot + 1) {
       hole = (hole + 1) & mask;
     }
     this.size--;
-    for (let place = (hole + 1) & mask; table[2 * place + 1] !== 0; place = (place + 1) & mask) {
-      const hash = table[2 * place]!;
-      if (((place - (hash >>> shift)) & mask) >= ((place - hole) & mask)) {
+    for (let next = (hole + 1) & mask; table[2 * next + 1] !== 0; next = (next + 1) & mask) {
+      const hash = table[2 * next]!;
+      if (((next - (hash >>> shift)) & mask) >= ((next - hole) & mask)) {
         table[2 * hole] = hash;
-        table[2 * hole + 1] = table[2 * place + 1]!;
-        hole = place;
+        table[2 * hole + 1] = table[2 * next + 1]!;
+        hole = next;
       }
     }
     table[2 * hole + 1] = 0;
@@ -262,39 +216,52 @@ export class HashIndex implements KeyIndex {
   clear(): void {
     if (this.map !== undefined) {
       this.map.clear();
-    } else if (this.size !== 0 || this.mask !== FIRST_PLACES - 1) {
-      this.#empty(FIRST_PLACES);
+    } else if (this.size !== 0 || this.mask !== FIRST_BUCKETS - 1) {
+      this.#empty(FIRST_BUCKETS);
     }
     this.missed = undefined;
   }
 
-  /** Writes an entry into the next free place. Returns the distance from its own place. */
-  #place(hash: number, slot: number): number {
-    const { table, mask } = this;
-    let place = (hash >>> this.shift) & mask;
-    let walked = 0;
-    while (table[2 * place + 1] !== 0) {
-      place = (place + 1) & mask;
-      walked++;
+  /** Uses a `Map` from now on, so that `put` and `delete` accept keys of any type. */
+  keepMap(): void {
+    this.isSampling = false;
+    if (this.map === undefined) {
+      this.#becomeMap();
     }
-    table[2 * place] = hash;
-    table[2 * place + 1] = slot + 1;
-    this.size++;
-    return walked;
   }
 
-  /** Replaces the table by an empty one with `places` places. */
-  #empty(places: number): void {
-    this.table = new Int32Array(2 * places);
-    this.mask = places - 1;
+  /** Writes an entry into the next free bucket. Returns the distance from its home bucket. */
+  #place(hash: number, slot: number): number {
+    const { table, mask } = this;
+    let bucket = (hash >>> this.shift) & mask;
+    let probes = 0;
+    while (table[2 * bucket + 1] !== 0) {
+      bucket = (bucket + 1) & mask;
+      probes++;
+    }
+    table[2 * bucket] = hash;
+    table[2 * bucket + 1] = slot + 1;
+    this.size++;
+    return probes;
+  }
+
+  /** Replaces the table by an empty one. */
+  #empty(buckets: number): void {
+    this.table = new Int32Array(2 * buckets);
+    this.mask = buckets - 1;
     this.shift = Math.clz32(this.mask);
-    this.room = (places > FIRST_PLACES && places < this.#planned ? 2 : 5) * (places >> 3);
+    this.sizeMax = (buckets > FIRST_BUCKETS && buckets < this.#planned ? 2 : 5) * (buckets >> 3);
     this.size = 0;
   }
 
-  #grow(places: number): void {
+  #grow(): void {
     const { table } = this;
-    this.#empty(places);
+    const buckets = Math.max(table.length, Math.min(4 * table.length, this.#planned));
+    if (this.isSampling && buckets > Math.max(GROWN_BUCKETS_MAX, this.#planned)) {
+      this.#hashWhole(buckets);
+      return;
+    }
+    this.#empty(buckets);
     for (let at = 0; at < table.length; at += 2) {
       if (table[at + 1] !== 0) {
         this.#place(table[at]!, table[at + 1]! - 1);
@@ -302,65 +269,82 @@ export class HashIndex implements KeyIndex {
     }
   }
 
-  /**
-   * Fills the table again after the hash function has changed. If there are still many collisions,
-   * all characters are hashed, and if there are many even then, the index becomes a `Map`.
-   */
-  #rehash(places: number): void {
+  /** Fills a new table after the hash function has changed. */
+  #rehash(buckets = this.mask + 1): void {
     const { pairs } = this;
+    const owner = this.sharesHash ? this.#owner : undefined;
     this.missed = undefined;
-    this.#empty(places);
-    let walked = 0;
+    this.#empty(buckets);
+    let total = 0;
     for (let slot = 0; 2 * slot < pairs.length; slot++) {
       const key = pairs[2 * slot];
       if (typeof key === 'string') {
-        const hash = this.#hash(key);
-        const far = this.#place(hash, slot);
-        walked += far;
-        if (this.least !== Infinity && walked > SAMPLED_PROBES_MAX + 8 * this.size) {
-          this.#hashWhole(places);
+        const hash = this.#compute(key);
+        const probes = this.#place(hash, slot);
+        total += probes;
+        if (this.isSampling ? total > SAMPLED_PROBES_MAX + 8 * this.size : probes > PROBES_MAX) {
+          this.#giveUpHash();
           return;
         }
-        if (far > PROBES_MAX && this.least === Infinity) {
-          this.#becomeMap();
-          return;
-        }
-        if (this.#keeper !== undefined) {
+        if (owner !== undefined) {
           refreshViews();
-          words[2 * (this.#keeper.records + 2 * slot) + 3] = hash;
+          words[2 * (owner.records + 2 * slot) + 3] = hash;
         }
       }
     }
   }
 
-  /** Adds a sample in which two keys with the same hash differ; the first time it may replace. */
-  #lookElsewhere(key: string, other: string, mayReplace: boolean): void {
+  /** Notes that the missed `key` has the hash of `count` keys, among them `other`. */
+  #noteCollisions(key: string, other: string, count: number): void {
+    this.collidedHash = this.missedHash;
+    if (this.isSampling && (count > COLLISIONS_MAX || this.score > SCORE_MAX)) {
+      this.#addSample(key, other, count > COLLISIONS_MAX);
+    }
+  }
+
+  /** Samples a place where two colliding keys differ. Only the first sample can be replaced. */
+  #addSample(key: string, other: string, mayReplace: boolean): void {
+    const { samples, pairs } = this;
     let back = 1;
     while (key.charCodeAt(key.length - back) === other.charCodeAt(other.length - back)) {
       back++;
     }
     // The next two keys may differ in a later digit of the same number, if it ends in the sample.
     back -= /^\d\d?(?!\d)|/.exec(key.slice(key.length - back + 1))![0].length;
-    if (this.backs.length === 0 && !mayReplace) {
-      this.backs.push(1);
-    }
-    this.back = back;
-    if (this.backs.push(back) > 1) {
-      this.least = this.backs.length > SAMPLES_MAX ? Infinity : NO_KEY;
-    }
-    this.doubt = 0;
-    if (this.least === Infinity && key.length > LONG && !this.pairs.some(isTooLong)) {
-      // Tells this `Map` from one for crafted keys, which never becomes a table again.
-      this.least = SAMPLE;
+    this.score = 0;
+    if (samples.length === 0 && mayReplace) {
+      samples.push((this.back = back));
+      this.#rehash();
+    } else if (samples.length < SAMPLES_MAX) {
+      samples[0] ??= this.back;
+      // The field after a common prefix has a fixed index, whatever the length of the rest.
+      const last = Math.max(key.length - back, 2);
+      const isAfterPrefix = String(pairs[0]).startsWith(key.slice(0, Math.max(last - 5, 0)));
+      samples.push(isAfterPrefix ? -last : back);
+      this.back = 0;
+      this.#rehash();
+    } else if (key.length > LONG && !pairs.some(isTooLongKey)) {
       this.#becomeMap();
     } else {
-      this.#rehash(this.mask + 1);
+      this.#hashWhole();
     }
   }
 
-  #hashWhole(places: number): void {
-    this.least = Infinity;
-    this.#rehash(places);
+  /** Goes to step 3 or 4, because a search was too long. */
+  #giveUpHash(): void {
+    if (this.isSampling) {
+      this.#hashWhole();
+    } else {
+      this.#becomeMap();
+    }
+  }
+
+  #hashWhole(buckets?: number): void {
+    this.isSampling = false;
+    this.sharesHash = true;
+    this.back = 0;
+    this.samples = [];
+    this.#rehash(buckets);
   }
 
   #becomeMap(): void {
@@ -372,16 +356,24 @@ export class HashIndex implements KeyIndex {
     });
     this.#empty(2);
     this.map = map;
+    this.sharesHash = false;
+  }
+
+  #putInMap(key: string, slot: number): void {
+    this.map!.put(key, slot);
+    if (this.isSampling && key.length >= TOO_LONG) {
+      this.map = undefined;
+      this.#hashWhole(bucketsFor(this.pairs.length / 2));
+    }
   }
 }
 
-/** Whether an item of the pairs is a key that a `Map` would be slow with. */
-function isTooLong(item: unknown, at: number): boolean {
+function isTooLongKey(item: unknown, at: number): boolean {
   return at % 2 === 0 && typeof item === 'string' && item.length >= TOO_LONG;
 }
 
 /** Returns a hash of the six characters of `key` that end `back` before its end. */
-function sampleOf(key: string, back: number, seed: number): number {
+function hashSample(key: string, back: number, seed: number): number {
   const last = Math.max(key.length - back, SAMPLE - 1);
   const seeded =
     seed ^
@@ -394,7 +386,27 @@ function sampleOf(key: string, back: number, seed: number): number {
   return Math.imul(seeded ^ (seeded >>> 13), 0x9e3779b1);
 }
 
-/** Returns the number of places for `entries`, a power of two. */
-function placesFor(entries: number): number {
-  return 2 << (31 - Math.clz32((entries * (entries > FEW ? 8 : 16)) / 5));
+/** Returns a hash of several samples; of the whole key if that is no longer, or without them. */
+function hashSamples(key: string, samples: readonly number[], seed: number): number {
+  const { length } = key;
+  if (samples.length < 2 || length < 3 * samples.length) {
+    return hashOf(key, seed);
+  }
+  let hash = Math.imul(seed ^ length, 0x9e3779b1);
+  for (let at = 0; at < samples.length; at++) {
+    const sample = samples[at]!;
+    const last = sample > 0 ? Math.max(length - sample, 2) : Math.min(-sample, length - 1);
+    const seeded =
+      hash ^
+      key.charCodeAt(last) ^
+      (key.charCodeAt(last - 1) << 10) ^
+      (key.charCodeAt(last - 2) << 20);
+    hash = Math.imul(seeded ^ (seeded >>> 13), 0x9e3779b1);
+  }
+  return hash;
+}
+
+/** Returns the number of buckets for `entries`, a power of two. */
+function bucketsFor(entries: number): number {
+  return 2 << (31 - Math.clz32((entries * (entries > SMALL_CACHE ? 8 : 16)) / 5));
 }

@@ -35,7 +35,7 @@ import {
   STAMP_LIMIT,
   SWEEP,
 } from './board.js';
-import { ClosedIndex } from './closed-index.js';
+import { CLOSED_INDEX } from './closed-index.js';
 import { hashOf } from '../../base/hash.js';
 import { HashIndex } from './hash-index.js';
 import type { KeyIndex } from '../../base/storage.js';
@@ -50,10 +50,9 @@ import type { RemovalReason } from '../../base/types.js';
  * Each write is one call into WebAssembly. After it the board, a few words of its memory, says
  * where the records are and which slots were freed. Their keys and values are then dropped here.
  *
- * The board also lists the next victims of LRU, FIFO and SIEVE. An insert into a full cache takes
- * over the slot of the next one without a call, unless entries have weights, an entry has expired,
- * or the new deadline is the earliest: see {@link SlotTable.takeOver}. Under `adaptive` it then
- * makes a short call, which only names the victim.
+ * The board also lists the next victims of LRU, FIFO and SIEVE. An insert into a full cache reuses
+ * the slot of the next one without a call, unless entries have weights, an entry has expired, or
+ * the new deadline is the earliest. Under `adaptive` it makes a short call that names the victim.
  *
  * Fields are not `#private`, because every hit reads several of them.
  */
@@ -81,8 +80,8 @@ export class SlotTable<V> {
   stamp = 0;
   /** Random seed of the hashes, so that nobody can choose keys with equal hashes. */
   readonly seed: number;
-  /** Whether inserts may take over slots of victims: there are no weights, and there is a limit. */
-  readonly takesOver: boolean;
+  /** Whether inserts may reuse the slots of victims without a call. */
+  readonly reusesSlots: boolean;
 
   constructor(config: Config<V>) {
     this.config = config;
@@ -95,17 +94,12 @@ export class SlotTable<V> {
     const random = this.knowsHashes ? config.random : Math.random;
     this.seed = (random() * 2 ** 32) | 0;
     const { storage, maxSize } = config;
-    this.index = storage?.open() ?? this.makeIndex(maxSize);
+    this.index = storage?.open() ?? new HashIndex(maxSize, this.pairs, this.seed, this);
     const isWeighed = config.weigh !== undefined || storage !== undefined;
     const namesVictims = LISTS_VICTIMS[this.policy]! || this.policy === ADAPTIVE;
-    this.takesOver = namesVictims && !isWeighed && maxSize !== Infinity;
+    this.reusesSlots = namesVictims && !isWeighed;
     refreshViews();
     this.log = words[this.board + LOG]! >>> 2;
-  }
-
-  /** Returns an index for at most `maxSize` entries. */
-  protected makeIndex(maxSize: number): KeyIndex {
-    return new HashIndex(maxSize, this.pairs, this.seed, this);
   }
 
   /** Number of entries, expired ones included. */
@@ -123,18 +117,17 @@ export class SlotTable<V> {
     this.mark(slot);
   }
 
-  /** The same for plain hits: the views are fresh, and the stamp is below its limit. */
+  /** Records a use. The views must be fresh, and the stamp below its limit. */
   mark(slot: number): void {
     const stamp = this.stamp++;
     if (this.logsHits) {
-      this.#noteInLog(slot);
+      this.#logHit(slot);
     } else if (this.policy !== FIFO) {
       words[2 * (this.records + 2 * slot) + 2] = stamp;
     }
   }
 
-  /** Adds a hit to the log. */
-  #noteInLog(slot: number): void {
+  #logHit(slot: number): void {
     const logged = words[this.board + LOGGED]!++;
     words[this.log + logged] = slot;
     if (logged === HIT_LOG - 1) {
@@ -144,88 +137,80 @@ export class SlotTable<V> {
 
   /** Stores a new entry. Returns its slot, or `NO_SLOT` if the policy refuses it. */
   insert(key: string, value: V, now: number, deadline: number, weight: number): number {
-    let slot = this.takesOver ? this.takeOver(key, value, now, deadline) : NO_SLOT;
-    if (slot === NO_SLOT) {
-      const stamp = this.nextStamp();
-      const own = this.index.hash?.(key);
-      // The record keeps the hash for the policy or for the index.
-      const hash = this.knowsHashes
-        ? (this.index.policyHash?.(key) ?? hashOf(key, this.seed))
-        : (own ?? 0);
-      slot = this.core.insert(hash, stamp, now, deadline, weight);
-      this.playRemovals();
-      if (slot !== NO_SLOT) {
-        this.write(key, value, slot, own);
+    const { index } = this;
+    const hash = index.sharesHash ? index.hash!(key) : this.knowsHashes ? this.hashKey(key) : 0;
+    const isFull = this.reusesSlots && this.size === this.config.maxSize;
+    let slot = isFull ? this.#reuseVictim(hash, now, deadline) : undefined;
+    if (slot === undefined) {
+      slot = this.core.insert(hash, this.nextStamp(), now, deadline, weight);
+      this.applyRemovals();
+      if (slot === NO_SLOT) {
+        return slot;
       }
+    }
+    this.write(key, value, slot, hash);
+    return slot;
+  }
+
+  /** Returns the hash by which the policy recognises `key`, also after its entry has left. */
+  protected hashKey(key: string): number {
+    return hashOf(key, this.seed);
+  }
+
+  /**
+   * Evicts the next victim and gives its record to a new entry, as `Slots::insert` would. Returns
+   * the slot, or `undefined` if this needs a call.
+   */
+  #reuseVictim(hash: number, now: number, deadline: number): number | undefined {
+    const { board, stamp } = this;
+    const times = board >>> 1;
+    const isUnexpired = now < doubles[times + NEXT_DEADLINE]!;
+    if (!isUnexpired || deadline < doubles[times + DEADLINE_FLOOR]! || stamp >= STAMP_LIMIT) {
+      return undefined;
+    }
+    // `adaptive` writes the mark itself.
+    const slot = this.policy === ADAPTIVE ? this.core.passOn(hash) : this.#takeCandidate();
+    if (slot !== undefined) {
+      const at = this.records + 2 * slot;
+      refreshViews();
+      words[board + EVICTED]!++;
+      this.stamp = stamp + 1;
+      this.onRemoval(slot, 'evicted');
+      this.index.delete(this.pairs[2 * slot] as string, slot, words[2 * at + 3]! | 0);
+      doubles[at] = deadline;
+      words[2 * at + 3] = hash;
     }
     return slot;
   }
 
   /**
-   * Stores a new entry in the slot of the next victim, as `Slots::insert` would. Returns the slot,
-   * or `NO_SLOT` if this needs a call. O(1) but for candidates that were used meanwhile.
+   * Returns the next victim on the board, with the mark of a new entry; `undefined` if none is left.
+   * O(1) but for candidates that were used meanwhile.
    */
-  protected takeOver(key: string, value: V, now: number, deadline: number): number {
-    refreshViews();
-    const { board, index, pairs, stamp } = this;
-    const times = board >>> 1;
-    if (
-      stamp >= STAMP_LIMIT ||
-      words[board + HELD] !== this.config.maxSize ||
-      !(now < doubles[times + NEXT_DEADLINE]!) ||
-      deadline < doubles[times + DEADLINE_FLOOR]!
-    ) {
-      return NO_SLOT;
-    }
-    if (this.policy === ADAPTIVE) {
-      return this.#passOn(key, value, deadline);
-    }
+  #takeCandidate(): number | undefined {
+    const { board } = this;
+    const isSieve = this.policy === SIEVE;
     const candidates = words[board + CANDIDATES]! >>> 2;
     const cut = words[board + CUT]!;
     let left = words[board + LEFT]! | 0;
     while (left !== 0) {
-      const slot = words[candidates + --left]!;
-      const at = this.records + 2 * slot;
-      if (words[2 * at + 2]! <= cut) {
+      const slot = words[candidates + --left]! | 0;
+      const mark = 2 * (this.records + 2 * slot) + 2;
+      if (words[mark]! <= cut) {
         words[board + LEFT] = left;
-        words[board + EVICTED]!++;
-        this.stamp = stamp + 1;
-        this.onRemoval(slot, 'evicted');
-        index.delete(pairs[2 * slot] as string, slot, words[2 * at + 3]! | 0);
-        const hash = index.hash?.(key);
-        doubles[at] = deadline;
-        words[2 * at + 2] = this.policy === SIEVE ? 0 : stamp;
-        words[2 * at + 3] = hash!; // Nobody reads it where there is none.
-        this.write(key, value, slot, hash);
+        words[mark] = isSieve ? 0 : this.stamp;
         return slot;
       }
-      if (this.policy === SIEVE) {
-        words[2 * at + 2] = 0;
+      if (isSieve) {
+        words[mark] = 0;
         words[candidates + left] = ~slot;
       }
     }
     words[board + LEFT] = 0;
-    return NO_SLOT;
+    return undefined;
   }
 
-  /** The same under `adaptive`, which names its victim in a short call and writes the mark. */
-  #passOn(key: string, value: V, deadline: number): number {
-    const { index } = this;
-    const hash = index.policyHash!(key);
-    const slot = this.core.passOn(hash);
-    const at = this.records + 2 * slot;
-    refreshViews();
-    words[this.board + EVICTED]!++;
-    this.stamp++;
-    this.onRemoval(slot, 'evicted');
-    index.delete(this.pairs[2 * slot] as string, slot, words[2 * at + 3]! | 0);
-    doubles[at] = deadline;
-    words[2 * at + 3] = hash;
-    this.write(key, value, slot, hash);
-    return slot;
-  }
-
-  /** Replaces the value of an entry. Returns its slot, or `NO_SLOT` if it had to go. */
+  /** Replaces the value of an entry. Returns its slot, or `NO_SLOT` if it became too heavy. */
   replace(
     key: string,
     value: V,
@@ -235,7 +220,7 @@ export class SlotTable<V> {
     weight: number,
   ): number {
     const isKept = this.core.replace(slot, this.nextStamp(), now, deadline, weight);
-    this.playRemovals();
+    this.applyRemovals();
     this.onRemoval(slot, 'replaced');
     if (isKept) {
       this.rewrite(key, value, slot);
@@ -249,7 +234,7 @@ export class SlotTable<V> {
   /** Removes an entry. */
   remove(slot: number, reason: RemovalReason): void {
     refreshViews();
-    const hash = words[2 * (this.records + 2 * slot) + 3]!;
+    const hash = words[2 * (this.records + 2 * slot) + 3]! | 0;
     this.core.act(reason === 'expired' ? EXPIRE : REMOVE, slot, 0);
     this.#drop(slot, reason, hash);
   }
@@ -257,7 +242,7 @@ export class SlotTable<V> {
   /** Evicts the policy's next victim. */
   evictNext(now: number): void {
     this.core.act(EVICT, this.nextStamp(), now);
-    this.playRemovals();
+    this.applyRemovals();
   }
 
   /** Applies the `maxSize` of the configuration: evicts surplus entries. */
@@ -272,7 +257,7 @@ export class SlotTable<V> {
   /** Frees some expired entries. Returns whether there may be more. */
   sweep(now: number): boolean {
     const more = this.core.act(SWEEP, 0, now) !== 0;
-    this.playRemovals();
+    this.applyRemovals();
     return more;
   }
 
@@ -285,18 +270,18 @@ export class SlotTable<V> {
 
   /** Frees the memory. Later use throws `ERR_CACHE_CLOSED`. */
   close(): void {
-    this.index = new ClosedIndex();
+    this.index = CLOSED_INDEX;
     this.core.free();
   }
 
   /** Reads the board after a call: drops removed entries, updates the position of the records. */
-  protected playRemovals(): void {
+  protected applyRemovals(): void {
     refreshViews();
     const { board } = this;
     this.records = words[board + RECORDS]! >>> 3;
     const removed = words[board + REMOVED]!;
     for (let at = words[board + REMOVALS]! >>> 2, n = 0; n < removed; n++, at += 3) {
-      this.#drop(words[at]!, REASONS[words[at + 1]!]!, words[at + 2]!);
+      this.#drop(words[at]!, REASONS[words[at + 1]!]!, words[at + 2]! | 0);
     }
   }
 
@@ -307,7 +292,7 @@ export class SlotTable<V> {
     this.forgetPair(slot);
   }
 
-  protected write(key: string, value: V, slot: number, hash: number | undefined): void {
+  protected write(key: string, value: V, slot: number, hash: number): void {
     this.pairs[2 * slot] = key;
     this.pairs[2 * slot + 1] = value;
     this.index.put(key, slot, hash);
@@ -333,7 +318,7 @@ export class SlotTable<V> {
     this.stamp = this.core.act(RENUMBER, 0, 0);
   }
 
-  /** Returns a number of the board. It may be behind what was done without a call. */
+  /** Returns a float of the board. It does not count evictions since the last call. */
   posted(at: number): number {
     refreshViews();
     return doubles[(this.board >>> 1) + at]!;
@@ -356,12 +341,10 @@ export class SlotTable<V> {
     return this.pairs[2 * slot] === undefined;
   }
 
-  /** Returns the key in `slot`. */
   keyAt(slot: number): string {
     return this.pairs[2 * slot] as string;
   }
 
-  /** Returns the value in `slot`. */
   valueAt(slot: number): V {
     return this.pairs[2 * slot + 1] as V;
   }

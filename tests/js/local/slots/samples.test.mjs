@@ -88,14 +88,10 @@ function fill(maxSize, keyOf, count = 2_000) {
 
 test('samples are taken where keys differ, in up to nine places; else keys are hashed whole', () => {
   const samplesOf = (keyOf) => {
-    const { back, backs, least, map } = fill(2_000, keyOf);
-    return map
-      ? 'a Map'
-      : least === Infinity
-        ? 'whole'
-        : backs.length > 1
-          ? backs.toSorted((a, b) => a - b)
-          : [back];
+    const { back, samples, isSampling, map } = fill(2_000, keyOf);
+    if (map || !isSampling) return map ? 'a Map' : 'whole';
+    const backOf = (sample) => (sample > 0 ? sample : keyOf(0).length + sample);
+    return samples.length > 1 ? samples.map(backOf).sort((a, b) => a - b) : [back];
   };
   assert.deepEqual(samplesOf(SHAPES['their end']), [1]);
   assert.deepEqual(samplesOf(SHAPES['their middle']), [':profile'.length + 1]);
@@ -117,14 +113,21 @@ test('four kinds of keys with ids of several digits in different places are samp
     ':permissions:effective',
     ':avatar:large:square:webp',
   ];
-  const { least, map } = fill(10_000, (at) => `c:${1e5 + (at >> 2)}${kinds[at & 3]}`, 10_000);
-  assert.ok(map === undefined && least !== Infinity);
+  const { isSampling, map } = fill(10_000, (at) => `c:${1e5 + (at >> 2)}${kinds[at & 3]}`, 10_000);
+  assert.ok(map === undefined && isSampling);
+});
+
+test('an id after a common prefix needs one sample, however long the rest of the key is', () => {
+  const keyOf = (at) => `/srv/app/part-${100 + (at >> 5)}/${'x'.repeat(3 * (at & 31))}/index.js`;
+  const { samples, isSampling, map } = fill(10_000, keyOf, 10_000);
+  assert.ok(map === undefined && isSampling);
+  assert.ok(samples.length <= 3, `samples at ${samples}`);
 });
 
 test('an index that is a Map for its long keys is a table again when one is too long for that', () => {
   const keyOf = (at) => (at < 2_000 ? SHAPES['many places'](at) : `${at}`.repeat(5_000));
   const index = fill(Infinity, keyOf, 2_010);
-  assert.deepEqual([index.map, index.least], [undefined, Infinity]);
+  assert.deepEqual([index.map, index.isSampling], [undefined, false]);
   for (let at = 0; at < 2_010; at++) assert.equal(index.find(keyOf(at)), at);
 });
 
@@ -141,14 +144,14 @@ test('an index that is a table again with a single key has room for more', () =>
 
 test('long keys do not go into a Map while one is held that is too long for that', () => {
   const keyOf = (at) => (at === 0 ? 'x'.repeat(17_000) : SHAPES['many places'](at));
-  const { map, least } = fill(2_000, keyOf);
-  assert.deepEqual([map, least], [undefined, Infinity]);
+  const { map, isSampling } = fill(2_000, keyOf);
+  assert.deepEqual([map, isSampling], [undefined, false]);
 });
 
 test('misses of a key that looks like a held one change no sample', () => {
   const index = fill(2_000, (at) => `session:${1_000_000 + at}`);
   for (let at = 0; at < 5_000; at++) assert.equal(index.find('invoice:1000007'), undefined);
-  assert.deepEqual(index.backs, []);
+  assert.deepEqual(index.samples, []);
 });
 
 test('a sample ends with the number in which keys differ, also if its last digits are alike', () => {
@@ -157,16 +160,16 @@ test('a sample ends with the number in which keys differ, also if its last digit
 
 test('a sample is added also if each key looks like only three others', () => {
   const keyOf = (at) => `/products/${1000 + (at >> 2)}/reviews?lang=${'abcd'[at & 3]}`;
-  assert.equal(fill(2_000, keyOf).backs.length, 2);
+  assert.equal(fill(2_000, keyOf).samples.length, 2);
 });
 
 test('a large table hashes keys as a whole, also one that has grown', () => {
   const keyOf = (at) => `page:${at}`;
-  assert.equal(fill(163_839, keyOf, 1).least, 6);
-  assert.equal(fill(163_840, keyOf, 1).least, Infinity);
-  assert.equal(fill(Infinity, keyOf, 40_960).least, 6);
+  assert.equal(fill(163_839, keyOf, 1).isSampling, true);
+  assert.equal(fill(163_840, keyOf, 1).isSampling, false);
+  assert.equal(fill(Infinity, keyOf, 40_960).isSampling, true);
   const grown = fill(Infinity, keyOf, 40_961);
-  assert.equal(grown.least, Infinity);
+  assert.equal(grown.isSampling, false);
   for (let at = 0; at < 40_961; at += 2) grown.delete(keyOf(at), at);
   for (let at = 0; at < 40_961; at++) {
     assert.equal(grown.find(keyOf(at)), at % 2 === 0 ? undefined : at);
@@ -183,9 +186,9 @@ test('keys that crowd only since samples were taken elsewhere are hashed as a wh
         ? `/static/page/${String(at).padStart(6, '0')}`
         : `user${at}:profile`;
   const index = fill(30_000, keyOf, 20_000 + pages + users);
-  assert.deepEqual([index.least, index.backs.length], [6, 1]);
+  assert.deepEqual([index.isSampling, index.samples.length], [true, 1]);
   for (let at = 20_000; at < 20_000 + pages; at++) assert.equal(index.find(keyOf(at)), at);
-  assert.equal(index.least, Infinity);
+  assert.equal(index.isSampling, false);
 });
 
 test('a table that has grown is small again once it is cleared, also when it was empty', () => {
