@@ -513,7 +513,9 @@ class Callbacks<K, V> {
   }
 
   queueAbort(controller: AbortController, reason: string): void {
-    this.#aborts.add(() => controller.abort(new Error(reason)));
+    this.#aborts.add(() => {
+      controller.abort(new Error(reason));
+    });
   }
 
   /** Makes the queued calls. Beyond {@link DEPTH_MAX} it leaves them to an outer `run`. */

@@ -14,7 +14,7 @@ import type { Fetcher, FetchOptions, LRUStatus } from './types.js';
 /** Created at the first fetch, since that would slow down every import. */
 let tracing: Channel | undefined;
 
-/** Returns the value of `key` if it is fresh or stale values are allowed, else the Promise of its fetch. */
+/** Returns the value of `key` if it is fresh or may be returned stale, else its fetch's Promise. */
 export function fetchValue<K, V, FC>(
   entries: Entries<K, V>,
   method: Fetcher<K, V, FC>,

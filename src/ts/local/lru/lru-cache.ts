@@ -408,7 +408,7 @@ export declare namespace LRUCache {
   export type MemoizerMemoOptions<K, V, FC = unknown> = MemoizerOptions<K, V, FC>['options'];
 }
 
-/** Returns a pair unless a part is `undefined`: lru-cache does not list that key, only its value. */
+/** Returns a pair unless a part is `undefined`: lru-cache lists only the value of that key. */
 function pairOf<K, V>(key: K, value: V | undefined): [K, V] | undefined {
   return key === undefined || value === undefined ? undefined : [key, value];
 }

@@ -184,8 +184,8 @@ export class SlotTable<V> {
   }
 
   /**
-   * Returns the next victim on the board, with the mark of a new entry; `undefined` if none is left.
-   * O(1) but for candidates that were used meanwhile.
+   * Returns the next victim on the board, with the mark of a new entry; `undefined` if none is
+   * left. O(1) but for candidates that were used meanwhile.
    */
   #takeCandidate(): number | undefined {
     const { board } = this;
