@@ -20,7 +20,7 @@ export async function loadInsides() {
     write: false,
     stdin: {
       contents: `import './storage/slot-index.ts';
-        export { openIndex } from './storage/byte-index.ts';
+        export { openIndex } from './storage/records.ts';
         export { Rules } from './rules/rules.ts';
         export { httpModule } from './rules/module.ts';`,
       resolveDir: path.join(root, 'src/ts/http'),

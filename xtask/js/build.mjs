@@ -51,7 +51,7 @@ const ENTRIES = [
     variants: ['client-source-workerd', 'node-source-workerd'],
   },
   { entry: 'http', outputs: ['http.js', 'http.cjs'], types: 'http' },
-  { entry: 'http', outputs: ['http-browser.js'], variants: ['node-files-none', 'slot-index-none'] },
+  { entry: 'http', outputs: ['http-browser.js'], variants: ['file-store-none', 'slot-index-none'] },
   {
     entry: 'http',
     outputs: ['http-slim.js', 'http-slim.cjs'],
@@ -65,7 +65,7 @@ const ENTRIES = [
     types: 'http-lite',
     variants: [
       ...['rules-lite', 'module-lite', 'semantics-lite', 'any-fetch-lite'],
-      ...['node-files-none', 'slot-index-none'],
+      ...['file-store-none', 'slot-index-none'],
     ],
   },
   {

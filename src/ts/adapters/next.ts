@@ -1,14 +1,13 @@
 /**
- * A `cacheHandler` for Next.js 16.
+ * The two cache handlers of Next.js 16: one for pages and data, one for `'use cache'`.
  *
- * Next creates a handler for each request. All handlers of a class share one cache, which also has
+ * Next creates a page handler for each request. All handlers of a class share one cache, which also has
  * the times at which tags were revalidated. Next itself decides which entries are stale. What the
  * build has prerendered is in files, which answer where the cache has nothing.
  */
 
-import { buffers, isA, isBuffer } from '../base/platform.js';
-import type { CacheLike } from './cache-like.js';
-import { builtPages, outside, type BuiltPages } from './next-server.js';
+import { buffers, isA, isBuffer, nodeBuiltin } from '../base/platform.js';
+import { put, type CacheLike } from './cache-like.js';
 
 /** An entry as the cache stores it: the value, and the time of its `set`. */
 export interface NextEntry {
@@ -170,4 +169,197 @@ function tagsOf(value: unknown): string[] {
   const { headers } = value as { headers?: Record<string, unknown> };
   const tags = headers?.['x-next-cache-tags'];
   return typeof tags === 'string' ? tags.split(',') : [];
+}
+
+/** A result of `'use cache'`. Durations are in seconds; the value is a stream or its bytes. */
+export interface NextUseCacheEntry<Value = ReadableStream<Uint8Array>> {
+  value: Value;
+  tags: string[];
+  stale: number;
+  timestamp: number;
+  expire: number;
+  revalidate: number;
+}
+
+/** What {@link nextUseCacheHandler} stores: results, and when tags get stale and expire. */
+export type NextUseCacheValue = NextUseCacheEntry<Uint8Array> | [stale: number, expired: number];
+
+/** Result of {@link nextUseCacheHandler}: Next's `CacheHandler` for `cacheHandlers`. */
+export interface NextUseCacheHandler {
+  get(key: string, softTags?: string[]): Promise<NextUseCacheEntry | undefined>;
+  set(key: string, pending: Promise<NextUseCacheEntry>): Promise<void>;
+  refreshTags(): Promise<void>;
+  getExpiration(tags: string[]): Promise<number>;
+  updateTags(tags: string[], durations?: { expire?: number }): Promise<void>;
+}
+
+/**
+ * Returns a handler for the option `cacheHandlers` in next.config.js, which has the paths of
+ * modules such as this:
+ *
+ * ```ts
+ * import { TTLCache } from 'tidecache';
+ * import { nextUseCacheHandler } from 'tidecache/next';
+ *
+ * const handler = nextUseCacheHandler(new TTLCache({ maxSize: 10_000 }));
+ * export { handler as default };
+ * ```
+ *
+ * With a `DistributedCache` all instances share results and revalidations. The times of tags are
+ * entries, too. They are read after each result with the tag, so `'lru'` evicts them later.
+ */
+export function nextUseCacheHandler(cache: CacheLike<NextUseCacheValue>): NextUseCacheHandler {
+  const entries = outside(cache);
+  /** The last `set` of each key that has not ended. */
+  const sets = new Map<string, Promise<unknown>>();
+  const timesOf = async (tag: string): Promise<[stale: number, expired: number]> =>
+    ((await entries.get(RESULT_TAG + tag)) as [number, number] | undefined) ?? [0, 0];
+  const store = async (key: string, pending: Promise<NextUseCacheEntry>): Promise<void> => {
+    const entry = await pending;
+    // A stream that fails is a render that has failed, which Next reports itself.
+    const bytes = await new Response(entry.value).arrayBuffer().catch(() => undefined);
+    if (bytes !== undefined && entry.expire !== 0) {
+      await entries.keep(RESULT + key, { ...entry, value: new Uint8Array(bytes) });
+    }
+  };
+  return {
+    async get(key) {
+      await sets.get(key);
+      const entry = (await entries.get(RESULT + key)) as NextUseCacheEntry<Uint8Array> | undefined;
+      if (!entry || entry.expire < 0 || preciseNow() > entry.timestamp + entry.revalidate * 1000) {
+        return undefined;
+      }
+      const times = await Promise.all(entry.tags.map(timesOf));
+      if (times.some(([, expired]) => expired > entry.timestamp && expired <= preciseNow())) {
+        return undefined;
+      }
+      // With -1 Next serves the result once more, and renews it in the background.
+      const revalidate = times.some(([stale]) => stale > entry.timestamp) ? -1 : entry.revalidate;
+      return { ...entry, revalidate, value: new Response(entry.value as BodyInit).body! };
+    },
+    set(key, pending) {
+      const stored = store(key, pending);
+      const end = (): unknown => sets.get(key) === ended && sets.delete(key);
+      const ended: Promise<unknown> = stored.then(end, end);
+      sets.set(key, ended);
+      return stored;
+    },
+    // Tags are read from the cache each time.
+    refreshTags: () => Promise.resolve(),
+    async getExpiration(tags) {
+      return Math.max(0, ...(await Promise.all(tags.map(timesOf))).map(([, expired]) => expired));
+    },
+    async updateTags(tags, { expire } = { expire: 0 }) {
+      const time = preciseNow();
+      const update = async (tag: string): Promise<boolean> => {
+        const expired = expire === undefined ? (await timesOf(tag))[1] : time + expire * 1000;
+        return entries.keep(RESULT_TAG + tag, [time, expired]);
+      };
+      await Promise.all(tags.map(update));
+    },
+  };
+}
+
+const RESULT = 'next-use:';
+const RESULT_TAG = 'next-use-tag:';
+
+/** Returns the time as Next measures it for `'use cache'`, in milliseconds since the epoch. */
+function preciseNow(): number {
+  return performance.timeOrigin + performance.now();
+}
+
+/** A cache as the handlers use it. */
+interface HandlerCache<V> {
+  /** Calls `work` outside of the current request. */
+  run<R>(work: () => R): R;
+  get(key: string): Promise<V | undefined>;
+  /** Stores a value for as long as the cache allows. So no entry outlives a later one. */
+  keep(key: string, value: V): Promise<boolean>;
+  delete(key: string): Promise<boolean>;
+}
+
+/**
+ * Returns a cache whose calls run in the asynchronous context of this call. With `cacheComponents`
+ * Next gives up prerendering a page in whose context `Date.now` is called, as every cache does.
+ */
+function outside<V>(cache: CacheLike<V>): HandlerCache<V> {
+  type Run = HandlerCache<V>['run'];
+  const { AsyncLocalStorage } = globalThis as { AsyncLocalStorage?: { snapshot?(): Run } };
+  const run: Run = AsyncLocalStorage?.snapshot?.() ?? ((work) => work());
+  return {
+    run,
+    get: (key) => run(() => cache.get(key)),
+    keep: (key, value) => run(() => put(cache, key, value)),
+    delete: (key) => run(() => cache.delete(key)),
+  };
+}
+
+/** The part of Next's own cache handler that is used here. */
+interface BuiltPages {
+  get(key: string, context: object): Promise<{ lastModified: number; value: unknown } | null>;
+  set(key: string, value: unknown, context: object): Promise<void>;
+  revalidateTag(tags: readonly string[], durations?: object): Promise<void>;
+}
+
+/** What Next passes to the constructor of a handler. */
+interface HandlerOptions {
+  dev?: boolean;
+  serverDistDir?: string;
+  fs?: { existsSync(path: string): boolean };
+}
+
+type Files = new (options: unknown) => BuiltPages;
+
+/** Next's own handler; `null` if it cannot be loaded. */
+let Files: Files | null | undefined;
+
+/** The prerendered pages that this process has rendered again. */
+const replaced = new Set<string>();
+
+/**
+ * Returns Next's own handler, restricted to the pages that the build has prerendered; `undefined`
+ * where there are no files. A page that was rendered again is no longer read from its files. They
+ * are replaced, so that a restart does not bring the old page back.
+ */
+function builtPages(options: unknown): BuiltPages | undefined {
+  const { dev, fs, serverDistDir: folder } = (options ?? {}) as HandlerOptions;
+  if (dev === true || fs === undefined || folder === undefined) {
+    return undefined;
+  }
+  Files = Files === undefined ? loadFiles(folder) : Files;
+  if (Files === null) {
+    return undefined;
+  }
+  const files = new Files(options);
+  const isBuilt = (key: string): boolean => {
+    // Newer versions put the route of a page before its path. Other keys are hashes.
+    const path = key.replace(/^\/route-cache\/.*?\/\$(?=\/)/, '');
+    const names = [`app${path}.html`, `app${path}.body`, `pages${path}.html`];
+    return path.startsWith('/') && names.some((name) => fs.existsSync(`${folder}/${name}`));
+  };
+  return {
+    get: async (key, context) =>
+      !replaced.has(folder + key) && isBuilt(key) ? files.get(key, context) : null,
+    async set(key, value, context) {
+      if (isBuilt(key)) {
+        replaced.add(folder + key);
+        // The folder may be read-only.
+        await files.set(key, value, context).catch(() => undefined);
+      }
+    },
+    revalidateTag: (tags, durations) => files.revalidateTag(tags, durations),
+  };
+}
+
+/** Loads the handler of the Next that has built `folder`, which knows the layout of the files. */
+function loadFiles(folder: string): Files | null {
+  const builtin = nodeBuiltin('module') as
+    { createRequire(from: string): (name: string) => { default: Files } } | undefined;
+  try {
+    const load = builtin!.createRequire(`${folder}/`);
+    return load('next/dist/server/lib/incremental-cache/file-system-cache.js').default;
+  } catch {
+    // Pages are rendered at their first request.
+    return null;
+  }
 }

@@ -6,8 +6,8 @@
  * it for a URL and converts it to text. That is the sign that it needs `(url, init)` instead.
  */
 
-import { isRead, isUsual, isWorker, responseOf } from './responses.js';
 import type { FetchFunction } from '../rules/types.js';
+import { isRead, isUsual, isWorker, responseOf } from './responses.js';
 
 /** The functions that are known to need a URL. */
 const takeUrls = new WeakSet<FetchFunction>();

@@ -1,12 +1,17 @@
 /** The workers that `tidecache/vite` writes itself. The plugin carries this file as text. */
 
-import { Pages } from './pages.js';
-import { isPage } from '../storage/digest.js';
-import { dropCopies } from '../storage/page-copies.js';
-import { emptyBucket } from '../storage/precache-buckets.js';
-import { folderOf, PrecacheList, type ListedFile } from '../storage/precache-list.js';
-import { BUILT, DOUBT, nameIn, PRECACHES, PrecacheStore } from '../storage/precache-store.js';
 import type { HandlerContext, RouteCall } from '../rules/types.js';
+import { folderOf, isPage, PrecacheList, type ListedFile } from '../storage/precache-list.js';
+import {
+  BUILT,
+  DOUBT,
+  dropCopies,
+  emptyBucket,
+  nameIn,
+  PRECACHES,
+  PrecacheStore,
+} from '../storage/precache-store.js';
+import { Pages } from './pages.js';
 
 export { matcherOf } from './matchers.js';
 

@@ -2,22 +2,20 @@
  * The state that all requests of one cache share: options, buckets, requests in progress, counters.
  */
 
-import { closedError } from '../../local/slots/closed-index.js';
 import { CacheError, outOfRange } from '../../base/errors.js';
-import { Bucket } from '../storage/bucket.js';
-import type { BucketHost, BucketLimits } from '../storage/bucket-host.js';
-import { Collapsing } from './collapsing.js';
-import { OpenBodies, SHORT_WAIT_MS } from './open-bodies.js';
 import { within } from '../../base/waiting.js';
-import { headText } from '../rules/head.js';
+import { closedError } from '../../local/slots/closed-index.js';
+import { headText } from '../rules/fields.js';
+import { compileBeside, httpModule } from '../rules/module.js';
+import type { Rules } from '../rules/rules.js';
+import type { HttpCacheEvent, HttpCacheStats } from '../rules/types.js';
+import { Bucket, type BucketHost, type BucketLimits } from '../storage/bucket.js';
 import type { HttpConfig, StrategyConfig } from '../storage/options.js';
 import { removalOf, type Removed } from '../storage/removal.js';
-import { PRECACHE, Quota } from '../storage/quota.js';
-import type { Rules } from '../rules/rules.js';
-import { openStore, storedNames } from '../storage/storage.js';
-import { TabSync } from '../storage/tab-sync.js';
-import type { HttpCacheEvent, HttpCacheStats } from '../rules/types.js';
-import { compileBeside, httpModule } from '../rules/module.js';
+import { LATER_MS } from '../storage/response-store.js';
+import { cacheStorage, openStore, storedNames, TabSync } from '../storage/storage.js';
+import { OpenBodies, SHORT_WAIT_MS } from './bodies.js';
+import { Collapsing } from './collapsing.js';
 
 /** Most keys that are remembered as unstorable. Requests for them do not wait for each other. */
 const UNSTORABLE_MAX = 1_000;
@@ -335,3 +333,94 @@ export class CacheState implements BucketHost {
 export function cannotCache(error: unknown): boolean {
   return error instanceof CacheError && error.code === 'ERR_CACHE_WASM';
 }
+
+/** Name of the bucket with precached files. */
+export const PRECACHE = 'precache';
+
+/** After the quota was exceeded, this part of the limits is used. */
+const SHRUNK = 0.8;
+
+/** The cache with the buckets. */
+interface BucketOwner {
+  readonly config: HttpConfig;
+  readonly isClosed: boolean;
+  /** Returns the sizes of the precached files that are in no bucket. */
+  precached(): readonly number[];
+  /** Returns all buckets, opened. */
+  all(): Promise<readonly Bucket[]>;
+  /** Makes `close` wait for `work`. */
+  track(work: Promise<unknown>): Promise<unknown>;
+}
+
+/** Divides the quota, and frees space. */
+export class Quota {
+  readonly #engine: BucketOwner;
+  #left = 1;
+  #isPlanned = false;
+
+  constructor(engine: BucketOwner) {
+    this.#engine = engine;
+  }
+
+  /** Divides the quota again, after a delay, because a request may be waiting. */
+  plan(): void {
+    if (!this.#isPlanned && this.#engine.config.storage === 'auto' && cacheStorage()) {
+      this.#isPlanned = true;
+      setTimeout(() => {
+        this.#isPlanned = false;
+        void (this.#engine.isClosed || this.#engine.track(this.#divide()));
+      }, LATER_MS);
+    }
+  }
+
+  /**
+   * Evicts responses with twice `bytes` in total, from each bucket in proportion to its size.
+   * Returns false, and evicts none, if that were more than everything.
+   */
+  async make(bytes: number): Promise<boolean> {
+    const buckets = evictable(await this.#engine.all());
+    const held = sum(buckets, (bucket) => bucket.bytes);
+    if (bytes > held / 2) {
+      return false;
+    }
+    const part = Math.min(0.5, (2 * bytes) / held);
+    await Promise.all(buckets.map((bucket) => bucket.give(bucket.bytes * part)));
+    this.#left = SHRUNK;
+    await this.#divide();
+    return true;
+  }
+
+  async #divide(): Promise<void> {
+    const { config } = this.#engine;
+    const isOfBrowser = config.storage === 'auto' && cacheStorage() !== undefined;
+    const { quota = Infinity } = isOfBrowser ? await estimate() : {};
+    const all = await this.#engine.all();
+    const buckets = evictable(all);
+    // Buckets of other contexts have unknown limits, so they count with the default.
+    const wanted = ({ limits }: Bucket): number =>
+      limits.maxBytes === Number.MAX_SAFE_INTEGER ? config.maxBytes : limits.maxBytes;
+    const listed = sum(all, ({ bytes }) => bytes) - sum(buckets, ({ bytes }) => bytes);
+    const share =
+      Math.max(0, quota / 2 - listed - sum(this.#engine.precached(), Number)) /
+      sum(buckets, wanted);
+    const left = Math.min(1, share) * this.#left;
+    if (left < 1) {
+      await Promise.all(buckets.map((bucket) => bucket.fit(wanted(bucket) * left)));
+    }
+  }
+}
+
+/** Safari before 17 has no estimate, and browsers refuse it where storage is forbidden. */
+async function estimate(): Promise<StorageEstimate> {
+  try {
+    return await navigator.storage.estimate();
+  } catch {
+    return {};
+  }
+}
+
+const evictable = (buckets: readonly Bucket[]): Bucket[] =>
+  buckets.filter(({ name }) => name !== PRECACHE);
+
+const sum = <T>(all: readonly T[], of: (one: T) => number): number =>
+  all.reduce((total, one) => total + of(one), 0);

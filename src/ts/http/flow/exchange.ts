@@ -3,20 +3,18 @@
  * the response continues within `waitUntil`.
  */
 
+import { COOKIES, credentialsOf, fieldOf, headText } from '../rules/fields.js';
+import type { RequestHead, Rules } from '../rules/rules.js';
+import type { HandlerContext, Plugin, PluginCall } from '../rules/types.js';
 import type { Bucket } from '../storage/bucket.js';
-import { credentialsOf } from '../rules/credentials.js';
-import type { CacheState } from './cache-state.js';
-import { COOKIES, fieldOf, headText } from '../rules/head.js';
-import { ask, type Answer, type Network } from './network.js';
-import { LONG_WAIT_MS, unless } from './open-bodies.js';
-import { inPlace, isRead, isUsual, isWorker, responseOf } from './responses.js';
 import type { StrategyConfig } from '../storage/options.js';
 import { keyOf, type StoredRecord } from '../storage/record.js';
 import type { VariantOf } from '../storage/records.js';
 import { cacheStorage } from '../storage/storage.js';
-import type { Halves } from '../rules/split.js';
-import type { RequestHead, Rules } from '../rules/rules.js';
-import type { HandlerContext, Plugin, PluginCall } from '../rules/types.js';
+import { LONG_WAIT_MS, unless, type Halves } from './bodies.js';
+import type { CacheState } from './cache-state.js';
+import { ask, type Answer, type Network } from './network.js';
+import { inPlace, isRead, isUsual, isWorker, responseOf } from './responses.js';
 
 /** The data with which a request is handled. */
 export interface Circumstances {

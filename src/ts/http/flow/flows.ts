@@ -1,12 +1,12 @@
 /** The five strategies of Workbox. */
 
-import { isRead } from './responses.js';
-import type { Exchange } from './exchange.js';
 import { within } from '../../base/waiting.js';
+import { variesUnseen } from '../rules/fields.js';
 import { LANDED, type Turn } from './collapsing.js';
+import type { Exchange } from './exchange.js';
 import type { Answer } from './network.js';
+import { isRead } from './responses.js';
 import { gatewayTimeout, passOn, serve } from './serve.js';
-import { variesUnseen } from '../rules/rules.js';
 import { mayAnswer, store, storeQuietly } from './storing.js';
 
 /**

@@ -3,17 +3,8 @@
 import { describe, wrongType } from '../../base/errors.js';
 import { checkNames, readString } from '../../base/options.js';
 import { warnOnce } from '../../base/warning.js';
-import { requestOf, send } from './any-fetch.js';
-import { CacheState, cannotCache } from './cache-state.js';
-import { Exchange } from './exchange.js';
-import { readHttpOptions, readSeconds, readUrl } from '../storage/options.js';
-import { isOwn, type Network } from './network.js';
-import { Pages } from './pages.js';
-import { Precache } from './precache.js';
-import { inPlace, isRead } from './responses.js';
-import { findAnswer, readMatch, registered, type AnyRoute } from './routes.js';
+import { compileBeside, httpModule } from '../rules/module.js';
 import { Rules } from '../rules/rules.js';
-import { HttpSemantics, planOf, type Strategy } from './strategies.js';
 import type {
   AppShell,
   FetchFunction,
@@ -26,7 +17,16 @@ import type {
   PurgeOptions,
   RouteCall,
 } from '../rules/types.js';
-import { compileBeside, httpModule } from '../rules/module.js';
+import { readHttpOptions, readSeconds, readUrl } from '../storage/options.js';
+import { requestOf, send } from './any-fetch.js';
+import { CacheState, cannotCache } from './cache-state.js';
+import { Exchange } from './exchange.js';
+import { isOwn, type Network } from './network.js';
+import { Pages } from './pages.js';
+import { Precache } from './precache.js';
+import { inPlace, isRead } from './responses.js';
+import { findAnswer, readMatch, registered, type AnyRoute } from './routes.js';
+import { HttpSemantics, planOf, type Strategy } from './strategies.js';
 
 /** Options of {@link HttpCache.handler}. */
 export interface HandlerOptions {

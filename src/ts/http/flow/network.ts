@@ -1,10 +1,10 @@
 /** Sends requests to the network. */
 
+import { headPairs, headText } from '../rules/fields.js';
+import type { ResponseHead } from '../rules/rules.js';
+import { askingTime } from '../storage/removal.js';
 import { isReadable } from './any-fetch.js';
 import { isUnique } from './responses.js';
-import { headText } from '../rules/head.js';
-import { askingTime } from '../storage/removal.js';
-import { headPairs, type ResponseHead } from '../rules/rules.js';
 
 /** Sends a request. */
 export type Network = (request: Request) => Promise<Response>;

@@ -1,8 +1,8 @@
 /** Navigations: the app shell, the offline page, and stored pages that were redirected. */
 
-import { inPlace } from './responses.js';
-import { folderOf, type PrecacheList } from '../storage/precache-list.js';
 import type { HandlerContext, RouteCall } from '../rules/types.js';
+import { folderOf, type PrecacheList } from '../storage/precache-list.js';
+import { inPlace } from './responses.js';
 
 /** What is used of a precache. */
 interface Precache {

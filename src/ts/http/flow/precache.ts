@@ -5,22 +5,36 @@
 
 import { describe, wrongType } from '../../base/errors.js';
 import { warnOnce } from '../../base/warning.js';
-import type { CacheState } from './cache-state.js';
-import { isOwn, type Network } from './network.js';
-import { responseOf } from './responses.js';
-import { CacheFirst } from './strategies.js';
-import { purgeFiles, readFile, WorkerFiles } from './worker-files.js';
-import { fieldOf } from '../rules/head.js';
-import { headPairs } from '../rules/rules.js';
+import { cacheStatus, fieldOf, headPairs, type CacheStatusParts } from '../rules/fields.js';
 import type { HandlerContext, PrecacheEntry, PrecacheResult } from '../rules/types.js';
 import { readUrl } from '../storage/options.js';
-import { copyPages, dropCopies } from '../storage/page-copies.js';
-import { keyUrl, PrecacheList, type ListedFile } from '../storage/precache-list.js';
-import { AT_ONCE, notStored } from '../storage/precache-store.js';
-import { PRECACHE } from '../storage/quota.js';
+import {
+  extensionOf,
+  isPage,
+  keyUrl,
+  PrecacheList,
+  textOf,
+  type ListedFile,
+} from '../storage/precache-list.js';
+import {
+  AT_ONCE,
+  BUILT,
+  copyPages,
+  dropCopies,
+  HIT,
+  notStored,
+  PRECACHES,
+  PrecacheStore,
+  type Candidate,
+} from '../storage/precache-store.js';
 import { keyOf, urlOf, type StoredRecord } from '../storage/record.js';
-import type { Removed } from '../storage/removal.js';
+import { isMeant, remember, removalOf, type Removal, type Removed } from '../storage/removal.js';
+import { isQuota, LATER_MS } from '../storage/response-store.js';
 import { cacheStorage } from '../storage/storage.js';
+import { PRECACHE, type CacheState } from './cache-state.js';
+import { isOwn, send, type Network } from './network.js';
+import { isUnique, responseOf } from './responses.js';
+import { CacheFirst } from './strategies.js';
 
 /** Answers a request with a strategy. */
 type Answer = (
@@ -204,3 +218,238 @@ function readEntry(entry: unknown): ListedFile {
   }
   return { url: readUrl(url!, "precache's url"), revision, integrity: integrity ?? '', digest };
 }
+
+/** The key of the recent removals in a precache. They apply to files that are being fetched. */
+const REMOVALS = '/.tidecache/removals';
+/** The field of a key with its {@link FileNote}. */
+const NOTE = 'tidecache-file';
+/** How often the look for missing files is put off for hits. */
+const PAUSES_MAX = 20;
+/** Extensions of files that are never HTML. */
+const ASSET =
+  /^([cm]?js|css|json|webm.*|wasm|png|jpe?g|gif|webp|avif|svg|ico|woff2?|[to]tf|mp[34]|pdf|txt)$/;
+
+/** What is known of a stored file without reading it. */
+interface FileNote {
+  readonly key: string;
+  readonly url: string;
+  readonly bytes: number;
+  readonly tags: readonly string[];
+}
+
+/** The precache of a service worker, as part of a cache. */
+export class WorkerFiles extends PrecacheStore {
+  /** The stored files by their keys, as they were seen last. */
+  held = new Map<string, FileNote>();
+  readonly #list: PrecacheList;
+  readonly #engine: CacheState;
+  readonly #network: Network;
+  #adding: Promise<unknown> | undefined;
+
+  constructor(name: string, list: PrecacheList, engine: CacheState, network: Network) {
+    super(name, list);
+    this.#list = list;
+    this.#engine = engine;
+    this.#network = network;
+    engine.precached = () => Array.from(this.held.values(), ({ bytes }) => bytes);
+  }
+
+  /** Stores the files that are missing. */
+  async add(files: ListedFile[]): Promise<PrecacheResult> {
+    this.#engine.checkOpen();
+    const added = this.#pause().then(() => this.fill(files));
+    this.#adding = Promise.allSettled([this.#adding, added]);
+    return added;
+  }
+
+  /** Answers a request for a listed file. */
+  async serve(file: ListedFile, request: Request, context?: HandlerContext): Promise<Response> {
+    const engine = this.#engine;
+    if (request.mode === 'navigate') {
+      // Browsers warn of a preload that is not used.
+      context?.waitUntil?.(Promise.allSettled([context.preloadResponse]));
+    }
+    const stored = await this.match(file, request).catch((error: unknown) => {
+      engine.emit('error', request.url, PRECACHE, String(error), error);
+    });
+    if (!stored) {
+      return this.#recover(file, request, context);
+    }
+    engine.emit('hit', request.url, PRECACHE, 'fresh');
+    const bytes = stored.status === 200 && this.held.get(keyUrl(file))?.bytes;
+    engine.counts.bytesServed += bytes || Number(stored.headers.get('content-length'));
+    return this.#marked(request, stored, { hit: true });
+  }
+
+  /** Removes the files that are not listed, and resolves with their keys. */
+  async pruneOwn(): Promise<string[]> {
+    const { buckets, prefix } = this.#engine;
+    // Files of the bucket are taken over first.
+    await this.#adding;
+    const keys = await this.prune((name) => name === BUILT || `${name}/` === prefix);
+    buckets.delete(PRECACHE);
+    await this.keys();
+    return keys;
+  }
+
+  protected override async keys(): Promise<string[]> {
+    const notes = await notesOf(await caches.open(this.cacheName));
+    this.held = new Map(notes.map((note) => [note.key, note]));
+    return [...this.held.keys()];
+  }
+
+  protected override ask(request: Request): Promise<Response> {
+    this.#engine.emit('miss', request.url, PRECACHE, 'asked the network');
+    return this.#network(request);
+  }
+
+  protected override async save(file: ListedFile, found: Candidate): Promise<void> {
+    const { response, bytes, askedAt } = found;
+    const [engine, key, { url }] = [this.#engine, keyUrl(file), file];
+    const tags = response.headers.get('cache-tag')?.split(/\s*,\s*/) ?? [];
+    const note = { key, url, bytes: bytes.byteLength, tags };
+    const request = new Request(key, { headers: { [NOTE]: JSON.stringify(note) } });
+    const cache = await caches.open(this.cacheName);
+    await cache.put(request, response.clone()).catch(async (error: unknown) => {
+      if (!isQuota(error)) {
+        throw error;
+      }
+      engine.emit('quota', url, PRECACHE, 'there is no space left', error);
+      await engine.makeRoom(note.bytes);
+      await cache.put(request, response);
+    });
+    // A purge writes its removal and then looks for files, so one of the two sees the other.
+    if ((await removalsOf(cache)).some((one) => askedAt < one.at && isOf(one, note))) {
+      await cache.delete(key, { ignoreVary: true });
+    } else {
+      this.held.set(key, note);
+      engine.emit('stored', url, PRECACHE, '');
+    }
+  }
+
+  /** Also checks the files of lists that other tools have made, which have no `digest`. */
+  protected override async check(
+    file: ListedFile,
+    type: string,
+    bytes: ArrayBuffer,
+  ): Promise<boolean | undefined> {
+    const { url, integrity = '' } = file;
+    const hashes = [...integrity.matchAll(/sha(256|384|512)-([\w+/-]+)/g)].map(async (part) => {
+      const hash = new Uint8Array(await crypto.subtle.digest(`SHA-${part[1]}`, bytes));
+      return btoa(String.fromCharCode(...hash)).replaceAll('=', '') === part[2];
+    });
+    if (hashes.length > 0 || file.digest) {
+      return hashes.length > 0
+        ? (await Promise.all(hashes)).includes(true)
+        : super.check(file, type, bytes);
+    }
+    if (isPage(url)) {
+      // An unchanged page is an old one if it names a script that only other versions list.
+      const text = textOf(bytes);
+      const isNamed = ({ url: other }: FileNote): boolean =>
+        /js$|css$/.test(other) && !this.#list.find(other) && text.includes(other.split('/').pop()!);
+      return !([...this.held.values()].some(isNamed) && (await this.isOld(url, bytes)));
+    }
+    const extension = extensionOf(url);
+    const isHtml = /html/.test(type) && /^\s*<(?!svg|\?xml)/.test(textOf(bytes.slice(0, 999)));
+    return !(
+      (isHtml && ASSET.test(extension)) ||
+      (/js$|css/.test(extension) && /json|xml/.test(type))
+    );
+  }
+
+  /** Resolves at a pause between hits: a worker that has just started has a page to serve. */
+  async #pause(): Promise<void> {
+    const { counts } = this.#engine;
+    for (let round = 0, hits = -1; round < PAUSES_MAX && hits !== counts.hits; round++) {
+      hits = counts.hits;
+      await new Promise((resolve) => setTimeout(resolve, LATER_MS));
+    }
+  }
+
+  /** Stores a missing file and answers with it. If the host has another, the request goes there. */
+  async #recover(file: ListedFile, request: Request, context?: HandlerContext): Promise<Response> {
+    const parts = { fwd: 'uri-miss', fwdStatus: 200, stored: true } as const;
+    const missing = isPage(file.url) ? await this.missing(this.#list.all()).catch(() => []) : [];
+    if (missing.some(({ url }) => !isPage(url))) {
+      const work = this.#engine.track(this.repair());
+      context?.waitUntil?.(work);
+    } else if (await this.fill([file]).catch(() => false)) {
+      const stored = await this.match(file, request);
+      if (stored) {
+        return this.#marked(request, stored, parts);
+      }
+    }
+    this.#engine.emit('miss', request.url, PRECACHE, 'asked the network');
+    const options = { cache: 'reload' } as const;
+    const response = await send({ request, network: this.#network, options, conditional: '' });
+    return this.#marked(request, response, { fwd: 'uri-miss', fwdStatus: response.status });
+  }
+
+  /** Returns a response with this cache's `Cache-Status` in place of the stored one. */
+  #marked(request: Request, response: Response, parts: Omit<CacheStatusParts, 'cache'>): Response {
+    const cache = this.#engine.config.cacheStatus;
+    if (isUnique(response)) {
+      // A request that the worker has made itself may stand for any, also for a navigation.
+      const isMade = response.redirected && request.referrer === 'about:client';
+      return isMade ? responseOf(response.body, response, response) : response;
+    }
+    if (parts.hit && cache === 'tidecache') {
+      return response;
+    }
+    const copy = new Response(response.body, response);
+    const others = copy.headers.get('cache-status')?.split(', ') ?? [];
+    const own = cache ? [cacheStatus({ ...parts, cache, detail: 'CacheFirst' })] : [];
+    copy.headers.delete('cache-status');
+    for (const member of [...others.filter((one) => one !== HIT), ...own]) {
+      copy.headers.append('cache-status', member);
+    }
+    return copy;
+  }
+}
+
+/** Removes files from the precaches of a name, in all scopes. Resolves with their number. */
+export async function purgeFiles(
+  name: string,
+  removed: Removed,
+  own?: WorkerFiles,
+): Promise<number> {
+  const removal = removalOf(removed);
+  const urls: string[] = [];
+  for (const cacheName of await precachesOf(name)) {
+    const cache = await caches.open(cacheName);
+    const removals = remember(await removalsOf(cache), removal);
+    // A purge has to work when there is no space left.
+    await cache.put(REMOVALS, new Response(JSON.stringify(removals))).catch(() => undefined);
+    for (const { key, url } of (await notesOf(cache)).filter((note) => isOf(removal, note))) {
+      await cache.delete(key, { ignoreVary: true });
+      own?.held.delete(key);
+      urls.push(url);
+    }
+  }
+  await dropCopies(name, (url) => urls.includes(url));
+  return urls.length;
+}
+
+/** Resolves with the file of a key from any precache of a name. */
+export async function readFile(name: string, key: string): Promise<Response | undefined> {
+  const read = (cacheName: string) => caches.match(key, { cacheName, ignoreVary: true });
+  return (await Promise.all((await precachesOf(name)).map(read))).find(Boolean);
+}
+
+async function precachesOf(name: string): Promise<string[]> {
+  // Where storage is forbidden, nothing is stored.
+  const names = await caches.keys().catch(() => []);
+  return names.filter((one) => one.startsWith(`${PRECACHES}${name}/`));
+}
+
+async function notesOf(cache: Cache): Promise<FileNote[]> {
+  const keys = await cache.keys();
+  return keys.flatMap(({ headers }) => JSON.parse(headers.get(NOTE) ?? '[]') as FileNote);
+}
+
+const removalsOf = async (cache: Cache): Promise<readonly Removal[]> =>
+  ((await (await cache.match(REMOVALS))?.json()) ?? []) as Removal[];
+
+const isOf = (removal: Removal, note: FileNote): boolean =>
+  isMeant(removal, { ...note, key: `\n${note.key}` });

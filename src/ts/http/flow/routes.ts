@@ -1,10 +1,10 @@
 /** Assigns requests to strategies. */
 
-import { isA } from '../../base/platform.js';
 import { describe, wrongType } from '../../base/errors.js';
+import { isA } from '../../base/platform.js';
+import type { RouteCall, RouteHandler, RouteMatch } from '../rules/types.js';
 import { matcherOf } from './matchers.js';
 import { planOf, Strategy } from './strategies.js';
-import type { RouteCall, RouteHandler, RouteMatch } from '../rules/types.js';
 
 /** A strategy or a function, with a condition for its requests. */
 export interface Route<H = Strategy> {

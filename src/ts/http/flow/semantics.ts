@@ -1,15 +1,15 @@
 /** The strategy `HttpSemantics`, which follows RFC 9111. The rules make all decisions. */
 
-import type { Exchange } from './exchange.js';
 import { within } from '../../base/waiting.js';
-import { bypass, refresh, takeTurn, type Flow } from './flows.js';
-import { COOKIES, fieldOf } from '../rules/head.js';
-import type { Answer } from './network.js';
+import { COOKIES, fieldOf, variesUnseen, type CacheStatusParts } from '../rules/fields.js';
+import type { Plan } from '../rules/rules.js';
 import type { StoredRecord } from '../storage/record.js';
 import { askingTime } from '../storage/removal.js';
+import type { Exchange } from './exchange.js';
+import { bypass, refresh, takeTurn, type Flow } from './flows.js';
+import type { Answer } from './network.js';
 import { gatewayTimeout, passOn, serve, type StatusParts } from './serve.js';
 import { store, storeQuietly } from './storing.js';
-import { variesUnseen, type CacheStatusParts, type Plan } from '../rules/rules.js';
 
 /** Error statuses instead of which a stale response may be served (RFC 5861, 4). */
 const ERRORS = [500, 502, 503, 504];

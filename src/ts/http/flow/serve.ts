@@ -1,13 +1,17 @@
 /** Creates the responses for clients. */
 
-import { cacheStatus } from '../rules/cache-status.js';
-import type { Exchange } from './exchange.js';
-import { COOKIES, without } from '../rules/head.js';
-import { isOwn, type Answer } from './network.js';
-import { isUnique, isWorker, NULL_BODY, responseOf } from './responses.js';
+import {
+  cacheStatus,
+  COOKIES,
+  headPairs,
+  without,
+  type CacheStatusParts,
+} from '../rules/fields.js';
 import type { StoredRecord } from '../storage/record.js';
 import type { StoredBody } from '../storage/response-store.js';
-import { headPairs, type CacheStatusParts } from '../rules/rules.js';
+import type { Exchange } from './exchange.js';
+import { isOwn, type Answer } from './network.js';
+import { isUnique, isWorker, NULL_BODY, responseOf } from './responses.js';
 
 /** Parameters for `Cache-Status` and for the event of a served response. */
 export interface StatusParts extends Omit<CacheStatusParts, 'cache'> {

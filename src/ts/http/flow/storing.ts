@@ -1,17 +1,15 @@
 /** Decides whether a response is stored, and stores it while the caller reads it. */
 
-import type { Exchange } from './exchange.js';
-import type { Progress, Turn } from './collapsing.js';
+import { fieldOf, headText, without, type CacheStatusParts } from '../rules/fields.js';
+import type { RequestHead, StoredHead } from '../rules/rules.js';
 import { BufferedBody, TooLong } from '../storage/buffered-body.js';
-import { fieldOf, headText, without } from '../rules/head.js';
-import { digestOf, hasChanged } from './changes.js';
-import { ENDLESS, isOwn, type Answer } from './network.js';
-import { unless, waitFor } from './open-bodies.js';
-import { isUnique, isUsual, NULL_BODY, responseOf } from './responses.js';
 import { newId, type StoredRecord } from '../storage/record.js';
+import { split, unless, waitFor, withoutCaller } from './bodies.js';
+import type { Progress, Turn } from './collapsing.js';
+import type { Exchange } from './exchange.js';
+import { ENDLESS, isOwn, type Answer } from './network.js';
+import { isUnique, isUsual, NULL_BODY, responseOf } from './responses.js';
 import { passOn } from './serve.js';
-import type { CacheStatusParts, RequestHead, StoredHead } from '../rules/rules.js';
-import { split, withoutCaller } from '../rules/split.js';
 
 /**
  * Stores a response if that is allowed, and returns the one for the caller. `turn` ends when the
@@ -335,4 +333,27 @@ function partOf({ head }: Exchange, headers: string): { is: string; asked: strin
     is: fieldOf(headers, 'content-range') ?? '',
     asked: fieldOf(head.headers, 'range') ?? '',
   };
+}
+
+/** Returns the FNV-1a hash of a body that is in memory. */
+function digestOf(body: BufferedBody): number {
+  let hash = 0x811c9dc5;
+  for (const chunk of body.beginning) {
+    for (let at = 0; at < chunk.length; at++) {
+      hash = Math.imul(hash ^ chunk[at]!, 0x01000193);
+    }
+  }
+  return hash;
+}
+
+/** Compares the bodies by their hashes, or by their validators if one has no hash. */
+function hasChanged(old: StoredRecord, next: StoredRecord): boolean {
+  const differs = (name: string): boolean =>
+    fieldOf(old.headers, name) !== fieldOf(next.headers, name);
+  if (old.status !== next.status || old.bytes !== next.bytes) {
+    return true;
+  }
+  return old.digest === undefined || next.digest === undefined
+    ? differs('etag') || differs('last-modified')
+    : old.digest !== next.digest;
 }

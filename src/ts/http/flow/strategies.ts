@@ -1,5 +1,8 @@
 /** The public classes of the strategies. */
 
+import { warnOnce } from '../../base/warning.js';
+import type { HttpSemanticsOptions, StrategyOptions } from '../rules/types.js';
+import { readStrategy, type StrategyConfig } from '../storage/options.js';
 import {
   cacheFirst,
   cacheOnly,
@@ -8,10 +11,7 @@ import {
   staleWhileRevalidate,
   type Flow,
 } from './flows.js';
-import { readStrategy, type StrategyConfig } from '../storage/options.js';
 import { httpSemantics } from './semantics.js';
-import type { HttpSemanticsOptions, StrategyOptions } from '../rules/types.js';
-import { warnOnce } from '../../base/warning.js';
 
 /** The internals of a strategy. */
 export interface StrategyPlan {

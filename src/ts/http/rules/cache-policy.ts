@@ -5,19 +5,96 @@
  * gives both classes the same headers and knows every difference by name.
  */
 
-import { blockOf, fieldsOf, textOf, type NodeValue } from './node-headers.js';
-import type {
-  Evaluation,
-  PolicyHeaders,
-  PolicyObject,
-  PolicyOptions,
-  PolicyRequest,
-  PolicyResponse,
-} from './policy-types.js';
-import { Rules } from './rules.js';
-import type { Plan, RequestHead, ResponseHead, StoredHead } from './rule-types.js';
+import { headPairs } from './fields.js';
+import { Rules, type Plan, type RequestHead, type ResponseHead, type StoredHead } from './rules.js';
 
-export type * from './policy-types.js';
+/**
+ * Header fields by their names in lower case. A field that was given as an array, as Node does with
+ * `set-cookie`, is an array in results too.
+ */
+export type PolicyHeaders = Record<string, string | undefined>;
+
+/** A request, as in Node's `http`. */
+export interface PolicyRequest<Value = string> {
+  /** Fields by their names in lower case. */
+  readonly headers: Record<string, Value | undefined>;
+  /** Default `GET`. */
+  readonly method?: string | undefined;
+  /** Compared without normalisation. By default all URLs match. */
+  readonly url?: string | undefined;
+}
+
+/** A response, as in Node's `http`. */
+export interface PolicyResponse<Value = string> {
+  /** Fields by their names in lower case. */
+  readonly headers: Record<string, Value | undefined>;
+  /** Default 200. */
+  readonly status?: number | undefined;
+}
+
+/** Options with the names of `http-cache-semantics`. */
+export interface PolicyOptions {
+  /** Whether several users share the cache. @defaultValue `true` */
+  readonly shared?: boolean | undefined;
+  /**
+   * The heuristic lifetime, as a part of the time since the last modification. @defaultValue `0.1`
+   */
+  readonly cacheHeuristic?: number | undefined;
+  /** Lifetime of `immutable` responses without one, in milliseconds. @defaultValue one day */
+  readonly immutableMinTimeToLive?: number | undefined;
+  /** Whether the meaningless pair `pre-check=, post-check=` cancels the restrictions beside it. */
+  readonly ignoreCargoCult?: boolean | undefined;
+}
+
+/** A request to the origin. */
+export interface Revalidation {
+  /** The fields of the request, with conditional ones. */
+  readonly headers: PolicyHeaders;
+  /** Whether the client has to wait for the response. */
+  readonly synchronous: boolean;
+}
+
+/** Whether a stored response answers a request. */
+export interface Evaluation {
+  /** The response to serve, if it may be served. */
+  readonly response: { readonly headers: PolicyHeaders; readonly status: number } | undefined;
+  /** The request to the origin, if one is needed. */
+  readonly revalidation: Revalidation | undefined;
+}
+
+/** A policy as JSON, in the format of `http-cache-semantics`, so that each reads the other's. */
+export interface PolicyObject {
+  /** The version of the format. */
+  readonly v: 1;
+  /** When the response was received, in milliseconds. */
+  readonly t: number;
+  /** Whether the cache is shared. */
+  readonly sh: boolean;
+  /** The option `cacheHeuristic`. */
+  readonly ch: number;
+  /** The option `immutableMinTimeToLive`. */
+  readonly imm: number;
+  /** The option `ignoreCargoCult`. */
+  readonly icc: boolean;
+  /** The status. */
+  readonly st: number;
+  /** The response's header fields. */
+  readonly resh: PolicyHeaders;
+  /** Its `Cache-Control` directives. */
+  readonly rescc: Record<string, string | true>;
+  /** The request's method. */
+  readonly m: string;
+  /** Its URL. */
+  readonly u: string | undefined;
+  /** Its `Host`. */
+  readonly h: string | undefined;
+  /** Whether it had no `Authorization`. */
+  readonly a: boolean;
+  /** Its header fields, if the response has a `Vary`. */
+  readonly reqh: PolicyHeaders | null;
+  /** Its `Cache-Control` directives. */
+  readonly reqcc: Record<string, string | true>;
+}
 
 /** `CachePolicy` or a subclass, whose constructor may take strings only. */
 type OwnPolicy = new (
@@ -324,4 +401,44 @@ function formatted(directives: Record<string, string | true>): string {
 
 function secondsOf(value: string | true | undefined): number {
   return typeof value === 'string' && /^\d+$/.test(value) ? Math.min(Number(value), 2 ** 31) : 0;
+}
+
+/** The value of a field. An array has one element for each line. */
+type NodeValue = string | number | readonly string[];
+
+/** Header fields by their names in lower case. */
+type NodeHeaders = Readonly<Record<string, NodeValue | undefined>>;
+
+/** Returns the header block, with a line for each element of an array. */
+function blockOf(headers: NodeHeaders): string {
+  let block = '';
+  for (const [name, value] of Object.entries(headers)) {
+    for (const line of linesOf(value)) {
+      block += `${name}:${line}\n`;
+    }
+  }
+  return block;
+}
+
+/**
+ * Returns the fields of a block that was made of `sources`. A field is an array if it is one in a
+ * source, since the lines of `Set-Cookie` cannot be joined (RFC 9110, 5.3).
+ */
+function fieldsOf(block: string, ...sources: readonly NodeHeaders[]): NodeHeaders {
+  const fields = new Map<string, string | string[]>();
+  for (const [name, line] of headPairs(block)) {
+    const lines = [...linesOf(fields.get(name)), line] as string[];
+    const isArray = sources.some((source) => Array.isArray(source[name]));
+    fields.set(name, isArray ? lines : lines.join(', '));
+  }
+  return Object.fromEntries(fields);
+}
+
+/** Returns the lines of a field joined by commas, `''` for a missing one. */
+function textOf(value: NodeValue | undefined): string {
+  return linesOf(value).join(', ');
+}
+
+function linesOf(value: NodeValue = []): readonly (string | number)[] {
+  return Array.isArray(value) ? (value as readonly string[]) : [value as string | number];
 }

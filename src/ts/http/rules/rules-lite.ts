@@ -4,13 +4,9 @@
  * with the module.
  */
 
-import { headBlock, headPairs, ownUrls } from './blocks.js';
-import { byteRange } from './byte-range.js';
-import { fieldOf } from './head.js';
-import type { RangePlan, RequestHead, ResponseHead, StoredHead } from './rule-types.js';
+import { byteRange, fieldOf, headBlock, headPairs, ownUrls, type RangePlan } from './fields.js';
 import type { Rules as AllRules } from './rules.js';
-
-export * from './blocks.js';
+import type { RequestHead, ResponseHead, StoredHead } from './rules.js';
 
 /** Whether this build has the rules for `HttpSemantics` and shared caches. */
 export const HAS_STANDARD = false;

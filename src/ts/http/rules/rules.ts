@@ -1,21 +1,9 @@
 /**
  * Decisions by RFC 9111 and related RFCs. Each is one call of `src/wasm/http.rs`, which has no
- * clock. Only `Cache-Status` is written in TypeScript, which takes less code.
+ * clock: times are arguments, in milliseconds since the epoch.
  */
 
 import { HttpRules } from '../../../../target/wasm/http/http.js';
-import type {
-  HeadVerdict,
-  Plan,
-  RangePlan,
-  RequestHead,
-  ResponseHead,
-  RuleOptions,
-  Storable,
-  StoredHead,
-} from './rule-types.js';
-import { ownUrls, variesUnseen } from './blocks.js';
-import { httpModule } from './module.js';
 import {
   AGE,
   AUTHORIZATION,
@@ -46,9 +34,91 @@ import {
   VERDICTS,
   WHOLE,
 } from '../../wasm/numbers/http.js';
+import { ownUrls, variesUnseen, type RangePlan } from './fields.js';
+import { httpModule } from './module.js';
 
-export * from './blocks.js';
-export type * from './rule-types.js';
+/** A header block. */
+export interface Head {
+  readonly headers: string;
+}
+
+/** A request without its body. */
+export interface RequestHead extends Head {
+  readonly method: string;
+  readonly url: string;
+}
+
+/** A response without its body. */
+export interface ResponseHead extends Head {
+  readonly status: number;
+}
+
+/** Properties of a cache, and defaults for responses that do not specify something. */
+export interface RuleOptions {
+  /** Whether several users share the cache. */
+  readonly shared: boolean;
+  /** Whether a shared cache stores everything that the standard allows. */
+  readonly permissive?: boolean;
+  /** The heuristic lifetime, as a part of the time since the last modification. Default 0.1. */
+  readonly heuristicFraction?: number | undefined;
+  /** Fields of RFC 9213 for this cache, the most specific first. */
+  readonly targets?: readonly string[];
+  /** Lifetime of responses without one, where heuristics are allowed. Default 0. */
+  readonly defaultTtlMs?: number | undefined;
+  /** Default for `stale-while-revalidate`. Default 0. */
+  readonly staleWhileRevalidateMs?: number | undefined;
+  /** Default for `stale-if-error`. Default 0. */
+  readonly staleIfErrorMs?: number | undefined;
+  /** Whether the meaningless pair `pre-check=, post-check=` cancels the restrictions beside it. */
+  readonly ignoreCargoCult?: boolean;
+}
+
+/** A stored response with the parts of its request that matter. */
+export interface StoredHead extends ResponseHead {
+  /** The header lines of the request that `Vary` names. */
+  readonly requestHeaders: string;
+  readonly requestedAt: number;
+  readonly receivedAt: number;
+  readonly url: string;
+  readonly method: string;
+  /** The URL after redirects, if it differs from `url`. */
+  readonly finalUrl?: string | undefined;
+}
+
+/** Whether a response may be stored. */
+export interface Storable {
+  readonly storable: boolean;
+  /** Whether it may not because it belongs to one user and the cache is shared. */
+  readonly isOfUser: boolean;
+  /** The reason, with the section of the RFC. */
+  readonly reason: string;
+}
+
+/**
+ * What to do with a stored response. `fresh`: serve it. `stale-while-revalidate`: serve it and
+ * revalidate it in the background. `stale-if-error`: revalidate it, and serve it if the origin
+ * fails. `revalidate`: revalidate it. `miss`: it does not answer this request. `only-if-cached`:
+ * answer 504.
+ */
+export type Verdict =
+  'fresh' | 'stale-while-revalidate' | 'stale-if-error' | 'revalidate' | 'miss' | 'only-if-cached';
+
+/** What to do with a stored response, with the reason. */
+export interface Plan {
+  readonly verdict: Verdict;
+  readonly reason: string;
+  readonly ageMs: number;
+  readonly lifetimeMs: number;
+  /** Whether it may be served instead of an error response of the origin (RFC 5861, 4). */
+  readonly mayServeOnError: boolean;
+  /** Whether it may be served if the origin cannot be reached (RFC 9111, 4.2.4). */
+  readonly mayServeDisconnected: boolean;
+  /** Header lines for a conditional request. They replace lines with the same name. */
+  readonly conditional: string;
+}
+
+/** What a response to HEAD means for a stored response to GET (RFC 9111, 4.3.5). */
+export type HeadVerdict = 'update' | 'invalidate' | 'none';
 
 /** Whether this build has the rules for `HttpSemantics` and shared caches. */
 export const HAS_STANDARD: boolean = true;

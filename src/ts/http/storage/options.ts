@@ -1,9 +1,10 @@
 /** Checks the options of caches and strategies once and converts them. */
 
-import { milliseconds } from '../../base/inputs.js';
 import { describe, outOfRange, wrongNumber, wrongType } from '../../base/errors.js';
+import { milliseconds } from '../../base/inputs.js';
 import { checkFunction, checkNames, readFlag, readString } from '../../base/options.js';
 import { warnOnce } from '../../base/warning.js';
+import { HAS_STANDARD, type RuleOptions } from '../rules/rules.js';
 import type {
   ByteSize,
   FetchFunction,
@@ -13,8 +14,7 @@ import type {
   Plugin,
   StorageOption,
 } from '../rules/types.js';
-import { policyNames } from './byte-index.js';
-import { HAS_STANDARD, type RuleOptions } from '../rules/rules.js';
+import { policyNames } from './records.js';
 
 /** The checked options of a cache. */
 export interface HttpConfig {

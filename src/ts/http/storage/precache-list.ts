@@ -1,4 +1,4 @@
-/** The listed files of an application, and the URLs that each of them answers. */
+/** The listed files of an application: the URLs that each one answers, and their digests. */
 
 /** A file of the list. Its `url` is whole. */
 export interface ListedFile {
@@ -78,3 +78,24 @@ const unescaped = (url: string): string =>
   url.replace(/\?.*|%([\da-f]{2})/gi, (all, digits?: string) =>
     !digits || /2[35f]|3f/i.test(digits) ? all : String.fromCharCode(parseInt(digits, 16)),
   );
+
+/** Whether a URL is that of a page: its name has no extension, or that of HTML. */
+export const isPage = (url: string): boolean => /^(html?)?$/.test(extensionOf(url));
+
+/** Returns the extension of the name in a URL, without the dot; `''` if it has none. */
+export const extensionOf = (url: string): string => /^[^?]*\.(\w+)(\?|$)/.exec(url)?.[1] ?? '';
+
+/** Returns bytes as text. */
+export const textOf = (bytes: BufferSource): string => new TextDecoder().decode(bytes);
+
+/**
+ * Resolves with the `digest` of a file in a list: 8 hexadecimal digits. In scripts, styles and the
+ * like, white space and comments do not count, because hosts remove and add them.
+ */
+export async function digestOf(url: string, bytes: BufferSource): Promise<string> {
+  const bare = /js|css|svg/.test(extensionOf(url))
+    ? new TextEncoder().encode(textOf(bytes).replace(/\/\*[^]{0,9999}?\*\/|^\/\/.*|\s/gm, ''))
+    : bytes;
+  const hash = new DataView(await crypto.subtle.digest('SHA-256', bare));
+  return hash.getUint32(0).toString(16).padStart(8, '0');
+}

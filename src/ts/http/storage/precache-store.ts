@@ -14,12 +14,19 @@
  * right one first, until the host has confirmed it after an hour.
  */
 
-import { byteRange } from '../rules/byte-range.js';
+import { byteRange, headPairs } from '../rules/fields.js';
 import type { PrecacheResult } from '../rules/types.js';
-import { digestOf, extensionOf, isPage, textOf } from './digest.js';
-import { copyPages, dropCopies } from './page-copies.js';
-import { bucketReader, emptyBucket } from './precache-buckets.js';
-import { folderOf, keyUrl, type ListedFile, type PrecacheList } from './precache-list.js';
+import {
+  digestOf,
+  extensionOf,
+  folderOf,
+  isPage,
+  keyUrl,
+  textOf,
+  type ListedFile,
+  type PrecacheList,
+} from './precache-list.js';
+import { hashOfKey, keyOf, metaOf, OURS, urlOf } from './record.js';
 
 /**
  * Prefix of the names of the caches; `NAME/SCOPE` follows. No escaped name is `%precache`, so no
@@ -293,4 +300,100 @@ async function partOf(whole: Response, asked: Headers): Promise<Response> {
   headers.set('content-range', range.contentRange);
   headers.set('content-length', `${part.size}`);
   return new Response(part, { status: part.size > 0 ? 206 : 416, headers });
+}
+
+/**
+ * Copies precached pages to their own URLs, where `caches.match('/offline.html')` finds them. The
+ * cache itself never reads the copies. `name` is that of the cache, escaped.
+ */
+export async function copyPages(
+  name: string,
+  pages: readonly ListedFile[],
+  isChanged: (url: string) => boolean,
+  read: (page: ListedFile) => Promise<Response | undefined>,
+): Promise<void> {
+  const copies = pages.length > 0 ? await caches.open(OURS + name) : undefined;
+  const held = new Set((await copies?.keys())?.map(({ url }) => url));
+  for (const file of pages.filter(({ url }) => isChanged(url) || !held.has(url))) {
+    const page = await read(file);
+    if (page?.headers.get('content-type')?.includes('html')) {
+      const copy = new Response(await page.blob(), page);
+      copy.headers.delete('vary');
+      await copies!.put(file.url, copy);
+    }
+  }
+}
+
+/** Removes the copies whose URLs `isMeant` accepts. */
+export async function dropCopies(name: string, isMeant: (url: string) => boolean): Promise<void> {
+  if (await caches.has(OURS + name).catch(() => false)) {
+    const copies = await caches.open(OURS + name);
+    const meant = (await copies.keys()).filter(({ url }) => isMeant(url));
+    await Promise.all(meant.map((request) => copies.delete(request)));
+  }
+}
+
+/** Matches the buckets in which pages, and the workers of earlier releases, precache files. */
+const BUCKET = /^tidecache\/[^/]+\/precache$/;
+
+/**
+ * Resolves with a function that reads a file from these buckets. It needs no database: the name of
+ * a body begins with a hash of its key, and its record is in a header field, unless the response
+ * was redirected.
+ */
+export async function bucketReader(): Promise<(key: string) => Promise<Response | undefined>> {
+  const bodies = new Map<string | undefined, [Cache, Request]>();
+  for (const name of (await caches.keys()).filter((one) => BUCKET.test(one))) {
+    const cache = await caches.open(name);
+    for (const request of await cache.keys()) {
+      bodies.set(/(\w+)-[^/]*$/.exec(request.url)?.[1], [cache, request]);
+    }
+  }
+  return async (key) => {
+    const [cache, request] = bodies.get(hashOfKey(keyOf('', key))) ?? [];
+    const body = await cache?.match(request!);
+    const record = body && metaOf(body);
+    if (record === undefined) {
+      return body;
+    }
+    const head = { statusText: record.statusText, headers: headPairs(record.headers) };
+    return urlOf(record.key) === key ? new Response(body!.body, head) : undefined;
+  };
+}
+
+/**
+ * Removes the files of one application from a cache, if that is a bucket, and resolves with their
+ * keys. Buckets do not say whose a file is. It is the application's if it lies in one of its
+ * `folders`, or below its `scope` in a bucket that has a file there; but not in a folder with a
+ * page and scripts of its own, which is another application.
+ */
+export async function emptyBucket(
+  name: string,
+  scope: string,
+  folders: ReadonlySet<string>,
+): Promise<string[]> {
+  if (!BUCKET.test(name)) {
+    return [];
+  }
+  const cache = await caches.open(name);
+  const requests = await cache.keys();
+  const bodies = await Promise.all(requests.map((request) => cache.match(request)));
+  const keys = bodies.map((body) => metaOf(body!)?.key.slice(1) ?? (body?.url || scope));
+  const isNear = (key: string): boolean => folders.has(folderOf(key));
+  const hasScripts = (folder: string): boolean =>
+    keys.some((key) => key.startsWith(folder) && /\.js/.test(key));
+  const pages = keys.filter((key) => isPage(key) && !isNear(key) && key.startsWith(scope));
+  const others = keys.some(isNear) ? pages.map(folderOf).filter(hasScripts) : [scope];
+  const isOwn = (key: string): boolean =>
+    isNear(key) || (key.startsWith(scope) && !others.some((one) => key.startsWith(one)));
+  const own = keys.filter(isOwn);
+  if (own.length > 0 || keys.length === 0) {
+    // An earlier release believes its records. Without them it looks which bodies are there, and
+    // fails at one that has no record.
+    indexedDB.deleteDatabase(name);
+    const meant = requests.filter((_, at) => isOwn(keys[at]!) || !metaOf(bodies[at]!));
+    await Promise.all(meant.map((request) => cache.delete(request)));
+    await (meant.length === keys.length && caches.delete(name));
+  }
+  return own;
 }

@@ -3,8 +3,10 @@
  * one.
  */
 
-import { fieldOf } from '../rules/head.js';
+import { fieldOf } from '../rules/fields.js';
+import { RankedIndex, RANKS, type ByteIndex, type IndexLimits } from './ranked-index.js';
 import type { StoredRecord } from './record.js';
+import { openSlots, SLOT_POLICIES } from './slot-index.js';
 
 /** Returns the slot of a record. Parts have slots of their own beside the whole response. */
 export const slotOf = ({ key, variant, part }: StoredRecord): string =>
@@ -108,4 +110,12 @@ export class Records {
   #kinOf(key: string): Variants {
     return this.#byKey.get(key) ?? { whole: new Set(), parts: new Set(), varies: new Set() };
   }
+}
+
+/** Returns the names of the policies. */
+export const policyNames = (): string[] => [...new Set([...Object.keys(RANKS), ...SLOT_POLICIES])];
+
+/** Returns an index with a policy. The name must be valid. */
+export function openIndex(limits: IndexLimits, policy = 'frecency'): ByteIndex {
+  return openSlots(limits, policy) ?? new RankedIndex(limits, RANKS[policy as keyof typeof RANKS]);
 }

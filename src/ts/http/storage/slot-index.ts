@@ -9,9 +9,9 @@
 import { text } from '../../../../target/wasm/slots/inline.js';
 import { ByteSlots, initSync } from '../../../../target/wasm/slots/slots.js';
 import { readModuleText } from '../../wasm/module-text.js';
-import { wasmModule } from '../../wasm/wasm-module.js';
 import { BYTES, NO_SLOT, REMOVE, RESIZE, TOUCH, VICTIM } from '../../wasm/numbers/bytes.js';
 import { POLICIES } from '../../wasm/numbers/policies.js';
+import { wasmModule } from '../../wasm/wasm-module.js';
 import type { ByteIndex, IndexLimits } from './ranked-index.js';
 
 const NOBODY: readonly string[] = Object.freeze([]);

@@ -1,12 +1,12 @@
 /** Chooses the storage that the runtime supports. */
 
 import { CacheError } from '../../base/errors.js';
-import { BrowserStore } from './browser-store.js';
-import { MemoryStore } from './memory-store.js';
-import { fileStores } from './node-files.js';
-import { OURS } from './record.js';
-import type { ResponseStore } from './response-store.js';
 import type { StorageOption } from '../rules/types.js';
+import { BrowserStore } from './browser-store.js';
+import { fileStores } from './file-store.js';
+import { OURS, type StoredRecord } from './record.js';
+import type { Removal } from './removal.js';
+import { MemoryStore, type ResponseStore } from './response-store.js';
 
 /**
  * Returns the store of the cache `name`. `failed` is called with errors after which it continues.
@@ -51,5 +51,52 @@ export function cacheStorage(): CacheStorage | undefined {
   } catch {
     // A sandboxed frame may not even look at it.
     return undefined;
+  }
+}
+
+/** A change of a bucket. */
+export interface BucketChange {
+  readonly put?: readonly StoredRecord[];
+  readonly removed?: readonly string[];
+  readonly removal?: Removal;
+}
+
+interface Message {
+  readonly bucket: string;
+  readonly news: BucketChange;
+}
+
+/** A channel between tabs and workers. Does nothing in runtimes without one. */
+export class TabSync {
+  readonly #channel: BroadcastChannel | undefined;
+
+  constructor(
+    name: string,
+    storage: StorageOption,
+    hear: (bucket: string, news: BucketChange) => void,
+  ) {
+    // Memory is not shared, and Node's channel would keep the process alive.
+    const isKept = storage === 'auto' && cacheStorage() !== undefined;
+    try {
+      this.#channel = isKept ? new BroadcastChannel(`tidecache/http/${name}`) : undefined;
+    } catch {
+      // Some browsers have none, and Firefox refuses it where storage is forbidden.
+    }
+    if (this.#channel) {
+      this.#channel.onmessage = ({ data }) => {
+        const { bucket, news } = data as Message;
+        hear(bucket, news);
+      };
+    }
+  }
+
+  /** Sends a change to the other contexts. */
+  tell(bucket: string, news: BucketChange): void {
+    this.#channel?.postMessage({ bucket, news } satisfies Message);
+  }
+
+  /** Closes the channel. */
+  close(): void {
+    this.#channel?.close();
   }
 }

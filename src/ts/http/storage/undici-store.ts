@@ -3,14 +3,14 @@
  * this class decides which ones are evicted.
  */
 
-import { nodeBuiltin } from '../../base/platform.js';
 import { CacheError } from '../../base/errors.js';
 import { checkNames } from '../../base/options.js';
-import { openIndex } from './byte-index.js';
-import type { ByteIndex } from './ranked-index.js';
-import { readBytes, readCount, readPolicy } from './options.js';
+import { nodeBuiltin } from '../../base/platform.js';
 import { Rules } from '../rules/rules.js';
 import type { ByteSize, HttpEvictionPolicy } from '../rules/types.js';
+import { readBytes, readCount, readPolicy } from './options.js';
+import type { ByteIndex } from './ranked-index.js';
+import { openIndex } from './records.js';
 
 /** A request as undici's interceptor describes it. */
 export interface UndiciKey {

@@ -21,8 +21,7 @@ import type {
 import { isHashed, listFiles, type Build } from './manifest.js';
 import { path } from './node.js';
 import { readSettings, type ServiceWorkerOptions } from './options.js';
-import { registeringScript, REMOVING_WORKER } from './scripts.js';
-import { writeWorker } from './worker.js';
+import { registeringScript, REMOVING_WORKER, writeWorker } from './worker.js';
 
 /**
  * Returns a plugin for Vite that builds a service worker and registers it, so that the app works

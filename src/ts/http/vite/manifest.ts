@@ -4,7 +4,7 @@ import type { OutputFile, OutputOptions, ResolvedConfig } from 'vite';
 
 import { describe, wrongType } from '../../base/errors.js';
 import type { PrecacheEntry } from '../rules/types.js';
-import { digestOf } from '../storage/digest.js';
+import { digestOf } from '../storage/precache-list.js';
 import { fs, hashes, path, type FileStatus } from './node.js';
 import type { Settings } from './options.js';
 

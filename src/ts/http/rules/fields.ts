@@ -1,0 +1,180 @@
+/**
+ * Reads and writes header fields without the WebAssembly module.
+ *
+ * The cache keeps fields as a header block: text with a line `name:value` for each field, in order
+ * and with names in lower case. The module reads a block in one piece.
+ */
+
+/** The `Set-Cookie` lines of a header block. */
+export const COOKIES = /^set-cookie:.*\n/gm;
+
+/** Returns the fields as text, with a line for each `Set-Cookie`. */
+export function headText(headers: Headers): string {
+  let text = '';
+  headers.forEach((value, name) => {
+    text += `${name}:${value}\n`;
+  });
+  return text;
+}
+
+/** Returns the value of a field, or `undefined`. Several values are joined by commas. */
+export function fieldOf(text: string, name: string): string | undefined {
+  const values = headPairs(text).flatMap(([field, value]) => (field === name ? [value] : []));
+  return values.length === 0 ? undefined : values.join(', ');
+}
+
+/** Returns `text` without the fields `names`. */
+export function without(text: string, ...names: readonly string[]): string {
+  return headBlock(headPairs(text).filter(([name]) => !names.includes(name)));
+}
+
+/** A `Vary` line that names `Cookie`. */
+const BY_COOKIE = /^vary:(.*[ ,])?cookie *(,|$)/im;
+
+let isCookieSeen: boolean | undefined;
+
+/** Whether a response varies by cookies, although scripts cannot read them here. */
+export function variesUnseen({ headers }: { headers: string }): boolean {
+  return !seesCookies() && BY_COOKIE.test(headers);
+}
+
+/** Whether requests show their cookies. In browsers they do not. */
+function seesCookies(): boolean {
+  isCookieSeen ??=
+    typeof Request === 'undefined' ||
+    new Request('http://a.test', { headers: { cookie: 'a' } }).headers.has('cookie');
+  return isCookieSeen;
+}
+
+/** Returns the header block for name and value pairs such as those of `Headers`. */
+export function headBlock(pairs: Iterable<readonly [string, string]>): string {
+  let block = '';
+  for (const [name, value] of pairs) {
+    block += `${name}:${value}\n`;
+  }
+  return block;
+}
+
+/** Returns the name and value pairs of a header block. */
+export function headPairs(block: string): [string, string][] {
+  const pairs: [string, string][] = [];
+  for (let start = 0; start < block.length;) {
+    const found = block.indexOf('\n', start);
+    const end = found < 0 ? block.length : found;
+    const colon = block.indexOf(':', start);
+    if (colon >= 0 && colon < end) {
+      pairs.push([block.slice(start, colon), block.slice(colon + 1, end).trim()]);
+    }
+    start = end + 1;
+  }
+  return pairs;
+}
+
+/** Returns `url` and those of `references` that have its origin, without fragments. */
+export function ownUrls(url: string, references: readonly string[]): string[] {
+  const target = new URL(url);
+  const found = ['', ...references].map((reference) => resolve(reference, target));
+  const own = found.filter((one) => one?.origin === target.origin);
+  return [...new Set(own.map((one) => one!.href))];
+}
+
+function resolve(reference: string, base: URL): URL | undefined {
+  try {
+    const url = new URL(reference, base);
+    url.hash = '';
+    return url;
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * The part of a stored response that a request with `Range` gets (RFC 9110, 14). `start` and `end`
+ * are offsets in the stored body; `end` is the first byte after the part. In a stored 206 they
+ * count from its own start.
+ */
+export type RangePlan =
+  | { readonly kind: 'whole' }
+  | {
+      readonly kind: 'part';
+      readonly start: number;
+      readonly end: number;
+      readonly contentRange: string;
+    }
+  | { readonly kind: 'unsatisfiable'; readonly contentRange: string };
+
+/** Returns the part of a body of `length` bytes that the value of a `Range` field names. */
+export function byteRange(range: string, length: number): RangePlan {
+  const [, from, to] = /^bytes= *(\d*)-(\d*)$/i.exec(range) ?? [];
+  if (from && to ? Number(from) > Number(to) : !(from || to)) {
+    return { kind: 'whole' };
+  }
+  const start = from ? Number(from) : Math.max(0, length - Number(to));
+  const end = from && to ? Math.min(length, Number(to) + 1) : length;
+  return start < end
+    ? { kind: 'part', start, end, contentRange: `bytes ${start}-${end - 1}/${length}` }
+    : { kind: 'unsatisfiable', contentRange: `bytes */${length}` };
+}
+
+/** Parameters of a member of `Cache-Status` (RFC 9211). */
+export interface CacheStatusParts {
+  /** The name of the cache. */
+  readonly cache: string;
+  readonly hit?: boolean;
+  readonly fwd?:
+    'bypass' | 'method' | 'uri-miss' | 'vary-miss' | 'miss' | 'request' | 'stale' | 'partial';
+  readonly fwdStatus?: number;
+  /** The remaining lifetime, negative if stale. It is sent in whole seconds. */
+  readonly ttlMs?: number;
+  readonly stored?: boolean;
+  readonly detail?: string | undefined;
+}
+
+/**
+ * Returns the member of `Cache-Status` for one cache, as `src/http/status.rs` does for Rust. Values
+ * that the format cannot express are left out.
+ */
+export function cacheStatus(parts: CacheStatusParts): string {
+  const { cache, hit = false, fwd, fwdStatus = 0, ttlMs = Number.NaN } = parts;
+  let text = item('', cache);
+  if (hit) {
+    text += ';hit';
+  } else if (fwd !== undefined) {
+    text += `;fwd=${fwd}`;
+    if (fwdStatus !== 0) {
+      text += `;fwd-status=${fwdStatus}`;
+    }
+  }
+  if (!Number.isNaN(ttlMs)) {
+    text += `;ttl=${Math.floor(ttlMs / 1000)}`;
+  }
+  if (!hit && parts.stored === true) {
+    text += ';stored';
+  }
+  return text + item(';detail=', parts.detail);
+}
+
+/** Returns a value as a token, else as a string; `''` if it is neither (RFC 8941, 3.3). */
+function item(name: string, value: string | undefined): string {
+  if (value === undefined || !/^[ -~]*$/.test(value)) {
+    return '';
+  }
+  const isToken = /^[a-z*][\w!#$%&'*+.^`|~:/-]*$/i.test(value);
+  return name + (isToken ? value : `"${value.replace(/["\\]/g, '\\$&')}"`);
+}
+
+/**
+ * Resolves with a hash of `Authorization` and `Cookie`, or `''` without both. It is SHA-256,
+ * because whoever finds credentials with the same hash would get the responses of another user.
+ */
+export async function credentialsOf(headers: Headers): Promise<string> {
+  // Browsers add cookies later, where scripts cannot read them.
+  const said = JSON.stringify([headers.get('authorization'), headers.get('cookie')]);
+  if (said === '[null,null]') {
+    return '';
+  }
+  // Pages without TLS have no `subtle`, but they store responses only in memory.
+  const { subtle } = crypto as Partial<Crypto>;
+  const hash = await subtle?.digest('SHA-256', new TextEncoder().encode(said));
+  return hash === undefined ? said : btoa(String.fromCharCode(...new Uint8Array(hash)));
+}
