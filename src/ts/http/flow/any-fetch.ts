@@ -7,6 +7,7 @@
  */
 
 import type { FetchFunction } from '../rules/types.js';
+import { streamOf } from '../storage/buffered-body.js';
 import { isRead, isUsual, isWorker, responseOf } from './responses.js';
 
 /** The functions that are known to need a URL. */
@@ -152,21 +153,4 @@ async function standard(response: Response): Promise<Response> {
     { status, statusText, headers: lines.length > 0 ? lines : response.headers },
     { url, redirected, type },
   );
-}
-
-function streamOf(
-  chunks: AsyncIterator<Uint8Array, void>,
-  cancel: () => void,
-): ReadableStream<Uint8Array> {
-  return new ReadableStream({
-    async pull(controller) {
-      const { done, value } = await chunks.next();
-      if (done === true) {
-        controller.close();
-      } else {
-        controller.enqueue(value);
-      }
-    },
-    cancel,
-  });
 }

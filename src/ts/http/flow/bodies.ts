@@ -168,7 +168,7 @@ export class OpenBodies {
         if (bytes === undefined) {
           this.#open.delete(body);
           resolve();
-        } else if (sum > bucket.maxBytes) {
+        } else if (sum > bucket.records.maxBytes) {
           body.giveUp(new TooLong());
         }
       };

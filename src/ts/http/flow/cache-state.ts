@@ -9,13 +9,28 @@ import { headText } from '../rules/fields.js';
 import { compileBeside, httpModule } from '../rules/module.js';
 import type { Rules } from '../rules/rules.js';
 import type { HttpCacheEvent, HttpCacheStats } from '../rules/types.js';
-import { Bucket, type BucketHost, type BucketLimits } from '../storage/bucket.js';
+import { Bucket, type BucketHost } from '../storage/bucket.js';
 import type { HttpConfig, StrategyConfig } from '../storage/options.js';
-import { removalOf, type Removed } from '../storage/removal.js';
-import { LATER_MS } from '../storage/response-store.js';
-import { cacheStorage, openStore, storedNames, TabSync } from '../storage/storage.js';
+import type { Limits } from '../storage/records.js';
+import { removalOf, type RemovalFilter } from '../storage/removal.js';
+import { DEFER_MS } from '../storage/response-store.js';
+import {
+  cacheStorage,
+  namesBelow,
+  openChannel,
+  openStore,
+  storedNames,
+  type BucketChange,
+  type ChangeMessage,
+} from '../storage/storage.js';
 import { OpenBodies, SHORT_WAIT_MS } from './bodies.js';
 import { Collapsing } from './collapsing.js';
+
+/** Name of the bucket with precached files. */
+export const PRECACHE = 'precache';
+
+/** The part of their limits that the buckets use after the quota was exceeded. */
+const USABLE_AFTER_QUOTA = 0.8;
 
 /** Most keys that are remembered as unstorable. Requests for them do not wait for each other. */
 const UNSTORABLE_MAX = 1_000;
@@ -63,10 +78,12 @@ export class CacheState implements BucketHost {
   readonly #claims = new Map<string, Claim>();
   readonly #unstorable = new Set<string>();
   readonly #work = new Set<Promise<unknown>>();
-  readonly #room = new Quota(this);
+  /** The part of their limits that the buckets may use. */
+  #usable = 1;
+  #isQuotaScheduled = false;
   /** Prefix of the names of its buckets in the storage. No other cache has the same. */
   readonly prefix: string;
-  #tabs: TabSync | undefined;
+  #channel: BroadcastChannel | undefined;
   /** Functions that make bodies continue to the store even if their callers do not read them. */
   readonly hurries = new Set<() => void>();
   readonly openBodies = new OpenBodies();
@@ -108,7 +125,7 @@ export class CacheState implements BucketHost {
       if (bucket !== undefined) {
         // The bucket was opened before it had limits.
         bucket.limit(this.#limitsOf(cacheName));
-        this.#room.plan();
+        this.#scheduleQuota();
       }
     }
   }
@@ -129,7 +146,7 @@ export class CacheState implements BucketHost {
     httpModule.compileSync();
     this.#opening.delete(name);
     this.buckets.set(name, bucket);
-    this.#room.plan();
+    this.#scheduleQuota();
     return bucket;
   }
 
@@ -161,7 +178,7 @@ export class CacheState implements BucketHost {
     }
   }
 
-  #limitsOf(name: string): BucketLimits {
+  #limitsOf(name: string): Limits {
     const { config } = this;
     const claim = this.#claims.get(name);
     if (claim === undefined) {
@@ -182,8 +199,8 @@ export class CacheState implements BucketHost {
     const store = openStore(config.storage, this.prefix + name, (error) => {
       this.emit('error', '', name, String(error), error);
     });
-    this.#tabs ??= new TabSync(config.name, config.storage, (of, news) => {
-      void this.buckets.get(of)?.hear(news);
+    this.#channel ??= openChannel(config.storage, config.name, ({ bucket, news }) => {
+      void this.buckets.get(bucket)?.applyChange(news);
     });
     return new Bucket(name, this.#limitsOf(name), store, this);
   }
@@ -191,30 +208,67 @@ export class CacheState implements BucketHost {
   /** Resolves with all buckets of this cache, including those that only other contexts use. */
   async all(): Promise<readonly Bucket[]> {
     this.checkOpen();
-    const { prefix } = this;
-    const stored = await storedNames(this.config.storage);
-    const ours = stored.filter((name) => name.startsWith(prefix));
-    const names = new Set([
-      ...this.buckets.keys(),
-      ...ours.map((name) => name.slice(prefix.length)),
-    ]);
+    const stored = namesBelow(this.prefix, await storedNames(this.config.storage));
+    const names = new Set([...this.buckets.keys(), ...stored]);
     return Promise.all(Array.from(names, (name) => this.ready(name)));
   }
 
-  /** Frees space in all buckets. */
-  makeRoom(bytes: number): Promise<boolean> {
-    return this.#room.make(bytes);
+  /**
+   * Evicts responses with twice `bytes` in total, from each bucket in proportion to its size.
+   * Returns false, and evicts none, if that is more than the buckets hold.
+   */
+  async makeRoom(bytes: number): Promise<boolean> {
+    const buckets = evictable(await this.all());
+    const held = bytesOf(buckets);
+    if (bytes > held / 2) {
+      return false;
+    }
+    const part = Math.min(0.5, (2 * bytes) / held);
+    await Promise.all(buckets.map((bucket) => bucket.free(bucket.records.bytes * part)));
+    this.#usable = USABLE_AFTER_QUOTA;
+    await this.#divideQuota();
+    return true;
+  }
+
+  /** Divides the quota again, after a delay, because a request may be waiting. */
+  #scheduleQuota(): void {
+    if (!this.#isQuotaScheduled && cacheStorage(this.config.storage)) {
+      this.#isQuotaScheduled = true;
+      setTimeout(() => {
+        this.#isQuotaScheduled = false;
+        void (this.isClosed || this.track(this.#divideQuota()));
+      }, DEFER_MS);
+    }
+  }
+
+  /**
+   * Divides half of the browser's quota among the buckets, in proportion to their limits. The
+   * precache comes first and is never evicted.
+   */
+  async #divideQuota(): Promise<void> {
+    const { config } = this;
+    const { quota = Infinity } = cacheStorage(config.storage) ? await estimate() : {};
+    const all = await this.all();
+    const buckets = evictable(all);
+    // Buckets of other contexts have unknown limits, so they count with the default.
+    const wanted = ({ limits }: Bucket): number =>
+      limits.maxBytes === NO_LIMITS.maxBytes ? config.maxBytes : limits.maxBytes;
+    const precached = bytesOf(all) - bytesOf(buckets) + sum(this.precached());
+    const available = Math.max(0, quota / 2 - precached);
+    const share = Math.min(1, available / sum(buckets.map(wanted))) * this.#usable;
+    if (share < 1) {
+      await Promise.all(buckets.map((bucket) => bucket.fit(wanted(bucket) * share)));
+    }
   }
 
   /**
    * Removes all matching responses from all buckets, including those that only other contexts use.
    * Resolves with their number. `except` is the name of a bucket that is left alone.
    */
-  async removeAll(removed: Removed, except = ''): Promise<number> {
+  async removeAll(removed: RemovalFilter, except = ''): Promise<number> {
     const removal = removalOf(removed);
     const buckets = (await this.all()).filter(({ name }) => name !== except);
-    const counts = await Promise.all(buckets.map((bucket) => bucket.purge(removal)));
-    return counts.reduce((sum, count) => sum + count, 0);
+    return sum(await Promise.all(buckets.map((bucket) => bucket.purge(removal))));
   }
 
   /** Removes responses that an unsafe request has made invalid, from all buckets. */
@@ -260,10 +314,17 @@ export class CacheState implements BucketHost {
     }
   }
 
-  /** Informs other tabs. */
-  tell: BucketHost['tell'] = (bucket, news) => {
-    this.#tabs?.tell(bucket, news);
-  };
+  /** Emits the event for an error, unless a caller has merely aborted its request. */
+  reportError(error: unknown, url: string, cacheName: string): void {
+    if ((error as Error | undefined)?.name !== 'AbortError') {
+      this.emit('error', url, cacheName, String(error), error);
+    }
+  }
+
+  /** Sends a change to the other tabs and workers. */
+  broadcast(bucket: string, news: BucketChange): void {
+    this.#channel?.postMessage({ bucket, news } satisfies ChangeMessage);
+  }
 
   /** Whether the last response for `key` could not be stored. */
   isUnstorable(key: string): boolean {
@@ -271,7 +332,7 @@ export class CacheState implements BucketHost {
   }
 
   /** Remembers whether the last response for `key` could be stored. */
-  remember(key: string, isStorable: boolean): void {
+  noteStorable(key: string, isStorable: boolean): void {
     this.#unstorable.delete(key);
     if (!isStorable) {
       this.#unstorable.add(key);
@@ -284,9 +345,7 @@ export class CacheState implements BucketHost {
   /** Makes {@link settled} wait for `work`, at most `until`, and reports its error. */
   track(work: Promise<unknown>, url = '', cacheName = '', until = work): Promise<unknown> {
     const reported = work.catch((error: unknown) => {
-      if ((error as Error | undefined)?.name !== 'AbortError') {
-        this.emit('error', url, cacheName, String(error), error);
-      }
+      this.reportError(error, url, cacheName);
     });
     const awaited = until === work ? reported : Promise.race([reported, until]);
     const tracked = awaited.finally(() => this.#work.delete(tracked));
@@ -311,7 +370,7 @@ export class CacheState implements BucketHost {
     await this.openBodies.close();
     await this.settled();
     this.isClosed = true;
-    this.#tabs?.close();
+    this.#channel?.close();
   }
 
   /** Returns the counters, frozen. */
@@ -322,8 +381,8 @@ export class CacheState implements BucketHost {
     const asked = counts.hits + counts.misses;
     return Object.freeze({
       ...counts,
-      entries: buckets.reduce((sum, { size }) => sum + size, files.length),
-      bytes: [...files, ...buckets.map(({ bytes }) => bytes)].reduce((sum, one) => sum + one, 0),
+      entries: files.length + sum(buckets.map(({ records }) => records.size)),
+      bytes: sum(files) + bytesOf(buckets),
       hitRate: asked === 0 ? 0 : counts.hits / asked,
     });
   }
@@ -332,82 +391,6 @@ export class CacheState implements BucketHost {
 /** Whether the error means that nothing can be cached, so that requests bypass the cache. */
 export function cannotCache(error: unknown): boolean {
   return error instanceof CacheError && error.code === 'ERR_CACHE_WASM';
-}
-
-/** Name of the bucket with precached files. */
-export const PRECACHE = 'precache';
-
-/** After the quota was exceeded, this part of the limits is used. */
-const SHRUNK = 0.8;
-
-/** The cache with the buckets. */
-interface BucketOwner {
-  readonly config: HttpConfig;
-  readonly isClosed: boolean;
-  /** Returns the sizes of the precached files that are in no bucket. */
-  precached(): readonly number[];
-  /** Returns all buckets, opened. */
-  all(): Promise<readonly Bucket[]>;
-  /** Makes `close` wait for `work`. */
-  track(work: Promise<unknown>): Promise<unknown>;
-}
-
-/** Divides the quota, and frees space. */
-export class Quota {
-  readonly #engine: BucketOwner;
-  #left = 1;
-  #isPlanned = false;
-
-  constructor(engine: BucketOwner) {
-    this.#engine = engine;
-  }
-
-  /** Divides the quota again, after a delay, because a request may be waiting. */
-  plan(): void {
-    if (!this.#isPlanned && this.#engine.config.storage === 'auto' && cacheStorage()) {
-      this.#isPlanned = true;
-      setTimeout(() => {
-        this.#isPlanned = false;
-        void (this.#engine.isClosed || this.#engine.track(this.#divide()));
-      }, LATER_MS);
-    }
-  }
-
-  /**
-   * Evicts responses with twice `bytes` in total, from each bucket in proportion to its size.
-   * Returns false, and evicts none, if that were more than everything.
-   */
-  async make(bytes: number): Promise<boolean> {
-    const buckets = evictable(await this.#engine.all());
-    const held = sum(buckets, (bucket) => bucket.bytes);
-    if (bytes > held / 2) {
-      return false;
-    }
-    const part = Math.min(0.5, (2 * bytes) / held);
-    await Promise.all(buckets.map((bucket) => bucket.give(bucket.bytes * part)));
-    this.#left = SHRUNK;
-    await this.#divide();
-    return true;
-  }
-
-  async #divide(): Promise<void> {
-    const { config } = this.#engine;
-    const isOfBrowser = config.storage === 'auto' && cacheStorage() !== undefined;
-    const { quota = Infinity } = isOfBrowser ? await estimate() : {};
-    const all = await this.#engine.all();
-    const buckets = evictable(all);
-    // Buckets of other contexts have unknown limits, so they count with the default.
-    const wanted = ({ limits }: Bucket): number =>
-      limits.maxBytes === Number.MAX_SAFE_INTEGER ? config.maxBytes : limits.maxBytes;
-    const listed = sum(all, ({ bytes }) => bytes) - sum(buckets, ({ bytes }) => bytes);
-    const share =
-      Math.max(0, quota / 2 - listed - sum(this.#engine.precached(), Number)) /
-      sum(buckets, wanted);
-    const left = Math.min(1, share) * this.#left;
-    if (left < 1) {
-      await Promise.all(buckets.map((bucket) => bucket.fit(wanted(bucket) * left)));
-    }
-  }
 }
 
 /** Safari before 17 has no estimate, and browsers refuse it where storage is forbidden. */
@@ -422,5 +405,7 @@ async function estimate(): Promise<StorageEstimate> {
 const evictable = (buckets: readonly Bucket[]): Bucket[] =>
   buckets.filter(({ name }) => name !== PRECACHE);
 
-const sum = <T>(all: readonly T[], of: (one: T) => number): number =>
-  all.reduce((total, one) => total + of(one), 0);
+const sum = (numbers: readonly number[]): number => numbers.reduce((all, one) => all + one, 0);
+
+const bytesOf = (buckets: readonly Bucket[]): number =>
+  sum(buckets.map(({ records }) => records.bytes));

@@ -220,7 +220,7 @@ export class HttpCache {
     });
     await Promise.all(work);
     await this.#engine.settled();
-    const held = new Set(bucket.records().map(({ url }) => url));
+    const held = new Set(bucket.records.all().map(({ url }) => url));
     return requests.filter(({ url }) => held.has(url)).length;
   }
 

@@ -2,7 +2,8 @@
 
 import { headPairs, headText } from '../rules/fields.js';
 import type { ResponseHead } from '../rules/rules.js';
-import { askingTime } from '../storage/removal.js';
+import { streamOf } from '../storage/buffered-body.js';
+import { requestTime } from '../storage/removal.js';
 import { isReadable } from './any-fetch.js';
 import { isUnique } from './responses.js';
 
@@ -43,7 +44,7 @@ export const ENDLESS = /^content-type:\s*(text\/event-stream|multipart\/x-mixed-
 /** Sends a request to the network, or uses the browser's preloaded response. */
 export async function ask(question: NetworkRequest): Promise<Answer> {
   const { now } = question;
-  const [requestedAt, askedAt] = [now(), askingTime()];
+  const [requestedAt, askedAt] = [now(), requestTime()];
   const preloaded = await question.preload;
   const response = preloaded instanceof Response ? preloaded : await send(question);
   const receivedAt = now();
@@ -143,21 +144,12 @@ async function withFirstByte(response: Response): Promise<ReadableStream<Uint8Ar
   }
   const isPassedOn = isUnique(response);
   const reader = (isPassedOn ? response.clone() : response).body!.getReader();
-  let next: ReadableStreamReadResult<Uint8Array> | undefined = await reader.read();
+  const unread = [await reader.read()];
   if (isPassedOn) {
     reader.cancel().catch(() => undefined);
     return response.body;
   }
-  return new ReadableStream<Uint8Array>({
-    async pull(controller) {
-      const { done, value } = next ?? (await reader.read());
-      next = undefined;
-      if (done) {
-        controller.close();
-      } else {
-        controller.enqueue(value);
-      }
-    },
-    cancel: (reason) => reader.cancel(reason),
-  });
+  const next = async (): Promise<IteratorResult<Uint8Array, unknown>> =>
+    unread.pop() ?? reader.read();
+  return streamOf({ next }, (reason) => reader.cancel(reason));
 }

@@ -28,8 +28,14 @@ import {
   type Candidate,
 } from '../storage/precache-store.js';
 import { keyOf, urlOf, type StoredRecord } from '../storage/record.js';
-import { isMeant, remember, removalOf, type Removal, type Removed } from '../storage/removal.js';
-import { isQuota, LATER_MS } from '../storage/response-store.js';
+import {
+  matchesRemoval,
+  removalOf,
+  withRemoval,
+  type Removal,
+  type RemovalFilter,
+} from '../storage/removal.js';
+import { DEFER_MS, isQuota } from '../storage/response-store.js';
 import { cacheStorage } from '../storage/storage.js';
 import { PRECACHE, type CacheState } from './cache-state.js';
 import { isOwn, send, type Network } from './network.js';
@@ -64,7 +70,7 @@ export class Precache {
       fetchOptions: { cache: 'reload' },
       plugins: [{ cacheKeyWillBeUsed }],
     });
-    if (engine.config.storage === 'auto' && cacheStorage() !== undefined) {
+    if (cacheStorage(engine.config.storage) !== undefined) {
       this.#name = engine.prefix.slice(0, -1);
       if ('ServiceWorkerGlobalScope' in globalThis && 'registration' in globalThis) {
         this.#files = new WorkerFiles(this.#name, this.list, engine, network);
@@ -121,17 +127,17 @@ export class Precache {
     changed.delete(undefined);
     const buckets = changed.size > 0 ? await this.#engine.all().catch(() => []) : [];
     for (const bucket of buckets.filter(({ name }) => name !== PRECACHE)) {
-      await bucket.remove(bucket.records().filter(isOld));
+      await bucket.remove(bucket.records.all().filter(isOld));
     }
     return keys.length;
   }
 
   /** Removes responses from all buckets and precaches. Resolves with their number. */
-  async purge(removed: Removed): Promise<number> {
+  async purge(removed: RemovalFilter): Promise<number> {
     const bucket = (await this.#engine.all()).find(({ name }) => name === PRECACHE);
-    const before = bucket?.records() ?? [];
+    const before = bucket?.records.all() ?? [];
     const count = await this.#engine.removeAll(removed);
-    await this.#dropCopies(before, bucket?.records() ?? []);
+    await this.#dropCopies(before, bucket?.records.all() ?? []);
     return count + (this.#name ? await purgeFiles(this.#name, removed, this.#files) : 0);
   }
 
@@ -170,9 +176,9 @@ export class Precache {
   async #pruneBucket(): Promise<string[]> {
     const bucket = await this.#engine.ready(PRECACHE);
     const listed = new Set(this.list.all().map((file) => keyOf('', keyUrl(file))));
-    const old = bucket.records().filter(({ key }) => !listed.has(key));
+    const old = bucket.records.all().filter(({ key }) => !listed.has(key));
     await bucket.remove(old);
-    await this.#dropCopies(old, bucket.records());
+    await this.#dropCopies(old, bucket.records.all());
     return old.map(({ key }) => urlOf(key));
   }
 
@@ -363,7 +369,7 @@ export class WorkerFiles extends PrecacheStore {
     const { counts } = this.#engine;
     for (let round = 0, hits = -1; round < PAUSES_MAX && hits !== counts.hits; round++) {
       hits = counts.hits;
-      await new Promise((resolve) => setTimeout(resolve, LATER_MS));
+      await new Promise((resolve) => setTimeout(resolve, DEFER_MS));
     }
   }
 
@@ -411,14 +417,14 @@ export class WorkerFiles extends PrecacheStore {
 /** Removes files from the precaches of a name, in all scopes. Resolves with their number. */
 export async function purgeFiles(
   name: string,
-  removed: Removed,
+  removed: RemovalFilter,
   own?: WorkerFiles,
 ): Promise<number> {
   const removal = removalOf(removed);
   const urls: string[] = [];
   for (const cacheName of await precachesOf(name)) {
     const cache = await caches.open(cacheName);
-    const removals = remember(await removalsOf(cache), removal);
+    const removals = withRemoval(await removalsOf(cache), removal);
     // A purge has to work when there is no space left.
     await cache.put(REMOVALS, new Response(JSON.stringify(removals))).catch(() => undefined);
     for (const { key, url } of (await notesOf(cache)).filter((note) => isOf(removal, note))) {
@@ -452,4 +458,4 @@ const removalsOf = async (cache: Cache): Promise<readonly Removal[]> =>
   ((await (await cache.match(REMOVALS))?.json()) ?? []) as Removal[];
 
 const isOf = (removal: Removal, note: FileNote): boolean =>
-  isMeant(removal, { ...note, key: `\n${note.key}` });
+  matchesRemoval(removal, { ...note, key: `\n${note.key}` });

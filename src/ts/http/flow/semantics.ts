@@ -4,7 +4,7 @@ import { within } from '../../base/waiting.js';
 import { COOKIES, fieldOf, variesUnseen, type CacheStatusParts } from '../rules/fields.js';
 import type { Plan } from '../rules/rules.js';
 import type { StoredRecord } from '../storage/record.js';
-import { askingTime } from '../storage/removal.js';
+import { requestTime } from '../storage/removal.js';
 import type { Exchange } from './exchange.js';
 import { bypass, refresh, takeTurn, type Flow } from './flows.js';
 import type { Answer } from './network.js';
@@ -63,7 +63,7 @@ async function post(exchange: Exchange): Promise<Response> {
   const asked = await exchange.ask();
   await exchange.forgetOutdated(asked);
   // The response is newer than the removal that the request has caused.
-  const answer = { ...asked, askedAt: askingTime() };
+  const answer = { ...asked, askedAt: requestTime() };
   const { storable } = exchange.rules.storable(exchange.head, answer, exchange.now());
   return storable
     ? store(exchange, answer, { fwd: 'method' })

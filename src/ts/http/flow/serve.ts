@@ -102,7 +102,7 @@ async function respond(
   }
   if (range.kind === 'part') {
     const { start, end, contentRange } = range;
-    const body = await bucket.read(record, { start, end: end - 1 });
+    const body = await bucket.read(record, range);
     const length = `content-length:${end - start}\n`;
     exchange.servedBytes = end - start;
     return body === undefined

@@ -2,7 +2,7 @@
 
 import { fieldOf, headText, without, type CacheStatusParts } from '../rules/fields.js';
 import type { RequestHead, StoredHead } from '../rules/rules.js';
-import { BufferedBody, TooLong } from '../storage/buffered-body.js';
+import { BufferedBody, TOO_LONG, TooLong } from '../storage/buffered-body.js';
 import { newId, type StoredRecord } from '../storage/record.js';
 import { split, unless, waitFor, withoutCaller } from './bodies.js';
 import type { Progress, Turn } from './collapsing.js';
@@ -25,7 +25,7 @@ export function store(
     return passOn(exchange, answer, answer.body, parts);
   }
   const reason = refusal(exchange, answer);
-  exchange.engine.remember(exchange.key, reason === '');
+  exchange.engine.noteStorable(exchange.key, reason === '');
   if (reason !== '') {
     exchange.background(refuse(exchange, answer, reason));
     turn?.leave();
@@ -172,8 +172,8 @@ function refusal(exchange: Exchange, answer: Answer): string {
     return 'the request says no-store';
   }
   const length = Number(fieldOf(headers, 'content-length') ?? 0);
-  if (length > exchange.bucket.maxBytes) {
-    return 'it is longer than maxBytes';
+  if (length > exchange.bucket.records.maxBytes) {
+    return TOO_LONG;
   }
   if (strategy === '') {
     const { storable, isOfUser, reason } = rules.storable(head, answer, exchange.now());
@@ -277,21 +277,21 @@ async function putStream(
   const isEncoded =
     response.type === 'cors' || fieldOf(record.headers, 'content-encoding') !== undefined;
   const length = isEncoded ? 0 : Number(fieldOf(record.headers, 'content-length'));
-  let gathered: BufferedBody;
+  const buffered = new BufferedBody(body, length, bucket.records.maxBytes);
   try {
-    gathered = await BufferedBody.from(body, length, bucket.maxBytes);
-    progress.isLanding = gathered.isWhole;
+    await buffered.buffer();
+    progress.isLanding = buffered.isWhole;
   } catch (error) {
-    return error instanceof TooLong ? 'it is longer than maxBytes' : 'the body ended early';
+    return error instanceof TooLong ? TOO_LONG : 'the body ended early';
   }
-  if (!gathered.isWhole) {
+  if (!buffered.isWhole) {
     original?.body?.cancel().catch(() => undefined);
-    return bucket.put(record, gathered);
+    return bucket.put(record, buffered);
   }
-  gathered.original = original;
+  buffered.original = original;
   // Only `changed` of the event needs the hash.
-  const digest = engine.config.on && { digest: digestOf(gathered) };
-  return bucket.put({ ...record, ...digest }, gathered);
+  const digest = engine.config.on && { digest: digestOf(buffered) };
+  return bucket.put({ ...record, ...digest }, buffered);
 }
 
 /** Runs `cacheWillUpdate`. Resolves with the response to store, or `undefined`. */

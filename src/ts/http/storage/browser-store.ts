@@ -9,13 +9,16 @@
 import { committed, openDatabase, resultOf } from '../../base/database.js';
 import { checkFormat } from '../../base/format.js';
 import type { BufferedBody } from './buffered-body.js';
-import { bornAt, META, metaOf, OURS, type StoredRecord } from './record.js';
-import { isReached, remember, type Removal } from './removal.js';
+import { META, metaOf, requestTimeOf, STORAGE_PREFIX, type StoredRecord } from './record.js';
+import { isRemoved, withRemoval, type Removal } from './removal.js';
 import {
-  LATER_MS,
+  DEFER_MS,
+  entriesFor,
+  inBatches,
   replay,
   type BodyPart,
   type JournalEntry,
+  type OnError,
   type ResponseStore,
 } from './response-store.js';
 
@@ -23,31 +26,29 @@ import {
 const BODIES = '/.tidecache/';
 /** Bodies without a record may still be in use by another tab until they are this old. */
 const ORPHAN_AGE_MS = 60_000;
-/** Most bodies that are read at the same time. */
-const AT_ONCE = 32;
 
 /** Uses one cache of Cache Storage and one database. */
 export class BrowserStore implements ResponseStore {
   readonly #caches: CacheStorage;
   readonly #name: string;
-  readonly #failed: (error: unknown) => void;
+  readonly #failed: OnError;
   #journal: Journal | undefined;
 
-  constructor(caches: CacheStorage, name: string, failed: (error: unknown) => void) {
+  constructor(caches: CacheStorage, name: string, failed: OnError) {
     this.#caches = caches;
-    this.#name = OURS + name;
+    this.#name = STORAGE_PREFIX + name;
     this.#failed = failed;
   }
 
   async open(): Promise<readonly StoredRecord[]> {
-    const opening = Journal.open(this.#name).catch((error: unknown) => {
+    const opening = new Journal(this.#name).connect().catch((error: unknown) => {
       this.#failed(error);
       return undefined;
     });
     [this.#journal] = await Promise.all([opening, this.#cache()]);
     const records = (await this.#journal?.load()) ?? new Map<string, StoredRecord>();
     if (records.size > 0) {
-      setTimeout(() => void this.#sweep(records).catch(this.#failed), LATER_MS);
+      setTimeout(() => void this.#sweep(records).catch(this.#failed), DEFER_MS);
       return [...records.values()];
     }
     return this.#rebuild();
@@ -55,24 +56,24 @@ export class BrowserStore implements ResponseStore {
 
   async refresh(): Promise<readonly JournalEntry[]> {
     if (this.#journal !== undefined) {
-      return this.#journal.news();
+      return this.#journal.readNew();
     }
-    return (await this.#rebuild()).map((put) => ({ put }));
+    return entriesFor(await this.#rebuild());
   }
 
-  async forget(removal: Removal): Promise<readonly JournalEntry[]> {
+  async writeRemoval(removal: Removal): Promise<readonly JournalEntry[]> {
     // Without a journal other tabs learn of it only through the channel.
-    return (await this.#journal?.forget(removal)) ?? [];
+    return (await this.#journal?.writeRemoval(removal)) ?? [];
   }
 
   async writeBody(record: StoredRecord, body: BufferedBody | Response): Promise<number> {
     if (body instanceof Response) {
-      await (await this.#cache()).put(urlOf(record.id), body);
+      await (await this.#cache()).put(BODIES + record.id, body);
       return 0;
     }
     const known = body.isWhole ? { ...record, bytes: body.bytes } : record;
     const stored = body.original?.clone() ?? wrapped(body.body(), known);
-    await (await this.#cache()).put(urlOf(record.id), stored);
+    await (await this.#cache()).put(BODIES + record.id, stored);
     return body.bytes;
   }
 
@@ -84,7 +85,7 @@ export class BrowserStore implements ResponseStore {
       return this.#journal.put(records, isNew);
     }
     for (const record of records) {
-      const url = urlOf(record.id);
+      const url = BODIES + record.id;
       const held = await this.#find(url);
       if (held && !record.isOpaque && metaOf(held)?.receivedAt !== record.receivedAt) {
         await (await this.#cache()).put(url, wrapped(await held.blob(), record));
@@ -94,8 +95,8 @@ export class BrowserStore implements ResponseStore {
   }
 
   async read(record: StoredRecord, part?: BodyPart): Promise<Response | Blob | undefined> {
-    const held = await this.#find(urlOf(record.id));
-    return part === undefined ? held : (await held?.blob())?.slice(part.start, part.end + 1);
+    const held = await this.#find(BODIES + record.id);
+    return part === undefined ? held : (await held?.blob())?.slice(part.start, part.end);
   }
 
   async isDeleted(): Promise<boolean> {
@@ -104,7 +105,7 @@ export class BrowserStore implements ResponseStore {
 
   async remove(ids: readonly string[]): Promise<void> {
     const cache = await this.#cache();
-    await Promise.all(ids.map((id) => cache.delete(urlOf(id))));
+    await Promise.all(ids.map((id) => cache.delete(BODIES + id)));
     await this.#journal?.append(ids.map((id) => ({ remove: id })));
   }
 
@@ -116,22 +117,18 @@ export class BrowserStore implements ResponseStore {
   async #rebuild(): Promise<StoredRecord[]> {
     const found: StoredRecord[] = [];
     const cache = await this.#cache();
-    const requests = await cache.keys();
-    for (let at = 0; at < requests.length; at += AT_ONCE) {
-      const read = async (request: Request): Promise<void> => {
-        const held = await cache.match(request);
-        const record = held && metaOf(held);
-        checkFormat(record?.version);
-        if (record === undefined) {
-          await cache.delete(request);
-        } else {
-          found.push({ ...record, bytes: record.bytes || (await held!.blob()).size });
-        }
-      };
-      await Promise.all(requests.slice(at, at + AT_ONCE).map(read));
-    }
+    await inBatches(await cache.keys(), async (request) => {
+      const body = await cache.match(request);
+      const record = body && metaOf(body);
+      checkFormat(record?.version);
+      if (record === undefined) {
+        await cache.delete(request);
+      } else {
+        found.push({ ...record, bytes: record.bytes || (await body!.blob()).size });
+      }
+    });
     if (found.length > 0) {
-      await this.#journal?.append(found.map((put) => ({ put })));
+      await this.#journal?.append(entriesFor(found));
     }
     return found;
   }
@@ -143,7 +140,7 @@ export class BrowserStore implements ResponseStore {
     for (const request of await cache.keys()) {
       const id = request.url.slice(request.url.lastIndexOf('/') + 1);
       // Bodies that are being written are spared. An id without a time is not of this package.
-      if (!records.has(id) && !(bornAt({ id }) > oldest)) {
+      if (!records.has(id) && !(requestTimeOf({ id }) > oldest)) {
         await cache.delete(request);
       }
     }
@@ -160,11 +157,6 @@ export class BrowserStore implements ResponseStore {
   #find(url: string): Promise<Response | undefined> {
     return this.#caches.match(url, { cacheName: this.#name });
   }
-}
-
-/** Returns the synthetic URL of a body. */
-function urlOf(id: string): string {
-  return BODIES + id;
 }
 
 /** Returns the response that is stored: the body with its record, without the origin's fields. */
@@ -204,21 +196,26 @@ const NOTES = 1;
  * that adds a removal reads all earlier records. So a purge in one context always applies to a
  * response that another is storing.
  */
-export class Journal {
+class Journal {
   readonly #name: string;
   #database!: IDBDatabase;
   #seen = 0;
   #length = 0;
 
-  private constructor(name: string) {
+  /** Call `connect` first. */
+  constructor(name: string) {
     this.#name = name;
   }
 
-  /** Resolves with the database `name`. Rejects if there is no IndexedDB. */
-  static async open(name: string): Promise<Journal> {
-    const journal = new Journal(name);
-    await journal.#connect();
-    return journal;
+  /** Opens the database. Rejects if there is no IndexedDB. */
+  async connect(): Promise<this> {
+    this.#database = await openDatabase(this.#name, (database) => {
+      database.createObjectStore('journal', { autoIncrement: true });
+      database.createObjectStore('snapshot');
+      // The numbers of entries in a new database start at 1.
+      this.#seen = this.#length = 0;
+    });
+    return this;
   }
 
   /**
@@ -228,43 +225,41 @@ export class Journal {
   async load(): Promise<Map<string, StoredRecord>> {
     checkFormat(this.#database.version);
     const transaction = await this.#begin('readonly');
-    const [snapshot, entries, last] = await all(transaction);
+    const [snapshot, entries, last] = await readAll(transaction);
     this.#seen = last;
     this.#length = entries.length;
     return merged(snapshot, entries);
   }
 
   /** Resolves with the entries that were written since the last call. */
-  async news(begun?: IDBTransaction): Promise<readonly JournalEntry[]> {
+  async readNew(begun?: IDBTransaction): Promise<readonly JournalEntry[]> {
     const transaction = begun ?? (await this.#begin('readonly'));
     const seen = this.#seen;
     const { through = Infinity } = await notesOf(transaction);
-    const [snapshot, entries, last] = await all(transaction, seen, through > seen);
+    const [snapshot, entries, last] = await readAll(transaction, seen, through > seen);
     this.#seen = Math.max(seen, last);
-    return [...(snapshot?.records ?? []).map((put) => ({ put })), ...entries];
+    return [...entriesFor(snapshot?.records ?? []), ...entries];
   }
 
   /** Writes the records to which no removal applies. Resolves with them. */
   async put(records: readonly StoredRecord[], isNew: boolean): Promise<readonly StoredRecord[]> {
     const transaction = await this.#begin('readwrite');
     const { removals } = await notesOf(transaction);
-    const written = records.filter((record) => !isReached(removals, record, isNew));
-    await this.append(
-      written.map((put) => ({ put })),
-      transaction,
-    );
+    const written = records.filter((record) => !isRemoved(removals, record, isNew));
+    await this.append(entriesFor(written), transaction);
     return written;
   }
 
   /**
    * Writes a removal. Resolves with the entries that were written before it since the last call.
    */
-  async forget(removal: Removal): Promise<readonly JournalEntry[]> {
+  async writeRemoval(removal: Removal): Promise<readonly JournalEntry[]> {
     const transaction = await this.#begin('readwrite');
     const finished = committed(transaction);
     const notes = await notesOf(transaction);
-    note(transaction, { ...notes, removals: remember(notes.removals, removal) });
-    const written = await this.news(transaction);
+    const removals = withRemoval(notes.removals, removal);
+    transaction.objectStore('snapshot').put({ ...notes, removals } satisfies Notes, NOTES);
+    const written = await this.readNew(transaction);
     await finished;
     return written;
   }
@@ -289,12 +284,11 @@ export class Journal {
     const transaction = await this.#begin('readwrite');
     const finished = committed(transaction);
     const notes = await notesOf(transaction);
-    const [snapshot, entries, last] = await all(transaction);
+    const [snapshot, entries, last] = await readAll(transaction);
     const records = [...merged(snapshot, entries).values()];
-    note(transaction, { ...notes, through: last });
-    transaction
-      .objectStore('snapshot')
-      .put({ through: last, records } satisfies Snapshot, SNAPSHOT);
+    const store = transaction.objectStore('snapshot');
+    store.put({ ...notes, through: last } satisfies Notes, NOTES);
+    store.put({ through: last, records } satisfies Snapshot, SNAPSHOT);
     transaction.objectStore('journal').clear();
     await finished;
   }
@@ -307,19 +301,10 @@ export class Journal {
     try {
       return begin();
     } catch {
-      await this.#connect();
+      await this.connect();
       checkFormat(this.#database.version);
       return begin();
     }
-  }
-
-  async #connect(): Promise<void> {
-    this.#database = await openDatabase(this.#name, (made) => {
-      made.createObjectStore('journal', { autoIncrement: true });
-      made.createObjectStore('snapshot');
-      // The numbers of entries in a new database start at 1.
-      this.#seen = this.#length = 0;
-    });
   }
 }
 
@@ -328,15 +313,11 @@ async function notesOf(transaction: IDBTransaction): Promise<Notes> {
   return (await resultOf<Notes | undefined>(store.get(NOTES))) ?? { removals: [] };
 }
 
-function note(transaction: IDBTransaction, notes: Notes): void {
-  transaction.objectStore('snapshot').put(notes, NOTES);
-}
-
 /**
  * Reads the snapshot, unless it is not needed, the entries after number `after`, and their last
  * number.
  */
-async function all(
+async function readAll(
   transaction: IDBTransaction,
   after = 0,
   hasSnapshot = true,

@@ -6,13 +6,12 @@
  * and the entry counts as missing.
  */
 
+import { fieldOf } from '../rules/fields.js';
 import type { HttpCacheEvent } from '../rules/types.js';
-import { TooLong, type BufferedBody } from './buffered-body.js';
-import type { StrategyConfig } from './options.js';
-import type { ByteIndex } from './ranked-index.js';
+import { TOO_LONG, TooLong, type BufferedBody } from './buffered-body.js';
 import { isNewer, weightOf, type StoredRecord } from './record.js';
-import { openIndex, Records, slotOf, type VariantOf } from './records.js';
-import { isMeant, isReached, remember, removalOf, type Removal } from './removal.js';
+import { newestFirst, Records, type Limits, type VariantOf } from './records.js';
+import { isRemoved, matchesRemoval, removalOf, withRemoval, type Removal } from './removal.js';
 import {
   isQuota,
   MemoryStore,
@@ -26,32 +25,44 @@ import type { BucketChange } from './storage.js';
 
 const REMOVED = 'it was purged or outdated before it was stored';
 
-/** New records, each with the most opaque ones that the bucket may hold then. */
-type Arrivals = Map<StoredRecord, number>;
+/** Most variants of one URL and user. A new one evicts the oldest. */
+const VARIANTS_MAX = 1_000;
 
-/** Records that are stored in one transaction, and why some of them were refused. */
-interface Landing {
-  readonly records: Arrivals;
-  readonly reasons: Promise<ReadonlyMap<StoredRecord, string>>;
+/** The methods of a cache that its buckets use. */
+export interface BucketHost {
+  /** Whether the cache is closed, so that nothing may be written. */
+  readonly isClosed: boolean;
+  emit(type: HttpCacheEvent['type'], url: string, bucket: string, why: string, of?: unknown): void;
+  reportError(error: unknown, url: string, bucket: string): void;
+  broadcast(bucket: string, change: BucketChange): void;
+  makeRoom(bytes: number): Promise<boolean>;
 }
+
+/** Records to write, each with the most opaque responses that the bucket may hold then. */
+type Batch = Map<StoredRecord, number>;
+
+/** The reasons for which records of a batch were refused. */
+type Refusals = Map<StoredRecord, string>;
 
 /** The responses of one cache name. */
 export class Bucket {
   readonly name: string;
-  limits: BucketLimits;
+  limits: Limits;
+  /** The records in memory. Only the bucket changes them. */
+  records: Records<StoredRecord>;
   readonly #host: BucketHost;
-  #held: BoundedRecords;
   /** Recent removals, which also apply to responses that are still being stored. */
   #removals: readonly Removal[] = [];
   #store: ResponseStore;
   readonly #opened: Promise<readonly StoredRecord[]>;
   #opening: Promise<void> | undefined;
   #last: Promise<unknown> = Promise.resolve();
-  #landing: Landing | undefined;
+  /** The batch that new records can still join, and the result of its transaction. */
+  #pending: { readonly batch: Batch; readonly refusals: Promise<Refusals> } | undefined;
   /** New records that are being written. They are not served, since they may be purged. */
   #unwritten: ReadonlySet<StoredRecord> = new Set();
 
-  constructor(name: string, limits: BucketLimits, store: ResponseStore, host: BucketHost) {
+  constructor(name: string, limits: Limits, store: ResponseStore, host: BucketHost) {
     this.name = name;
     this.limits = limits;
     this.#store = store;
@@ -59,32 +70,17 @@ export class Bucket {
     this.#opened = store.open();
     // `ready` handles the error.
     this.#opened.catch(() => undefined);
-    this.#held = this.#hold(limits);
+    this.records = new Records(limits, varyOf);
   }
 
   /** Changes the limits. */
-  limit(limits: BucketLimits): void {
+  limit(limits: Limits): void {
     this.limits = limits;
     void this.#commit(async () => {
-      const held = this.records();
-      this.#held = this.#hold(limits);
+      const held = this.records.all();
+      this.records = new Records(limits, varyOf);
       this.#fill(held);
     });
-  }
-
-  /** The current limit in bytes. */
-  get maxBytes(): number {
-    return this.#held.maxBytes;
-  }
-
-  /** Size of the stored bodies and heads in bytes. */
-  get bytes(): number {
-    return this.#held.bytes;
-  }
-
-  /** Number of entries. */
-  get size(): number {
-    return this.#held.size;
   }
 
   /** Resolves when the records are loaded. If the store cannot be opened, memory replaces it. */
@@ -93,19 +89,14 @@ export class Bucket {
     return this.#opening;
   }
 
-  /** Returns the records of a key, the newest first; see {@link BoundedRecords.find}. */
-  find(...of: Parameters<BoundedRecords['find']>): readonly StoredRecord[] {
-    return this.#held.find(...of).filter((record) => !this.#unwritten.has(record));
+  /** Returns the written records of a key, the newest first; see {@link Records.find}. */
+  find(key: string, variantOf?: VariantOf): readonly StoredRecord[] {
+    return this.records.find(key, variantOf).filter((record) => !this.#unwritten.has(record));
   }
 
-  /** Returns how many records a key has. */
+  /** Returns how many written records a key has. */
   count(key: string): number {
-    return this.#held.count(key) - [...this.#unwritten].filter((one) => one.key === key).length;
-  }
-
-  /** Returns all records. */
-  records(): StoredRecord[] {
-    return this.#held.all();
+    return this.records.count(key) - [...this.#unwritten].filter((one) => one.key === key).length;
   }
 
   /** Resolves with a body and records a use. Removes the entry if its body is missing. */
@@ -113,11 +104,11 @@ export class Bucket {
     try {
       const body = await this.#store.read(record, part);
       if (body !== undefined) {
-        this.#held.touch(record);
+        this.records.touch(record);
         return body;
       }
     } catch (error) {
-      this.#failed(record.url, error);
+      this.#host.reportError(error, record.url, this.name);
     }
     await ((await this.isDeleted()) || this.remove([record]));
     return undefined;
@@ -136,7 +127,7 @@ export class Bucket {
   async put(
     draft: StoredRecord,
     body: BufferedBody | Response,
-    { bytes: opaqueBytes, maxEntries }: OpaqueLimits = { bytes: 0, maxEntries: Infinity },
+    { bytes: opaqueBytes, maxEntries } = { bytes: 0, maxEntries: Infinity },
   ): Promise<string> {
     await this.ready();
     if (this.#store.isDeleted !== undefined) {
@@ -148,19 +139,19 @@ export class Bucket {
     } catch (error) {
       await this.#dropBody(draft.id);
       if (error instanceof TooLong) {
-        return 'it is longer than maxBytes';
+        return TOO_LONG;
       }
-      this.#failed(draft.url, error);
+      this.#host.reportError(error, draft.url, this.name);
       return isQuota(error) ? 'there is no space left' : 'the body ended early or was not written';
     }
-    return this.#land({ ...draft, bytes: Math.max(bytes, opaqueBytes) }, maxEntries);
+    return this.#enqueue({ ...draft, bytes: Math.max(bytes, opaqueBytes) }, maxEntries);
   }
 
   /** Replaces the head of an entry. */
   async freshen(record: StoredRecord, head: Partial<StoredRecord>): Promise<StoredRecord> {
     const next = { ...record, ...head };
     await this.#commit(async () => {
-      if (!this.#host.isClosed && this.#held.has(record)) {
+      if (!this.#host.isClosed && this.#has(record)) {
         await this.#admit(new Map([[next, Infinity]]), false);
       }
     });
@@ -169,29 +160,27 @@ export class Bucket {
 
   /** Removes entries, unless they were replaced meanwhile. */
   remove(records: readonly StoredRecord[]): Promise<number> {
-    return this.#commit(() => this.#drop(records.filter((record) => this.#held.has(record))));
+    return this.#commit(() => this.#drop(records.filter((record) => this.#has(record))));
   }
 
   /** Removes matching entries and responses that are still being stored, in all contexts. */
   purge(removal: Removal): Promise<number> {
     return this.#commit(async () => {
-      await this.#catchUp(() => this.#store.forget?.(removal));
-      this.#removals = remember(this.#removals, removal);
-      this.#host.tell(this.name, { removal });
-      return this.#drop(this.records().filter((record) => isMeant(removal, record)));
+      await this.#catchUp(() => this.#store.writeRemoval?.(removal));
+      this.#removals = withRemoval(this.#removals, removal);
+      this.#host.broadcast(this.name, { removal });
+      return this.#drop(this.records.all().filter((record) => matchesRemoval(removal, record)));
     });
   }
 
-  /** Changes the share of its limits that it may use, and evicts surplus entries. */
+  /** Lowers the limit in bytes to its share of the quota, and evicts surplus entries. */
   fit(maxBytes: number): Promise<void> {
-    return this.#commit(async () => {
-      await this.#letGo(this.#held.fit(Math.min(maxBytes, this.limits.maxBytes)));
-    });
+    return this.#evict(() => this.records.resize(Math.min(maxBytes, this.limits.maxBytes)));
   }
 
-  /** Evicts entries with at least `bytes`. */
-  give(bytes: number): Promise<void> {
-    return this.#commit(() => this.#letGo(this.#held.free(bytes + this.maxBytes - this.bytes)));
+  /** Evicts entries that weigh at least `bytes` together. */
+  free(bytes: number): Promise<void> {
+    return this.#evict(() => this.records.free(bytes + this.records.maxBytes - this.records.bytes));
   }
 
   /** Deletes remains of removed entries from the store, such as heads in a journal. */
@@ -200,14 +189,14 @@ export class Bucket {
   }
 
   /** Applies a change of another context. */
-  async hear({ removed = [], removal, put = [] }: BucketChange): Promise<void> {
+  async applyChange({ removed = [], removal, put = [] }: BucketChange): Promise<void> {
     await this.ready();
     await this.#commit(async () => {
-      await this.#hear(removed, put);
+      await this.#apply(removed, put);
       if (removal !== undefined) {
-        this.#removals = remember(this.#removals, removal);
+        this.#removals = withRemoval(this.#removals, removal);
         // Responses that were stored here before this message arrived.
-        await this.#drop(this.records().filter((held) => isReached([removal], held)));
+        await this.#drop(this.records.all().filter((held) => isRemoved([removal], held)));
       }
     });
   }
@@ -223,117 +212,154 @@ export class Bucket {
       const put = new Map<string, StoredRecord>();
       replay(put, journal);
       const removed = journal.flatMap(({ remove }) => remove ?? []);
-      await this.#hear(removed, put.values());
+      await this.#apply(removed, put.values());
     } catch (error) {
-      this.#failed('', error);
+      this.#host.reportError(error, '', this.name);
     }
   }
 
   /** Removals come first, so that this context needs no eviction that the other did not need. */
-  async #hear(removed: readonly string[], put: Iterable<StoredRecord>): Promise<void> {
+  async #apply(removed: readonly string[], put: Iterable<StoredRecord>): Promise<void> {
     const ids = new Set(removed);
-    this.#held.deleteAll(ids.size === 0 ? [] : this.records().filter(({ id }) => ids.has(id)));
-    await this.#letGo(Array.from(put, (record) => this.#take(record)).flat());
-  }
-
-  #hold(limits: BucketLimits): BoundedRecords {
-    return new BoundedRecords(limits, ({ url }) => {
-      this.#host.emit('evicted', url, this.name, 'the cache is full');
-    });
+    this.records.delete(ids.size === 0 ? [] : this.records.all().filter(({ id }) => ids.has(id)));
+    await this.#publish(Array.from(put, (record) => this.#adopt(record)).flat());
   }
 
   async #open(): Promise<void> {
     try {
       this.#fill(await this.#opened);
     } catch (error) {
-      this.#failed('', error);
+      this.#host.reportError(error, '', this.name);
       this.#store = new MemoryStore();
     }
   }
 
   /** Adds records from the store, and deletes those that do not fit. */
   #fill(records: readonly StoredRecord[]): void {
-    const oldestFirst = [...records].sort((a, b) => a.receivedAt - b.receivedAt);
-    void this.#letGo(oldestFirst.flatMap((record) => this.#take(record)));
+    const oldestFirst = [...records].sort((a, b) => newestFirst(b, a));
+    void this.#publish(oldestFirst.flatMap((record) => this.#adopt(record)));
   }
 
-  /** Adds a record from the store. Returns the ids of the records that have to be deleted. */
-  #take(record: StoredRecord): string[] {
-    return isReached(this.#removals, record) ? [record.id] : this.#held.take(record);
+  /** Adds a record that is in the store already. Returns the ids of those to delete. */
+  #adopt(record: StoredRecord): string[] {
+    const before = this.records.current(record);
+    const isSame = before?.id === record.id;
+    if (isRemoved(this.#removals, record) || (before && !isSame && isNewer(before, record))) {
+      // If two contexts have stored a response at the same time, both keep the newer one.
+      return [record.id];
+    }
+    const gone: string[] = [];
+    if ((isSame && before.receivedAt >= record.receivedAt) || this.#add(record, gone)) {
+      return gone;
+    }
+    // The policy of the context that stored it has accepted it, so others are evicted for it.
+    const weight = weightOf(record);
+    const evicted = this.#evicted(weight <= this.records.maxBytes ? this.records.free(weight) : []);
+    return this.#add(record, gone) ? [...gone, ...evicted] : [...gone, ...evicted, record.id];
+  }
+
+  /** Adds a record unless the policy refuses it. Appends the ids of displaced ones to `gone`. */
+  #add(record: StoredRecord, gone: string[]): boolean {
+    const before = this.records.current(record);
+    const { stored, evicted } = this.records.add(record, weightOf(record));
+    gone.push(...this.#evicted(evicted));
+    if (before !== undefined && before.id !== record.id) {
+      gone.push(before.id);
+    }
+    return stored;
+  }
+
+  /** Reports evictions, and returns the ids of the records. */
+  #evicted(records: readonly StoredRecord[]): string[] {
+    for (const { url } of records) {
+      this.#host.emit('evicted', url, this.name, 'the cache is full');
+    }
+    return records.map(({ id }) => id);
+  }
+
+  /** Removes records from memory, and returns their ids. */
+  #forget(records: readonly StoredRecord[]): string[] {
+    this.records.delete(records);
+    return records.map(({ id }) => id);
+  }
+
+  /** Whether a record, with this head or another, is still the one of its slot. */
+  #has(record: StoredRecord): boolean {
+    return this.records.current(record)?.id === record.id;
   }
 
   /** Stores a record together with all others that wait, in one transaction. */
-  #land(record: StoredRecord, maxOpaque: number): Promise<string> {
-    let landing = this.#landing;
-    if (landing === undefined) {
-      const records: Arrivals = new Map();
-      const reasons = this.#commit(() => {
+  #enqueue(record: StoredRecord, maxOpaque: number): Promise<string> {
+    if (this.#pending === undefined) {
+      const batch: Batch = new Map();
+      const refusals = this.#commit(() => {
         // After another commit a new batch may have started.
-        if (this.#landing?.records === records) {
-          this.#landing = undefined;
+        if (this.#pending?.batch === batch) {
+          this.#pending = undefined;
         }
-        return this.#admit(records, true);
+        return this.#admit(batch, true);
       });
-      this.#landing = landing = { records, reasons };
+      this.#pending = { batch, refusals };
     }
-    landing.records.set(record, maxOpaque);
-    return landing.reasons.then((reasons) => reasons.get(record) ?? '');
+    this.#pending.batch.set(record, maxOpaque);
+    return this.#pending.refusals.then((refusals) => refusals.get(record) ?? '');
   }
 
-  /** Adds and writes records. Resolves with the reasons for those that were refused. */
-  async #admit(records: Arrivals, isNew: boolean): Promise<ReadonlyMap<StoredRecord, string>> {
-    const reasons = new Map<StoredRecord, string>();
+  /** Adds and writes records. `isNew`: they are new responses, not new heads of stored ones. */
+  async #admit(batch: Batch, isNew: boolean): Promise<Refusals> {
+    const refusals: Refusals = new Map();
     const gone: string[] = [];
-    for (const [record, maxOpaque] of records) {
-      if (isNew && isReached(this.#removals, record, true)) {
-        reasons.set(record, REMOVED);
+    for (const [record, maxOpaque] of batch) {
+      const isOutdated = isNew && isRemoved(this.#removals, record, true);
+      if (isOutdated || !this.#add(record, gone)) {
+        refusals.set(record, isOutdated ? REMOVED : 'the policy refused it, or it is too large');
         gone.push(record.id);
         continue;
       }
-      const { stored, gone: others } = this.#held.admit(record);
-      gone.push(...others);
-      if (!stored) {
-        reasons.set(record, 'the policy refused it, or it is too large');
-        gone.push(record.id);
-      } else if (record.isOpaque) {
-        gone.push(...this.#held.deleteAll(this.#held.opaqueAfter(maxOpaque)));
+      const oldest = this.records.oldestBeyond(record.key, VARIANTS_MAX);
+      if (oldest !== undefined) {
+        this.records.delete([oldest]);
+        gone.push(...this.#evicted([oldest]));
+      }
+      if (record.isOpaque) {
+        const opaque = this.records.all().filter(({ isOpaque }) => isOpaque);
+        gone.push(...this.#forget(opaque.sort(newestFirst).slice(maxOpaque)));
       }
     }
     // A record may have been evicted for a later one.
-    const held = Array.from(records.keys()).filter((record) => this.#held.has(record));
+    const held = [...batch.keys()].filter((record) => this.#has(record));
     this.#unwritten = new Set(isNew ? held : []);
-    const written = new Set(await this.#write(held, isNew, reasons));
+    const written = new Set(await this.#write(held, isNew, refusals));
     this.#unwritten = new Set();
     const lost = held.filter((record) => !written.has(record));
     for (const record of lost) {
-      reasons.set(record, reasons.get(record) ?? REMOVED);
+      refusals.set(record, refusals.get(record) ?? REMOVED);
     }
-    gone.push(...this.#held.deleteAll(lost));
-    await this.#letGo(gone, [...written]);
-    return reasons;
+    await this.#publish([...gone, ...this.#forget(lost)], [...written]);
+    return refusals;
   }
 
   /** Writes records. After an error it tries smaller groups, so that one cannot fail all. */
   async #write(
     records: readonly StoredRecord[],
     isNew: boolean,
-    reasons: Map<StoredRecord, string>,
+    refusals: Refusals,
   ): Promise<readonly StoredRecord[]> {
     const half = records.length >> 1;
     try {
       return records.length === 0 ? [] : await this.#store.writeRecords(records, isNew);
     } catch (error) {
       if (half !== 0) {
-        const written = await this.#write(records.slice(0, half), isNew, reasons);
-        return [...written, ...(await this.#write(records.slice(half), isNew, reasons))];
+        const written = await this.#write(records.slice(0, half), isNew, refusals);
+        return [...written, ...(await this.#write(records.slice(half), isNew, refusals))];
       }
       const record = records[0]!;
-      this.#failed(record.url, error);
+      this.#host.reportError(error, record.url, this.name);
       if (!isNew) {
         // The stored head is older, but still valid.
         return records;
       }
-      reasons.set(record, 'its record was not written');
+      refusals.set(record, 'its record was not written');
       // This also frees space for the next attempt.
       await this.#dropBody(record.id);
       return [];
@@ -362,20 +388,24 @@ export class Bucket {
     }
   }
 
+  #evict(victims: () => StoredRecord[]): Promise<void> {
+    return this.#commit(() => this.#publish(this.#evicted(victims())));
+  }
+
   async #drop(held: readonly StoredRecord[]): Promise<number> {
-    await this.#letGo(this.#held.deleteAll(held));
+    await this.#publish(this.#forget(held));
     return held.length;
   }
 
   /** Informs other contexts of removed and new records, then deletes the removed bodies. */
-  async #letGo(removed: readonly string[], put: readonly StoredRecord[] = []): Promise<void> {
+  async #publish(removed: readonly string[], put: readonly StoredRecord[] = []): Promise<void> {
     if (removed.length > 0 || put.length > 0) {
-      this.#host.tell(this.name, { removed, put });
+      this.#host.broadcast(this.name, { removed, put });
     }
     try {
       await (removed.length > 0 && this.#store.remove(removed));
     } catch (error) {
-      this.#failed('', error);
+      this.#host.reportError(error, '', this.name);
     }
   }
 
@@ -386,192 +416,11 @@ export class Bucket {
   /** Runs `work` after all earlier changes. */
   #commit<T>(work: () => Promise<T>): Promise<T> {
     // Records that come later belong to a later transaction, for example after a purge.
-    this.#landing = undefined;
+    this.#pending = undefined;
     const next = this.#last.then(work);
     this.#last = next.catch(() => undefined);
     return next;
   }
-
-  #failed(url: string, error: unknown): void {
-    // The caller has aborted; the storage works.
-    if ((error as Error | undefined)?.name !== 'AbortError') {
-      this.#host.emit('error', url, this.name, String(error), error);
-    }
-  }
 }
 
-/** Most variants of one URL and user. A new one evicts the oldest. */
-const VARIANTS_MAX = 1_000;
-
-/** Records within limits. */
-export class BoundedRecords {
-  readonly #records = new Records();
-  readonly #index: ByteIndex;
-  readonly #evicted: (record: StoredRecord) => void;
-  #maxBytes: number;
-
-  constructor(limits: BucketLimits, evicted: (record: StoredRecord) => void) {
-    this.#maxBytes = limits.maxBytes;
-    this.#index = openIndex(limits, limits.policy);
-    this.#evicted = evicted;
-  }
-
-  /** The current limit in bytes. */
-  get maxBytes(): number {
-    return this.#maxBytes;
-  }
-
-  /** Size of the bodies and heads in bytes. */
-  get bytes(): number {
-    return this.#index.bytes;
-  }
-
-  /** Number of records. */
-  get size(): number {
-    return this.#records.size;
-  }
-
-  /** Returns the records of a key, the newest first; with `variantOf` only those that may match. */
-  find(key: string, variantOf?: VariantOf): readonly StoredRecord[] {
-    return this.#records.find(key, variantOf);
-  }
-
-  /** Returns how many records a key has. */
-  count(key: string): number {
-    return this.#records.count(key);
-  }
-
-  /** Returns all records. */
-  all(): StoredRecord[] {
-    return this.#records.all();
-  }
-
-  /** Returns all opaque records except the newest `count`. */
-  opaqueAfter(count: number): StoredRecord[] {
-    return this.#records.opaqueAfter(count);
-  }
-
-  /** Whether a record, with this head or another, is still the one of its slot. */
-  has(record: StoredRecord): boolean {
-    return this.#records.at(slotOf(record))?.id === record.id;
-  }
-
-  /** Records a use. */
-  touch(record: StoredRecord): void {
-    this.#index.touch(slotOf(record));
-  }
-
-  /** Removes a record. */
-  delete(record: StoredRecord): void {
-    this.#records.delete(record);
-    this.#index.delete(slotOf(record));
-  }
-
-  /** Removes records and returns their ids. */
-  deleteAll(records: readonly StoredRecord[]): string[] {
-    for (const record of records) {
-      this.delete(record);
-    }
-    return records.map(({ id }) => id);
-  }
-
-  /** Adds a new record or replaces its head, unless the policy refuses it. */
-  admit(record: StoredRecord): { stored: boolean; gone: string[] } {
-    const result = this.#add(record);
-    const oldest = this.#records.oldestBeyond(record.key, VARIANTS_MAX);
-    if (oldest !== undefined) {
-      this.#index.delete(slotOf(oldest));
-      result.gone.push(...this.#evict([slotOf(oldest)]));
-    }
-    return result;
-  }
-
-  #add(record: StoredRecord): { stored: boolean; gone: string[] } {
-    const slot = slotOf(record);
-    const before = this.#records.at(slot);
-    const { stored, victims } = this.#index.put(slot, weightOf(record));
-    const gone = this.#evict(victims);
-    if (before !== undefined && before.id !== record.id) {
-      gone.push(before.id);
-    }
-    if (stored) {
-      this.#records.add(record);
-    } else {
-      this.#records.delete(before);
-    }
-    return { stored, gone };
-  }
-
-  /** Adds a record that another context has stored. Returns the ids of removed ones. */
-  take(record: StoredRecord): string[] {
-    const before = this.#records.at(slotOf(record));
-    const isSame = before?.id === record.id;
-    if (
-      before !== undefined &&
-      (isSame ? before.receivedAt >= record.receivedAt : isNewer(before, record))
-    ) {
-      // If two contexts have stored a record at the same time, both keep the newer one.
-      return isSame ? [] : [record.id];
-    }
-    const first = this.#add(record);
-    if (first.stored) {
-      return first.gone;
-    }
-    // The other context's policy has accepted it. If this one refuses it, others are evicted for
-    // it.
-    const weight = weightOf(record);
-    const gone = [...first.gone, ...(weight <= this.#maxBytes ? this.free(weight) : [])];
-    const second = this.#add(record);
-    return [...gone, ...second.gone, ...(second.stored ? [] : [record.id])];
-  }
-
-  /** Changes the limit in bytes. Returns the ids of evicted records. */
-  fit(maxBytes: number): string[] {
-    this.#maxBytes = Math.max(1, Math.floor(maxBytes));
-    return this.#evict(this.#index.resize(this.#maxBytes));
-  }
-
-  /** Evicts records until `bytes` are free, at least one. */
-  free(bytes: number): string[] {
-    const target = Math.min(this.#maxBytes - bytes, this.bytes - 1);
-    const gone = this.#evict(this.#index.resize(Math.max(1, Math.floor(target))));
-    this.#index.resize(this.#maxBytes);
-    return gone;
-  }
-
-  /** Removes the victims of the index and returns their ids. */
-  #evict(slots: readonly string[]): string[] {
-    return slots.flatMap((slot) => {
-      const record = this.#records.at(slot);
-      if (record === undefined) {
-        return [];
-      }
-      this.#records.delete(record);
-      this.#evicted(record);
-      return [record.id];
-    });
-  }
-}
-
-/** The limits of a bucket. */
-export interface BucketLimits {
-  readonly maxBytes: number;
-  readonly maxEntries: number;
-  readonly policy: string | undefined;
-}
-
-/** Size that is counted for an opaque response, and the most such responses. */
-export type OpaqueLimits = NonNullable<StrategyConfig['opaque']>;
-
-/** The methods of a cache that its buckets use. */
-export interface BucketHost {
-  /** Whether the cache is closed, so that nothing may be written. */
-  readonly isClosed: boolean;
-  emit(type: HttpCacheEvent['type'], url: string, bucket: string, why: string, of?: unknown): void;
-  tell(bucket: string, news: BucketChange): void;
-  /**
-   * Evicts responses in all buckets, at least `bytes`. Returns false, and evicts none, if that is
-   * too much.
-   */
-  makeRoom(bytes: number): Promise<boolean>;
-}
+const varyOf = ({ headers }: StoredRecord): string | undefined => fieldOf(headers, 'vary');

@@ -9,109 +9,85 @@ const HELD_BYTES_MAX = 8 << 20;
 /** The body is longer than the limit. */
 export class TooLong extends Error {}
 
-/** Throws if a body is shorter than its `Content-Length`; NaN: unknown. */
-function checkEnd(bytes: number, length: number): void {
-  if (bytes < length) {
-    throw new Error('the body ended early');
-  }
-}
+/** The reason in the event for such a body. */
+export const TOO_LONG = 'it is longer than maxBytes';
 
 /** A body of which the beginning or all is in memory. */
 export class BufferedBody {
   /** The chunks that are in memory. */
-  readonly beginning: readonly Uint8Array[];
-  readonly #rest: ReadableStreamDefaultReader<Uint8Array> | undefined;
+  readonly beginning: Uint8Array[] = [];
+  readonly #reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
   readonly #length: number;
   readonly #limit: number;
   /** Number of bytes that were read. */
-  bytes: number;
+  bytes = 0;
   /** The browser's own response with this body, which Cache Storage keeps in its place. */
   original: Response | undefined;
 
-  private constructor(
-    chunks: readonly Uint8Array[],
-    bytes: number,
-    rest: ReadableStreamDefaultReader<Uint8Array> | undefined,
-    length: number,
-    limit: number,
-  ) {
-    this.beginning = chunks;
-    this.#rest = rest;
+  /** Reading fails if `body` has fewer bytes than `length` (NaN: unknown) or more than `limit`. */
+  constructor(body: ReadableStream<Uint8Array> | null, length: number, limit: number) {
+    this.#reader = body?.getReader();
     this.#length = length;
     this.#limit = limit;
-    this.bytes = bytes;
   }
 
-  /**
-   * Reads the beginning of `body`, whose length should be at least `length`.
-   * @throws {TooLong} it has more than `limit` bytes; the body is cancelled.
-   */
-  static async from(
-    body: ReadableStream<Uint8Array> | null | undefined,
-    length: number,
-    limit: number,
-  ): Promise<BufferedBody> {
-    const chunks: Uint8Array[] = [];
-    let bytes = 0;
-    const reader = body?.getReader();
-    while (reader !== undefined && bytes <= HELD_BYTES_MAX) {
-      const { done, value } = await reader.read();
-      if (done) {
-        checkEnd(bytes, length);
-        return new BufferedBody(chunks, bytes, undefined, length, limit);
-      }
-      chunks.push(value);
-      bytes += value.byteLength;
-      if (bytes > limit) {
-        await reader.cancel();
-        throw new TooLong();
-      }
+  /** Reads the beginning into memory. Call it first. */
+  async buffer(): Promise<void> {
+    for (let chunk; this.isWhole && (chunk = await this.#read());) {
+      this.beginning.push(chunk);
     }
-    return new BufferedBody(chunks, bytes, reader, length, limit);
   }
 
   /** Whether all of it is in memory, so that it can be written again. */
   get isWhole(): boolean {
-    return this.#rest === undefined;
+    return this.bytes <= HELD_BYTES_MAX;
   }
 
   /** Yields the chunks. Those after the first {@link HELD_BYTES_MAX} bytes come only once. */
   async *chunks(): AsyncGenerator<Uint8Array, void> {
     yield* this.beginning;
-    const rest = this.#rest;
-    while (rest !== undefined) {
-      const { done, value } = await rest.read();
-      if (done) {
-        checkEnd(this.bytes, this.#length);
-        return;
-      }
-      this.bytes += value.byteLength;
-      if (this.bytes > this.#limit) {
-        await rest.cancel();
-        throw new TooLong();
-      }
-      yield value;
+    for (let chunk; !this.isWhole && (chunk = await this.#read());) {
+      yield chunk;
     }
   }
 
   /** Returns the body for a `Response`. */
   body(): Blob | ReadableStream<Uint8Array> {
-    if (this.isWhole) {
-      return new Blob(this.beginning as Uint8Array<ArrayBuffer>[]);
-    }
     const chunks = this.chunks();
-    return new ReadableStream<Uint8Array>({
-      async pull(controller) {
-        const { done, value } = await chunks.next();
-        if (done === true) {
-          controller.close();
-        } else {
-          controller.enqueue(value);
-        }
-      },
-      async cancel() {
-        await chunks.return();
-      },
-    });
+    return this.isWhole
+      ? new Blob(this.beginning as Uint8Array<ArrayBuffer>[])
+      : streamOf(chunks, () => chunks.return());
   }
+
+  /** Resolves with the next chunk; `undefined` at the end. */
+  async #read(): Promise<Uint8Array | undefined> {
+    const result = await this.#reader?.read();
+    if (result?.done === true && this.bytes < this.#length) {
+      throw new Error('the body ended early');
+    }
+    this.bytes += result?.value?.byteLength ?? 0;
+    if (this.bytes > this.#limit) {
+      await this.#reader?.cancel();
+      throw new TooLong();
+    }
+    return result?.value;
+  }
+}
+
+/** Returns a stream of the chunks of an iterator. `ReadableStream.from` is missing in browsers. */
+export function streamOf(
+  chunks: { next(): Promise<IteratorResult<Uint8Array, unknown>> },
+  cancel: (reason: unknown) => unknown,
+): ReadableStream<Uint8Array> {
+  return new ReadableStream({
+    async pull(controller) {
+      const { done, value } = await chunks.next();
+      if (done === true) {
+        controller.close();
+      } else {
+        controller.enqueue(value);
+      }
+    },
+    cancel: async (reason) => void (await cancel(reason)),
+  });
 }

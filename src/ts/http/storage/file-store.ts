@@ -9,7 +9,15 @@
 import { nodeBuiltin } from '../../base/platform.js';
 import type { BufferedBody } from './buffered-body.js';
 import { isRecord, type StoredRecord } from './record.js';
-import { replay, type BodyPart, type JournalEntry, type ResponseStore } from './response-store.js';
+import {
+  entriesFor,
+  inBatches,
+  replay,
+  type BodyPart,
+  type JournalEntry,
+  type OnError,
+  type ResponseStore,
+} from './response-store.js';
 
 interface Handle {
   close(): Promise<void>;
@@ -24,7 +32,7 @@ interface Handle {
 }
 
 /** The part of `node:fs/promises` that is used here. */
-export interface FileSystem {
+interface FileSystem {
   appendFile(path: string, text: string): Promise<void>;
   mkdir(path: string, options: { recursive: true }): Promise<unknown>;
   open(path: string, flags: string): Promise<Handle>;
@@ -40,50 +48,72 @@ export interface FileSystem {
 const CHUNK_BYTES = 64 << 10;
 /** A journal with more lines is compacted, unless at least half of them are current. */
 const JOURNAL_LINES_MAX = 4_096;
-/** Most files that are examined or deleted at the same time. */
-const AT_ONCE = 64;
 /** Matches the results of `newId`. */
 const OWN_NAME = /^\w+-\w+-\w+$/;
 
-/** Stores bodies below `DIRECTORY/NAME`. */
-export class FileStore implements ResponseStore {
+const fileSystem = () => nodeBuiltin('fs/promises') as FileSystem | undefined;
+
+/** Returns the store `name` below a directory; `undefined` in runtimes without files. */
+export function openFileStore(
+  directory: string,
+  name: string,
+  failed: OnError,
+): ResponseStore | undefined {
+  const files = fileSystem();
+  return files && new FileStore(files, `${directory}/${encodeURIComponent(name)}`, failed);
+}
+
+/** Resolves with the names of the stores below a directory; none if that is missing. */
+export async function listFileStores(directory: string): Promise<readonly string[]> {
+  const listing = fileSystem()?.readdir(directory);
+  return ((await listing?.catch(() => [])) ?? []).flatMap((name) => {
+    try {
+      return decodeURIComponent(name);
+    } catch {
+      // Not a directory of this package.
+      return [];
+    }
+  });
+}
+
+/** Stores responses in one folder. */
+class FileStore implements ResponseStore {
   readonly #files: FileSystem;
   readonly #folder: string;
-  readonly #failed: (error: unknown) => void;
+  readonly #failed: OnError;
   readonly #records = new Map<string, StoredRecord>();
   #lines = 0;
   #isTorn = false;
   #last: Promise<unknown> = Promise.resolve();
 
-  /** `failed` is called with errors after which the store continues. */
-  constructor(
-    files: FileSystem,
-    directory: string,
-    name: string,
-    failed: (error: unknown) => void,
-  ) {
+  constructor(files: FileSystem, folder: string, failed: OnError) {
     this.#files = files;
+    this.#folder = folder;
     this.#failed = failed;
-    this.#folder = `${directory}/${encodeURIComponent(name)}`;
   }
 
   async open(): Promise<readonly StoredRecord[]> {
     const text = await this.#files.readFile(this.#journalPath, 'utf8').catch(ifMissing);
-    const { entries, odd } = entriesOf(text);
+    const { entries, foreign } = parseJournal(text);
     replay(this.#records, entries);
     await this.#files.mkdir(`${this.#folder}/bodies`, { recursive: true });
-    await this.#dropBodiless();
+    await inBatches([...this.#records.values()], async ({ id, bytes }) => {
+      const found = await this.#files.stat(this.#body(id)).catch(() => undefined);
+      if (found?.size !== bytes) {
+        this.#records.delete(id);
+      }
+    });
     await this.#compact();
     const names = await this.#files.readdir(`${this.#folder}/bodies`);
     for (const name of names.filter((name) => !this.#records.has(name))) {
       // Files such as `@eaDir` and `.DS_Store` come from systems and users.
       await (OWN_NAME.test(name)
-        ? this.#files.rm(this.#body(name), { force: true }).catch(() => odd.push(name))
-        : odd.push(name));
+        ? this.#files.rm(this.#body(name), { force: true }).catch(() => foreign.push(name))
+        : foreign.push(name));
     }
-    if (odd.length > 0) {
-      const where = `${odd.length} lines or files in ${this.#folder}`;
-      const first = odd[0]!.slice(0, 80);
+    if (foreign.length > 0) {
+      const where = `${foreign.length} lines or files in ${this.#folder}`;
+      const first = foreign[0]!.slice(0, 80);
       this.#failed(new Error(`${where} are not this cache's and are ignored: ${first}`));
     }
     return [...this.#records.values()];
@@ -110,25 +140,25 @@ export class FileStore implements ResponseStore {
     for (const record of records) {
       this.#records.set(record.id, record);
     }
-    await this.#append(records.map((put) => ({ put })));
+    await this.#append(entriesFor(records));
     return records;
   }
 
   async read(
     record: StoredRecord,
-    part: BodyPart = { start: 0, end: record.bytes - 1 },
+    part: BodyPart = { start: 0, end: record.bytes },
   ): Promise<Uint8Array | ReadableStream<Uint8Array> | undefined> {
     const handle = await this.#files.open(this.#body(record.id), 'r').catch(() => undefined);
     if (handle === undefined) {
       return undefined;
     }
-    const length = part.end + 1 - part.start;
+    const length = part.end - part.start;
     if ((await handle.stat()).size !== record.bytes) {
       await handle.close();
       return undefined;
     }
     if (length > CHUNK_BYTES) {
-      return streamOf(handle, part.start, length);
+      return streamFile(handle, part);
     }
     const bytes = new Uint8Array(length);
     const { bytesRead } = await handle
@@ -138,13 +168,13 @@ export class FileStore implements ResponseStore {
   }
 
   async remove(ids: readonly string[]): Promise<void> {
-    await forEach(ids, (id) => this.#files.rm(this.#body(id), { force: true }));
+    await inBatches(ids, (id) => this.#files.rm(this.#body(id), { force: true }));
     const known = ids.filter((id) => this.#records.delete(id));
     await this.#append(known.map((id) => ({ remove: id })));
   }
 
   compact(): Promise<void> {
-    return this.#next(() => this.#compact());
+    return this.#inOrder(() => this.#compact());
   }
 
   get #journalPath(): string {
@@ -155,22 +185,13 @@ export class FileStore implements ResponseStore {
     return `${this.#folder}/bodies/${id}`;
   }
 
-  async #dropBodiless(): Promise<void> {
-    await forEach([...this.#records.values()], async ({ id, bytes }) => {
-      const found = await this.#files.stat(this.#body(id)).catch(() => undefined);
-      if (found?.size !== bytes) {
-        this.#records.delete(id);
-      }
-    });
-  }
-
   /** Appends lines to the journal: those of one call together, calls one after the other. */
   async #append(entries: readonly JournalEntry[]): Promise<void> {
     if (entries.length === 0) {
       return;
     }
     const lines = entries.map((entry) => `${JSON.stringify(entry)}\n`).join('');
-    await this.#next(async () => {
+    await this.#inOrder(async () => {
       // The file is opened each time, because a cache that is dropped without `close` would leave
       // it open. After a failure the last line may be incomplete, so a line end separates it from
       // the next.
@@ -185,7 +206,8 @@ export class FileStore implements ResponseStore {
     });
   }
 
-  async #next(work: () => Promise<void>): Promise<void> {
+  /** Runs `work` after all earlier writes of the journal. */
+  async #inOrder(work: () => Promise<void>): Promise<void> {
     const next = this.#last.then(work);
     this.#last = next.catch(() => undefined);
     await next;
@@ -199,18 +221,11 @@ export class FileStore implements ResponseStore {
   }
 }
 
-/** Calls `work` for all items, {@link AT_ONCE} at a time. */
-async function forEach<T>(all: readonly T[], work: (one: T) => Promise<void>): Promise<void> {
-  for (let at = 0; at < all.length; at += AT_ONCE) {
-    await Promise.all(all.slice(at, at + AT_ONCE).map(work));
-  }
-}
-
 /** Returns the valid entries of a journal, and its other lines. */
-function entriesOf(text: string): { entries: JournalEntry[]; odd: string[] } {
+function parseJournal(text: string): { entries: JournalEntry[]; foreign: string[] } {
   const lines = text.split('\n');
   const entries: JournalEntry[] = [];
-  const odd: string[] = [];
+  const foreign: string[] = [];
   for (const [at, line] of lines.entries()) {
     try {
       const entry = Object(JSON.parse(line)) as JournalEntry;
@@ -219,16 +234,16 @@ function entriesOf(text: string): { entries: JournalEntry[]; odd: string[] } {
       if (isEntry || entry.version !== undefined) {
         entries.push(entry);
       } else {
-        odd.push(line);
+        foreign.push(line);
       }
     } catch {
       // The last line may be empty or incomplete after a crash.
       if (line !== '' && at < lines.length - 1) {
-        odd.push(line);
+        foreign.push(line);
       }
     }
   }
-  return { entries, odd };
+  return { entries, foreign };
 }
 
 /**
@@ -248,9 +263,8 @@ function ifMissing(error: { code?: unknown }): string {
 let unread: FinalizationRegistry<Handle> | undefined;
 
 /** Returns a part of a file as a stream, which closes the file at its end. */
-function streamOf(handle: Handle, start: number, length: number): ReadableStream<Uint8Array> {
+function streamFile(handle: Handle, { start, end }: BodyPart): ReadableStream<Uint8Array> {
   let at = start;
-  const end = start + length;
   const stream = new ReadableStream<Uint8Array>(
     {
       async pull(controller) {
@@ -280,39 +294,3 @@ function streamOf(handle: Handle, start: number, length: number): ReadableStream
   unread.register(stream, handle);
   return stream;
 }
-
-interface FileStores {
-  /** Returns the store `name` below a directory, or `undefined` in runtimes without files. */
-  open(
-    directory: string,
-    name: string,
-    failed: (error: unknown) => void,
-  ): ResponseStore | undefined;
-  /** Resolves with the names of the stores below a directory. */
-  list(directory: string): Promise<readonly string[]>;
-}
-
-const files = (): FileSystem | undefined => nodeBuiltin('fs/promises') as FileSystem | undefined;
-
-/** The stores in files; `undefined` in entries for browsers (`file-store-none.ts`). */
-export const fileStores: FileStores | undefined = {
-  open(directory, name, failed) {
-    const system = files();
-    return system && new FileStore(system, directory, name, failed);
-  },
-  async list(directory) {
-    // A missing directory contains no stores.
-    const names =
-      (await files()
-        ?.readdir(directory)
-        .catch(() => [])) ?? [];
-    return names.flatMap((name) => {
-      try {
-        return decodeURIComponent(name);
-      } catch {
-        // Not a directory of this package.
-        return [];
-      }
-    });
-  },
-};

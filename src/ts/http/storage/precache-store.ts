@@ -26,7 +26,7 @@ import {
   type ListedFile,
   type PrecacheList,
 } from './precache-list.js';
-import { hashOfKey, keyOf, metaOf, OURS, urlOf } from './record.js';
+import { hashOfKey, keyOf, metaOf, STORAGE_PREFIX, urlOf } from './record.js';
 
 /**
  * Prefix of the names of the caches; `NAME/SCOPE` follows. No escaped name is `%precache`, so no
@@ -312,7 +312,7 @@ export async function copyPages(
   isChanged: (url: string) => boolean,
   read: (page: ListedFile) => Promise<Response | undefined>,
 ): Promise<void> {
-  const copies = pages.length > 0 ? await caches.open(OURS + name) : undefined;
+  const copies = pages.length > 0 ? await caches.open(STORAGE_PREFIX + name) : undefined;
   const held = new Set((await copies?.keys())?.map(({ url }) => url));
   for (const file of pages.filter(({ url }) => isChanged(url) || !held.has(url))) {
     const page = await read(file);
@@ -324,12 +324,15 @@ export async function copyPages(
   }
 }
 
-/** Removes the copies whose URLs `isMeant` accepts. */
-export async function dropCopies(name: string, isMeant: (url: string) => boolean): Promise<void> {
-  if (await caches.has(OURS + name).catch(() => false)) {
-    const copies = await caches.open(OURS + name);
-    const meant = (await copies.keys()).filter(({ url }) => isMeant(url));
-    await Promise.all(meant.map((request) => copies.delete(request)));
+/** Removes the copies whose URLs `isSelected` accepts. */
+export async function dropCopies(
+  name: string,
+  isSelected: (url: string) => boolean,
+): Promise<void> {
+  if (await caches.has(STORAGE_PREFIX + name).catch(() => false)) {
+    const copies = await caches.open(STORAGE_PREFIX + name);
+    const selected = (await copies.keys()).filter(({ url }) => isSelected(url));
+    await Promise.all(selected.map((request) => copies.delete(request)));
   }
 }
 
@@ -391,9 +394,9 @@ export async function emptyBucket(
     // An earlier release believes its records. Without them it looks which bodies are there, and
     // fails at one that has no record.
     indexedDB.deleteDatabase(name);
-    const meant = requests.filter((_, at) => isOwn(keys[at]!) || !metaOf(bodies[at]!));
-    await Promise.all(meant.map((request) => cache.delete(request)));
-    await (meant.length === keys.length && caches.delete(name));
+    const selected = requests.filter((_, at) => isOwn(keys[at]!) || !metaOf(bodies[at]!));
+    await Promise.all(selected.map((request) => cache.delete(request)));
+    await (selected.length === keys.length && caches.delete(name));
   }
   return own;
 }

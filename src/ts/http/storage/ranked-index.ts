@@ -31,7 +31,7 @@ export interface ByteIndex {
 interface Entry {
   readonly id: string;
   readonly weight: number;
-  readonly madeAt: number;
+  readonly addedAt: number;
   uses: number;
   usedAt: number;
   /** Its position in `#held`. */
@@ -41,7 +41,7 @@ interface Entry {
 /** Returns the rank of an entry at the time `now`. */
 type Rank = (entry: Entry, now: number) => number;
 
-const FEW = 512;
+const SCAN_MAX = 512;
 const SAMPLE = 64;
 /** More uses do not count, so that a formerly popular response can be evicted. */
 const USES_MAX = 15;
@@ -54,13 +54,13 @@ export const RANKS = {
   frecency: ({ uses, usedAt }, now) => uses ** 2 / (now - usedAt),
   lru: ({ usedAt }) => usedAt,
   lfu: ({ uses, usedAt }, now) => uses - (now - usedAt) / now,
-  fifo: ({ madeAt }) => madeAt,
+  fifo: ({ addedAt }) => addedAt,
 } as const satisfies Record<string, Rank>;
 
 /**
  * Evicts the entries with the lowest ranks. The uses of evicted ones are remembered for a while.
  *
- * Up to {@link FEW} entries are all compared, else {@link SAMPLE} random ones. So an eviction is
+ * Up to {@link SCAN_MAX} entries are all compared, else {@link SAMPLE} random ones. So an eviction is
  * O(1), and the victim is among the lowest twentieth in 19 of 20 cases.
  */
 export class RankedIndex implements ByteIndex {
@@ -69,7 +69,7 @@ export class RankedIndex implements ByteIndex {
   readonly #byId = new Map<string, Entry>();
   readonly #held: Entry[] = [];
   /** Number of uses of evicted entries, the oldest first. */
-  readonly #gone = new Map<string, number>();
+  readonly #ghosts = new Map<string, number>();
   #maxBytes: number;
   #now = 1;
   bytes = 0;
@@ -84,13 +84,13 @@ export class RankedIndex implements ByteIndex {
     const before = this.#byId.get(id);
     this.delete(id);
     const now = this.#now++;
-    const uses = Math.min(USES_MAX, (before?.uses ?? this.#gone.get(id) ?? 0) + 1);
-    const entry = { id, weight, uses, usedAt: now, madeAt: before?.madeAt ?? now, place: 0 };
+    const uses = Math.min(USES_MAX, (before?.uses ?? this.#ghosts.get(id) ?? 0) + 1);
+    const entry = { id, weight, uses, usedAt: now, addedAt: before?.addedAt ?? now, place: 0 };
     const isTooHeavy = weight > this.#maxBytes;
     const victims = isTooHeavy ? [] : this.#makeRoom(weight, 1);
     // A large response must have more uses than all its victims together.
-    const isDear = this.#rank === RANKS.frecency && weight > this.#maxBytes / 8;
-    if (isTooHeavy || (isDear && victims.reduce((sum, { uses }) => sum + uses, 0) > uses)) {
+    const isLarge = this.#rank === RANKS.frecency && weight > this.#maxBytes / 8;
+    if (isTooHeavy || (isLarge && victims.reduce((sum, { uses }) => sum + uses, 0) > uses)) {
       for (const victim of victims) {
         this.#add(victim);
       }
@@ -114,7 +114,14 @@ export class RankedIndex implements ByteIndex {
   delete(id: string): void {
     const entry = this.#byId.get(id);
     if (entry !== undefined) {
-      this.#take(entry);
+      // The last entry takes its place.
+      const last = this.#held.pop()!;
+      if (last !== entry) {
+        this.#held[entry.place] = last;
+        last.place = entry.place;
+      }
+      this.#byId.delete(id);
+      this.bytes -= entry.weight;
     }
   }
 
@@ -127,53 +134,42 @@ export class RankedIndex implements ByteIndex {
   #makeRoom(bytes: number, entries: number): Entry[] {
     const victims: Entry[] = [];
     while (this.bytes + bytes > this.#maxBytes || this.#held.length + entries > this.#maxEntries) {
-      const least = this.#least();
-      this.#take(least);
-      victims.push(least);
+      const victim = this.#chooseVictim();
+      this.delete(victim.id);
+      victims.push(victim);
     }
     return victims;
   }
 
-  #least(): Entry {
+  #chooseVictim(): Entry {
     const held = this.#held;
-    const isFew = held.length <= FEW;
-    let least = held[0]!;
+    const isScan = held.length <= SCAN_MAX;
+    let victim = held[0]!;
     let lowest = Infinity;
-    for (let at = 0; at < (isFew ? held.length : SAMPLE); at++) {
-      const entry = held[isFew ? at : Math.floor(Math.random() * held.length)]!;
+    for (let at = 0; at < (isScan ? held.length : SAMPLE); at++) {
+      const entry = held[isScan ? at : Math.floor(Math.random() * held.length)]!;
       const rank = this.#rank(entry, this.#now);
       if (rank < lowest) {
         lowest = rank;
-        least = entry;
+        victim = entry;
       }
     }
-    return least;
+    return victim;
   }
 
   #add(entry: Entry): void {
     entry.place = this.#held.push(entry) - 1;
     this.#byId.set(entry.id, entry);
-    this.#gone.delete(entry.id);
+    this.#ghosts.delete(entry.id);
     this.bytes += entry.weight;
   }
 
-  #take(entry: Entry): void {
-    // The last entry takes its place.
-    const last = this.#held.pop()!;
-    if (last !== entry) {
-      this.#held[entry.place] = last;
-      last.place = entry.place;
-    }
-    this.#byId.delete(entry.id);
-    this.bytes -= entry.weight;
-  }
-
   /** Remembers the uses of evicted entries, and returns their ids. */
-  #remember(leaving: readonly Entry[]): readonly string[] {
-    return leaving.map(({ id, uses }) => {
-      this.#gone.set(id, uses);
-      if (this.#gone.size > 2 * this.#held.length + SAMPLE) {
-        this.#gone.delete(this.#gone.keys().next().value!);
+  #remember(evicted: readonly Entry[]): readonly string[] {
+    return evicted.map(({ id, uses }) => {
+      this.#ghosts.set(id, uses);
+      if (this.#ghosts.size > 2 * this.#held.length + SAMPLE) {
+        this.#ghosts.delete(this.#ghosts.keys().next().value!);
       }
       return id;
     });

@@ -3,7 +3,7 @@
 import type { StoredHead } from '../rules/rules.js';
 
 /** Prefix of the names of caches and databases in browsers. */
-export const OURS = 'tidecache/';
+export const STORAGE_PREFIX = 'tidecache/';
 /** The header field of a body in Cache Storage that has its record. */
 export const META = 'x-tidecache-meta';
 
@@ -47,7 +47,7 @@ export function isRecord(read: unknown): read is StoredRecord {
 }
 
 /** Additional size of an entry: maps, journal, file names. */
-const OVERHEAD_BYTES = 256;
+export const OVERHEAD_BYTES = 256;
 
 /** Returns the size of an entry that counts towards `maxBytes`. */
 export function weightOf(record: StoredRecord): number {
@@ -66,11 +66,6 @@ export function keyOf(partition: string, url: string): string {
   return `${partition}\n${hash < 0 ? url : url.slice(0, hash)}`;
 }
 
-/** Returns the partition of a key. */
-export function partitionOf(key: string): string {
-  return key.slice(0, key.indexOf('\n'));
-}
-
 /** Returns the URL of a key. */
 export function urlOf(key: string): string {
   return key.slice(key.indexOf('\n') + 1);
@@ -78,11 +73,11 @@ export function urlOf(key: string): string {
 
 /**
  * Returns a unique name for a body, safe in URLs and file names. It contains the time of the
- * request: see {@link bornAt}.
+ * request: see {@link requestTimeOf}.
  */
 export function newId(key: string, askedAt: number): string {
-  const chance = Math.floor(Math.random() * 2 ** 48).toString(36);
-  return `${hashOfKey(key)}-${askedAt.toString(36)}-${chance}`;
+  const random = Math.floor(Math.random() * 2 ** 48).toString(36);
+  return `${hashOfKey(key)}-${askedAt.toString(36)}-${random}`;
 }
 
 /** Returns the text with which the names of the bodies of a key begin. */
@@ -95,14 +90,14 @@ export function hashOfKey(key: string): string {
 }
 
 /** Returns the time of the request for a body; NaN if its name has none. */
-export function bornAt({ id }: Pick<StoredRecord, 'id'>): number {
+export function requestTimeOf({ id }: Pick<StoredRecord, 'id'>): number {
   return Number.parseInt(id.split('-')[1] ?? '', 36);
 }
 
 /** Returns the record that is stored with a body. */
-export function metaOf(held: Response): StoredRecord | undefined {
+export function metaOf(body: Response): StoredRecord | undefined {
   try {
-    return JSON.parse(decodeURIComponent(held.headers.get(META) ?? '')) as StoredRecord;
+    return JSON.parse(decodeURIComponent(body.headers.get(META) ?? '')) as StoredRecord;
   } catch {
     return undefined;
   }

@@ -1,34 +1,51 @@
 /**
- * The records of one cache name in memory, by key and by slot. A slot is a variant, or a part of
- * one.
+ * The records of a cache in memory, within its limits. Buckets and `UndiciStore` use them.
+ *
+ * A key has one record in each slot. A slot is a variant of the response, or a part of a variant.
  */
 
-import { fieldOf } from '../rules/fields.js';
 import { RankedIndex, RANKS, type ByteIndex, type IndexLimits } from './ranked-index.js';
 import type { StoredRecord } from './record.js';
 import { openSlots, SLOT_POLICIES } from './slot-index.js';
 
-/** Returns the slot of a record. Parts have slots of their own beside the whole response. */
-export const slotOf = ({ key, variant, part }: StoredRecord): string =>
-  part === undefined ? `${key}\n${variant}` : `${key}\n${variant}\n${part.is}`;
+/** The limits of a cache, and the name of its eviction policy. */
+export interface Limits extends IndexLimits {
+  readonly policy: string | undefined;
+}
 
-/**
- * Returns the variant that a request selects among responses with this `Vary`; `undefined`: none.
- */
+/** The properties of a record by which it is found. */
+export type Variant = Pick<StoredRecord, 'key' | 'variant' | 'part' | 'receivedAt'>;
+
+/** Returns the variant that a request selects under this `Vary`; `undefined` if it selects none. */
 export type VariantOf = (vary: string | undefined) => string | undefined;
 
 /** The records of one key. */
-interface Variants {
-  readonly whole: Set<StoredRecord>;
-  readonly parts: Set<StoredRecord>;
+interface Variants<R> {
+  readonly whole: Set<R>;
+  readonly parts: Set<R>;
   /** All values of `Vary` that its responses have or had. */
   readonly varies: Set<string | undefined>;
 }
 
-/** The records, one in each slot. */
-export class Records {
-  readonly #bySlot = new Map<string, StoredRecord>();
-  readonly #byKey = new Map<string, Variants>();
+/** Records within limits. Methods that evict records return them. */
+export class Records<R extends Variant> {
+  readonly #bySlot = new Map<string, R>();
+  readonly #byKey = new Map<string, Variants<R>>();
+  readonly #index: ByteIndex;
+  readonly #varyOf: (record: R) => string | undefined;
+  /** The current limit in bytes. `resize` changes it. */
+  maxBytes: number;
+
+  constructor(limits: Limits, varyOf: (record: R) => string | undefined) {
+    this.maxBytes = limits.maxBytes;
+    this.#index = openIndex(limits, limits.policy);
+    this.#varyOf = varyOf;
+  }
+
+  /** Total weight in bytes. */
+  get bytes(): number {
+    return this.#index.bytes;
+  }
 
   /** Number of records. */
   get size(): number {
@@ -36,18 +53,18 @@ export class Records {
   }
 
   /** Returns all records. */
-  all(): StoredRecord[] {
+  all(): R[] {
     return [...this.#bySlot.values()];
   }
 
-  /** Returns the record of a slot. */
-  at(slot: string): StoredRecord | undefined {
-    return this.#bySlot.get(slot);
+  /** Returns the record that is now in the slot of `record`. */
+  current(record: R): R | undefined {
+    return this.#bySlot.get(slotOf(record));
   }
 
   /** Returns how many records a key has. */
   count(key: string): number {
-    const { whole, parts } = this.#kinOf(key);
+    const { whole, parts } = this.#variantsOf(key);
     return whole.size + parts.size;
   }
 
@@ -55,64 +72,102 @@ export class Records {
    * Returns the records of a key, the newest first. With `variantOf`, only parts and the selected
    * variants are returned, and other variants cost no time.
    */
-  find(key: string, variantOf?: VariantOf): readonly StoredRecord[] {
-    const { whole, parts, varies } = this.#kinOf(key);
-    const variants = variantOf && new Set(Array.from(varies, variantOf));
-    const chosen = variants
-      ? Array.from(variants, (variant) => this.at(`${key}\n${variant}`) ?? []).flat()
-      : whole;
-    return [...chosen, ...parts].reverse().sort((a, b) => b.receivedAt - a.receivedAt);
+  find(key: string, variantOf?: VariantOf): R[] {
+    const { whole, parts, varies } = this.#variantsOf(key);
+    const found = variantOf ? [] : [...whole];
+    for (const vary of variantOf ? varies : []) {
+      const record = this.#bySlot.get(`${key}\n${variantOf!(vary)}`);
+      if (record !== undefined && !found.includes(record)) {
+        found.push(record);
+      }
+    }
+    return [...found, ...parts].reverse().sort(newestFirst);
   }
 
   /** Returns the oldest whole response of a key that has more than `count`. */
-  oldestBeyond(key: string, count: number): StoredRecord | undefined {
-    const { whole } = this.#kinOf(key);
+  oldestBeyond(key: string, count: number): R | undefined {
+    const { whole } = this.#variantsOf(key);
     return whole.size > count ? whole.values().next().value : undefined;
   }
 
-  /** Returns all opaque records except the newest `count`. */
-  opaqueAfter(count: number): StoredRecord[] {
-    const opaque = this.all().filter(({ isOpaque }) => isOpaque);
-    return opaque.sort((a, b) => b.receivedAt - a.receivedAt).slice(count);
+  /** Replaces the record in the slot of `record`. If the policy refuses it, the slot is empty. */
+  add(record: R, weight: number): { stored: boolean; evicted: R[] } {
+    const slot = slotOf(record);
+    const { stored, victims } = this.#index.put(slot, weight);
+    const evicted = this.#unlink(victims);
+    this.#unlink([slot]);
+    if (stored) {
+      this.#link(slot, record);
+    }
+    return { stored, evicted };
   }
 
-  /** Adds a record and replaces the one in its slot. */
-  add(record: StoredRecord): void {
-    this.delete(record);
-    this.#bySlot.set(slotOf(record), record);
-    const kin = this.#kinOf(record.key);
-    this.#byKey.set(record.key, kin);
-    kin[record.part ? 'parts' : 'whole'].add(record);
-    kin.varies.add(fieldOf(record.headers, 'vary'));
+  /** Records a use. */
+  touch(record: R): void {
+    this.#index.touch(slotOf(record));
+  }
+
+  /** Empties the slots of these records. */
+  delete(records: readonly R[]): void {
+    for (const slot of records.map(slotOf)) {
+      this.#index.delete(slot);
+      this.#unlink([slot]);
+    }
+  }
+
+  /** Changes the limit in bytes. */
+  resize(maxBytes: number): R[] {
+    this.maxBytes = Math.max(1, Math.floor(maxBytes));
+    return this.#unlink(this.#index.resize(this.maxBytes));
+  }
+
+  /** Evicts records until `bytes` are free, at least one. */
+  free(bytes: number): R[] {
+    const { maxBytes } = this;
+    const evicted = this.resize(Math.min(maxBytes - bytes, this.bytes - 1));
+    this.resize(maxBytes);
+    return evicted;
+  }
+
+  #link(slot: string, record: R): void {
+    const variants = this.#variantsOf(record.key);
+    const { whole, parts, varies } = variants;
+    this.#bySlot.set(slot, record);
+    this.#byKey.set(record.key, variants);
+    (record.part ? parts : whole).add(record);
     // Old values are dropped, because each lookup tries all of them.
-    if (kin.varies.size > 2 * this.count(record.key) + 8) {
-      kin.varies.clear();
-      for (const { headers } of [...kin.whole, ...kin.parts]) {
-        kin.varies.add(fieldOf(headers, 'vary'));
-      }
+    if (varies.add(this.#varyOf(record)).size > 2 * this.count(record.key) + 8) {
+      varies.clear();
+      [...whole, ...parts].forEach((one) => varies.add(this.#varyOf(one)));
     }
   }
 
-  /** Removes the record in the slot of `record`, if there is one. */
-  delete(record: StoredRecord | undefined): void {
-    const held = record && this.at(slotOf(record));
-    if (held !== undefined) {
-      const { whole, parts } = this.#kinOf(held.key);
-      this.#bySlot.delete(slotOf(held));
-      whole.delete(held);
-      parts.delete(held);
-      if (this.count(held.key) === 0) {
-        this.#byKey.delete(held.key);
+  /** Removes the records of these slots from the maps, and returns them. */
+  #unlink(slots: readonly string[]): R[] {
+    const records = slots.flatMap((slot) => this.#bySlot.get(slot) ?? []);
+    for (const record of records) {
+      const { whole, parts } = this.#variantsOf(record.key);
+      this.#bySlot.delete(slotOf(record));
+      (record.part ? parts : whole).delete(record);
+      if (whole.size + parts.size === 0) {
+        this.#byKey.delete(record.key);
       }
     }
+    return records;
   }
 
-  #kinOf(key: string): Variants {
+  #variantsOf(key: string): Variants<R> {
     return this.#byKey.get(key) ?? { whole: new Set(), parts: new Set(), varies: new Set() };
   }
 }
 
-/** Returns the names of the policies. */
+/** Compares records for `sort`. */
+export const newestFirst = (a: Variant, b: Variant): number => b.receivedAt - a.receivedAt;
+
+const slotOf = ({ key, variant, part }: Variant): string =>
+  part === undefined ? `${key}\n${variant}` : `${key}\n${variant}\n${part.is}`;
+
+/** Returns the names of the eviction policies. */
 export const policyNames = (): string[] => [...new Set([...Object.keys(RANKS), ...SLOT_POLICIES])];
 
 /** Returns an index with a policy. The name must be valid. */

@@ -3,10 +3,10 @@
  * any page or worker, because it may belong to a user who has signed out.
  */
 
-import { bornAt, partitionOf, urlOf, type StoredRecord } from './record.js';
+import { requestTimeOf, urlOf, type StoredRecord } from './record.js';
 
 /** The entries to remove: those that match any of these fields. */
-export interface Removed {
+export interface RemovalFilter {
   readonly urls?: readonly string[];
   readonly prefix?: string | undefined;
   readonly tag?: string | undefined;
@@ -14,7 +14,7 @@ export interface Removed {
 }
 
 /** A removal with its time; plain data, so that it can be sent to other contexts. */
-export interface Removal extends Removed {
+export interface Removal extends RemovalFilter {
   readonly at: number;
 }
 
@@ -24,20 +24,20 @@ const REMEMBERED_MAX = 256;
 let last = 0;
 
 /** Returns the time for a new request: later than all removals in this context. */
-export function askingTime(): number {
+export function requestTime(): number {
   return (last = Math.max(last, Date.now()));
 }
 
 /** Returns a removal with the current time. */
-export function removalOf(removed: Removed): Removal {
-  const at = askingTime();
+export function removalOf(removed: RemovalFilter): Removal {
+  const at = requestTime();
   last = at + 1;
   return { ...removed, at };
 }
 
 /** Whether a removal matches a record, whatever its time. */
-export function isMeant(
-  removal: Removed,
+export function matchesRemoval(
+  removal: RemovalFilter,
   { url, key, tags }: Pick<StoredRecord, 'url' | 'key' | 'tags'>,
 ): boolean {
   const { urls, prefix, tag, partition } = removal;
@@ -46,12 +46,12 @@ export function isMeant(
     urls?.some((one) => one === url || one === urlOf(key)) === true ||
     (prefix !== undefined && url.startsWith(prefix)) ||
     (tag !== undefined && tags.includes(tag)) ||
-    partitionOf(key) === partition
+    key.slice(0, key.indexOf('\n')) === partition
   );
 }
 
 /** Returns the removals with one more, which replaces an equal one. */
-export function remember(removals: readonly Removal[], removal: Removal): readonly Removal[] {
+export function withRemoval(removals: readonly Removal[], removal: Removal): readonly Removal[] {
   const textOf = (one: Removal): string => JSON.stringify({ ...one, at: 0 });
   const text = textOf(removal);
   const others = removals.filter((one) => textOf(one) !== text);
@@ -59,14 +59,15 @@ export function remember(removals: readonly Removal[], removal: Removal): readon
 }
 
 /** Whether a removal applies to a record. `isNew`: the record was not stored before. */
-export function isReached(
+export function isRemoved(
   removals: readonly Removal[],
   record: StoredRecord,
   isNew = false,
 ): boolean {
-  const isLong = isNew && removals.length === REMEMBERED_MAX;
-  const born = bornAt(record);
+  const hasOverflowed = isNew && removals.length === REMEMBERED_MAX;
+  const requestedAt = requestTimeOf(record);
   return removals.some(
-    (removal, at) => born <= removal.at && ((isLong && at === 0) || isMeant(removal, record)),
+    (removal, at) =>
+      requestedAt <= removal.at && ((hasOverflowed && at === 0) || matchesRemoval(removal, record)),
   );
 }

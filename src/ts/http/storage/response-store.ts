@@ -1,5 +1,5 @@
 /**
- * The interface of storages for bodies and records.
+ * The interface of the stores for bodies and records, and the store in memory.
  *
  * The process may end at any `await`. So a body is written under a new name before its record, and
  * deleted before it. A record without a body is removed when it is read, a body without a record
@@ -15,9 +15,12 @@ import type { Removal } from './removal.js';
  * Delay of work that no response needs, in milliseconds after a store was opened: a worker that has
  * just started has a request to answer.
  */
-export const LATER_MS = 100;
+export const DEFER_MS = 100;
 
-/** A part of a body. Both `start` and `end` are included. */
+/** Most bodies that are examined or deleted at the same time. */
+const BATCH_SIZE = 64;
+
+/** A part of a body. `end` is the first byte after it. */
 export interface BodyPart {
   readonly start: number;
   readonly end: number;
@@ -25,6 +28,9 @@ export interface BodyPart {
 
 /** A body that can be served. */
 export type StoredBody = ReadableStream<Uint8Array> | Uint8Array | Blob;
+
+/** Called with errors after which a store continues. */
+export type OnError = (error: unknown) => void;
 
 /** Stores the responses of one cache name. */
 export interface ResponseStore {
@@ -42,7 +48,7 @@ export interface ResponseStore {
   /** Resolves with a body or a part of it; `undefined` if it is missing or incomplete. */
   read(record: StoredRecord, part?: BodyPart): Promise<StoredBody | Response | undefined>;
   /** Stores a removal for other contexts. Resolves like `refresh`. */
-  forget?(removal: Removal): Promise<readonly JournalEntry[]>;
+  writeRemoval?(removal: Removal): Promise<readonly JournalEntry[]>;
   /** Resolves with whether a program has deleted the whole storage. */
   isDeleted?(): Promise<boolean>;
   /** Removes bodies, then their records. */
@@ -56,6 +62,10 @@ export type JournalEntry = { readonly version?: number } & (
   | { readonly put: StoredRecord; readonly remove?: undefined }
   | { readonly remove: string; readonly put?: undefined }
 );
+
+/** Returns the lines of a journal that add these records. */
+export const entriesFor = (records: readonly StoredRecord[]): JournalEntry[] =>
+  records.map((put) => ({ put }));
 
 /**
  * Applies a journal to records by their ids.
@@ -74,10 +84,15 @@ export function replay(records: Map<string, StoredRecord>, journal: Iterable<Jou
 
 /** Whether an error means that there is no space left. */
 export function isQuota(error: unknown): boolean {
-  return (
-    ['QuotaExceededError', 'ENOSPC', 'EDQUOT'].includes((error as { code?: string }).code ?? '') ||
-    (error as Error).name === 'QuotaExceededError'
-  );
+  const { code = '', name } = error as Error & { code?: string };
+  return ['QuotaExceededError', 'ENOSPC', 'EDQUOT'].includes(code) || name === 'QuotaExceededError';
+}
+
+/** Calls `work` for all items, {@link BATCH_SIZE} at a time. An error ends it after its batch. */
+export async function inBatches<T>(all: readonly T[], work: (one: T) => unknown): Promise<void> {
+  for (let at = 0; at < all.length; at += BATCH_SIZE) {
+    await Promise.all(all.slice(at, at + BATCH_SIZE).map(work));
+  }
 }
 
 /** Stores bodies as bytes. */
@@ -115,7 +130,7 @@ export class MemoryStore implements ResponseStore {
   async read({ id }: StoredRecord, part?: BodyPart): Promise<Uint8Array | undefined> {
     const body = this.#bodies.get(id);
     // Not copied, because the `Response` copies it.
-    return part === undefined ? body : body?.subarray(part.start, part.end + 1);
+    return part === undefined ? body : body?.subarray(part.start, part.end);
   }
 
   async remove(ids: readonly string[]): Promise<void> {

@@ -8,13 +8,12 @@
 
 import { text } from '../../../../target/wasm/slots/inline.js';
 import { ByteSlots, initSync } from '../../../../target/wasm/slots/slots.js';
+import { hashOf } from '../../base/hash.js';
 import { readModuleText } from '../../wasm/module-text.js';
 import { BYTES, NO_SLOT, REMOVE, RESIZE, TOUCH, VICTIM } from '../../wasm/numbers/bytes.js';
 import { POLICIES } from '../../wasm/numbers/policies.js';
 import { wasmModule } from '../../wasm/wasm-module.js';
 import type { ByteIndex, IndexLimits } from './ranked-index.js';
-
-const NOBODY: readonly string[] = Object.freeze([]);
 
 const slots = /* @__PURE__ */ Object.assign(/* @__PURE__ */ wasmModule(initSync), {
   moduleSource: () => readModuleText(text),
@@ -47,18 +46,15 @@ class SlotIndex implements ByteIndex {
 
   put(id: string, weight: number): { stored: boolean; victims: readonly string[] } {
     const held = this.#slots.get(id) ?? NO_SLOT;
-    const slot = this.#core.put(held, hashOf(id, this.#seed), weight);
+    const slot = this.#core.put(held, hashOf(id, this.#seed) >>> 0, weight);
     const victims = this.#forgetVictims();
     if (slot === NO_SLOT) {
-      if (held !== NO_SLOT) {
-        this.#slots.delete(id);
-        this.#ids[held] = undefined;
-      }
-      return { stored: false, victims };
+      this.#release(held);
+    } else {
+      this.#slots.set(id, slot);
+      this.#ids[slot] = id;
     }
-    this.#slots.set(id, slot);
-    this.#ids[slot] = id;
-    return { stored: true, victims };
+    return { stored: slot !== NO_SLOT, victims };
   }
 
   touch(id: string): boolean {
@@ -74,8 +70,7 @@ class SlotIndex implements ByteIndex {
     const slot = this.#slots.get(id);
     if (slot !== undefined) {
       this.#core.act(REMOVE, slot, 0);
-      this.#slots.delete(id);
-      this.#ids[slot] = undefined;
+      this.#release(slot);
     }
   }
 
@@ -87,35 +82,23 @@ class SlotIndex implements ByteIndex {
 
   /** Removes the victims of the last call and returns their ids. */
   #forgetVictims(): readonly string[] {
-    const core = this.#core;
-    let slot = core.act(VICTIM, 0, 0);
-    if (slot === NO_SLOT) {
-      return NOBODY;
-    }
     const victims: string[] = [];
-    for (let at = 1; slot !== NO_SLOT; at++) {
-      const gone = this.#ids[slot];
-      if (gone !== undefined) {
-        victims.push(gone);
-        this.#slots.delete(gone);
-        this.#ids[slot] = undefined;
+    for (let at = 0, slot; (slot = this.#core.act(VICTIM, at, 0)) !== NO_SLOT; at++) {
+      const id = this.#release(slot);
+      if (id !== undefined) {
+        victims.push(id);
       }
-      slot = core.act(VICTIM, at, 0);
     }
     return victims;
   }
-}
 
-/**
- * FNV-1a with the final mixing of MurmurHash3, because the high bits of FNV alone are similar for
- * short ids.
- */
-function hashOf(id: string, seed: number): number {
-  let hash = seed ^ 0x811c9dc5;
-  for (let at = 0; at < id.length; at++) {
-    hash = Math.imul(hash ^ id.charCodeAt(at), 0x01000193);
+  /** Forgets the id of a slot, if it has one, and returns it. */
+  #release(slot: number): string | undefined {
+    const id = this.#ids[slot];
+    if (id !== undefined) {
+      this.#slots.delete(id);
+      this.#ids[slot] = undefined;
+    }
+    return id;
   }
-  hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
-  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
-  return (hash ^ (hash >>> 16)) >>> 0;
 }

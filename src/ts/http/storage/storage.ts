@@ -1,58 +1,12 @@
-/** Chooses the storage that the runtime supports. */
+/** Chooses the storage that the runtime supports, and connects the contexts that share it. */
 
 import { CacheError } from '../../base/errors.js';
 import type { StorageOption } from '../rules/types.js';
 import { BrowserStore } from './browser-store.js';
-import { fileStores } from './file-store.js';
-import { OURS, type StoredRecord } from './record.js';
+import { listFileStores, openFileStore } from './file-store.js';
+import { STORAGE_PREFIX, type StoredRecord } from './record.js';
 import type { Removal } from './removal.js';
-import { MemoryStore, type ResponseStore } from './response-store.js';
-
-/**
- * Returns the store of the cache `name`. `failed` is called with errors after which it continues.
- * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: the runtime has no files.
- */
-export function openStore(
-  storage: StorageOption,
-  name: string,
-  failed: (error: unknown) => void,
-): ResponseStore {
-  if (typeof storage === 'object') {
-    const store = fileStores?.open(storage.directory, name, failed);
-    if (store === undefined) {
-      throw new CacheError(
-        'ERR_CACHE_UNSUPPORTED',
-        "storage is a directory, and this runtime has no files; give 'auto' or 'memory'",
-      );
-    }
-    return store;
-  }
-  const caches = storage === 'auto' ? cacheStorage() : undefined;
-  return caches === undefined ? new MemoryStore() : new BrowserStore(caches, name, failed);
-}
-
-/** Resolves with the names of all stores there, including those of other contexts. */
-export async function storedNames(storage: StorageOption): Promise<readonly string[]> {
-  if (typeof storage === 'object') {
-    return fileStores?.list(storage.directory) ?? [];
-  }
-  const keys = storage === 'auto' ? cacheStorage()?.keys() : undefined;
-  // Where storage is forbidden, nothing is stored.
-  const names = await keys?.catch(() => undefined);
-  return names?.flatMap((name) => (name.startsWith(OURS) ? name.slice(OURS.length) : [])) ?? [];
-}
-
-/** Returns the browser's Cache Storage. That of other runtimes is incomplete. */
-export function cacheStorage(): CacheStorage | undefined {
-  try {
-    // Deno's has no origin, so bodies could not have URLs.
-    const { caches, location } = globalThis as Partial<typeof globalThis>;
-    return location === undefined ? undefined : caches;
-  } catch {
-    // A sandboxed frame may not even look at it.
-    return undefined;
-  }
-}
+import { MemoryStore, type OnError, type ResponseStore } from './response-store.js';
 
 /** A change of a bucket. */
 export interface BucketChange {
@@ -61,42 +15,72 @@ export interface BucketChange {
   readonly removal?: Removal;
 }
 
-interface Message {
+/** A message to other tabs and workers. Released versions read it, too. */
+export interface ChangeMessage {
   readonly bucket: string;
   readonly news: BucketChange;
 }
 
-/** A channel between tabs and workers. Does nothing in runtimes without one. */
-export class TabSync {
-  readonly #channel: BroadcastChannel | undefined;
+/**
+ * Returns the store of the cache `name`.
+ * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: the runtime has no files.
+ */
+export function openStore(storage: StorageOption, name: string, failed: OnError): ResponseStore {
+  if (typeof storage === 'object') {
+    const store = openFileStore(storage.directory, name, failed);
+    if (store === undefined) {
+      throw new CacheError(
+        'ERR_CACHE_UNSUPPORTED',
+        "storage is a directory, and this runtime has no files; give 'auto' or 'memory'",
+      );
+    }
+    return store;
+  }
+  const caches = cacheStorage(storage);
+  return caches === undefined ? new MemoryStore() : new BrowserStore(caches, name, failed);
+}
 
-  constructor(
-    name: string,
-    storage: StorageOption,
-    hear: (bucket: string, news: BucketChange) => void,
-  ) {
+/** Resolves with the names of all stores there, including those of other contexts. */
+export async function storedNames(storage: StorageOption): Promise<readonly string[]> {
+  if (typeof storage === 'object') {
+    return listFileStores(storage.directory);
+  }
+  const listing = cacheStorage(storage)?.keys();
+  // Where storage is forbidden, nothing is stored.
+  return namesBelow(STORAGE_PREFIX, (await listing?.catch(() => [])) ?? []);
+}
+
+/** Returns the names that begin with `prefix`, without it. */
+export const namesBelow = (prefix: string, names: readonly string[]): string[] =>
+  names.flatMap((name) => (name.startsWith(prefix) ? name.slice(prefix.length) : []));
+
+/** Returns the browser's Cache Storage if `storage` uses it. That of servers is incomplete. */
+export function cacheStorage(storage: StorageOption = 'auto'): CacheStorage | undefined {
+  try {
+    const scope = globalThis as Partial<typeof globalThis>;
+    // Deno's has no origin, so bodies could not have URLs.
+    return storage === 'auto' && scope.location !== undefined ? scope.caches : undefined;
+  } catch {
+    // In a sandboxed frame the getter throws.
+    return undefined;
+  }
+}
+
+/** Returns the channel to the other tabs and workers that use the cache `name`, if there is one. */
+export function openChannel(
+  storage: StorageOption,
+  name: string,
+  receive: (message: ChangeMessage) => void,
+): BroadcastChannel | undefined {
+  try {
     // Memory is not shared, and Node's channel would keep the process alive.
-    const isKept = storage === 'auto' && cacheStorage() !== undefined;
-    try {
-      this.#channel = isKept ? new BroadcastChannel(`tidecache/http/${name}`) : undefined;
-    } catch {
-      // Some browsers have none, and Firefox refuses it where storage is forbidden.
-    }
-    if (this.#channel) {
-      this.#channel.onmessage = ({ data }) => {
-        const { bucket, news } = data as Message;
-        hear(bucket, news);
-      };
-    }
-  }
-
-  /** Sends a change to the other contexts. */
-  tell(bucket: string, news: BucketChange): void {
-    this.#channel?.postMessage({ bucket, news } satisfies Message);
-  }
-
-  /** Closes the channel. */
-  close(): void {
-    this.#channel?.close();
+    const channel = cacheStorage(storage) && new BroadcastChannel(`tidecache/http/${name}`);
+    const onmessage = ({ data }: MessageEvent<ChangeMessage>): void => {
+      receive(data);
+    };
+    return channel && Object.assign(channel, { onmessage });
+  } catch {
+    // Some browsers have none, and Firefox refuses it where storage is forbidden.
+    return undefined;
   }
 }

@@ -9,8 +9,8 @@ import { nodeBuiltin } from '../../base/platform.js';
 import { Rules } from '../rules/rules.js';
 import type { ByteSize, HttpEvictionPolicy } from '../rules/types.js';
 import { readBytes, readCount, readPolicy } from './options.js';
-import type { ByteIndex } from './ranked-index.js';
-import { openIndex } from './records.js';
+import { OVERHEAD_BYTES } from './record.js';
+import { Records, type Variant, type VariantOf } from './records.js';
 
 /** A request as undici's interceptor describes it. */
 export interface UndiciKey {
@@ -68,38 +68,19 @@ export interface UndiciStoreOptions {
   clock?: { now(): number };
 }
 
-/** One stored response. */
-interface Entry {
-  readonly id: string;
-  readonly url: string;
-  /** The request fields that `Vary` names. */
-  readonly variant: string | undefined;
+/** One stored response. Its key is the URL; `receivedAt` counts the stored responses. */
+interface Entry extends Variant {
   readonly value: UndiciValue;
   readonly body: readonly Uint8Array[];
-  readonly bytes: number;
-  /** Increases with each stored response. */
-  readonly number: number;
-}
-
-/** The responses of one URL, with all values of `Vary` that they have or had. */
-interface Variants {
-  readonly all: Set<Entry>;
-  readonly varies: Set<string | undefined>;
 }
 
 /** The part of `node:stream` that is used here. */
 interface StreamBuiltin {
-  readonly Writable: new (hooks: WritableHooks) => { destroy(error?: Error): unknown };
+  readonly Writable: new (methods: {
+    write(chunk: Uint8Array, encoding: string, done: () => void): void;
+    final(done: () => void): void;
+  }) => { destroy(): unknown };
 }
-
-/** The methods of a writable stream. */
-interface WritableHooks {
-  write(chunk: Uint8Array, encoding: string, done: (error?: Error) => void): void;
-  final(done: (error?: Error) => void): void;
-}
-
-/** Additional size of an entry. */
-const OVERHEAD_BYTES = 256;
 
 /**
  * Stores responses in memory for undici, whose interface it has. undici's own store drops the
@@ -108,18 +89,17 @@ const OVERHEAD_BYTES = 256;
  * `Accept-Language`. This package does not depend on Node's types. So the result types of its
  * methods are inferred from undici's, or else `never`, which is compatible with them.
  * {@link UndiciResult} describes the actual result.
- * @example const store = new UndiciStore({ maxBytes: '100MB' }); setGlobalDispatcher(new
- * Agent().compose(interceptors.cache({ store })));
+ * @example
+ * const store = new UndiciStore({ maxBytes: '100MB' });
+ * setGlobalDispatcher(new Agent().compose(interceptors.cache({ store })));
  */
 export class UndiciStore<Result = never, Stream = never> {
   readonly #clock: { now(): number };
   readonly #stream: StreamBuiltin;
-  readonly #index: ByteIndex;
+  readonly #entries: Records<Entry>;
   readonly #entryBytesMax: number;
   readonly #rules = new Rules({ shared: true });
-  readonly #byUrl = new Map<string, Variants>();
   #last = 0;
-  readonly #byId = new Map<string, Entry>();
 
   /**
    * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: wrong type, unknown name.
@@ -141,7 +121,7 @@ export class UndiciStore<Result = never, Stream = never> {
       'maxEntryBytes',
     );
     const maxEntries = options.maxEntries === undefined ? Infinity : readCount(options.maxEntries);
-    this.#index = openIndex({ maxBytes, maxEntries }, policy);
+    this.#entries = new Records({ maxBytes, maxEntries, policy }, ({ value }) => varyOf(value));
   }
 
   /** Its type. Vue does not put objects with one of their own behind a Proxy. */
@@ -151,26 +131,26 @@ export class UndiciStore<Result = never, Stream = never> {
 
   /** Stored bytes, bodies and heads. */
   get size(): number {
-    return this.#index.bytes;
+    return this.#entries.bytes;
   }
 
   /** Number of stored responses. */
   get count(): number {
-    return this.#byId.size;
+    return this.#entries.size;
   }
 
   /** Returns the stored response for a request, or `undefined`. */
   get(key: UndiciKey): Result | undefined {
-    const url = urlOf(key);
-    const entry = this.#find(url, key);
+    const variantOf: VariantOf = (vary) => this.#variantOf(key.method, vary, key.headers);
+    const [entry] = this.#entries.find(urlOf(key), variantOf);
     if (entry === undefined) {
       return undefined;
     }
     if (entry.value.deleteAt <= this.#clock.now()) {
-      this.#remove(entry.id);
+      this.#entries.delete([entry]);
       return undefined;
     }
-    this.#index.touch(entry.id);
+    this.#entries.touch(entry);
     const { cacheControlDirectives = {}, ...head } = entry.value;
     return { ...head, cacheControlDirectives, body: entry.body } satisfies UndiciResult as Result;
   }
@@ -204,82 +184,23 @@ export class UndiciStore<Result = never, Stream = never> {
 
   /** Removes all responses of a URL. */
   delete(key: UndiciKey): void {
-    for (const { id } of [...(this.#byUrl.get(urlOf(key))?.all ?? [])]) {
-      this.#remove(id);
+    this.#entries.delete(this.#entries.find(urlOf(key)));
+  }
+
+  #put(request: UndiciKey, given: UndiciValue, body: readonly Uint8Array[], bytes: number): void {
+    const variant = this.#variantOf(request.method, varyOf(given), given.vary);
+    if (variant !== undefined && !isOfUser(request, given)) {
+      const [key, value] = [urlOf(request), withoutCookies(given)];
+      const texts = fieldsText(value.headers).length + `${key} ${variant}`.length;
+      const entry = { key, variant, value, body, receivedAt: ++this.#last };
+      this.#entries.add(entry, bytes + texts + OVERHEAD_BYTES);
     }
   }
 
-  #find(url: string, { method, headers }: UndiciKey): Entry | undefined {
-    let text: string | undefined;
-    let newest: Entry | undefined;
-    for (const vary of this.#byUrl.get(url)?.varies ?? []) {
-      let variant: string | undefined;
-      if (vary !== undefined) {
-        text ??= fieldsText(headers ?? {});
-        variant = this.#rules.variantKey(vary, text);
-      }
-      const entry = this.#byId.get(idOf(method, url, vary, variant));
-      if (entry?.variant === variant && (entry?.number ?? 0) > (newest?.number ?? 0)) {
-        newest = entry;
-      }
-    }
-    return newest;
-  }
-
-  #put(key: UndiciKey, given: UndiciValue, body: readonly Uint8Array[], bytes: number): void {
-    if (isOfUser(key, given)) {
-      return;
-    }
-    const value = withoutCookies(given);
-    const url = urlOf(key);
-    const vary = varyOf(value);
-    const variant =
-      vary === undefined ? undefined : this.#rules.variantKey(vary, fieldsText(value.vary!));
-    if (vary !== undefined && variant === undefined) {
-      return;
-    }
-    const { method } = key;
-    const id = idOf(method, url, vary, variant);
-    this.#forget(id);
-    const weight = bytes + fieldsText(value.headers).length + id.length + OVERHEAD_BYTES;
-    const { stored, victims } = this.#index.put(id, weight);
-    for (const victim of victims) {
-      this.#forget(victim);
-    }
-    if (stored) {
-      // If several responses match a request, the newest is served.
-      const number = ++this.#last;
-      const entry: Entry = { id, url, variant, value, body, bytes, number };
-      const kin = this.#byUrl.get(url) ?? { all: new Set(), varies: new Set() };
-      this.#byUrl.set(url, kin);
-      kin.all.add(entry);
-      kin.varies.add(vary);
-      // Old values are dropped, because each lookup tries all of them.
-      if (kin.varies.size > 2 * kin.all.size + 8) {
-        kin.varies.clear();
-        kin.all.forEach((one) => kin.varies.add(varyOf(one.value)));
-      }
-      this.#byId.set(id, entry);
-    }
-  }
-
-  #remove(id: string): void {
-    this.#index.delete(id);
-    this.#forget(id);
-  }
-
-  /** Removes an entry from the maps. The caller updates the index. */
-  #forget(id: string): void {
-    const entry = this.#byId.get(id);
-    if (entry === undefined) {
-      return;
-    }
-    this.#byId.delete(id);
-    const { all } = this.#byUrl.get(entry.url)!;
-    all.delete(entry);
-    if (all.size === 0) {
-      this.#byUrl.delete(entry.url);
-    }
+  /** Returns the variant that a request selects under `vary`; `undefined` for `Vary: *`. */
+  #variantOf(method: string, vary = '', headers: UndiciValue['vary']): string | undefined {
+    const fields = vary && this.#rules.variantKey(vary, fieldsText(headers ?? {}));
+    return fields === undefined ? undefined : `${method}\n${vary}\n${fields}`;
   }
 
   /** Name of the class, which the build would shorten otherwise. */
@@ -295,11 +216,12 @@ function varyOf({ vary }: UndiciValue): string | undefined {
  * Whether a response belongs to one user: its request had credentials, and it has neither a
  * lifetime nor `public`.
  */
-function isOfUser({ headers = {} }: UndiciKey, { headers: said }: UndiciValue): boolean {
+function isOfUser({ headers = {} }: UndiciKey, { headers: fields }: UndiciValue): boolean {
   const names = Object.keys(headers).map((name) => name.toLowerCase());
-  const isAsked = names.includes('cookie') || names.includes('authorization');
+  const hasCredentials = names.includes('cookie') || names.includes('authorization');
   return (
-    isAsked && !/^(cache-control:.*(max-?age=0*[1-9]|public)|expires:)/im.test(fieldsText(said))
+    hasCredentials &&
+    !/^(cache-control:.*(max-?age=0*[1-9]|public)|expires:)/im.test(fieldsText(fields))
   );
 }
 
@@ -311,15 +233,6 @@ function withoutCookies(value: UndiciValue): UndiciValue {
   const fields = Object.entries(value.headers);
   const others = fields.filter(([name]) => name.toLowerCase() !== 'set-cookie');
   return { ...value, headers: Object.fromEntries(others) };
-}
-
-function idOf(
-  method: string,
-  url: string,
-  vary: string | undefined,
-  variant: string | undefined,
-): string {
-  return `${method} ${url}\n${vary ?? ''}\n${variant ?? ''}`;
 }
 
 function urlOf({ origin, path }: UndiciKey): string {
