@@ -52,13 +52,3 @@ export async function keysBelow(cache: CacheLike<unknown>, start: string): Promi
   }
   return keys;
 }
-
-/** Removes the keys with the prefix `start`; all keys if it is empty. */
-export async function clearBelow(cache: CacheLike<unknown>, start: string): Promise<void> {
-  if (start === '') {
-    await cache.clear();
-    return;
-  }
-  const keys = await keysBelow(cache, start);
-  await Promise.all(keys.map((key) => cache.delete(key)));
-}

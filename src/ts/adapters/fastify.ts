@@ -11,16 +11,16 @@
 
 import {
   BodyCopy,
-  coming,
   consult,
   decline,
-  forget,
+  invalidate,
   isReplaceable,
   isWrite,
   MARK,
   offer,
+  ownRequests,
+  type HandlerRun,
   type ResponseCacheLike,
-  type Run,
 } from './origin.js';
 import {
   earlyForCache,
@@ -28,8 +28,8 @@ import {
   headersOf,
   kindOf,
   namesOf,
+  type HandlerResponse,
   type Head,
-  type Made,
 } from './own-fields.js';
 
 type RequestFields = Record<string, string | string[] | undefined>;
@@ -86,7 +86,7 @@ export interface FastifyCacheOptions {
 
 type Hook = (request: FastifyRequestLike, reply: FastifyReplyLike, payload: unknown) => unknown;
 
-/** What Fastify's own apps have besides. */
+/** The further methods that Fastify's own apps have. */
 interface App {
   addHook(name: 'onRoute', hook: (this: App | undefined, route: Route) => void): unknown;
   addHook(name: 'onSend', hook: Hook): unknown;
@@ -106,14 +106,14 @@ interface NodeStream {
 
 /** A request whose handler runs. */
 interface Miss {
-  readonly run: Run;
+  readonly run: HandlerRun;
   readonly copy: BodyCopy;
   /** The reply's fields before the handler. */
   readonly before: Headers;
   /** The client's values of the request fields that the cache has changed. */
   readonly conditions: RequestFields;
   /** The handler's reply, once there is one. */
-  made?: Made;
+  made?: HandlerResponse;
   /** The fields of the reply when it was offered to the cache. */
   offered?: Headers;
 }
@@ -181,13 +181,13 @@ function watchRequests(app: FastifyLike, cache: ResponseCacheLike): void {
       ended.add(request);
       const asked = { url, headers: headersOf(request.headers) };
       const earlier = removals.get(cache);
-      const removal = forget(cache, asked, headOf(reply, payload)).then(() => earlier);
+      const removal = invalidate(cache, asked, headOf(reply, payload)).then(() => earlier);
       removals.set(cache, removal);
     }
     return payload;
   };
   app.addHook('onRequest', async (request, reply?: FastifyReplyLike) => {
-    const own = coming.get(request.headers[MARK]);
+    const own = ownRequests.get(request.headers[MARK]);
     if (own !== undefined) {
       // `inject` has no option for it.
       Object.assign(request.raw.socket, { encrypted: own.url.startsWith('https:') });
@@ -222,14 +222,17 @@ async function lookUp(
     return app.inject({ method: 'GET', url: targetOf(request), headers, remoteAddress });
   };
   await removals.get(cache);
-  const leaving = new AbortController();
-  const asked = new Request(url, { headers: headersOf(request.headers), signal: leaving.signal });
+  const disconnect = new AbortController();
+  const asked = new Request(url, {
+    headers: headersOf(request.headers),
+    signal: disconnect.signal,
+  });
   // `handlerTimeout` may answer while the request waits for another.
   const isGone = (): boolean => socket.destroyed || Reflect.get(reply, 'sent') === true;
   const found = await consult(cache, asked, { send, isGone });
   const before = headersOf(reply.getHeaders());
-  if ('tell' in found) {
-    begin(request, reply, { run: found, before, leaving });
+  if ('respond' in found) {
+    begin(request, reply, { run: found, before, disconnect });
     return undefined;
   }
   const payload = await payloadOf(found);
@@ -244,7 +247,7 @@ async function lookUp(
 function begin(
   request: FastifyRequestLike,
   reply: FastifyReplyLike,
-  { run, before, leaving }: { run: Run; before: Headers; leaving: AbortController },
+  { run, before, disconnect }: { run: HandlerRun; before: Headers; disconnect: AbortController },
 ): void {
   // The copy is whole when the body has ended and the head is written.
   const copy = new BodyCopy(run, 'writeHead' in reply.raw ? 2 : 1);
@@ -270,7 +273,7 @@ function begin(
   reply.raw.once('close', () => {
     if (misses.delete(request)) {
       // One of the requests that wait for this response takes its place.
-      leaving.abort();
+      disconnect.abort();
       restore(request, miss);
     }
     giveUp(500);
@@ -299,8 +302,8 @@ function copyReply(
   }
   if (isReplaceable(run, head.status)) {
     misses.delete(request);
-    run.tell(earlyForCache(head));
-    return holding(reply, replaceReply(reply, payload, head, run.answer!));
+    run.respond(earlyForCache(head));
+    return ignoringSend(reply, replaceReply(reply, payload, head, run.answer!));
   }
   miss.made = { ...head, body: copy.stream, kind: typeof payload === 'string' ? 'text' : 'bytes' };
   const body = isResponse(payload) ? payload.body : payload;
@@ -333,31 +336,31 @@ function offerReply(
   misses.delete(request);
   const sent = headOf(reply, payload);
   miss.offered = sent.headers;
-  const report = (said: string | null | undefined): unknown => {
-    if (said) {
-      reply.header('cache-status', said);
+  const report = (cacheStatus: string | null | undefined): unknown => {
+    if (cacheStatus) {
+      reply.header('cache-status', cacheStatus);
     }
     return payload;
   };
-  return holding(reply, offer(miss.run, miss.made, sent).then(report));
+  return ignoringSend(reply, offer(miss.run, miss.made, sent).then(report));
 }
 
 /** Resolves with the payload to send in place of a 304 or an error: a stored one, or the same. */
 async function replaceReply(
   reply: FastifyReplyLike,
   payload: unknown,
-  made: Made,
+  made: HandlerResponse,
   answering: Promise<Response>,
 ): Promise<unknown> {
   const answer = await answering;
-  const said = answer.headers.get('cache-status');
+  const cacheStatus = answer.headers.get('cache-status');
   if (answer.status !== made.status) {
     (Object(payload) as NodeStream).destroy?.();
     setHead(reply, answer.status, fromCache(answer, made.before, made));
     return (await payloadOf(answer)) ?? null;
   }
-  if (said !== null) {
-    reply.header('cache-status', said);
+  if (cacheStatus !== null) {
+    reply.header('cache-status', cacheStatus);
   }
   return payload;
 }
@@ -366,7 +369,7 @@ async function replaceReply(
  * Ignores `send` until `work` ends. Fastify calls it again when an async handler that has sent its
  * reply returns nothing, unless that reply is written already.
  */
-function holding(reply: FastifyReplyLike, work: Promise<unknown>): Promise<unknown> {
+function ignoringSend(reply: FastifyReplyLike, work: Promise<unknown>): Promise<unknown> {
   const send: unknown = Reflect.get(reply, 'send');
   reply.send = () => reply;
   return work.finally(() => Reflect.set(reply, 'send', send));

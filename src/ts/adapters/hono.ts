@@ -10,16 +10,16 @@ import {
   consult,
   decline,
   discard,
-  forget,
+  invalidate,
   isReplaceable,
   isWrite,
   MARK,
   offer,
   type Execution,
+  type HandlerRun,
   type ResponseCacheLike,
-  type Run,
 } from './origin.js';
-import { earlyForCache, fromCache, headersOf, kindOf, type Made } from './own-fields.js';
+import { earlyForCache, fromCache, headersOf, kindOf, type HandlerResponse } from './own-fields.js';
 
 export type { ResponseCacheLike };
 
@@ -45,7 +45,7 @@ export type HonoMiddleware = (
   next: () => Promise<void>,
 ) => Promise<Response | void>;
 
-/** What Hono's own contexts have besides. */
+/** The further properties that Hono's own contexts have. */
 interface Context extends HonoContext {
   readonly req: { raw: Request; readonly routeIndex?: number };
   readonly finalized?: boolean;
@@ -105,7 +105,7 @@ export function responseCache(app: HonoApp, cache: ResponseCacheLike): HonoMiddl
     if (isWrite(raw.method)) {
       await next();
       if (context.finalized !== false) {
-        report(context, await forget(cache, raw, context.res, execution));
+        report(context, await invalidate(cache, raw, context.res, execution));
       }
       return;
     }
@@ -120,7 +120,7 @@ export function responseCache(app: HonoApp, cache: ResponseCacheLike): HonoMiddl
     const request = new Request(raw, { signal: new AbortController().signal });
     const found = await consult(cache, request, { send, execution });
     const before = new Headers(context.body?.(null).headers);
-    if (!('tell' in found)) {
+    if (!('respond' in found)) {
       serve(context, found, fromCache(found, before));
       return;
     }
@@ -168,7 +168,11 @@ function watch(app: HonoApp): CallOf {
 }
 
 /** Calls `next` with the cache's conditional fields, which outer middleware does not see. */
-async function runHandler({ req }: Context, next: () => Promise<void>, run: Run): Promise<void> {
+async function runHandler(
+  { req }: Context,
+  next: () => Promise<void>,
+  run: HandlerRun,
+): Promise<void> {
   const { raw } = req;
   const isChanged = run.conditions.length > 0;
   try {
@@ -192,18 +196,18 @@ async function runHandler({ req }: Context, next: () => Promise<void>, run: Run)
 /** Passes the handler's response to the cache, now or when the app has finished with it. */
 async function conclude(
   context: Context,
-  run: Run,
+  run: HandlerRun,
   before: Headers,
   { call, isFirst }: { call: Call | undefined; isFirst: boolean },
 ): Promise<void> {
   // A call is over if middleware has not waited for the handler, as on a timeout.
-  if (context.finalized === false || call?.isOver === true || !isUsual(context.res)) {
+  if (context.finalized === false || call?.isOver === true || !canCopy(context.res)) {
     decline(run, 500);
     return;
   }
   const { res, req } = context;
   if (isReplaceable(run, res.status) || req.raw.method === 'HEAD') {
-    run.tell(earlyForCache({ status: res.status, headers: res.headers, before }));
+    run.respond(earlyForCache({ status: res.status, headers: res.headers, before }));
     const answer = await run.answer;
     if (answer === undefined || answer.status === res.status) {
       report(context, answer?.headers.get('cache-status'));
@@ -234,13 +238,13 @@ async function conclude(
 }
 
 /** Makes the body of the context's response fill a copy. Returns the function that offers it. */
-function prepare(context: Context, run: Run, before: Headers): NonNullable<Call['finish']> {
+function prepare(context: Context, run: HandlerRun, before: Headers): NonNullable<Call['finish']> {
   const copy = new BodyCopy(run);
   // In this order: `@hono/node-server` adds a default type when fields or body are first accessed.
   const [{ status }, , source] = [context.res, context.res.headers, context.res.body];
   const fields = new Headers(context.res.headers);
   const kind = source === null ? 'none' : 'bytes';
-  const made: Made = { status, headers: fields, before, body: copy.stream, kind };
+  const made: HandlerResponse = { status, headers: fields, before, body: copy.stream, kind };
   const copying = source && copy.of(source);
   if (copying === null) {
     copy.end(true);
@@ -249,7 +253,7 @@ function prepare(context: Context, run: Run, before: Headers): NonNullable<Call[
   }
   return async (sent) => {
     const { outgoing } = Object(context.env) as NodeBindings;
-    if (sent !== context.res || !isUsual(sent) || (run.answer && outgoing?.headersSent)) {
+    if (sent !== context.res || !canCopy(sent) || (run.answer && outgoing?.headersSent)) {
       decline(run);
       copy.end(false);
       return undefined;
@@ -260,7 +264,7 @@ function prepare(context: Context, run: Run, before: Headers): NonNullable<Call[
     sent.headers.forEach((value, name) => {
       headers.append(name, value);
     });
-    const said = await offer(run, made, { status: sent.status, headers });
+    const cacheStatus = await offer(run, made, { status: sent.status, headers });
     let body: ReadableStream<Uint8Array> | null = sent.body;
     if (body === null) {
       copy.end(false);
@@ -276,7 +280,7 @@ function prepare(context: Context, run: Run, before: Headers): NonNullable<Call[
       body = source;
     }
     replace(context, new Response(body, sent));
-    report(context, said);
+    report(context, cacheStatus);
     return context.res;
   };
 }
@@ -292,21 +296,21 @@ function serve(context: Context, response: Response, headers: Headers): void {
 }
 
 /** Adds `Cache-Status` to the context's response. */
-function report(context: Context, said: string | null | undefined): void {
-  if (!said) {
+function report(context: Context, cacheStatus: string | null | undefined): void {
+  if (!cacheStatus) {
     return;
   }
   try {
-    context.res.headers.set('cache-status', said);
+    context.res.headers.set('cache-status', cacheStatus);
   } catch {
     // The fields of a response from `fetch` are immutable.
     replace(context, new Response(context.res.body, context.res));
-    context.res.headers.set('cache-status', said);
+    context.res.headers.set('cache-status', cacheStatus);
   }
 }
 
-/** Whether a response can be copied. That to an upgrade cannot. */
-function isUsual({ status }: Response): boolean {
+/** Whether a response can be copied. The response to an upgrade cannot. */
+function canCopy({ status }: Response): boolean {
   return status >= 200 && status < 600;
 }
 

@@ -51,37 +51,40 @@ export interface KeyvStore {
  * own, even over the same cache: `clear` removes the entries of all that share a store.
  */
 export function keyvStore(cache: CacheLike<unknown>): KeyvStore {
-  const spaces = new Spaces(cache);
+  const namespaces = new Namespaces(cache);
   const set = (key: string, value: unknown, ttl?: number): Promise<boolean> => {
-    spaces.note(key);
+    namespaces.note(key);
     return put(cache, key, value, ttl);
   };
   const store: KeyvStore = {
     // Keyv 5 offers `iterator` only if one of these names a server that it knows.
     opts: { dialect: 'tidecache', url: cache.keys === undefined ? '' : 'lists keys as redis does' },
     get namespace() {
-      return spaces.last;
+      return namespaces.last;
     },
     set namespace(name) {
-      spaces.add(name);
+      namespaces.add(name);
     },
     get<Value>(key: string) {
-      spaces.note(key);
+      namespaces.note(key);
       return cache.get(key) as Promise<Value | undefined>;
     },
     async getMany<Value>(keys: string[]) {
       keys.forEach((key) => {
-        spaces.note(key);
+        namespaces.note(key);
       });
-      const found = await (cache.getMany?.(keys) ?? getEach(cache, keys));
-      return keys.map((key) => found.get(key) as Value | undefined);
+      const found = await cache.getMany?.(keys);
+      const values = found
+        ? keys.map((key) => found.get(key))
+        : await Promise.all(keys.map((key) => cache.get(key)));
+      return values as (Value | undefined)[];
     },
     set,
     // Keyv 5 declares no result, but returns it to its caller.
     setMany: (pairs) =>
       Promise.all(pairs.map(({ key, value, ttl }) => set(key, value, ttl))) as Promise<never>,
     has(key) {
-      spaces.note(key);
+      namespaces.note(key);
       return cache.has(key);
     },
     hasMany: (keys) => Promise.all(keys.map((key) => cache.has(key))),
@@ -93,20 +96,20 @@ export function keyvStore(cache: CacheLike<unknown>): KeyvStore {
       return (await Promise.all(keys.map((key) => cache.delete(key)))).every(Boolean);
     },
     async clear() {
-      if (spaces.isShared) {
-        warnOnce('clear() cannot tell which Keyv asks; give each a keyvStore(cache) of its own');
+      if (namespaces.isShared) {
+        warnOnce('clear() cannot respond which Keyv asks; give each a keyvStore(cache) of its own');
       }
-      if (spaces.isAll) {
+      if (namespaces.isAll) {
         await cache.clear();
         return;
       }
       const keys = await keysBelow(cache, '');
-      await store.deleteMany(keys.filter((key) => spaces.has(key)));
+      await store.deleteMany(keys.filter((key) => namespaces.has(key)));
     },
     disconnect: () => Promise.resolve(),
     async *iterator<Value>(namespace?: string) {
       for (const key of await keysBelow(cache, '')) {
-        const value = spaces.lists(key, namespace) ? await cache.get(key) : undefined;
+        const value = namespaces.lists(key, namespace) ? await cache.get(key) : undefined;
         if (value !== undefined) {
           yield [key, value as Awaited<Value>];
         }
@@ -114,7 +117,7 @@ export function keyvStore(cache: CacheLike<unknown>): KeyvStore {
     },
     // A cache reports its errors itself. Each Keyv calls this once, so the calls count the Keyvs.
     on(event) {
-      spaces.keyvs += event === 'error' ? 1 : 0;
+      namespaces.keyvs += event === 'error' ? 1 : 0;
       return this;
     },
   };
@@ -122,8 +125,8 @@ export function keyvStore(cache: CacheLike<unknown>): KeyvStore {
 }
 
 /**
- * What the operator `in` does not find in a store. Keyv 6 would leave namespaces to the store, and
- * expect an array from `deleteMany`. Keyv 5 uses both without asking.
+ * The names that the operator `in` does not find in a store. Keyv 6 would leave namespaces to the
+ * store, and expect an array from `deleteMany`. Keyv 5 uses both without asking.
  */
 const HIDDEN: readonly unknown[] = ['namespace', 'deleteMany'];
 
@@ -134,7 +137,7 @@ const HIDDEN: readonly unknown[] = ['namespace', 'deleteMany'];
 const known = new WeakMap<object, Set<string>>();
 
 /** The namespaces of the Keyvs that share one store. */
-class Spaces {
+class Namespaces {
   /** Number of Keyvs that use the store. */
   keyvs = 0;
   /** The namespace that was set last. */
@@ -208,12 +211,4 @@ class Spaces {
     const isUnnamed = this.last === undefined && !this.#canList;
     return this.#own.has(undefined) && (this.#all.size === 0 || isUnnamed);
   }
-}
-
-async function getEach(
-  cache: CacheLike<unknown>,
-  keys: readonly string[],
-): Promise<Map<string, unknown>> {
-  const values = await Promise.all(keys.map((key) => cache.get(key)));
-  return new Map(keys.map((key, at) => [key, values[at]]));
 }

@@ -1,9 +1,9 @@
 /**
  * The two cache handlers of Next.js 16: one for pages and data, one for `'use cache'`.
  *
- * Next creates a page handler for each request. All handlers of a class share one cache, which also has
- * the times at which tags were revalidated. Next itself decides which entries are stale. What the
- * build has prerendered is in files, which answer where the cache has nothing.
+ * Next creates a page handler for each request. All handlers of a class share one cache, which also
+ * has the times at which tags were revalidated. Next itself decides which entries are stale. Pages
+ * that the build has prerendered are in files, which answer if the cache has no entry.
  */
 
 import { buffers, isA, isBuffer, nodeBuiltin } from '../base/platform.js';
@@ -29,7 +29,7 @@ export interface NextCacheHandler {
   get(key: string, context?: NextContext): Promise<NextEntry | null>;
   set(key: string, value: unknown, context?: NextContext): Promise<void>;
   /**
-   * Has no entry served that is older and has one of the tags. That takes effect at once, also if
+   * Invalidates the older entries that have one of the tags. That takes effect at once, also if
    * `durations` would allow stale entries.
    */
   revalidateTag(tags: string | readonly string[], durations?: { expire?: number }): Promise<void>;
@@ -63,7 +63,7 @@ export function nextCacheHandler(
   };
   const now = (): number => entries.run(() => Date.now());
   /** How long the cache remembers a revalidation, in milliseconds. */
-  let memory: number | undefined;
+  let lifetimeMs: number | undefined;
   return class CacheHandler implements NextCacheHandler {
     readonly #built: BuiltPages | undefined;
 
@@ -86,8 +86,9 @@ export function nextCacheHandler(
         return undefined;
       }
       // A shared cache may have forgotten that another instance has revalidated an older page.
-      memory ??= cache.keys === undefined ? await entries.run(() => lifetimeIn(cache)) : Infinity;
-      const isKnown = memory === Infinity || now() - page.lastModified < memory;
+      lifetimeMs ??=
+        cache.keys === undefined ? await entries.run(() => lifetimeIn(cache)) : Infinity;
+      const isKnown = lifetimeMs === Infinity || now() - page.lastModified < lifetimeMs;
       return isKnown ? { ...page, tags: tagsOf(page.value) } : undefined;
     }
 
@@ -268,29 +269,20 @@ function preciseNow(): number {
   return performance.timeOrigin + performance.now();
 }
 
-/** A cache as the handlers use it. */
-interface HandlerCache<V> {
-  /** Calls `work` outside of the current request. */
-  run<R>(work: () => R): R;
-  get(key: string): Promise<V | undefined>;
-  /** Stores a value for as long as the cache allows. So no entry outlives a later one. */
-  keep(key: string, value: V): Promise<boolean>;
-  delete(key: string): Promise<boolean>;
-}
-
 /**
  * Returns a cache whose calls run in the asynchronous context of this call. With `cacheComponents`
  * Next gives up prerendering a page in whose context `Date.now` is called, as every cache does.
  */
-function outside<V>(cache: CacheLike<V>): HandlerCache<V> {
-  type Run = HandlerCache<V>['run'];
+function outside<V>(cache: CacheLike<V>) {
+  type Run = <R>(work: () => R) => R;
   const { AsyncLocalStorage } = globalThis as { AsyncLocalStorage?: { snapshot?(): Run } };
   const run: Run = AsyncLocalStorage?.snapshot?.() ?? ((work) => work());
   return {
     run,
-    get: (key) => run(() => cache.get(key)),
-    keep: (key, value) => run(() => put(cache, key, value)),
-    delete: (key) => run(() => cache.delete(key)),
+    get: (key: string) => run(() => cache.get(key)),
+    /** Stores a value for as long as the cache allows, so that no entry outlives a later one. */
+    keep: (key: string, value: V) => run(() => put(cache, key, value)),
+    delete: (key: string) => run(() => cache.delete(key)),
   };
 }
 

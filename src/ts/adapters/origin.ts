@@ -1,8 +1,8 @@
 /**
- * An app as the origin of a response cache; what the adapters of Fastify and Hono share.
+ * An app as the origin of a response cache. The adapters of Fastify and Hono share these steps:
  *
- * 1. {@link consult} gives a stored response, or a {@link Run}: the handler has to run, within the
- *    client's own request.
+ * 1. {@link consult} gives a stored response, or a {@link HandlerRun}: the handler has to run,
+ *    within the client's own request.
  * 2. The client gets what the handler and the layers around it make. The cache gets a copy of the
  *    handler's response by {@link offer}, when these layers have finished.
  * 3. Only a 304 or a server error goes to the cache at once, which may replace it by a stored one.
@@ -11,7 +11,7 @@
  * the app. A random field identifies it.
  */
 
-import { forCache, isFailure, type Head, type Made } from './own-fields.js';
+import { forCache, isFailure, type HandlerResponse, type Head } from './own-fields.js';
 
 /** A response cache: the result of `createCache` of `tidecache/http`. */
 export interface ResponseCacheLike {
@@ -26,19 +26,19 @@ export interface Execution {
 }
 
 /** A request whose handler has to run. */
-export interface Run {
+export interface HandlerRun {
   /** The conditional fields of the cache. Only the handler sees them. */
   readonly conditions: readonly (readonly [name: string, value: string])[];
   /** Passes a response to the cache. Further calls have no effect. */
-  readonly tell: (response: Response) => void;
+  readonly respond: (response: Response) => void;
   /** The cache's response for the client; missing in requests of the cache itself. */
   readonly answer?: Promise<Response>;
-  /** In place of `tell`: lets the cache send the request itself. Missing where `answer` is. */
+  /** In place of `respond`: lets the cache send the request itself. Missing where `answer` is. */
   readonly repeat?: () => void;
 }
 
-/** What {@link consult} needs of a framework. */
-export interface Host {
+/** The functions of a framework that {@link consult} needs. */
+interface Framework {
   /** Sends a request of the cache itself to the app. Settles when the app has answered. */
   send(request: Request): PromiseLike<unknown>;
   /** Whether the client's request is over, so that the handler cannot run within it. */
@@ -50,7 +50,7 @@ export interface Host {
 export const MARK = 'tidecache-inject';
 
 /** The requests of caches that have not reached their handler yet, by their mark. */
-export const coming = new Map<unknown, Run & { readonly url: string }>();
+export const ownRequests = new Map<unknown, HandlerRun & { readonly url: string }>();
 
 // Read once, so that an app's fake timers do not stop its requests.
 const { setImmediate: defer = setTimeout } = globalThis as {
@@ -65,12 +65,12 @@ const nothing = (): undefined => undefined;
 export function consult(
   cache: ResponseCacheLike,
   request: Request,
-  host: Host,
-): Promise<Response | Run> {
+  host: Framework,
+): Promise<Response | HandlerRun> {
   const mark = request.headers.get(MARK);
-  const own = coming.get(mark);
+  const own = ownRequests.get(mark);
   if (own !== undefined) {
-    coming.delete(mark);
+    ownRequests.delete(mark);
     return Promise.resolve(own);
   }
   return new Promise((resolve, reject) => {
@@ -86,7 +86,7 @@ export function consult(
       const conditions = conditionsOf(asked).filter(
         ([name, value]) => value !== request.headers.get(name),
       );
-      return new Promise((tell) => {
+      return new Promise((respond) => {
         const repeat = (): void =>
           void sendOwn(asked, host).then(
             (response) => pass(run, response),
@@ -94,7 +94,7 @@ export function consult(
               decline(run, 500);
             },
           );
-        const run = { conditions, tell, answer, repeat };
+        const run = { conditions, respond, answer, repeat };
         resolve(run);
       });
     };
@@ -106,17 +106,17 @@ export function consult(
   });
 }
 
-function sendOwn(asked: Request, host: Host): Promise<Response> {
-  return new Promise((tell, fail) => {
+function sendOwn(asked: Request, host: Framework): Promise<Response> {
+  return new Promise((respond, fail) => {
     const mark = crypto.randomUUID();
     const conditions = conditionsOf(asked);
-    coming.set(mark, { conditions, tell, url: asked.url });
+    ownRequests.set(mark, { conditions, respond, url: asked.url });
     for (const [name] of conditions) {
       asked.headers.delete(name);
     }
     asked.headers.set(MARK, mark);
     const end = (): void => {
-      coming.delete(mark);
+      ownRequests.delete(mark);
       // No effect if the handler has answered. A hook's answer to one client is not for others.
       fail(new Error('a hook or middleware has answered in place of the handler'));
     };
@@ -124,34 +124,38 @@ function sendOwn(asked: Request, host: Host): Promise<Response> {
   });
 }
 
-function conditionsOf({ method, headers }: Request): Run['conditions'] {
+function conditionsOf({ method, headers }: Request): HandlerRun['conditions'] {
   // For HEAD they would save nothing.
   const names = method === 'GET' ? ['if-none-match', 'if-modified-since'] : [];
   return names.filter((name) => headers.has(name)).map((name) => [name, headers.get(name)!]);
 }
 
 /** Whether the cache may replace a response with this status by a stored one. */
-export function isReplaceable({ answer }: Run, status: number): boolean {
+export function isReplaceable({ answer }: HandlerRun, status: number): boolean {
   return answer !== undefined && (status === 304 || isFailure(status));
 }
 
-/** Tells the cache that there is no response to store, so that nobody waits for one. */
-export function decline({ tell }: Run, status = 200): void {
-  tell(new Response(null, { status, headers: { 'cache-control': 'no-store' } }));
+/** Tells the cache that there is no response to store, so that no request waits for one. */
+export function decline({ respond }: HandlerRun, status = 200): void {
+  respond(new Response(null, { status, headers: { 'cache-control': 'no-store' } }));
 }
 
 /**
  * Passes the handler's response to the cache; `sent` is what the client gets. Resolves with the
  * value of `Cache-Status`, if there is one.
  */
-export function offer(run: Run, made: Made, sent: Head): Promise<string | null | undefined> {
+export function offer(
+  run: HandlerRun,
+  made: HandlerResponse,
+  sent: Head,
+): Promise<string | null | undefined> {
   // A strategy may wait for the body, which only flows when the client gets it.
   return Promise.race([pass(run, forCache(made, sent)), nextTask()]);
 }
 
 /** Passes the cache a response that no client reads. Resolves with `Cache-Status`. */
-async function pass(run: Run, response: Response): Promise<string | null | undefined> {
-  run.tell(response);
+async function pass(run: HandlerRun, response: Response): Promise<string | null | undefined> {
+  run.respond(response);
   return run.answer?.then(({ body, headers }) => {
     // The cache stores a body while its caller reads it. It returns others untouched.
     (body === response.body ? body?.cancel() : discard(body))?.catch(nothing);
@@ -169,11 +173,11 @@ export const isWrite = (method: string): boolean =>
   !/^(GET|HEAD|OPTIONS|TRACE|QUERY)$/.test(method);
 
 /** Removes the responses that a write has made invalid. Resolves with `Cache-Status`. */
-export async function forget(
+export async function invalidate(
   cache: ResponseCacheLike,
   { url, headers }: Pick<Request, 'url' | 'headers'>,
   head: Head,
-  execution?: Host['execution'],
+  execution?: Framework['execution'],
 ): Promise<string | null | undefined> {
   try {
     const response = new Response(null, { status: head.status, headers: head.headers });
@@ -199,7 +203,7 @@ export class BodyCopy {
   #ends: number;
 
   /** The copy is whole after `ends` calls of `end(true)`. */
-  constructor({ answer }: Run, ends = 1) {
+  constructor({ answer }: HandlerRun, ends = 1) {
     this.#ends = ends;
     this.#hasClient = answer !== undefined;
     this.stream = new ReadableStream({

@@ -13,31 +13,31 @@ export interface Head {
 }
 
 /** A response as its handler has made it. */
-export interface Made extends Head {
+export interface HandlerResponse extends Head {
   /** The fields that were set before the handler ran. */
   readonly before: Headers;
   readonly body?: ReadableStream<Uint8Array> | undefined;
-  readonly kind?: Kind;
+  readonly kind?: BodyKind;
 }
 
-/** What a body was. The layers around the handler get the same kind for a hit. */
-export type Kind = 'bytes' | 'none' | 'text';
+/** The type of a handler's body. The layers around the handler get the same kind for a hit. */
+type BodyKind = 'bytes' | 'none' | 'text';
 
-/** What a handler did to a field, if the stored value does not say it. `null`: removed. */
+/** A handler's change of a field, if the stored value does not show it. `null`: removed. */
 type Change = readonly [name: string, value: string | null, isAppended?: true];
 
 /** The field of a stored response that holds a {@link Note}. No client gets it. */
 const NOTE = 'tidecache-handler';
 
-/** What the stored response does not show of the handler's. */
-type Note = readonly [kind?: Kind, ...changes: Change[]];
+/** The facts about the handler's response that the stored one does not show. */
+type Note = readonly [kind?: BodyKind, ...changes: Change[]];
 
 /** Tells the cache that a cookie is set, without its value. No client gets it. */
 const SOME_COOKIE = 'tidecache=';
 
 /**
  * A cookie on which the body may depend without showing it: one that is long enough to be a session
- * id or a token, or an empty one, which ends what the request has brought.
+ * id or a token, or an empty one, which deletes a cookie of the request.
  */
 const SECRET_COOKIE = /^[^=]*=([^;]{16}|[^\w;]*(;|$))/;
 
@@ -51,7 +51,7 @@ const OF_THE_BODY = /^content-(?!security)|^(age|date|etag|last-modified|locatio
 export const isFailure = (status: number): boolean => [500, 502, 503, 504].includes(status);
 
 /** Returns the response that the cache gets. `last` is the response as it is sent. */
-export function forCache(made: Made, last: Head): Response {
+export function forCache(made: HandlerResponse, last: Head): Response {
   const { status, headers, before } = made;
   const isRefused = last.status !== status || isFailure(status) || hasNonce(made, last);
   const caching = isRefused ? new Headers({ 'cache-control': 'no-store' }) : last.headers;
@@ -88,11 +88,11 @@ export function forCache(made: Made, last: Head): Response {
  * Returns what the cache gets of a 304, an error or a response to HEAD before it is sent. Later
  * layers may yet show that it is for one visitor, so it renews only lifetime and validators.
  */
-export function earlyForCache(made: Made): Response {
+export function earlyForCache(made: HandlerResponse): Response {
   const { status, headers } = forCache(made, made);
   for (const name of namesOf(headers)) {
     // The stored `Vary` has what later layers add.
-    if (name === 'vary' || isOther(name)) {
+    if (name === 'vary' || isUnrelated(name)) {
       headers.delete(name);
     }
   }
@@ -121,7 +121,7 @@ export function fromCache(response: Response, before: Headers, replaced?: Head):
     }
   }
   replaced?.headers.forEach((value, name) => {
-    if (replaced.status === 304 && isOther(name) && value !== before.get(name)) {
+    if (replaced.status === 304 && isUnrelated(name) && value !== before.get(name)) {
       headers.set(name, value);
     }
   });
@@ -135,8 +135,8 @@ export function fromCache(response: Response, before: Headers, replaced?: Head):
   return headers;
 }
 
-/** Returns what the body of a stored response was. */
-export const kindOf = (response: Response): Kind => noteOf(response)[0] ?? 'bytes';
+/** Returns the type of the handler's body for a stored response. */
+export const kindOf = (response: Response): BodyKind => noteOf(response)[0] ?? 'bytes';
 
 /** Returns the names of all fields. It is a copy, so fields may be removed during an iteration. */
 export function namesOf(...all: Headers[]): ReadonlySet<string> {
@@ -162,7 +162,7 @@ export function headersOf(fields: Record<string, number | string | string[] | un
 }
 
 /** Whether a field is no cookie, and describes neither the body nor its caching. */
-function isOther(name: string): boolean {
+function isUnrelated(name: string): boolean {
   return name !== 'set-cookie' && !OF_CACHING.test(name) && !OF_THE_BODY.test(name);
 }
 
@@ -170,8 +170,8 @@ function noteOf({ headers }: Response): Note {
   return JSON.parse(headers.get(NOTE) ?? '[]') as Note;
 }
 
-/** Returns the handler's cookies, and a stand-in for others that the handler may have caused. */
-function cookiesOf({ headers, before }: Made, last: Head): string[] {
+/** Returns the handler's cookies, and a placeholder for others that the handler may have caused. */
+function cookiesOf({ headers, before }: HandlerResponse, last: Head): string[] {
   const earlier = before.getSetCookie();
   const own = headers.getSetCookie().filter((one) => !earlier.includes(one));
   const isUnreadable = headers.has('content-encoding');
@@ -184,7 +184,10 @@ function cookiesOf({ headers, before }: Made, last: Head): string[] {
  * Returns the body for the cache. It fails, and so is not stored, if it or a field shows the first
  * word of a short cookie that was set before the handler.
  */
-function checkedBody({ body, before, headers }: Made, stored: Headers): Made['body'] {
+function checkedBody(
+  { body, before, headers }: HandlerResponse,
+  stored: Headers,
+): HandlerResponse['body'] {
   const short = before.getSetCookie().filter((one) => !SECRET_COOKIE.test(one));
   if (short.length === 0 || /\bpublic\b/i.test(stored.get('cache-control') ?? '')) {
     return body;
@@ -192,7 +195,7 @@ function checkedBody({ body, before, headers }: Made, stored: Headers): Made['bo
   const words = short.map((one) => /=\W*(\w*)/.exec(one)?.[1]);
   const shown = new RegExp(`\\b(${words.join('|')})\\b`);
   const fields = [...namesOf(headers)]
-    .filter((name) => name === 'location' || isOther(name))
+    .filter((name) => name === 'location' || isUnrelated(name))
     .map((name) => (headers.get(name) === before.get(name) ? '' : headers.get(name)));
   let text = '';
   const check = (more: string): void => {
@@ -215,7 +218,7 @@ function checkedBody({ body, before, headers }: Made, stored: Headers): Made['bo
 }
 
 /** Whether a nonce of a `Content-Security-Policy` would be stored, in the field or in a page. */
-function hasNonce({ status, headers, before }: Made, last: Head): boolean {
+function hasNonce({ status, headers, before }: HandlerResponse, last: Head): boolean {
   const isPage = status !== 304 && /html|xml/i.test(headers.get('content-type') ?? 'html');
   return ['content-security-policy', 'content-security-policy-report-only'].some((name) => {
     const own = headers.get(name) === before.get(name) ? null : headers.get(name);

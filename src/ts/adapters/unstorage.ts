@@ -1,6 +1,6 @@
 /** A driver for unstorage 1, the storage layer of Nitro and Nuxt. */
 
-import { clearBelow, keysBelow, put, type CacheLike } from './cache-like.js';
+import { keysBelow, put, type CacheLike } from './cache-like.js';
 
 /** Options that unstorage passes to `setItem`. The TTL is in seconds, as in its other drivers. */
 export interface UnstorageSetOptions {
@@ -38,6 +38,9 @@ export function unstorageDriver<C extends CacheLike<unknown>>(cache: C): Unstora
   const set = async (key: string, value: unknown, options?: UnstorageSetOptions): Promise<void> => {
     await put(cache, key, value, (options?.ttl ?? 0) * 1000);
   };
+  const remove = async (key: string): Promise<void> => {
+    await cache.delete(key);
+  };
   return {
     name: 'tidecache',
     flags: { ttl: true },
@@ -47,10 +50,10 @@ export function unstorageDriver<C extends CacheLike<unknown>>(cache: C): Unstora
     getItemRaw: async (key) => (await cache.get(key)) ?? null,
     setItem: set,
     setItemRaw: set,
-    async removeItem(key) {
-      await cache.delete(key);
-    },
+    removeItem: remove,
     getKeys: (base = '') => keysBelow(cache, base),
-    clear: (base = '') => clearBelow(cache, base),
+    async clear(base = '') {
+      await (base === '' ? cache.clear() : Promise.all((await keysBelow(cache, base)).map(remove)));
+    },
   };
 }

@@ -3,4 +3,15 @@
  * build replaces the files that need the WebAssembly module by those that end in `-lite`.
  */
 
-export * from '../http/flow/lite.js';
+export { CacheError } from '../base/errors.js';
+export * from '../http/flow/http-cache.js';
+export { registerRoute, route, type Route } from '../http/flow/routes.js';
+export {
+  CacheFirst,
+  CacheOnly,
+  NetworkFirst,
+  NetworkOnly,
+  StaleWhileRevalidate,
+  Strategy,
+} from '../http/flow/strategies.js';
+export type * from '../http/rules/types.js';

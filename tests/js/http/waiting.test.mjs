@@ -57,6 +57,30 @@ test('a stream that might be shared is waited for, but not for ever', async (t) 
   assert.equal(await beginning(await second), '2');
 });
 
+test('a request for a part waits briefly for a stream, whatever earlier ones did', async (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  const part = { headers: { range: 'bytes=0-0' } };
+  const earlier = endless({ 'cache-control': 'no-cache', etag: '"a"' });
+  const cache = createCache({ storage: 'memory' });
+  await cache.fetch(earlier.fetch)(URL_A);
+  // It waits for the first body, and then stores one of its own.
+  const waiting = cache.fetch(earlier.fetch)(URL_A, part);
+  await rest();
+  earlier.streams[0].close();
+  await waiting;
+  earlier.streams[1].close();
+  await cache.settled();
+
+  const origin = endless({ 'cache-control': 'max-age=60' });
+  const get = createCache({ storage: 'memory' }).fetch(origin.fetch);
+  await get(URL_A);
+  void get(URL_A, part);
+  await rest();
+  t.mock.timers.tick(20);
+  await rest();
+  assert.equal(origin.asked, 2);
+});
+
 test('the head of a stream comes before its first byte where nothing could stand in', async () => {
   const fetch = async () => new Response(new ReadableStream(), { headers: { 'x-head': 'here' } });
   const cache = createCache({ storage: 'memory', fetch });

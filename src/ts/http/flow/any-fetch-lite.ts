@@ -6,7 +6,7 @@ import type * as Any from './any-fetch.js';
 export const requestOf: typeof Any.requestOf = async (input, init) => new Request(input, init);
 
 /** Sends a request with `network`. */
-export const send: typeof Any.send = (network, request) => network(request);
+export const callFetch: typeof Any.callFetch = (network, request) => network(request);
 
 /** The cache can read every response. */
 export const isReadable: typeof Any.isReadable = () => true;

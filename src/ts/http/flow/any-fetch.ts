@@ -13,7 +13,7 @@ import { isRead, isUsual, isWorker, responseOf } from './responses.js';
 /** The functions that are known to need a URL. */
 const takeUrls = new WeakSet<FetchFunction>();
 
-/** What a request converts to if `init` cannot have the rest: no URL, whatever the base. */
+/** The text of a request if `init` cannot carry the rest. It is invalid as a URL. */
 const NO_URL = 'http://[object Request]';
 
 /** The error of a function that takes the request for a string. */
@@ -32,10 +32,9 @@ export async function requestOf(
     const foreign = input as Request;
     const isForeign = !(input instanceof Request) && typeof foreign.url === 'string';
     const base = isForeign ? new Request(foreign.url, await initOf(foreign)) : input;
-    // node-fetch takes streams without `duplex`. As a text the build leaves that name alone.
-    const half = Object.fromEntries([['duplex', 'half']]);
+    // node-fetch takes streams without `duplex`.
     const isStream = typeof (init?.body as { pipe?: unknown } | undefined)?.pipe === 'function';
-    return new Request(base, isStream ? { ...half, ...init } : init);
+    return new Request(base, isStream ? ({ duplex: 'half', ...init } as RequestInit) : init);
   } catch {
     // A relative URL for a mock, or no `Request` at all in Jest's jsdom.
     return undefined;
@@ -46,7 +45,7 @@ export async function requestOf(
  * Sends a request with `network`. `input` and `given` are the arguments that it was made of.
  * Resolves with a standard response, where it can be made one.
  */
-export async function send(
+export async function callFetch(
   network: FetchFunction,
   request: Request,
   input?: unknown,
@@ -73,7 +72,7 @@ export async function send(
     if (offer.isRefused && /^TypeError.*URL/.test(text)) {
       return await byUrl().then((response) => (takeUrls.add(network), response));
     }
-    // On this suspicion only what does no harm twice, or was not sent, is repeated.
+    // This is only a guess, so the request is repeated only if it is a read or was not sent.
     const isUnsent = network.length > 1 && request.body !== null && !request.bodyUsed;
     if (AS_TEXT.test(text) && (isRead(request) || isUnsent)) {
       return await byUrl();
@@ -124,7 +123,7 @@ async function initOf(request: Request): Promise<RequestInit> {
   return { ...headOf(request), ...(body && { body }) };
 }
 
-/** What the responses of other libraries and of mocks have. */
+/** A response of another library or of a mock. */
 type Foreign = Partial<Omit<Response, 'body' | 'headers'>> & {
   readonly body?: Partial<ReadableStream & AsyncIterable<Uint8Array> & { destroy(): void }> | null;
   readonly headers?: Partial<Headers> & { raw?(): Record<string, string[]> };

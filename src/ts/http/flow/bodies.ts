@@ -1,86 +1,67 @@
 /**
- * Splits a body for two readers: the caller and the store.
+ * Bodies while they are stored. Each is split for two readers: the caller and the store.
  *
  * `tee()` would buffer without limit what one of them has not read. Here the network is read at the
- * caller's pace after {@link AHEAD_BYTES}, or at the store's pace if other requests wait for it.
+ * caller's pace after {@link AHEAD}, or at the store's pace if other requests wait for it.
  */
 
 import type { Bucket } from '../storage/bucket.js';
 import { TooLong } from '../storage/buffered-body.js';
 
 /** How many bytes a reader may be behind. */
-const AHEAD_BYTES = 1 << 20;
-
-/** The two readers' streams. */
-export interface Halves {
-  readonly caller: ReadableStream<Uint8Array>;
-  readonly store: ReadableStream<Uint8Array>;
-  /** Ignores the caller's pace and gives the store the whole body; with false, no longer. */
-  readonly hurry: (isHurried?: boolean) => void;
-  /** Ends the store's stream with an error. The caller's goes on. */
-  giveUp(reason: unknown): void;
-  /** Called with the length of each chunk for the store, and with nothing when none follows. */
-  onStored: (bytes?: number) => void;
-}
-
-/** Splits a body. If the caller cancels, the store's stream gets an error. */
-export function split(body: ReadableStream<Uint8Array>): Halves {
-  return new Splitter(body.getReader()).halves;
-}
-
-/** Returns the halves of a body that only the store reads. */
-export function withoutCaller(body: ReadableStream<Uint8Array>): Halves {
-  const halves = split(body);
-  halves.hurry();
-  void halves.caller.cancel();
-  return Object.assign(halves, { hurry: () => undefined });
-}
+const AHEAD = { highWaterMark: 1_048_576, size: (chunk: Uint8Array) => chunk.byteLength };
 
 type Controller = ReadableStreamDefaultController<Uint8Array>;
 
-class Splitter {
+/** A body as two streams. If the caller cancels its stream, that of the store gets an error. */
+export class SplitBody {
+  readonly caller: ReadableStream<Uint8Array>;
+  readonly store: ReadableStream<Uint8Array>;
+  /** Whether a caller gets the first stream. If not, the store sets the pace. */
+  readonly hasCaller: boolean;
+  /** Called with the length of each chunk for the store, and with nothing when none follows. */
+  onStored: (bytes?: number) => void = () => undefined;
   readonly #reader: ReadableStreamDefaultReader<Uint8Array>;
-  readonly halves: Halves;
   #caller: Controller | undefined;
   #store: Controller | undefined;
-  #isHurried = false;
+  #isAtStorePace: boolean;
   #wake = (): void => undefined;
 
-  constructor(reader: ReadableStreamDefaultReader<Uint8Array>) {
-    this.#reader = reader;
-    const strategy = { highWaterMark: AHEAD_BYTES, size: (chunk: Uint8Array) => chunk.byteLength };
+  constructor(body: ReadableStream<Uint8Array>, hasCaller: boolean) {
+    this.#reader = body.getReader();
+    this.hasCaller = hasCaller;
+    this.#isAtStorePace = !hasCaller;
+    this.caller = this.#stream({
+      start: (controller) => void (this.#caller = hasCaller ? controller : undefined),
+      cancel: (reason) => this.#cancelCaller(reason),
+    });
+    this.store = this.#stream({
+      start: (controller) => void (this.#store = controller),
+      cancel: (reason) => this.#cancelStore(reason),
+    });
+    void this.#run();
+  }
+
+  /** At the store's pace, the store gets the whole body even if the caller does not read. */
+  setPace(reader: 'caller' | 'store'): void {
+    this.#isAtStorePace = reader === 'store' || !this.hasCaller;
+    this.#wake();
+    if (!this.#isAtStorePace && this.#caller === undefined) {
+      this.#cancelCaller(undefined).catch(() => undefined);
+    }
+  }
+
+  /** Ends the store's stream with an error. The caller's goes on. */
+  giveUp(reason: unknown): void {
+    this.#store?.error(reason);
+    this.#cancelStore(reason).catch(() => undefined);
+  }
+
+  #stream(source: UnderlyingDefaultSource<Uint8Array>): ReadableStream<Uint8Array> {
     const pull = (): void => {
       this.#wake();
     };
-    const caller = new ReadableStream<Uint8Array>(
-      {
-        start: (controller) => void (this.#caller = controller),
-        pull,
-        cancel: (reason) => this.#cancelCaller(reason),
-      },
-      strategy,
-    );
-    const store = new ReadableStream<Uint8Array>(
-      {
-        start: (controller) => void (this.#store = controller),
-        pull,
-        cancel: (reason) => this.#cancelStore(reason),
-      },
-      strategy,
-    );
-    const hurry = (isHurried = true): void => {
-      this.#isHurried = isHurried;
-      this.#wake();
-      if (!isHurried && this.#caller === undefined) {
-        this.#cancelCaller(undefined).catch(() => undefined);
-      }
-    };
-    const giveUp = (reason: unknown): void => {
-      this.#store?.error(reason);
-      this.#cancelStore(reason).catch(() => undefined);
-    };
-    this.halves = { caller, store, hurry, giveUp, onStored: () => undefined };
-    void this.#run();
+    return new ReadableStream({ ...source, pull }, AHEAD);
   }
 
   async #run(): Promise<void> {
@@ -98,7 +79,7 @@ class Splitter {
         // A copy, because the caller may transfer or overwrite its chunk.
         this.#store?.enqueue(new Uint8Array(value));
         if (this.#store !== undefined) {
-          this.halves.onStored(value.byteLength);
+          this.onStored(value.byteLength);
         }
         this.#caller?.enqueue(value);
       }
@@ -106,21 +87,21 @@ class Splitter {
       this.#caller?.error(error);
       this.#store?.error(error);
     } finally {
-      this.halves.onStored();
+      this.onStored();
     }
   }
 
   #hasRoom(): boolean {
-    const lacks = (half: Controller | undefined): boolean =>
+    const isFull = (half: Controller | undefined): boolean =>
       half !== undefined && (half.desiredSize ?? 0) <= 0;
-    const isHurried = this.#isHurried && this.#store !== undefined;
-    return !(lacks(this.#store) || (!isHurried && lacks(this.#caller)));
+    const ignoresCaller = this.#isAtStorePace && this.#store !== undefined;
+    return !(isFull(this.#store) || (!ignoresCaller && isFull(this.#caller)));
   }
 
   async #cancelCaller(reason: unknown): Promise<void> {
     this.#caller = undefined;
     this.#wake();
-    if (this.#isHurried && this.#store !== undefined) {
+    if (this.#isAtStorePace && this.#store !== undefined) {
       return;
     }
     this.#store?.error(reason ?? new DOMException('the caller has cancelled', 'AbortError'));
@@ -129,7 +110,7 @@ class Splitter {
 
   async #cancelStore(reason: unknown): Promise<void> {
     this.#store = undefined;
-    this.halves.onStored();
+    this.onStored();
     this.#wake();
     if (this.#caller === undefined) {
       await this.#reader.cancel(reason);
@@ -137,7 +118,7 @@ class Splitter {
   }
 }
 
-/** How long other requests, and `close`, wait for such a body. */
+/** How long other requests, and `close`, wait for a body of unknown length. */
 export const SHORT_WAIT_MS = 1_000;
 /** How long other requests wait for one whose type is that of a file, which mostly ends. */
 const FILE_WAIT_MS = 3_000;
@@ -146,18 +127,21 @@ export const LONG_WAIT_MS = 5_000;
 /** How long it is read if the cache cannot see whether its caller is still there. */
 const UNATTENDED_MS = 60_000;
 
-/** The open bodies of one cache. */
+/**
+ * The bodies without a `Content-Length` that one cache is storing. Each may be endless, so no
+ * request waits long for one, and together they take no more memory than their bucket allows.
+ */
 export class OpenBodies {
-  readonly #open = new Set<Halves>();
+  readonly #open = new Set<SplitBody>();
   /** The bytes that they have together, by the name of their bucket. */
   readonly #bytes = new Map<string, number>();
   #isClosed = false;
 
   /**
    * Gives a body up when the open bodies exceed their bucket. Resolves when it has ended for the
-   * store, in any way.
+   * store, in any way. `isAttended`: a caller will cancel it when it is no longer needed.
    */
-  watch(body: Halves, bucket: Bucket, isAttended: boolean): Promise<void> {
+  watch(body: SplitBody, bucket: Bucket, isAttended: boolean): Promise<void> {
     let own = 0;
     const ended = new Promise<void>((resolve) => {
       body.onStored = (bytes) => {
@@ -188,13 +172,13 @@ export class OpenBodies {
     for (const body of this.#open) {
       body.giveUp(endless());
     }
-    // Lets those who wait for an end go on first.
+    // Lets the work that waits for their end continue first.
     await Promise.resolve();
   }
 }
 
 /** Returns how long other requests wait for an open body with these fields. */
-export const waitFor = (headers: string): number =>
+export const waitMsFor = (headers: string): number =>
   /^content-type:.*(html|xml|\/json|\+json|script|css|image\/|font\/|wasm)/im.test(headers)
     ? FILE_WAIT_MS
     : SHORT_WAIT_MS;

@@ -1,6 +1,6 @@
 /** The workers that `tidecache/vite` writes itself. The plugin carries this file as text. */
 
-import type { HandlerContext, RouteCall } from '../rules/types.js';
+import type { HandlerContext } from '../rules/types.js';
 import { folderOf, isPage, PrecacheList, type ListedFile } from '../storage/precache-list.js';
 import {
   BUILT,
@@ -11,11 +11,11 @@ import {
   PRECACHES,
   PrecacheStore,
 } from '../storage/precache-store.js';
-import { Pages } from './pages.js';
+import { Pages, type PageOptions } from './pages.js';
 
 export { matcherOf } from './matchers.js';
 
-/** What is used of the events of a service worker. */
+/** The part of a service worker's events that is used here. */
 interface WorkerEvent {
   readonly request: Request;
   waitUntil(work: Promise<unknown>): void;
@@ -31,22 +31,17 @@ declare const clients: {
 declare function skipWaiting(): Promise<void>;
 declare function addEventListener(type: string, listener: (event: WorkerEvent) => void): void;
 
-/** The pages of {@link serveFiles}. The plugin has checked them. */
-interface PageOptions {
-  readonly appShell?: string;
-  readonly except?: readonly ((call: RouteCall) => unknown)[];
-  readonly offlinePage?: string;
-}
-
 /** Precaches the files of a build and serves them. Other requests are left to the browser. */
-export function serveFiles(files: readonly ListedFile[], options: PageOptions = {}): void {
-  const { appShell, except = [], offlinePage } = options;
+export function serveFiles(
+  files: readonly ListedFile[],
+  options: Omit<PageOptions, 'list' | 'match'>,
+): void {
   const list = new PrecacheList();
-  const whole = (url: string): string => new URL(url, location.href).href;
-  const base = whole('.');
+  const resolve = (url: string): string => new URL(url, location.href).href;
+  const base = resolve('.');
   for (const file of files) {
     // Parsing a thousand URLs would delay each start by milliseconds.
-    list.add({ ...file, url: /^\w[\w./-]*$/.test(file.url) ? base + file.url : whole(file.url) });
+    list.add({ ...file, url: /^\w[\w./-]*$/.test(file.url) ? base + file.url : resolve(file.url) });
   }
   const store = new PrecacheStore(BUILT, list);
   const serve = async (file: ListedFile, event?: HandlerContext, request?: Request) => {
@@ -57,10 +52,10 @@ export function serveFiles(files: readonly ListedFile[], options: PageOptions = 
     return stored ?? fetch(request ?? file.url);
   };
   const match = (url: string, event?: HandlerContext): Promise<Response | undefined> =>
-    serve(list.find(whole(url))!, event).catch(() => undefined);
-  const pages = new Pages({ list, match }, offlinePage, appShell, except);
+    serve(list.find(resolve(url))!, event).catch(() => undefined);
+  const pages = new Pages({ ...options, list, match });
   addEventListener('install', (event) => {
-    // The worker does without routes, of which browsers take only so many.
+    // Browsers limit the number of routes, and the worker does not need them.
     event.waitUntil(store.fill().then(() => addRoutes(event, store, list).catch(() => undefined)));
   });
   addEventListener('activate', (event) => {
@@ -82,17 +77,17 @@ export function serveFiles(files: readonly ListedFile[], options: PageOptions = 
 
 /**
  * Lets the browser serve the folders in which every file has a hash in its name, without the
- * worker, unless a file was redirected or has a doubt. What is not stored goes to the network.
+ * worker, unless a file was redirected or is doubtful. Missing files come from the network.
  */
 async function addRoutes(event: WorkerEvent, store: PrecacheStore, list: PrecacheList) {
   const folders = new Map<string, boolean>();
   for (const { url, revision } of list.all()) {
     // A name that can be escaped in two ways needs the worker.
-    const isFit = !revision && /^[\w.:/-]+$/.test(url);
-    folders.set(folderOf(url), isFit && folders.get(folderOf(url)) !== false);
+    const isRoutable = !revision && /^[\w.:/-]+$/.test(url);
+    folders.set(folderOf(url), isRoutable && folders.get(folderOf(url)) !== false);
   }
-  const routes = [...folders].flatMap(([folder, isFit]) =>
-    (isFit ? ['script', 'style', 'font', 'image'] : []).map((requestDestination) => ({
+  const routes = [...folders].flatMap(([folder, isRoutable]) =>
+    (isRoutable ? ['script', 'style', 'font', 'image'] : []).map((requestDestination) => ({
       condition: {
         urlPattern: { baseURL: folder, pathname: ':name', search: '' },
         requestDestination,
@@ -125,8 +120,8 @@ export function removeWorker(): void {
 }
 
 /**
- * Removes the precaches of a scope, Workbox's too. The other caches of a NAME do not say whose they
- * are: they go with its last precache.
+ * Removes the precaches of a scope, Workbox's too. The other caches of a NAME do not record their
+ * scope, so they are removed with its last precache.
  */
 async function removeCaches(scope: string): Promise<void> {
   const used = new Set<string>();

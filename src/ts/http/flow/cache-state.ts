@@ -2,12 +2,12 @@
  * The state that all requests of one cache share: options, buckets, requests in progress, counters.
  */
 
-import { CacheError, outOfRange } from '../../base/errors.js';
+import { outOfRange } from '../../base/errors.js';
 import { within } from '../../base/waiting.js';
 import { closedError } from '../../local/slots/closed-index.js';
 import { headText } from '../rules/fields.js';
-import { compileBeside, httpModule } from '../rules/module.js';
-import type { Rules } from '../rules/rules.js';
+import { compileAsync, httpModule } from '../rules/module.js';
+import { Rules } from '../rules/rules.js';
 import type { HttpCacheEvent, HttpCacheStats } from '../rules/types.js';
 import { Bucket, type BucketHost } from '../storage/bucket.js';
 import type { HttpConfig, StrategyConfig } from '../storage/options.js';
@@ -23,7 +23,7 @@ import {
   type BucketChange,
   type ChangeMessage,
 } from '../storage/storage.js';
-import { OpenBodies, SHORT_WAIT_MS } from './bodies.js';
+import { OpenBodies, SHORT_WAIT_MS, type SplitBody } from './bodies.js';
 import { Collapsing } from './collapsing.js';
 
 /** Name of the bucket with precached files. */
@@ -38,7 +38,7 @@ const UNSTORABLE_MAX = 1_000;
 const NO_LIMITS = { maxBytes: Number.MAX_SAFE_INTEGER, maxEntries: Infinity, policy: 'lru' };
 
 /** The limits that a strategy sets for its bucket. */
-type Claim = Pick<StrategyConfig, 'maxBytes' | 'maxEntries'>;
+type OwnLimits = Pick<StrategyConfig, 'maxBytes' | 'maxEntries'>;
 
 /** The counters of a cache. */
 type Counts = Record<Exclude<keyof HttpCacheStats, 'entries' | 'bytes' | 'hitRate'>, number>;
@@ -75,8 +75,11 @@ export class CacheState implements BucketHost {
   };
   readonly buckets = new Map<string, Bucket>();
   readonly #opening = new Map<string, Bucket>();
-  readonly #claims = new Map<string, Claim>();
-  readonly #unstorable = new Set<string>();
+  readonly #ownLimits = new Map<string, OwnLimits>();
+  /** The keys whose last response could not be stored. */
+  readonly unstorable = new Set<string>();
+  /** The rules of each strategy: the usual ones, and those for one user of `partition`. */
+  readonly #rules = new WeakMap<StrategyConfig, Rules[]>();
   readonly #work = new Set<Promise<unknown>>();
   /** The part of their limits that the buckets may use. */
   #usable = 1;
@@ -84,8 +87,8 @@ export class CacheState implements BucketHost {
   /** Prefix of the names of its buckets in the storage. No other cache has the same. */
   readonly prefix: string;
   #channel: BroadcastChannel | undefined;
-  /** Functions that make bodies continue to the store even if their callers do not read them. */
-  readonly hurries = new Set<() => void>();
+  /** The bodies that are being stored. `close` completes them even if callers do not read. */
+  readonly storing = new Set<SplitBody>();
   readonly openBodies = new OpenBodies();
   /** Returns the sizes of the precached files that are in no bucket. */
   precached = (): readonly number[] => [];
@@ -107,20 +110,20 @@ export class CacheState implements BucketHost {
    * Sets the limits of a strategy's bucket.
    * @throws {RangeError} another strategy has set other limits.
    */
-  claim({ cacheName, maxBytes, maxEntries }: StrategyConfig): void {
-    const before = this.#claims.get(cacheName);
-    const claim = {
+  register({ cacheName, maxBytes, maxEntries }: StrategyConfig): void {
+    const before = this.#ownLimits.get(cacheName);
+    const own = {
       maxBytes: before?.maxBytes ?? maxBytes,
       maxEntries: before?.maxEntries ?? maxEntries,
     };
-    const isOther = (maxBytes ?? claim.maxBytes) !== claim.maxBytes;
-    if (isOther || (maxEntries ?? claim.maxEntries) !== claim.maxEntries) {
+    const isOther = (maxBytes ?? own.maxBytes) !== own.maxBytes;
+    if (isOther || (maxEntries ?? own.maxEntries) !== own.maxEntries) {
       throw outOfRange(
         `two strategies give the cache '${cacheName}' other limits; give the same, or two names`,
       );
     }
-    if (JSON.stringify(claim) !== JSON.stringify(before)) {
-      this.#claims.set(cacheName, claim);
+    if (JSON.stringify(own) !== JSON.stringify(before)) {
+      this.#ownLimits.set(cacheName, own);
       const bucket = this.buckets.get(cacheName) ?? this.#opening.get(cacheName);
       if (bucket !== undefined) {
         // The bucket was opened before it had limits.
@@ -164,11 +167,23 @@ export class CacheState implements BucketHost {
       await bucket.ready();
       return bucket;
     } catch (error) {
-      if (await compileBeside(error)) {
+      if (await compileAsync(error)) {
         return this.ready(name);
       }
       throw error;
     }
+  }
+
+  /** Returns a strategy's rules. For one user's responses they allow more: no other gets them. */
+  rulesOf(strategy: StrategyConfig, isOfUser = false): Rules {
+    const { shared, targets, permissive } = this.config;
+    const both =
+      this.#rules.get(strategy) ??
+      [permissive, true].map(
+        (allowsAll) => new Rules({ ...strategy.rules, shared, targets, permissive: allowsAll }),
+      );
+    this.#rules.set(strategy, both);
+    return both[Number(isOfUser)]!;
   }
 
   /** @throws {CacheError} `ERR_CACHE_CLOSED` */
@@ -180,16 +195,16 @@ export class CacheState implements BucketHost {
 
   #limitsOf(name: string): Limits {
     const { config } = this;
-    const claim = this.#claims.get(name);
-    if (claim === undefined) {
+    const own = this.#ownLimits.get(name);
+    if (own === undefined) {
       // The bucket belongs to another context or to a later strategy, which have its limits.
       return NO_LIMITS;
     }
     // Precached files are never evicted.
     const { maxBytes, maxEntries, policy } = name === PRECACHE ? NO_LIMITS : config;
     return {
-      maxBytes: claim.maxBytes ?? maxBytes,
-      maxEntries: claim.maxEntries ?? maxEntries,
+      maxBytes: own.maxBytes ?? maxBytes,
+      maxEntries: own.maxEntries ?? maxEntries,
       policy,
     };
   }
@@ -263,11 +278,11 @@ export class CacheState implements BucketHost {
 
   /**
    * Removes all matching responses from all buckets, including those that only other contexts use.
-   * Resolves with their number. `except` is the name of a bucket that is left alone.
+   * Resolves with their number.
    */
-  async removeAll(removed: RemovalFilter, except = ''): Promise<number> {
+  async removeAll(removed: RemovalFilter, sparesPrecache = false): Promise<number> {
     const removal = removalOf(removed);
-    const buckets = (await this.all()).filter(({ name }) => name !== except);
+    const buckets = sparesPrecache ? evictable(await this.all()) : await this.all();
     return sum(await Promise.all(buckets.map((bucket) => bucket.purge(removal))));
   }
 
@@ -284,14 +299,9 @@ export class CacheState implements BucketHost {
         rules.invalidates({ method, url: target, headers: '' }, answer),
       );
       // Precached files stay, because the application needs them without a network.
-      await (urls.length > 0 && !this.isClosed && this.removeAll({ urls }, PRECACHE));
+      await (urls.length > 0 && !this.isClosed && this.removeAll({ urls }, true));
     };
     await this.track(forget(), url);
-  }
-
-  /** Deletes remains of removed responses from the storage. */
-  async compact(): Promise<void> {
-    await Promise.all([...this.buckets.values()].map((bucket) => bucket.compact()));
   }
 
   /** Counts an event and calls the listener. */
@@ -326,18 +336,13 @@ export class CacheState implements BucketHost {
     this.#channel?.postMessage({ bucket, news } satisfies ChangeMessage);
   }
 
-  /** Whether the last response for `key` could not be stored. */
-  isUnstorable(key: string): boolean {
-    return this.#unstorable.has(key);
-  }
-
   /** Remembers whether the last response for `key` could be stored. */
   noteStorable(key: string, isStorable: boolean): void {
-    this.#unstorable.delete(key);
+    this.unstorable.delete(key);
     if (!isStorable) {
-      this.#unstorable.add(key);
-      if (this.#unstorable.size > UNSTORABLE_MAX) {
-        this.#unstorable.delete(this.#unstorable.values().next().value!);
+      this.unstorable.add(key);
+      if (this.unstorable.size > UNSTORABLE_MAX) {
+        this.unstorable.delete(this.unstorable.values().next().value!);
       }
     }
   }
@@ -363,8 +368,8 @@ export class CacheState implements BucketHost {
   /** Makes new requests bypass the cache, and waits for work in the background. */
   async close(): Promise<void> {
     this.isClosing = true;
-    for (const hurry of this.hurries) {
-      hurry();
+    for (const body of this.storing) {
+      body.setPace('store');
     }
     await within(SHORT_WAIT_MS, this.settled());
     await this.openBodies.close();
@@ -388,11 +393,6 @@ export class CacheState implements BucketHost {
   }
 }
 
-/** Whether the error means that nothing can be cached, so that requests bypass the cache. */
-export function cannotCache(error: unknown): boolean {
-  return error instanceof CacheError && error.code === 'ERR_CACHE_WASM';
-}
-
 /** Safari before 17 has no estimate, and browsers refuse it where storage is forbidden. */
 async function estimate(): Promise<StorageEstimate> {
   try {
@@ -402,7 +402,8 @@ async function estimate(): Promise<StorageEstimate> {
   }
 }
 
-const evictable = (buckets: readonly Bucket[]): Bucket[] =>
+/** Returns the buckets without that of the precache. */
+export const evictable = (buckets: readonly Bucket[]): Bucket[] =>
   buckets.filter(({ name }) => name !== PRECACHE);
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((all, one) => all + one, 0);

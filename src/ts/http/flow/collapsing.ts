@@ -1,199 +1,140 @@
 /**
- * Allows one request for a key at a time: with a Promise in this context, and with a Web Lock
- * between tabs, in browsers that have them.
+ * Single-flight for responses. One request for a key at a time has the turn to ask the network, and
+ * the others wait until its response is stored. Between tabs a Web Lock does the same.
  */
 
 import { endFlight } from '../../base/single-flight.js';
 import { abortable, within } from '../../base/waiting.js';
 import type { StoredHead } from '../rules/rules.js';
 
-/** Longest time to wait for another's request, because some bodies never end. */
+/** Longest time to wait for another request, because some bodies never end. */
 const WAIT_MS = 10_000;
 
 /** After this time a request counts as lost: workerd ends those of a client that has left. */
 const LOST_MS = 30_000;
 
-/** The progress of a response that is being stored. */
-export interface Progress {
-  /** Whether the whole body has arrived and only has to be written. */
-  isLanding: boolean;
-}
+const nothing = (): void => undefined;
 
-/** The permission to ask the network for a key. */
-export interface Turn extends Progress {
+/** The permission to ask the network for a key. It lasts until the response is stored. */
+export class Turn {
   /** Whether there was another request meanwhile, so that the response may be in the cache. */
-  readonly hasWaited: boolean;
+  hasWaited = true;
+  /** Whether the whole body has arrived and only has to be written. */
+  isWriting = false;
+  /** Whether it has ended by an abort. In workerd no request may read the signal of another. */
+  isAborted = false;
   /** Called when other requests start to wait for the body. */
-  onAwaited: () => void;
+  onAwaited = nothing;
   /** Announces the head that is being stored, so that requests that cannot use it stop waiting. */
-  tell(head: StoredHead): void;
+  announce: (head: StoredHead) => void = nothing;
   /** Ends the turn. Further calls have no effect. */
-  leave(): void;
+  leave = nothing;
+  readonly announced = new Promise<StoredHead>((resolve) => (this.announce = resolve));
+  readonly ended: Promise<void>;
+  readonly begunAt = performance.now();
+
+  /** Without `onLeave` it is the turn of a request that has waited, and blocks no other. */
+  constructor(onLeave = nothing) {
+    this.ended = new Promise((resolve) => {
+      this.leave = () => {
+        onLeave();
+        resolve();
+      };
+    });
+  }
 }
 
 /** How long a request waits, and for which responses. */
-export interface Patience {
+interface WaitOptions {
   readonly signal: AbortSignal;
   readonly ms: number;
   /** Whether the response that is being stored could answer the request. */
   mayUse(head: StoredHead): boolean;
 }
 
-interface InFlight {
-  readonly landed: Promise<void>;
-  readonly told: Promise<StoredHead>;
-  readonly progress: Progress;
-  /** Whether it has ended by an abort. In workerd no request may read the signal of another. */
-  isAborted: boolean;
-  readonly begunAt: number;
-  join(): void;
-}
-
-/** A response that is being stored. */
-type Landing = Pick<InFlight, 'landed' | 'progress'>;
-
-/** The part of the Web Locks that is used here. */
-interface Locks {
-  request(
-    name: string,
-    options: { ifAvailable?: boolean; signal?: AbortSignal },
-    work: (lock: unknown) => Promise<void> | undefined,
-  ): Promise<void>;
-}
-
 /** The requests in progress of one cache. */
 export class Collapsing {
   readonly #name: string;
-  readonly #flights = new Map<string, InFlight>();
-  readonly #aside = new Map<string, Landing>();
+  readonly #turns = new Map<string, Turn>();
+  /** Responses that are being stored, but for which other requests do not wait by `enter`. */
+  readonly #unshared = new Map<string, Turn>();
 
   constructor(name: string) {
     this.#name = name;
   }
 
-  /** Whether a request for `key` is in progress. */
-  has(key: string): boolean {
-    return this.#flight(key) !== undefined;
+  /** Returns the turn of the request for `key` that is in progress, if there is one. */
+  current(key: string): Turn | undefined {
+    const turn = this.#turns.get(key);
+    return turn && performance.now() - turn.begunAt < LOST_MS ? turn : undefined;
   }
 
-  /**
-   * Returns when the response for `key`, or a part of it, is stored; `undefined` if none is on its
-   * way.
-   */
-  landing(key: string): Landing | undefined {
-    return this.#flight(key) ?? this.#aside.get(key);
+  /** Returns the turn of any response for `key` that is on its way, also a part or a stale one. */
+  pending(key: string): Turn | undefined {
+    return this.current(key) ?? this.#unshared.get(key);
   }
 
-  /** Registers `work` that stores a part of `key`. Requests for the whole do not wait for it. */
-  note(key: string, work: Promise<unknown>, progress: Progress): void {
-    const landed = work.then(nothing, nothing).then(() => {
-      endFlight(this.#aside, key, own);
+  /** Returns a turn for storing a response that cannot answer other requests as it is. */
+  enterUnshared(key: string): Turn {
+    const turn = new Turn(() => {
+      endFlight(this.#unshared, key, turn);
     });
-    const own = { landed, progress };
-    this.#aside.set(key, own);
+    this.#unshared.set(key, turn);
+    return turn;
   }
 
   /**
    * Resolves with a turn. If there is a request for `key`, waits until its response is stored or
-   * its head is of no use, or until `patience` ends. The result then blocks nobody, so that no
-   * queue forms for a key that cannot be stored.
+   * its head is of no use, or until the time is up. The result then blocks no other request, so
+   * that no queue forms for a key that cannot be stored.
    */
-  async enter(key: string, patience?: Patience): Promise<Turn> {
-    const ms = Math.min(WAIT_MS, patience?.ms ?? WAIT_MS);
-    const flight = this.#flight(key);
-    if (flight !== undefined) {
-      const use = flight.told.then((head) => {
-        if (patience?.mayUse(head) !== true) {
-          return undefined;
+  async enter(key: string, options?: WaitOptions): Promise<Turn> {
+    const ms = Math.min(WAIT_MS, options?.ms ?? WAIT_MS);
+    const other = this.current(key);
+    if (other !== undefined) {
+      const used = other.announced.then(async (head) => {
+        if (options?.mayUse(head) === true) {
+          other.onAwaited();
+          await other.ended;
         }
-        flight.join();
-        return flight.landed;
       });
-      const waiting = within(ms, Promise.race([flight.landed, use]));
-      await (patience === undefined ? waiting : abortable(waiting, patience.signal));
-      if (flight.isAborted) {
-        // The other request was aborted: one of the waiting requests replaces it, and the others
-        // wait for that one.
-        return Object.assign(await this.enter(key, patience), { hasWaited: true });
-      }
-      return { ...LANDED };
+      await abortable(within(ms, Promise.race([other.ended, used])), options?.signal);
+      // After an abort one of the waiting requests takes the turn, and the others wait for it.
+      const turn = other.isAborted ? await this.enter(key, options) : new Turn();
+      return Object.assign(turn, { hasWaited: true });
     }
-    let land = nothing;
-    let tell: Turn['tell'] = nothing;
-    const told = new Promise<StoredHead>((resolve) => (tell = resolve));
-    const landed = new Promise<void>((resolve) => (land = resolve));
-    const turn = {
-      ...LANDED,
-      hasWaited: false,
-      tell,
-      leave: (): void => {
-        own.isAborted = patience?.signal.aborted === true;
-        endFlight(this.#flights, key, own);
-        land();
-      },
-    };
-    const join = (): void => {
-      turn.onAwaited();
-    };
-    const own = {
-      landed,
-      told,
-      join,
-      progress: turn,
-      isAborted: false,
-      begunAt: performance.now(),
-    };
-    this.#flights.set(key, own);
-    turn.hasWaited = await this.#lock(key, landed, ms);
+    const turn = new Turn(() => {
+      turn.isAborted = options?.signal.aborted === true;
+      endFlight(this.#turns, key, turn);
+    });
+    this.#turns.set(key, turn);
+    turn.hasWaited = await lock(`tidecache/${this.#name}/${key}`, turn.ended, ms);
     return turn;
   }
+}
 
-  #flight(key: string): InFlight | undefined {
-    const flight = this.#flights.get(key);
-    return flight && performance.now() - flight.begunAt < LOST_MS ? flight : undefined;
+/** Takes a Web Lock until `ended`. Resolves with whether another tab had it before. */
+async function lock(name: string, ended: Promise<void>, ms: number): Promise<boolean> {
+  const scope = globalThis as { navigator?: Navigator; process?: { versions?: { node?: string } } };
+  const locks = scope.navigator?.locks;
+  // Node has locks from version 24 on, but no other tabs.
+  if (!locks || typeof BroadcastChannel === 'undefined' || scope.process?.versions?.node) {
+    return false;
   }
-
-  /** Resolves when this tab has the lock of the key, with whether another tab had it before. */
-  async #lock(key: string, landed: Promise<void>, ms: number): Promise<boolean> {
-    const locks = (globalThis as { navigator?: { locks?: Locks } }).navigator?.locks;
-    // Node has locks from version 24 on, but no other tabs.
-    if (locks === undefined || typeof BroadcastChannel === 'undefined' || isNode()) {
-      return false;
-    }
-    const name = `tidecache/${this.#name}/${key}`;
-    // Resolves with whether another tab has the lock. Where storage is forbidden, locks are, too.
-    const isTaken = (options: { ifAvailable?: boolean; signal?: AbortSignal }): Promise<boolean> =>
-      new Promise((resolve) => {
-        const work = (lock: unknown): Promise<void> | undefined => {
-          resolve(lock === null);
-          return lock === null ? undefined : landed;
-        };
-        locks.request(name, options, work).catch(() => {
-          resolve(false);
-        });
+  // Resolves with whether another tab has the lock. Where storage is forbidden, locks are, too.
+  const isTaken = (options: LockOptions): Promise<boolean> =>
+    new Promise((resolve) => {
+      const hold = (granted: Lock | null): Promise<void> | null => {
+        resolve(granted === null);
+        return granted && ended;
+      };
+      locks.request(name, options, hold).catch(() => {
+        resolve(false);
       });
-    if (!(await isTaken({ ifAvailable: true }))) {
-      return false;
-    }
-    await isTaken({ signal: AbortSignal.timeout(ms) });
-    return true;
+    });
+  if (!(await isTaken({ ifAvailable: true }))) {
+    return false;
   }
+  await isTaken({ signal: AbortSignal.timeout(ms) });
+  return true;
 }
-
-function isNode(): boolean {
-  return (
-    (globalThis as { process?: { versions?: { node?: string } } }).process?.versions?.node !==
-    undefined
-  );
-}
-
-const nothing = (): void => undefined;
-
-/** The result for a request that has waited. It blocks nobody. */
-export const LANDED: Turn = {
-  hasWaited: true,
-  isLanding: false,
-  onAwaited: nothing,
-  tell: nothing,
-  leave: nothing,
-};

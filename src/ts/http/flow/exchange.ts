@@ -5,53 +5,48 @@
 
 import { COOKIES, credentialsOf, fieldOf, headText } from '../rules/fields.js';
 import type { RequestHead, Rules } from '../rules/rules.js';
-import type { HandlerContext, Plugin, PluginCall } from '../rules/types.js';
+import type { HandlerContext, HttpCacheEvent, Plugin, PluginCall } from '../rules/types.js';
 import type { Bucket } from '../storage/bucket.js';
 import type { StrategyConfig } from '../storage/options.js';
 import { keyOf, type StoredRecord } from '../storage/record.js';
 import type { VariantOf } from '../storage/records.js';
+import { requestTime } from '../storage/removal.js';
 import { cacheStorage } from '../storage/storage.js';
-import { LONG_WAIT_MS, unless, type Halves } from './bodies.js';
+import { LONG_WAIT_MS, unless, type SplitBody } from './bodies.js';
 import type { CacheState } from './cache-state.js';
-import { ask, type Answer, type Network } from './network.js';
-import { inPlace, isRead, isUsual, isWorker, responseOf } from './responses.js';
+import type { Turn } from './collapsing.js';
+import { answerOf, send, type Answer, type Network } from './network.js';
+import { inPlace, isRead, isUsual, reusable } from './responses.js';
 
-/** The data with which a request is handled. */
-export interface Circumstances {
-  readonly engine: CacheState;
-  readonly bucket: Bucket;
-  readonly rules: Rules;
-  /** The rules for responses that only one user gets. */
-  readonly ownRules: () => Rules;
-  readonly config: StrategyConfig;
+/** A request that the cache has to answer. */
+export interface Incoming {
   readonly request: Request;
-  readonly context: HandlerContext | undefined;
+  readonly context?: HandlerContext | undefined;
   readonly network: Network;
-  readonly timeoutMs: number;
-  /** Name of the strategy for `Cache-Status`; `''` for `HttpSemantics`. */
-  readonly strategy: string;
+  /** The handler's `networkTimeoutSeconds`, in milliseconds. */
+  readonly timeoutMs?: number;
   /** Whether it is for a precached file, which does not belong to a user. */
-  readonly isListed: boolean;
+  readonly isListed?: boolean;
 }
 
 /** The handling of one request. */
 export class Exchange {
-  declare readonly engine: CacheState;
-  declare readonly bucket: Bucket;
-  declare rules: Rules;
-  declare readonly ownRules: () => Rules;
-  declare readonly config: StrategyConfig;
-  declare readonly request: Request;
+  readonly state: CacheState;
+  readonly bucket: Bucket;
+  readonly config: StrategyConfig;
+  readonly request: Request;
+  readonly timeoutMs: number;
+  readonly isListed: boolean;
+  rules: Rules;
   head: RequestHead;
-  declare readonly timeoutMs: number;
-  declare readonly strategy: string;
-  declare readonly isListed: boolean;
+  /** Its permission to ask the network, while other requests for the key wait. */
+  turn: Turn | undefined;
   readonly #deadline: number;
   readonly #context: HandlerContext | undefined;
   readonly #network: Network;
   readonly #tasks: Promise<unknown>[] = [];
   /** A request whose body is never sent, for plugins to read. */
-  readonly #spare: Request | undefined;
+  readonly #spareRequest: Request | undefined;
   /** Ends the waiting of `settled` for the tasks. */
   #release = (): void => undefined;
   readonly #released = new Promise<void>((resolve) => (this.#release = resolve));
@@ -65,19 +60,26 @@ export class Exchange {
   /** Whether there is a response already; then a request to the network is no miss. */
   isServed = false;
   /** Whether the option `partition` has returned a user. */
-  #isNamed = false;
+  #isPartitioned = false;
 
-  constructor({ context, network, ...rest }: Circumstances) {
-    Object.assign(this, rest);
-    this.#deadline = performance.now() + rest.timeoutMs;
+  constructor(state: CacheState, bucket: Bucket, config: StrategyConfig, incoming: Incoming) {
+    const { request, context, network, timeoutMs = Infinity, isListed = false } = incoming;
+    this.state = state;
+    this.bucket = bucket;
+    this.config = config;
+    this.request = request;
+    this.timeoutMs = Math.min(config.timeoutMs, timeoutMs);
+    this.isListed = isListed;
+    this.rules = state.rulesOf(config);
+    this.#deadline = performance.now() + this.timeoutMs;
     this.#context = context;
     this.#network = network;
     this.#preload = context?.preloadResponse;
-    const { method, url, headers } = rest.request;
-    // The clone holds the whole body in memory, so it is made only for who needs it.
+    const { method, url, headers } = request;
+    // The clone holds the whole body in memory, so it is made only if a plugin may read it.
     const hasKey = method === 'POST' && this.plugins('cacheKeyWillBeUsed').length > 0;
-    const isSpared = hasKey || (!isRead(rest.request) && this.plugins('fetchDidFail').length > 0);
-    this.#spare = isSpared ? rest.request.clone() : undefined;
+    const needsSpare = hasKey || (!isRead(request) && this.plugins('fetchDidFail').length > 0);
+    this.#spareRequest = needsSpare ? request.clone() : undefined;
     this.head = {
       method,
       url: url.split('#', 1)[0]!,
@@ -98,16 +100,13 @@ export class Exchange {
     try {
       this.request.signal.throwIfAborted();
       this.key = await this.keyFor('read');
-      if (this.#isNamed) {
-        this.rules = this.ownRules();
+      if (this.#isPartitioned) {
+        this.rules = this.state.rulesOf(this.config, true);
       }
       const response = await flow(this);
-      // A request that the worker has made itself may stand for any, also for a navigation.
-      const isMade = isWorker() && this.request.referrer === 'about:client';
-      return isMade && response.redirected && isUsual(response.status)
-        ? responseOf(response.body, response, response)
-        : response;
+      return reusable(this.request, response);
     } catch (error) {
+      this.endTurn();
       const instead = await this.#rescue(error);
       if (instead === undefined) {
         throw error;
@@ -122,9 +121,15 @@ export class Exchange {
     }
   }
 
+  /** Lets the requests that wait for this one continue. */
+  endTurn(): void {
+    this.turn?.leave();
+    this.turn = undefined;
+  }
+
   /** Returns the time by the cache's clock. */
   now(): number {
-    return this.engine.config.now();
+    return this.state.config.now();
   }
 
   /** Returns how much of `networkTimeoutSeconds` is left since the request began. */
@@ -134,22 +139,22 @@ export class Exchange {
 
   /** Lets `work` continue after the response. */
   background(work: Promise<unknown>): void {
-    this.#tasks.push(this.engine.track(work, this.request.url, this.bucket.name, this.#released));
+    this.#tasks.push(this.state.track(work, this.request.url, this.bucket.name, this.#released));
   }
 
   /**
    * Returns the end of a body that is being stored, if it has no known length. Then `settled` waits
    * for it for some seconds, and again when it has ended.
    */
-  watch({ headers }: Answer, body: Halves, isAttended: boolean): Promise<void> | undefined {
+  watch({ headers }: Answer, body: SplitBody): Promise<void> | undefined {
     if (fieldOf(headers, 'content-length') !== undefined) {
       return undefined;
     }
-    const { engine, bucket, isListed } = this;
-    const ended = engine.openBodies.watch(body, bucket, isAttended || isListed);
+    const { state, bucket, isListed } = this;
+    const ended = state.openBodies.watch(body, bucket, body.hasCaller || isListed);
     unless(ended, LONG_WAIT_MS, () => {
       this.#release();
-      void ended.then(() => engine.track(this.#settle()));
+      void ended.then(() => state.track(this.#settle()));
     });
     return ended;
   }
@@ -160,7 +165,7 @@ export class Exchange {
     const { maxAgeMs } = this.config;
     const now = this.now();
     const fitting = this.variants().filter((record) => {
-      const isYoung = this.strategy === '' || now - record.receivedAt <= maxAgeMs;
+      const isYoung = this.config.isSemantic || now - record.receivedAt <= maxAgeMs;
       // Browsers reject an opaque response to a request with CORS.
       return (
         isYoung && (record.isOpaque ? this.request.mode === 'no-cors' : isUsual(record.status))
@@ -194,27 +199,30 @@ export class Exchange {
     return this.rules.variantKey(fieldOf(responseHeaders, 'vary'), this.head.headers);
   }
 
-  /** Asks the network. */
+  /** Asks the network, or uses the browser's preloaded response. See {@link answerOf}. */
   async ask(conditional = '', isTimed = false): Promise<Answer> {
-    const { request, config, engine } = this;
-    const isNavigation = request.mode === 'navigate';
-    const preload = isNavigation ? this.#preload : undefined;
+    const { request, config, state } = this;
+    const preload = request.mode === 'navigate' ? this.#preload : undefined;
     if (preload !== undefined) {
       this.#preload = undefined;
     }
-    const network = this.#network;
     // The browser's own cache does not distinguish users.
-    const isOfUser = engine.config.partition !== undefined || request.headers.has('authorization');
+    const isOfUser = state.config.partition !== undefined || request.headers.has('authorization');
     const isDirect = isOfUser && cacheStorage() !== undefined && request.cache === 'default';
     const options = isDirect
       ? { ...config.fetchOptions, cache: 'no-store' as const }
       : config.fetchOptions;
-    const { now } = engine.config;
     if (!this.isServed) {
       this.emit('miss', conditional === '' ? 'asked the network' : 'asked for a revalidation');
     }
     try {
-      return await ask({ request, network, options, conditional, preload, now, isTimed });
+      const times = { requestedAt: this.now(), askedAt: requestTime() };
+      const preloaded = await preload;
+      const sending =
+        preloaded instanceof Response
+          ? preloaded
+          : send(request, this.#network, options, conditional);
+      return await answerOf(await sending, { ...times, receivedAt: this.now() }, isTimed);
     } catch (error) {
       for (const plugin of this.plugins('fetchDidFail')) {
         await plugin.fetchDidFail!({ ...this.call(), error });
@@ -225,7 +233,7 @@ export class Exchange {
 
   /** Removes responses that an unsafe request has made invalid, from all buckets. */
   async forgetOutdated({ response }: Answer): Promise<void> {
-    await (this.isQuery || this.engine.forgetOutdated(this.rules, this.request, response));
+    await (this.isQuery || this.state.forgetOutdated(this.rules, this.request, response));
   }
 
   /** Returns the plugins that have `hook`. */
@@ -235,7 +243,7 @@ export class Exchange {
 
   /** Returns the argument that all hooks have in common. */
   call(): PluginCall {
-    const request = this.#spare?.clone() ?? this.request;
+    const request = this.#spareRequest?.clone() ?? this.request;
     return { request, cacheName: this.bucket.name, event: this.#context };
   }
 
@@ -243,15 +251,15 @@ export class Exchange {
    * Returns the fields of a response that are stored. Without `partition`, all visitors without
    * cookies count as one user, so cookies that one of them receives are not stored.
    */
-  withoutOwn(headers: string): string {
-    const { shared } = this.engine.config;
-    return shared || this.#isNamed ? headers : headers.replace(COOKIES, '');
+  withoutCookies(headers: string): string {
+    const { shared } = this.state.config;
+    return shared || this.#isPartitioned ? headers : headers.replace(COOKIES, '');
   }
 
   /** Resolves with the key after the plugins' changes. */
   async keyFor(mode: 'read' | 'write'): Promise<string> {
     let wanted: Request | string = this.call().request;
-    const mayBeQuery = this.request.method === 'POST' && this.strategy !== '';
+    const mayBeQuery = this.request.method === 'POST' && !this.config.isSemantic;
     for (const plugin of this.plugins('cacheKeyWillBeUsed')) {
       const request: Request =
         wanted instanceof Request
@@ -275,15 +283,15 @@ export class Exchange {
 
   /** Resolves with the user by `partition`, or else by the credentials of the request. */
   async #user(): Promise<string> {
-    const { partition, shared } = this.engine.config;
+    const { partition, shared } = this.state.config;
     const user = await partition?.(this.request);
-    this.#isNamed = Boolean(user);
+    this.#isPartitioned = Boolean(user);
     return user || (shared ? '' : credentialsOf(this.request.headers));
   }
 
   /** Counts an event and calls the listener. */
-  emit(type: Parameters<CacheState['emit']>[0], reason: string, error?: unknown): void {
-    this.engine.emit(type, this.request.url, this.bucket.name, reason, error);
+  emit(type: HttpCacheEvent['type'], reason: string): void {
+    this.state.emit(type, this.request.url, this.bucket.name, reason);
   }
 
   /** Returns header lines for the request's cache mode, which `fetch` expresses in no field. */
@@ -293,7 +301,7 @@ export class Exchange {
     const asked = cache === 'no-cache' ? 'max-age=0' : cache === 'reload' ? 'no-cache' : '';
     const lines = asked === '' ? '' : `cache-control:${asked}\n`;
     const seconds = Math.floor(this.config.maxAgeMs / 1000);
-    const isLimited = this.strategy === '' && seconds !== Infinity;
+    const isLimited = this.config.isSemantic && seconds !== Infinity;
     return isLimited ? `${lines}cache-control:max-age=${seconds}\n` : lines;
   }
 

@@ -1,8 +1,8 @@
-/** The five strategies of Workbox. */
+/** The five named strategies, as Workbox has them, and the steps that `HttpSemantics` shares. */
 
 import { within } from '../../base/waiting.js';
 import { variesUnseen } from '../rules/fields.js';
-import { LANDED, type Turn } from './collapsing.js';
+import { Turn } from './collapsing.js';
 import type { Exchange } from './exchange.js';
 import type { Answer } from './network.js';
 import { isRead } from './responses.js';
@@ -14,54 +14,50 @@ import { mayAnswer, store, storeQuietly } from './storing.js';
  * seeking in a film does not wait for the rest; longer if the body only has to be written.
  */
 const PART_WAIT_MS = 20;
-const LANDING_WAIT_MS = 2_000;
+const WRITE_WAIT_MS = 2_000;
 
 /** Answers a request. */
 export type Flow = (exchange: Exchange) => Promise<Response>;
 
+/** Returns a flow that passes on all requests other than GET and HEAD. */
+function forReads(flow: Flow): Flow {
+  return (exchange) => (isRead(exchange.head) ? flow(exchange) : bypass(exchange, 'method'));
+}
+
 /** Serves the stored response, else asks the network. */
-export const cacheFirst: Flow = async (exchange) => {
-  if (!isCacheable(exchange)) {
-    return bypass(exchange, 'method');
-  }
-  return (await fromCache(exchange, undefined, true)) ?? (await fromNetwork(exchange));
-};
+export const cacheFirst = /* @__PURE__ */ forReads(
+  async (exchange) => (await fromCache(exchange, undefined, true)) ?? fromNetwork(exchange),
+);
 
 /** Asks the network. If it fails or takes too long, serves the stored response. */
-export const networkFirst: Flow = async (exchange) => {
-  if (!isCacheable(exchange)) {
-    return bypass(exchange, 'method');
-  }
+export const networkFirst = /* @__PURE__ */ forReads(async (exchange) => {
   const asking = exchange.ask('', exchange.timeoutMs !== Infinity);
   const answer = await within(exchange.timeLeftMs(), asking).catch((error: unknown) => ({ error }));
   if (answer !== undefined && !('error' in answer)) {
-    return store(exchange, answer, { fwd: 'request' });
+    return store(exchange, answer, 'request');
   }
   exchange.request.signal.throwIfAborted();
   const isLate = answer === undefined;
   const reason = isLate ? 'the network took too long' : 'the network failed';
   const stored = await fromCache(exchange, reason);
   if (stored === undefined) {
-    return store(exchange, await asking, { fwd: 'request' });
+    return store(exchange, await asking, 'request');
   }
   if (isLate) {
     exchange.background(asking.then((late) => storeQuietly(exchange, late)));
   }
   return stored;
-};
+});
 
 /** Serves the stored response and fetches a new one for the next time. */
-export const staleWhileRevalidate: Flow = async (exchange) => {
-  if (!isCacheable(exchange)) {
-    return bypass(exchange, 'method');
-  }
+export const staleWhileRevalidate = /* @__PURE__ */ forReads(async (exchange) => {
   const stored = await fromCache(exchange, undefined, true);
   if (stored === undefined) {
     return fromNetwork(exchange);
   }
   refresh(exchange, () => exchange.ask());
   return stored;
-};
+});
 
 /** Asks the network. */
 export const networkOnly: Flow = async (exchange) => {
@@ -72,12 +68,12 @@ export const networkOnly: Flow = async (exchange) => {
     throw new DOMException(`the network took more than ${timeoutMs} ms`, 'TimeoutError');
   }
   await exchange.forgetOutdated(answer);
-  return passOn(exchange, answer, answer.body, { fwd: 'bypass' });
+  return passOn(exchange, answer, 'bypass');
 };
 
 /** Serves the stored response, else answers 504. */
 export const cacheOnly: Flow = async (exchange) =>
-  (isCacheable(exchange) ? await fromCache(exchange) : undefined) ??
+  (isRead(exchange.head) ? await fromCache(exchange) : undefined) ??
   gatewayTimeout(exchange, 'CacheOnly, and it is not stored');
 
 /**
@@ -96,18 +92,11 @@ async function fromCache(
 
 /** Asks the network, with one request for all that want the same. */
 async function fromNetwork(exchange: Exchange): Promise<Response> {
-  const turn = await takeTurn(exchange);
+  const collapsed = await collapse(exchange, fromCache);
   try {
-    if (turn?.hasWaited === true) {
-      const stored = await fromCache(exchange);
-      if (stored !== undefined) {
-        turn.leave();
-        return stored;
-      }
-    }
-    return store(exchange, await exchange.ask(), { fwd: 'uri-miss' }, turn);
+    return collapsed ?? store(exchange, await exchange.ask(), 'uri-miss');
   } catch (error) {
-    turn?.leave();
+    exchange.endTurn();
     const stored = await fromCache(exchange, 'the network failed');
     if (stored === undefined || exchange.request.signal.aborted) {
       throw error;
@@ -116,29 +105,45 @@ async function fromNetwork(exchange: Exchange): Promise<Response> {
   }
 }
 
+/**
+ * Waits for an equal request that is in progress, and resolves with what `lookUp` finds then. With
+ * `undefined` this request has to ask the network, and keeps its turn until it stores the response.
+ */
+export async function collapse(
+  exchange: Exchange,
+  lookUp: (exchange: Exchange) => Promise<Response | undefined>,
+): Promise<Response | undefined> {
+  exchange.turn = await takeTurn(exchange);
+  const stored = exchange.turn?.hasWaited === true ? await lookUp(exchange) : undefined;
+  if (stored !== undefined) {
+    exchange.endTurn();
+  }
+  return stored;
+}
+
 /** Resolves with a turn; `undefined` if other requests could not use the response. */
-export async function takeTurn(exchange: Exchange): Promise<Turn | undefined> {
-  const { engine, bucket, key, flight, request } = exchange;
-  if (engine.isUnstorable(key) || exchange.head.method !== 'GET') {
+async function takeTurn(exchange: Exchange): Promise<Turn | undefined> {
+  const { state, bucket, key, flight, request } = exchange;
+  if (state.unstorable.has(key) || exchange.head.method !== 'GET') {
     return undefined;
   }
-  const { landed, progress } = engine.flights.landing(flight) ?? {};
-  const landing = landed?.then(() => LANDED);
+  const pending = state.flights.pending(flight);
+  const next = pending?.ended.then(() => new Turn());
   if (request.headers.has('range')) {
-    const soon = landing && (await within(PART_WAIT_MS, landing));
-    return soon ?? (progress?.isLanding === true ? within(LANDING_WAIT_MS, landing!) : undefined);
+    const soon = next && (await within(PART_WAIT_MS, next));
+    return soon ?? (pending?.isWriting === true ? within(WRITE_WAIT_MS, next!) : undefined);
   }
-  if (progress?.isLanding === true && !engine.flights.has(flight)) {
-    // It is not served without asking, but its validator may save the body.
-    return within(LANDING_WAIT_MS, landing!);
+  if (pending?.isWriting === true && !state.flights.current(flight)) {
+    // That response is not served without a revalidation, but its validator may save the body.
+    return within(WRITE_WAIT_MS, next!);
   }
-  const turn = await engine.flights.enter(flight, {
+  const turn = await state.flights.enter(flight, {
     signal: request.signal,
     ms: exchange.timeLeftMs(),
     mayUse: (head) => mayAnswer(exchange, exchange.head, head),
   });
   if (turn.hasWaited) {
-    engine.counts.coalesced += 1;
+    state.counts.coalesced += 1;
     await bucket.refresh();
   }
   return turn;
@@ -146,12 +151,12 @@ export async function takeTurn(exchange: Exchange): Promise<Turn | undefined> {
 
 /** Fetches a new response in the background, unless another request does. */
 export function refresh(exchange: Exchange, work: () => Promise<Answer | undefined>): void {
-  const { engine, flight } = exchange;
-  if (engine.flights.has(flight)) {
+  const { state, flight } = exchange;
+  if (state.flights.current(flight)) {
     return;
   }
   const run = async (): Promise<void> => {
-    const turn = await engine.flights.enter(flight);
+    const turn = await state.flights.enter(flight);
     try {
       if (!turn.hasWaited) {
         const answer = await work();
@@ -168,9 +173,5 @@ export function refresh(exchange: Exchange, work: () => Promise<Answer | undefin
 export async function bypass(exchange: Exchange, fwd: 'bypass' | 'method'): Promise<Response> {
   const answer = await exchange.ask();
   await exchange.forgetOutdated(answer);
-  return passOn(exchange, answer, answer.body, { fwd });
-}
-
-function isCacheable({ head }: Exchange): boolean {
-  return isRead(head);
+  return passOn(exchange, answer, fwd);
 }

@@ -1,10 +1,21 @@
-/** The public class of the response cache. */
+/**
+ * The public class of the response cache. A request passes these parts:
+ *
+ * 1. `HttpCache` picks a precached file (`precache.ts`), or a strategy by the routes.
+ * 2. An `Exchange` holds the request's state, and the strategy's flow (`flows.ts`, `semantics.ts`)
+ *    combines its steps: look up, ask the network, store, serve.
+ * 3. `rules/` decides by RFC 9111 and does no I/O.
+ * 4. A `Bucket` in `storage/` has the responses of one `cacheName`: their records in memory, their
+ *    bodies in a store.
+ *
+ * A response is stored while its caller reads it, and equal requests wait for it (`collapsing.ts`).
+ * A failure of the storage never fails a request.
+ */
 
-import { describe, wrongType } from '../../base/errors.js';
+import { CacheError, describe, wrongType } from '../../base/errors.js';
 import { checkNames, readString } from '../../base/options.js';
 import { warnOnce } from '../../base/warning.js';
-import { compileBeside, httpModule } from '../rules/module.js';
-import { Rules } from '../rules/rules.js';
+import { compileAsync, httpModule } from '../rules/module.js';
 import type {
   AppShell,
   FetchFunction,
@@ -18,9 +29,9 @@ import type {
   RouteCall,
 } from '../rules/types.js';
 import { readHttpOptions, readSeconds, readUrl } from '../storage/options.js';
-import { requestOf, send } from './any-fetch.js';
-import { CacheState, cannotCache } from './cache-state.js';
-import { Exchange } from './exchange.js';
+import { callFetch, requestOf } from './any-fetch.js';
+import { CacheState } from './cache-state.js';
+import { Exchange, type Incoming } from './exchange.js';
 import { isOwn, type Network } from './network.js';
 import { Pages } from './pages.js';
 import { Precache } from './precache.js';
@@ -68,24 +79,14 @@ export function createCache(options: HttpCacheOptions = {}): HttpCache {
 
 /** A cache for responses. {@link createCache} creates it. */
 export class HttpCache {
-  readonly #engine: CacheState;
+  readonly #state: CacheState;
   readonly #default = new HttpSemantics();
-  readonly #rules = new WeakMap<Strategy, Rules>();
-  /**
-   * Rules for responses of one user by `partition`. They allow more, because no other user gets
-   * them.
-   */
-  readonly #ownRules = new WeakMap<Strategy, Rules>();
   readonly #precache: Precache;
 
   constructor(options: HttpCacheOptions = {}) {
-    this.#engine = new CacheState(readHttpOptions(options));
-    this.#precache = new Precache(
-      this.#engine,
-      (request, context, strategy) => this.#answer(request, context, strategy, this.#network),
-      this.#network,
-    );
-    this.#claim(this.#default);
+    this.#state = new CacheState(readHttpOptions(options));
+    this.#precache = new Precache(this.#state, this.#answer.bind(this), this.#network);
+    this.#register(this.#default);
   }
 
   /** Its type. Vue does not put objects with one of their own behind a Proxy. */
@@ -103,31 +104,27 @@ export class HttpCache {
    */
   handler(options: HandlerOptions = {}): Handler {
     checkNames(options, ['routes', 'fallback', 'networkTimeoutSeconds', 'offlinePage', 'appShell']);
-    const { routes = [], fallback = this.#default, networkTimeoutSeconds } = options;
-    const timeoutMs =
-      networkTimeoutSeconds === undefined
-        ? Infinity
-        : readSeconds(networkTimeoutSeconds, 'networkTimeoutSeconds');
+    const { routes = [], fallback = this.#default } = options;
+    const timeoutMs = readSeconds(options.networkTimeoutSeconds, 'networkTimeoutSeconds');
     if (!Array.isArray(routes)) {
       throw wrongType(`routes is ${describe(routes)}; give an array of route(match, strategy)`);
     }
     const all = [...(routes as readonly AnyRoute[]), ...registered].map(({ strategy }) => strategy);
     for (const strategy of [...all, fallback].filter((one) => typeof one !== 'function')) {
-      this.#claim(strategy);
+      this.#register(strategy);
     }
     const pages = this.#pagesOf(options);
     const respond = async (call: RouteCall): Promise<Response> => {
       const { request, event } = call;
-      const { isClosing } = this.#engine;
+      const incoming = { request, context: event, network: this.#network, timeoutMs };
+      const { isClosing } = this.#state;
       const file = request.method === 'GET' ? this.#precache.list.find(request.url) : undefined;
       if (file !== undefined) {
-        return isClosing
-          ? this.#pass(request, event, this.#network)
-          : this.#precache.serve(file, request, event);
+        return isClosing ? this.#pass(incoming) : this.#precache.serve(file, request, event);
       }
       const found = findAnswer(routes, call);
       if (typeof found === 'function') {
-        return inPlace(request, await this.#pass(request, event, found, false));
+        return inPlace(request, await this.#pass({ ...incoming, network: found }, false));
       }
       const shell = found || isClosing ? undefined : await pages.shell(call);
       const strategy = found ?? fallback;
@@ -137,18 +134,16 @@ export class HttpCache {
         return shell;
       }
       if (typeof strategy === 'function') {
-        return this.#pass(request, event, (one) => send(strategy, one));
+        return this.#pass({ ...incoming, network: (one) => callFetch(strategy, one) });
       }
-      return isClosing
-        ? this.#pass(request, event, this.#network)
-        : this.#answer(request, event, strategy, this.#network, timeoutMs);
+      return isClosing ? this.#pass(incoming) : this.#answer(incoming, strategy);
     };
     return async (request, event) => {
       if (!/^https?:/.test(request.url)) {
         return this.#network(request);
       }
       const call = { url: new URL(request.url), request, event, sameOrigin: isOwn(request.url) };
-      return pages.answer(call, respond, () => !this.#engine.isClosing);
+      return pages.answer(call, respond, () => !this.#state.isClosing);
     };
   }
 
@@ -163,21 +158,20 @@ export class HttpCache {
     if (typeof network !== 'function') {
       throw wrongType(`fetch is given ${describe(network)}; give a function such as fetch`);
     }
-    this.#claim(strategy);
+    this.#register(strategy);
     // The third argument is for adapters whose runtime has `waitUntil`.
     return async (input, init, context?: HandlerContext) => {
-      const { isClosing } = this.#engine;
+      const { isClosing } = this.#state;
       const request = await requestOf(input, init);
       if (request === undefined) {
         return network(input, init);
       }
-      const ask: Network = (one) => send(network, one, input, init);
+      const ask: Network = (one) => callFetch(network, one, input, init);
       if (!/^https?:/.test(request.url)) {
         return ask(request);
       }
-      return isClosing
-        ? this.#pass(request, context, ask)
-        : this.#answer(request, context, strategy, ask);
+      const incoming = { request, context, network: ask };
+      return isClosing ? this.#pass(incoming) : this.#answer(incoming, strategy);
     };
   }
 
@@ -189,10 +183,10 @@ export class HttpCache {
   precache(
     entries: readonly (PrecacheEntry | Omit<PrecacheEntry, 'revision'> | string)[],
   ): Promise<PrecacheResult> {
-    this.#claim(this.#precache.strategy);
+    this.#register(this.#precache.strategy);
     const added = this.#precache.add(entries);
     // If the worker starts without a network and files are missing, `on` gets the error.
-    void this.#engine.track(added);
+    void this.#state.track(added);
     return added;
   }
 
@@ -211,15 +205,15 @@ export class HttpCache {
 
   /** Fetches and stores responses. Resolves with how many of them are stored now. */
   async warm(urls: Iterable<string | URL>, strategy: Strategy = this.#default): Promise<number> {
-    this.#claim(strategy);
+    this.#register(strategy);
     const requests = Array.from(urls, (url) => new Request(readUrl(url, 'a URL to warm')));
-    const bucket = await this.#engine.ready(strategy.cacheName);
+    const bucket = await this.#state.ready(strategy.cacheName);
     const work = requests.map(async (request) => {
-      const response = await this.#answer(request, undefined, strategy, this.#network);
+      const response = await this.#answer({ request, network: this.#network }, strategy);
       await response.arrayBuffer();
     });
     await Promise.all(work);
-    await this.#engine.settled();
+    await this.#state.settled();
     const held = new Set(bucket.records.all().map(({ url }) => url));
     return requests.filter(({ url }) => held.has(url)).length;
   }
@@ -234,18 +228,18 @@ export class HttpCache {
     if (url === undefined && prefix === undefined && tag === undefined) {
       throw wrongType('purge is given nothing to purge; give { url }, { prefix } or { tag }');
     }
-    const meant = url === undefined ? undefined : readUrl(url, 'url');
+    const exact = url === undefined ? undefined : readUrl(url, 'url');
     const start = prefix === undefined ? undefined : readUrl(prefix, 'prefix');
-    const urls = meant === undefined ? [] : [meant];
+    const urls = exact === undefined ? [] : [exact];
     const count = await this.#precache.purge({ urls, prefix: start, tag });
-    this.#engine.emit('purged', meant ?? start ?? '', '', `${count} entries`);
+    this.#state.emit('purged', exact ?? start ?? '', '', `${count} entries`);
     return count;
   }
 
   /** Removes the responses of one user. Resolves with their number. */
   async clearPartition(partition: string): Promise<number> {
-    const count = await this.#engine.removeAll({ partition: readString(partition, 'partition') });
-    await this.#engine.compact();
+    const count = await this.#state.removeAll({ partition: readString(partition, 'partition') });
+    await Promise.all([...this.#state.buckets.values()].map((bucket) => bucket.compact()));
     return count;
   }
 
@@ -256,12 +250,12 @@ export class HttpCache {
 
   /** Returns the counters, frozen. */
   stats(): HttpCacheStats {
-    return this.#engine.stats();
+    return this.#state.stats();
   }
 
   /** Resolves when no work is in progress in the background. */
   settled(): Promise<void> {
-    return this.#engine.settled();
+    return this.#state.settled();
   }
 
   /**
@@ -269,7 +263,7 @@ export class HttpCache {
    * requests go to the network. Methods that change the cache then reject with `ERR_CACHE_CLOSED`.
    */
   close(): Promise<void> {
-    return this.#engine.close();
+    return this.#state.close();
   }
 
   /** The same as `close`. */
@@ -277,7 +271,7 @@ export class HttpCache {
     await this.close();
   }
 
-  #network: Network = (request) => send(this.#engine.config.fetch ?? globalThis.fetch, request);
+  #network: Network = (request) => callFetch(this.#state.config.fetch ?? globalThis.fetch, request);
 
   /** @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT` */
   #pagesOf({ offlinePage, appShell }: HandlerOptions): Pages {
@@ -302,106 +296,77 @@ export class HttpCache {
       });
       return url;
     };
-    const offline = offlinePage === undefined ? undefined : read(offlinePage, 'offlinePage');
-    const shellUrl = shell && read(shell.url, 'appShell');
-    return new Pages(this.#precache, offline, shellUrl, except.map(readMatch));
+    return new Pages({
+      list: this.#precache.list,
+      match: (url, context) => this.#precache.match(url, context),
+      offlinePage: offlinePage === undefined ? undefined : read(offlinePage, 'offlinePage'),
+      appShell: shell && read(shell.url, 'appShell'),
+      except: except.map(readMatch),
+    });
   }
 
-  #claim(strategy: Strategy): void {
-    const plan = planOf(strategy);
-    if (plan === undefined) {
-      throw wrongType(`the strategy is ${describe(strategy)}; give one, such as new CacheFirst()`);
-    }
-    this.#engine.claim(plan.config);
+  /** @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: it is no strategy, or has other limits. */
+  #register(strategy: Strategy): void {
+    this.#state.register(planOf(strategy).config);
   }
 
-  async #answer(
-    request: Request,
-    context: HandlerContext | undefined,
-    strategy: Strategy,
-    network: Network,
-    timeoutMs = Infinity,
-  ): Promise<Response> {
-    const engine = this.#engine;
-    this.#claim(strategy);
-    const { config, flow, name } = planOf(strategy)!;
+  async #answer(incoming: Incoming, strategy: Strategy): Promise<Response> {
+    this.#register(strategy);
+    const { config, flow } = planOf(strategy);
     let bucket;
     try {
-      bucket = engine.bucket(config.cacheName);
+      bucket = this.#state.bucket(config.cacheName);
     } catch (error) {
-      if (!cannotCache(error)) {
-        throw error;
+      if (error instanceof CacheError && error.code === 'ERR_CACHE_WASM') {
+        return this.#answerWithoutModule(incoming, strategy, error);
       }
-      const arriving = httpModule.underWay;
-      if (await compileBeside(error)) {
-        return this.#answer(request, context, strategy, network, timeoutMs);
-      }
-      if (arriving === undefined) {
-        engine.emit('error', request.url, config.cacheName, String(error), error);
-        return this.#pass(request, context, network);
-      }
-      // The network comes first. If it fails, the stored response is served as soon as the module
-      // is ready.
-      try {
-        return await this.#pass(request, context, network);
-      } catch (failure) {
-        const isReady = await arriving.then(
-          () => true,
-          () => false,
-        );
-        if (!isReady || request.signal.aborted || !isRead(request)) {
-          throw failure;
-        }
-        return this.#answer(request, undefined, strategy, network, timeoutMs);
-      }
+      throw error;
     }
-    const exchange = new Exchange({
-      engine,
-      bucket,
-      rules: this.#rulesOf(strategy),
-      ownRules: () => this.#rulesOf(strategy, true),
-      config,
-      request,
-      context,
-      network,
-      timeoutMs: Math.min(config.timeoutMs, timeoutMs),
-      strategy: name,
-      isListed: strategy === this.#precache.strategy,
+    return new Exchange(this.#state, bucket, config, incoming).run(flow);
+  }
+
+  /** Answers a request after the WebAssembly module could not be compiled at once. */
+  async #answerWithoutModule(
+    incoming: Incoming,
+    strategy: Strategy,
+    why: Error,
+  ): Promise<Response> {
+    const { request } = incoming;
+    const compiling = httpModule.underWay;
+    if (await compileAsync(why)) {
+      return this.#answer(incoming, strategy);
+    }
+    if (compiling === undefined) {
+      this.#state.reportError(why, request.url, strategy.cacheName);
+      return this.#pass(incoming);
+    }
+    // `init` is in progress. The request waits for it only if the network fails.
+    return this.#pass(incoming).catch(async (failure: unknown) => {
+      const [{ status }] = await Promise.allSettled([compiling]);
+      if (status === 'rejected' || request.signal.aborted || !isRead(request)) {
+        throw failure;
+      }
+      return this.#answer({ ...incoming, context: undefined }, strategy);
     });
-    return exchange.run(flow);
   }
 
   /**
-   * Answers by `network`, or with the browser's preloaded response. Removes responses that a write
-   * has made invalid.
+   * Answers by the network, or with the browser's preloaded response. Removes responses that a
+   * write has made invalid.
    */
   async #pass(
-    request: Request,
-    context: HandlerContext | undefined,
-    network: Network,
+    { request, context, network }: Incoming,
     usesPreload = request.mode === 'navigate',
   ): Promise<Response> {
     const preloaded = usesPreload ? await context?.preloadResponse : undefined;
     const response = preloaded instanceof Response ? preloaded : await network(request);
     if (!isRead(request)) {
-      const rules = this.#rulesOf(this.#default);
-      const work = this.#engine.forgetOutdated(rules, request, response);
+      const rules = this.#state.rulesOf(planOf(this.#default).config);
+      const work = this.#state.forgetOutdated(rules, request, response);
       context?.waitUntil?.(work);
       // If the module is still being compiled, the response does not wait for it.
       await (httpModule.underWay === undefined && work);
     }
     return response;
-  }
-
-  #rulesOf(strategy: Strategy, isOwn = false): Rules {
-    const held = isOwn ? this.#ownRules : this.#rules;
-    let rules = held.get(strategy);
-    if (rules === undefined) {
-      const { shared, targets, permissive: isPermissive } = this.#engine.config;
-      const permissive = isPermissive || isOwn;
-      rules = new Rules({ ...planOf(strategy)!.config.rules, shared, permissive, targets });
-      held.set(strategy, rules);
-    }
-    return rules;
   }
 }

@@ -3,7 +3,6 @@
 import { headPairs, headText } from '../rules/fields.js';
 import type { ResponseHead } from '../rules/rules.js';
 import { streamOf } from '../storage/buffered-body.js';
-import { requestTime } from '../storage/removal.js';
 import { isReadable } from './any-fetch.js';
 import { isUnique } from './responses.js';
 
@@ -25,53 +24,39 @@ export interface Answer extends ResponseHead {
   readonly askedAt: number;
 }
 
-/** A request to the network. */
-export interface NetworkRequest {
-  readonly request: Request;
-  readonly network: Network;
-  readonly options: RequestInit | undefined;
-  /** Header lines that make the request conditional. */
-  readonly conditional: string;
-  readonly preload: Promise<unknown> | undefined;
-  readonly now: () => number;
-  /** Whether to wait for the first byte of the body. */
-  readonly isTimed: boolean;
-}
-
 /** A `Content-Type` line of a body that is meant never to end. */
 export const ENDLESS = /^content-type:\s*(text\/event-stream|multipart\/x-mixed-replace)/im;
 
-/** Sends a request to the network, or uses the browser's preloaded response. */
-export async function ask(question: NetworkRequest): Promise<Answer> {
-  const { now } = question;
-  const [requestedAt, askedAt] = [now(), requestTime()];
-  const preloaded = await question.preload;
-  const response = preloaded instanceof Response ? preloaded : await send(question);
-  const receivedAt = now();
-  const times = { requestedAt, receivedAt, askedAt };
+/** Resolves with the answer for a response. With `isTimed` it waits for the first byte. */
+export async function answerOf(
+  response: Response,
+  times: Pick<Answer, 'requestedAt' | 'receivedAt' | 'askedAt'>,
+  isTimed: boolean,
+): Promise<Answer> {
   if (!isReadable(response)) {
     return { response, body: null, status: 0, headers: '', finalUrl: undefined, ...times };
   }
   const headers = headText(response.headers);
-  const isTimed = question.isTimed && !ENDLESS.test(headers);
-  const body = isTimed ? await withFirstByte(response) : response.body;
+  const body = isTimed && !ENDLESS.test(headers) ? await withFirstByte(response) : response.body;
   const finalUrl = response.redirected ? response.url : undefined;
   return { response, body, status: response.status, headers, finalUrl, ...times };
 }
 
-/** Sends a request with the options and conditional fields. */
+/** Sends a request with `fetchOptions`, and with the header lines that make it conditional. */
 export async function send(
-  question: Pick<NetworkRequest, 'request' | 'network' | 'options' | 'conditional'>,
+  request: Request,
+  network: Network,
+  options: RequestInit | undefined,
+  conditional = '',
 ): Promise<Response> {
-  const { request, network, options, conditional } = question;
   if (conditional === '' && options === undefined) {
     return network(request);
   }
   if (request.mode === 'navigate') {
     return navigate(request, network, { ...(conditional && { cache: 'no-cache' }), ...options });
   }
-  const isMine = isOwn(request.url);
-  if (conditional !== '' && !isMine) {
+  const isSameOrigin = isOwn(request.url);
+  if (conditional !== '' && !isSameOrigin) {
     // An additional field would cause a CORS preflight request. The browser's own cache revalidates
     // instead.
     return network(copyOf(request, { cache: 'no-cache', ...options }));
@@ -81,7 +66,7 @@ export async function send(
     headers.set(name, value);
   }
   const init = { ...options, headers };
-  if (isMine && request.mode === 'no-cors' && (conditional !== '' || headers.has('range'))) {
+  if (isSameOrigin && request.mode === 'no-cors' && (conditional !== '' || headers.has('range'))) {
     // Browsers remove conditional fields and `Range` from copied requests of images and films,
     // unless their mode is `same-origin`.
     const kept = copyOf(request, { ...init, mode: 'same-origin', redirect: 'manual' });
@@ -104,18 +89,20 @@ async function navigate(request: Request, network: Network, init: RequestInit): 
     return network(copyOf(request, init));
   }
   const isStrict = isGet && request.cache !== 'reload' && /^(no-|reload)/.test(init.cache ?? '');
-  const look = (): Promise<Response> =>
+  const peek = (): Promise<Response> =>
     fetch(request.url, { cache: 'only-if-cached', mode: 'same-origin', redirect: 'manual' });
-  const before = isStrict ? await look().catch(() => undefined) : undefined;
+  const before = isStrict ? await peek().catch(() => undefined) : undefined;
   before?.body?.cancel().catch(() => undefined);
   const response = await network(request);
   const { headers } = response;
   const isReusable = !/no-cache|no-store|max-age=0/.test(headers.get('cache-control') ?? '');
-  const hasLife = ['cache-control', 'expires', 'last-modified'].some((name) => headers.has(name));
+  const hasLifetime = ['cache-control', 'expires', 'last-modified'].some((name) =>
+    headers.has(name),
+  );
   if (
     !before?.ok ||
     !isReusable ||
-    !hasLife ||
+    !hasLifetime ||
     before.headers.get('date') !== headers.get('date')
   ) {
     return response;
@@ -136,6 +123,9 @@ export function isOwn(url: string): boolean {
   const { location } = globalThis as { location?: { origin?: string } };
   return location?.origin === undefined || new URL(url).origin === location.origin;
 }
+
+/** Returns the `type` that a response from `url` usually has. */
+export const usualType = (url: string): ResponseType => (isOwn(url) ? 'basic' : 'cors');
 
 /** Resolves with the body of a response after its first chunk has arrived, or its end. */
 async function withFirstByte(response: Response): Promise<ReadableStream<Uint8Array> | null> {

@@ -4,10 +4,14 @@ import type { HandlerContext, RouteCall } from '../rules/types.js';
 import { folderOf, type PrecacheList } from '../storage/precache-list.js';
 import { inPlace } from './responses.js';
 
-/** What is used of a precache. */
-interface Precache {
+/** The precached files of a handler, and which of them answer navigations. */
+export interface PageOptions {
   readonly list: PrecacheList;
-  match(url: string, context?: HandlerContext): Promise<Response | undefined>;
+  readonly match: (url: string, context?: HandlerContext) => Promise<Response | undefined>;
+  readonly offlinePage?: string | undefined;
+  readonly appShell?: string | undefined;
+  /** Navigations that do not get the shell. */
+  readonly except: readonly ((call: RouteCall) => unknown)[];
 }
 
 /** How long a page waits for the browser to follow the redirect to it. */
@@ -15,26 +19,15 @@ const FOLLOW_MS = 10_000;
 
 /** The pages of one handler. */
 export class Pages {
-  readonly #precache: Precache;
-  readonly #offline: string | undefined;
-  readonly #shell: string | undefined;
-  readonly #except: readonly ((call: RouteCall) => unknown)[];
+  readonly #options: PageOptions;
   /** Pages by the URL to which the browser was sent for them. */
   readonly #awaited = new Map<string, Response>();
 
-  constructor(
-    precache: Precache,
-    offlinePage: string | undefined,
-    appShell: string | undefined,
-    except: readonly ((call: RouteCall) => unknown)[],
-  ) {
-    this.#precache = precache;
-    this.#offline = offlinePage;
-    this.#shell = appShell;
-    this.#except = except;
+  constructor(options: PageOptions) {
+    this.#options = options;
   }
 
-  /** Answers by `respond`. If that fails and `mayReplace` agrees, a precached file may stand in. */
+  /** Answers by `respond`. If that fails and `mayReplace` agrees, serves a precached file. */
   async answer(
     call: RouteCall,
     respond: (call: RouteCall) => Promise<Response>,
@@ -44,7 +37,7 @@ export class Pages {
     try {
       return this.#redirected(request) ?? this.#deliver(request, await respond(call));
     } catch (error) {
-      const instead = !request.signal.aborted && mayReplace() && (await this.#instead(call));
+      const instead = !request.signal.aborted && mayReplace() && (await this.#replacement(call));
       if (!instead) {
         throw error;
       }
@@ -63,7 +56,7 @@ export class Pages {
     }
     const own = await this.#similar(call);
     const isFile = /\.\w+$/.test(url.pathname);
-    return own ?? (isFile ? undefined : this.#page(this.#shell, request, event));
+    return own ?? (isFile ? undefined : this.#page(this.#options.appShell, request, event));
   }
 
   /** Returns the page to which the browser has just been redirected, once. */
@@ -73,11 +66,13 @@ export class Pages {
     return page && (this.#awaited.delete(at), page);
   }
 
-  /** Resolves with what replaces a request that has failed, if anything does. */
-  async #instead(call: RouteCall): Promise<Response | undefined> {
+  /** Resolves with the precached file for a request that has failed, if there is one. */
+  async #replacement(call: RouteCall): Promise<Response | undefined> {
     const { request, event } = call;
-    const shell = this.#isOfShell(call) ? this.#shell : undefined;
-    return (await this.#similar(call)) ?? this.#page(shell ?? this.#offline, request, event);
+    const shell = this.#isOfShell(call) ? this.#options.appShell : undefined;
+    return (
+      (await this.#similar(call)) ?? this.#page(shell ?? this.#options.offlinePage, request, event)
+    );
   }
 
   /**
@@ -99,14 +94,14 @@ export class Pages {
 
   #isOfShell(call: RouteCall): boolean {
     const { mode, method } = call.request;
-    const isPage = this.#shell !== undefined && mode === 'navigate' && method === 'GET';
-    return isPage && !this.#except.some((matches) => matches(call));
+    const isPage = this.#options.appShell !== undefined && mode === 'navigate' && method === 'GET';
+    return isPage && !this.#options.except.some((matches) => matches(call));
   }
 
   /** Resolves with the precached file that servers commonly give for the URL. */
   async #similar({ request, url, event }: RouteCall): Promise<Response | undefined> {
     const listed =
-      request.method === 'GET' ? this.#precache.list.findSimilar(request)?.url : undefined;
+      request.method === 'GET' ? this.#options.list.findSimilar(request)?.url : undefined;
     if (listed === undefined) {
       return undefined;
     }
@@ -114,7 +109,7 @@ export class Pages {
       // From `/docs` to `/docs/`, where the relative links of the page are right.
       return Response.redirect(folderOf(listed) + url.search);
     }
-    const file = await this.#precache.match(listed, event);
+    const file = await this.#options.match(listed, event);
     return file && this.#deliver(request, file);
   }
 
@@ -125,7 +120,7 @@ export class Pages {
     event: HandlerContext | undefined,
   ): Promise<Response | undefined> {
     const isPage = url !== undefined && request.mode === 'navigate';
-    const page = isPage ? await this.#precache.match(url, event) : undefined;
+    const page = isPage ? await this.#options.match(url, event) : undefined;
     return page && inPlace(request, page);
   }
 }

@@ -37,32 +37,30 @@ import {
 } from '../storage/removal.js';
 import { DEFER_MS, isQuota } from '../storage/response-store.js';
 import { cacheStorage } from '../storage/storage.js';
-import { PRECACHE, type CacheState } from './cache-state.js';
-import { isOwn, send, type Network } from './network.js';
-import { isUnique, responseOf } from './responses.js';
+import { evictable, PRECACHE, type CacheState } from './cache-state.js';
+import type { Incoming } from './exchange.js';
+import { send, usualType, type Network } from './network.js';
+import { isUnique, responseOf, reusable } from './responses.js';
 import { CacheFirst } from './strategies.js';
 
 /** Answers a request with a strategy. */
-type Answer = (
-  request: Request,
-  context: HandlerContext | undefined,
-  strategy: CacheFirst,
-) => Promise<Response>;
+type Respond = (incoming: Incoming, strategy: CacheFirst) => Promise<Response>;
 
 /** The listed files of one cache. */
 export class Precache {
   readonly list = new PrecacheList();
   /** The strategy that serves the files of the bucket. */
   readonly strategy: CacheFirst;
-  readonly #engine: CacheState;
-  readonly #answer: Answer;
+  readonly #state: CacheState;
+  readonly #answer: (request: Request, context?: HandlerContext) => Promise<Response>;
   /** The name of the cache in Cache Storage; `undefined` if it does not use that. */
   readonly #name: string | undefined;
   readonly #files: WorkerFiles | undefined;
 
-  constructor(engine: CacheState, answer: Answer, network: Network) {
-    this.#engine = engine;
-    this.#answer = answer;
+  constructor(state: CacheState, respond: Respond, network: Network) {
+    this.#state = state;
+    this.#answer = (request, context) =>
+      respond({ request, context, network, isListed: true }, this.strategy);
     const cacheKeyWillBeUsed = ({ request: { url } }: { request: Request }): string =>
       keyUrl(this.list.find(url) ?? { url });
     this.strategy = new CacheFirst({
@@ -70,10 +68,10 @@ export class Precache {
       fetchOptions: { cache: 'reload' },
       plugins: [{ cacheKeyWillBeUsed }],
     });
-    if (cacheStorage(engine.config.storage) !== undefined) {
-      this.#name = engine.prefix.slice(0, -1);
+    if (cacheStorage(state.config.storage) !== undefined) {
+      this.#name = state.prefix.slice(0, -1);
       if ('ServiceWorkerGlobalScope' in globalThis && 'registration' in globalThis) {
-        this.#files = new WorkerFiles(this.#name, this.list, engine, network);
+        this.#files = new WorkerFiles(this.#name, this.list, state, network);
       }
     }
   }
@@ -98,7 +96,7 @@ export class Precache {
     if (this.#files) {
       return this.#files.serve(file, request, context);
     }
-    return (await this.#ofWorker(file)) ?? this.#answer(request, context, this.strategy);
+    return (await this.#readOfWorker(file)) ?? this.#answer(request, context);
   }
 
   /** Resolves with a listed file; `undefined` if it is not listed, or neither stored nor online. */
@@ -111,13 +109,12 @@ export class Precache {
     if (found === undefined || found.url !== '') {
       return found;
     }
-    const type = isOwn(url) ? 'basic' : 'cors';
-    return responseOf(found.body, found, { url, redirected: false, type });
+    return responseOf(found.body, found, { url, redirected: false, type: usualType(url) });
   }
 
   /** Removes files and versions that are no longer listed. Resolves with their number. */
   async prune(): Promise<number> {
-    this.#engine.checkOpen();
+    this.#state.checkOpen();
     const keys = await (this.#files?.pruneOwn() ?? this.#pruneBucket());
     // Routes may have stored an old page under another address, such as `/?source=pwa`.
     const changed = new Set(keys.map((key) => this.list.find(key.split('?')[0]!)));
@@ -125,8 +122,8 @@ export class Precache {
       /html/.test(fieldOf(headers, 'content-type') ?? '') &&
       changed.has(this.list.findSimilar(new Request(url, { headers: { accept: 'text/html' } })));
     changed.delete(undefined);
-    const buckets = changed.size > 0 ? await this.#engine.all().catch(() => []) : [];
-    for (const bucket of buckets.filter(({ name }) => name !== PRECACHE)) {
+    const buckets = changed.size > 0 ? await this.#state.all().catch(() => []) : [];
+    for (const bucket of evictable(buckets)) {
       await bucket.remove(bucket.records.all().filter(isOld));
     }
     return keys.length;
@@ -134,22 +131,22 @@ export class Precache {
 
   /** Removes responses from all buckets and precaches. Resolves with their number. */
   async purge(removed: RemovalFilter): Promise<number> {
-    const bucket = (await this.#engine.all()).find(({ name }) => name === PRECACHE);
+    const bucket = (await this.#state.all()).find(({ name }) => name === PRECACHE);
     const before = bucket?.records.all() ?? [];
-    const count = await this.#engine.removeAll(removed);
+    const count = await this.#state.removeAll(removed);
     await this.#dropCopies(before, bucket?.records.all() ?? []);
     return count + (this.#name ? await purgeFiles(this.#name, removed, this.#files) : 0);
   }
 
   async #addToBucket(files: readonly ListedFile[]): Promise<PrecacheResult> {
-    const bucket = await this.#engine.ready(PRECACHE);
+    const bucket = await this.#state.ready(PRECACHE);
     const recordOf = (file: ListedFile): StoredRecord | undefined =>
       bucket.find(keyOf('', keyUrl(file)))[0];
     const waiting = files.filter((file) => !recordOf(file));
     const updated: string[] = [];
     const work = async (): Promise<void> => {
       for (let file = waiting.shift(); file !== undefined; file = waiting.shift()) {
-        if (!(await this.#ofWorker(file))) {
+        if (!(await this.#readOfWorker(file))) {
           const status = await this.#fetch(file);
           if (!recordOf(file)) {
             throw notStored(file, `status ${status}`);
@@ -169,12 +166,12 @@ export class Precache {
       return isThere ? new Response(body.body, { headers: headPairs(record!.headers) }) : undefined;
     };
     const isChanged = (url: string): boolean => updated.includes(url);
-    await (this.#name && this.#engine.track(copyPages(this.#name, pages, isChanged, read)));
+    await (this.#name && this.#state.track(copyPages(this.#name, pages, isChanged, read)));
     return { updated: updated.length, kept: files.length - updated.length };
   }
 
   async #pruneBucket(): Promise<string[]> {
-    const bucket = await this.#engine.ready(PRECACHE);
+    const bucket = await this.#state.ready(PRECACHE);
     const listed = new Set(this.list.all().map((file) => keyOf('', keyUrl(file))));
     const old = bucket.records.all().filter(({ key }) => !listed.has(key));
     await bucket.remove(old);
@@ -190,20 +187,17 @@ export class Precache {
   }
 
   /** Resolves in a page with a file that a service worker has stored. */
-  async #ofWorker(file: ListedFile): Promise<Response | undefined> {
+  async #readOfWorker(file: ListedFile): Promise<Response | undefined> {
     return this.#name ? readFile(this.#name, keyUrl(file)) : undefined;
   }
 
   /** Fetches a file and stores it in the bucket. Resolves with its status. */
   async #fetch({ url, integrity }: ListedFile): Promise<number> {
-    let work: Promise<unknown> = Promise.resolve();
-    const waitUntil = (given: Promise<unknown>): void => {
-      work = given;
-    };
+    const tasks: Promise<unknown>[] = [];
     const request = new Request(url, integrity ? { integrity } : {});
-    const response = await this.#answer(request, { waitUntil }, this.strategy);
+    const response = await this.#answer(request, { waitUntil: (work) => tasks.push(work) });
     await response.arrayBuffer();
-    await work;
+    await Promise.all(tasks);
     return response.status;
   }
 }
@@ -229,13 +223,13 @@ function readEntry(entry: unknown): ListedFile {
 const REMOVALS = '/.tidecache/removals';
 /** The field of a key with its {@link FileNote}. */
 const NOTE = 'tidecache-file';
-/** How often the look for missing files is put off for hits. */
+/** How often the search for missing files is deferred while there are hits. */
 const PAUSES_MAX = 20;
 /** Extensions of files that are never HTML. */
 const ASSET =
   /^([cm]?js|css|json|webm.*|wasm|png|jpe?g|gif|webp|avif|svg|ico|woff2?|[to]tf|mp[34]|pdf|txt)$/;
 
-/** What is known of a stored file without reading it. */
+/** The metadata of a stored file, which its key carries. */
 interface FileNote {
   readonly key: string;
   readonly url: string;
@@ -243,26 +237,24 @@ interface FileNote {
   readonly tags: readonly string[];
 }
 
-/** The precache of a service worker, as part of a cache. */
-export class WorkerFiles extends PrecacheStore {
+/** Joins the precache of a service worker to a cache: its events, counters, quota and purges. */
+class WorkerFiles extends PrecacheStore {
   /** The stored files by their keys, as they were seen last. */
   held = new Map<string, FileNote>();
-  readonly #list: PrecacheList;
-  readonly #engine: CacheState;
+  readonly #state: CacheState;
   readonly #network: Network;
   #adding: Promise<unknown> | undefined;
 
-  constructor(name: string, list: PrecacheList, engine: CacheState, network: Network) {
+  constructor(name: string, list: PrecacheList, state: CacheState, network: Network) {
     super(name, list);
-    this.#list = list;
-    this.#engine = engine;
+    this.#state = state;
     this.#network = network;
-    engine.precached = () => Array.from(this.held.values(), ({ bytes }) => bytes);
+    state.precached = () => Array.from(this.held.values(), ({ bytes }) => bytes);
   }
 
   /** Stores the files that are missing. */
   async add(files: ListedFile[]): Promise<PrecacheResult> {
-    this.#engine.checkOpen();
+    this.#state.checkOpen();
     const added = this.#pause().then(() => this.fill(files));
     this.#adding = Promise.allSettled([this.#adding, added]);
     return added;
@@ -270,26 +262,26 @@ export class WorkerFiles extends PrecacheStore {
 
   /** Answers a request for a listed file. */
   async serve(file: ListedFile, request: Request, context?: HandlerContext): Promise<Response> {
-    const engine = this.#engine;
+    const state = this.#state;
     if (request.mode === 'navigate') {
       // Browsers warn of a preload that is not used.
       context?.waitUntil?.(Promise.allSettled([context.preloadResponse]));
     }
     const stored = await this.match(file, request).catch((error: unknown) => {
-      engine.emit('error', request.url, PRECACHE, String(error), error);
+      state.emit('error', request.url, PRECACHE, String(error), error);
     });
     if (!stored) {
       return this.#recover(file, request, context);
     }
-    engine.emit('hit', request.url, PRECACHE, 'fresh');
+    state.emit('hit', request.url, PRECACHE, 'fresh');
     const bytes = stored.status === 200 && this.held.get(keyUrl(file))?.bytes;
-    engine.counts.bytesServed += bytes || Number(stored.headers.get('content-length'));
-    return this.#marked(request, stored, { hit: true });
+    state.counts.bytesServed += bytes || Number(stored.headers.get('content-length'));
+    return this.#withStatus(request, stored, { hit: true });
   }
 
   /** Removes the files that are not listed, and resolves with their keys. */
   async pruneOwn(): Promise<string[]> {
-    const { buckets, prefix } = this.#engine;
+    const { buckets, prefix } = this.#state;
     // Files of the bucket are taken over first.
     await this.#adding;
     const keys = await this.prune((name) => name === BUILT || `${name}/` === prefix);
@@ -305,13 +297,13 @@ export class WorkerFiles extends PrecacheStore {
   }
 
   protected override ask(request: Request): Promise<Response> {
-    this.#engine.emit('miss', request.url, PRECACHE, 'asked the network');
+    this.#state.emit('miss', request.url, PRECACHE, 'asked the network');
     return this.#network(request);
   }
 
   protected override async save(file: ListedFile, found: Candidate): Promise<void> {
     const { response, bytes, askedAt } = found;
-    const [engine, key, { url }] = [this.#engine, keyUrl(file), file];
+    const [state, key, { url }] = [this.#state, keyUrl(file), file];
     const tags = response.headers.get('cache-tag')?.split(/\s*,\s*/) ?? [];
     const note = { key, url, bytes: bytes.byteLength, tags };
     const request = new Request(key, { headers: { [NOTE]: JSON.stringify(note) } });
@@ -320,16 +312,16 @@ export class WorkerFiles extends PrecacheStore {
       if (!isQuota(error)) {
         throw error;
       }
-      engine.emit('quota', url, PRECACHE, 'there is no space left', error);
-      await engine.makeRoom(note.bytes);
+      state.emit('quota', url, PRECACHE, 'there is no space left', error);
+      await state.makeRoom(note.bytes);
       await cache.put(request, response);
     });
     // A purge writes its removal and then looks for files, so one of the two sees the other.
-    if ((await removalsOf(cache)).some((one) => askedAt < one.at && isOf(one, note))) {
+    if ((await removalsOf(cache)).some((one) => askedAt < one.at && isSelected(one, note))) {
       await cache.delete(key, { ignoreVary: true });
     } else {
       this.held.set(key, note);
-      engine.emit('stored', url, PRECACHE, '');
+      state.emit('stored', url, PRECACHE, '');
     }
   }
 
@@ -353,7 +345,7 @@ export class WorkerFiles extends PrecacheStore {
       // An unchanged page is an old one if it names a script that only other versions list.
       const text = textOf(bytes);
       const isNamed = ({ url: other }: FileNote): boolean =>
-        /js$|css$/.test(other) && !this.#list.find(other) && text.includes(other.split('/').pop()!);
+        /js$|css$/.test(other) && !this.list.find(other) && text.includes(other.split('/').pop()!);
       return !([...this.held.values()].some(isNamed) && (await this.isOld(url, bytes)));
     }
     const extension = extensionOf(url);
@@ -366,7 +358,7 @@ export class WorkerFiles extends PrecacheStore {
 
   /** Resolves at a pause between hits: a worker that has just started has a page to serve. */
   async #pause(): Promise<void> {
-    const { counts } = this.#engine;
+    const { counts } = this.#state;
     for (let round = 0, hits = -1; round < PAUSES_MAX && hits !== counts.hits; round++) {
       hits = counts.hits;
       await new Promise((resolve) => setTimeout(resolve, DEFER_MS));
@@ -376,36 +368,33 @@ export class WorkerFiles extends PrecacheStore {
   /** Stores a missing file and answers with it. If the host has another, the request goes there. */
   async #recover(file: ListedFile, request: Request, context?: HandlerContext): Promise<Response> {
     const parts = { fwd: 'uri-miss', fwdStatus: 200, stored: true } as const;
-    const missing = isPage(file.url) ? await this.missing(this.#list.all()).catch(() => []) : [];
+    const missing = isPage(file.url) ? await this.missing(this.list.all()).catch(() => []) : [];
     if (missing.some(({ url }) => !isPage(url))) {
-      const work = this.#engine.track(this.repair());
+      const work = this.#state.track(this.repair());
       context?.waitUntil?.(work);
     } else if (await this.fill([file]).catch(() => false)) {
       const stored = await this.match(file, request);
       if (stored) {
-        return this.#marked(request, stored, parts);
+        return this.#withStatus(request, stored, parts);
       }
     }
-    this.#engine.emit('miss', request.url, PRECACHE, 'asked the network');
-    const options = { cache: 'reload' } as const;
-    const response = await send({ request, network: this.#network, options, conditional: '' });
-    return this.#marked(request, response, { fwd: 'uri-miss', fwdStatus: response.status });
+    this.#state.emit('miss', request.url, PRECACHE, 'asked the network');
+    const response = await send(request, this.#network, { cache: 'reload' });
+    return this.#withStatus(request, response, { fwd: 'uri-miss', fwdStatus: response.status });
   }
 
   /** Returns a response with this cache's `Cache-Status` in place of the stored one. */
-  #marked(request: Request, response: Response, parts: Omit<CacheStatusParts, 'cache'>): Response {
-    const cache = this.#engine.config.cacheStatus;
+  #withStatus(request: Request, response: Response, parts: CacheStatusParts): Response {
+    const cache = this.#state.config.cacheStatus;
     if (isUnique(response)) {
-      // A request that the worker has made itself may stand for any, also for a navigation.
-      const isMade = response.redirected && request.referrer === 'about:client';
-      return isMade ? responseOf(response.body, response, response) : response;
+      return reusable(request, response);
     }
     if (parts.hit && cache === 'tidecache') {
       return response;
     }
     const copy = new Response(response.body, response);
     const others = copy.headers.get('cache-status')?.split(', ') ?? [];
-    const own = cache ? [cacheStatus({ ...parts, cache, detail: 'CacheFirst' })] : [];
+    const own = cache ? [cacheStatus(cache, { ...parts, detail: 'CacheFirst' })] : [];
     copy.headers.delete('cache-status');
     for (const member of [...others.filter((one) => one !== HIT), ...own]) {
       copy.headers.append('cache-status', member);
@@ -415,7 +404,7 @@ export class WorkerFiles extends PrecacheStore {
 }
 
 /** Removes files from the precaches of a name, in all scopes. Resolves with their number. */
-export async function purgeFiles(
+async function purgeFiles(
   name: string,
   removed: RemovalFilter,
   own?: WorkerFiles,
@@ -427,7 +416,7 @@ export async function purgeFiles(
     const removals = withRemoval(await removalsOf(cache), removal);
     // A purge has to work when there is no space left.
     await cache.put(REMOVALS, new Response(JSON.stringify(removals))).catch(() => undefined);
-    for (const { key, url } of (await notesOf(cache)).filter((note) => isOf(removal, note))) {
+    for (const { key, url } of (await notesOf(cache)).filter((note) => isSelected(removal, note))) {
       await cache.delete(key, { ignoreVary: true });
       own?.held.delete(key);
       urls.push(url);
@@ -438,7 +427,7 @@ export async function purgeFiles(
 }
 
 /** Resolves with the file of a key from any precache of a name. */
-export async function readFile(name: string, key: string): Promise<Response | undefined> {
+async function readFile(name: string, key: string): Promise<Response | undefined> {
   const read = (cacheName: string) => caches.match(key, { cacheName, ignoreVary: true });
   return (await Promise.all((await precachesOf(name)).map(read))).find(Boolean);
 }
@@ -457,5 +446,5 @@ async function notesOf(cache: Cache): Promise<FileNote[]> {
 const removalsOf = async (cache: Cache): Promise<readonly Removal[]> =>
   ((await (await cache.match(REMOVALS))?.json()) ?? []) as Removal[];
 
-const isOf = (removal: Removal, note: FileNote): boolean =>
+const isSelected = (removal: Removal, note: FileNote): boolean =>
   matchesRemoval(removal, { ...note, key: `\n${note.key}` });

@@ -1,10 +1,10 @@
-/** Creates responses that look like those of `fetch`, and says where no copy can. */
+/** Creates responses that look like those of `fetch`, and tells when a copy would differ. */
 
 /** Statuses of responses without a body. */
 export const NULL_BODY: readonly number[] = [101, 103, 204, 205, 304];
 
-/** What the constructor of a response cannot set. */
-export interface Origin {
+/** The properties that the constructor of a response cannot set. */
+interface Origin {
   readonly url: string;
   readonly redirected: boolean;
   readonly type: ResponseType;
@@ -20,7 +20,7 @@ export const isRead = ({ method }: { method: string }): boolean =>
 /** Whether a response with this status can be created. */
 export const isUsual = (status: number): boolean => status >= 200 && status < 600;
 
-/** Whether the caller has to get this very response, because a copy would differ. */
+/** Whether the caller has to get the response itself, because a copy would differ. */
 export function isUnique({ status, redirected }: Response): boolean {
   return !isUsual(status) || (isWorker() && redirected);
 }
@@ -32,6 +32,16 @@ export function isUnique({ status, redirected }: Response): boolean {
 export function inPlace({ redirect }: Request, response: Response): Response {
   const isRefused = isWorker() && redirect !== 'follow' && response.redirected;
   return isRefused ? new Response(response.body, response) : response;
+}
+
+/**
+ * Returns a copy of a redirected response if a worker has made the request itself: the worker may
+ * use it to answer any request, also a navigation.
+ */
+export function reusable({ referrer }: Request, response: Response): Response {
+  const isOfWorker = isWorker() && referrer === 'about:client';
+  const isCopied = isOfWorker && response.redirected && isUsual(response.status);
+  return isCopied ? responseOf(response.body, response, response) : response;
 }
 
 /** Returns a response that has `origin`, as have its clones. */

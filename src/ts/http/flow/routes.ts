@@ -4,6 +4,7 @@ import { describe, wrongType } from '../../base/errors.js';
 import { isA } from '../../base/platform.js';
 import type { RouteCall, RouteHandler, RouteMatch } from '../rules/types.js';
 import { matcherOf } from './matchers.js';
+import { isRead } from './responses.js';
 import { planOf, Strategy } from './strategies.js';
 
 /** A strategy or a function, with a condition for its requests. */
@@ -41,21 +42,14 @@ export function route(
   strategy: AnyRoute['strategy'],
   method?: string,
 ): AnyRoute {
-  return routeOf(match, strategy, method);
-}
-
-function routeOf(match: RouteMatch, strategy: AnyRoute['strategy'], method?: string): AnyRoute {
   // A class whose `new` was forgotten is a function, too.
   const isHandler = typeof strategy === 'function' && !(strategy.prototype instanceof Strategy);
-  if (!isHandler && planOf(strategy) === undefined) {
-    throw wrongType(`the strategy is ${describe(strategy)}; give one, such as new CacheFirst()`);
+  if (!isHandler) {
+    planOf(strategy);
   }
   const isMatch = readMatch(match);
-  const matches = (call: RouteCall): unknown => {
-    const asked = call.request.method;
-    const isMethod = method === undefined ? asked === 'GET' || asked === 'HEAD' : asked === method;
-    return isMethod && isMatch(call);
-  };
+  const matches = (call: RouteCall): unknown =>
+    (method === undefined ? isRead(call.request) : call.request.method === method) && isMatch(call);
   return { matches, strategy };
 }
 
@@ -72,9 +66,9 @@ export function registerRoute(
   strategy: AnyRoute['strategy'],
   method?: string,
 ): AnyRoute {
-  const made = routeOf(match, strategy, method);
-  registered.push(made);
-  return made;
+  const added = route(match, strategy as Strategy, method);
+  registered.push(added);
+  return added;
 }
 
 /** Returns the strategy of the first route that matches, or its function with the arguments. */

@@ -1,21 +1,17 @@
 /** The strategy `HttpSemantics`, which follows RFC 9111. The rules make all decisions. */
 
 import { within } from '../../base/waiting.js';
-import { COOKIES, fieldOf, variesUnseen, type CacheStatusParts } from '../rules/fields.js';
-import type { Plan } from '../rules/rules.js';
+import { COOKIES, fieldOf, variesUnseen, type ForwardReason } from '../rules/fields.js';
+import { SERVER_ERRORS, type Plan } from '../rules/rules.js';
 import type { StoredRecord } from '../storage/record.js';
 import { requestTime } from '../storage/removal.js';
 import type { Exchange } from './exchange.js';
-import { bypass, refresh, takeTurn, type Flow } from './flows.js';
+import { bypass, collapse, refresh, type Flow } from './flows.js';
 import type { Answer } from './network.js';
-import { gatewayTimeout, passOn, serve, type StatusParts } from './serve.js';
+import { gatewayTimeout, passOn, serve } from './serve.js';
 import { store, storeQuietly } from './storing.js';
 
-/** Error statuses instead of which a stale response may be served (RFC 5861, 4). */
-const ERRORS = [500, 502, 503, 504];
-
-/** Parameters for `Cache-Status` without the name of the cache. */
-type Parts = Omit<CacheStatusParts, 'cache'>;
+const CONFIRMED = 'the origin confirmed it';
 
 /** A stored response with its plan. */
 interface Found {
@@ -35,24 +31,9 @@ export const httpSemantics: Flow = async (exchange) => {
   if (cache === 'no-store') {
     return bypass(exchange, 'bypass');
   }
-  const ready = await fromCache(exchange);
-  if (ready !== undefined) {
-    return ready;
-  }
-  const turn = await takeTurn(exchange);
-  try {
-    if (turn?.hasWaited === true) {
-      const collapsed = await fromCache(exchange);
-      if (collapsed !== undefined) {
-        turn.leave();
-        return collapsed;
-      }
-    }
-    return await fromOrigin(exchange, turn);
-  } catch (error) {
-    turn?.leave();
-    throw error;
-  }
+  return (
+    (await fromCache(exchange)) ?? (await collapse(exchange, fromCache)) ?? fromOrigin(exchange)
+  );
 };
 
 /**
@@ -65,18 +46,13 @@ async function post(exchange: Exchange): Promise<Response> {
   // The response is newer than the removal that the request has caused.
   const answer = { ...asked, askedAt: requestTime() };
   const { storable } = exchange.rules.storable(exchange.head, answer, exchange.now());
-  return storable
-    ? store(exchange, answer, { fwd: 'method' })
-    : passOn(exchange, answer, answer.body, { fwd: 'method' });
+  return storable ? store(exchange, answer, 'method') : passOn(exchange, answer, 'method');
 }
 
 /** Resolves with the stored response for the request, and what to do with it. */
 async function find(exchange: Exchange): Promise<Found | undefined> {
   const record = await exchange.lookup();
-  if (record === undefined) {
-    return undefined;
-  }
-  return { record, plan: exchange.rules.plan(exchange.head, record, exchange.now()) };
+  return record && { record, plan: exchange.rules.plan(exchange.head, record, exchange.now()) };
 }
 
 /** Resolves with a response if none of the network is needed, else with `undefined`. */
@@ -85,183 +61,167 @@ async function fromCache(exchange: Exchange): Promise<Response | undefined> {
   const found = await find(exchange);
   const isForced = cache === 'force-cache' && found !== undefined && !variesUnseen(found.record);
   if (found !== undefined && (isForced || cache === 'only-if-cached')) {
-    return serveFound(exchange, found, found.plan.reason);
+    return serveFound(exchange, found);
   }
   if (found === undefined) {
-    const isBound =
+    const isCacheOnly =
       cache === 'only-if-cached' ||
       /only-if-cached/i.test(fieldOf(exchange.head.headers, 'cache-control') ?? '');
-    return isBound ? gatewayTimeout(exchange, 'only-if-cached, and it is not stored') : undefined;
+    return isCacheOnly
+      ? gatewayTimeout(exchange, 'only-if-cached, and it is not stored')
+      : undefined;
   }
-  const { record, plan } = found;
+  const { plan } = found;
   if (plan.verdict === 'only-if-cached') {
     return gatewayTimeout(exchange, plan.reason);
   }
   if (plan.verdict === 'fresh') {
-    return serveFound(exchange, found, plan.reason);
+    return serveFound(exchange, found);
   }
   if (plan.verdict !== 'stale-while-revalidate') {
     return undefined;
   }
-  const served = await serveFound(exchange, found, plan.reason);
+  const served = await serveFound(exchange, found);
   if (served !== undefined) {
-    refresh(exchange, async () => {
-      const answer = await exchange.ask(plan.conditional);
-      if (plan.mayServeOnError && ERRORS.includes(answer.status)) {
-        await answer.body?.cancel();
-        return undefined;
-      }
-      const isNews = answer.status !== 304 || (await freshen(exchange, record, answer)) === record;
-      return isNews ? answer : undefined;
-    });
+    refresh(exchange, () => revalidate(exchange, found));
   }
   return served;
 }
 
-function serveFound(
-  exchange: Exchange,
-  { record, plan }: Found,
-  reason: string,
-): Promise<Response | undefined> {
+function serveFound(exchange: Exchange, { record, plan }: Found): Promise<Response | undefined> {
   const ttlMs = plan.lifetimeMs - plan.ageMs;
-  return serve(exchange, record, { ttlMs, isStale: ttlMs <= 0, reason });
+  return serve(exchange, record, { ttlMs, isStale: ttlMs <= 0, reason: plan.reason });
+}
+
+/** Revalidates a response that was served already. Resolves with a new one to store, if any. */
+async function revalidate(exchange: Exchange, found: Found): Promise<Answer | undefined> {
+  const answer = await exchange.ask(found.plan.conditional);
+  if (found.plan.mayServeOnError && SERVER_ERRORS.includes(answer.status)) {
+    await answer.body?.cancel();
+  } else if (answer.status === 304 && exchange.rules.selects304(found.record, answer)) {
+    exchange.emit('revalidated', CONFIRMED);
+    await update(exchange, found.record, answer);
+  } else {
+    return answer;
+  }
+  return undefined;
 }
 
 /** Asks the origin, with conditional fields if a response is stored. */
-async function fromOrigin(
-  exchange: Exchange,
-  turn: Awaited<ReturnType<typeof takeTurn>>,
-): Promise<Response> {
+async function fromOrigin(exchange: Exchange): Promise<Response> {
   const found = await find(exchange);
   // Determined now, because others may store something meanwhile.
-  const fwd = forwarded(exchange, found);
+  const fwd = forwardReason(exchange, found);
   const isReload = exchange.request.cache === 'reload';
   const conditional = isReload ? '' : (found?.plan.conditional ?? '');
-  const mayStandIn = found?.plan.mayServeDisconnected === true && !isReload;
-  if (mayStandIn && turn?.hasWaited === true && exchange.timeLeftMs() === 0) {
-    // Another request has used up the time and is still in progress.
-    const stale = await standIn(exchange, found);
-    if (stale !== undefined) {
-      turn.leave();
-      return stale;
-    }
+  const mayServeStale = found?.plan.mayServeDisconnected === true && !isReload;
+  // Another request may have used up the time and still be in progress.
+  const isOverdue = exchange.turn?.hasWaited === true && exchange.timeLeftMs() === 0;
+  const early = mayServeStale && isOverdue && (await serveStale(exchange, found));
+  if (early) {
+    return early;
   }
-  const asking = exchange.ask(conditional, mayStandIn && exchange.timeoutMs !== Infinity);
+  const asking = exchange.ask(conditional, mayServeStale && exchange.timeoutMs !== Infinity);
   let answer: Answer | undefined;
   try {
-    answer = await within(mayStandIn ? exchange.timeLeftMs() : Infinity, asking);
+    answer = await within(mayServeStale ? exchange.timeLeftMs() : Infinity, asking);
   } catch (error) {
-    const stale = found?.plan.mayServeDisconnected ? await standIn(exchange, found) : undefined;
-    if (stale === undefined || exchange.request.signal.aborted) {
+    const stale = found?.plan.mayServeDisconnected && (await serveStale(exchange, found));
+    if (!stale || exchange.request.signal.aborted) {
       throw error;
     }
-    turn?.leave();
     return stale;
   }
   if (answer === undefined) {
-    const stale = await standIn(exchange, found!);
-    turn?.leave();
+    const stale = await serveStale(exchange, found!);
     if (stale !== undefined) {
-      exchange.background(asking.then((late) => settle(exchange, found, fwd, late)));
+      exchange.background(asking.then((late) => concludeLate(exchange, found, fwd, late)));
       return stale;
     }
-    answer = await asking;
+    exchange.endTurn();
   }
-  return conclude(exchange, found, fwd, answer, turn);
+  return conclude(exchange, found, fwd, answer ?? (await asking));
 }
 
 /** Returns the response to the client after the origin has answered. */
 async function conclude(
   exchange: Exchange,
   found: Found | undefined,
-  fwd: Parts,
+  fwd: ForwardReason,
   answer: Answer,
-  turn: Awaited<ReturnType<typeof takeTurn>>,
 ): Promise<Response> {
+  if (found === undefined) {
+    return store(exchange, answer, fwd);
+  }
+  const { record, plan } = found;
   const { status } = answer;
-  if (found !== undefined && status === 304 && exchange.rules.selects304(found.record, answer)) {
-    const record = await freshen(exchange, found.record, answer);
-    turn?.leave();
-    const own = answer.headers.match(COOKIES)?.join('');
-    const said: StatusParts = { hit: false, fwd: fwd.fwd!, fwdStatus: 304, stored: true, own };
-    const served = await serve(exchange, record, { ...said, reason: 'the origin confirmed it' });
-    // The body was removed meanwhile, so the whole response is requested again.
-    return served ?? store(exchange, await exchange.ask(), fwd);
+  if (status === 304 && exchange.rules.selects304(record, answer)) {
+    exchange.emit('revalidated', CONFIRMED);
+    const updated = await update(exchange, record, answer);
+    exchange.endTurn();
+    const cookies = answer.headers.match(COOKIES)?.join('');
+    const parts = { hit: false, fwd, fwdStatus: 304, stored: true, cookies, reason: CONFIRMED };
+    // If the body was removed meanwhile, the whole response is requested again.
+    return (await serve(exchange, updated, parts)) ?? store(exchange, await exchange.ask(), fwd);
   }
-  if (status === 304 && found !== undefined && found.plan.conditional !== '') {
-    const isOfClient = fieldOf(exchange.head.headers, 'if-none-match') !== undefined;
-    if (!isOfClient) {
-      return store(exchange, await exchange.ask(), fwd, turn);
-    }
+  const isOfClient = fieldOf(exchange.head.headers, 'if-none-match') !== undefined;
+  if (status === 304 && plan.conditional !== '' && !isOfClient) {
+    return store(exchange, await exchange.ask(), fwd);
   }
-  if (found?.plan.mayServeOnError === true && ERRORS.includes(status)) {
-    const stale = await standIn(exchange, found, status);
-    if (stale !== undefined) {
-      await answer.body?.cancel();
-      turn?.leave();
-      return stale;
-    }
+  const isReplaceable = plan.mayServeOnError && SERVER_ERRORS.includes(status);
+  const stale = isReplaceable && (await serveStale(exchange, found, `the origin said ${status}`));
+  if (stale) {
+    await answer.body?.cancel();
+    return stale;
   }
-  if (exchange.request.method === 'HEAD' && found !== undefined) {
-    await learnFromHead(exchange, found.record, answer);
+  if (exchange.request.method === 'HEAD') {
+    // It updates or removes the stored response to GET (RFC 9111, 4.3.5).
+    const verdict = exchange.rules.head(record, answer);
+    await (verdict === 'update' && update(exchange, record, answer));
+    await (verdict === 'invalidate' && exchange.bucket.remove([record]));
   }
-  return store(exchange, answer, fwd, turn);
+  return store(exchange, answer, fwd);
 }
 
 /** Processes a late response of the origin, which no client gets. */
-async function settle(
+async function concludeLate(
   exchange: Exchange,
   found: Found | undefined,
-  fwd: Parts,
+  fwd: ForwardReason,
   answer: Answer,
 ): Promise<void> {
   const { status } = answer;
-  if (status !== 304 && !ERRORS.includes(status) && exchange.request.method === 'GET') {
+  if (status !== 304 && !SERVER_ERRORS.includes(status) && exchange.request.method === 'GET') {
     return storeQuietly(exchange, answer);
   }
-  const late = await conclude(exchange, found, fwd, answer, undefined);
+  const late = await conclude(exchange, found, fwd, answer);
   // The stream for the store only continues if this one is read.
   await late.arrayBuffer();
 }
 
 /** Serves a stale response after a failure, unless it is older than `maxAgeSeconds`. */
-async function standIn(
+async function serveStale(
   exchange: Exchange,
   { record, plan }: Found,
-  fwdStatus?: number,
+  reason = 'the network failed',
 ): Promise<Response | undefined> {
-  if (exchange.now() - record.receivedAt > exchange.config.maxAgeMs) {
-    return undefined;
+  const isTooOld = exchange.now() - record.receivedAt > exchange.config.maxAgeMs;
+  const parts = { ttlMs: plan.lifetimeMs - plan.ageMs, isStale: true, reason, detail: reason };
+  const stale = isTooOld ? undefined : await serve(exchange, record, parts);
+  if (stale !== undefined) {
+    exchange.endTurn();
   }
-  const failed = fwdStatus === undefined ? 'the network failed' : `the origin said ${fwdStatus}`;
-  return serve(exchange, record, {
-    ttlMs: plan.lifetimeMs - plan.ageMs,
-    isStale: true,
-    reason: failed,
-    detail: failed,
-  });
+  return stale;
 }
 
-/** Updates the head of a stored response after a 304 (RFC 9111, 4.3.4). */
-async function freshen(
-  exchange: Exchange,
-  record: StoredRecord,
-  answer: Answer,
-): Promise<StoredRecord> {
-  if (!exchange.rules.selects304(record, answer)) {
-    return record;
-  }
-  exchange.emit('revalidated', 'the origin confirmed it');
-  return update(exchange, record, answer);
-}
-
+/** Updates the head of a stored response after a 304 or a response to HEAD (RFC 9111, 4.3.4). */
 async function update(
   exchange: Exchange,
   record: StoredRecord,
   answer: Answer,
 ): Promise<StoredRecord> {
   const { requestedAt, receivedAt } = answer;
-  const headers = exchange.withoutOwn(exchange.rules.freshen(record, answer));
+  const headers = exchange.withoutCookies(exchange.rules.freshen(record, answer));
   const head = { headers, requestedAt, receivedAt };
   const updated = { ...record, ...head };
   // In a shared cache, fields for one user are not stored.
@@ -270,30 +230,14 @@ async function update(
     : exchange.bucket.freshen(record, head);
 }
 
-/** Updates or removes the stored response to GET after a response to HEAD (RFC 9111, 4.3.5). */
-async function learnFromHead(
-  exchange: Exchange,
-  record: StoredRecord,
-  answer: Answer,
-): Promise<void> {
-  const verdict = exchange.rules.head(record, answer);
-  if (verdict === 'update') {
-    await update(exchange, record, answer);
-  } else if (verdict === 'invalidate') {
-    await exchange.bucket.remove([record]);
-  }
-}
-
 /** Returns the reason for asking the origin, as in RFC 9211. */
-function forwarded(exchange: Exchange, found: Found | undefined): Parts {
+function forwardReason(exchange: Exchange, found: Found | undefined): ForwardReason {
   if (found !== undefined) {
-    return { fwd: found.plan.ageMs < found.plan.lifetimeMs ? 'request' : 'stale' };
+    return found.plan.ageMs < found.plan.lifetimeMs ? 'request' : 'stale';
   }
   const fitting = exchange.variants();
   if (fitting.some(({ part }) => part !== undefined)) {
-    return { fwd: 'partial' };
+    return 'partial';
   }
-  return {
-    fwd: exchange.bucket.count(exchange.key) > fitting.length ? 'vary-miss' : 'uri-miss',
-  };
+  return exchange.bucket.count(exchange.key) > fitting.length ? 'vary-miss' : 'uri-miss';
 }

@@ -6,26 +6,25 @@ import {
   headPairs,
   without,
   type CacheStatusParts,
+  type ForwardReason,
+  type RangePlan,
 } from '../rules/fields.js';
 import type { StoredRecord } from '../storage/record.js';
 import type { StoredBody } from '../storage/response-store.js';
 import type { Exchange } from './exchange.js';
-import { isOwn, type Answer } from './network.js';
+import { usualType, type Answer } from './network.js';
 import { isUnique, isWorker, NULL_BODY, responseOf } from './responses.js';
 
 /** Parameters for `Cache-Status` and for the event of a served response. */
-export interface StatusParts extends Omit<CacheStatusParts, 'cache'> {
+interface StatusParts extends CacheStatusParts {
   readonly isStale?: boolean;
   readonly reason?: string | undefined;
   /** `Set-Cookie` lines of the origin's response that only this client gets. */
-  readonly own?: string | undefined;
+  readonly cookies?: string | undefined;
 }
 
 /** Fields about the length of the body, which are wrong for a part of it or for no body. */
 const OF_THE_BODY = ['content-length', 'content-range', 'transfer-encoding'];
-
-/** For a stored part whose `Range` was the same as that of the request. */
-const AS_IT_IS = { kind: 'whole' } as const;
 
 /**
  * Resolves with the stored response for a request; `undefined` if its body is missing or a plugin
@@ -48,10 +47,8 @@ export async function serve(
     }
   }
   exchange.isServed = true;
-  const isStale = parts.isStale === true;
-  const why = isStale ? 'stale' : 'fresh';
-  exchange.emit(isStale ? 'stale' : 'hit', parts.reason ?? why);
-  exchange.engine.counts.bytesServed += exchange.servedBytes;
+  exchange.emit(parts.isStale === true ? 'stale' : 'hit', parts.reason ?? 'fresh');
+  exchange.state.counts.bytesServed += exchange.servedBytes;
   return served;
 }
 
@@ -70,17 +67,14 @@ async function respond(
   const make = (
     status: number,
     body: StoredBody | null,
-    headers = fields,
+    text: string,
     statusText = '',
   ): Response => {
-    const head = {
-      status,
-      statusText,
-      headers: headersOf(headers, exchange, { hit: true, ...parts }),
-    };
-    const { finalUrl, type = isOwn(finalUrl ?? record.url) ? 'basic' : 'cors' } = record;
+    const headers = headersOf(text, exchange, { hit: true, ...parts });
+    const { finalUrl, type = usualType(finalUrl ?? record.url) } = record;
     const origin = { url: finalUrl ?? exchange.head.url, redirected: finalUrl !== undefined, type };
-    return responseOf(body as BodyInit | null, head, origin);
+    const content = body instanceof Response ? body.body : body;
+    return responseOf(content as BodyInit | null, { status, statusText, headers }, origin);
   };
   const bare = without(fields, ...OF_THE_BODY);
   const hasBody = request.method !== 'HEAD' && !NULL_BODY.includes(record.status);
@@ -92,8 +86,9 @@ async function respond(
     return make(304, null, bare);
   }
   const { status, statusText } = record;
+  // A stored part is served as it is for the same `Range`.
   const isAsIs = record.part !== undefined && record.part.asked === request.headers.get('range');
-  const range = isAsIs ? AS_IT_IS : rules.range(head, record, record.bytes);
+  const range: RangePlan = isAsIs ? { kind: 'whole' } : rules.range(head, record, record.bytes);
   if (range.kind === 'unsatisfiable') {
     return make(416, null, `${bare}content-range:${range.contentRange}\n`);
   }
@@ -105,9 +100,7 @@ async function respond(
     const body = await bucket.read(record, range);
     const length = `content-length:${end - start}\n`;
     exchange.servedBytes = end - start;
-    return body === undefined
-      ? undefined
-      : make(206, bodyOf(body), `${bare}content-range:${contentRange}\n${length}`);
+    return body && make(206, body, `${bare}content-range:${contentRange}\n${length}`);
   }
   const body = await bucket.read(record);
   exchange.servedBytes = record.bytes;
@@ -116,23 +109,28 @@ async function respond(
   if (isOriginal && (body.type !== 'cors' || /cors/.test(request.mode))) {
     return body;
   }
-  return body === undefined ? undefined : make(status, bodyOf(body), fields, statusText);
+  return body && make(status, body, fields, statusText);
 }
 
-/** Returns a response from the network with `Cache-Status` added, and with `body`. */
+/**
+ * Returns a response from the network with `Cache-Status` added. If it is being stored, `stored`
+ * has the body for the caller.
+ */
 export function passOn(
   exchange: Exchange,
-  { response, body: whole, status, headers }: Answer,
-  body: ReadableStream<Uint8Array> | null,
-  parts: Omit<CacheStatusParts, 'cache'>,
+  answer: Answer,
+  fwd: ForwardReason,
+  stored?: Pick<Answer, 'body'>,
 ): Response {
-  const { engine, request } = exchange;
+  const { state, request } = exchange;
+  const { response, status, headers } = answer;
+  const { body } = stored ?? answer;
   const { url, redirected, type, statusText } = response;
-  const isUntouched = body === whole && whole === response.body;
-  if (status === 0 || isUnique(response) || (isUntouched && engine.config.cacheStatus === false)) {
+  const isUntouched = body === response.body;
+  if (status === 0 || isUnique(response) || (isUntouched && state.config.cacheStatus === false)) {
     return response;
   }
-  const fields = headersOf(headers, exchange, { fwdStatus: status, ...parts });
+  const fields = headersOf(headers, exchange, { fwd, fwdStatus: status, stored: Boolean(stored) });
   const origin = { url: url || request.url, redirected, type };
   return responseOf(body, { status, statusText, headers: fields }, origin);
 }
@@ -145,21 +143,16 @@ export function gatewayTimeout(exchange: Exchange, reason: string): Response {
 }
 
 /** Returns the header fields with `Cache-Status` added. */
-function headersOf(text: string, { engine, strategy }: Exchange, parts: StatusParts): Headers {
+function headersOf(text: string, { state, config }: Exchange, parts: StatusParts): Headers {
   const headers = new Headers();
-  const { own } = parts;
-  for (const [name, value] of headPairs(own ? text.replace(COOKIES, '') + own : text)) {
+  const { cookies } = parts;
+  for (const [name, value] of headPairs(cookies ? text.replace(COOKIES, '') + cookies : text)) {
     headers.append(name, value);
   }
-  const cache = engine.config.cacheStatus;
+  const cache = state.config.cacheStatus;
   if (cache !== false) {
-    const detail = parts.detail ?? strategy;
-    const member = { ...parts, cache, detail: detail || undefined };
-    headers.append('cache-status', cacheStatus(member));
+    const detail = parts.detail ?? (config.isSemantic ? undefined : config.name);
+    headers.append('cache-status', cacheStatus(cache, { ...parts, detail }));
   }
   return headers;
-}
-
-function bodyOf(body: StoredBody | Response): StoredBody | null {
-  return body instanceof Response ? body.body : body;
 }

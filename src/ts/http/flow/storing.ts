@@ -1,98 +1,85 @@
 /** Decides whether a response is stored, and stores it while the caller reads it. */
 
-import { fieldOf, headText, without, type CacheStatusParts } from '../rules/fields.js';
+import { fieldOf, headText, members, without, type ForwardReason } from '../rules/fields.js';
 import type { RequestHead, StoredHead } from '../rules/rules.js';
 import { BufferedBody, TOO_LONG, TooLong } from '../storage/buffered-body.js';
 import { newId, type StoredRecord } from '../storage/record.js';
-import { split, unless, waitFor, withoutCaller } from './bodies.js';
-import type { Progress, Turn } from './collapsing.js';
+import { SplitBody, unless, waitMsFor } from './bodies.js';
+import type { Turn } from './collapsing.js';
 import type { Exchange } from './exchange.js';
-import { ENDLESS, isOwn, type Answer } from './network.js';
+import { ENDLESS, usualType, type Answer } from './network.js';
 import { isUnique, isUsual, NULL_BODY, responseOf } from './responses.js';
 import { passOn } from './serve.js';
 
 /**
- * Stores a response if that is allowed, and returns the one for the caller. `turn` ends when the
- * response is stored or was refused.
+ * Stores a response if that is allowed, and returns the one for the caller. The request's turn ends
+ * when the response is stored or was refused.
  */
-export function store(
-  exchange: Exchange,
-  answer: Answer,
-  parts: Omit<CacheStatusParts, 'cache'>,
-  turn?: Turn,
-): Response {
+export function store(exchange: Exchange, answer: Answer, fwd: ForwardReason): Response {
   if (exchange.request.method === 'HEAD') {
-    return passOn(exchange, answer, answer.body, parts);
+    return passOn(exchange, answer, fwd);
   }
   const reason = refusal(exchange, answer);
-  exchange.engine.noteStorable(exchange.key, reason === '');
+  exchange.state.noteStorable(exchange.key, reason === '');
   if (reason !== '') {
     exchange.background(refuse(exchange, answer, reason));
-    turn?.leave();
-    return passOn(exchange, answer, answer.body, parts);
+    exchange.endTurn();
+    return passOn(exchange, answer, fwd);
   }
-  const said = { ...parts, stored: true };
-  if (answer.status === 0) {
-    const copy = answer.response.clone();
-    exchange.background(write(exchange, answer, copy).finally(() => turn?.leave()));
-    return answer.response;
+  const { response, status } = answer;
+  if (status === 0 || answer.body === null || NULL_BODY.includes(status)) {
+    // The body of an opaque response is hidden, so a clone is stored.
+    const writing = write(exchange, answer, status === 0 ? response.clone() : null);
+    exchange.background(writing.finally(exchange.turn?.leave));
+    return passOn(exchange, answer, fwd, answer);
   }
-  if (answer.body === null || NULL_BODY.includes(answer.status)) {
-    exchange.background(write(exchange, answer, null).finally(() => turn?.leave()));
-    return passOn(exchange, answer, answer.body, said);
-  }
-  const { response } = answer;
   const isPassedOn = isUnique(response);
   // Only the browser's own response keeps its URL and type, in the store and for the page.
-  const original = isPassedOn && answer.status !== 206 ? response.clone() : undefined;
-  const halves = isPassedOn ? withoutCaller(response.clone().body!) : split(answer.body);
-  const { caller, store: kept, hurry } = halves;
-  const ended = exchange.watch(answer, halves, !isPassedOn);
-  const { flights, hurries, isClosing } = exchange.engine;
-  hurries.add(hurry);
-  if (isClosing) {
-    hurry();
-  }
-  const isShared = turn !== undefined && announce(exchange, answer, turn, hurry);
-  const progress = turn ?? { isLanding: false };
-  if (ended && turn) {
-    unless(ended, waitFor(answer.headers), () => {
-      turn.leave();
-      hurry(exchange.engine.isClosing);
-    });
-  }
-  const work = write(exchange, { ...answer, original }, kept, progress).finally(() => {
+  const original = isPassedOn && status !== 206 ? response.clone() : undefined;
+  const body = new SplitBody(isPassedOn ? response.clone().body! : answer.body, !isPassedOn);
+  const turn = share(exchange, answer, body);
+  const { storing, isClosing } = exchange.state;
+  storing.add(body);
+  body.setPace(isClosing ? 'store' : 'caller');
+  const work = write(exchange, { ...answer, original }, body.store, turn).finally(() => {
     original?.body?.cancel().catch(() => undefined);
-    hurries.delete(hurry);
-    turn?.leave();
+    storing.delete(body);
+    turn.leave();
   });
   exchange.background(work);
-  if (!isShared) {
-    flights.note(exchange.flight, work, progress);
-  }
-  return passOn(exchange, answer, caller, said);
+  return passOn(exchange, answer, fwd, { body: body.caller });
 }
 
 /**
- * Announces the response to waiting requests. If none could use it, ends the turn and returns
- * false.
+ * Announces the response to waiting requests, or ends the turn if none could use it. Returns the
+ * turn that lasts while the body is stored.
  */
-function announce(exchange: Exchange, answer: Answer, turn: Turn, onAwaited: () => void): boolean {
-  const head = headOf(exchange, answer);
-  if (!mayAnswer(exchange, { ...exchange.head, headers: head.requestHeaders }, head)) {
-    turn.leave();
-    return false;
+function share(exchange: Exchange, answer: Answer, body: SplitBody): Turn {
+  const { state, turn } = exchange;
+  const ended = exchange.watch(answer, body);
+  if (ended && turn) {
+    unless(ended, waitMsFor(answer.headers), () => {
+      turn.leave();
+      body.setPace(state.isClosing ? 'store' : 'caller');
+    });
   }
-  turn.onAwaited = onAwaited;
-  turn.tell(head);
-  return true;
+  const head = turn && headOf(exchange, answer);
+  if (!head || !mayAnswer(exchange, { ...exchange.head, headers: head.requestHeaders }, head)) {
+    exchange.endTurn();
+    return state.flights.enterUnshared(exchange.flight);
+  }
+  turn.onAwaited = () => {
+    body.setPace('store');
+  };
+  turn.announce(head);
+  return turn;
 }
 
 /** Returns the head of the response as it is stored, with the parts of its request that matter. */
 function headOf(
   exchange: Exchange,
   answer: Answer,
-  headers = exchange.withoutOwn(exchange.rules.headersToStore(answer)),
+  headers = exchange.withoutCookies(exchange.rules.headersToStore(answer)),
 ): StoredHead {
   const { method, url } = exchange.head;
   const { status, finalUrl, requestedAt, receivedAt } = answer;
@@ -102,9 +89,9 @@ function headOf(
 
 /** Whether the response that is being stored could answer a request without asking the origin. */
 export function mayAnswer(exchange: Exchange, request: RequestHead, head: StoredHead): boolean {
-  const { rules, strategy, config } = exchange;
-  if (strategy !== '') {
-    // Other strategies ignore the age.
+  const { rules, config } = exchange;
+  if (!config.isSemantic) {
+    // The named strategies ignore the age.
     return config.ignoreVary || exchange.variantOf(head.headers) === head.requestHeaders;
   }
   const { verdict } = rules.plan(request, head, exchange.now());
@@ -117,22 +104,18 @@ export async function storeQuietly(exchange: Exchange, answer: Answer): Promise<
     return;
   }
   const reason = refusal(exchange, answer);
-  if (reason === '') {
-    const { response, status } = answer;
-    const original = status !== 0 && isUnique(response) ? response.clone() : undefined;
-    const whole = original ? response.body : answer.body;
-    const halves = whole && withoutCaller(whole);
-    void (halves && exchange.watch(answer, halves, false));
-    await write(
-      exchange,
-      { ...answer, original },
-      status === 0 ? response : halves && halves.store,
-    );
-    original?.body?.cancel().catch(() => undefined);
+  if (reason !== '') {
+    await refuse(exchange, answer, reason);
+    await answer.body?.cancel();
     return;
   }
-  await refuse(exchange, answer, reason);
-  await answer.body?.cancel();
+  const { response, status } = answer;
+  const original = status !== 0 && isUnique(response) ? response.clone() : undefined;
+  const source = original ? response.body : answer.body;
+  const body = source && new SplitBody(source, false);
+  void (body && exchange.watch(answer, body));
+  await write(exchange, { ...answer, original }, status === 0 ? response : body && body.store);
+  original?.body?.cancel().catch(() => undefined);
 }
 
 /**
@@ -142,7 +125,7 @@ export async function storeQuietly(exchange: Exchange, answer: Answer): Promise<
 async function refuse(exchange: Exchange, { status }: Answer, reason: string): Promise<void> {
   exchange.emit('refused', reason);
   const isReplaced = status === 200 && exchange.request.cache !== 'no-store';
-  if (isReplaced && !exchange.engine.isClosed) {
+  if (isReplaced && !exchange.state.isClosed) {
     const outdated = await exchange.lookup();
     await (outdated && exchange.bucket.remove([outdated]));
   }
@@ -150,9 +133,9 @@ async function refuse(exchange: Exchange, { status }: Answer, reason: string): P
 
 /** Returns why a response is not stored, or `''`. */
 function refusal(exchange: Exchange, answer: Answer): string {
-  const { head, rules, config, engine, strategy } = exchange;
+  const { head, rules, config, state } = exchange;
   const { status, headers, response } = answer;
-  if (engine.isClosed) {
+  if (state.isClosed) {
     return 'the cache is closed';
   }
   if (response.type === 'opaque') {
@@ -167,15 +150,14 @@ function refusal(exchange: Exchange, answer: Answer): string {
   if (exchange.variantOf(headers) === undefined) {
     return 'Vary: *';
   }
-  const { cache } = exchange.request;
-  if (cache === 'no-store') {
+  if (exchange.request.cache === 'no-store') {
     return 'the request says no-store';
   }
   const length = Number(fieldOf(headers, 'content-length') ?? 0);
   if (length > exchange.bucket.records.maxBytes) {
     return TOO_LONG;
   }
-  if (strategy === '') {
+  if (config.isSemantic) {
     const { storable, isOfUser, reason } = rules.storable(head, answer, exchange.now());
     // Plugins may remove the fields of one user, so this is checked again after them.
     return storable || (isOfUser && mayChange(exchange)) ? '' : reason;
@@ -190,17 +172,17 @@ function refusal(exchange: Exchange, answer: Answer): string {
     // Precached files are stored whatever their `Cache-Control` says.
     return '';
   }
-  const whose = mayChange(exchange) ? '' : ofUser(exchange, answer);
-  if (whose !== '') {
-    return whose;
+  const userReason = mayChange(exchange) ? '' : userRefusal(exchange, answer);
+  if (userReason !== '') {
+    return userReason;
   }
-  const says = ` ${fieldOf(headers, 'cache-control') ?? ''}`.toLowerCase();
-  if (/[ ,]no-store\b/.test(says)) {
+  const control = ` ${fieldOf(headers, 'cache-control') ?? ''}`.toLowerCase();
+  if (/[ ,]no-store\b/.test(control)) {
     return 'Cache-Control: no-store';
   }
   const isPrivate =
-    /[ ,]private\b/.test(says) || fieldOf(head.headers, 'authorization') !== undefined;
-  return engine.config.shared && isPrivate ? 'private, and the cache is shared' : '';
+    /[ ,]private\b/.test(control) || fieldOf(head.headers, 'authorization') !== undefined;
+  return state.config.shared && isPrivate ? 'private, and the cache is shared' : '';
 }
 
 /** Whether plugins may change the response before it is stored. */
@@ -209,19 +191,20 @@ function mayChange(exchange: Exchange): boolean {
 }
 
 /** Returns why a shared cache may not give a response to other users, or `''`. */
-function ofUser({ engine, rules, head }: Exchange, answer: Answer): string {
-  if (!engine.config.shared) {
+function userRefusal({ state, rules, head }: Exchange, answer: Answer): string {
+  if (!state.config.shared) {
     return '';
   }
-  const { isOfUser, reason } = rules.storable(head, answer, engine.config.now());
+  const { isOfUser, reason } = rules.storable(head, answer, state.config.now());
   return isOfUser ? reason : '';
 }
 
+/** Runs the plugins and stores the result. `body` is a response if that is opaque. */
 async function write(
   exchange: Exchange,
   given: Answer,
   body: ReadableStream<Uint8Array> | Response | null,
-  progress: Progress = { isLanding: false },
+  turn?: Turn,
 ): Promise<void> {
   const { bucket, config } = exchange;
   const isOpaque = body instanceof Response;
@@ -230,15 +213,17 @@ async function write(
     exchange.emit('refused', 'a plugin refused it');
     return;
   }
-  const whose = mayChange(exchange) && !isOpaque ? ofUser(exchange, answer) : '';
-  if (whose !== '') {
-    exchange.emit('refused', whose);
+  const userReason = mayChange(exchange) && !isOpaque ? userRefusal(exchange, answer) : '';
+  if (userReason !== '') {
+    exchange.emit('refused', userReason);
     await answer.body?.cancel();
     return;
   }
   const key = exchange.isQuery ? exchange.key : await exchange.keyFor('write');
   const head = headOf(exchange, answer, isOpaque ? '' : undefined);
   const { type } = given.response;
+  const contentRange = fieldOf(head.headers, 'content-range') ?? '';
+  const range = fieldOf(exchange.head.headers, 'range') ?? '';
   const record: StoredRecord = {
     ...head,
     id: newId(key, answer.askedAt),
@@ -246,9 +231,9 @@ async function write(
     variant: head.requestHeaders,
     statusText: answer.response.statusText,
     bytes: 0,
-    tags: [...config.tags, ...tagsOf(answer)],
-    ...(answer.status === 206 && { part: partOf(exchange, head.headers) }),
-    ...(type !== (isOwn(head.finalUrl ?? head.url) ? 'basic' : 'cors') && { type }),
+    tags: [...config.tags, ...members(fieldOf(answer.headers, 'cache-tag'))],
+    ...(answer.status === 206 && { part: { is: contentRange, asked: range } }),
+    ...(type !== usualType(head.finalUrl ?? head.url) && { type }),
     ...(isOpaque && { isOpaque: true as const }),
   };
   const whole = (): StoredRecord | undefined =>
@@ -256,22 +241,22 @@ async function write(
   const old = isOpaque ? undefined : whole();
   const reason = isOpaque
     ? await bucket.put(record, body, config.opaque)
-    : await putStream(exchange, record, answer, progress);
+    : await putStream(exchange, record, answer, turn);
   const next = old && whole();
   if (next?.id === record.id) {
     const changed = hasChanged(old!, next);
     const why = changed ? 'other content than before' : 'the same content again';
-    exchange.engine.emit('stored', exchange.request.url, bucket.name, why, undefined, { changed });
+    exchange.state.emit('stored', exchange.request.url, bucket.name, why, undefined, { changed });
   } else {
     exchange.emit(reason === '' ? 'stored' : 'refused', reason);
   }
 }
 
 async function putStream(
-  { bucket, engine }: Exchange,
+  { bucket, state }: Exchange,
   record: StoredRecord,
   { body, response, original }: Answer,
-  progress: Progress,
+  turn: Turn | undefined,
 ): Promise<string> {
   // For other origins it is unknown whether `Content-Length` is that of a compressed body.
   const isEncoded =
@@ -280,7 +265,6 @@ async function putStream(
   const buffered = new BufferedBody(body, length, bucket.records.maxBytes);
   try {
     await buffered.buffer();
-    progress.isLanding = buffered.isWhole;
   } catch (error) {
     return error instanceof TooLong ? TOO_LONG : 'the body ended early';
   }
@@ -289,8 +273,11 @@ async function putStream(
     return bucket.put(record, buffered);
   }
   buffered.original = original;
+  if (turn !== undefined) {
+    turn.isWriting = true;
+  }
   // Only `changed` of the event needs the hash.
-  const digest = engine.config.on && { digest: digestOf(buffered) };
+  const digest = state.config.on && { digest: digestOf(buffered) };
   return bucket.put({ ...record, ...digest }, buffered);
 }
 
@@ -320,22 +307,7 @@ async function throughPlugins(exchange: Exchange, answer: Answer): Promise<Answe
   return { ...answer, ...changed, original: undefined };
 }
 
-function tagsOf({ headers }: Answer): string[] {
-  const said = fieldOf(headers, 'cache-tag');
-  return said === undefined ? [] : said.split(',').flatMap((tag) => tag.trim() || []);
-}
-
-/**
- * Returns the range of a 206 and that of its request. Parts are stored beside the whole response.
- */
-function partOf({ head }: Exchange, headers: string): { is: string; asked: string } {
-  return {
-    is: fieldOf(headers, 'content-range') ?? '',
-    asked: fieldOf(head.headers, 'range') ?? '',
-  };
-}
-
-/** Returns the FNV-1a hash of a body that is in memory. */
+/** Returns the FNV-1a hash of a body in memory. It is stored, and pages may lack `subtle`. */
 function digestOf(body: BufferedBody): number {
   let hash = 0x811c9dc5;
   for (const chunk of body.beginning) {

@@ -1,8 +1,13 @@
 /** The public classes of the strategies. */
 
+import { describe, wrongType } from '../../base/errors.js';
 import { warnOnce } from '../../base/warning.js';
-import type { HttpSemanticsOptions, StrategyOptions } from '../rules/types.js';
-import { readStrategy, type StrategyConfig } from '../storage/options.js';
+import type { StrategyOptions } from '../rules/types.js';
+import {
+  readStrategy,
+  type HttpSemanticsOptions,
+  type StrategyConfig,
+} from '../storage/options.js';
 import {
   cacheFirst,
   cacheOnly,
@@ -12,14 +17,6 @@ import {
   type Flow,
 } from './flows.js';
 import { httpSemantics } from './semantics.js';
-
-/** The internals of a strategy. */
-export interface StrategyPlan {
-  readonly config: StrategyConfig;
-  readonly flow: Flow;
-  /** Its name for `Cache-Status`; `''` for `HttpSemantics`. */
-  readonly name: string;
-}
 
 /**
  * The names as a type of their own. If published types referred to `FLOWS`, they would include all
@@ -42,20 +39,24 @@ const FLOWS: Readonly<Record<StrategyName, Flow>> = {
   StaleWhileRevalidate: staleWhileRevalidate,
 };
 
-/**
- * Options that have no effect, because the strategy does not use the network or the stored
- * responses.
- */
-const IDLE: { readonly [name in StrategyName]?: readonly (keyof StrategyOptions)[] } = {
+/** Options without an effect, because the strategy uses only the network or only the cache. */
+const UNUSED: { readonly [name in StrategyName]?: readonly (keyof StrategyOptions)[] } = {
   CacheOnly: ['networkTimeoutSeconds', 'fetchOptions', 'opaque', 'tags'],
   NetworkOnly: ['maxAgeSeconds', 'matchOptions', 'opaque', 'tags'],
 };
 
-const plans = new WeakMap<Strategy, StrategyPlan>();
+const plans = new WeakMap<object, { readonly config: StrategyConfig; readonly flow: Flow }>();
 
-/** Returns the internals of a strategy, `undefined` for other values. */
-export function planOf(strategy: unknown): StrategyPlan | undefined {
-  return plans.get(strategy as Strategy);
+/**
+ * Returns the checked options of a strategy, and the function that answers for it.
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: it is no strategy.
+ */
+export function planOf(strategy: object): { config: StrategyConfig; flow: Flow } {
+  const plan = plans.get(strategy);
+  if (plan === undefined) {
+    throw wrongType(`the strategy is ${describe(strategy)}; give one, such as new CacheFirst()`);
+  }
+  return plan;
 }
 
 /** Base class of the strategies, which determine how the requests of a route are answered. */
@@ -64,15 +65,14 @@ export abstract class Strategy {
   readonly cacheName: string;
 
   protected constructor(name: StrategyName, options: HttpSemanticsOptions) {
-    const isSemantic = name === 'HttpSemantics';
-    const config = readStrategy(options, isSemantic);
+    const config = readStrategy(name, options);
     this.cacheName = config.cacheName;
-    for (const idle of IDLE[name] ?? []) {
-      if (options[idle] !== undefined) {
-        warnOnce(`${name} has no use for the option '${idle}'; leave it out`);
+    for (const option of UNUSED[name] ?? []) {
+      if (options[option] !== undefined) {
+        warnOnce(`${name} has no use for the option '${option}'; leave it out`);
       }
     }
-    plans.set(this, { config, flow: FLOWS[name], name: isSemantic ? '' : name });
+    plans.set(this, { config, flow: FLOWS[name] });
   }
 }
 

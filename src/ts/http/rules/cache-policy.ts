@@ -6,7 +6,14 @@
  */
 
 import { headPairs } from './fields.js';
-import { Rules, type Plan, type RequestHead, type ResponseHead, type StoredHead } from './rules.js';
+import {
+  Rules,
+  SERVER_ERRORS,
+  type Plan,
+  type RequestHead,
+  type ResponseHead,
+  type StoredHead,
+} from './rules.js';
 
 /**
  * Header fields by their names in lower case. A field that was given as an array, as Node does with
@@ -104,7 +111,6 @@ type OwnPolicy = new (
 ) => CachePolicy;
 
 const DAY_MS = 86_400_000;
-const ERRORS = [500, 502, 503, 504];
 
 /** Whether and for how long a response may be reused. */
 export class CachePolicy {
@@ -274,7 +280,8 @@ export class CachePolicy {
   ): { policy: CachePolicy; modified: boolean; matches: boolean } {
     assertHeaders(request, 'Request');
     const status = (response as PolicyResponse<NodeValue> | undefined)?.status;
-    const isError = response === undefined || (status !== undefined && ERRORS.includes(status));
+    const isError =
+      response === undefined || (status !== undefined && SERVER_ERRORS.includes(status));
     if (isError && this.#maySurviveError()) {
       return { policy: this, modified: false, matches: true };
     }
@@ -355,7 +362,9 @@ export class CachePolicy {
   /** Returns the parts of the original request that affect whether the response may be stored. */
   #ownRequest(): RequestHead {
     const { m, u, a, reqcc } = this.#object;
-    const control = formatted(reqcc);
+    const control = Object.entries(reqcc)
+      .map(([name, value]) => (value === true ? name : `${name}=${value}`))
+      .join(', ');
     const headers =
       (a ? '' : 'authorization:given\n') + (control === '' ? '' : `cache-control:${control}\n`);
     return { method: m, url: u ?? '', headers };
@@ -391,12 +400,6 @@ function directivesOf(line: string): Record<string, string | true> {
     directives[name.trim()] = value === undefined ? true : value.trim().replace(/^"|"$/g, '');
   }
   return directives;
-}
-
-function formatted(directives: Record<string, string | true>): string {
-  return Object.entries(directives)
-    .map(([name, value]) => (value === true ? name : `${name}=${value}`))
-    .join(', ');
 }
 
 function secondsOf(value: string | true | undefined): number {

@@ -23,6 +23,10 @@ export function fieldOf(text: string, name: string): string | undefined {
   return values.length === 0 ? undefined : values.join(', ');
 }
 
+/** Returns the members of a field that is a list. */
+export const members = (list = ''): string[] =>
+  list.split(',').flatMap((member) => member.trim() || []);
+
 /** Returns `text` without the fields `names`. */
 export function without(text: string, ...names: readonly string[]): string {
   return headBlock(headPairs(text).filter(([name]) => !names.includes(name)));
@@ -116,13 +120,14 @@ export function byteRange(range: string, length: number): RangePlan {
     : { kind: 'unsatisfiable', contentRange: `bytes */${length}` };
 }
 
+/** Why a request went to the network (RFC 9211, 2.2). */
+export type ForwardReason =
+  'bypass' | 'method' | 'uri-miss' | 'vary-miss' | 'request' | 'stale' | 'partial';
+
 /** Parameters of a member of `Cache-Status` (RFC 9211). */
 export interface CacheStatusParts {
-  /** The name of the cache. */
-  readonly cache: string;
   readonly hit?: boolean;
-  readonly fwd?:
-    'bypass' | 'method' | 'uri-miss' | 'vary-miss' | 'miss' | 'request' | 'stale' | 'partial';
+  readonly fwd?: ForwardReason;
   readonly fwdStatus?: number;
   /** The remaining lifetime, negative if stale. It is sent in whole seconds. */
   readonly ttlMs?: number;
@@ -131,11 +136,11 @@ export interface CacheStatusParts {
 }
 
 /**
- * Returns the member of `Cache-Status` for one cache, as `src/http/status.rs` does for Rust. Values
- * that the format cannot express are left out.
+ * Returns the member of `Cache-Status` for one cache. Values that the format cannot express are
+ * left out.
  */
-export function cacheStatus(parts: CacheStatusParts): string {
-  const { cache, hit = false, fwd, fwdStatus = 0, ttlMs = Number.NaN } = parts;
+export function cacheStatus(cache: string, parts: CacheStatusParts): string {
+  const { hit = false, fwd, fwdStatus = 0, ttlMs = Number.NaN } = parts;
   let text = item('', cache);
   if (hit) {
     text += ';hit';
@@ -165,16 +170,16 @@ function item(name: string, value: string | undefined): string {
 
 /**
  * Resolves with a hash of `Authorization` and `Cookie`, or `''` without both. It is SHA-256,
- * because whoever finds credentials with the same hash would get the responses of another user.
+ * because credentials with the same hash would get the responses of another user.
  */
 export async function credentialsOf(headers: Headers): Promise<string> {
   // Browsers add cookies later, where scripts cannot read them.
-  const said = JSON.stringify([headers.get('authorization'), headers.get('cookie')]);
-  if (said === '[null,null]') {
+  const credentials = JSON.stringify([headers.get('authorization'), headers.get('cookie')]);
+  if (credentials === '[null,null]') {
     return '';
   }
   // Pages without TLS have no `subtle`, but they store responses only in memory.
   const { subtle } = crypto as Partial<Crypto>;
-  const hash = await subtle?.digest('SHA-256', new TextEncoder().encode(said));
-  return hash === undefined ? said : btoa(String.fromCharCode(...new Uint8Array(hash)));
+  const hash = await subtle?.digest('SHA-256', new TextEncoder().encode(credentials));
+  return hash === undefined ? credentials : btoa(String.fromCharCode(...new Uint8Array(hash)));
 }

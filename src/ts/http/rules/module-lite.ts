@@ -4,4 +4,4 @@
 export const httpModule = { compileSync: (): void => undefined, underWay: undefined };
 
 /** Nothing is compiled, so nothing fails. */
-export const compileBeside = (): Promise<boolean> => Promise.resolve(false);
+export const compileAsync = (): Promise<boolean> => Promise.resolve(false);

@@ -5,6 +5,7 @@
 
 import initAsync, { initSync } from '../../../../target/wasm/http/http.js';
 import type { CacheError } from '../../base/errors.js';
+import { readSource } from '../../wasm/module-source.js';
 import { wasmModule } from '../../wasm/wasm-module.js';
 import { httpSource } from './http-source.js';
 
@@ -17,23 +18,38 @@ export const httpModule = /* @__PURE__ */ Object.assign(
   httpSource,
 );
 
-let beside: Promise<boolean> | undefined;
+/**
+ * Resolves when the WebAssembly module is compiled, which does not block other work. Without
+ * `source` it is the module that the entry contains. `tidecache/http/slim` contains none and needs
+ * a `source`: the bytes of `tidecache/http.wasm`, a `WebAssembly.Module`, a `Response`, a URL to
+ * fetch, or a Promise of one of these. Until then requests go to the network, and wait for the
+ * module only if that fails.
+ * @throws {CacheError} `ERR_CACHE_WASM`: the module was not found, is not WebAssembly, or is
+ * forbidden; see `cause`. The next call tries again.
+ */
+export async function init(source?: object | string | Promise<object | string>): Promise<void> {
+  const load = source === undefined ? undefined : async () => readSource(await source);
+  // A source that fails is the caller's concern, also if the module is there already.
+  await Promise.all([httpModule.compileLater(load), source]);
+}
+
+let compiling: Promise<boolean> | undefined;
 
 /**
  * Compiles the module asynchronously after a `failure` of `compileSync` that was about its size:
  * pages of Chrome before 114 compile and instantiate only 4 kB synchronously. Resolves with whether
  * that has helped.
  */
-export async function compileBeside(failure: unknown): Promise<boolean> {
+export async function compileAsync(failure: unknown): Promise<boolean> {
   const { code, cause } = failure as Partial<CacheError>;
   const isTooLarge =
     code === 'ERR_CACHE_WASM' && (cause as Error | undefined)?.name === 'RangeError';
   if (!isTooLarge || httpModule.linearMemory !== undefined) {
     return false;
   }
-  beside ??= initAsync({ module_or_path: httpModule.moduleSource() }).then(
+  compiling ??= initAsync({ module_or_path: httpModule.moduleSource() }).then(
     ({ memory }) => Boolean((httpModule.linearMemory = memory)),
     () => false,
   );
-  return beside;
+  return compiling;
 }

@@ -4,7 +4,15 @@
  * with the module.
  */
 
-import { byteRange, fieldOf, headBlock, headPairs, ownUrls, type RangePlan } from './fields.js';
+import {
+  byteRange,
+  fieldOf,
+  headBlock,
+  headPairs,
+  members,
+  ownUrls,
+  type RangePlan,
+} from './fields.js';
 import type { Rules as AllRules } from './rules.js';
 import type { RequestHead, ResponseHead, StoredHead } from './rules.js';
 
@@ -40,9 +48,9 @@ export class Rules implements Pick<AllRules, Needed | 'invalidates'> {
 
   headersToServe({ headers, requestedAt, receivedAt }: StoredHead, now: number): string {
     // RFC 9111, 4.2.3.
-    const said = Number(/^\d+(?= *(,|$))/.exec(fieldOf(headers, 'age') ?? '')?.[0] ?? 0) * 1000;
+    const stated = Number(/^\d+(?= *(,|$))/.exec(fieldOf(headers, 'age') ?? '')?.[0] ?? 0) * 1000;
     const apparent = receivedAt - dateOf(headers, 'date') || 0;
-    const initial = Math.max(apparent, said + Math.max(0, receivedAt - requestedAt));
+    const initial = Math.max(apparent, stated + Math.max(0, receivedAt - requestedAt));
     const age = Math.floor((initial + Math.max(0, now - receivedAt)) / 1000);
     return `${headers.replace(/^age:.*\n/gm, '')}age:${age}\n`;
   }
@@ -71,8 +79,6 @@ export class Rules implements Pick<AllRules, Needed | 'invalidates'> {
     return isWrite ? ownUrls(url, references) : [];
   }
 }
-
-const members = (list = ''): string[] => list.split(',').flatMap((member) => member.trim() || []);
 
 /** Returns NaN for none, with which every comparison is false. */
 const dateOf = (headers: string, name: string): number => Date.parse(fieldOf(headers, name) ?? '');

@@ -4,53 +4,21 @@
  */
 
 import { HttpRules } from '../../../../target/wasm/http/http.js';
-import {
-  AGE,
-  AUTHORIZATION,
-  CREDENTIALS,
-  DISCONNECTED,
-  FRESHEN,
-  HEAD,
-  HEAD_VERDICTS,
-  INVALIDATES,
-  KEEP,
-  MAY_STORE,
-  ON_ERROR,
-  PART,
-  PLAN,
-  PRIVATE,
-  RANGE,
-  REASON,
-  REASON_SHIFT,
-  SELECTS,
-  SET_COOKIE,
-  STORABLE,
-  TARGETS,
-  TEXT,
-  TO_STORE,
-  VALIDATES,
-  VARIANT_KEY,
-  VERDICT_MASK,
-  VERDICTS,
-  WHOLE,
-} from '../../wasm/numbers/http.js';
+import * as codes from '../../wasm/numbers/http.js';
 import { ownUrls, variesUnseen, type RangePlan } from './fields.js';
 import { httpModule } from './module.js';
 
-/** A header block. */
-export interface Head {
+/** A request without its body. */
+export interface RequestHead {
+  readonly method: string;
+  readonly url: string;
   readonly headers: string;
 }
 
-/** A request without its body. */
-export interface RequestHead extends Head {
-  readonly method: string;
-  readonly url: string;
-}
-
 /** A response without its body. */
-export interface ResponseHead extends Head {
+export interface ResponseHead {
   readonly status: number;
+  readonly headers: string;
 }
 
 /** Properties of a cache, and defaults for responses that do not specify something. */
@@ -86,9 +54,9 @@ export interface StoredHead extends ResponseHead {
 }
 
 /** Whether a response may be stored. */
-export interface Storable {
+interface Storable {
   readonly storable: boolean;
-  /** Whether it may not because it belongs to one user and the cache is shared. */
+  /** Whether the reason is that it belongs to one user and the cache is shared. */
   readonly isOfUser: boolean;
   /** The reason, with the section of the RFC. */
   readonly reason: string;
@@ -100,7 +68,7 @@ export interface Storable {
  * fails. `revalidate`: revalidate it. `miss`: it does not answer this request. `only-if-cached`:
  * answer 504.
  */
-export type Verdict =
+type Verdict =
   'fresh' | 'stale-while-revalidate' | 'stale-if-error' | 'revalidate' | 'miss' | 'only-if-cached';
 
 /** What to do with a stored response, with the reason. */
@@ -118,16 +86,24 @@ export interface Plan {
 }
 
 /** What a response to HEAD means for a stored response to GET (RFC 9111, 4.3.5). */
-export type HeadVerdict = 'update' | 'invalidate' | 'none';
+type HeadVerdict = 'update' | 'invalidate' | 'none';
 
 /** Whether this build has the rules for `HttpSemantics` and shared caches. */
 export const HAS_STANDARD: boolean = true;
 
+/** The statuses in place of which a stale response may be served (RFC 5861, 4). */
+export const SERVER_ERRORS: readonly number[] = [500, 502, 503, 504];
+
 /** Stored responses that the core keeps for each {@link Rules}. */
 const KEPT_MAX = 256;
 
-/** The reasons of responses that are one user's. */
-const OF_USER: readonly number[] = [PRIVATE, AUTHORIZATION, SET_COOKIE, CREDENTIALS];
+/** The reasons for which a response counts as that of one user. */
+const OF_USER: readonly number[] = [
+  codes.PRIVATE,
+  codes.AUTHORIZATION,
+  codes.SET_COOKIE,
+  codes.CREDENTIALS,
+];
 
 /** Texts of the reasons by number, cached at their first use. */
 const reasons: string[] = [];
@@ -141,9 +117,9 @@ export class Rules {
   readonly #kept: StoredHead[] = [];
   readonly #places = new WeakMap<StoredHead, number>();
   #next = 0;
-  #made: HttpRules | undefined;
+  #core: HttpRules | undefined;
   /** The module's buffer for texts. */
-  #room = new Uint8Array(0);
+  #buffer = new Uint8Array(0);
   /** Results of the last call: two numbers, then position and length of a text. */
   #numbers = new Float64Array(0);
   #text = new Uint32Array(0);
@@ -156,9 +132,9 @@ export class Rules {
   storable(request: RequestHead, response: ResponseHead, now: number): Storable {
     const { method, url, headers } = request;
     const texts = [method, url, headers, response.headers];
-    const code = this.#ask(MAY_STORE, texts, response.status, now);
+    const code = this.#call(codes.MAY_STORE, texts, response.status, now);
     const isOfUser = OF_USER.includes(code);
-    return { storable: code === STORABLE, isOfUser, reason: this.#reason(code) };
+    return { storable: code === codes.STORABLE, isOfUser, reason: this.#reason(code) };
   }
 
   /**
@@ -171,16 +147,16 @@ export class Rules {
     const isDirect = stored.finalUrl === undefined;
     const isKnown = isDirect && !variesUnseen(stored);
     const asked = isKnown ? headers : `${headers}cache-control:min-fresh=2147483648\n`;
-    const code = this.#ask(PLAN, [method, asked], place, now);
+    const code = this.#call(codes.PLAN, [method, asked], place, now);
     const [ageMs, lifetimeMs] = this.#numbers as unknown as [number, number];
-    const conditional = isDirect ? this.#answer() : '';
+    const conditional = isDirect ? this.#resultText() : '';
     return {
-      verdict: VERDICTS[code & VERDICT_MASK]!,
-      reason: this.#reason(code >> REASON_SHIFT),
+      verdict: codes.VERDICTS[code & codes.VERDICT_MASK]!,
+      reason: this.#reason(code >> codes.REASON_SHIFT),
       ageMs,
       lifetimeMs,
-      mayServeOnError: (code & ON_ERROR) !== 0,
-      mayServeDisconnected: (code & DISCONNECTED) !== 0,
+      mayServeOnError: (code & codes.ON_ERROR) !== 0,
+      mayServeDisconnected: (code & codes.DISCONNECTED) !== 0,
       conditional,
     };
   }
@@ -193,20 +169,22 @@ export class Rules {
     if (vary === undefined || vary === '') {
       return '';
     }
-    return this.#ask(VARIANT_KEY, [vary, requestHeaders]) === 0 ? undefined : this.#answer();
+    return this.#call(codes.VARIANT_KEY, [vary, requestHeaders]) === 0
+      ? undefined
+      : this.#resultText();
   }
 
   /** Returns the header lines that may be stored (RFC 9111, 3.1). */
   headersToStore({ headers }: ResponseHead): string {
-    this.#ask(TO_STORE, [headers]);
-    return this.#answer();
+    this.#call(codes.TO_STORE, [headers]);
+    return this.#resultText();
   }
 
   /** Returns the header lines with which a stored response is served, with the current `Age`. */
   headersToServe(stored: StoredHead, now: number): string {
-    this.#ask(AGE, [], this.#keep(stored), now);
+    this.#call(codes.AGE, [], this.#keep(stored), now);
     const age = Math.floor(this.#numbers[0]! / 1000);
-    // Commit 2e4292d may have stored a user's cookie.
+    // The release 2e4292d may have stored a user's cookie.
     const isChecked = this.#options.shared && stored.headers.includes('set-cookie:');
     const headers = isChecked ? this.headersToStore(stored) : stored.headers;
     return `${headers.replace(/^age:.*\n/gm, '')}age:${age}\n`;
@@ -217,18 +195,18 @@ export class Rules {
    * 4.3.4).
    */
   freshen(stored: StoredHead, { headers }: ResponseHead): string {
-    this.#ask(FRESHEN, [headers], this.#keep(stored));
-    return this.#answer();
+    this.#call(codes.FRESHEN, [headers], this.#keep(stored));
+    return this.#resultText();
   }
 
   /** Whether a 304 is about this stored response (RFC 9111, 4.3.4). */
   selects304(stored: StoredHead, notModified: ResponseHead): boolean {
-    return this.#ask(SELECTS, [notModified.headers], this.#keep(stored)) === 1;
+    return this.#call(codes.SELECTS, [notModified.headers], this.#keep(stored)) === 1;
   }
 
   /** Returns what a response to HEAD means for this stored response (RFC 9111, 4.3.5). */
   head(stored: StoredHead, { headers, status }: ResponseHead): HeadVerdict {
-    return HEAD_VERDICTS[this.#ask(HEAD, [headers], this.#keep(stored), status)]!;
+    return codes.HEAD_VERDICTS[this.#call(codes.HEAD, [headers], this.#keep(stored), status)]!;
   }
 
   /**
@@ -238,31 +216,32 @@ export class Rules {
   validates({ method, headers }: RequestHead, stored: StoredHead): boolean {
     // Most requests have no conditions.
     return (
-      /^if-/m.test(headers) && this.#ask(VALIDATES, [method, headers], this.#keep(stored)) === 1
+      /^if-/m.test(headers) &&
+      this.#call(codes.VALIDATES, [method, headers], this.#keep(stored)) === 1
     );
   }
 
   /** Returns which part of a stored body with `length` bytes a request gets (RFC 9110, 14). */
   range({ method, headers }: RequestHead, stored: StoredHead, length: number): RangePlan {
     const kind = /^range:/m.test(headers)
-      ? this.#ask(RANGE, [method, headers], this.#keep(stored), length)
-      : WHOLE;
-    if (kind === WHOLE) {
+      ? this.#call(codes.RANGE, [method, headers], this.#keep(stored), length)
+      : codes.WHOLE;
+    if (kind === codes.WHOLE) {
       return { kind: 'whole' };
     }
     const [start, end] = this.#numbers as unknown as [number, number];
-    const contentRange = this.#answer();
-    return kind === PART
+    const contentRange = this.#resultText();
+    return kind === codes.PART
       ? { kind: 'part', start, end, contentRange }
       : { kind: 'unsatisfiable', contentRange };
   }
 
   /** Returns the URLs whose responses an unsafe request makes invalid (RFC 9111, 4.4). */
   invalidates({ method, url }: RequestHead, { headers, status }: ResponseHead): readonly string[] {
-    if (this.#ask(INVALIDATES, [method, headers], status) === 0) {
+    if (this.#call(codes.INVALIDATES, [method, headers], status) === 0) {
       return [];
     }
-    return ownUrls(url, this.#answer().split('\n'));
+    return ownUrls(url, this.#resultText().split('\n'));
   }
 
   /** Returns the place of `stored` in the module's memory. Copies it there if necessary. */
@@ -275,41 +254,41 @@ export class Rules {
     this.#next = (place + 1) % KEPT_MAX;
     const { method, requestHeaders, headers, status, requestedAt, receivedAt } = stored;
     const texts = [method, requestHeaders, headers];
-    this.#ask(KEEP, texts, place, status, requestedAt, receivedAt);
+    this.#call(codes.KEEP, texts, place, status, requestedAt, receivedAt);
     this.#kept[place] = stored;
     this.#places.set(stored, place);
     return place;
   }
 
   /** Makes a call with up to four texts and four numbers. Returns the number of the result. */
-  #ask(what: number, texts: readonly string[], a = 0, b = 0, c = 0, d = 0): number {
-    const core = (this.#made ??= this.#open());
+  #call(call: number, texts: readonly string[], a = 0, b = 0, c = 0, d = 0): number {
+    const core = (this.#core ??= this.#open());
     let end = 0;
     // Assumes one byte for each character, which is nearly always right.
     let ends = texts.map(({ length }) => (end += length));
     const text = texts.join('');
     // A character takes at most three bytes. If the memory has grown, the view is empty.
-    if (this.#room.length < end * 3) {
+    if (this.#buffer.length < end * 3) {
       const size = Math.max(4096, end * 6);
       const at = core.room(size);
-      this.#room = new Uint8Array(httpModule.linearMemory!.buffer, at, size);
+      this.#buffer = new Uint8Array(httpModule.linearMemory!.buffer, at, size);
     }
-    if (encoder.encodeInto(text, this.#room).written !== end) {
+    if (encoder.encodeInto(text, this.#buffer).written !== end) {
       end = 0;
       ends = texts.map((text) => (end += encoder.encode(text).length));
     }
     const [one = end, two = end, three = end, four = end] = ends;
-    const answer = core.ask(what, one, two, three, four, a, b, c, d);
+    const result = core.ask(call, one, two, three, four, a, b, c, d);
     if (this.#numbers.length === 0) {
       const [memory, board] = [httpModule.linearMemory!.buffer, core.board()];
       this.#numbers = new Float64Array(memory, board, 2);
-      this.#text = new Uint32Array(memory, board + 4 * TEXT, 2);
+      this.#text = new Uint32Array(memory, board + 4 * codes.TEXT, 2);
     }
-    return answer;
+    return result;
   }
 
   /** Returns the text of the last result. */
-  #answer(): string {
+  #resultText(): string {
     const [at, length] = this.#text as unknown as [number, number];
     return length === 0
       ? ''
@@ -320,8 +299,8 @@ export class Rules {
   #reason(code: number): string {
     let reason = reasons[code];
     if (reason === undefined) {
-      this.#ask(REASON, []);
-      reason = reasons[code] = this.#answer();
+      this.#call(codes.REASON, []);
+      reason = reasons[code] = this.#resultText();
     }
     return reason;
   }
@@ -338,9 +317,9 @@ export class Rules {
       options.ignoreCargoCult ?? false,
       options.permissive ?? false,
     );
-    this.#made = core;
+    this.#core = core;
     if (options.targets !== undefined && options.targets.length > 0) {
-      this.#ask(TARGETS, [options.targets.join('\n').toLowerCase()]);
+      this.#call(codes.TARGETS, [options.targets.join('\n').toLowerCase()]);
     }
     return core;
   }

@@ -1,6 +1,6 @@
 /** The public types of `tidecache/http`. */
 
-import type { Duration, EvictionPolicy } from '../../base/types.js';
+import type { EvictionPolicy } from '../../base/types.js';
 
 /** A number of bytes, or text such as `'50MB'` (a kB is 1,000 bytes). */
 export type ByteSize = number | `${number}${'B' | 'kB' | 'KB' | 'MB' | 'GB'}`;
@@ -126,27 +126,6 @@ export interface StrategyOptions {
   opaque?: OpaqueOptions;
   /** Tags of stored responses, in addition to those of their `Cache-Tag` field. */
   tags?: readonly string[];
-}
-
-/** Options of `HttpSemantics`. */
-export interface HttpSemanticsOptions extends StrategyOptions {
-  /**
-   * How long a stale response may be served when the origin fails; the response may allow longer.
-   * @defaultValue what the response allows
-   */
-  staleIfError?: Duration;
-  /**
-   * How long a stale response is served while a new one is fetched.
-   * @defaultValue what the response allows
-   */
-  staleWhileRevalidate?: Duration;
-  /** TTL of responses that have neither a lifetime nor a `Last-Modified`. */
-  defaultTtl?: Duration;
-  /**
-   * Heuristic TTL of a response without one, as a part of the time between its last modification
-   * and its arrival. @defaultValue `0.1`
-   */
-  heuristicFraction?: number;
 }
 
 /** Argument of a route's function. */

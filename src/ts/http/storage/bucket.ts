@@ -100,7 +100,7 @@ export class Bucket {
   }
 
   /** Resolves with a body and records a use. Removes the entry if its body is missing. */
-  async read(record: StoredRecord, part?: BodyPart): Promise<StoredBody | Response | undefined> {
+  async read(record: StoredRecord, part?: BodyPart): Promise<StoredBody | undefined> {
     try {
       const body = await this.#store.read(record, part);
       if (body !== undefined) {

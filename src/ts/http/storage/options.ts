@@ -3,18 +3,38 @@
 import { describe, outOfRange, wrongNumber, wrongType } from '../../base/errors.js';
 import { milliseconds } from '../../base/inputs.js';
 import { checkFunction, checkNames, readFlag, readString } from '../../base/options.js';
+import type { Duration } from '../../base/types.js';
 import { warnOnce } from '../../base/warning.js';
 import { HAS_STANDARD, type RuleOptions } from '../rules/rules.js';
 import type {
   ByteSize,
-  FetchFunction,
-  HttpCacheEvent,
   HttpCacheOptions,
-  HttpSemanticsOptions,
   Plugin,
   StorageOption,
+  StrategyOptions,
 } from '../rules/types.js';
 import { policyNames } from './records.js';
+
+/** Options of `HttpSemantics`. */
+export interface HttpSemanticsOptions extends StrategyOptions {
+  /**
+   * How long a stale response may be served when the origin fails; the response may allow longer.
+   * @defaultValue what the response allows
+   */
+  staleIfError?: Duration;
+  /**
+   * How long a stale response is served while a new one is fetched.
+   * @defaultValue what the response allows
+   */
+  staleWhileRevalidate?: Duration;
+  /** TTL of responses that have neither a lifetime nor a `Last-Modified`. */
+  defaultTtl?: Duration;
+  /**
+   * Heuristic TTL of a response without one, as a part of the time between its last modification
+   * and its arrival. @defaultValue `0.1`
+   */
+  heuristicFraction?: number;
+}
 
 /** The checked options of a cache. */
 export interface HttpConfig {
@@ -26,15 +46,19 @@ export interface HttpConfig {
   readonly permissive: boolean;
   readonly partition: HttpCacheOptions['partition'];
   readonly cacheStatus: string | false;
-  readonly on: ((event: HttpCacheEvent) => void) | undefined;
+  readonly on: HttpCacheOptions['on'];
   readonly storage: StorageOption;
   readonly targets: readonly string[];
-  readonly fetch: FetchFunction | undefined;
+  readonly fetch: HttpCacheOptions['fetch'];
   readonly now: () => number;
 }
 
 /** The checked options of a strategy. Durations are in milliseconds, `Infinity` for none. */
 export interface StrategyConfig {
+  /** The name of its class. */
+  readonly name: string;
+  /** Whether it is `HttpSemantics`. The others, the named strategies, ignore freshness. */
+  readonly isSemantic: boolean;
   readonly cacheName: string;
   readonly plugins: readonly Plugin[];
   readonly maxEntries: number | undefined;
@@ -104,7 +128,7 @@ const UNITS: Readonly<Record<string, number>> = { B: 1, kB: 1e3, KB: 1e3, MB: 1e
 export function readHttpOptions(options: HttpCacheOptions): HttpConfig {
   checkNames(options, CACHE_NAMES);
   const { name = 'tidecache', maxBytes = '50MB', shared = false, cacheStatus } = options;
-  const { storage = 'auto', targets = [], permissive = false } = options;
+  const { storage = 'auto', targets = [], permissive = false, clock } = options;
   if (!HAS_STANDARD && (shared || targets.length > 0)) {
     throw wrongType('shared and targets need the rules of HTTP; import tidecache/http');
   }
@@ -117,10 +141,9 @@ export function readHttpOptions(options: HttpCacheOptions): HttpConfig {
   if (readString(name, 'name') === '') {
     throw outOfRange("name is ''; give a name that is unique in this origin");
   }
-  if (options.clock !== undefined && typeof options.clock?.now !== 'function') {
-    throw wrongType(`clock is ${describe(options.clock)}; give { now() } in milliseconds`);
+  if (clock !== undefined && typeof clock?.now !== 'function') {
+    throw wrongType(`clock is ${describe(clock)}; give { now() } in milliseconds`);
   }
-  const { clock } = options;
   return {
     name,
     maxBytes: readBytes(maxBytes, 'maxBytes'),
@@ -139,11 +162,12 @@ export function readHttpOptions(options: HttpCacheOptions): HttpConfig {
 }
 
 /**
- * Returns the checked options of a strategy. `isSemantic`: it is `HttpSemantics`.
+ * Returns the checked options of a strategy.
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: wrong type, unknown name.
  * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: out of range.
  */
-export function readStrategy(options: HttpSemanticsOptions, isSemantic: boolean): StrategyConfig {
+export function readStrategy(name: string, options: HttpSemanticsOptions): StrategyConfig {
+  const isSemantic = name === 'HttpSemantics';
   checkNames(options, isSemantic ? SEMANTICS_NAMES : STRATEGY_NAMES);
   const { cacheName = 'default', plugins = [], opaque, matchOptions = {}, tags = [] } = options;
   if (!Array.isArray(plugins) || plugins.some((plugin) => Object(plugin) !== plugin)) {
@@ -158,19 +182,17 @@ export function readStrategy(options: HttpSemanticsOptions, isSemantic: boolean)
   if (opaque !== undefined) {
     checkNames(opaque, ['maxEntries', 'bytes']);
   }
-  const seconds = (name: 'maxAgeSeconds' | 'networkTimeoutSeconds'): number =>
-    options[name] === undefined ? Infinity : readSeconds(options[name], name);
-  const span = (
-    name: 'defaultTtl' | 'staleIfError' | 'staleWhileRevalidate',
-  ): number | undefined =>
-    options[name] === undefined ? undefined : milliseconds(options[name], name);
+  const span = (option: 'defaultTtl' | 'staleIfError' | 'staleWhileRevalidate') =>
+    options[option] === undefined ? undefined : milliseconds(options[option], option);
   return {
+    name,
+    isSemantic,
     cacheName,
     plugins,
     maxEntries: options.maxEntries === undefined ? undefined : readCount(options.maxEntries),
     maxBytes: options.maxBytes === undefined ? undefined : readBytes(options.maxBytes, 'maxBytes'),
-    maxAgeMs: seconds('maxAgeSeconds'),
-    timeoutMs: seconds('networkTimeoutSeconds'),
+    maxAgeMs: readSeconds(options.maxAgeSeconds, 'maxAgeSeconds'),
+    timeoutMs: readSeconds(options.networkTimeoutSeconds, 'networkTimeoutSeconds'),
     fetchOptions: options.fetchOptions,
     ignoreSearch: readFlag(ignoreSearch, 'matchOptions.ignoreSearch'),
     ignoreVary: readFlag(ignoreVary, 'matchOptions.ignoreVary'),
@@ -208,8 +230,8 @@ export function readPolicy(policy: string | undefined): string | undefined {
   return policy;
 }
 
-/** Converts seconds to milliseconds; throws unless they are more than 0. */
-export function readSeconds(seconds: number, name: string): number {
+/** Converts seconds to milliseconds, `Infinity` for none; throws unless they are more than 0. */
+export function readSeconds(seconds = Infinity, name: string): number {
   if (typeof seconds !== 'number' || !(seconds > 0)) {
     throw wrongNumber(seconds, `${name} is ${describe(seconds)}; give seconds, more than 0`);
   }
@@ -250,8 +272,8 @@ export function readCount(count: number): number {
 
 function readFraction(fraction = 0.1): number {
   if (typeof fraction !== 'number' || !(fraction >= 0 && fraction <= 1)) {
-    const said = `heuristicFraction is ${describe(fraction)}; give a number from 0 to 1`;
-    throw wrongNumber(fraction, said);
+    const message = `heuristicFraction is ${describe(fraction)}; give a number from 0 to 1`;
+    throw wrongNumber(fraction, message);
   }
   return fraction;
 }

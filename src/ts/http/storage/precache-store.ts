@@ -1,6 +1,6 @@
 /**
- * The precache of a service worker: one cache of Cache Storage for each name and scope, in which a
- * file lies under its URL and revision as it is served. A hit is one `match`.
+ * The precache of a service worker: one cache of Cache Storage for each name and scope, which has
+ * each file under its URL and revision, as it is served. A hit is one `match`.
  *
  * All versions of the worker share the cache, so an update fetches only what has changed. Three
  * rules keep each of them whole:
@@ -10,8 +10,8 @@
  * 3. Nothing is pruned while another version installs or waits; its activation does that.
  *
  * A file that differs from the build's may have been changed on purpose, as by an optimizer of
- * images. Unless it is plainly wrong it is stored with a doubt: each use asks the host for the
- * right one first, until the host has confirmed it after an hour.
+ * images. Unless it is plainly wrong, it is stored as doubtful. Each use then first asks the host
+ * for the right file. If the host still lacks that after an hour, the stored one is accepted.
  */
 
 import { byteRange, headPairs } from '../rules/fields.js';
@@ -39,10 +39,10 @@ export const BUILT = '-';
 export const HIT = 'tidecache;hit;detail=CacheFirst';
 /** Most files that are fetched at the same time. */
 export const AT_ONCE = 6;
-/** The field of a file with a doubt: the time from which it can be confirmed; 0 if it was. */
+/** The field of a doubtful file: the time from which it can be accepted; 0 once it was. */
 export const DOUBT = 'tidecache-doubt';
 const DOUBT_MS = 3_600_000;
-/** How long a use of a file with a doubt waits for the host. */
+/** How long a use of a doubtful file waits for the host. */
 const CHECK_MS = 1_000;
 
 declare const registration: ServiceWorkerRegistration;
@@ -51,7 +51,7 @@ declare const registration: ServiceWorkerRegistration;
 export interface Candidate {
   readonly response: Response;
   readonly bytes: ArrayBuffer;
-  /** Whether it is the listed file; `undefined`: a doubt. */
+  /** Whether it is the listed file; `undefined`: it is doubtful. */
   readonly isRight: boolean | undefined;
   readonly askedAt: number;
 }
@@ -60,18 +60,18 @@ export interface Candidate {
 export class PrecacheStore {
   readonly cacheName: string;
   readonly #name: string;
-  readonly #list: PrecacheList;
+  protected readonly list: PrecacheList;
   #repair: Promise<unknown> | undefined;
 
   /** `name` is that of the cache, escaped. */
   constructor(name: string, list: PrecacheList) {
     this.cacheName = `${PRECACHES}${name}/${registration.scope}`;
     this.#name = name;
-    this.#list = list;
+    this.list = list;
   }
 
   /** Stores the files that are missing. Rejects if the host lacks one or has other content. */
-  async fill(files = this.#list.all()): Promise<PrecacheResult> {
+  async fill(files = this.list.all()): Promise<PrecacheResult> {
     const missing = await this.missing(files);
     const updated: string[] = [];
     const readOld = missing[0] && (await bucketReader());
@@ -81,12 +81,12 @@ export class PrecacheStore {
         for (let file; (file = waiting.shift());) {
           const stored = await this.#read(file);
           if (stored) {
-            // An installation that has failed may have left it with a doubt.
-            await (hasDoubt(stored) && this.#checkAgain(file, stored).catch(() => undefined));
+            // An installation that has failed may have left it doubtful.
+            await (isDoubtful(stored) && this.#checkAgain(file, stored).catch(() => undefined));
             continue;
           }
           const old = await readOld!(keyUrl(file));
-          let found = old && (await this.#judge(file, old, Date.now()));
+          let found = old && (await this.#examine(file, old, Date.now()));
           if (!found || found.isRight === false) {
             found = await this.#fetch(file, 'reload');
             updated.push(file.url);
@@ -115,7 +115,7 @@ export class PrecacheStore {
   /** Resolves with a stored file, or the part that `request` names, if it is there. */
   async match(file: ListedFile, request?: Request): Promise<Response | undefined> {
     let stored = await this.#read(file);
-    if (stored && hasDoubt(stored)) {
+    if (stored && isDoubtful(stored)) {
       const checked = Promise.allSettled([this.#checkAgain(file, stored)]);
       await Promise.race([checked, new Promise((resolve) => setTimeout(resolve, CHECK_MS))]);
       stored = await this.#read(file);
@@ -129,7 +129,7 @@ export class PrecacheStore {
    */
   prune(isReplaced: (name: string) => boolean): Promise<string[]> {
     const { scope } = registration;
-    const listed = new Set(this.#list.all().map(keyUrl));
+    const listed = new Set(this.list.all().map(keyUrl));
     const folders = new Set([scope, ...[...listed].map(folderOf)]);
     return this.#locked(async () => {
       const cache = await caches.open(this.cacheName);
@@ -218,7 +218,7 @@ export class PrecacheStore {
   }
 
   #copyPages(isChanged: (url: string) => boolean): Promise<void> {
-    const pages = this.#list.all().filter(({ url }) => isPage(url));
+    const pages = this.list.all().filter(({ url }) => isPage(url));
     return copyPages(this.#name, pages, isChanged, (page) => this.#read(page));
   }
 
@@ -226,7 +226,7 @@ export class PrecacheStore {
   async #fetch(file: ListedFile, cache: RequestCache): Promise<Candidate> {
     const askedAt = Date.now();
     const get = async (url: string): Promise<Candidate> =>
-      this.#judge(file, await this.ask(new Request(url, { cache })), askedAt);
+      this.#examine(file, await this.ask(new Request(url, { cache })), askedAt);
     const first = await get(file.url);
     if (first.isRight || !first.response.ok) {
       return first;
@@ -241,11 +241,11 @@ export class PrecacheStore {
     if (found.isRight) {
       await this.#put(file, found);
     } else if (found.askedAt > Number(stored.headers.get(DOUBT))) {
-      await this.#put(file, await this.#judge(file, stored, found.askedAt));
+      await this.#put(file, await this.#examine(file, stored, found.askedAt));
     }
   }
 
-  async #judge(file: ListedFile, response: Response, askedAt: number): Promise<Candidate> {
+  async #examine(file: ListedFile, response: Response, askedAt: number): Promise<Candidate> {
     const bytes = await (response.redirected ? response.clone() : response).arrayBuffer();
     const type = response.headers.get('content-type') ?? '';
     const isRight = response.status === 200 && (await this.check(file, type, bytes));
@@ -263,7 +263,7 @@ export class PrecacheStore {
     const copy = new Response(bytes, response);
     const { headers } = copy;
     // Only the browser's own response keeps the URL to which relative imports refer. It cannot
-    // carry a doubt.
+    // carry the field of a doubtful file.
     const isOriginal = isRight && response.redirected && headers.get('vary') !== '*';
     headers.delete('vary');
     if (headers.has(DOUBT)) {
@@ -278,7 +278,7 @@ export class PrecacheStore {
   }
 }
 
-const hasDoubt = ({ headers }: Response): boolean => Number(headers.get(DOUBT)) > 0;
+const isDoubtful = ({ headers }: Response): boolean => Number(headers.get(DOUBT)) > 0;
 
 /** Returns the NAME in the name of a precache or bucket. */
 export const nameIn = (cache: string): string => cache.replace(PRECACHES, '/').split('/')[1]!;
@@ -344,7 +344,7 @@ const BUCKET = /^tidecache\/[^/]+\/precache$/;
  * a body begins with a hash of its key, and its record is in a header field, unless the response
  * was redirected.
  */
-export async function bucketReader(): Promise<(key: string) => Promise<Response | undefined>> {
+async function bucketReader(): Promise<(key: string) => Promise<Response | undefined>> {
   const bodies = new Map<string | undefined, [Cache, Request]>();
   for (const name of (await caches.keys()).filter((one) => BUCKET.test(one))) {
     const cache = await caches.open(name);
@@ -366,7 +366,7 @@ export async function bucketReader(): Promise<(key: string) => Promise<Response 
 
 /**
  * Removes the files of one application from a cache, if that is a bucket, and resolves with their
- * keys. Buckets do not say whose a file is. It is the application's if it lies in one of its
+ * keys. Buckets do not record the owner of a file. It is the application's if it is in one of its
  * `folders`, or below its `scope` in a bucket that has a file there; but not in a folder with a
  * page and scripts of its own, which is another application.
  */
@@ -391,7 +391,7 @@ export async function emptyBucket(
     isNear(key) || (key.startsWith(scope) && !others.some((one) => key.startsWith(one)));
   const own = keys.filter(isOwn);
   if (own.length > 0 || keys.length === 0) {
-    // An earlier release believes its records. Without them it looks which bodies are there, and
+    // An earlier release trusts its records. Without them it lists the bodies, and
     // fails at one that has no record.
     indexedDB.deleteDatabase(name);
     const selected = requests.filter((_, at) => isOwn(keys[at]!) || !metaOf(bodies[at]!));

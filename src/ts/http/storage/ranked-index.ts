@@ -60,8 +60,8 @@ export const RANKS = {
 /**
  * Evicts the entries with the lowest ranks. The uses of evicted ones are remembered for a while.
  *
- * Up to {@link SCAN_MAX} entries are all compared, else {@link SAMPLE} random ones. So an eviction is
- * O(1), and the victim is among the lowest twentieth in 19 of 20 cases.
+ * Up to {@link SCAN_MAX} entries are all compared, else {@link SAMPLE} random ones. So an eviction
+ * is O(1), and the victim is among the lowest twentieth in 19 of 20 cases.
  */
 export class RankedIndex implements ByteIndex {
   readonly #rank: Rank;

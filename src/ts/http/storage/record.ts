@@ -80,7 +80,7 @@ export function newId(key: string, askedAt: number): string {
   return `${hashOfKey(key)}-${askedAt.toString(36)}-${random}`;
 }
 
-/** Returns the text with which the names of the bodies of a key begin. */
+/** Returns the start of the names of a key's bodies. It is stored, so it has to stay FNV-1a. */
 export function hashOfKey(key: string): string {
   let hash = 0x811c9dc5;
   for (let at = 0; at < key.length; at++) {

@@ -27,7 +27,7 @@ export interface BodyPart {
 }
 
 /** A body that can be served. */
-export type StoredBody = ReadableStream<Uint8Array> | Uint8Array | Blob;
+export type StoredBody = ReadableStream<Uint8Array> | Uint8Array | Blob | Response;
 
 /** Called with errors after which a store continues. */
 export type OnError = (error: unknown) => void;
@@ -46,7 +46,7 @@ export interface ResponseStore {
    */
   writeRecords(records: readonly StoredRecord[], isNew: boolean): Promise<readonly StoredRecord[]>;
   /** Resolves with a body or a part of it; `undefined` if it is missing or incomplete. */
-  read(record: StoredRecord, part?: BodyPart): Promise<StoredBody | Response | undefined>;
+  read(record: StoredRecord, part?: BodyPart): Promise<StoredBody | undefined>;
   /** Stores a removal for other contexts. Resolves like `refresh`. */
   writeRemoval?(removal: Removal): Promise<readonly JournalEntry[]>;
   /** Resolves with whether a program has deleted the whole storage. */

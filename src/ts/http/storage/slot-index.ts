@@ -2,7 +2,7 @@
  * The policies of `TTLCache` for responses. They are in a WebAssembly module that only entries for
  * servers contain; `src/wasm/bytes.rs` is its interface.
  *
- * Policies recognise ids by their hashes. Each index has its own seed, so that nobody can choose
+ * Policies recognise ids by their hashes. Each index has its own seed, so that no client can choose
  * URLs with equal hashes.
  */
 

@@ -113,7 +113,7 @@ function watching(app: PluginContext): object {
   return { name: 'tidecache:watch', enforce: 'pre', load };
 }
 
-/** Returns the way from the page at `pagePath` to the top of `outDir`, with a slash at its end. */
+/** Returns the path from the page at `pagePath` to the top of `outDir`, with a slash at its end. */
 function baseFor(pagePath: string, base: string): string {
   const isRelative = base === '' || base === './';
   return isRelative ? '../../'.repeat(pagePath.split('/').length - 2) || './' : base;

@@ -9,8 +9,8 @@ import { fs, hashes, path, type FileStatus } from './node.js';
 import type { Settings } from './options.js';
 
 /**
- * Source maps, and what hosts do not serve: hidden files and their own configuration. One file that
- * cannot be fetched fails the installation of the worker.
+ * Source maps, and files that hosts do not serve: hidden ones and their own configuration. One
+ * file that cannot be fetched fails the installation of the worker.
  */
 const NEVER = [
   /\.map$|(^|\/)\.|^_(headers|redirects|routes\.json|worker\.js)($|\/)/,
@@ -18,11 +18,11 @@ const NEVER = [
 ];
 /** The ending of a compressed copy, which a server sends under the name of the original. */
 const COMPRESSED = /\.(br|gz|zst)$/;
-/** What may arrive unpacked, or as a page that the host has made of it. It gets no digest. */
+/** Files that a host may unpack, or turn into a page. They get no digest. */
 const CONVERTED = /\.(br|gz|zst|php|htm|[sx]html)$/;
 /** Hexadecimal digits of a revision. */
 const REVISION_LENGTH = 16;
-/** Those of the digest of a file that is no page. More would enlarge the worker. */
+/** Digits of the digest of a file that is no page. More would enlarge the worker. */
 const DIGEST_LENGTH = 4;
 /** A tag that a page waits for. */
 const LOADING_TAG = /<script\b[^>]*>|<link\b[^>]*\b(stylesheet|modulepreload)\b[^>]*>/gi;
@@ -32,7 +32,7 @@ const FIRST_TAG = /<(?:!doctype|html|head|meta\s+charset)\b(?:"[^"]*"|'[^']*'|[^
 const PAGE_START = new RegExp(`^(?:\xef\xbb\xbf)?(?:${GAP}${FIRST_TAG})+`, 'i');
 const STAMP = /<meta name="tidecache" content="\w+">/;
 
-/** What is known of a build. */
+/** A build of the app. */
 export interface Build {
   readonly config: ResolvedConfig;
   readonly outDir: string;
@@ -42,7 +42,7 @@ export interface Build {
   readonly bundled: Map<string, { isHashed: boolean; isEntry: boolean; imports: string[] }>;
 }
 
-/** What a worker precaches. `pages` has URLs of `entries`, for a generated worker. */
+/** The files that a worker precaches. `pages` has URLs of `entries`, for a generated worker. */
 export interface Manifest {
   readonly entries: PrecacheEntry[];
   readonly bytes: number;
@@ -206,6 +206,6 @@ function urlOf(name: string, base: string): string {
   if (/^(https?:)?\/\//.test(base) && !isPage(name)) {
     return base + url;
   }
-  // What stands before a colon would be read as a scheme.
+  // The text before a colon would be read as a scheme.
   return url.includes(':') ? `./${url}` : url;
 }

@@ -1,4 +1,4 @@
-/** The modules of Node that the plugin uses, with the types of what it calls. */
+/** The modules of Node that the plugin uses, with types for its calls. */
 
 import { nodeBuiltin } from '../../base/platform.js';
 
@@ -12,24 +12,18 @@ interface Files {
   writeFileSync(path: string, text: string, encoding?: 'latin1'): void;
 }
 
-/** What `stat` says of a file. */
+/** The result of `stat`. */
 export interface FileStatus {
   readonly size: number;
   readonly ctimeMs: number;
   isDirectory(): boolean;
 }
 
-interface Paths {
-  resolve(...parts: string[]): string;
-}
-
-interface Hashes {
-  createHash(name: string): { update(bytes: Uint8Array): { digest(encoding: 'hex'): string } };
-}
-
 /** `node:fs`. */
 export const fs = nodeBuiltin('fs') as Files;
 /** `node:path`. */
-export const path = nodeBuiltin('path') as Paths;
+export const path = nodeBuiltin('path') as { resolve(...parts: string[]): string };
 /** `node:crypto`. */
-export const hashes = nodeBuiltin('crypto') as Hashes;
+export const hashes = nodeBuiltin('crypto') as {
+  createHash(name: string): { update(bytes: Uint8Array): { digest(encoding: 'hex'): string } };
+};

@@ -1,6 +1,6 @@
 /**
- * What is taken from `vite`, an optional peer. The package builds without it: tsconfig.json names
- * these declarations. None of them is published.
+ * The parts that are used of `vite`, an optional peer. The package builds without it: tsconfig.json
+ * names these declarations. None of them is published.
  */
 
 export function build(config: object): Promise<BuildResult | BuildResult[]>;

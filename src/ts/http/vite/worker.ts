@@ -1,4 +1,4 @@
-/** Bundles the worker by a build of its own, and writes it with the manifest. */
+/** The scripts that the plugin writes: the worker with its manifest, and its registration. */
 
 import { build, type OutputFile, type ResolvedConfig } from 'vite';
 
@@ -12,9 +12,9 @@ declare const WORKER_RUNTIME: string;
 
 /** Where the source is looked for by default. */
 const SOURCES = ['src/sw.ts', 'src/sw.js'];
-/** What stands for the manifest in the source. */
+/** The placeholder for the manifest in the source. */
 const PLACEHOLDER = 'self.__WB_MANIFEST';
-/** What the bundler makes of it. Unlike the placeholder, no comment or message has this text. */
+/** Its name after bundling. Unlike the placeholder, no comment or message has this text. */
 const VARIABLE = '__TIDECACHE_MANIFEST__';
 
 /** Writes the worker of a build, and logs what it does. `plugins` are for a source of the app. */
@@ -127,14 +127,14 @@ async function bundle(
 }
 
 /** Lets a waiting worker take over when a page asks, by the message that Workbox uses too. */
-export const SKIP_WAITING =
+const SKIP_WAITING =
   'self.addEventListener("message",e=>{e.data&&e.data.type==="SKIP_WAITING"&&self.skipWaiting()});';
 
 /**
- * What the development server sends in place of the worker. A worker that is left from a build
+ * The script that the development server sends as the worker. A worker that is left from a build
  * serves that build's pages, so no code of the app can remove it. But the browser looks for a new
  * version after each navigation and finds this one, which removes itself and reloads the tabs.
- * A navigation to the same URL with a fragment would only scroll.
+ * Unlike `removeWorker` it needs no build, and leaves the caches for the next preview.
  */
 export const REMOVING_WORKER = `// tidecache/vite: there is no service worker in development.
 addEventListener('install', () => skipWaiting());
