@@ -116,7 +116,7 @@ function watching(app: PluginContext): object {
 /** Returns the path from the page at `pagePath` to the top of `outDir`, with a slash at its end. */
 function baseFor(pagePath: string, base: string): string {
   const isRelative = base === '' || base === './';
-  return isRelative ? '../../'.repeat(pagePath.split('/').length - 2) || './' : base;
+  return isRelative ? '../'.repeat(pagePath.split('/').length - 2) || './' : base;
 }
 
 function serveRemovingWorker(server: DevServer, pathname: string): void {
