@@ -4,7 +4,7 @@
  */
 
 export { CacheError } from '../base/errors.js';
-export * from '../http/flow/http-cache.js';
+export { createCache, HttpCache, type HandlerOptions } from '../http/flow/http-cache.js';
 export { registerRoute, route, type Route } from '../http/flow/routes.js';
 export {
   CacheFirst,

@@ -56,7 +56,9 @@ export class BufferedBody {
     const chunks = this.chunks();
     return this.isWhole
       ? new Blob(this.beginning as Uint8Array<ArrayBuffer>[])
-      : streamOf(chunks, () => chunks.return());
+      : streamOf(chunks, async () => {
+          await chunks.return();
+        });
   }
 
   /** Resolves with the next chunk; `undefined` at the end. */
@@ -77,7 +79,7 @@ export class BufferedBody {
 /** Returns a stream of the chunks of an iterator. `ReadableStream.from` is missing in browsers. */
 export function streamOf(
   chunks: { next(): Promise<IteratorResult<Uint8Array, unknown>> },
-  cancel: (reason: unknown) => unknown,
+  cancel: (reason: unknown) => void | Promise<void>,
 ): ReadableStream<Uint8Array> {
   return new ReadableStream({
     async pull(controller) {
@@ -88,6 +90,6 @@ export function streamOf(
         controller.enqueue(value);
       }
     },
-    cancel: async (reason) => void (await cancel(reason)),
+    cancel,
   });
 }
