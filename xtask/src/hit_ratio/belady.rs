@@ -1,7 +1,7 @@
-//! What no policy can exceed: Belady's choice [1], which knows the requests to come.
+//! The hit ratio that no policy can exceed: Belady's algorithm [1], which knows all requests.
 //!
-//! The entry that is asked for last goes, and a newcomer that is asked for later than all of them
-//! does not enter (*bypass*). With entries of one weight that is optimal. O(n log n).
+//! It evicts the entry that is requested last, and does not admit a key that is requested later
+//! than all entries (*bypass*). With entries of one weight that is optimal. O(n log n).
 //!
 //! [1] L. A. Belady, "A Study of Replacement Algorithms for a Virtual-Storage Computer", IBM
 //! Systems Journal 5(2), 1966.

@@ -1,143 +1,109 @@
-//! Traces for people who have none: made, the same for everybody.
+//! Generated traces, the same on every machine.
 //!
-//! Each is one way in which requests come, and in which some policy is bad: none of them is what
-//! any program does. 200,000 requests; the keys are numbered in the order in which they appear,
-//! like those of files.
+//! Each is one pattern of access, under which some policy does badly; no real program has any of
+//! them alone.
 
-use crate::complaint::Complaint;
 use crate::trace::Trace;
 
-/// A way to make requests.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Generator {
-    /// Some keys are asked for much more often than others, always the same.
-    Zipf,
-    /// The same, and every now and then a run of keys that nobody asks for again.
-    Scan,
-    /// The same keys, all of them, in the same order, again and again.
-    Loop,
-    /// The same keys up, then down.
-    Zigzag,
-    /// As Zipf, but what is popular changes.
-    Drift,
-    /// One after the other, of all the others.
-    Mix,
-    /// As Zipf, with a weight for each key, from a few to many thousands.
-    Weights,
-}
+/// The name of a pattern, and the function that returns the keys of so many requests.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Generator(&'static str, fn(u32) -> Vec<u32>);
 
-/// All of them by name.
-const GENERATORS: [(&str, Generator); 7] = [
-    ("zipf", Generator::Zipf),
-    ("scan", Generator::Scan),
-    ("loop", Generator::Loop),
-    ("zigzag", Generator::Zigzag),
-    ("drift", Generator::Drift),
-    ("mix", Generator::Mix),
-    ("weights", Generator::Weights),
+/// All of them.
+pub(crate) const GENERATORS: [Generator; 7] = [
+    Generator("zipf", zipf),
+    Generator("scan", scan),
+    Generator("loop", cycle),
+    Generator("zigzag", zigzag),
+    Generator("drift", drift),
+    Generator("mix", mix),
+    // With a weight for each key.
+    Generator("weights", zipf),
 ];
 
-const REQUESTS: usize = 200_000;
+const REQUESTS: u32 = 200_000;
 /// How many keys Zipf has.
-const KEYS: usize = 20_000;
+const KEYS: u32 = 20_000;
 /// How steep it is: the key of rank r is asked for in proportion to r to the power of minus this.
 const STEEPNESS: f64 = 0.9;
 /// How many keys a loop and a zigzag have.
 const ROUND: u32 = 2000;
 /// The lengths of a part of `mix` and of what is between two changes of `drift`.
-const PART: usize = 10_000;
+const PART: u32 = 10_000;
 
 impl Generator {
-    /// Returns the generators that `names` list, or all for `all`.
-    pub(crate) fn list(names: &str) -> Result<Vec<Self>, Complaint> {
-        if names == "all" {
-            return Ok(GENERATORS.map(|(_, generator)| generator).to_vec());
-        }
-        let known = GENERATORS.map(|(name, _)| name).join(",");
-        let find = |name: &str| {
-            GENERATORS.iter().find(|(other, _)| *other == name).map(|&(_, found)| found).ok_or_else(
-                || Complaint::new(format!("no generator `{name}`; give all, or of {known}")),
-            )
-        };
-        names.split(',').map(find).collect()
+    /// Returns the generator called `name`.
+    pub(crate) fn named(name: &str) -> Result<Self, String> {
+        let known = GENERATORS.map(|generator| generator.0).join(",");
+        let found = GENERATORS.into_iter().find(|generator| generator.0 == name);
+        found.ok_or(format!("no generator `{name}`; give all, or of {known}"))
     }
 
     /// Returns its requests.
     pub(crate) fn trace(self) -> Trace {
-        let known = GENERATORS.iter().find(|(_, generator)| *generator == self);
-        let ids = self.ids(REQUESTS);
-        let weights = (self == Self::Weights).then(|| ids.iter().map(|&id| weight(id)).collect());
-        Trace::new(known.expect("all are listed").0, &ids, weights)
+        let (name, ids) = (self.0, self.1(REQUESTS));
+        let weights = (name == "weights").then(|| ids.iter().map(|&id| weight(id)).collect());
+        Trace::new(name, &ids, weights)
     }
+}
 
-    fn ids(self, count: usize) -> Vec<u32> {
-        let mut chance = Chance(0x7469_6465);
-        let zipf = Zipf::new(KEYS, STEEPNESS);
-        let far = KEYS as u32;
-        match self {
-            Self::Zipf | Self::Weights => (0..count).map(|_| zipf.draw(&mut chance)).collect(),
-            Self::Loop => (0..count as u32).map(|at| at % ROUND).collect(),
-            Self::Zigzag => {
-                let turn = |at: u32| at.min(2 * ROUND - 1 - at);
-                (0..count as u32).map(|at| turn(at % (2 * ROUND))).collect()
-            }
-            Self::Drift => (0..count)
-                .map(|at| (zipf.draw(&mut chance) + (at / PART) as u32 * 300) % far)
-                .collect(),
-            Self::Scan => {
-                let mut new = far..;
-                (0..count)
-                    .map(|at| match at % PART {
-                        0..3000 => new.next().expect("there are more numbers than requests"),
-                        _ => zipf.draw(&mut chance),
-                    })
-                    .collect()
-            }
-            Self::Mix => {
-                let parts = [Self::Zipf, Self::Loop, Self::Scan, Self::Zigzag, Self::Drift];
-                let made = parts.map(|part| part.ids(count.div_ceil(parts.len())));
-                let chunks = (0..count.div_ceil(PART)).flat_map(|round| {
-                    made.iter().filter_map(move |ids| ids.chunks(PART).nth(round))
-                });
-                chunks.flatten().copied().take(count).collect()
-            }
-        }
-    }
+/// Some keys are requested much more often than others, always the same.
+fn zipf(count: u32) -> Vec<u32> {
+    let mut sum = 0.0;
+    let add = |rank| {
+        sum += f64::from(rank).powf(-STEEPNESS);
+        sum
+    };
+    let sums: Vec<f64> = (1..=KEYS).map(add).collect();
+    let mut random = SplitMix64(0x7469_6465);
+    let drawn = (0..count).map(|_| random.fraction() * sum);
+    drawn.map(|drawn| sums.partition_point(|&sum| sum <= drawn) as u32).collect()
+}
+
+/// Zipf, interrupted by runs of keys that are requested once.
+fn scan(count: u32) -> Vec<u32> {
+    let (mut new, mut popular) = (KEYS.., zipf(count).into_iter());
+    let next = |at| if at % PART < 3000 { new.next() } else { popular.next() };
+    (0..count).filter_map(next).collect()
+}
+
+/// The same keys in the same order, again and again.
+fn cycle(count: u32) -> Vec<u32> {
+    (0..count).map(|at| at % ROUND).collect()
+}
+
+/// The same keys up, then down.
+fn zigzag(count: u32) -> Vec<u32> {
+    (0..ROUND).chain((0..ROUND).rev()).cycle().take(count as usize).collect()
+}
+
+/// Zipf, but the popular keys change.
+fn drift(count: u32) -> Vec<u32> {
+    (0..).zip(zipf(count)).map(|(at, id)| (id + at / PART * 300) % KEYS).collect()
+}
+
+/// A part of each of the others in turn.
+fn mix(count: u32) -> Vec<u32> {
+    let all = [zipf, cycle, scan, zigzag, drift].map(|pattern| pattern(count.div_ceil(5)));
+    let round = |at| all.iter().filter_map(move |ids| ids.chunks(PART as usize).nth(at));
+    (0..count.div_ceil(PART) as usize)
+        .flat_map(round)
+        .flatten()
+        .copied()
+        .take(count as usize)
+        .collect()
 }
 
 /// Returns what a key weighs: 64 to about 64 thousand, most of them little.
 fn weight(id: u32) -> u32 {
-    let drawn = Chance(u64::from(id) + 1).fraction();
+    let drawn = SplitMix64(u64::from(id) + 1).fraction();
     (64.0 * 1000_f64.powf(drawn * drawn)) as u32
 }
 
-/// Draws ranks by Zipf's law.
-struct Zipf {
-    /// The share of the ranks up to each.
-    shares: Vec<f64>,
-}
+/// Written out, since the traces must not change with the version of a library.
+struct SplitMix64(u64);
 
-impl Zipf {
-    fn new(keys: usize, steepness: f64) -> Self {
-        let mut sum = 0.0;
-        let sums = (1..=keys).map(|rank| {
-            sum += (rank as f64).powf(-steepness);
-            sum
-        });
-        Self { shares: sums.collect() }
-    }
-
-    fn draw(&self, chance: &mut Chance) -> u32 {
-        let all = self.shares.last().copied().unwrap_or_default();
-        let drawn = chance.fraction() * all;
-        self.shares.partition_point(|&share| share <= drawn) as u32
-    }
-}
-
-/// SplitMix64.
-struct Chance(u64);
-
-impl Chance {
+impl SplitMix64 {
     /// Returns a number, at least 0 and less than 1.
     fn fraction(&mut self) -> f64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
@@ -154,34 +120,32 @@ mod tests {
 
     #[test]
     fn each_has_its_shape() {
-        let first = |generator: Generator, count| generator.ids(count);
-        assert_eq!(first(Generator::Loop, 2001)[1999..], [1999, 0]);
-        assert_eq!(first(Generator::Zigzag, 4001)[1998..2002], [1998, 1999, 1999, 1998]);
-        assert_eq!(first(Generator::Zigzag, 4001)[3999..], [0, 0]);
-        let zipf = first(Generator::Zipf, 50_000);
+        assert_eq!(cycle(2001)[1999..], [1999, 0]);
+        assert_eq!(zigzag(4001)[1998..2002], [1998, 1999, 1999, 1998]);
+        assert_eq!(zigzag(4001)[3999..], [0, 0]);
+        let (zipf, scan) = (zipf(50_000), scan(13_000));
         let often = |rank| zipf.iter().filter(|&&id| id == rank).count();
         assert!(often(0) > 3 * often(9) && often(9) > 3 * often(99), "{}", often(0));
-        let scan = first(Generator::Scan, 13_000);
-        assert!(scan[..3000].iter().all(|&id| id >= KEYS as u32));
-        assert!(scan[3000..10_000].iter().all(|&id| id < KEYS as u32));
+        assert!(scan[..3000].iter().all(|&id| id >= KEYS));
+        assert!(scan[3000..10_000].iter().all(|&id| id < KEYS));
         assert_ne!(scan[0], scan[10_000], "a scan brings keys that nobody asked for before");
     }
 
     #[test]
-    fn they_are_the_same_every_time_and_all_different() {
-        for (at, (name, generator)) in GENERATORS.iter().enumerate() {
+    fn they_are_the_same_every_time() {
+        for generator in GENERATORS {
             let trace = generator.trace();
-            assert_eq!((trace.name.as_str(), trace.requests.len()), (*name, REQUESTS));
+            assert_eq!(
+                (trace.name.as_str(), trace.requests.len()),
+                (generator.0, REQUESTS as usize)
+            );
             assert_eq!(trace, generator.trace());
-            for (other, _) in &GENERATORS[..at] {
-                assert_ne!(*other, *name);
-            }
         }
     }
 
     #[test]
     fn weights_belong_to_keys_and_spread() {
-        let trace = Generator::Weights.trace();
+        let trace = Generator::named("weights").expect("it is listed").trace();
         let weights = trace.weights.as_ref().expect("it has weights");
         assert!(*weights.iter().min().expect("some") >= 64);
         assert!(*weights.iter().max().expect("some") > 30_000);

@@ -1,6 +1,6 @@
-//! `cargo xtask hit-ratio`: how often each policy finds what is asked for, on traces.
+//! `cargo xtask hit-ratio`: the hit ratio of each policy on traces.
 //!
-//! xtask itself knows nothing but std, so that a fresh machine and a library that does not compile
+//! xtask itself depends on std alone, so that a fresh machine and a library that does not compile
 //! cannot stop it. The replay needs the library and speed: it is a program of its own
 //! (`replay.rs`, feature `replay` of this package), built in release and given all arguments.
 

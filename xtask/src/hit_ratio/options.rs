@@ -1,147 +1,134 @@
-//! What is asked for on the command line.
+//! The command line. It is parsed by hand: a parser crate would compile longer than all the rest.
 
 use std::path::PathBuf;
 
-use crate::complaint::Complaint;
-use crate::generate::Generator;
-use crate::policy::{POLICIES, Policy};
-use crate::size::Size;
+use tidecache::PolicyKind::{self, Adaptive, Fifo, Lfu, Lru, S3Fifo, Sieve, WTinyLfu};
 
-/// What the arguments ask for.
-#[derive(Debug)]
-pub(crate) enum Request {
-    /// To be told the arguments.
-    Help,
-    /// To replay.
-    Replay(Options),
-}
+use crate::generate::{GENERATORS, Generator};
+use crate::trace::Trace;
+
+/// All policies, in the order of the tables.
+pub(crate) const POLICIES: [PolicyKind; PolicyKind::ALL.len()] =
+    [Fifo, Lru, Lfu, Sieve, S3Fifo, WTinyLfu, Adaptive];
 
 /// The arguments, checked.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Options {
-    pub(crate) source: Source,
+    /// A folder of traces, or one file. Either this or `generators` is given.
+    pub(crate) traces: Option<PathBuf>,
+    pub(crate) generators: Vec<Generator>,
     /// The column of logs that has the key; `None` for the likely one.
     pub(crate) key: Option<String>,
     /// Only the traces of these names; empty for all.
     pub(crate) only: Vec<String>,
-    pub(crate) policies: Vec<Policy>,
+    pub(crate) policies: Vec<PolicyKind>,
     /// Empty: those of reference.csv, or the usual ones.
     pub(crate) sizes: Vec<Size>,
     pub(crate) seeds: u32,
-    pub(crate) through: Through,
+    /// Whether the package replays in Node, and not the crate.
+    pub(crate) through_npm: bool,
     pub(crate) json: Option<PathBuf>,
     pub(crate) curve: Option<PathBuf>,
 }
 
-/// Where requests come from.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Source {
-    /// Files in a folder.
-    Folder(PathBuf),
-    /// Nowhere: they are made.
-    Made(Vec<Generator>),
-}
-
-/// What replays them.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Through {
-    /// The crate.
-    Native,
-    /// The packed package, in Node.
-    Npm,
-}
-
-/// Returns what `arguments` ask for.
-pub(crate) fn parse(arguments: &[String]) -> Result<Request, Complaint> {
-    let mut options = Options {
-        source: Source::Made(Vec::new()),
-        only: Vec::new(),
-        policies: POLICIES.to_vec(),
-        sizes: Vec::new(),
-        seeds: 5,
-        through: Through::Native,
-        json: None,
-        curve: None,
-        key: None,
-    };
+/// Returns the options, or `None` for `--help`.
+pub(crate) fn parse(arguments: &[String]) -> Result<Option<Options>, String> {
+    let mut options = Options { policies: POLICIES.to_vec(), seeds: 5, ..Options::default() };
     let mut rest = arguments.iter().map(String::as_str);
     while let Some(argument) = rest.next() {
-        if matches!(argument, "--help" | "-h") {
-            return Ok(Request::Help);
+        let value = rest.next().filter(|value| !value.is_empty());
+        let value = value.ok_or_else(|| format!("{argument} needs a value\n{USAGE}"));
+        match argument {
+            "--help" | "-h" => return Ok(None),
+            "--traces" | "--generate" if options.has_source() => {
+                return Err("give --traces or --generate, once: one run replays one set".into());
+            }
+            "--traces" => options.traces = Some(value?.into()),
+            "--generate" if value == Ok("all") => options.generators = GENERATORS.to_vec(),
+            "--generate" => options.generators = list(value?, Generator::named)?,
+            "--key" => options.key = Some(value?.into()),
+            "--only" => options.only = value?.split(',').map(String::from).collect(),
+            "--policies" => options.policies = list(value?, policy)?,
+            "--sizes" => options.sizes = list(value?, Size::parse)?,
+            "--seeds" => options.seeds = seeds(value?)?,
+            "--through" => match value? {
+                "native" => options.through_npm = false,
+                "npm" => options.through_npm = true,
+                other => return Err(format!("--through is `{other}`; give native or npm")),
+            },
+            "--json" => options.json = Some(value?.into()),
+            "--curve" => options.curve = Some(curve_file(value?)?),
+            _ => return Err(format!("no argument `{argument}`\n{USAGE}")),
         }
-        if !KNOWN.contains(&argument) {
-            return Err(Complaint::new(format!("no argument `{argument}`\n{USAGE}")));
-        }
-        let Some(value) = rest.next().filter(|value| !value.is_empty()) else {
-            return Err(Complaint::new(format!("{argument} needs a value\n{USAGE}")));
-        };
-        options.set(argument, value)?;
     }
-    if options.source == Source::Made(Vec::new()) {
-        let message = "nothing to replay: give --traces DIR, or --generate all";
-        return Err(Complaint::new(format!("{message}\n{USAGE}")));
+    if !options.has_source() {
+        return Err(format!("nothing to replay: give --traces DIR, or --generate all\n{USAGE}"));
     }
-    Ok(Request::Replay(options))
+    Ok(Some(options))
 }
 
 impl Options {
-    /// Notes that `argument` was given with `value`.
-    fn set(&mut self, argument: &str, value: &str) -> Result<(), Complaint> {
-        match argument {
-            "--traces" | "--generate" if self.source != Source::Made(Vec::new()) => {
-                let message = "give --traces or --generate, once: one run replays one set";
-                return Err(Complaint::new(message));
-            }
-            "--traces" => self.source = Source::Folder(PathBuf::from(value)),
-            "--generate" => self.source = Source::Made(Generator::list(value)?),
-            "--key" => self.key = Some(value.to_string()),
-            "--only" => self.only = value.split(',').map(String::from).collect(),
-            "--policies" => self.policies = Policy::list(value)?,
-            "--sizes" => self.sizes = Size::list(value)?,
-            "--seeds" => {
-                self.seeds =
-                    value.parse().ok().filter(|seeds| (1..=1000).contains(seeds)).ok_or_else(
-                        || Complaint::new(format!("--seeds is `{value}`; give 1 to 1000")),
-                    )?;
-            }
-            "--through" => {
-                self.through = match value {
-                    "native" => Through::Native,
-                    "npm" => Through::Npm,
-                    _ => {
-                        let message = format!("--through is `{value}`; give native or npm");
-                        return Err(Complaint::new(message));
-                    }
-                }
-            }
-            "--json" => self.json = Some(PathBuf::from(value)),
-            _ => self.curve = Some(curve_file(value)?),
-        }
-        Ok(())
+    fn has_source(&self) -> bool {
+        self.traces.is_some() || !self.generators.is_empty()
     }
 }
 
-fn curve_file(value: &str) -> Result<PathBuf, Complaint> {
+fn list<T>(value: &str, parse: fn(&str) -> Result<T, String>) -> Result<Vec<T>, String> {
+    value.split(',').map(parse).collect()
+}
+
+fn policy(name: &str) -> Result<PolicyKind, String> {
+    let known = POLICIES.map(PolicyKind::name).join(",");
+    PolicyKind::named(name).ok_or(format!("no policy `{name}`; --policies takes {known}"))
+}
+
+fn seeds(value: &str) -> Result<u32, String> {
+    let seeds = value.parse().ok().filter(|seeds| (1..=1000).contains(seeds));
+    seeds.ok_or(format!("--seeds is `{value}`; give 1 to 1000"))
+}
+
+fn curve_file(value: &str) -> Result<PathBuf, String> {
     let path = PathBuf::from(value);
-    let ending = path.extension().and_then(|ending| ending.to_str());
-    if matches!(ending, Some("csv" | "svg")) {
-        return Ok(path);
+    match path.extension().and_then(|ending| ending.to_str()) {
+        Some("csv" | "svg") => Ok(path),
+        _ => Err(format!("--curve is `{value}`; its name must end in .csv or .svg")),
     }
-    Err(Complaint::new(format!("--curve is `{value}`; its name must end in .csv or .svg")))
 }
 
-const KNOWN: &[&str] = &[
-    "--traces",
-    "--generate",
-    "--key",
-    "--only",
-    "--policies",
-    "--sizes",
-    "--seeds",
-    "--through",
-    "--json",
-    "--curve",
-];
+/// The size of a cache.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) enum Size {
+    /// Entries, or weight where a trace has weights.
+    Entries(u64),
+    /// Per cent of the different keys, or of their weight.
+    Percent(f64),
+}
+
+/// More than any trace that fits memory, and less than what the caches can count.
+const MAX: u64 = 1 << 28;
+
+impl Size {
+    fn parse(text: &str) -> Result<Self, String> {
+        let size = match text.strip_suffix('%') {
+            Some(text) => text.parse().ok().filter(|&n| n > 0.0 && n <= 100.0).map(Self::Percent),
+            None => text.parse().ok().filter(|n| (1..=MAX).contains(n)).map(Self::Entries),
+        };
+        size.ok_or(format!(
+            "--sizes has `{text}`; give whole numbers of entries from 1 to {MAX}, or per cent \
+             of the different keys, as in --sizes 100,1000 or --sizes 0.5%,10%"
+        ))
+    }
+
+    /// Returns it in entries or weight for `trace`, at least 1.
+    pub(crate) fn on(self, trace: &Trace) -> u64 {
+        match self {
+            Self::Entries(entries) => entries,
+            Self::Percent(percent) => {
+                ((trace.footprint() as f64 * percent / 100.0).round() as u64).clamp(1, MAX)
+            }
+        }
+    }
+}
 
 pub(crate) const USAGE: &str = "\
 usage: cargo xtask hit-ratio --traces DIR | --generate NAME[,NAME] | --generate all
@@ -165,22 +152,17 @@ mod tests {
 
     fn options(line: &str) -> Result<Options, String> {
         let arguments: Vec<String> = line.split(' ').map(String::from).collect();
-        match parse(&arguments) {
-            Ok(Request::Replay(options)) => Ok(options),
-            Ok(Request::Help) => Err("help".into()),
-            Err(complaint) => Err(complaint.to_string()),
-        }
+        parse(&arguments).map(|options| options.expect("it is not --help"))
     }
 
     #[test]
     fn arguments_come_in_any_order_and_have_defaults() {
         let options = options("--sizes 10,5% --policies lru,fifo --traces a --through npm");
         let options = options.expect("all of them are known");
-        assert_eq!(options.source, Source::Folder(PathBuf::from("a")));
+        assert_eq!(options.traces, Some(PathBuf::from("a")));
         assert_eq!(options.sizes, [Size::Entries(10), Size::Percent(5.0)]);
-        let names: Vec<&str> = options.policies.iter().map(|policy| policy.name).collect();
-        assert_eq!((names, options.seeds), (vec!["lru", "fifo"], 5));
-        assert_eq!(options.through, Through::Npm);
+        assert_eq!((options.policies, options.seeds), (vec![Lru, Fifo], 5));
+        assert!(options.through_npm);
     }
 
     #[test]

@@ -1,25 +1,26 @@
-//! What others reach on the same traces: `reference.csv`.
+//! The hit ratios of other caches on the same traces: `reference.csv`.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use crate::complaint::Complaint;
-
 /// The lines of reference.csv; none where there is no such file.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Reference {
     columns: Vec<String>,
-    /// By trace and size, one value a column; `None` in columns that hold no numbers.
+    /// By trace and size, one value a column; `None` in `best_by`, which holds names.
     rows: BTreeMap<(String, u64), Vec<Option<f64>>>,
 }
 
 impl Reference {
-    /// Returns what the file says.
-    pub(crate) fn read(path: &Path) -> Result<Self, Complaint> {
+    /// Reads the file, if it is there.
+    pub(crate) fn read(path: &Path) -> Result<Self, String> {
+        if !path.is_file() {
+            return Ok(Self::default());
+        }
         let text = fs::read_to_string(path).map_err(|error| error.to_string());
         let parsed = text.and_then(|text| Self::parse(&text));
-        parsed.map_err(|what| Complaint::new(format!("{}: {what}", path.display())))
+        parsed.map_err(|what| format!("{}: {what}", path.display()))
     }
 
     fn parse(text: &str) -> Result<Self, String> {
@@ -42,7 +43,7 @@ impl Reference {
             let mut values = Vec::new();
             for (column, field) in columns.iter().zip(&fields).skip(2) {
                 let value = field.parse().ok().filter(|value| (0.0..=1.0).contains(value));
-                if value.is_none() && column != NOT_A_NUMBER {
+                if value.is_none() && column != "best_by" {
                     return Err(format!(
                         "line {number}: {column} is `{field}`; give a fraction from 0 to 1"
                     ));
@@ -78,9 +79,6 @@ fn fields(line: &str) -> Vec<String> {
     }
     fields
 }
-
-/// The column of words.
-const NOT_A_NUMBER: &str = "best_by";
 
 #[cfg(test)]
 mod tests {

@@ -1,88 +1,70 @@
-//! The replay behind `cargo xtask hit-ratio`: traces through policies, counted and compared.
+//! The program behind `cargo xtask hit-ratio`: replays traces through policies and compares them.
 //!
 //! ```text
-//! options  what is asked for          trace, generate    requests, from files or made
-//! reference  what others reach        belady             what nobody can exceed
-//! native, npm  one replay each        jobs               all of them, on every core
-//! table, json, curve, svg             what came out
+//! options    the command line              trace, generate  requests, read or generated
+//! measure    the replays, on every core    belady           the optimal hit ratio
+//! reference  hit ratios of other caches    table, curve     the output
 //! ```
 //!
 //! A request is a read; a miss is followed by an insert of the key. The first requests count,
 //! too: nothing is warmed up. Policies that know keys by hash are replayed with several seeds, the
-//! others once, and every figure is the mean. Both ways give the same hits for the same keys and
-//! seed, because the native one hashes keys as the package does (`hash.rs`). Under `adaptive` that
+//! others once, and every figure is the mean. The crate and the package give the same hits for the
+//! same keys and seed, because `measure.rs` hashes keys as the package does. Under `adaptive` that
 //! holds for keys of up to five characters, since the package hashes only part of longer ones.
+//!
+//! An error is a message for the user, which says what is wrong and what to do.
 
 mod belady;
-mod cell;
-mod complaint;
 mod curve;
 mod generate;
-mod hash;
-mod jobs;
-mod json;
-mod log;
-mod native;
-mod npm;
+mod measure;
 mod options;
-mod policy;
 mod reference;
-mod size;
-mod svg;
 mod table;
 mod trace;
 
-use std::env;
+use std::path::Path;
 use std::process::ExitCode;
-
-use crate::complaint::Complaint;
-use crate::options::{Options, Request};
+use std::{env, fs};
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = env::args().skip(1).collect();
     match run(&arguments) {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
-        Err(complaint) => {
-            eprintln!("hit-ratio: {complaint}");
+        Err(message) => {
+            eprintln!("hit-ratio: {message}");
             ExitCode::from(2)
         }
     }
 }
 
 /// Does what `arguments` ask for; false if a policy that must equal the reference does not.
-fn run(arguments: &[String]) -> Result<bool, Complaint> {
-    let options = match options::parse(arguments)? {
-        Request::Help => {
-            println!("{}", options::USAGE);
-            return Ok(true);
-        }
-        Request::Replay(options) => options,
+fn run(arguments: &[String]) -> Result<bool, String> {
+    let Some(options) = options::parse(arguments)? else {
+        println!("{}", options::USAGE);
+        return Ok(true);
     };
     let (traces, reference) = trace::load(&options)?;
-    let wanted = cell::wanted(&options, &traces, &reference)?;
-    let cells = jobs::run(&options, &traces, wanted)?;
-    let equal = table::print(&options, &traces, &cells, &reference);
-    write(&options, &traces, &cells)?;
-    Ok(equal)
+    let by_trace = traces.iter().map(|trace| measure::rows(&options, trace, &reference));
+    let by_trace = by_trace.collect::<Result<Vec<_>, _>>()?;
+    let shown: Vec<_> = by_trace.iter().flatten().filter(|row| row.is_in_table).collect();
+    let is_equal = table::print(&options.policies, &shown, &reference);
+    if let Some(path) = &options.json {
+        write(path, &table::json(&shown))?;
+    }
+    if let Some(path) = &options.curve {
+        let panels: Vec<_> = by_trace.iter().map(|rows| curve::Panel::of(rows)).collect();
+        let is_svg = path.extension().is_some_and(|ending| ending == "svg");
+        write(path, &if is_svg { curve::svg(&panels) } else { curve::csv(&panels) })?;
+    }
+    Ok(is_equal)
 }
 
-/// Writes the files that were asked for.
-fn write(
-    options: &Options,
-    traces: &[trace::Trace],
-    cells: &[cell::Cell],
-) -> Result<(), Complaint> {
-    let json = options.json.iter().map(|path| (path, json::text(traces, cells)));
-    let curve = options.curve.iter().map(|path| (path, curve::text(path, options, traces, cells)));
-    for (path, text) in json.chain(curve) {
-        std::fs::write(path, text).map_err(|error| {
-            Complaint::new(format!(
-                "cannot write {}: {error}; is its folder there?",
-                path.display()
-            ))
-        })?;
-        println!("written: {}", path.display());
-    }
+fn write(path: &Path, text: &str) -> Result<(), String> {
+    let shown = path.display();
+    fs::write(path, text)
+        .map_err(|error| format!("cannot write {shown}: {error}; is its folder there?"))?;
+    println!("written: {shown}");
     Ok(())
 }

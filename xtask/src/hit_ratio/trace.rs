@@ -1,16 +1,15 @@
-//! The requests of one trace, and where they come from.
+//! Traces, and the files that they are read from.
 
 use std::collections::HashMap;
-use std::ffi::OsStr;
-use std::fs::{self, File};
+use std::hash::Hash;
 use std::io::Read;
 use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::{env, fs, mem};
 
 use ruzstd::decoding::StreamingDecoder;
 
-use crate::complaint::Complaint;
-use crate::log;
-use crate::options::{Options, Source};
+use crate::options::Options;
 use crate::reference::Reference;
 
 /// Requests, by keys numbered in the order in which they appear.
@@ -21,16 +20,25 @@ pub(crate) struct Trace {
     pub(crate) requests: Vec<u32>,
     /// The keys by number.
     pub(crate) keys: Vec<String>,
-    /// What each request two_columns; `None` if nothing is weighed.
+    /// The weight of each request; `None` if nothing is weighed.
     pub(crate) weights: Option<Vec<u32>>,
 }
 
 impl Trace {
-    /// Returns the trace of `requests`, each the name of a key.
-    pub(crate) fn new(name: &str, ids: &[u32], weights: Option<Vec<u32>>) -> Self {
-        let mut numbers = Numbers::default();
-        let requests = ids.iter().map(|&id| numbers.of(id)).collect();
-        let keys = numbers.ids.iter().map(u32::to_string).collect();
+    /// Returns the trace that requests `ids` in their order.
+    pub(crate) fn new<T: Hash + Eq + ToString>(
+        name: &str,
+        ids: &[T],
+        weights: Option<Vec<u32>>,
+    ) -> Self {
+        let (mut numbers, mut keys) = (HashMap::new(), Vec::new());
+        let number = |id| {
+            *numbers.entry(id).or_insert_with(|| {
+                keys.push(T::to_string(id));
+                keys.len() as u32 - 1
+            })
+        };
+        let requests = ids.iter().map(number).collect();
         Self { name: name.to_string(), requests, keys, weights }
     }
 
@@ -54,83 +62,52 @@ impl Trace {
     }
 }
 
-/// Numbers for ids, in the order in which they appear.
-#[derive(Default)]
-struct Numbers {
-    number: HashMap<u32, u32>,
-    ids: Vec<u32>,
-}
-
-impl Numbers {
-    fn of(&mut self, id: u32) -> u32 {
-        *self.number.entry(id).or_insert_with(|| {
-            self.ids.push(id);
-            self.ids.len() as u32 - 1
-        })
-    }
-}
-
-/// Returns the traces that are asked for, and what reference.csv knows of them.
-pub(crate) fn load(options: &Options) -> Result<(Vec<Trace>, Reference), Complaint> {
-    let folder = match &options.source {
-        Source::Made(generators) => {
-            let traces = generators.iter().map(|generator| generator.trace()).collect();
-            return Ok((traces, Reference::default()));
-        }
-        Source::Folder(folder) => folder,
+/// Returns the traces that `options` name, and their reference.csv.
+pub(crate) fn load(options: &Options) -> Result<(Vec<Trace>, Reference), String> {
+    let Some(folder) = &options.traces else {
+        let traces = options.generators.iter().map(|generator| generator.trace()).collect();
+        return Ok((traces, Reference::default()));
     };
     let mut files = if folder.is_file() {
-        let name = folder.file_name().and_then(OsStr::to_str).unwrap_or_default();
+        let name = folder.file_name().and_then(|name| name.to_str()).unwrap_or_default();
         let bare = name_of(name).or_else(|| log_name_of(name)).unwrap_or(name);
         vec![(bare.to_string(), folder.clone())]
     } else {
         files(folder)?
     };
-    for name in &options.only {
-        if !files.iter().any(|(known, _)| known == name) {
-            let known: Vec<&str> = files.iter().map(|(name, _)| name.as_str()).collect();
-            let message =
-                format!("no trace `{name}`; {} has {}", folder.display(), known.join(","));
-            return Err(Complaint::new(message));
-        }
+    let known: Vec<&str> = files.iter().map(|(name, _)| name.as_str()).collect();
+    if let Some(name) = options.only.iter().find(|name| !known.contains(&name.as_str())) {
+        return Err(format!("no trace `{name}`; {} has {}", folder.display(), known.join(",")));
     }
     files.retain(|(name, _)| options.only.is_empty() || options.only.contains(name));
-    let key = options.key.as_deref();
-    let read = files.iter().map(|(name, path)| read(name, path, key));
-    let traces = read.collect::<Result<_, _>>()?;
-    let reference = folder.join("reference.csv");
-    let reference =
-        if reference.is_file() { Reference::read(&reference)? } else { Reference::default() };
-    Ok((traces, reference))
+    let traces = files.iter().map(|(name, path)| {
+        let trace = read(name, path, options.key.as_deref());
+        trace.map_err(|what| format!("{}: {what}", path.display()))
+    });
+    Ok((traces.collect::<Result<_, _>>()?, Reference::read(&folder.join("reference.csv"))?))
 }
 
 /// Returns the traces of `folder` by name.
-fn files(folder: &Path) -> Result<Vec<(String, PathBuf)>, Complaint> {
+fn files(folder: &Path) -> Result<Vec<(String, PathBuf)>, String> {
+    let shown = folder.display();
     let listed = fs::read_dir(folder).map_err(|error| {
-        let message = "give --traces a folder of traces, or --generate all to do without";
-        Complaint::new(format!("cannot read {}: {error}; {message}", folder.display()))
+        let advice = "give --traces a folder of traces, or --generate all to do without";
+        format!("cannot read {shown}: {error}; {advice}")
     })?;
     let paths: Vec<PathBuf> = listed.flatten().map(|entry| entry.path()).collect();
-    let called = |name_of: fn(&str) -> Option<&str>| -> Vec<(String, PathBuf)> {
-        let named = paths.iter().filter_map(|path| {
-            let file = path.file_name().and_then(OsStr::to_str)?;
-            Some((name_of(file)?.to_string(), path.clone()))
-        });
-        named.collect()
+    let named_by = |name_of: fn(&str) -> Option<&str>| -> Vec<(String, PathBuf)> {
+        let name = |path: &PathBuf| name_of(path.file_name()?.to_str()?).map(String::from);
+        paths.iter().filter_map(|path| Some((name(path)?, path.clone()))).collect()
     };
-    let mut found = called(name_of);
-    if found.is_empty() {
-        // Beside traces they may be notes.
-        found = called(log_name_of);
-    }
+    // Logs count only where there is no trace: beside traces such files may be notes.
+    let mut found = [named_by(name_of), named_by(log_name_of)]
+        .into_iter()
+        .find(|found| !found.is_empty())
+        .ok_or(format!("{shown} has no NAME.u32.zst, NAME.u32, NAME.csv, and no logs"))?;
     found.sort();
-    if found.is_empty() {
-        let message = "has no NAME.u32.zst, NAME.u32, NAME.csv, and no logs";
-        return Err(Complaint::new(format!("{} {message}", folder.display())));
-    }
-    if let Some(pair) = found.windows(2).find(|pair| pair[0].0 == pair[1].0) {
-        let [one, two] = [&pair[0].1, &pair[1].1].map(|path| path.display());
-        return Err(Complaint::new(format!("{one} and {two} have one name; rename one")));
+    if let Some([one, two]) = found.windows(2).find(|pair| pair[0].0 == pair[1].0) {
+        let (one, two) = (one.1.display(), two.1.display());
+        return Err(format!("{one} and {two} have one name; rename one"));
     }
     Ok(found)
 }
@@ -148,37 +125,33 @@ fn log_name_of(file: &str) -> Option<&str> {
     LOG_ENDINGS.iter().any(|known| known.eq_ignore_ascii_case(ending)).then_some(name)
 }
 
-fn read(name: &str, path: &Path, key: Option<&str>) -> Result<Trace, Complaint> {
-    let file = path.to_string_lossy();
-    if key.is_some() || !ENDINGS.iter().any(|ending| file.ends_with(ending)) {
-        return log::read(name, path, key);
+fn read(name: &str, path: &Path, key: Option<&str>) -> Result<Trace, String> {
+    if key.is_some() || !ENDINGS.iter().any(|ending| path.to_string_lossy().ends_with(ending)) {
+        return read_log(name, path, key);
     }
-    let bad = |what: &str| Complaint::new(format!("{}: {what}", path.display()));
-    let mut file = File::open(path).map_err(|error| bad(&error.to_string()))?;
-    if path.extension() == Some(OsStr::new("csv")) {
-        let mut bytes = Vec::new();
-        file.read_to_end(&mut bytes).map_err(|error| bad(&error.to_string()))?;
-        // Of two plain columns each bad line is told; whatever else people call CSV is a log.
+    let mut bytes = fs::read(path).map_err(|error| error.to_string())?;
+    let ending = path.extension().unwrap_or_default();
+    if ending == "csv" {
+        // Any CSV other than the two plain forms is a log.
         return match str::from_utf8(&bytes) {
-            Ok(text) if is_plain(text) => from_csv(name, text).map_err(|what| bad(&what)),
-            _ => log::read(name, path, key),
+            Ok(text) if is_plain(text) => from_csv(name, text),
+            _ => read_log(name, path, key),
         };
     }
-    let mut bytes = Vec::new();
-    if path.extension() == Some(OsStr::new("zst")) {
-        let damaged = "is not a whole zstd stream; fetch it again";
-        let mut decoder = StreamingDecoder::new(file).map_err(|_| bad(damaged))?;
-        decoder.read_to_end(&mut bytes).map_err(|_| bad(damaged))?;
-    } else {
-        file.read_to_end(&mut bytes).map_err(|error| bad(&error.to_string()))?;
+    if ending == "zst" {
+        let (packed, damaged) =
+            (mem::take(&mut bytes), "is not a whole zstd stream; fetch it again");
+        let mut decoder = StreamingDecoder::new(&packed[..]).map_err(|_| damaged)?;
+        decoder.read_to_end(&mut bytes).map_err(|_| damaged)?;
     }
-    let (words, rest) = bytes.as_chunks::<4>();
-    if words.is_empty() || !rest.is_empty() {
-        let message = format!("has {} bytes; a trace is 4 bytes for each request", bytes.len());
-        return Err(bad(&message));
+    if bytes.is_empty() || !bytes.len().is_multiple_of(4) {
+        return Err(format!("has {} bytes; a trace is 4 bytes for each request", bytes.len()));
     }
-    let ids: Vec<u32> = words.iter().map(|&word| u32::from_le_bytes(word)).collect();
-    Ok(Trace::new(name, &ids, None))
+    Ok(Trace::new(name, &words(&bytes), None))
+}
+
+fn words(bytes: &[u8]) -> Vec<u32> {
+    bytes.as_chunks::<4>().0.iter().map(|&word| u32::from_le_bytes(word)).collect()
 }
 
 fn is_plain(text: &str) -> bool {
@@ -186,44 +159,67 @@ fn is_plain(text: &str) -> bool {
     matches!(head, "key" | "key,weight") && !text.contains('"')
 }
 
-/// Returns the trace that `text` lists, or what is wrong with it.
+/// Returns the trace in a text that [`is_plain`].
 fn from_csv(name: &str, text: &str) -> Result<Trace, String> {
-    let mut lines = text.lines();
-    let two_columns = match lines.next().map(str::trim_end) {
-        Some("key") => false,
-        Some("key,weight") => true,
-        other => {
-            let found = other.unwrap_or_default();
-            return Err(format!("line 1 is `{found}`; it must be `key` or `key,weight`"));
-        }
-    };
-    let mut numbers: HashMap<String, u32> = HashMap::new();
-    let (mut requests, mut keys, mut weights) = (Vec::new(), Vec::new(), Vec::new());
-    for (line, number) in lines.zip(2..) {
-        let (key, weight) = match line.trim_end().rsplit_once(',') {
-            Some((key, weight)) if two_columns => {
-                let weight = weight.parse::<u32>().map_err(|_| {
+    let has_weights = text.starts_with("key,weight");
+    let (mut keys, mut weights) = (Vec::new(), Vec::new());
+    for (line, number) in text.lines().zip(1..).skip(1) {
+        match line.trim_end().rsplit_once(',') {
+            Some((key, weight)) if has_weights => {
+                keys.push(key);
+                weights.push(weight.parse().map_err(|_| {
                     format!("line {number}: the weight is `{weight}`; give 0 to {}", u32::MAX)
-                })?;
-                (key, weight)
+                })?);
             }
-            None if !two_columns => (line.trim_end(), 0),
-            _ => {
-                let wanted =
-                    if two_columns { "a key, a comma and a weight" } else { "a key alone" };
+            None if !has_weights => keys.push(line.trim_end()),
+            Some(_) => return Err(format!("line {number} is `{line}`; it must be a key alone")),
+            None => {
+                let wanted = "a key, a comma and a weight";
                 return Err(format!("line {number} is `{line}`; it must be {wanted}"));
             }
-        };
-        requests.push(*numbers.entry(key.to_string()).or_insert_with(|| {
-            keys.push(key.to_string());
-            keys.len() as u32 - 1
-        }));
-        weights.push(weight);
+        }
     }
-    if requests.is_empty() {
-        return Err("has no requests; give a line for each after the header".to_string());
+    if keys.is_empty() {
+        return Err("has no requests; give a line for each after the header".into());
     }
-    Ok(Trace { name: name.to_string(), requests, keys, weights: two_columns.then_some(weights) })
+    Ok(Trace::new(name, &keys, has_weights.then_some(weights)))
+}
+
+/// Reads a request log by the playground's reader, in Node, and prints what it took for the key.
+fn read_log(name: &str, path: &Path, key: Option<&str>) -> Result<Trace, String> {
+    let script = root().join("www/source/requests/convert.mjs");
+    let output =
+        Command::new("node").arg(script).arg(path).args(key).output().map_err(|error| {
+            format!("cannot start node, which reads logs: {error}; install Node 20 or later")
+        })?;
+    if !output.status.success() {
+        return Err(String::from_utf8_lossy(&output.stderr).trim().into());
+    }
+    let (summary, trace) = from_reader(name, &output.stdout).ok_or("the reader broke off")?;
+    eprintln!("{name}: {summary}");
+    Ok(trace)
+}
+
+/// Returns the summary and the trace that `convert.mjs` has written.
+fn from_reader(name: &str, bytes: &[u8]) -> Option<(String, Trace)> {
+    let mut parts = bytes.splitn(5, |&byte| byte == b'\n');
+    let mut line = || parts.next().map(String::from_utf8_lossy);
+    let summary = line()?.into_owned();
+    let (requests, keys): (usize, usize) = (line()?.parse().ok()?, line()?.parse().ok()?);
+    let has_weights = line()? == "weighed";
+    let mut rest = parts.next()?;
+    let mut column = || rest.split_off(..4 * requests).map(words);
+    let (requests, weights) = (column()?, if has_weights { Some(column()?) } else { None });
+    let keys = String::from_utf8_lossy(rest).split('\n').take(keys).map(String::from).collect();
+    Some((summary, Trace { name: name.to_string(), requests, keys, weights }))
+}
+
+/// Returns the root of the repository.
+pub(crate) fn root() -> PathBuf {
+    // `cargo run` sets the variable. The value compiled in is wrong once the checkout is copied.
+    let running = env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from);
+    let manifest_folder = running.unwrap_or_else(|| env!("CARGO_MANIFEST_DIR").into());
+    manifest_folder.parent().map(Path::to_path_buf).unwrap_or_default()
 }
 
 const ENDINGS: [&str; 3] = [".u32.zst", ".u32", ".csv"];
@@ -245,8 +241,6 @@ mod tests {
     #[test]
     fn a_bad_line_is_named() {
         for (text, says) in [
-            ("", "line 1 is ``; it must be `key` or `key,weight`"),
-            ("id\n1\n", "line 1 is `id`"),
             ("key,weight\na,1\nb\n", "line 3 is `b`; it must be a key, a comma and a weight"),
             ("key,weight\na,-1\n", "line 2: the weight is `-1`"),
             ("key\na,1\n", "line 2 is `a,1`; it must be a key alone"),
@@ -255,6 +249,20 @@ mod tests {
             let said = from_csv("bad", text).expect_err(text);
             assert!(said.contains(says), "{text:?}: {said}");
         }
+    }
+
+    #[test]
+    fn what_the_reader_writes_is_a_trace() {
+        let mut written = b"Read as JSON lines.\n3\n2\nweighed\n".to_vec();
+        for word in [0_u32, 1, 0, 7, 8, 7] {
+            written.extend(word.to_le_bytes());
+        }
+        written.extend(b"/a\n/b\n");
+        let (summary, trace) = from_reader("log", &written).expect("it is whole");
+        assert_eq!(summary, "Read as JSON lines.");
+        assert_eq!((trace.requests, trace.weights), (vec![0, 1, 0], Some(vec![7, 8, 7])));
+        assert_eq!(trace.keys, ["/a", "/b"]);
+        assert!(from_reader("cut", &written[..50]).is_none());
     }
 
     #[test]
