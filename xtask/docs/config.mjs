@@ -13,8 +13,8 @@ function slugify(text) {
 }
 
 /**
- * Says how much a page counts in the search: guides first; the single pages of the API, those for
- * who comes from another cache, figures and the project's own papers last, and Rust after JavaScript.
+ * Returns the weight of a page in the search. Guides come first, Rust after JavaScript, and last
+ * the API, migration guides, benchmarks and the pages about the project.
  * It runs in the browser, from its text alone.
  */
 function boostDocument(address) {

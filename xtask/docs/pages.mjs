@@ -5,7 +5,8 @@
  * the page that the file became, or to a copy of it below files/. A link whose text is the name of
  * a file gets the title of its page.
  */
-import { copyFile, mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
+import { cpSync, statSync } from 'node:fs';
+import { copyFile, mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 
 import { inRoot } from './tools.mjs';
@@ -45,7 +46,7 @@ export async function writePages(folder) {
       continue;
     }
     const text = await readFile(inRoot(file), 'utf8');
-    await writeFile(target, await withLinks(text, { file, page, pages, folder, titles }));
+    await writeFile(target, withLinks(text, { file, page, pages, folder, titles }));
   }
   return titles;
 }
@@ -64,38 +65,27 @@ export async function firstExample() {
 }
 
 /** Returns `text` with its links as they have to be from `page`. */
-async function withLinks(text, { file, page, pages, folder, titles }) {
-  const edits = [];
-  for (const match of text.matchAll(LINK)) {
-    const [address, hash = ''] = match[2].split('#');
-    if (address === '' || /^[a-z]+:/.test(address)) continue;
+function withLinks(text, { file, page, pages, folder, titles }) {
+  return text.replace(LINK, (link, label, url) => {
+    const [address, hash = ''] = url.split('#');
+    if (address === '' || /^[a-z]+:/.test(address)) return link;
     const meant = path.posix.join(path.posix.dirname(file), address);
-    const target = pages.get(meant) ?? (await copied(meant, folder));
-    if (target === undefined) throw new Error(`${file}: ${match[2]} is not there`);
+    const target = pages.get(meant) ?? copied(meant, folder);
+    if (target === undefined) throw new Error(`${file}: ${url} is not there`);
     let relative = path.posix.relative(path.posix.dirname(page), target);
     if (!relative.startsWith('.')) relative = `./${relative}`;
     const title = titles.get(target.replace(/\.md$/, ''));
-    const isNamed = title !== undefined && FILE_NAME.test(match[1] ?? '');
-    const words = isNamed
-      ? [title, hash.replaceAll('-', ' ')].filter(Boolean).join(': ')
-      : match[1];
-    const by = `${words === undefined ? '' : `[${words}`}](${relative}${hash && `#${hash}`})`;
-    edits.push({ from: match.index, to: match.index + match[0].length, by });
-  }
-  return edits.reduceRight(
-    (result, { from, to, by }) => result.slice(0, from) + by + result.slice(to),
-    text,
-  );
+    const isNamed = title !== undefined && FILE_NAME.test(label ?? '');
+    const words = isNamed ? [title, hash.replaceAll('-', ' ')].filter(Boolean).join(': ') : label;
+    return `${words === undefined ? '' : `[${words}`}](${relative}${hash && `#${hash}`})`;
+  });
 }
 
 /** Copies a file that is no page to where the site has it; returns its name there. */
-async function copied(file, folder) {
-  const found = await stat(inRoot(file)).catch(() => undefined);
-  if (!found?.isFile()) return undefined;
+function copied(file, folder) {
+  if (!statSync(inRoot(file), { throwIfNoEntry: false })?.isFile()) return undefined;
   // As text, which browsers show.
   const name = `files/${file}.txt`;
-  const target = path.join(folder, 'public', name);
-  await mkdir(path.dirname(target), { recursive: true });
-  await copyFile(inRoot(file), target);
+  cpSync(inRoot(file), path.join(folder, 'public', name));
   return name;
 }

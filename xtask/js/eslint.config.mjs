@@ -12,7 +12,7 @@ const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..')
 /** The playground is checked as strictly, on a configuration of its own. */
 const PLAYGROUND = ['www/source/**/*.ts'];
 
-/** Names that the scripts find in every runtime they run in. */
+/** The scripts around what we ship. */
 const SCRIPT_FILES = ['{xtask,tests,benches,examples,www}/**/*.{js,mjs,cjs}'];
 
 const PROMISE_IN_PAGE = {

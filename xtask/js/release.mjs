@@ -68,7 +68,7 @@ async function checkVersions() {
   const lock = new RegExp(`name = "tidecache"\nversion = "${version}"\n`);
   const packed = JSON.parse(run('tar', '-xzOf', TARBALL, 'package/package.json'));
   check(/^\d+\.\d+\.\d+(-[\w.]+)?$/.test(version ?? ''), `the version of Cargo.toml: ${version}`);
-  check(lock.test(await read('Cargo.lock')), `Cargo.lock has not version ${version}`);
+  check(lock.test(await read('Cargo.lock')), `Cargo.lock does not have version ${version}`);
   check(packed.version === version, `the tarball has version ${packed.version}, not ${version}`);
   const changelog = await read('CHANGELOG.md');
   const [, unreleased = ''] = /^## Unreleased\n([^]*?)(?=^## |$(?![^]))/m.exec(changelog) ?? [];
@@ -80,7 +80,7 @@ async function checkVersions() {
   );
   expect(isReleased && !hasLines, `CHANGELOG.md: "## ${version} - DATE" over what is unreleased`);
   expect(run('git', 'tag', '--list', `v${version}`) === '', `v${version} is a tag already`);
-  expect(run('git', 'status', '--porcelain') === '', 'commit what is not');
+  expect(run('git', 'status', '--porcelain') === '', 'commit the uncommitted changes');
   return packed;
 }
 
@@ -165,7 +165,7 @@ async function main(options) {
   checkNodePackages(packed.version);
   const counts = await checkContents();
   checkRun('publint', '--strict', TARBALL);
-  const modules = counts.npm === 0 ? [] : listTarball().filter((file) => file.endsWith('.wasm'));
+  const modules = listTarball().filter((file) => file.endsWith('.wasm'));
   const excluded = ['--exclude-entrypoints', ...modules];
   checkRun('attw', TARBALL, '--profile', 'node16', ...excluded);
   console.log(checkRun('node', 'xtask/js/size.mjs').trimEnd());

@@ -50,7 +50,7 @@ export function fileOf(pathname) {
   return file.startsWith(folder + path.sep) ? file : undefined;
 }
 
-/** What the almanac may keep, and for how long: its own worker is the lesson. */
+/** The almanac's data may be cached: that example shows its service worker doing so. */
 const KEPT = 'max-age=10, stale-while-revalidate=600';
 
 /** Resolves with a page of the manual as HTML. Its links to other pages work as they are. */

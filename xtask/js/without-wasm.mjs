@@ -7,7 +7,7 @@
  * wasm2js translates it. The glue has it inside afterwards, and `initSync` makes an instance of it.
  *
  * WebAssembly's memory detaches its views when it grows; this one is copied, and its old views would
- * go on showing what was. So `onGrowth` tells of it.
+ * go on showing what was. So `onGrowth` reports it.
  */
 import { execFile } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
@@ -71,7 +71,7 @@ function instantiator(translation) {
   const end = translation.indexOf('\nvar retasmFunc = ');
   const start = translation.indexOf('\n', translation.lastIndexOf('\nimport * as ') + 1);
   if (end === -1 || start === -1 || !MEMORY.test(translation)) {
-    throw new Error('wasm2js writes something else than it did');
+    throw new Error('the output of wasm2js has changed; adapt xtask/js/without-wasm.mjs');
   }
   return ROOM + translation.slice(start, end).replace(MEMORY, ROOMY_MEMORY);
 }

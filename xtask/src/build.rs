@@ -41,7 +41,7 @@ pub(crate) fn package(
     let is_needed = |module: &&Module| flavour == Flavour::Release || module.form != Form::Script;
     let modules: Vec<&Module> = MODULES.iter().filter(is_needed).collect();
     let compile = || {
-        // Who installs the package from git gets no system packages.
+        // An install from git must not install system packages.
         let compiler = setup::wasm_compiler(project, packages != Packages::Installed)?;
         part(project, "build: modules", || compile(project, compiler, &modules))
     };

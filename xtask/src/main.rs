@@ -12,7 +12,6 @@ mod progress;
 mod project;
 mod setup;
 mod shell;
-mod sim;
 mod soak;
 mod stall;
 mod stamp;
@@ -32,25 +31,14 @@ fn main() -> ExitCode {
         Some((command, rest)) => (command.as_str(), rest),
         None => ("help", &[][..]),
     };
-    if command == "hit-ratio" {
-        return hit_ratio::run(&Project::locate(), rest)
-            .unwrap_or_else(|failure| fail(command, &failure));
-    }
-    match run(command, rest) {
-        Ok(true) => ExitCode::SUCCESS,
-        Ok(false) => ExitCode::FAILURE,
-        Err(failure) => fail(command, &failure),
-    }
+    run(command, rest).unwrap_or_else(|failure| {
+        eprintln!("xtask {command}: {failure}");
+        ExitCode::FAILURE
+    })
 }
 
-/// Says why `command` could not do its work.
-fn fail(command: &str, failure: &Failure) -> ExitCode {
-    eprintln!("xtask {command}: {failure}");
-    ExitCode::FAILURE
-}
-
-/// Runs one command and returns whether it succeeded; a failed test is `Ok(false)`.
-fn run(command: &str, arguments: &[String]) -> Result<bool, Failure> {
+/// Runs one command. An error means that it could not do its work; a failed test is an exit code.
+fn run(command: &str, arguments: &[String]) -> Result<ExitCode, Failure> {
     let project = Project::locate();
     match command {
         "setup" | "build" | "package" | "docs" | "numbers" if !arguments.is_empty() => {
@@ -61,6 +49,7 @@ fn run(command: &str, arguments: &[String]) -> Result<bool, Failure> {
         // For npm's `prepare`, which has installed the packages of the root's manifest.
         "package" => build::package(&project, Flavour::Release, Packages::Installed)?,
         "test" => return test::run(&project, arguments),
+        "hit-ratio" => return hit_ratio::run(&project, arguments),
         "demo" => demo::run(&project, arguments)?,
         "bench" => on_release(&project, "benches/js/main.mjs", arguments)?,
         "docs" => {
@@ -76,7 +65,7 @@ fn run(command: &str, arguments: &[String]) -> Result<bool, Failure> {
             script.args(arguments).inherited()?;
         }
         "numbers" => numbers::run(&project)?,
-        "sim" => sim::run(&project, arguments)?,
+        "sim" => soak::sim(&project, arguments)?,
         "soak" if arguments == ["matrix"] => {
             return test::run(&project, &["--only".into(), test::matrix()]);
         }
@@ -85,7 +74,7 @@ fn run(command: &str, arguments: &[String]) -> Result<bool, Failure> {
         "help" | "--help" | "-h" => println!("{USAGE}"),
         unknown => return Err(Failure::new(format!("no command `{unknown}`\n{USAGE}"))),
     }
-    Ok(true)
+    Ok(ExitCode::SUCCESS)
 }
 
 /// Builds the release, and runs a script of Node that uses it.

@@ -1,4 +1,4 @@
-//! Numbers by which the WebAssembly modules and TypeScript understand each other.
+//! Constants that the WebAssembly modules and TypeScript share.
 //!
 //! They are written once, in Rust. `cargo xtask numbers` reads them there and writes the files of
 //! `src/ts/wasm/numbers`; a test fails where those are out of date.
@@ -12,7 +12,7 @@ use crate::shell::Failure;
 
 /// What is read of a Rust file.
 enum Source {
-    /// Constants with these names, or `Rust=TypeScript` where TypeScript has another; all without.
+    /// The constants with these names; all of them if the list is empty.
     Constants(&'static [&'static str]),
     /// The fields of `struct Board`: each a place in a `Uint32Array`, or a `Float64Array` for
     /// `f64`.
@@ -136,16 +136,8 @@ fn files(project: &Project) -> Vec<(String, String)> {
 
 /// Returns constants of whole numbers with their comments.
 fn constants(rust: &str, names: &[&str], known: &mut BTreeMap<String, i64>) -> String {
-    let (mut text, mut comment) = (String::new(), Vec::new());
-    for line in rust.lines().map(str::trim) {
-        if let Some(words) = comment_line(line) {
-            comment.push(words);
-            continue;
-        }
-        if line.starts_with("#[") {
-            continue;
-        }
-        let comment = mem::take(&mut comment);
+    let mut text = String::new();
+    for (comment, line) in with_comments(rust.lines().map(str::trim)) {
         let code = line.trim_start_matches("pub(crate) ");
         let code = code.trim_start_matches("pub(super) ").trim_start_matches("pub ");
         let Some((name, value)) =
@@ -156,12 +148,9 @@ fn constants(rust: &str, names: &[&str], known: &mut BTreeMap<String, i64>) -> S
         let value = value.split_once(" = ").and_then(|(_, value)| value.split(';').next());
         let Some(value) = value.and_then(|value| evaluate(value, known)) else { continue };
         known.insert(name.into(), value);
-        let shown = names.iter().find_map(|wanted| {
-            let (rust, typescript) = wanted.split_once('=').unwrap_or((wanted, wanted));
-            (rust == name).then_some(typescript)
-        });
-        let Some(shown) = shown.or(names.is_empty().then_some(name)) else { continue };
-        text.push_str(&declaration(&comment, shown, value));
+        if names.is_empty() || names.contains(&name) {
+            text.push_str(&declaration(&comment, name, value));
+        }
     }
     text
 }
@@ -176,8 +165,16 @@ fn declaration(comment: &[String], name: &str, value: impl Display) -> String {
     format!("{comment}export const {name} = {value};\n")
 }
 
-fn comment_line(line: &str) -> Option<String> {
-    Some(line.strip_prefix("/// ")?.replace("[`", "`").replace("`]", "`"))
+/// Returns each line of code with the lines of its doc comment.
+fn with_comments<'a>(lines: impl Iterator<Item = &'a str>) -> Vec<(Vec<String>, &'a str)> {
+    let (mut all, mut comment) = (Vec::new(), Vec::new());
+    for line in lines.filter(|line| !line.starts_with("#[")) {
+        match line.strip_prefix("/// ") {
+            Some(words) => comment.push(words.replace("[`", "`").replace("`]", "`")),
+            None => all.push((mem::take(&mut comment), line)),
+        }
+    }
+    all
 }
 
 /// Returns the value of a number, of a known constant, or of two with an operator between them.
@@ -203,16 +200,11 @@ fn block<'a>(rust: &'a str, start: &str) -> impl Iterator<Item = &'a str> {
 
 /// Returns the places of the fields of `struct Board`.
 fn board(rust: &str) -> String {
-    let (mut text, mut comment, mut at) = (String::new(), Vec::new(), 0_usize);
-    for line in block(rust, "struct Board") {
-        if let Some(words) = comment_line(line) {
-            comment.push(words);
-            continue;
-        }
+    let (mut text, mut at) = (String::new(), 0_usize);
+    for (comment, line) in with_comments(block(rust, "struct Board")) {
         let Some((name, kind)) = line.trim_end_matches(',').split_once(": ") else { continue };
         let size = if kind == "f64" { 8 } else { 4 };
         at = at.next_multiple_of(size);
-        let comment = mem::take(&mut comment);
         text.push_str(&declaration(&comment, &name.to_uppercase(), at / size));
         at += size;
     }

@@ -1,8 +1,7 @@
-//! The one door to other programs.
+//! Starts other programs.
 //!
-//! Three ways to run one, by who reads its output: `output` (xtask), `logged` (nobody, unless it
-//! fails) and `inherited` (a person, who may also type). The npm tools and our own are found before
-//! the machine's.
+//! `output` returns a program's output, `logged` writes it to a log that is shown on failure, and
+//! `inherited` gives it the terminal. The npm tools and our own are found before the machine's.
 
 use std::env;
 use std::ffi::OsStr;
@@ -77,6 +76,12 @@ impl Tool {
         self
     }
 
+    /// Sets environment variables of the program.
+    pub(crate) fn envs(mut self, all: Vec<(impl AsRef<OsStr>, impl AsRef<OsStr>)>) -> Self {
+        self.command.envs(all);
+        self
+    }
+
     /// Removes an environment variable of the program.
     pub(crate) fn without_env(mut self, name: &str) -> Self {
         self.command.env_remove(name);
@@ -142,14 +147,10 @@ impl Tool {
         Ok(status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(1))
     }
 
-    /// Runs it with our own terminal until it ends.
-    pub(crate) fn inherited(mut self) -> Result<(), Failure> {
-        let status = self.command.status().map_err(|error| cannot_start(&self.shown, &error))?;
-        if status.success() {
-            Ok(())
-        } else {
-            Err(Failure::new(format!("`{}` failed", self.shown)))
-        }
+    /// Runs it with our own terminal; an error unless it succeeds.
+    pub(crate) fn inherited(self) -> Result<(), Failure> {
+        let failure = Failure::new(format!("`{}` failed", self.shown));
+        if self.code()? == 0 { Ok(()) } else { Err(failure) }
     }
 }
 

@@ -1,8 +1,8 @@
-//! `cargo xtask soak WHAT`: what the test run does a few times, many times. `http` and `persist`
-//! kill workers, pages and processes while they write; `loads` loads, and `node` keeps
-//! `tidecache-node` busy, and both look at the memory. `links` gives every link every fault.
-//! `deploy` deploys an app with a service worker while it is used. `calls` draws calls on persisted
-//! caches. `seeds` runs the searches at their full length. `matrix` is a tier of the test steps.
+//! Long runs of tests, which read their length and seed from environment variables.
+//!
+//! `cargo xtask soak WHAT` runs one of [`SOAKS`]; `soak seeds` runs the searches at their full
+//! length, and `soak matrix` is a tier of the test steps. `cargo xtask sim` runs seeds of the
+//! cluster's simulator, or with `--states` every state of its model.
 
 use crate::build::{self, Flavour};
 use crate::progress::at_once;
@@ -10,52 +10,46 @@ use crate::project::Project;
 use crate::setup::{self, Need, Packages};
 use crate::shell::{Failure, Tool};
 
-/// One soak: tests that are told by an environment variable how often.
-#[derive(Debug, PartialEq, Eq)]
+/// An option and its default. `--kills 7` reaches the tests as the variable `KILLS=7`.
+type Setting = (&'static str, &'static str);
+
+const SEED: Setting = ("--seed", "1");
+
 struct Soak {
     what: &'static str,
-    /// Its argument, and the variable.
-    argument: &'static str,
-    variable: &'static str,
-    times: &'static str,
+    /// The option that says how much to run.
+    length: Setting,
     /// Whether its tests are of the package, which is built before.
     has_package: bool,
     files: &'static [&'static str],
 }
 
 const SOAKS: &[Soak] = &[
-    // A worker in Chromium, and a process in Node.
+    // Kills a worker in Chromium, and a process in Node, while they write.
     Soak {
         what: "http",
-        argument: "--kills",
-        variable: "KILLS",
-        times: "1000",
+        length: ("--kills", "1000"),
         has_package: true,
         files: &["tests/browser/http-kills.test.mjs", "tests/js/http/crashes.test.mjs"],
     },
-    // A page in Chromium, and a process in Node.
+    // Kills a page in Chromium, and a process in Node, while they write.
     Soak {
         what: "persist",
-        argument: "--kills",
-        variable: "KILLS",
-        times: "200",
+        length: ("--kills", "200"),
         has_package: true,
         files: &["tests/browser/persist.test.mjs", "tests/js/local/extend/persist-kills.test.mjs"],
     },
-    // An app's deployments, in Chromium and Firefox.
+    // Deploys an app with a service worker while it is used, in Chromium and Firefox.
     Soak {
         what: "deploy",
-        argument: "--sequences",
-        variable: "SEQUENCES",
-        times: "20",
+        length: ("--sequences", "20"),
         has_package: true,
         files: &["tests/browser/http-deployments.test.mjs"],
     },
+    // Makes random calls on persisted caches.
     Soak {
         what: "calls",
-        argument: "--seeds",
-        variable: "SEEDS",
-        times: "40",
+        length: ("--seeds", "40"),
         has_package: true,
         files: &[
             "tests/js/local/extend/persist-writes.test.mjs",
@@ -63,27 +57,24 @@ const SOAKS: &[Soak] = &[
             "tests/released/data/writes.test.mjs",
         ],
     },
+    // Watches the memory during many loads.
     Soak {
         what: "loads",
-        argument: "--loads",
-        variable: "LOADS",
-        times: "10000000",
+        length: ("--loads", "10000000"),
         has_package: true,
         files: &["tests/js/local/cache/loads-memory.test.mjs"],
     },
+    // Gives every link every fault.
     Soak {
         what: "links",
-        argument: "--only",
-        variable: "ONLY",
-        times: ".",
+        length: ("--only", "."),
         has_package: true,
         files: &["benches/js/links.mjs"],
     },
+    // Watches the memory of a busy `tidecache-node`.
     Soak {
         what: "node",
-        argument: "--minutes",
-        variable: "MINUTES",
-        times: "10",
+        length: ("--minutes", "10"),
         has_package: false,
         files: &["tests/node/soak.test.mjs"],
     },
@@ -91,18 +82,21 @@ const SOAKS: &[Soak] = &[
 
 /// Runs what `arguments` ask for.
 pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure> {
-    let options = parse(arguments)?;
+    let what = arguments.first().map(String::as_str);
+    let Some(soak) = SOAKS.iter().find(|soak| Some(soak.what) == what) else {
+        let all: Vec<&str> = SOAKS.iter().map(|soak| soak.what).collect();
+        return Err(Failure::new(format!("say what to soak: {}, seeds, matrix", all.join(", "))));
+    };
+    let variables = variables(&arguments[1..], &[soak.length, SEED])?;
     at_once(&[Need::Npm, Need::Browsers, Need::Engines], |need| need.bring(project))?;
-    if options.soak.has_package {
+    if soak.has_package {
         build::package(project, Flavour::Release, Packages::All)?;
     }
-    for file in options.soak.files {
-        setup::browser_environment(project)
-            .into_iter()
-            .fold(Tool::new(project, "node"), |tool, (name, path)| tool.env(name, path))
+    for file in soak.files {
+        Tool::new(project, "node")
             .args(["--test", "--test-reporter=spec", file])
-            .env(options.soak.variable, options.times)
-            .env("SEED", options.seed)
+            .envs(setup::browser_environment(project))
+            .envs(variables.clone())
             .inherited()?;
     }
     Ok(())
@@ -114,52 +108,47 @@ pub(crate) fn seeds(project: &Project) -> Result<(), Failure> {
     Tool::new(project, "cargo").args(steps).env("LONG_SEARCHES", "1").inherited()
 }
 
-#[derive(Debug, PartialEq, Eq)]
-struct Options<'a> {
-    soak: &'static Soak,
-    times: &'a str,
-    seed: &'a str,
+/// Runs the simulator or the model in a release build.
+pub(crate) fn sim(project: &Project, arguments: &[String]) -> Result<(), Failure> {
+    let test = Tool::new(project, "cargo").args(["test", "--release"]);
+    if arguments == ["--states"] {
+        let test = test.args(["--test", "cluster_model", "--", "--nocapture"]);
+        return test.env("ALL_STATES", "1").inherited();
+    }
+    let settings = [("--seeds", "10000"), SEED, ("--without", ""), ("--swarm", "")];
+    test.args(["--quiet", "--test", "sim", "no_seed", "--", "--nocapture"])
+        .envs(variables(arguments, &settings)?)
+        // The seed and its log explain a failure; a backtrace only hides them.
+        .env("RUST_BACKTRACE", "0")
+        .inherited()
 }
 
-fn parse(arguments: &[String]) -> Result<Options<'_>, Failure> {
+/// Returns a variable for each of `settings`, with the value in `arguments` or the default.
+fn variables<'a>(
+    arguments: &'a [String],
+    settings: &[Setting],
+) -> Result<Vec<(String, &'a str)>, Failure> {
+    let mut values = settings.to_vec();
     let mut rest = arguments.iter().map(String::as_str);
-    let what = rest.next();
-    let Some(soak) = SOAKS.iter().find(|soak| Some(soak.what) == what) else {
-        let all: Vec<&str> = SOAKS.iter().map(|soak| soak.what).collect();
-        return Err(Failure::new(format!("soak: say what: {}, seeds, matrix", all.join(", "))));
-    };
-    let mut options = Options { soak, times: soak.times, seed: "1" };
     while let Some(argument) = rest.next() {
-        let place = match argument {
-            times if times == soak.argument => &mut options.times,
-            "--seed" => &mut options.seed,
-            unknown => {
-                let known = soak.argument;
-                let message = format!("soak: no argument `{unknown}` ({known} N, --seed S)");
-                return Err(Failure::new(message));
-            }
+        let Some((_, value)) = values.iter_mut().find(|(option, _)| *option == argument) else {
+            return Err(Failure::new(format!("no argument `{argument}`; see cargo xtask help")));
         };
-        *place = rest.next().ok_or_else(|| Failure::new(format!("{argument} needs a value")))?;
+        let given = if argument == "--swarm" { Some("1") } else { rest.next() };
+        *value = given.ok_or_else(|| Failure::new(format!("{argument} needs a value")))?;
     }
-    Ok(options)
+    Ok(values.into_iter().map(|(option, value)| (option[2..].to_uppercase(), value)).collect())
 }
 
-#[cfg(test)]
-mod tests {
-    use super::{Options, SOAKS, parse};
-
-    #[test]
-    fn soak_takes_what_how_often_and_a_seed() {
-        let arguments = ["http", "--kills", "7", "--seed", "3"].map(String::from);
-        let named = |what| SOAKS.iter().find(|soak| soak.what == what).expect("it is listed");
-        let [http, loads, node] = ["http", "loads", "node"].map(named);
-        assert_eq!(parse(&arguments).ok(), Some(Options { soak: http, times: "7", seed: "3" }));
-        let arguments = ["loads", "--loads", "9"].map(String::from);
-        assert_eq!(parse(&arguments).ok(), Some(Options { soak: loads, times: "9", seed: "1" }));
-        let arguments = ["node", "--minutes", "1"].map(String::from);
-        assert_eq!(parse(&arguments).ok(), Some(Options { soak: node, times: "1", seed: "1" }));
-        assert!(parse(&["loads", "--kills", "9"].map(String::from)).is_err());
-        assert!(parse(&[]).is_err());
-        assert!(parse(&["http", "--kills"].map(String::from)).is_err());
-    }
+#[test]
+fn options_become_variables_and_have_defaults() {
+    let parsed = |line: &str| {
+        let arguments: Vec<String> = line.split(' ').map(String::from).collect();
+        let all = variables(&arguments, &[("--kills", "9"), ("--swarm", ""), SEED]).ok()?;
+        Some(
+            all.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" "),
+        )
+    };
+    assert_eq!(parsed("--swarm --seed 3").as_deref(), Some("KILLS=9 SWARM=1 SEED=3"));
+    assert_eq!([parsed("--kills"), parsed("--loads 9")], [None, None]);
 }

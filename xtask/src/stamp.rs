@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use crate::project::Project;
 use crate::shell::Failure;
 
-/// The memory of one part.
+/// The record of what one part was made from.
 pub(crate) struct Stamp {
     file: PathBuf,
 }

@@ -10,7 +10,7 @@ use crate::shell::{Tool, find};
 /// Two at once would write to one cache of packages.
 static ALONE: Mutex<()> = Mutex::new(());
 
-/// Who installs packages of conda-forge, the smallest first.
+/// The programs that install packages of conda-forge, the smallest first.
 const MANAGERS: [&str; 3] = ["micromamba", "mamba", "conda"];
 
 /// Puts `packages` into `folder` and returns whether that went well. Where it did not, the folder

@@ -135,7 +135,7 @@ fn apt_install(project: &Project, packages: &[&str]) -> Result<(), Failure> {
     }
     say(&format!("setup: system packages will be installed: {command}"));
     let apt = || Tool::new(project, "apt-get").env("DEBIAN_FRONTEND", "noninteractive");
-    // Held until the end: apt-get waits for nobody.
+    // Held until the end: a second apt-get would fail on the lock of the first.
     let mut lists_are_fresh = LISTS_ARE_FRESH.lock().unwrap_or_else(PoisonError::into_inner);
     if !*lists_are_fresh {
         apt().arg("update").logged(project, "apt-update")?;

@@ -37,11 +37,13 @@ pub(super) fn ensure(project: &Project, packages: Packages) -> Result<String, Fa
     let ci = Tool::new(project, "npm").arg("ci").folder(&folder);
     ci.args((packages == Packages::Basic).then_some("--workspaces=false"))
         .logged(project, "npm-ci")?;
-    // Mostly there is something to remove, and renaming says so if it stays.
+    // If the old folder cannot be removed, the rename fails and says so.
     let _ = fs::remove_dir_all(&installed);
     fs::rename(folder.join("node_modules"), &installed)
         .map_err(|error| Failure::writing(&installed, &error))?;
-    unshadow(project);
+    // The packages node-22 and node-24 may link a `node` here. They are only for the tests that
+    // name them; everything else runs on the machine's Node.
+    let _ = fs::remove_file(project.path("node_modules/.bin/node"));
     stamp.write(&format!("{lock} {packages:?}"))?;
     Ok(format!("installed, Node {version}"))
 }
@@ -63,13 +65,6 @@ pub(super) fn install_apart(project: &Project, from: &str, to: &str) -> Result<S
         npm.args(["--no-audit", "--no-fund"]).folder(&folder).logged(project, &name)?;
         Ok("installed".into())
     })
-}
-
-/// Removes the `node` that the packages node-22 and node-24 put among the npm tools: those are for
-/// the tests that name them, and everything else is to run on the machine's Node.
-fn unshadow(project: &Project) {
-    // It is mostly not there, and that is well.
-    let _ = fs::remove_file(project.path("node_modules/.bin/node"));
 }
 
 /// Returns Node's version, or says which one to install.

@@ -1,4 +1,4 @@
-//! What a failed command has said of its failures. The rest of its output stays in its log.
+//! Finds the lines about failures in the output of a command. The rest stays in its log.
 
 use std::collections::BTreeSet;
 
@@ -19,7 +19,7 @@ pub(super) fn failures(counting: Counting, text: &str) -> Vec<String> {
         Counting::ExitCode => Vec::new(),
     };
     if kept.is_empty() {
-        // It did not compile, it crashed, or it counts no tests: its last words.
+        // It did not compile, it crashed, or it counts no tests: show its last lines.
         let from = lines.len().saturating_sub(LAST_LINES);
         return lines[from..].to_vec();
     }
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn command_without_named_failures_shows_its_last_words() {
+    fn command_without_named_failures_shows_its_last_lines() {
         let text = (0..50).map(|number| format!("line {number}")).collect::<Vec<_>>().join("\n");
         let shown = failures(Counting::Libtest, &text);
         assert_eq!((shown.len(), shown[0].as_str()), (40, "line 10"));

@@ -1,6 +1,6 @@
-//! `cargo xtask test`: the steps of the table, several at once, on after a failure.
+//! `cargo xtask test`: the steps of the table, several at once, also after a failure.
 //!
-//! A step is worth the tests it counts, so the end can be one sum: `N passed, N failed`. Two things
+//! The tests of all steps are summed in one last line: `N passed, N failed`. Two things
 //! that other runners let through are failures here: a skipped test, and a step that should count
 //! tests and ran none. A step prints one line; all that it says is in
 //! `target/xtask/logs/test-NAME.log`, and what it says of failures is printed at the end.
@@ -16,6 +16,7 @@ mod step;
 mod steps;
 
 use std::num::NonZero;
+use std::process::ExitCode;
 use std::sync::{Mutex, PoisonError};
 use std::thread::available_parallelism;
 use std::time::Instant;
@@ -32,14 +33,14 @@ use crate::setup::{self, Packages};
 use crate::shell::Failure;
 use crate::stamp::Stamp;
 
-/// Runs the steps that `arguments` choose, with what they need, and returns whether all passed.
-pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<bool, Failure> {
+/// Runs the steps that `arguments` choose, with what they need, and fails unless all pass.
+pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<ExitCode, Failure> {
     if arguments == ["--list"] {
         for Step { name, tier, about, .. } in STEPS {
             let command = ["test", "npm test", "test --all", "soak matrix"][*tier as usize];
             println!("{name:<28}{command:<12}{about}");
         }
-        return Ok(true);
+        return Ok(ExitCode::SUCCESS);
     }
     let started = Instant::now();
     let request = Request::parse(project, arguments)?;
@@ -67,7 +68,7 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<bool, Failu
         say("not run here, but by `cargo xtask test --all`: the packed package, all seeds, and");
         say(&wide);
     }
-    Ok(total.failed == 0)
+    Ok(ExitCode::from(u8::from(total.failed > 0)))
 }
 
 /// Returns the steps of `cargo xtask soak matrix`, as `--only` takes them.
@@ -82,7 +83,7 @@ fn names<'a>(steps: impl Iterator<Item = &'a Step>) -> String {
 struct Run<'a> {
     project: &'a Project,
     request: Request,
-    /// The tests so far, and the lines that tell of their failures.
+    /// The tests so far, and the lines that describe their failures.
     outcome: Mutex<(Tally, Vec<String>)>,
 }
 
@@ -132,11 +133,8 @@ impl Run<'_> {
         let started = Instant::now();
         let (mut tally, mut failures) = (Tally::default(), Vec::new());
         for (at, line) in lines.iter().enumerate() {
-            let log = format!(
-                "test-{}{}",
-                step.name,
-                if at == 0 { String::new() } else { format!("-{}", at + 1) }
-            );
+            let number = if at == 0 { String::new() } else { format!("-{}", at + 1) };
+            let log = format!("test-{}{number}", step.name);
             let ended = running(step.name, || self.command(step, line.as_ref(), &log));
             let (counted, said) = ended.unwrap_or_else(|failure| {
                 (Tally::of_one(false), vec![format!("FAILED {}: {failure}", step.name)])
@@ -150,13 +148,13 @@ impl Run<'_> {
         }
         let (Tally { passed, failed }, seconds) = (tally, started.elapsed().as_secs_f64());
         say(&format!("{}: {passed} passed, {failed} failed ({seconds:.1} s)", step.name));
-        // Said in full at the end, which may be far off.
+        // The whole failure is printed at the end, which may be minutes away.
         failures.iter().filter(|line| line.starts_with("  to repeat")).for_each(|line| say(line));
         self.record(tally, failures);
         tally
     }
 
-    /// Runs one command; returns its tests, and the lines that tell of its failures.
+    /// Runs one command; returns its tests, and the lines that describe its failures.
     fn command(&self, step: &Step, line: &str, log: &str) -> Result<(Tally, Vec<String>), Failure> {
         let (project, is_all) = (self.project, self.request.is_all);
         let has_all_seeds = step.tier == Tier::Wide || (step.tier == Tier::Npm && is_all);
@@ -172,7 +170,7 @@ impl Run<'_> {
         }
         let said = extract::failures(step.counting, &printed.text);
         if said.first().is_some_and(|line| line.starts_with("FAILED")) {
-            // Another xtask has said it all.
+            // A nested xtask has described the failure already.
             return Ok((tally, said));
         }
         let files = extract::files(&said).into_iter().map(|file| relative(project, file));

@@ -34,8 +34,8 @@ pub(super) const PACKAGE: &[&str] = &[
     "xtask/src/modules.rs",
 ];
 
-/// What every step depends on: how steps are run, and the helpers of the tests, which lend one
-/// another a hand.
+/// What every step depends on: how steps are run, and the helpers of the tests, which import
+/// one another.
 pub(super) const SHARED: &[&str] = &[
     ".cargo",
     ".ci",
