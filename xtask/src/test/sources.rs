@@ -50,6 +50,7 @@ pub(super) const SHARED: &[&str] = &[
     "tests/package/lib",
     "webdriver.json",
     "xtask/Cargo.toml",
+    "xtask/features",
     "xtask/src/setup",
     "xtask/src/test",
 ];
