@@ -35,6 +35,7 @@ impl List {
     }
 }
 
+// The hints let other crates inline these. In WebAssembly they would only enlarge the modules.
 impl Links {
     /// Returns the size of the links in bytes, including spare capacity. O(1).
     pub fn bytes(&self) -> usize {
@@ -42,13 +43,13 @@ impl Links {
     }
 
     /// Returns the next slot towards the front, or [`NO_SLOT`]. O(1).
-    #[inline]
+    #[cfg_attr(not(target_arch = "wasm32"), inline)]
     pub fn towards_front(&self, slot: u32) -> u32 {
         self.links[slot as usize][0]
     }
 
     /// Puts `slot`, which is in no list, at the front of `list`. O(1), amortised for new slots.
-    #[inline]
+    #[cfg_attr(not(target_arch = "wasm32"), inline)]
     pub fn push_front(&mut self, list: &mut List, slot: u32) {
         let link = [NO_SLOT, list.front];
         match self.links.get_mut(slot as usize) {
@@ -72,7 +73,7 @@ impl Links {
     }
 
     /// Takes `slot` out of `list`, which holds it. O(1).
-    #[inline]
+    #[cfg_attr(not(target_arch = "wasm32"), inline)]
     pub fn unlink(&mut self, list: &mut List, slot: u32) {
         let [front, back] = self.links[slot as usize];
         if front == NO_SLOT {

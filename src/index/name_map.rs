@@ -72,7 +72,8 @@ impl<T> NameMap<T> {
     }
 }
 
-/// A stable insertion sort by key. O(n²): meant for short lists, such as the nodes of a cluster.
+/// A stable insertion sort by key, with far less WebAssembly code than `sort_by_key`. O(n²): meant
+/// for short lists, such as the nodes of a cluster.
 pub fn sort_few<T, K: Ord>(items: &mut [T], key: impl Fn(&T) -> K) {
     for end in 1..items.len() {
         let mut at = end;

@@ -38,7 +38,8 @@ impl LoadKind {
 /// The state that the tasks waiting for a load share. Only the async cache knows its type.
 pub(crate) type Waiters = Arc<dyn Any + Send + Sync>;
 
-/// The state that the threads waiting for a load share.
+/// The state that the threads waiting for a load share. Not a `OnceLock`, whose waiting shuttle
+/// cannot schedule.
 pub(super) struct Signal<V> {
     outcome: Mutex<Outcome<V>>,
     ended: Condvar,
