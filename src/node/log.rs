@@ -4,7 +4,7 @@ use std::io::Write;
 
 use serde_json::{Map, Value};
 
-use crate::cluster::engine::clock::wall_ms;
+use crate::cluster::engine::wall_ms;
 
 /// The levels of the log, most important first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

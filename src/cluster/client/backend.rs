@@ -8,8 +8,8 @@ use core::time::Duration;
 
 use super::address::NodeAddress;
 use super::error::ClientError;
-use super::status::{ClientStats, NodeStatus};
 use super::value::Encoded;
+use super::{ClientStats, NodeStatus};
 use crate::cluster::Consistency;
 
 /// The result of a call to a backend. To drop it cancels the call; a write may still take effect.

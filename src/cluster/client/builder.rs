@@ -5,13 +5,12 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use super::address::NodeAddress;
+use super::backend::Backend;
 use super::error::ClientError;
-use super::handle::Client;
 use super::nodes::Nodes;
-use super::options::{Options, TTL_MAX, whole_timeout, whole_ttl};
-use super::token::Token;
+use super::options::{Options, TTL_MAX, Token, whole_timeout, whole_ttl};
 use super::value::Codec;
-use super::{engine, platform};
+use super::{Client, platform};
 use crate::cluster::{Consistency, ReadRepair};
 use crate::local::future::MaybeSend;
 
@@ -189,7 +188,7 @@ impl ClientBuilder {
             Some(_) if !self.0.nodes.is_empty() => {
                 return Err(ClientError::invalid("there are nodes and an engine; give only one"));
             }
-            Some(url) => engine::open(url, &self.0)?,
+            Some(url) => open_engine(url, &self.0)?,
             None if self.0.prefix.is_some() => {
                 return Err(ClientError::invalid("nodes have no prefix; put it into the keys"));
             }
@@ -203,6 +202,28 @@ impl ClientBuilder {
         };
         Ok(Client::over(backend, &self.0))
     }
+}
+
+/// Returns the backend for the engine at `url`, which connects when it is first used.
+#[allow(unused_variables, reason = "without an engine there are no options to read")]
+fn open_engine(url: &str, options: &Options) -> Result<Box<dyn Backend>, ClientError> {
+    #[cfg(all(
+        any(feature = "redis", feature = "nats"),
+        not(all(target_arch = "wasm32", target_os = "unknown"))
+    ))]
+    if let Some(backend) = super::engine::open(url, options)? {
+        return Ok(backend);
+    }
+    if cfg!(all(target_arch = "wasm32", target_os = "unknown")) {
+        return Err(ClientError::Unsupported(
+            "pages and workers cannot connect to an engine; give nodes".into(),
+        ));
+    }
+    let is_nats = ["nats", "tls"].iter().any(|scheme| url.trim().starts_with(scheme));
+    let feature = if is_nats { "nats" } else { "redis" };
+    Err(ClientError::Unsupported(format!(
+        "this engine needs the feature `{feature}`; run cargo add tidecache --features {feature}"
+    )))
 }
 
 impl fmt::Debug for ClientBuilder {

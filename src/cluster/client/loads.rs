@@ -5,22 +5,22 @@ use core::convert::Infallible;
 use core::pin::pin;
 use core::sync::atomic::AtomicU64;
 use core::time::Duration;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use futures::FutureExt;
 use futures::channel::oneshot;
-use futures::future::{Either, select};
+use futures::future::{Either, Shared, select};
+use hashbrown::HashMap;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::backend::{Lease, Lookup};
 use super::error::{ClientError, LoadError};
-use super::flights::{FlightEnd, Member};
-use super::handle::{Client, count};
 use super::options::whole_ttl;
-use super::platform;
-use super::value::{self, Codec, Encoded};
+use super::value::{Codec, Encoded};
+use super::{Client, count, lock, platform, value};
 use crate::cluster::Consistency;
+use crate::time::Instant;
 
 impl Client {
     /// Returns the value of a key. If it has none, one client of the cluster runs its `load` and
@@ -247,3 +247,162 @@ enum Role<'a> {
     /// Return this error of another call's loader.
     Failed(Arc<dyn Any + Send + Sync>),
 }
+
+/// The result of a flight.
+///
+/// Calls for a key are members of its *flight*. Each looks the key up by itself, unless a loader
+/// runs already, so no call waits for another one to return a cached value. The first member that
+/// gets the lease runs its loader and ends the flight for all. If it is dropped instead, the others
+/// begin a new flight.
+#[derive(Clone)]
+pub(super) enum FlightEnd {
+    Loaded(Arc<Encoded>),
+    /// The key was written during the load, so this value may be old.
+    Superseded(Arc<Encoded>),
+    LoaderFailed(Arc<dyn Any + Send + Sync>),
+    Failed(ClientError),
+}
+
+/// The flights that calls may join, with their numbers of members.
+#[derive(Default)]
+pub(super) struct Flights(Mutex<HashMap<String, (Arc<Flight>, usize)>>);
+
+struct Flight {
+    /// The member that loads has taken it.
+    sender: Mutex<Option<oneshot::Sender<FlightEnd>>>,
+    end: Shared<oneshot::Receiver<FlightEnd>>,
+}
+
+/// A call in a flight.
+pub(super) struct Member<'a> {
+    flights: &'a Flights,
+    key: &'a str,
+    flight: Arc<Flight>,
+    /// Only the member that loads has it.
+    sender: Option<oneshot::Sender<FlightEnd>>,
+}
+
+impl Flights {
+    /// Joins the flight of a key, or begins one.
+    pub(super) fn join<'a>(&'a self, key: &'a str) -> Member<'a> {
+        let mut open = lock(&self.0);
+        let (flight, members) = open.entry_ref(key).or_insert_with(|| {
+            let (sender, receiver) = oneshot::channel();
+            (Arc::new(Flight { sender: Mutex::new(Some(sender)), end: receiver.shared() }), 0)
+        });
+        *members += 1;
+        Member { flights: self, key, flight: Arc::clone(flight), sender: None }
+    }
+
+    /// Lets no further call join the flight of a key, since the key is being written.
+    pub(super) fn detach(&self, key: &str) {
+        lock(&self.0).remove(key);
+    }
+
+    /// Lets no further call join any flight.
+    pub(super) fn detach_all(&self) {
+        lock(&self.0).clear();
+    }
+}
+
+impl Member<'_> {
+    /// Whether a member has begun to load.
+    pub(super) fn is_loading(&self) -> bool {
+        lock(&self.flight.sender).is_none()
+    }
+
+    /// Makes this member the one that loads; returns false if there is another.
+    pub(super) fn lead(&mut self) -> bool {
+        self.sender = lock(&self.flight.sender).take();
+        self.sender.is_some()
+    }
+
+    /// Returns the result of the flight, or an error if the member that loads is dropped.
+    pub(super) fn end(&self) -> Shared<oneshot::Receiver<FlightEnd>> {
+        self.flight.end.clone()
+    }
+
+    /// Gives the other members the result, after no further call can join.
+    pub(super) fn finish(mut self, end: FlightEnd) {
+        self.leave(true);
+        // It fails if nobody waits.
+        let _ = self.sender.take().map(|sender| sender.send(end));
+    }
+
+    fn leave(&self, ends_flight: bool) {
+        let mut open = lock(&self.flights.0);
+        if let Some((flight, members)) = open.get_mut(self.key)
+            && Arc::ptr_eq(flight, &self.flight)
+        {
+            *members -= 1;
+            if ends_flight || *members == 0 {
+                open.remove(self.key);
+            }
+        }
+    }
+}
+
+impl Drop for Member<'_> {
+    fn drop(&mut self) {
+        self.leave(self.sender.is_some());
+    }
+}
+
+/// Knows whether the backend of a client has stopped answering.
+///
+/// `src/ts/cluster/client/breaker.ts` has the same rules.
+pub(super) struct Breaker(Mutex<BreakerState>);
+
+struct BreakerState {
+    failures: u32,
+    answered_at: Instant,
+    open_until: Instant,
+    probe_at: Instant,
+}
+
+impl Breaker {
+    pub(super) const fn new() -> Self {
+        let [answered_at, open_until, probe_at] = [Instant::ORIGIN; 3];
+        Self(Mutex::new(BreakerState { failures: 0, answered_at, open_until, probe_at }))
+    }
+
+    /// Whether it is open; then `probe` is called now and again.
+    pub(super) fn is_open(&self, probe: impl FnOnce()) -> bool {
+        let (mut state, now) = (lock(&self.0), platform::now().instant);
+        let is_open = state.failures >= FAILURES_MAX && now <= state.open_until;
+        if is_open && now >= state.probe_at {
+            state.probe_at = now + PROBE_EVERY;
+            drop(state);
+            probe();
+        }
+        is_open
+    }
+
+    /// Makes a call and counts its end. A failure counts if it took long and no call has succeeded
+    /// meanwhile: in an overload, or with some nodes away, the cache is still of use.
+    pub(super) async fn watch<T>(
+        &self,
+        call: impl Future<Output = Result<T, ClientError>>,
+        timeout: Duration,
+    ) -> Result<T, ClientError> {
+        let start = platform::now().instant;
+        let result = call.await;
+        let (mut state, now) = (lock(&self.0), platform::now().instant);
+        let is_silent = state.answered_at <= start && now >= start + timeout / 2;
+        match &result {
+            Ok(_) => (state.failures, state.answered_at) = (0, now),
+            Err(error) if error.is_unavailable() && is_silent => {
+                state.failures = state.failures.saturating_add(1);
+                state.open_until = now + timeout + OPEN_MAX;
+            }
+            Err(_) => {}
+        }
+        result
+    }
+}
+
+const FAILURES_MAX: u32 = 3;
+const PROBE_EVERY: Duration = Duration::from_millis(250);
+
+/// Without another failure it closes, so that a call after a long pause asks the cache.
+const OPEN_MAX: Duration = Duration::from_secs(10);

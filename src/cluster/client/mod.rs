@@ -11,32 +11,419 @@
 
 mod address;
 mod backend;
-mod breaker;
 mod builder;
+#[cfg(all(
+    any(feature = "redis", feature = "nats"),
+    not(all(target_arch = "wasm32", target_os = "unknown"))
+))]
 mod engine;
 mod error;
-mod flights;
-mod handle;
-#[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
-mod js_values;
 mod loads;
 mod nodes;
 mod options;
 mod platform;
-mod status;
-mod token;
 mod value;
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use core::fmt;
+use core::time::Duration;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use futures::channel::oneshot;
+use futures::future::{Shared, join};
+use futures::stream::FuturesOrdered;
+use futures::{FutureExt, StreamExt};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+#[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
+use wasm_bindgen::JsValue;
+
+use super::wire::limits::KEY_BYTES_MAX;
+use super::{Consistency, NodeState};
 
 pub use address::NodeAddress;
+use backend::Backend;
 pub use builder::ClientBuilder;
 pub use error::{ClientError, LoadError, NodeFailure, QuorumFailure};
-pub use handle::Client;
-pub use status::{ClientStats, NodeStatus};
+use loads::{Breaker, Flights};
+use options::{Options, whole_timeout, whole_ttl};
+use value::Encoded;
 pub use value::{Codec, JsBytes, JsDate, JsMap, JsSet, ValueError};
 
 /// Locks a mutex, also after a panic. No code of the application runs under these locks.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The distributed cache: entries on several nodes with quorum reads and writes, or in an engine.
+///
+/// It shares entries with `DistributedCache` of the npm package, and has the same
+/// [guarantees](crate::cluster#guarantees). It runs on tokio, and in pages and workers.
+///
+/// ```no_run
+/// use serde::{Deserialize, Serialize};
+/// use tidecache::cluster::Client;
+///
+/// #[derive(Serialize, Deserialize)]
+/// struct User {
+///     name: String,
+/// }
+///
+/// # async fn run() -> Result<(), tidecache::cluster::ClientError> {
+/// let cache = Client::new(["ws://a:5000", "ws://b:5000", "ws://c:5000"])?;
+/// cache.set("user:1", &User { name: "Ada".into() }).await?;
+/// let user: Option<User> = cache.get("user:1").await?;
+/// # Ok(()) }
+/// ```
+///
+/// Clones are cheap and share connections, near cache and counters. The connections are opened by
+/// the first call, restored when they are lost, and closed with the last clone.
+///
+/// A call ends within its timeout, which does not run while a write waits behind large values. To
+/// drop its future cancels it, but a write that was begun may still take effect.
+/// Keys have up to 1 KiB, and encoded values on nodes up to 1 MiB.
+#[derive(Clone)]
+pub struct Client {
+    inner: Arc<Inner>,
+    timeout: Duration,
+    ttl: Duration,
+    consistency: Consistency,
+}
+
+/// What the clones of a client share.
+struct Inner {
+    backend: Box<dyn Backend>,
+    flights: Flights,
+    counts: Counts,
+    /// Is ready when `closer` was dropped.
+    closed: Shared<oneshot::Receiver<()>>,
+    closer: Mutex<Option<oneshot::Sender<()>>>,
+    codec: Codec,
+    /// Is there if `get_with` loads when the cache is unavailable.
+    breaker: Option<Breaker>,
+}
+
+#[derive(Default)]
+struct Counts {
+    hits: AtomicU64,
+    misses: AtomicU64,
+    coalesced: AtomicU64,
+    loads: AtomicU64,
+    load_errors: AtomicU64,
+    unstored: AtomicU64,
+}
+
+impl Client {
+    fn over(backend: Box<dyn Backend>, options: &Options) -> Self {
+        let Options { codec, loads_when_unavailable, timeout, consistency, .. } = *options;
+        let (flights, counts) = (Flights::default(), Counts::default());
+        let (sender, receiver) = oneshot::channel();
+        let inner = Arc::new(Inner {
+            backend,
+            flights,
+            counts,
+            closed: receiver.shared(),
+            closer: Mutex::new(Some(sender)),
+            codec,
+            breaker: loads_when_unavailable.then(Breaker::new),
+        });
+        Self { inner, timeout, ttl: options.default_ttl, consistency }
+    }
+
+    /// Returns a clone whose calls have another timeout.
+    ///
+    /// ```no_run
+    /// # use tidecache::cluster::{Client, ClientError};
+    /// # async fn run(cache: Client) -> Result<(), ClientError> {
+    /// let hurried = cache.with_timeout(std::time::Duration::from_millis(50));
+    /// let price: Option<f64> = hurried.get("price").await?;
+    /// # Ok(()) }
+    /// ```
+    #[must_use = "this client keeps its timeout"]
+    pub fn with_timeout(&self, timeout: Duration) -> Self {
+        Self { timeout, ..self.clone() }
+    }
+
+    /// Returns a clone whose `set` and `get_with` store with another TTL.
+    #[must_use = "this client keeps its TTL"]
+    pub fn with_ttl(&self, ttl: Duration) -> Self {
+        Self { ttl, ..self.clone() }
+    }
+
+    /// Returns a clone whose reads need another number of replicas. [`Consistency::One`] may return
+    /// an old value, and uses the near cache.
+    #[must_use = "this client keeps its consistency"]
+    pub fn with_consistency(&self, consistency: Consistency) -> Self {
+        Self { consistency, ..self.clone() }
+    }
+
+    /// Returns the value of a key; `None` if it has none.
+    ///
+    /// # Errors
+    /// [`ClientError::Quorum`] or [`ClientError::Engine`] if the cache does not answer;
+    /// [`ClientError::Value`] if the stored value is no `T`.
+    pub async fn get<T: DeserializeOwned>(&self, key: &str) -> Result<Option<T>, ClientError> {
+        self.read(key).await?.map(|encoded| self.decode(key, &encoded)).transpose()
+    }
+
+    /// Returns the values of several keys, in their order. Up to 128 are read at a time, each
+    /// within the timeout.
+    ///
+    /// # Errors
+    /// The first that [`get`](Self::get) returns for one of them.
+    pub async fn get_many<T: DeserializeOwned>(
+        &self,
+        keys: impl IntoIterator<Item: AsRef<str>>,
+    ) -> Result<Vec<Option<T>>, ClientError> {
+        let keys: Vec<String> = keys.into_iter().map(|key| key.as_ref().into()).collect();
+        let found = self.read_many(&keys).await?;
+        let values = keys.iter().zip(found);
+        values.map(|(key, one)| one.map(|encoded| self.decode(key, &encoded)).transpose()).collect()
+    }
+
+    /// Stores a value with the default TTL.
+    ///
+    /// # Errors
+    /// As [`set_with_ttl`](Self::set_with_ttl).
+    pub async fn set<T: Serialize + ?Sized>(
+        &self,
+        key: &str,
+        value: &T,
+    ) -> Result<(), ClientError> {
+        self.write(key, self.encode(key, value)?, self.ttl).await
+    }
+
+    /// Stores a value for `ttl`, which is rounded up to milliseconds.
+    ///
+    /// # Errors
+    /// [`ClientError::Quorum`] or [`ClientError::Engine`] if the cache does not answer; then the
+    /// write may have taken effect. Other errors if the key, the value or the TTL is not accepted.
+    pub async fn set_with_ttl<T: Serialize + ?Sized>(
+        &self,
+        key: &str,
+        value: &T,
+        ttl: Duration,
+    ) -> Result<(), ClientError> {
+        self.write(key, self.encode(key, value)?, ttl).await
+    }
+
+    /// Removes a key; returns whether it had a value.
+    ///
+    /// # Errors
+    /// As [`set_with_ttl`](Self::set_with_ttl).
+    pub async fn delete(&self, key: &str) -> Result<bool, ClientError> {
+        let timeout = self.check(key)?;
+        self.inner.flights.detach(key);
+        self.inner.backend.delete(key, timeout).await
+    }
+
+    /// Lets an entry live for `ttl` from now; returns whether there is one. On nodes it never
+    /// shortens a life, nor extends it beyond `max_ttl` after the write.
+    ///
+    /// # Errors
+    /// As [`set_with_ttl`](Self::set_with_ttl).
+    pub async fn touch(&self, key: &str, ttl: Duration) -> Result<bool, ClientError> {
+        self.inner.backend.touch(key, whole_ttl(ttl)?, self.check(key)?).await
+    }
+
+    /// Removes all entries, for all clients.
+    ///
+    /// # Errors
+    /// [`ClientError::Quorum`] or [`ClientError::Engine`] if the cache does not answer.
+    pub async fn clear(&self) -> Result<(), ClientError> {
+        let timeout = whole_timeout(self.timeout)?;
+        self.inner.flights.detach_all();
+        self.inner.backend.clear(timeout).await
+    }
+
+    /// Waits until reads and writes can succeed. Calls connect by themselves; this one is for
+    /// finding a wrong address or token when a program starts.
+    ///
+    /// # Errors
+    /// [`ClientError::Quorum`] or [`ClientError::Engine`], with the cause, after the timeout.
+    pub async fn connect(&self) -> Result<(), ClientError> {
+        self.inner.backend.connect(whole_timeout(self.timeout)?).await
+    }
+
+    /// Returns the counters of this client and its clones.
+    pub fn stats(&self) -> ClientStats {
+        let counts = &self.inner.counts;
+        let mut stats = ClientStats {
+            hits: counts.hits.load(Relaxed),
+            misses: counts.misses.load(Relaxed),
+            coalesced: counts.coalesced.load(Relaxed),
+            loads: counts.loads.load(Relaxed),
+            load_errors: counts.load_errors.load(Relaxed),
+            unstored: counts.unstored.load(Relaxed),
+            ..ClientStats::default()
+        };
+        self.inner.backend.count(&mut stats);
+        stats
+    }
+
+    /// Returns the nodes as this client last saw them, without asking them. Before the first call
+    /// all are down.
+    pub fn nodes(&self) -> Vec<NodeStatus> {
+        self.inner.backend.nodes()
+    }
+
+    /// Changes to other nodes, which need a higher epoch. A new epoch is an empty cache; calls in
+    /// progress start again there. In the present epoch the same nodes may get other addresses.
+    ///
+    /// # Errors
+    /// [`ClientError::InvalidArgument`] for invalid nodes or an epoch that does not fit; then
+    /// nothing has changed. [`ClientError::Unsupported`] with an engine.
+    pub fn reconfigure(
+        &self,
+        nodes: impl IntoIterator<Item: Into<NodeAddress>>,
+        epoch: u64,
+    ) -> Result<(), ClientError> {
+        self.inner.backend.reconfigure(nodes.into_iter().map(Into::into).collect(), epoch)
+    }
+
+    /// Closes this client and its clones: calls in progress and later ones fail with
+    /// [`ClientError::Closed`].
+    ///
+    /// It waits up to a quarter of a second for messages that are on their way, such as a write to
+    /// the last replica. Call it before the runtime ends, which would drop those.
+    pub async fn close(&self) {
+        self.inner.flights.detach_all();
+        let closer = lock(&self.inner.closer).take();
+        // To close cannot fail. Loaders end second, so that no call takes over from them.
+        let _ = join(self.inner.backend.close(), async { drop(closer) }).await;
+    }
+
+    /// Reads a key, and counts the hit or miss.
+    async fn read(&self, key: &str) -> Result<Option<Encoded>, ClientError> {
+        let found = self.inner.backend.get(key, self.consistency, self.check(key)?).await?;
+        let counts = &self.inner.counts;
+        count(if found.is_some() { &counts.hits } else { &counts.misses });
+        Ok(found)
+    }
+
+    async fn read_many(&self, keys: &[String]) -> Result<Vec<Option<Encoded>>, ClientError> {
+        let (mut found, mut reads) = (Vec::with_capacity(keys.len()), FuturesOrdered::new());
+        let mut waiting = keys.iter();
+        loop {
+            while reads.len() < READS_AT_ONCE
+                && let Some(key) = waiting.next()
+            {
+                reads.push_back(self.read(key));
+            }
+            let Some(next) = reads.next().await else { return Ok(found) };
+            found.push(next?);
+        }
+    }
+
+    async fn write(&self, key: &str, value: Encoded, ttl: Duration) -> Result<(), ClientError> {
+        let (timeout, ttl) = (self.check(key)?, whole_ttl(ttl)?);
+        self.inner.flights.detach(key);
+        self.inner.backend.put(key, value, ttl, timeout).await
+    }
+
+    fn encode<T: Serialize + ?Sized>(&self, key: &str, value: &T) -> Result<Encoded, ClientError> {
+        value::encode(self.inner.codec, value)
+            .map_err(|error| ClientError::Value { key: key.into(), error })
+    }
+
+    fn decode<T: DeserializeOwned>(&self, key: &str, encoded: &Encoded) -> Result<T, ClientError> {
+        value::decode(self.inner.codec, encoded)
+            .map_err(|error| ClientError::Value { key: key.into(), error })
+    }
+
+    /// Checks a key, and returns the timeout of its call.
+    fn check(&self, key: &str) -> Result<Duration, ClientError> {
+        if key.len() > KEY_BYTES_MAX {
+            return Err(ClientError::KeyTooLong { bytes: key.len(), limit: KEY_BYTES_MAX });
+        }
+        whole_timeout(self.timeout)
+    }
+}
+
+impl fmt::Debug for Client {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.debug_struct("Client").field("nodes", &self.nodes()).finish_non_exhaustive()
+    }
+}
+
+/// How many reads of `get_many` run at once: fewer than a node takes without a queue.
+const READS_AT_ONCE: usize = 128;
+
+fn count(counter: &AtomicU64) {
+    counter.fetch_add(1, Relaxed);
+}
+
+/// Reads and writes of values of JavaScript, in pages and workers.
+#[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
+impl Client {
+    /// Returns the value of a key as `DistributedCache` of the npm package does: with its `Date`s,
+    /// `Map`s, `Set`s, `BigInt`s, typed arrays, shared references and cycles.
+    ///
+    /// # Errors
+    /// As [`get`](Self::get).
+    pub async fn get_js(&self, key: &str) -> Result<Option<JsValue>, ClientError> {
+        let Some(encoded) = self.read(key).await? else { return Ok(None) };
+        let value = value::decode_js(self.inner.codec, &encoded);
+        value.map(Some).map_err(|error| ClientError::Value { key: key.into(), error })
+    }
+
+    /// Stores a value of JavaScript for the client's TTL, as `DistributedCache` does.
+    ///
+    /// # Errors
+    /// As [`set`](Self::set). [`ClientError::Value`] if the value is `undefined`, or holds what
+    /// would be read as something else: a function, a symbol, a regular expression, or an instance
+    /// of a class that the codec does not have.
+    pub async fn set_js(&self, key: &str, value: &JsValue) -> Result<(), ClientError> {
+        let encoded = value::encode_js(self.inner.codec, value)
+            .map_err(|error| ClientError::Value { key: key.into(), error })?;
+        self.write(key, encoded, self.ttl).await
+    }
+}
+
+/// What a [`Client`](Client) and its clones have counted since it was built.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct ClientStats {
+    /// Reads that returned a value, also from the near cache.
+    pub hits: u64,
+    /// Reads that found none, and calls of `get_with` that waited for a loader of this client.
+    pub misses: u64,
+    /// Hits that asked no node.
+    pub near_hits: u64,
+    /// Calls of `get_with` that got the result of another one's loader.
+    pub coalesced: u64,
+    /// Loaders that were started.
+    pub loads: u64,
+    /// Loaders that returned an error.
+    pub load_errors: u64,
+    /// Loaded values that were returned but not stored.
+    pub unstored: u64,
+    /// Records sent to replicas with an older version.
+    pub repairs: u64,
+    /// Writes kept for a replica that missed them.
+    pub hints: u64,
+    /// Reads sent to another replica because one was slower than usual.
+    pub hedges: u64,
+    /// Reads sent to another replica because one failed or was silent.
+    pub failovers: u64,
+}
+
+impl ClientStats {
+    /// Returns the share of hits among reads, from 0 to 1; 0 before the first read.
+    pub fn hit_rate(&self) -> f64 {
+        self.hits as f64 / (self.hits + self.misses).max(1) as f64
+    }
+}
+
+/// A node, or a server of an engine, as a client last saw it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct NodeStatus {
+    /// The id of the node, or the address of the server.
+    pub id: String,
+    /// Whether it answers.
+    pub state: NodeState,
+    /// The smoothed response time; zero before the first answer.
+    pub round_trip: Duration,
 }

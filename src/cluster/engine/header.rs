@@ -4,7 +4,7 @@
 //! They are 0xFF, the format (1), the codec's flags, 0, and a version: 48 bits of milliseconds, 16
 //! bits of a counter and 64 random bits, big-endian.
 
-use crate::cluster::engine::clock::wall_ms;
+use super::wall_ms;
 use crate::cluster::wire::limits::VALUE_BYTES_MAX;
 
 /// The length of the header.

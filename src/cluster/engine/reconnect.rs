@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio::sync::SetOnce;
 use tokio::task::{JoinHandle, spawn};
 
-use super::shared::Shared;
+use super::Shared;
 
 /// A connection that all callers share, or the error of the last attempt to open it.
 pub(crate) struct Reconnecting<T, E>(Shared<Option<Attempt<T, E>>>);

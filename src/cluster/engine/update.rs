@@ -1,7 +1,7 @@
 //! What commands such as `INCR` do to a stored value.
 
 use super::header::{LONG, PLAIN_BYTES_MAX, decode};
-use super::store::{EngineError, EngineResult};
+use super::{EngineError, EngineResult};
 use crate::cluster::wire::{Change, StoredValue, Update, UpdateReply};
 
 /// Like [`Update::apply`], for a value with a header and its deadline.

@@ -11,7 +11,7 @@ use tokio::sync::{Mutex, Notify};
 use tokio::time::error::Elapsed;
 use tokio::time::{Instant, timeout};
 
-use super::shared::Shared;
+use super::Shared;
 
 tokio::task_local! {
     /// When the running call began, and its timeout.

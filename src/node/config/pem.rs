@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::files;
-use crate::cluster::engine::base64;
+use crate::cluster::engine::decode_base64;
 
 /// PEM text or the file that holds it. `Debug` does not show the text.
 #[derive(Clone)]
@@ -90,7 +90,7 @@ impl PemSection<'_> {
         }
         let letters = self.body.replace("\\n", "").replace("\\r", "");
         let letters: String = letters.chars().filter(|letter| !is_between(*letter)).collect();
-        let bytes = base64::decoded(&letters).filter(|bytes| !bytes.is_empty());
+        let bytes = decode_base64(&letters).filter(|bytes| !bytes.is_empty());
         bytes.ok_or_else(|| {
             format!("the text after BEGIN {label} is not valid base64, or is cut off")
         })
@@ -105,7 +105,7 @@ pub(crate) fn is_text(text: &str) -> bool {
 /// Decodes PEM that was encoded as base64 again.
 fn unpacked(text: &str) -> Option<String> {
     let letters: String = text.chars().filter(|letter| !is_between(*letter)).collect();
-    let bytes = letters.starts_with(PACKED).then(|| base64::decoded(&letters)).flatten()?;
+    let bytes = letters.starts_with(PACKED).then(|| decode_base64(&letters)).flatten()?;
     String::from_utf8(bytes).ok()
 }
 

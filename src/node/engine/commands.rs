@@ -4,12 +4,11 @@ use futures::future::join_all;
 
 use super::locks::KeyAccess;
 use super::status::EngineStatus;
-use crate::cluster::engine::clock::wall_ms;
 use crate::cluster::engine::header::{HEADER_BYTES, LONG, PLAIN_BYTES_MAX, decode, has_header};
-use crate::cluster::engine::store::{
-    EngineError, EngineResult, EntryStore, PutOptions, StoredEntry, WriteCondition,
-};
 use crate::cluster::engine::update::decide;
+use crate::cluster::engine::{
+    EngineError, EngineResult, EntryStore, PutOptions, StoredEntry, WriteCondition, wall_ms,
+};
 use crate::cluster::wire::limits::{FRAME_BYTES_MAX, VALUES_BYTES_MAX};
 use crate::cluster::wire::{
     Command, Decoder, Encoder, EngineCommand, KeyScan, Protocol, Target, Update, UpdateReply, Words,

@@ -20,8 +20,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
 use crate::cluster::engine::address::Address;
-use crate::cluster::engine::any::AnyStore;
-use crate::cluster::engine::store::{EngineError, EntryStore};
+use crate::cluster::engine::{AnyStore, EngineError, EntryStore};
 use crate::cluster::engine::window::within;
 use crate::cluster::wire::{Encoder, Protocol};
 use crate::node::log::{Level, Log};

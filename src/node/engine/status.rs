@@ -5,9 +5,8 @@ use std::cell::{Cell, RefCell};
 use tokio::sync::Notify;
 
 use crate::cluster::engine::changes::{ChangeFeed, OnChange};
-use crate::cluster::engine::clock::wall_ms;
 use crate::cluster::engine::header::VersionGenerator;
-use crate::cluster::engine::store::{EngineResult, EntryStore};
+use crate::cluster::engine::{EngineResult, EntryStore, wall_ms};
 use crate::cluster::wire::{ENGINE_PROTOCOL, Encoder};
 
 /// The status of a gateway.

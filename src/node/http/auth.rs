@@ -3,7 +3,7 @@
 use hyper::HeaderMap;
 use hyper::header::{AUTHORIZATION, ORIGIN, SEC_WEBSOCKET_PROTOCOL};
 
-use crate::cluster::engine::base64;
+use crate::cluster::engine::decode_base64;
 use crate::node::config::Config;
 
 /// The only subprotocol of `WebSockets`.
@@ -38,7 +38,7 @@ pub(crate) fn offered(headers: &HeaderMap) -> Vec<&str> {
 /// a wrong token.
 pub(crate) fn offered_token(offered: &[&str]) -> Option<Vec<u8>> {
     let text = offered.iter().find_map(|text| text.strip_prefix("bearer."))?;
-    Some(base64::decoded(text).unwrap_or_default())
+    Some(decode_base64(text).unwrap_or_default())
 }
 
 const BEARER: &[u8] = b"Bearer ";

@@ -20,7 +20,7 @@ use super::reply::{
     HandlerResult, HttpResponse, error_response, method_not_allowed, refusal, unavailable,
 };
 use super::request::RequestContext;
-use crate::cluster::engine::clock::wall_ms;
+use crate::cluster::engine::wall_ms;
 use crate::cluster::wire::limits::{FRAME_BYTES_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use crate::cluster::wire::{Decoder, Protocol, ReplicaRecord, Reply as WireReply, Request};
 use crate::node::net::session::ClientSession;

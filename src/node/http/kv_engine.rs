@@ -10,8 +10,8 @@ use super::entry::{Found, METHODS, check_reply, deleted, max_age, reply_error, s
 use super::reply::{
     HandlerResult, HttpResponse, error_response, method_not_allowed, refusal, unavailable,
 };
+use crate::cluster::engine::WriteCondition;
 use crate::cluster::engine::header::{PLAIN_BYTES_MAX, VersionGenerator, decode};
-use crate::cluster::engine::store::WriteCondition;
 use crate::cluster::wire::{Decoder, Protocol, Value};
 use crate::node::net::session::ClientSession;
 

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use super::auth;
 use super::reply::{self, HttpResponse, error_response};
-use crate::cluster::engine::clock::wall_ms;
+use crate::cluster::engine::wall_ms;
 use crate::cluster::session::Trust;
 use crate::node::shards::worker::Worker;
 

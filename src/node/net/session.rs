@@ -11,7 +11,7 @@ use std::task::{Context, Poll};
 
 use tokio::task::spawn_local;
 
-use crate::cluster::engine::clock::wall_ms;
+use crate::cluster::engine::wall_ms;
 use crate::cluster::session::{
     Collector, CommandContext, CommandInterceptor, Host, Intercepted, NoInterceptor,
     OpenTransaction, Session, SessionStatus, Trust,

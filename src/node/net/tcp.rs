@@ -283,7 +283,7 @@ mod tests {
     use tokio::task::{LocalSet, unconstrained};
 
     use super::*;
-    use crate::cluster::engine::clock::wall_ms;
+    use crate::cluster::engine::wall_ms;
     use crate::node::shards::shared::SharedState;
     use crate::node::{CliAction, parse};
 

@@ -7,7 +7,7 @@
 use super::peers::{ShardRequest, ShardResponse, ShardResponses, Shards, ThreadMessage};
 use super::split::{CommandSplitter, MergeRule, PendingReply, ReplySource};
 use super::worker::Worker;
-use crate::cluster::engine::clock::wall_ms;
+use crate::cluster::engine::wall_ms;
 use crate::cluster::session::{
     Collector, HostTotals, OpenTransaction, RemoteSession, Replies, Session, SessionStatus,
 };

@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::{Notify, Semaphore};
 
 use crate::cluster::ReplicaConfig;
-use crate::cluster::engine::clock::wall_ms;
+use crate::cluster::engine::wall_ms;
 use crate::cluster::session::{Agreement, Trust};
 use crate::index::{HashKey, hash};
 use crate::node::access::{FAILED_LOGINS_MAX, FailedLogins, Tickets};

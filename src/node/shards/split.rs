@@ -7,7 +7,7 @@
 
 use super::peers::Shards;
 use super::worker::Worker;
-use crate::cluster::engine::clock::wall_ms;
+use crate::cluster::engine::wall_ms;
 use crate::cluster::session::{
     CommandContext, CommandInterceptor, Host, Intercepted, RemoteSession, Replies,
 };

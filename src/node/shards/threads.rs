@@ -13,7 +13,7 @@ use super::peers::{ShardRequest, ShardResponse, Shards, ThreadMessage};
 use super::shared::SharedState;
 use super::worker::Worker;
 use crate::cluster::Replica;
-use crate::cluster::engine::clock::wall_ms;
+use crate::cluster::engine::wall_ms;
 use crate::cluster::session::Invalidations;
 use crate::cluster::wire::limits::FRAME_BYTES_MAX;
 

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::peers::{ShardResponses, Shards};
 use super::shared::SharedState;
-use crate::cluster::engine::clock::wall_ms;
+use crate::cluster::engine::wall_ms;
 use crate::cluster::session::{Host, HostConfig, Session};
 use crate::cluster::{Replica, ReplicaConfig};
 use crate::node::config::Config;

@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 
-use crate::cluster::engine::clock::wall_ms;
+use crate::cluster::engine::wall_ms;
 use crate::cluster::{Replica, ReplicaConfig, SavedVersions};
 use crate::node::config::Config;
 use crate::node::log::{Level, Log};

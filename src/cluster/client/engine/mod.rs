@@ -1,33 +1,559 @@
-//! Redis, Valkey or NATS as the backend of a client.
+//! Redis, Valkey or NATS as the backend of a client, on tokio. Calls run in the caller's task.
+//!
+//! `lease.rs` holds the leases and guards of loads, and `near.rs` the near copies.
 
-#[cfg(all(
-    any(feature = "redis", feature = "nats"),
-    not(all(target_arch = "wasm32", target_os = "unknown"))
-))]
-mod tokio;
+mod lease;
+mod near;
 
-use super::backend::Backend;
-use super::error::ClientError;
-use super::options::Options;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
-/// Returns the backend for the engine at `url`, which connects when it is first used.
-#[allow(unused_variables, reason = "without an engine there are no options to read")]
-pub(super) fn open(url: &str, options: &Options) -> Result<Box<dyn Backend>, ClientError> {
-    #[cfg(all(
-        any(feature = "redis", feature = "nats"),
-        not(all(target_arch = "wasm32", target_os = "unknown"))
-    ))]
-    if let Some(backend) = tokio::open(url, options)? {
-        return Ok(backend);
-    }
-    if cfg!(all(target_arch = "wasm32", target_os = "unknown")) {
-        return Err(ClientError::Unsupported(
-            "pages and workers cannot connect to an engine; give nodes".into(),
-        ));
-    }
-    let is_nats = ["nats", "tls"].iter().any(|scheme| url.trim().starts_with(scheme));
-    let feature = if is_nats { "nats" } else { "redis" };
-    Err(ClientError::Unsupported(format!(
-        "this engine needs the feature `{feature}`; run cargo add tidecache --features {feature}"
-    )))
+use futures::future::{Either, OptionFuture, join, select};
+use tokio::runtime::Handle;
+use tokio::sync::{Notify, SetOnce};
+use tokio::time::{Instant, sleep_until, timeout};
+use tokio_rustls::rustls::pki_types::CertificateDer;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
+
+use crate::cluster::client::address::NodeAddress;
+use crate::cluster::client::backend::{Answer, Backend, Lease, Lookup};
+use crate::cluster::client::error::ClientError;
+use crate::cluster::client::options::{Options, Token};
+use crate::cluster::client::value::{Encoded, ValueError};
+use crate::cluster::client::{ClientStats, NodeStatus};
+use crate::cluster::engine::address::Address;
+use crate::cluster::engine::header::{FORMAT, HEADER_BYTES, VersionGenerator};
+use crate::cluster::engine::window::within;
+use crate::cluster::engine::{
+    AnyStore, EngineError, EngineLimits, EngineResult, EntryStore, PING_TIMEOUT, PutOptions,
+    Shared, WriteCondition, header, tls,
+};
+use crate::cluster::{Consistency, NodeState};
+
+use lease::{LOAD_MAX, Load, Loads, pause};
+use near::{DropCopy, NearCopies};
+
+/// Checks the options and returns the backend; `None` if the feature of its engine is missing.
+pub(super) fn open(url: &str, options: &Options) -> Result<Option<Box<dyn Backend>>, ClientError> {
+    let address = Address::parse(url)
+        .and_then(|address| address.with_sentinel_password(options.sentinel_password.clone()))
+        .map_err(|why| ClientError::invalid(format!("the engine's address is invalid: {why}")))?;
+    refuse_options_of_nodes(options)?;
+    let roots = roots_of(&options.root_certificates)?;
+    let address = Address { roots, is_of_gateway: false, ..address };
+    let prefix = options.prefix.as_deref().unwrap_or(address.default_prefix());
+    let Some(store) = AnyStore::new(address.clone(), prefix) else {
+        return Ok(None);
+    };
+    let near = (options.near > 0).then(|| NearCopies::new(options.near)).transpose()?;
+    Ok(Some(Box::new(EngineBackend::new(&address, store, near))))
 }
+
+/// An option that an engine does not have is never ignored.
+fn refuse_options_of_nodes(options: &Options) -> Result<(), ClientError> {
+    let plain = Options::default();
+    let given = [
+        ("epoch", options.epoch != plain.epoch),
+        ("replication_factor", options.replicas.is_some()),
+        ("read_quorum", options.read_quorum.is_some()),
+        ("write_quorum", options.write_quorum.is_some()),
+        ("read_repair", options.read_repair != plain.read_repair),
+        ("hedge", options.hedge != plain.hedge),
+        ("max_ttl", options.max_ttl != plain.max_ttl),
+        ("Consistency::All", options.consistency == Consistency::All),
+        ("token (a login stands in its address)", !matches!(options.token, Token::None)),
+    ];
+    given.iter().find(|(_, is_given)| *is_given).map_or(Ok(()), |(name, _)| {
+        Err(ClientError::Unsupported(format!("an engine has no {name}; leave it out")))
+    })
+}
+
+/// Returns the certificates of PEM files.
+fn roots_of(files: &[Vec<u8>]) -> Result<Vec<CertificateDer<'static>>, ClientError> {
+    let mut roots = Vec::new();
+    for file in files {
+        let file = file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(file);
+        match CertificateDer::pem_slice_iter(file).collect::<Result<Vec<_>, _>>() {
+            Ok(read) if !read.is_empty() && read.iter().all(tls::is_valid) => roots.extend(read),
+            _ => {
+                return Err(ClientError::invalid(
+                    "root_certificates has no certificate, or an invalid one; give the content of \
+                     a PEM file, which has -----BEGIN CERTIFICATE-----",
+                ));
+            }
+        }
+    }
+    Ok(roots)
+}
+
+/// An engine as the backend of a client.
+///
+/// The calls of a client as calls of an engine's store, as
+/// `src/ts/cluster/engines/engine-backend.ts` makes them.
+struct EngineBackend(Arc<Entries>);
+
+/// What a backend shares with its leases.
+struct Entries {
+    connection: Arc<EngineConnection>,
+    loads: Arc<Loads>,
+    limits: EngineLimits,
+    versions: Shared<VersionGenerator>,
+}
+
+/// The right to load a key.
+struct EngineLease {
+    entries: Arc<Entries>,
+    load: Load,
+}
+
+impl EngineBackend {
+    fn new(address: &Address, store: AnyStore, near: Option<NearCopies>) -> Self {
+        let limits = store.limits();
+        Self(Arc::new(Entries {
+            connection: Arc::new(EngineConnection::new(address, store, near)),
+            loads: Arc::new(Loads::new()),
+            limits,
+            versions: Shared::default(),
+        }))
+    }
+
+    fn unsupported(&self, what: &str) -> ClientError {
+        ClientError::Unsupported(format!("the engine '{}' {what}", self.0.connection.name))
+    }
+}
+
+impl Backend for EngineBackend {
+    fn get<'a>(
+        &'a self,
+        key: &'a str,
+        consistency: Consistency,
+        timeout: Duration,
+    ) -> Answer<'a, Option<Encoded>> {
+        match (consistency, &self.0.connection.near) {
+            (Consistency::All, _) => {
+                Box::pin(async { Err(self.unsupported("has no Consistency::All; leave it out")) })
+            }
+            (Consistency::One, Some(near)) => Box::pin(async move {
+                if self.0.connection.is_closed() {
+                    return Err(ClientError::Closed);
+                }
+                match near.get(key) {
+                    Some(copy) => Ok(Some(copy)),
+                    // The future is large and would be part of every hit.
+                    None => Box::pin(self.0.read_and_keep(near, key, timeout)).await,
+                }
+            }),
+            _ => Box::pin(self.0.read(key, timeout)),
+        }
+    }
+
+    fn put<'a>(
+        &'a self,
+        key: &'a str,
+        value: Encoded,
+        ttl: Duration,
+        timeout: Duration,
+    ) -> Answer<'a, ()> {
+        Box::pin(async move {
+            let (stored, ttl_ms) = self.0.prepare(value, ttl)?;
+            let options = PutOptions { ttl_ms, condition: WriteCondition::Always };
+            let store = self.0.connection.store()?;
+            let put = || store.put(key.as_bytes(), &stored, options);
+            self.0.write(Some(key), timeout, put).await.map(drop)
+        })
+    }
+
+    fn delete<'a>(&'a self, key: &'a str, timeout: Duration) -> Answer<'a, bool> {
+        Box::pin(async move {
+            let store = self.0.connection.store()?;
+            self.0.write(Some(key), timeout, || store.remove(key.as_bytes())).await
+        })
+    }
+
+    fn touch<'a>(&'a self, key: &'a str, ttl: Duration, timeout: Duration) -> Answer<'a, bool> {
+        Box::pin(async move {
+            let (ttl_ms, store) = (self.0.checked_ttl(ttl)?, self.0.connection.store()?);
+            let _copy = self.0.drop_copy(Some(key));
+            self.0.connection.call(timeout, || store.extend(key.as_bytes(), ttl_ms)).await
+        })
+    }
+
+    fn clear(&self, timeout: Duration) -> Answer<'_, ()> {
+        Box::pin(async move {
+            let store = self.0.connection.store()?;
+            self.0.write(None, timeout, || store.wipe(b"")).await
+        })
+    }
+
+    fn load<'a>(&'a self, key: &'a str, timeout: Duration) -> Answer<'a, Lookup> {
+        Box::pin(async move {
+            let (entries, start) = (&self.0, Instant::now());
+            loop {
+                if let Some(found) = entries.read(key, timeout).await? {
+                    return Ok(Lookup::Found(found));
+                }
+                let mut load = Load::new(&entries.connection, &entries.loads, key);
+                let (may_load, may_store) = match load.claim(timeout).await {
+                    // An engine that is full or read-only still has values, but no leases.
+                    Err(ClientError::Engine(_)) => (true, false),
+                    is_granted => (is_granted? || start.elapsed() > LOAD_MAX, true),
+                };
+                if may_load {
+                    let guard = OptionFuture::from(may_store.then(|| load.guard(timeout)));
+                    // Between the read and the lease another client may have stored a value.
+                    return Ok(match join(entries.read(key, timeout), guard).await.0? {
+                        Some(found) => Lookup::Found(found),
+                        None => {
+                            Lookup::Lease(Box::new(EngineLease { entries: entries.clone(), load }))
+                        }
+                    });
+                }
+                pause(&entries.connection, start.elapsed()).await?;
+            }
+        })
+    }
+
+    fn connect(&self, timeout: Duration) -> Answer<'_, ()> {
+        Box::pin(self.0.connection.connect(timeout))
+    }
+
+    fn nodes(&self) -> Vec<NodeStatus> {
+        self.0.connection.servers()
+    }
+
+    fn count(&self, stats: &mut ClientStats) {
+        stats.near_hits = self.0.connection.near.as_ref().map_or(0, NearCopies::hits);
+    }
+
+    fn reconfigure(&self, _nodes: Vec<NodeAddress>, _epoch: u64) -> Result<(), ClientError> {
+        if self.0.connection.is_closed() {
+            return Err(ClientError::Closed);
+        }
+        Err(self.unsupported("finds its servers itself; build a new client for another address"))
+    }
+
+    fn close(&self) -> Answer<'_, ()> {
+        self.0.connection.close();
+        Box::pin(async {
+            self.0.loads.returned().await;
+            Ok(())
+        })
+    }
+}
+
+impl Drop for EngineBackend {
+    fn drop(&mut self) {
+        self.0.connection.close();
+    }
+}
+
+impl Lease for EngineLease {
+    fn fill(&self, value: Encoded, ttl: Duration, timeout: Duration) -> Answer<'_, bool> {
+        Box::pin(async move {
+            let Self { entries, load } = self;
+            let (stored, ttl_ms) = entries.prepare(value, ttl)?;
+            let _copy = entries.drop_copy(Some(&load.key));
+            load.fill(&stored, ttl_ms, timeout).await
+        })
+    }
+}
+
+impl Entries {
+    async fn read(&self, key: &str, limit: Duration) -> Result<Option<Encoded>, ClientError> {
+        let store = self.connection.store()?;
+        let stored = self.connection.call(limit, || store.read(key.as_bytes())).await?;
+        stored.map(|stored| decode(key, stored)).transpose()
+    }
+
+    /// Reads a value with its lifetime, and keeps a near copy unless it has changed meanwhile.
+    async fn read_and_keep(
+        &self,
+        near: &NearCopies,
+        key: &str,
+        limit: Duration,
+    ) -> Result<Option<Encoded>, ClientError> {
+        let store = self.connection.store()?;
+        let Some(read) = near.begin_read(key) else { return self.read(key, limit).await };
+        let found = self.connection.call(limit, || store.find(key.as_bytes())).await?;
+        let Some(found) = found else { return Ok(None) };
+        let value = decode(key, found.stored)?;
+        let ttl = u64::try_from(found.ttl_left_ms).map_or(Duration::MAX, Duration::from_millis);
+        near.keep(&read, key, &value, ttl);
+        Ok(Some(value))
+    }
+
+    /// Writes a key, or all: what loaders of this client have begun to load is then not stored.
+    async fn write<T, F: Future<Output = EngineResult<T>>>(
+        &self,
+        key: Option<&str>,
+        limit: Duration,
+        write: impl Fn() -> F,
+    ) -> Result<T, ClientError> {
+        let _copy = self.drop_copy(key);
+        self.loads.void(key);
+        self.connection.call(limit, write).await
+    }
+
+    /// Drops the near copy of a key, or all, when a write ends, however it ends.
+    fn drop_copy<'a>(&'a self, key: Option<&'a str>) -> Option<DropCopy<'a>> {
+        self.connection.near.as_ref().map(|near| DropCopy { near, key })
+    }
+
+    /// Checks a value and its TTL, and adds the header.
+    fn prepare(
+        &self,
+        value: Encoded,
+        ttl: Duration,
+    ) -> Result<(Vec<u8>, Option<u64>), ClientError> {
+        let Encoded { mut bytes, flags } = value;
+        let limit = self.limits.stored_bytes_max - HEADER_BYTES;
+        if bytes.len() > limit {
+            return Err(ClientError::ValueTooLarge { bytes: bytes.len(), limit });
+        }
+        let ttl_ms = self.checked_ttl(ttl)?;
+        let header = self.versions.lock().header(flags as u8);
+        bytes.splice(..0, header);
+        Ok((bytes, ttl_ms))
+    }
+
+    /// Returns a TTL in milliseconds; `None` for one that is too long to count, which is forever.
+    fn checked_ttl(&self, ttl: Duration) -> Result<Option<u64>, ClientError> {
+        let (ttl_ms, ttl_ms_min) = (ttl.as_millis(), self.limits.ttl_ms_min);
+        if ttl_ms < ttl_ms_min.into() {
+            return Err(ClientError::invalid(format!(
+                "the TTL is {ttl_ms} ms; '{}' keeps entries {ttl_ms_min} ms at least",
+                self.connection.name
+            )));
+        }
+        Ok((ttl_ms < 1 << 53).then_some(ttl_ms as u64))
+    }
+}
+
+/// Removes the header of a stored value.
+fn decode(key: &str, mut stored: Vec<u8>) -> Result<Encoded, ClientError> {
+    let Some(flags) = header::decode(&stored).map(|envelope| envelope.flags.into()) else {
+        let error = match header::newer_version(&stored) {
+            Some(version) => ValueError::reading(
+                &format!("its format is version {version}, and this client reads version {FORMAT}"),
+                "update tidecache, or give the cache a bucket or prefix of its own",
+            ),
+            None => ValueError::reading(
+                "another program wrote it",
+                "delete the key, or give the cache a bucket or prefix of its own",
+            ),
+        };
+        return Err(ClientError::Value { key: key.into(), error });
+    };
+    stored.drain(..HEADER_BYTES);
+    Ok(Encoded { bytes: stored, flags })
+}
+
+/// What the calls and the tasks of one client share.
+struct EngineConnection {
+    /// The engine's name in errors.
+    name: &'static str,
+    near: Option<NearCopies>,
+    /// `None` once the client is closed. The sockets close when the last call has ended.
+    store: Shared<Option<Arc<AnyStore>>>,
+    closed: SetOnce<()>,
+    servers: Shared<Vec<NodeStatus>>,
+    /// Notified when a call has failed or is slow.
+    failed: Notify,
+    /// Whether the task runs that checks the servers and watches changes.
+    is_monitored: AtomicBool,
+}
+
+impl EngineConnection {
+    fn new(address: &Address, store: AnyStore, near: Option<NearCopies>) -> Self {
+        let servers = address.hosts.iter().map(|(host, port)| NodeStatus {
+            id: format!("{host}:{port}"),
+            state: NodeState::Down,
+            round_trip: Duration::ZERO,
+        });
+        Self {
+            name: address.name(),
+            near,
+            store: Shared::new(Some(Arc::new(store))),
+            closed: SetOnce::new(),
+            servers: Shared::new(servers.collect()),
+            failed: Notify::new(),
+            is_monitored: AtomicBool::new(false),
+        }
+    }
+
+    /// Returns the store for a call. The first call starts the monitor, and so does the first after
+    /// the monitor's runtime has ended.
+    fn store(self: &Arc<Self>) -> Result<Arc<AnyStore>, ClientError> {
+        let store = self.store.get().ok_or(ClientError::Closed)?;
+        let runtime = Handle::try_current().map_err(|_| ClientError::NoRuntime)?;
+        let is_monitored = &self.is_monitored;
+        if !is_monitored.load(Ordering::Acquire) && !is_monitored.swap(true, Ordering::AcqRel) {
+            runtime.spawn(Monitor(Arc::clone(self)).run(Arc::clone(&store)));
+        }
+        Ok(store)
+    }
+
+    /// Runs a call of the store until `limit` has passed or the client is closed. It is repeated
+    /// once if the connection was lost, because a closed one is only noticed when it is used.
+    async fn call<T, F: Future<Output = EngineResult<T>>>(
+        &self,
+        limit: Duration,
+        call: impl Fn() -> F,
+    ) -> Result<T, ClientError> {
+        let mut attempts = pin!(within(limit, async {
+            let mut is_first = true;
+            loop {
+                match call().await {
+                    Err(error) if error.is_lost && is_first => is_first = false,
+                    answer => return answer,
+                }
+            }
+        }));
+        let mut answer = self.unless_closed(pin!(timeout(SLOW, &mut attempts))).await?;
+        if answer.is_err() {
+            self.failed.notify_one();
+            answer = Ok(self.unless_closed(attempts).await?);
+        }
+        match answer.and_then(|answer| answer) {
+            Ok(answer) => answer.map_err(|error| self.error(&error)),
+            Err(_) => Err(self.error(&no_answer(limit))),
+        }
+    }
+
+    /// Waits until a server answers and changes are reported. Of the failures it waits out only
+    /// those of the network.
+    async fn connect(self: &Arc<Self>, limit: Duration) -> Result<(), ClientError> {
+        let (store, mut last) = (self.store()?, no_answer(limit));
+        let attempts = async {
+            loop {
+                match self.find_servers(&store).await {
+                    Err(error) if error.is_lost => last = error,
+                    answer => break answer?,
+                }
+                sleep_until(Instant::now() + CONNECT_INTERVAL).await;
+            }
+            if let Some(near) = &self.near {
+                last = EngineError::failure(NO_CHANGES);
+                near.changes.completed().await;
+            }
+            Ok(())
+        };
+        let answer = self.unless_closed(pin!(timeout(limit, attempts))).await?;
+        answer.unwrap_or(Err(last)).map_err(|error| self.error(&error))
+    }
+
+    /// Returns the result of `work`, or an error as soon as the client is closed.
+    async fn unless_closed<T>(
+        &self,
+        work: impl Future<Output = T> + Unpin,
+    ) -> Result<T, ClientError> {
+        match select(work, pin!(self.closed.wait())).await {
+            Either::Left((result, _)) => Ok(result),
+            Either::Right(_) => Err(ClientError::Closed),
+        }
+    }
+
+    fn is_closed(&self) -> bool {
+        self.closed.initialized()
+    }
+
+    fn close(&self) {
+        self.store.set(None);
+        // It may be closed already.
+        let _ = self.closed.set(());
+    }
+
+    fn servers(&self) -> Vec<NodeStatus> {
+        self.servers.get()
+    }
+
+    fn error(&self, error: &EngineError) -> ClientError {
+        // The first word is a code for clients of the gateway.
+        let why = error.text.split_once(' ').map_or(&*error.text, |(_, why)| why);
+        if !error.is_failure {
+            return ClientError::Unsupported(why.into());
+        }
+        self.failed.notify_one();
+        ClientError::Engine(format!("the engine '{}' failed: {why}", self.name))
+    }
+
+    /// Asks which servers there are, and notes which of them answer.
+    async fn find_servers(&self, store: &AnyStore) -> EngineResult<()> {
+        let mut found = store.info().await?.servers.to_vec();
+        found.sort();
+        let mut servers = self.servers.lock();
+        let round_trip = servers.first().map_or(Duration::ZERO, |server| server.round_trip);
+        let status = |(id, is_up)| {
+            let state = if is_up { NodeState::Up } else { NodeState::Down };
+            NodeStatus { id, state, round_trip }
+        };
+        *servers = found.into_iter().map(status).collect();
+        Ok(())
+    }
+}
+
+/// The task that checks the servers and watches changes, until the client is closed.
+struct Monitor(Arc<EngineConnection>);
+
+impl Monitor {
+    async fn run(self, store: Arc<AnyStore>) {
+        let watching = async {
+            if let Some(near) = &self.0.near {
+                near.changes.run(store.watch(&near.changes)).await;
+            }
+        };
+        let _ = self.0.unless_closed(pin!(join(self.check(&store), watching))).await;
+    }
+
+    /// Checks often while something fails, and rarely otherwise. A check also replaces a connection
+    /// that hangs, creates a lost bucket again, and measures the clock of NATS.
+    async fn check(&self, store: &AnyStore) {
+        let (connection, mut is_suspect) = (&self.0, true);
+        loop {
+            let finding = async {
+                let find = || timeout(2 * PING_TIMEOUT, connection.find_servers(store));
+                is_suspect && !matches!(find().await, Ok(Ok(())))
+            };
+            let (is_up, is_missing) = join(store.is_reachable(), finding).await;
+            // The first request may have had to connect.
+            let start = Instant::now();
+            if is_up && store.is_reachable().await {
+                let round_trip = start.elapsed();
+                connection.servers.lock().iter_mut().for_each(|it| it.round_trip = round_trip);
+            } else if is_missing {
+                connection.servers.lock().iter_mut().for_each(|it| it.state = NodeState::Down);
+            }
+            sleep_until(Instant::now() + CHECK_INTERVAL_MIN).await;
+            is_suspect = !is_up
+                || connection.servers().iter().any(|server| server.state != NodeState::Up)
+                || timeout(CHECK_INTERVAL_MAX, connection.failed.notified()).await.is_ok();
+        }
+    }
+}
+
+impl Drop for Monitor {
+    fn drop(&mut self) {
+        if let Some(near) = &self.0.near {
+            near.changes.set_incomplete();
+        }
+        self.0.is_monitored.store(false, Ordering::Release);
+    }
+}
+
+fn no_answer(limit: Duration) -> EngineError {
+    let ms = limit.as_millis();
+    EngineError::failure(format!("no answer within {ms} ms; a write may have taken effect"))
+}
+
+/// A call that takes longer causes a check.
+const SLOW: Duration = Duration::from_millis(500);
+/// The pause between attempts of `connect`.
+const CONNECT_INTERVAL: Duration = Duration::from_millis(100);
+/// The time between checks while something fails, and otherwise.
+const CHECK_INTERVAL_MIN: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(15);
+
+const NO_CHANGES: &str = "it does not report changes, which the near cache needs; allow CLIENT \
+    TRACKING in Redis, or the creation of consumers in NATS";

@@ -14,8 +14,6 @@
 //! | `tasks.rs` | the timer, and the task that keeps each connection |
 
 mod calls;
-mod membership;
-mod peer;
 mod state;
 mod tasks;
 
@@ -24,19 +22,19 @@ use core::task::Poll;
 use core::time::Duration;
 use std::sync::{Arc, Mutex};
 
-use super::address::NodeAddress;
+use super::address::{Member, NodeAddress};
 use super::backend::{Answer, Backend, Lease, Lookup};
 use super::error::ClientError;
-use super::lock;
-use super::options::Options;
-use super::platform::{self, Connector};
-use super::status::{ClientStats, NodeStatus};
-use super::token::Token;
+use super::options::{Options, Token};
+use super::platform::Connector;
 use super::value::Encoded;
+use super::{ClientStats, NodeStatus, lock, platform};
 use crate::cluster::wire::limits::VALUE_BYTES_MAX;
-use crate::cluster::{Action, Consistency, Hit, LoadLease, Outcome};
+use crate::cluster::{
+    Action, Config, Consistency, Hit, LoadLease, NODES_MAX, NodeConfig, Outcome, Quorum,
+};
+
 use calls::Wish;
-use membership::Membership;
 use state::State;
 
 /// The backend of a client of nodes.
@@ -292,4 +290,91 @@ impl Drop for NodeLease {
 
 fn value_of(hit: Hit) -> Encoded {
     Encoded { bytes: hit.value, flags: hit.flags }
+}
+
+/// Checked nodes with quorums that overlap.
+struct Membership {
+    members: Vec<Member>,
+    config: Config,
+}
+
+impl Membership {
+    /// Checks the nodes of an epoch against the options. `writer` makes versions unique.
+    fn new(
+        options: &Options,
+        nodes: Vec<NodeAddress>,
+        epoch: u64,
+        writer: u64,
+    ) -> Result<Self, ClientError> {
+        if !(1..=NODES_MAX).contains(&nodes.len()) {
+            let count = nodes.len();
+            return Err(ClientError::invalid(format!(
+                "there are {count} nodes; give 1 to {NODES_MAX}, such as ws://host:5000"
+            )));
+        }
+        if !(1..=EPOCH_MAX).contains(&epoch) {
+            return Err(ClientError::invalid(format!("the epoch is {epoch}; give 1 to 2^53 - 1")));
+        }
+        let mut members: Vec<Member> = Vec::new();
+        for node in nodes {
+            let member = node.check(members.len() + 1)?;
+            if members.iter().any(|other| other.id == member.id) {
+                let text = format!("two nodes have the id {}; give each its own", member.id);
+                return Err(ClientError::invalid(text));
+            }
+            members.push(member);
+        }
+        let placed = members.iter().map(|Member { id, weight, zone, .. }| NodeConfig {
+            id: id.as_bytes().into(),
+            weight: *weight,
+            zone: zone.as_bytes().into(),
+        });
+        let defaults = Config::new(placed.collect(), writer);
+        let config = Config {
+            epoch,
+            quorum: quorum(options, members.len() as u32)?,
+            read_repair: options.read_repair,
+            hedge: options.hedge,
+            near: options.near,
+            max_ttl: options.max_ttl,
+            max_op: defaults.max_op.max(options.timeout),
+            ..defaults
+        };
+        Ok(Self { members, config })
+    }
+
+    /// Checks that a client with the configuration `present` may change to these nodes.
+    fn check_follows(&self, present: &Config) -> Result<(), ClientError> {
+        let Config { epoch, nodes, .. } = &self.config;
+        let is_same = nodes.len() == present.nodes.len()
+            && nodes.iter().all(|node| present.nodes.contains(node));
+        if *epoch > present.epoch || (*epoch == present.epoch && is_same) {
+            return Ok(());
+        }
+        Err(ClientError::invalid(format!(
+            "the present epoch is {}; start other nodes with a higher one, and give that",
+            present.epoch
+        )))
+    }
+}
+
+/// JavaScript's clients have to count as far.
+const EPOCH_MAX: u64 = (1 << 53) - 1;
+
+fn quorum(options: &Options, nodes: u32) -> Result<Quorum, ClientError> {
+    let within = |name: &str, count: u32, least: u32, most: u32, why: &str| {
+        if (least..=most).contains(&count) {
+            return Ok(count);
+        }
+        Err(ClientError::invalid(format!("{name} is {count}; give {least} to {most}{why}")))
+    };
+    let replicas = options.replicas.unwrap_or(Quorum::of_nodes(nodes).replicas);
+    let replicas = within("replication_factor", replicas, 1, nodes, ", the number of nodes")?;
+    let read = options.read_quorum.unwrap_or(Quorum::of_nodes(replicas).read);
+    let read = within("read_quorum", read, 1, replicas, ", the number of replicas")?;
+    let least = Quorum::of_reads(replicas, read).write;
+    let why = ", so that every read and every write meets a replica of the last write";
+    let write =
+        within("write_quorum", options.write_quorum.unwrap_or(least), least, replicas, why)?;
+    Ok(Quorum { replicas, read, write })
 }

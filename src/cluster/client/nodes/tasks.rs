@@ -25,8 +25,7 @@ use super::super::lock;
 use super::super::platform::{self, Alarm, Connection, LinkFailure, Received};
 use super::Shared;
 use super::calls::remember;
-use super::peer::LinkTask;
-use super::state::{Order, Plan, Readiness, State};
+use super::state::{LinkTask, Order, Plan, Readiness, State};
 use crate::cluster::coordinator::link::{FAILED, LATE};
 use crate::time::{Instant, Timer};
 

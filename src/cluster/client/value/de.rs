@@ -1,12 +1,13 @@
 //! A graph to a value of Rust: serde's traits for a [`Reader`]. Each method calls only those of a
 //! visitor that can succeed, because all of this is compiled again for every type.
 
+use serde::de;
 use serde::de::value::SeqDeserializer;
-use serde::de::{self, DeserializeSeed, Visitor};
+use serde::de::{DeserializeSeed, Expected, Visitor};
 
-use super::error::ValueError;
-use super::graph::Part;
-use super::reader::{Entries, Items, Names, Number, Reader};
+use super::error::{READ_OTHER_TYPE, Step, ValueError};
+use super::graph::{Binary, Budget, DEPTH_MAX, Element, Graph, Id, Part, SAFE_MAX, Span};
+use super::{date, float};
 
 type Name = &'static str;
 type Read<T> = Result<T, ValueError>;
@@ -256,5 +257,380 @@ impl<'de> de::VariantAccess<'de> for Variant<'_> {
             let entries = reader.entries(fields, &visitor)?;
             visitor.visit_map(entries)
         })
+    }
+}
+
+/// A place in a graph, read as what a type of Rust asks for. Nothing here is generic, so a program
+/// has it once; it keeps the limits on depth and expansion.
+pub(super) type Names = &'static [&'static str];
+
+/// What all readers of one value share.
+pub(super) struct Source<'a> {
+    pub graph: Graph<'a>,
+    pub budget: Budget,
+    pub is_json: bool,
+}
+
+/// One value that is about to be read.
+#[derive(Clone, Copy)]
+pub(super) struct Reader<'a> {
+    source: &'a Source<'a>,
+    pub part: Part,
+    /// The collections around it.
+    depth: u8,
+    /// The `Option`s and newtypes around it, since the last collection.
+    wraps: u8,
+    /// Whether it is the name of a property, which may stand for a number or a boolean.
+    is_name: bool,
+    /// Whether it is an element of 64 bits of a typed array, whose bytes the part is.
+    is_element: bool,
+}
+
+/// A number in the narrowest type of serde that holds it.
+#[derive(Clone, Copy)]
+pub(super) enum Number {
+    U64(u64),
+    I64(i64),
+    U128(u128),
+    I128(i128),
+    F64(f64),
+}
+
+impl<'a> Reader<'a> {
+    pub(super) fn new(source: &'a Source<'a>, root: Id) -> Self {
+        let part = Part::Null;
+        Self { source, part, depth: 0, wraps: 0, is_name: false, is_element: false }.at(root)
+    }
+
+    fn at(self, id: Id) -> Self {
+        match self.source.graph.part(id) {
+            Part::Boxed(inside) => Self { part: self.source.graph.part(inside), ..self },
+            part => Self { part, ..self },
+        }
+    }
+
+    pub(super) fn mismatch(&self, wanted: &dyn Expected) -> ValueError {
+        ValueError::mismatch(if self.is_element { "a BigInt" } else { self.part.kind() }, wanted)
+    }
+
+    pub(super) const fn is_nothing(&self) -> bool {
+        matches!(self.part, Part::Null | Part::Undefined | Part::Hole)
+    }
+
+    pub(super) fn is_some(&self) -> bool {
+        self.source.graph.inside_some(self.part).is_some()
+    }
+
+    pub(super) const fn is_number(&self) -> bool {
+        self.is_element
+            || matches!(
+                self.part,
+                Part::Integer(_) | Part::Float(_) | Part::BigInt(_) | Part::Hex(_)
+            )
+    }
+
+    /// Returns the reader for what is inside a newtype.
+    pub(super) fn wrapped(&self) -> Result<Self, ValueError> {
+        if self.wraps == DEPTH_MAX {
+            return Err(too_deep());
+        }
+        Ok(Self { wraps: self.wraps + 1, ..*self })
+    }
+
+    /// Returns the reader for what is inside `Some`.
+    pub(super) fn some(&self) -> Result<Self, ValueError> {
+        match self.source.graph.inside_some(self.part) {
+            Some(inside) => Ok(self.enter(Budget::ITEM)?.at(inside)),
+            None => self.wrapped(),
+        }
+    }
+
+    pub(super) fn bool(&self, wanted: &dyn Expected) -> Result<bool, ValueError> {
+        match (self.part, self.digits()?) {
+            (Part::Bool(bool), _) => Ok(bool),
+            (_, Some(name @ ("true" | "false"))) => Ok(name == "true"),
+            _ => Err(self.mismatch(wanted)),
+        }
+    }
+
+    /// Returns the text of a `BigInt` or of the name of a property.
+    fn digits(&self) -> Result<Option<&'a str>, ValueError> {
+        match self.part {
+            Part::BigInt(span) => self.spend_text(span).map(Some),
+            Part::String(span) if self.is_name => self.spend_text(span).map(Some),
+            _ => Ok(None),
+        }
+    }
+
+    /// Returns an integer, or a float if the value has a fraction or is beyond 128 bits.
+    pub(super) fn integer(&self, wanted: &dyn Expected) -> Result<Number, ValueError> {
+        let signed = match self.part {
+            Part::Integer(integer) => integer.into(),
+            Part::Float(float) if float.fract() != 0.0 => return Ok(Number::F64(float)),
+            Part::Float(float) if (0.0..u128::MAX as f64).contains(&float) => {
+                return Ok(unsigned(float as u128));
+            }
+            Part::Float(float) if (i128::MIN as f64..0.0).contains(&float) => float as i128,
+            Part::Float(float) => return Ok(Number::F64(float)),
+            Part::Binary(class, span) if self.is_element => {
+                element(class, self.source.graph.binary(span))
+            }
+            _ => {
+                let text = self.digits()?.ok_or_else(|| self.mismatch(wanted))?;
+                let (is_negative, digits) =
+                    text.strip_prefix('-').map_or((false, text), |d| (true, d));
+                match digits.parse::<u128>().ok() {
+                    Some(magnitude) if !is_negative => return Ok(unsigned(magnitude)),
+                    magnitude => magnitude
+                        .and_then(|magnitude| 0_i128.checked_sub_unsigned(magnitude))
+                        .ok_or_else(|| self.mismatch(wanted))?,
+                }
+            }
+        };
+        Ok(match u128::try_from(signed) {
+            Ok(magnitude) => unsigned(magnitude),
+            Err(_) => i64::try_from(signed).map_or(Number::I128(signed), Number::I64),
+        })
+    }
+
+    pub(super) fn float(&self, wanted: &dyn Expected) -> Result<f64, ValueError> {
+        match self.part {
+            Part::Float(float) => Ok(float),
+            Part::Integer(integer) => Ok(integer as f64),
+            Part::Binary(class, span) if self.is_element => {
+                Ok(element(class, self.source.graph.binary(span)) as f64)
+            }
+            _ => self.digits()?.and_then(float::parse).ok_or_else(|| self.mismatch(wanted)),
+        }
+    }
+
+    /// Returns a number for a type that takes any.
+    pub(super) fn number(&self, wanted: &dyn Expected) -> Result<Number, ValueError> {
+        if let Part::Float(float) = self.part {
+            return Ok(Number::F64(float));
+        }
+        match self.integer(wanted) {
+            // JSON has no BigInt: this is how JavaScript prints 1e20.
+            Ok(Number::U128(_) | Number::I128(_)) | Err(_) if self.source.is_json => {
+                self.float(wanted).map(Number::F64)
+            }
+            integer => integer,
+        }
+    }
+
+    pub(super) fn text(&self, wanted: &dyn Expected) -> Result<&'a str, ValueError> {
+        match self.part {
+            Part::String(span) | Part::Textual(_, span) => self.spend_text(span),
+            Part::Date(span) if span.len > 0 => self.spend_text(span),
+            Part::Binary(Binary::BYTES, _) => str::from_utf8(self.bytes(wanted)?)
+                .map_err(|_| ValueError::mismatch("binary data that is not UTF-8", wanted)),
+            _ => Err(self.mismatch(wanted)),
+        }
+    }
+
+    fn spend_text(&self, span: Span) -> Result<&'a str, ValueError> {
+        self.source.budget.spend(span.len as usize)?;
+        Ok(self.source.graph.text(span))
+    }
+
+    pub(super) fn bytes(&self, wanted: &dyn Expected) -> Result<&'a [u8], ValueError> {
+        match self.part {
+            Part::Binary(_, span) if !self.is_element => {
+                self.source.budget.spend(span.len as usize)?;
+                Ok(self.source.graph.binary(span))
+            }
+            Part::String(span) => self.spend_text(span).map(str::as_bytes),
+            _ => Err(self.mismatch(wanted)),
+        }
+    }
+
+    /// Returns the fields of the `SystemTime` that a `Date` is.
+    pub(super) fn time(&self, wanted: &dyn Expected) -> Result<[u64; 2], ValueError> {
+        let (seconds, nanos) = date::parse(self.text(wanted)?).ok_or_else(ValueError::damaged)?;
+        let reason = "it is a Date before 1970, which serde's SystemTime cannot be";
+        let early = |_| ValueError::reading(reason, "read it as a `JsDate`");
+        Ok([seconds.try_into().map_err(early)?, nanos.into()])
+    }
+
+    /// Returns the items of anything that JavaScript can iterate; those of a `Map` are pairs.
+    pub(super) fn items(&self, wanted: &dyn Expected) -> Result<Items<'a>, ValueError> {
+        let len = match self.part {
+            Part::Array(span) | Part::Set(span) => span.len,
+            Part::Map(span) => span.len / 2,
+            Part::Sparse(length, _) => length,
+            Part::Binary(class, span) if !self.is_element => span.len / class.width() as u32,
+            _ => return Err(self.mismatch(wanted)),
+        };
+        let inside = self.enter((len as usize).saturating_mul(Budget::ITEM))?;
+        Ok(Items { inside, next: 0, len, present: 0 })
+    }
+
+    /// Returns the entries of an object or a `Map`. A message may show those of its keys that are
+    /// among the `names`.
+    pub(super) fn entries(
+        &self,
+        names: Names,
+        wanted: &dyn Expected,
+    ) -> Result<Entries<'a>, ValueError> {
+        let (Part::Object(span) | Part::Bare(span) | Part::Map(span)) = self.part else {
+            return Err(self.mismatch(wanted));
+        };
+        let cost = (span.len as usize).saturating_mul(Budget::ITEM).saturating_add(Budget::MAP);
+        let inside = self.enter(cost)?;
+        let pairs = self.source.graph.links(span).as_chunks().0;
+        // A struct would take a number for the position of a field.
+        if !names.is_empty() && pairs.iter().any(|&[key, _]| self.at(key).is_number()) {
+            return Err(ValueError::mismatch("a Map with numbers as keys", wanted));
+        }
+        Ok(Entries { inside, pairs, next: 0, names })
+    }
+
+    fn enter(&self, cost: usize) -> Result<Self, ValueError> {
+        if self.depth == DEPTH_MAX {
+            return Err(too_deep());
+        }
+        self.source.budget.spend(cost)?;
+        Ok(Self { depth: self.depth + 1, wraps: 0, is_name: false, ..*self })
+    }
+}
+
+/// The items of a collection that have not been read.
+pub(super) struct Items<'a> {
+    inside: Reader<'a>,
+    next: u32,
+    len: u32,
+    /// How many items of a sparse array were not holes.
+    present: usize,
+}
+
+impl<'a> Items<'a> {
+    pub(super) const fn left(&self) -> usize {
+        (self.len - self.next) as usize
+    }
+
+    pub(super) fn take(&mut self) -> Option<Reader<'a>> {
+        let (inside, index) = (self.inside, self.next);
+        if index == self.len {
+            return None;
+        }
+        self.next += 1;
+        let graph = &inside.source.graph;
+        let part = match inside.part {
+            Part::Array(span) | Part::Set(span) => {
+                return Some(inside.at(graph.links(span)[index as usize]));
+            }
+            Part::Map(span) => Part::Array(Span { start: span.start + 2 * index, len: 2 }),
+            Part::Sparse(_, span) => match graph.links(span).as_chunks().0.get(self.present) {
+                Some(&[at, item]) if graph.count(at) == Some(index) => {
+                    self.present += 1;
+                    return Some(inside.at(item));
+                }
+                _ => Part::Hole,
+            },
+            Part::Binary(class, span) => {
+                let len = class.width() as u32;
+                let span = Span { start: span.start + index * len, len };
+                let bits = element(class, graph.binary(span));
+                match class.element() {
+                    Element::Float => Part::Float(from_bits(bits as u64, len)),
+                    _ if bits.unsigned_abs() <= SAFE_MAX.into() => Part::Integer(bits as i64),
+                    _ => {
+                        let part = Part::Binary(class, span);
+                        return Some(Reader { part, is_element: true, ..inside });
+                    }
+                }
+            }
+            _ => return None,
+        };
+        Some(Reader { part, ..inside })
+    }
+
+    /// Returns an error of the last item as the collection reports it.
+    pub(super) fn locate(&self, error: ValueError) -> ValueError {
+        error.at(Step::Index(self.next as usize - 1))
+    }
+
+    /// Fails if the type has not read all items.
+    pub(super) fn end(&self) -> Result<(), ValueError> {
+        let reason = "it has more items than the type";
+        if self.left() == 0 { Ok(()) } else { Err(ValueError::reading(reason, READ_OTHER_TYPE)) }
+    }
+}
+
+/// The entries of an object or a `Map` that have not been read.
+pub(super) struct Entries<'a> {
+    inside: Reader<'a>,
+    pairs: &'a [[Id; 2]],
+    next: usize,
+    names: Names,
+}
+
+impl<'a> Entries<'a> {
+    pub(super) const fn left(&self) -> usize {
+        self.pairs.len() - self.next
+    }
+
+    /// Returns the next key. A property that is `undefined` counts as missing.
+    pub(super) fn key(&mut self) -> Option<Reader<'a>> {
+        let is_name = !matches!(self.inside.part, Part::Map(_));
+        loop {
+            let &[key, value] = self.pairs.get(self.next)?;
+            self.next += 1;
+            if !is_name || !matches!(self.inside.at(value).part, Part::Undefined) {
+                return Some(Reader { is_name, ..self.inside.at(key) });
+            }
+        }
+    }
+
+    /// Returns the value of the last key.
+    pub(super) fn value(&self) -> Reader<'a> {
+        match self.pairs.get(self.next.wrapping_sub(1)) {
+            Some(&[_, value]) => self.inside.at(value),
+            None => Reader { part: Part::Undefined, ..self.inside },
+        }
+    }
+
+    /// Returns an error of the last entry as the collection reports it.
+    pub(super) fn locate(&self, error: ValueError) -> ValueError {
+        let index = self.next.saturating_sub(1);
+        let key = self.pairs.get(index).and_then(|&[key, _]| self.inside.source.graph.string(key));
+        let name = self.names.iter().find(|&&name| Some(name) == key);
+        error.at(name.map_or(Step::Entry(index), |name| Step::Name(name)))
+    }
+}
+
+fn too_deep() -> ValueError {
+    let remedy = "store a flatter value, or read it as a type that leaves out what leads back";
+    ValueError::reading("it holds itself, or is nested more than 128 deep", remedy)
+}
+
+fn unsigned(magnitude: u128) -> Number {
+    u64::try_from(magnitude).map_or(Number::U128(magnitude), Number::U64)
+}
+
+/// Returns an element of a typed array, or its bits if it is a float.
+fn element(class: Binary, bytes: &[u8]) -> i128 {
+    let bits = bytes.iter().rev().fold(0, |bits, &byte| bits << 8 | u64::from(byte));
+    let unused = 64 - 8 * bytes.len();
+    match class.element() {
+        Element::Signed => ((bits << unused).cast_signed() >> unused).into(),
+        _ => bits.into(),
+    }
+}
+
+/// Returns the float of IEEE 754 that has so many bytes.
+fn from_bits(bits: u64, bytes: u32) -> f64 {
+    match bytes {
+        8 => f64::from_bits(bits),
+        4 => f32::from_bits(bits as u32).into(),
+        _ => {
+            let magnitude = match (bits >> 10 & 31, bits & 1023) {
+                (31, 0) => f64::INFINITY,
+                (31, _) => f64::NAN,
+                (0, fraction) => fraction as f64,
+                (exponent, fraction) => ((1024 + fraction) << (exponent - 1)) as f64,
+            };
+            magnitude / if bits >> 15 == 0 { 16_777_216.0 } else { -16_777_216.0 }
+        }
     }
 }

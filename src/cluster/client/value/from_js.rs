@@ -8,8 +8,8 @@ use wasm_bindgen::{JsCast, JsValue};
 use super::error::ValueError;
 use super::flat::{DECIMAL_MAX, LENGTH_MAX};
 use super::graph::{Binary, Graph, Id, PROTO, Part, SAFE_MAX, Span, TEXT_CLASSES};
-use super::stored::{self, Codec, Encoded};
 use super::wrappers::JsBytes;
+use super::{Codec, Encoded};
 
 type Read<T> = Result<T, ValueError>;
 
@@ -29,7 +29,7 @@ pub(in super::super) fn encode_js(codec: Codec, value: &JsValue) -> Read<Encoded
     while let Some((id, value)) = walker.unread.pop() {
         walker.graph.parts[id as usize] = walker.part(&value)?;
     }
-    stored::write(codec, walker.graph, root)
+    super::write(codec, walker.graph, root)
 }
 
 struct Walker {

@@ -19,24 +19,24 @@ mod float;
 mod from_js;
 mod graph;
 mod json;
-mod reader;
 mod ser;
-mod stored;
 #[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
 mod to_js;
 mod wrappers;
 
+use core::fmt;
+
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use de::{Reader, Source};
+use error::DELETE;
 pub use error::ValueError;
 #[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
 pub(super) use from_js::encode_js;
-use graph::Budget;
-use reader::{Reader, Source};
+use graph::{Binary, Budget, Graph, Id, Part, Span};
+use json::LongIntegers;
 use ser::Builder;
-pub use stored::Codec;
-pub(super) use stored::Encoded;
 #[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
 pub(super) use to_js::decode_js;
 pub use wrappers::{JsBytes, JsDate, JsMap, JsSet};
@@ -49,7 +49,7 @@ pub(super) fn encode<T: Serialize + ?Sized>(
     let mut builder = Builder::new(codec == Codec::Json);
     let root = value.serialize(&mut builder)?;
     builder.checked(root)?;
-    stored::write(codec, builder.graph, root)
+    write(codec, builder.graph, root)
 }
 
 /// Returns the value of what nodes store.
@@ -57,7 +57,7 @@ pub(super) fn decode<T: DeserializeOwned>(
     codec: Codec,
     encoded: &Encoded,
 ) -> Result<T, ValueError> {
-    let (graph, root) = stored::read(codec, encoded)?;
+    let (graph, root) = read(codec, encoded)?;
     let budget = Budget::for_stored(encoded.bytes.len());
     T::deserialize(Reader::new(&Source { graph, budget, is_json: codec == Codec::Json }, root))
 }
@@ -65,8 +65,110 @@ pub(super) fn decode<T: DeserializeOwned>(
 /// Whether a value is valid in the codec and does not fit `T`. Any other that cannot be read may be
 /// of a newer version or of a client with another codec.
 pub(super) fn is_outdated<T: DeserializeOwned>(codec: Codec, encoded: &Encoded) -> bool {
-    decode::<T>(codec, encoded).is_err() && stored::read(codec, encoded).is_ok()
+    decode::<T>(codec, encoded).is_err() && read(codec, encoded).is_ok()
 }
 
 #[cfg(test)]
 mod tests;
+
+/// A graph to the bytes and flags that nodes store, and back. The flags are those of
+/// `src/ts/base/codec.ts`.
+const BYTES: u32 = 0;
+const TEXT: u32 = 1;
+const STRUCTURED: u32 = 2;
+/// A codec other than the default wrote the bytes.
+const OWN_CODEC: u32 = 255;
+
+/// The most bytes of a value, far beyond what a node takes; spans count in 32 bits.
+const SIZE_MAX: usize = 1 << 30;
+
+/// How a client turns values into bytes. All clients of a key need the same one.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Codec {
+    /// What JavaScript clients write by default: strings and bytes as they are, and all else as
+    /// JSON with references, which also holds `Date`, `Map`, `Set`, `BigInt` and `NaN`.
+    #[default]
+    Structured,
+    /// Plain JSON, as `jsonCodec` of the npm package writes it, for programs in other languages.
+    /// It refuses to write `NaN`, infinities and integers beyond 2^53, and `Some(None)` is read
+    /// back as `None`.
+    Json,
+}
+
+/// A value as nodes store it.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct Encoded {
+    pub bytes: Vec<u8>,
+    /// How to read the bytes.
+    pub flags: u32,
+}
+
+impl fmt::Debug for Encoded {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Encoded({} bytes, flags {})", self.bytes.len(), self.flags)
+    }
+}
+
+/// Returns what is stored for a graph.
+fn write(codec: Codec, graph: Graph<'_>, root: Id) -> Result<Encoded, ValueError> {
+    if graph.text.len().max(graph.binary.len()).max(graph.links.len()) > SIZE_MAX {
+        return Err(ValueError::writing("it is larger than 1 GiB", "split it"));
+    }
+    if codec == Codec::Json {
+        let mut text = String::with_capacity(graph.text.len() + 4 * graph.parts.len());
+        json::write(&mut text, &graph, root, 0)?;
+        return Ok(Encoded { bytes: text.into(), flags: OWN_CODEC });
+    }
+    // A value that is a string or binary data is all that its graph holds.
+    Ok(match graph.part(root) {
+        Part::String(_) => Encoded { bytes: graph.text.into_owned().into(), flags: TEXT },
+        part => match if let Part::Binary(class, _) = part { class.flags() } else { None } {
+            Some(flags) => Encoded { bytes: graph.binary.into_owned(), flags },
+            None => Encoded { bytes: flat::write(&graph, root)?.into(), flags: STRUCTURED },
+        },
+    })
+}
+
+/// Returns the graph of what is stored, and its root.
+fn read(codec: Codec, encoded: &Encoded) -> Result<(Graph<'_>, Id), ValueError> {
+    let Encoded { bytes, flags } = encoded;
+    if bytes.len() > SIZE_MAX {
+        return Err(ValueError::reading("it is larger than 1 GiB", DELETE));
+    }
+    let text = || str::from_utf8(bytes).map_err(|_| ValueError::damaged());
+    let all = Span::new(0, bytes.len());
+    let (graph, root) = match (codec, *flags) {
+        // Other Redis clients write bytes without flags of their own.
+        (Codec::Json, OWN_CODEC | BYTES) => {
+            let text = text()?;
+            json::parse(text.strip_prefix('\u{feff}').unwrap_or(text), LongIntegers::Exact)?
+        }
+        (Codec::Json, _) => {
+            let remedy = "read it with `Codec::Structured`, or delete the key";
+            return Err(ValueError::reading("a client without the JSON codec wrote it", remedy));
+        }
+        (_, OWN_CODEC) => {
+            let remedy = "read it with `Codec::Json` if it is JSON, or delete the key";
+            return Err(ValueError::reading("a client with another codec wrote it", remedy));
+        }
+        (_, STRUCTURED) => flat::parse(text()?)?,
+        (_, TEXT) => {
+            (Graph { parts: vec![Part::String(all)], text: text()?.into(), ..Graph::default() }, 0)
+        }
+        (_, flags) => {
+            let remedy = "update this client, or delete the key";
+            let newer = || ValueError::reading("it has the flags of a newer version", remedy);
+            let class = Binary::with_flags(flags).ok_or_else(newer)?;
+            if !bytes.len().is_multiple_of(class.width()) {
+                return Err(ValueError::damaged());
+            }
+            let parts = vec![Part::Binary(class, all)];
+            (Graph { parts, binary: bytes.into(), ..Graph::default() }, 0)
+        }
+    };
+    match graph.part(root) {
+        Part::Undefined | Part::Hole => Err(ValueError::damaged()),
+        _ => Ok((graph, root)),
+    }
+}

@@ -9,11 +9,11 @@ use wasm_bindgen::{JsCast, JsValue};
 
 use super::error::{DELETE, ValueError};
 use super::graph::{Binary, Budget, Graph, Id, PROTO, Part, TEXT_CLASSES};
-use super::stored::{self, Codec, Encoded};
+use super::{Codec, Encoded};
 
 /// Returns the value that a JavaScript client reads.
 pub(in super::super) fn decode_js(codec: Codec, encoded: &Encoded) -> Result<JsValue, ValueError> {
-    let (graph, root) = stored::read(codec, encoded)?;
+    let (graph, root) = super::read(codec, encoded)?;
     let mut creator = Creator {
         graph: &graph,
         is_json: codec == Codec::Json,

@@ -1,16 +1,254 @@
-//! Checks that a server and a bucket support what is needed, before anything is stored: lifetimes,
-//! and removed entries that stay removed. Missing buckets are created as `natsEngine` creates them.
+//! An open bucket, and the server's clock.
 
-use async_nats::ServerInfo;
+use std::time::Duration;
+
+use async_nats::{HeaderMap, ServerInfo};
+use bytes::Bytes;
+use data_encoding::BASE64URL_NOPAD;
 use serde_json::{Value, json};
+use tokio::time::Instant;
 
-use super::subjects::Subjects;
-use crate::cluster::engine::address::NatsBucket;
-use crate::cluster::engine::store::{EngineError, EngineResult, version_numbers};
+use super::direct::{DirectRead, DirectReads};
+use super::message::{BucketMessage, time_ms};
+use super::requests::{JetStream, JetStreamRequest};
+use crate::cluster::engine::address::{Address, NatsBucket};
+use crate::cluster::engine::{EngineError, EngineResult, Shared, decode_base64, version_numbers};
 use crate::cluster::wire::limits::VALUE_BYTES_MAX;
+
+/// A bucket that has been checked.
+pub(crate) struct OpenBucket {
+    pub(crate) jetstream: JetStream,
+    pub(crate) subjects: Subjects,
+    /// The bucket's limit on the age of messages; 0 for none.
+    age_ms_max: u64,
+    direct: DirectReads,
+    clock: Shared<ServerClock>,
+    /// Whether the bucket was missing in the last reply.
+    is_gone: Shared<bool>,
+}
+
+/// A measurement of the server's clock.
+#[derive(Clone, Copy)]
+struct ServerClock {
+    server_ms: u64,
+    at: Instant,
+    /// The duration of the request; the error is at most half of it.
+    round_trip: Duration,
+}
+
+impl OpenBucket {
+    /// Connects and opens the bucket, or creates it.
+    pub(crate) async fn open(address: &Address, settings: &NatsBucket) -> EngineResult<Self> {
+        let subjects = Subjects::new(&settings.name);
+        let jetstream = JetStream::open(address, &subjects).await?;
+        let server = jetstream.client().server_info();
+        check_server(&server)?;
+        let (mut found, mut clock) = load_info(&jetstream, &subjects).await?;
+        jetstream.was_reached.set(true);
+        if code_of(&found) == Some(NO_STREAM) {
+            let name = format!("STREAM.CREATE.{}", subjects.stream);
+            let made = jetstream.api(&name, &config_of(&subjects, settings)).await?;
+            // Another client may have created it meanwhile, with other settings.
+            check_answer(&made, "to create the bucket", &[NAME_IN_USE])?;
+            (found, clock) = load_info(&jetstream, &subjects).await?;
+        }
+        check_answer(&found, "to describe the bucket", &[])?;
+        let version = found["config"]["metadata"]["_nats.ver"].as_str();
+        check_version(version.unwrap_or(&server.version))?;
+        check_config(&found["config"], &subjects, settings)?;
+        let age_ms_max = found["config"]["max_age"].as_u64().unwrap_or(0) / 1_000_000;
+        let clock = clock.ok_or_else(|| EngineError::failure("NATS has sent no time"))?;
+        let (clock, is_gone) = (Shared::new(clock), Shared::new(false));
+        let direct = DirectReads::new(&subjects.stream, found["cluster"].take());
+        Ok(Self { jetstream, subjects, age_ms_max, direct, clock, is_gone })
+    }
+
+    /// Returns `false` if the bucket was deleted, or lost by a server that kept it in memory, and
+    /// if the runtime of the connection has ended.
+    pub(crate) fn is_usable(&self) -> bool {
+        !self.is_gone.get() && self.jetstream.is_running()
+    }
+
+    /// Returns the error of a reply, and notes a missing bucket.
+    fn check(&self, answer: &Value, what: &str) -> EngineResult<()> {
+        *self.is_gone.lock() |= code_of(answer) == Some(NO_STREAM);
+        check_answer(answer, what, &[])
+    }
+
+    /// Returns information about the bucket, and measures the server's clock.
+    pub(crate) async fn load_info(&self) -> EngineResult<Value> {
+        let (found, clock) = load_info(&self.jetstream, &self.subjects).await?;
+        self.check(&found, "to describe the bucket")?;
+        let last = self.clock.get();
+        let is_old = last.at.elapsed() > CLOCK_MAX_AGE;
+        if let Some(clock) = clock.filter(|clock| is_old || clock.round_trip <= last.round_trip) {
+            self.clock.set(clock);
+        }
+        Ok(found)
+    }
+
+    /// Returns the server's clock.
+    pub(crate) fn now_ms(&self) -> u64 {
+        let clock = self.clock.get();
+        clock.server_ms + clock.at.elapsed().as_millis() as u64
+    }
+
+    /// Returns the remaining lifetime in milliseconds, -1 without an end; `None` if this is no live
+    /// entry.
+    pub(crate) fn ttl_left_ms(&self, message: &BucketMessage) -> Option<i64> {
+        let Some(deadline_ms) = message.deadline_ms else { return message.is_entry.then_some(-1) };
+        let ttl_left_ms =
+            deadline_ms.checked_sub(self.now_ms()).filter(|ttl_left_ms| *ttl_left_ms > 0)?;
+        message.is_entry.then(|| ttl_left_ms.min(LEFT_MS_MAX).cast_signed())
+    }
+
+    /// Returns the keys with a prefix, including some that were removed lately.
+    pub(crate) async fn names_with_prefix(&self, prefix: &[u8]) -> EngineResult<Vec<Vec<u8>>> {
+        let mut listing = Listing::default();
+        loop {
+            let filter = self.subjects.keys();
+            let body = json!({ "subjects_filter": filter, "offset": listing.offset });
+            let request = JetStreamRequest {
+                subject: format!("$JS.API.STREAM.INFO.{}", self.subjects.stream),
+                payload: body.to_string().into(),
+                may_repeat: true,
+                is_slow: true,
+                ..JetStreamRequest::default()
+            };
+            let found = self.jetstream.send(&request).await?;
+            self.check(&found, "to list the keys")?;
+            let page = found["state"]["subjects"].as_object().into_iter().flat_map(|it| it.keys());
+            if listing.add(page.cloned().collect(), found["total"].as_u64().unwrap_or(0) as usize) {
+                let keys = listing.subjects.iter().filter_map(|it| self.subjects.key_of(it));
+                return Ok(keys.filter(|name| name.starts_with(prefix)).collect());
+            }
+        }
+    }
+
+    /// Returns the newest message of a subject, which may be a marker.
+    pub(crate) async fn last_message(&self, subject: &str) -> EngineResult<Option<BucketMessage>> {
+        if self.direct.are_needed(&self.jetstream.client().server_info()) {
+            // The future is large and would be part of every read.
+            match Box::pin(self.direct.last_message(&self.jetstream, subject)).await? {
+                DirectRead::Done(message) => return Ok(message),
+                DirectRead::Refused(answer) => self.check(&answer, "to read")?,
+                DirectRead::NotAllowed => {}
+            }
+        }
+        let name = format!("STREAM.MSG.GET.{}", self.subjects.stream);
+        let answer = self.jetstream.api(&name, &json!({ "last_by_subj": subject })).await?;
+        if code_of(&answer) == Some(NO_MESSAGE) {
+            return Ok(None);
+        }
+        self.check(&answer, "to read")?;
+        let message = BucketMessage::read(&answer, self.age_ms_max);
+        message.map(Some).ok_or_else(|| EngineError::failure("NATS has sent an invalid message"))
+    }
+
+    /// Publishes a message and returns its sequence; `None` if `after` is not the sequence of the
+    /// subject's last message (0 for none).
+    pub(crate) async fn publish(
+        &self,
+        subject: &str,
+        payload: Bytes,
+        mut headers: HeaderMap,
+        after: Option<u64>,
+    ) -> EngineResult<Option<u64>> {
+        if let Some(after) = after {
+            headers.insert("Nats-Expected-Last-Subject-Sequence", after.to_string());
+        }
+        let bytes = (payload.len() + subject.len()) as u64 + OVERHEAD_BYTES;
+        let subject = subject.to_owned();
+        let request = JetStreamRequest { subject, headers, payload, ..JetStreamRequest::default() };
+        loop {
+            let answer = self.jetstream.send(&request).await?;
+            let Some(code) = code_of(&answer) else {
+                return Ok(Some(answer["seq"].as_u64().unwrap_or(0)));
+            };
+            if after.is_some() && WRONG_SEQUENCE.contains(&code) {
+                return Ok(None);
+            }
+            let why = answer["error"]["description"].as_str().unwrap_or_default();
+            if !(why.contains("maximum bytes exceeded") && Box::pin(self.make_room(bytes)).await?) {
+                check_answer(&answer, "to store", &[])?;
+            }
+        }
+    }
+
+    /// Removes the oldest messages of a full bucket with `discard: new`, as the server does with
+    /// `old`. Returns whether a message of `bytes` can fit at all.
+    async fn make_room(&self, bytes: u64) -> EngineResult<bool> {
+        let found = self.load_info().await?;
+        let number = |part: &str, name: &str| found[part][name].as_u64().unwrap_or(0);
+        let (bytes_max, held_bytes) = (number("config", "max_bytes"), number("state", "bytes"));
+        if bytes >= bytes_max {
+            return Ok(false);
+        }
+        let kept_bytes = (bytes_max - bytes_max / FREED_PART).saturating_sub(bytes);
+        // Another writer may have made room already.
+        if kept_bytes >= held_bytes {
+            return Ok(true);
+        }
+        let messages = u128::from(number("state", "messages"));
+        let keep = (messages * u128::from(kept_bytes) / u128::from(held_bytes)) as u64;
+        // Without a filter the server would count sequences, not messages.
+        let request = json!({ "filter": self.subjects.all(), "keep": keep });
+        let name = format!("STREAM.PURGE.{}", self.subjects.stream);
+        Ok(code_of(&self.jetstream.api(&name, &request).await?).is_none())
+    }
+}
+
+async fn load_info(
+    jetstream: &JetStream,
+    subjects: &Subjects,
+) -> EngineResult<(Value, Option<ServerClock>)> {
+    let start = Instant::now();
+    let found = jetstream.api(&format!("STREAM.INFO.{}", subjects.stream), &Value::Null).await?;
+    let round_trip = start.elapsed();
+    let clock = time_ms(&found["ts"]).map(|server_ms| ServerClock {
+        server_ms,
+        at: start + round_trip / 2,
+        round_trip,
+    });
+    Ok((found, clock))
+}
+
+/// Returns the error of a reply, except for the codes in `allowed`.
+pub(crate) fn check_answer(answer: &Value, what: &str, allowed: &[u64]) -> EngineResult<()> {
+    match code_of(answer) {
+        Some(code) if !allowed.contains(&code) => {
+            let why = answer["error"]["description"].as_str().unwrap_or_default();
+            Err(EngineError::failure(format!("NATS refused {what}: {why} ({code})")))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Returns the error code of a reply.
+fn code_of(answer: &Value) -> Option<u64> {
+    let error = answer.get("error")?;
+    Some(error["err_code"].as_u64().unwrap_or_default())
+}
+
+/// Error codes of `JetStream`.
+const NO_MESSAGE: u64 = 10037;
+const NO_STREAM: u64 = 10059;
+const NAME_IN_USE: u64 = 10058;
+const WRONG_SEQUENCE: [u64; 2] = [10071, 10164];
+/// More than the headers of a message and what the server stores with it.
+const OVERHEAD_BYTES: u64 = 256;
+/// One part in so many of a bucket is free after room was made: the next writes fit too.
+const FREED_PART: u64 = 16;
+/// The largest integer that JavaScript clients can read.
+const LEFT_MS_MAX: u64 = (1 << 53) - 1;
+/// After this time a measurement is replaced even by a less exact one.
+const CLOCK_MAX_AGE: Duration = Duration::from_secs(60);
 
 /// Checks the largest message, and the version of a server with `JetStream`. Others only pass
 /// requests on.
+///
+/// Checks that a server and a bucket support what is needed, before anything is stored: lifetimes,
+/// and removed entries that stay removed. Missing buckets are created as `natsEngine` creates them.
 pub(crate) fn check_server(info: &ServerInfo) -> EngineResult<()> {
     if info.jetstream {
         check_version(&info.version)?;
@@ -55,7 +293,7 @@ pub(crate) fn config_of(subjects: &Subjects, settings: &NatsBucket) -> Value {
 }
 
 /// Checks that an existing bucket keeps lifetimes and matches the settings.
-pub(crate) fn check(
+pub(crate) fn check_config(
     config: &Value,
     subjects: &Subjects,
     settings: &NatsBucket,
@@ -99,9 +337,102 @@ pub(crate) fn check(
 /// Older servers do not support lifetimes of messages as needed.
 const VERSION_MIN: [u32; 3] = [2, 12, 3];
 
+/// The subjects of a bucket, as in `natsEngine` of the npm package.
+///
+/// A key is one token of base64url without padding. Other tokens begin with `=`, which never occurs
+/// in keys.
+pub(crate) struct Subjects {
+    /// The bucket's stream.
+    pub(crate) stream: String,
+    /// The prefix of all subjects.
+    prefix: String,
+}
+
+impl Subjects {
+    pub(crate) fn new(bucket: &str) -> Self {
+        Self { stream: format!("KV_{bucket}"), prefix: format!("$KV.{bucket}.") }
+    }
+
+    /// Returns the pattern of all subjects.
+    pub(crate) fn all(&self) -> String {
+        format!("{}>", self.prefix)
+    }
+
+    /// Returns the pattern of keys and the clear marker, which have one token. Leases have two.
+    pub(crate) fn keys(&self) -> String {
+        format!("{}*", self.prefix)
+    }
+
+    /// Returns the subject of the marker that all entries were removed.
+    pub(crate) fn cleared(&self) -> String {
+        format!("{}=clear", self.prefix)
+    }
+
+    /// Returns a subject without messages.
+    pub(crate) fn probe(&self) -> String {
+        format!("{}=probe", self.prefix)
+    }
+
+    /// Returns the subject of a key.
+    pub(crate) fn of_key(&self, key: &[u8]) -> String {
+        self.prefix.clone() + &token_of(key)
+    }
+
+    /// Returns the subject of the lease to load a key.
+    pub(crate) fn of_lease(&self, key: &[u8]) -> String {
+        format!("{}=lease.{}", self.prefix, token_of(key))
+    }
+
+    /// Returns the key of a subject; `None` for other subjects.
+    pub(crate) fn key_of(&self, subject: &str) -> Option<Vec<u8>> {
+        let token = subject.strip_prefix(&self.prefix)?;
+        if token == EMPTY { Some(Vec::new()) } else { decode_base64(token) }
+    }
+}
+
+/// The empty key, since tokens cannot be empty.
+const EMPTY: &str = "=";
+
+fn token_of(key: &[u8]) -> String {
+    if key.is_empty() { EMPTY.into() } else { BASE64URL_NOPAD.encode(key) }
+}
+
+/// A listing under way. It yields each subject once that exists from its beginning to its end.
+///
+/// The server sorts all subjects for each request and returns up to 100,000 from an offset, so the
+/// pages shift against each other. Here they overlap, and the position is the last subject, not a
+/// number: a page counts only if it begins at or before that, and only what follows it is new.
+#[derive(Default)]
+pub(crate) struct Listing {
+    /// The offset of the next request.
+    pub(crate) offset: usize,
+    /// Sorted.
+    pub(crate) subjects: Vec<String>,
+}
+
+impl Listing {
+    /// Adds the page at `offset` of `total` subjects; returns whether the listing is complete.
+    pub(crate) fn add(&mut self, mut page: Vec<String>, total: usize) -> bool {
+        page.sort_unstable();
+        let known = page.partition_point(|subject| Some(subject) <= self.subjects.last());
+        if known == 0 && self.offset > 0 {
+            self.offset = self.offset.min(total) / 2;
+            return false;
+        }
+        let is_last = page.is_empty() || self.offset + page.len() >= total;
+        self.offset += page.len() - page.len() / OVERLAP_PART;
+        self.subjects.extend(page.drain(known..));
+        is_last
+    }
+}
+
+/// One part in so many of a page is asked for again with the next.
+const OVERLAP_PART: usize = 10;
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::collections::BTreeSet;
 
     #[test]
     fn servers_before_2_12_3_are_too_old() {
@@ -117,13 +448,46 @@ mod tests {
     fn a_new_bucket_passes_the_check_and_errors_name_each_difference() {
         let (subjects, settings) = (Subjects::new("b"), NatsBucket::default());
         let mut config = config_of(&subjects, &settings);
-        assert!(check(&config, &subjects, &settings).is_ok());
+        assert!(check_config(&config, &subjects, &settings).is_ok());
         let other = NatsBucket { replicas: Some(3), ..NatsBucket::default() };
-        let error = check(&config, &subjects, &other).expect_err("one replica");
+        let error = check_config(&config, &subjects, &other).expect_err("one replica");
         assert!(error.text.contains("replicas is 1, not 3"), "{}", error.text);
         config["allow_msg_ttl"] = Value::Null;
         config["max_msgs_per_subject"] = 5.into();
-        let error = check(&config, &subjects, &settings).expect_err("no lifetimes");
+        let error = check_config(&config, &subjects, &settings).expect_err("no lifetimes");
         assert!(error.text.contains("sets it); max_msgs_per_subject is not 1"), "{}", error.text);
+    }
+
+    #[test]
+    fn a_subject_is_decoded_to_its_key() {
+        let subjects = Subjects::new("b");
+        assert_eq!(subjects.of_key(b"a.b *"), "$KV.b.YS5iICo");
+        assert_eq!(subjects.of_key(b"\xff\xff"), "$KV.b.__8");
+        assert_eq!(subjects.of_lease(b""), "$KV.b.=lease.=");
+        for key in [&b""[..], b"k", b"a.b *", b"\xff\xff\xfe"] {
+            assert_eq!(subjects.key_of(&subjects.of_key(key)).as_deref(), Some(key));
+        }
+        assert_eq!(subjects.key_of(&subjects.cleared()), None);
+        assert_eq!(subjects.key_of("$KV.other.YQ"), None);
+    }
+
+    #[test]
+    fn a_subject_that_stays_is_listed_once_however_the_pages_shift() {
+        let names =
+            |letter: char, count: usize| (0..count).map(move |at| format!("{letter}{at:04}"));
+        for (added, removed) in [(0, 0), (3, 0), (60, 0), (0, 3), (0, 150), (0, 600), (40, 70)] {
+            let mut held: BTreeSet<_> = names('b', 600).chain(names('k', 450)).collect();
+            let (mut listing, mut new, mut old) =
+                (Listing::default(), names('a', 9999), names('b', 600));
+            while {
+                let page = held.iter().skip(listing.offset).take(100).cloned().collect();
+                !listing.add(page, held.len())
+            } {
+                held.extend(new.by_ref().take(added));
+                old.by_ref().take(removed).for_each(|name| assert!(held.remove(&name)));
+            }
+            listing.subjects.retain(|name| name.starts_with('k'));
+            assert!(listing.subjects.into_iter().eq(names('k', 450)), "+{added} -{removed}");
+        }
     }
 }

@@ -13,10 +13,10 @@ use futures::future::{Either, select};
 use serde_json::json;
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::entries::BucketEntries;
-use super::stream::{OpenBucket, check_answer};
+use super::BucketEntries;
+use super::bucket::{OpenBucket, check_answer};
 use crate::cluster::engine::changes::{ChangeFeed, OnChange};
-use crate::cluster::engine::store::{EngineError, EngineResult, PING_TIMEOUT};
+use crate::cluster::engine::{EngineError, EngineResult, PING_TIMEOUT};
 
 /// Watches changes forever.
 pub(crate) async fn listen(entries: &BucketEntries, changes: &ChangeFeed<impl OnChange>) {

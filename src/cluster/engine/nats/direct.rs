@@ -16,8 +16,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::message::{BucketMessage, time_ms};
 use super::requests::{DIRECT_GET, JetStream, JetStreamRequest, UPDATE, pause};
-use crate::cluster::engine::shared::Shared;
-use crate::cluster::engine::store::EngineResult;
+use crate::cluster::engine::{EngineResult, Shared};
 use crate::cluster::wire::limits::VALUE_BYTES_MAX;
 
 /// The direct reads of one bucket.

@@ -14,11 +14,10 @@ use futures::future::{Either, join_all, select};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 
+use super::bucket::OpenBucket;
 use super::message::{DEADLINE, removal_headers, ttl_headers};
-use super::stream::OpenBucket;
-use crate::cluster::engine::shared::Shared;
-use crate::cluster::engine::store::{EngineError, EngineResult};
 use crate::cluster::engine::window::{for_call, running_call};
+use crate::cluster::engine::{EngineError, EngineResult, Shared};
 
 /// What a key holds, with the changes of the edits so far.
 pub(crate) struct Draft {

@@ -10,8 +10,8 @@
 use async_nats::{HeaderMap, Message};
 use serde_json::Value;
 
-use crate::cluster::engine::base64;
-use crate::cluster::engine::store::GUARD_MS;
+use crate::cluster::engine::GUARD_MS;
+use crate::cluster::engine::decode_base64;
 use crate::http::date::days_since_1970;
 
 /// The newest message of a subject.
@@ -32,9 +32,9 @@ impl BucketMessage {
     /// Parses a reply to `STREAM.MSG.GET`. `age_ms_max` is the bucket's limit, 0 for none.
     pub(crate) fn read(answer: &Value, age_ms_max: u64) -> Option<Self> {
         let message = &answer["message"];
-        let headers = message["hdrs"].as_str().map_or(Some(Vec::new()), base64::decoded)?;
+        let headers = message["hdrs"].as_str().map_or(Some(Vec::new()), decode_base64)?;
         let headers = String::from_utf8_lossy(&headers);
-        let stored = message["data"].as_str().map_or(Some(Vec::new()), base64::decoded)?;
+        let stored = message["data"].as_str().map_or(Some(Vec::new()), decode_base64)?;
         let (sequence, stored_ms) = (message["seq"].as_u64()?, time_ms(&message["time"])?);
         Some(Self::new(sequence, stored_ms, &headers, stored, age_ms_max))
     }

@@ -10,39 +10,41 @@ pub(crate) mod bucket;
 pub(crate) mod consumer;
 pub(crate) mod direct;
 pub(crate) mod edits;
-pub(crate) mod entries;
-pub(crate) mod listing;
 pub(crate) mod message;
 pub(crate) mod requests;
 #[cfg(feature = "node")]
 pub(crate) mod scan;
-pub(crate) mod stream;
-pub(crate) mod subjects;
 #[cfg(feature = "node")]
 mod update;
 
+use std::sync::Arc;
+
 use async_nats::HeaderMap;
 use bytes::Bytes;
+use futures::future::join_all;
 use serde_json::json;
 use tokio::time::timeout;
 
+use super::address::{Address, NatsBucket};
 use super::changes::{ChangeFeed, OnChange};
+#[cfg(feature = "node")]
+use super::header::Header;
 use super::header::decode;
 use super::reconnect::Reconnecting;
-use super::shared::Shared;
-use super::store::{
+use super::{
     EngineError, EngineInfo, EngineLimits, EngineResult, EntryStore, PING_TIMEOUT, PutOptions,
-    StoredEntry, WriteCondition,
+    Shared, StoredEntry, WriteCondition,
 };
-use crate::cluster::engine::address::{Address, NatsBucket};
-#[cfg(feature = "node")]
-use crate::cluster::engine::header::Header;
 use crate::cluster::wire::limits::VALUE_BYTES_MAX;
+#[cfg(feature = "node")]
 use crate::cluster::wire::{KeyScan, Update, UpdateReply};
-use edits::{Draft, EditQueues};
-use entries::BucketEntries;
-use message::{BucketMessage, GUARD, guard_headers, marker_headers, release_headers, ttl_headers};
-use stream::{OpenBucket, check_answer};
+
+use bucket::{OpenBucket, check_answer};
+use edits::{Draft, EditQueues, edit};
+use message::{
+    BucketMessage, GUARD, guard_headers, marker_headers, release_headers, removal_headers,
+    ttl_headers,
+};
 
 /// The entries of a bucket, or those below a prefix.
 pub(crate) struct Nats(BucketEntries);
@@ -291,3 +293,71 @@ const STORED_BYTES_MAX: usize = VALUE_BYTES_MAX - 1024;
 const SHORT: &str = "UNSUPPORTED the lifetime of entries in NATS must be 1 s at least";
 const LONG: &str = "ERR the value and its header of 20 bytes are longer than 1 MiB less 1 KiB, \
     the limit of NATS";
+
+/// A connection to a bucket, opened when it is needed.
+pub(crate) struct BucketEntries {
+    pub(crate) address: Address,
+    pub(crate) settings: NatsBucket,
+    /// The prefix of all keys; empty if the bucket has no other users.
+    pub(crate) prefix: Vec<u8>,
+    pub(crate) bucket: Reconnecting<Arc<OpenBucket>, EngineError>,
+    pub(crate) edits: EditQueues,
+    /// The keys of the scan under way.
+    pub(crate) listed: Shared<Option<KeyListing>>,
+}
+
+/// Keys with their hashes, sorted.
+pub(crate) type KeyListing = Arc<[(u64, Vec<u8>)]>;
+
+impl BucketEntries {
+    /// Returns the open bucket. Opens it again if it is no longer usable.
+    pub(crate) async fn bucket(&self) -> EngineResult<Arc<OpenBucket>> {
+        let open = || {
+            let (address, settings) = (self.address.clone(), self.settings.clone());
+            async move { OpenBucket::open(&address, &settings).await.map(Arc::new) }
+        };
+        self.bucket.get(|bucket| bucket.is_usable(), open).await
+    }
+
+    pub(crate) fn name_of(&self, key: &[u8]) -> Vec<u8> {
+        [&self.prefix, key].concat()
+    }
+
+    /// Returns the live message of a key and its remaining lifetime.
+    pub(crate) async fn message(&self, key: &[u8]) -> EngineResult<Option<(BucketMessage, i64)>> {
+        let bucket = self.bucket().await?;
+        let message = bucket.last_message(&bucket.subjects.of_key(&self.name_of(key))).await?;
+        Ok(message.and_then(|message| {
+            bucket.ttl_left_ms(&message).map(|ttl_left_ms| (message, ttl_left_ms))
+        }))
+    }
+
+    /// Changes a key atomically, depending on what it holds.
+    pub(crate) async fn edit<T: Send + 'static>(
+        &self,
+        key: &[u8],
+        change: impl Fn(&mut Draft) -> EngineResult<T> + Send + 'static,
+    ) -> EngineResult<T> {
+        let bucket = self.bucket().await?;
+        edit(&self.edits, bucket.subjects.of_key(&self.name_of(key)), bucket, change).await
+    }
+
+    /// Removes each key below a prefix, so that watchers hear of it.
+    pub(crate) async fn remove_with_prefix(
+        &self,
+        bucket: &OpenBucket,
+        prefix: &[u8],
+    ) -> EngineResult<()> {
+        for some in bucket.names_with_prefix(prefix).await?.chunks(AT_ONCE) {
+            let removals = some.iter().map(async |name| {
+                let subject = bucket.subjects.of_key(name);
+                bucket.publish(&subject, Bytes::new(), removal_headers(), None).await
+            });
+            join_all(removals).await.into_iter().collect::<Result<Vec<_>, _>>()?;
+        }
+        Ok(())
+    }
+}
+
+/// The number of parallel requests.
+pub(crate) const AT_ONCE: usize = 64;

@@ -28,12 +28,10 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::{JoinHandle, spawn};
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::subjects::Subjects;
+use super::bucket::Subjects;
 use crate::cluster::engine::address::Address;
-use crate::cluster::engine::shared::Shared;
-use crate::cluster::engine::store::{EngineError, EngineResult, PING_TIMEOUT};
-use crate::cluster::engine::tls;
 use crate::cluster::engine::window::{OVERLOADED, Window};
+use crate::cluster::engine::{EngineError, EngineResult, PING_TIMEOUT, Shared, tls};
 
 /// A connection to `JetStream`.
 pub(crate) struct JetStream {

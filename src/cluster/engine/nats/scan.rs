@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 
-use super::entries::{AT_ONCE, BucketEntries, KeyListing};
-use crate::cluster::engine::store::EngineResult;
+use super::{AT_ONCE, BucketEntries, KeyListing};
+use crate::cluster::engine::EngineResult;
 use crate::cluster::wire::KeyScan;
 use crate::index::hash;
 

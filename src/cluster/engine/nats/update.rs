@@ -1,10 +1,9 @@
 //! Commands such as `INCR`, as edits of a key.
 
-use super::check_limits;
 use super::edits::Draft;
-use super::entries::BucketEntries;
+use super::{BucketEntries, check_limits};
+use crate::cluster::engine::EngineResult;
 use crate::cluster::engine::header::Header;
-use crate::cluster::engine::store::EngineResult;
 use crate::cluster::engine::update::decide;
 use crate::cluster::wire::{Change, Update, UpdateAction, UpdateReply};
 

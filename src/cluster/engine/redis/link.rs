@@ -11,19 +11,17 @@ use redis::aio::{ConnectionLike, MultiplexedConnection};
 use redis::io::tcp::TcpSettings;
 use redis::{
     AsyncConnectionConfig, Client, Cmd, ConnectionAddr, IntoConnectionInfo, RedisConnectionInfo,
-    TlsCertificates, Value, cmd, pipe,
+    RedisError, TlsCertificates, Value, cmd, pipe,
 };
 use tokio::sync::SetOnce;
+use tokio::time::error::Elapsed;
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::failure::{RedisFailure, RedisResult, Server};
 use super::script::{load_all, load_read_only};
 use crate::cluster::engine::address::Address;
 use crate::cluster::engine::reconnect::Reconnecting;
-use crate::cluster::engine::shared::Shared;
-use crate::cluster::engine::store::PING_TIMEOUT;
-use crate::cluster::engine::tls;
 use crate::cluster::engine::window::{OVERLOADED, Window};
+use crate::cluster::engine::{PING_TIMEOUT, Shared, tls};
 
 /// A server and the connection that all commands for it share.
 pub(super) struct Link {
@@ -196,3 +194,52 @@ impl Connector {
 
 /// How long a connection may go without a whole answer.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
+
+/// Why a command has failed.
+#[derive(Clone)]
+pub(crate) struct RedisFailure {
+    /// The first word of a server's error.
+    pub(crate) code: Option<String>,
+    pub(crate) text: String,
+    /// Whether the connection is lost.
+    pub(crate) is_lost: bool,
+    /// The server of a cluster that has the key instead.
+    pub(super) redirection: Option<Server>,
+}
+
+/// The result of a command.
+pub(crate) type RedisResult<T> = Result<T, RedisFailure>;
+
+impl RedisFailure {
+    pub(crate) fn of(text: impl Into<String>) -> Self {
+        Self { code: None, text: text.into(), is_lost: false, redirection: None }
+    }
+
+    pub(super) fn lost(text: &str) -> Self {
+        Self { is_lost: true, ..Self::of(text) }
+    }
+}
+
+impl From<Elapsed> for RedisFailure {
+    fn from(_: Elapsed) -> Self {
+        Self::lost("no answer")
+    }
+}
+
+impl From<RedisError> for RedisFailure {
+    fn from(error: RedisError) -> Self {
+        let is_lost = error.is_io_error()
+            || error.is_connection_dropped()
+            || error.is_timeout()
+            // The server is not the master, or not ready.
+            || matches!(error.code(), Some("READONLY" | "LOADING" | "MASTERDOWN"));
+        let redirection = error.redirect_node().and_then(|(server, _)| {
+            let (host, port) = server.rsplit_once(':')?;
+            Some((host.into(), port.parse().ok()?))
+        });
+        Self { code: error.code().map(Into::into), text: error.to_string(), is_lost, redirection }
+    }
+}
+
+/// Host and port of a server.
+pub(crate) type Server = (String, u16);

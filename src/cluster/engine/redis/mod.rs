@@ -1,11 +1,7 @@
 //! Entries in Redis or Valkey: strings below a prefix, as `tidecache/redis` stores them.
 
-pub(crate) mod connection;
-mod failure;
-pub(crate) mod layout;
+pub(crate) mod client;
 mod link;
-pub(crate) mod masters;
-pub(crate) mod routes;
 pub(crate) mod scan;
 pub(crate) mod script;
 pub(crate) mod tracking;
@@ -14,21 +10,23 @@ mod update;
 
 use std::sync::Arc;
 
-use futures::future::join;
+use futures::future::{join, join_all};
 use redis::{Value, cmd};
+use tokio::time::{Instant, timeout};
 
+use super::address::{Address, RedisTopology};
 use super::changes::{ChangeFeed, OnChange};
-use super::store::{
-    EngineError, EngineInfo, EngineLimits, EngineResult, EntryStore, GUARD_MS, PutOptions,
-    StoredEntry, WriteCondition,
-};
-use crate::cluster::engine::address::{Address, RedisTopology};
 #[cfg(feature = "node")]
-use crate::cluster::engine::header::Header;
+use super::header::Header;
+use super::{
+    EngineError, EngineInfo, EngineLimits, EngineResult, EntryStore, GUARD_MS, PING_TIMEOUT,
+    PutOptions, Shared, StoredEntry, WriteCondition, version_numbers,
+};
 use crate::cluster::wire::limits::VALUE_BYTES_MAX;
+#[cfg(feature = "node")]
 use crate::cluster::wire::{KeyScan, Update, UpdateReply};
-use connection::{RedisClient, RedisFailure, RedisResult};
-use masters::Masters;
+
+use client::{RedisClient, RedisFailure, RedisResult, Server};
 use script::{FILL, GUARD, KEEP, RELEASE, RENEW, REPLACE};
 use tracking::RedisTracking;
 
@@ -239,7 +237,7 @@ impl EntryStore for Redis {
 
     async fn info(&self) -> EngineResult<EngineInfo> {
         let servers = self.masters.all().await?;
-        let version = masters::version_of(&servers)?;
+        let version = version_of(&servers)?;
         let servers = servers.iter().map(|(name, version)| (name.clone(), version.is_some()));
         Ok(EngineInfo { name: "redis", version, servers: servers.collect() })
     }
@@ -264,7 +262,7 @@ impl From<RedisFailure> for EngineError {
 fn guard_prefix(prefix: &[u8]) -> Vec<u8> {
     let mut head = [prefix, b"\xffload:"].concat();
     loop {
-        let sum = routes::crc16(&head);
+        let sum = client::crc16(&head);
         // Braces would choose another slot.
         if !sum.to_be_bytes().iter().any(|byte| b"{}".contains(byte)) {
             return [&head, &sum.to_be_bytes()[..], prefix].concat();
@@ -287,3 +285,83 @@ fn clamped_ttl(ttl_ms: u64) -> u64 {
 
 /// A write with a shorter lifetime removes the guard of its key.
 const SHORT_TTL_MS: u64 = 10_000;
+
+/// Finds the masters and caches them for a second.
+pub(crate) struct Masters {
+    client: Arc<RedisClient>,
+    cached: Shared<Option<CachedMasters>>,
+}
+
+/// The last result.
+#[derive(Clone)]
+struct CachedMasters {
+    at: Instant,
+    servers: Servers,
+}
+
+/// Names and versions; no version if a server does not respond.
+type Servers = Arc<[(String, Option<String>)]>;
+
+impl Masters {
+    pub(crate) const fn new(client: Arc<RedisClient>) -> Self {
+        Self { client, cached: Shared::new(None) }
+    }
+
+    /// Returns all masters. They are queried at most once a second, however many clients connect.
+    pub(crate) async fn all(&self) -> RedisResult<Servers> {
+        let cached = self.cached.get();
+        if let Some(cached) = cached.filter(|cached| cached.at.elapsed() < PING_TIMEOUT / 2) {
+            return Ok(cached.servers);
+        }
+        let masters = self.client.masters().await?;
+        let versions =
+            join_all(masters.iter().map(|server| timeout(PING_TIMEOUT, self.version(server))));
+        let (mut servers, mut failed) = (Vec::new(), None);
+        for (server, answer) in masters.iter().zip(versions.await) {
+            let answer = answer.unwrap_or_else(|late| Err(late.into()));
+            let version = answer.map_err(|failure| failed = Some(failure)).ok();
+            servers.push((format!("{}:{}", server.0, server.1), version));
+        }
+        if let (true, Some(failure)) = (servers.iter().all(|(_, it)| it.is_none()), failed) {
+            return Err(failure);
+        }
+        let servers: Servers = servers.into();
+        *self.cached.lock() =
+            Some(CachedMasters { at: Instant::now(), servers: Arc::clone(&servers) });
+        Ok(servers)
+    }
+
+    async fn version(&self, server: &Server) -> RedisResult<String> {
+        let mut connection = self.client.open_one(server).await?;
+        let answer: String = cmd("INFO").arg("server").query_async(&mut connection).await?;
+        let version = answer.lines().find_map(|line| line.strip_prefix("redis_version:"));
+        Ok(version.unwrap_or("unknown").trim().to_owned())
+    }
+}
+
+/// Returns the first known version; fails if any server is too old.
+pub(crate) fn version_of(servers: &[(String, Option<String>)]) -> EngineResult<String> {
+    let mut known = servers.iter().filter_map(|(name, version)| Some((name, version.as_ref()?)));
+    // Older ones cannot report changes.
+    if let Some((name, version)) = known.clone().find(|it| version_numbers(it.1) < [6, 0, 0]) {
+        let why = format!("UNSUPPORTED {name} has version {version}; 6.0 or newer is needed");
+        return Err(EngineError::unsupported(why));
+    }
+    Ok(known.next().map(|(_, version)| version.clone()).unwrap_or_default())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn servers_before_6_are_too_old() {
+        let check = |version: &str| version_of(&[("a:1".into(), Some(version.into()))]);
+        for version in ["6.0.0", "7.2.4", "10.0"] {
+            assert!(check(version).is_ok_and(|found| found == version));
+        }
+        for version in ["5.0.14", "unknown", ""] {
+            assert!(check(version).is_err(), "{version}");
+        }
+    }
+}

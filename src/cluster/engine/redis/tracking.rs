@@ -12,9 +12,9 @@ use redis::{AsyncConnectionConfig, PushInfo, PushKind, Value, cmd};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::connection::{RedisClient, RedisResult, Server};
+use super::client::{RedisClient, RedisResult, Server};
+use crate::cluster::engine::PING_TIMEOUT;
 use crate::cluster::engine::changes::{ChangeFeed, INCOMPLETE_INTERVAL, OnChange};
-use crate::cluster::engine::store::PING_TIMEOUT;
 
 /// Watches all masters.
 pub(crate) struct RedisTracking<'a, P> {

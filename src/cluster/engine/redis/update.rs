@@ -9,10 +9,9 @@ use redis::Value;
 
 use super::script::Script;
 use super::{Redis, clamped_ttl};
-use crate::cluster::engine::clock::wall_ms;
 use crate::cluster::engine::header::{Header, PLAIN_BYTES_MAX};
-use crate::cluster::engine::store::{EngineError, EngineResult};
 use crate::cluster::engine::update::decide;
+use crate::cluster::engine::{EngineError, EngineResult, wall_ms};
 use crate::cluster::wire::{Condition, NewTtl, TtlCondition, Update, UpdateAction, UpdateReply};
 
 pub(super) async fn run(

@@ -15,7 +15,7 @@ use web_sys::{
     AbortController, Headers, ReadableStreamDefaultReader, RequestInit, RequestRedirect, Response,
 };
 
-use super::events::{lost, not_connected, property};
+use super::{lost, not_connected, property};
 use crate::cluster::client::platform::{
     ANSWER_BYTES_MAX, Connection, LOCKED_OUT, LinkFailure, Received,
 };

@@ -13,7 +13,7 @@ use wasm_bindgen::prelude::wasm_bindgen;
 use wasm_bindgen::{JsCast, JsValue};
 use web_sys::EventTarget;
 
-use super::events::{Events, lost, property, received};
+use super::{Events, lost, property, received};
 use crate::cluster::client::platform::{Connection, LinkFailure, Received};
 
 /// The property of a message that holds the frame.

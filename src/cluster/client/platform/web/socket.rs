@@ -8,8 +8,7 @@ use js_sys::{Array, Uint8Array};
 use wasm_bindgen::JsValue;
 use web_sys::{BinaryType, WebSocket};
 
-use super::alarm::{Alarm, instant};
-use super::events::{Events, lost, not_connected, property, received};
+use super::{Alarm, Events, instant, lost, not_connected, property, received};
 use crate::cluster::client::platform::{
     Connection, LinkFailure, PROTOCOL, Received, bearer_protocol,
 };

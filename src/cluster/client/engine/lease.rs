@@ -11,11 +11,10 @@ use tokio::sync::{SetOnce, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::connection::EngineConnection;
+use super::EngineConnection;
 use crate::cluster::client::error::ClientError;
 use crate::cluster::client::platform::random;
-use crate::cluster::engine::shared::Shared;
-use crate::cluster::engine::store::{EntryStore, PutOptions, WriteCondition};
+use crate::cluster::engine::{EntryStore, PutOptions, Shared, WriteCondition};
 
 /// The loads of one client.
 pub(super) struct Loads {

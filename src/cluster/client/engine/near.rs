@@ -14,8 +14,8 @@ use std::time::{Duration, Instant};
 
 use crate::cluster::client::error::ClientError;
 use crate::cluster::client::value::Encoded;
+use crate::cluster::engine::Shared;
 use crate::cluster::engine::changes::{ChangeFeed, OnChange};
-use crate::cluster::engine::shared::Shared;
 use crate::local::native::Cache;
 
 /// The near cache of one client.
