@@ -11,6 +11,8 @@
 //! wrong day. Letters match in any case (RFC 9111, 4.2). No dependency of the WebAssembly module
 //! parses dates, and `Date.parse` of JavaScript accepts invalid ones.
 
+use crate::time::date::days_since_1970;
+
 const DAYS: [&str; 7] =
     ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
 const MONTHS: &str = "JanFebMarAprMayJunJulAugSepOctNovDec";
@@ -93,14 +95,6 @@ fn moment((year, month, day): (i64, i64, i64), seconds: i64) -> Option<i64> {
     };
     let is_day = (1..=length).contains(&day);
     is_day.then(|| (days_since_1970(year, month, day) * 86_400 + seconds) * 1_000)
-}
-
-/// Counts years from March, so that the leap day is the last of its year.
-pub(crate) const fn days_since_1970(year: i64, month: i64, day: i64) -> i64 {
-    let year = if month < 3 { year - 1 } else { year };
-    let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
-    let leaps = year.div_euclid(4) - year.div_euclid(100) + year.div_euclid(400);
-    year * 365 + leaps + day_of_year - 719_468
 }
 
 /// Returns the year of `now_ms`. Around New Year it may be off by one, which does not matter to the

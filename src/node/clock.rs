@@ -2,7 +2,7 @@
 
 use toml::value::{Datetime, Offset};
 
-use crate::http::date::days_since_1970;
+use crate::time::date::days_since_1970;
 
 /// Converts a date and time with its offset; `None` without one, and for times before 1970.
 pub(crate) fn utc_ms(at: &Datetime) -> Option<u64> {

@@ -4,6 +4,8 @@
 //! The portable modules never read the platform's clock, so tests can use virtual time.
 
 mod clock;
+#[cfg_attr(not(feature = "client"), allow(dead_code, reason = "only the client uses all of it"))]
+pub(crate) mod date;
 mod instant;
 mod number;
 mod steady;

@@ -19,7 +19,7 @@ pub(super) type Answer<'a, T> = Pin<Box<dyn Future<Output = Result<T, ClientErro
 ///
 /// Each call ends within its timeout, and a failure never reads as a miss. The first call connects.
 /// Keys have at most `KEY_BYTES_MAX` bytes, and TTLs and timeouts are whole milliseconds, at least
-/// one. The backend checks the length of values. To drop it closes it.
+/// one. The backend checks the length of values.
 pub(super) trait Backend: Send + Sync {
     /// Returns the value of a key. Only a read of [`Consistency::One`] may use a near copy.
     fn get<'a>(
@@ -69,8 +69,10 @@ pub(super) trait Backend: Send + Sync {
     fn reconfigure(&self, nodes: Vec<NodeAddress>, epoch: u64) -> Result<(), ClientError>;
 
     /// Closes the connections. Calls in progress and later ones fail with [`ClientError::Closed`].
-    /// The future ends when leases that were returned before have been sent, or after a short time.
-    fn close(&self) -> Answer<'_, ()>;
+    fn close(&self);
+
+    /// Waits, after `close`, until the last messages have been sent, or for a short time.
+    fn drain(&self) -> Answer<'_, ()>;
 }
 
 /// What a load begins with.

@@ -4,13 +4,13 @@ use core::fmt;
 use core::time::Duration;
 use std::sync::Arc;
 
+use super::Client;
 use super::address::NodeAddress;
 use super::backend::Backend;
 use super::error::ClientError;
 use super::nodes::Nodes;
 use super::options::{Options, TTL_MAX, Token, whole_timeout, whole_ttl};
 use super::value::Codec;
-use super::{Client, platform};
 use crate::cluster::{Consistency, ReadRepair};
 use crate::local::future::MaybeSend;
 
@@ -195,10 +195,7 @@ impl ClientBuilder {
             None if self.0.sentinel_password.is_some() => {
                 return Err(ClientError::invalid("nodes have no sentinel_password; give a token"));
             }
-            None => {
-                let connector = platform::connector(&self.0.root_certificates)?;
-                Box::new(Nodes::new(&self.0, connector)?)
-            }
+            None => Box::new(Nodes::new(self.0.clone())?),
         };
         Ok(Client::over(backend, &self.0))
     }

@@ -31,7 +31,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures::channel::oneshot;
-use futures::future::{Shared, join};
+use futures::future::Shared;
 use futures::stream::FuturesOrdered;
 use futures::{FutureExt, StreamExt};
 use serde::Serialize;
@@ -289,9 +289,10 @@ impl Client {
     /// the last replica. Call it before the runtime ends, which would drop those.
     pub async fn close(&self) {
         self.inner.flights.detach_all();
-        let closer = lock(&self.inner.closer).take();
-        // To close cannot fail. Loaders end second, so that no call takes over from them.
-        let _ = join(self.inner.backend.close(), async { drop(closer) }).await;
+        self.inner.backend.close();
+        // Loaders end second, so that no call takes over from them.
+        lock(&self.inner.closer).take();
+        let _ = self.inner.backend.drain().await;
     }
 
     /// Reads a key, and counts the hit or miss.
@@ -338,6 +339,13 @@ impl Client {
             return Err(ClientError::KeyTooLong { bytes: key.len(), limit: KEY_BYTES_MAX });
         }
         whole_timeout(self.timeout)
+    }
+}
+
+impl Drop for Inner {
+    fn drop(&mut self) {
+        // The tasks of the backend send its last messages.
+        self.backend.close();
     }
 }
 

@@ -85,28 +85,24 @@ impl Address {
         if kind == EngineKind::Redis(RedisTopology::One) && hosts.len() > 1 {
             return Err("for several servers use redis+cluster:// or redis+sentinel://".into());
         }
-        let is_tls = matches!(name, "rediss" | "valkeys" | "tls");
-        let (user, password, sentinel_password, roots) = Default::default();
-        let address = Self {
+
+        let (user, password) = match login.map(|login| (login, login.split_once(':'))) {
+            None => ("", None),
+            Some((_, Some((user, password)))) => (user, Some(password)),
+            Some((token, None)) if matches!(kind, EngineKind::Nats(_)) => ("", Some(token)),
+            Some((_, None)) => return Err("the login before the @ must be USER:PASSWORD".into()),
+        };
+        Ok(Self {
             kind,
             hosts,
-            is_tls,
-            user,
-            password,
-            sentinel_password,
+            is_tls: matches!(name, "rediss" | "valkeys" | "tls"),
+            user: Some(unescaped(user)?).filter(|user| !user.is_empty()),
+            password: password.map(unescaped).transpose()?,
+            sentinel_password: None,
             database,
-            roots,
+            roots: Vec::new(),
             is_of_gateway: true,
-        };
-        let Some(login) = login else { return Ok(address) };
-        let (user, password) = match login.split_once(':') {
-            Some(login) => login,
-            None if matches!(address.kind, EngineKind::Nats(_)) => ("", login),
-            None => return Err("the login before the @ must be USER:PASSWORD".into()),
-        };
-        let user = unescaped(user)?;
-        let user = (!user.is_empty()).then_some(user);
-        Ok(Self { user, password: Some(unescaped(password)?), ..address })
+        })
     }
 
     /// Adds a login that was given apart from the URL. Fails if the URL has one, too.

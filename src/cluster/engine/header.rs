@@ -25,7 +25,7 @@ const FORMAT_MAX: u8 = 0x7f;
 
 /// Whether a value begins with a header of this format.
 pub(crate) fn has_header(stored: &[u8]) -> bool {
-    stored.len() >= HEADER_BYTES && stored.starts_with(&[MARK, FORMAT])
+    decode(stored).is_some()
 }
 
 /// Returns the format, if a newer version has written the header.
@@ -38,12 +38,12 @@ pub(crate) fn newer_version(stored: &[u8]) -> Option<u8> {
 
 /// Splits a stored value into header and value; `None` without a header of this format.
 pub(crate) fn decode(stored: &[u8]) -> Option<Envelope<'_>> {
-    let (header, value) = stored.split_at_checked(HEADER_BYTES)?;
-    if !has_header(stored) {
+    let (&[MARK, FORMAT, flags, _, version @ ..], value) =
+        stored.split_first_chunk::<HEADER_BYTES>()?
+    else {
         return None;
-    }
-    let version = header[4..].try_into().ok()?;
-    Some(Envelope { flags: header[2], version, value })
+    };
+    Some(Envelope { flags, version, value })
 }
 
 /// A stored value with its header.
@@ -63,7 +63,7 @@ pub(crate) struct VersionGenerator {
 }
 
 impl VersionGenerator {
-    pub(crate) fn draw(&mut self) -> [u8; 16] {
+    fn next_version(&mut self) -> [u8; 16] {
         let now_ms = wall_ms();
         if now_ms > self.last_ms {
             (self.last_ms, self.count) = (now_ms, 0);
@@ -81,9 +81,7 @@ impl VersionGenerator {
 
     /// Adds a header with flags 0 and a new version to a plain value.
     pub(crate) fn encode(&mut self, value: &[u8]) -> (Vec<u8>, [u8; 16]) {
-        let header = self.header(0);
-        let mut version = [0; 16];
-        version.copy_from_slice(&header[4..]);
+        let header @ [_, _, _, _, version @ ..] = self.header(0);
         ([&header, value].concat(), version)
     }
 
@@ -91,7 +89,7 @@ impl VersionGenerator {
     pub(crate) fn header(&mut self, flags: u8) -> Header {
         let mut header = [0; HEADER_BYTES];
         header[..3].copy_from_slice(&[MARK, FORMAT, flags]);
-        header[4..].copy_from_slice(&self.draw());
+        header[4..].copy_from_slice(&self.next_version());
         header
     }
 }
@@ -120,7 +118,7 @@ mod tests {
         let mut versions = VersionGenerator::default();
         let mut last = [0; 16];
         for _ in 0..70_000 {
-            let next = versions.draw();
+            let next = versions.next_version();
             assert!(next[..8] > last[..8], "{last:?} {next:?}");
             last = next;
         }

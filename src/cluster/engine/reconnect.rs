@@ -17,11 +17,7 @@ struct Attempt<T, E> {
 }
 
 impl<T: Clone + Send + Sync + 'static, E: Clone + Send + Sync + 'static> Reconnecting<T, E> {
-    pub(crate) fn new() -> Self {
-        Self(Shared::default())
-    }
-
-    /// Returns the connection while `is_usable`. Otherwise it is opened once for all who wait.
+    /// Returns the connection while `is_usable`. Otherwise opens one, which all callers share.
     pub(crate) async fn get<F: Future<Output = Result<T, E>> + Send + 'static>(
         &self,
         is_usable: impl Fn(&T) -> bool,
@@ -46,9 +42,14 @@ impl<T: Clone + Send + Sync + 'static, E: Clone + Send + Sync + 'static> Reconne
     }
 
     /// Returns the connection that was opened last, usable or not.
-    #[cfg(any(feature = "redis", feature = "node"))]
     pub(crate) fn last(&self) -> Option<T> {
         self.0.lock().as_ref()?.result.get()?.clone().ok()
+    }
+}
+
+impl<T, E> Default for Reconnecting<T, E> {
+    fn default() -> Self {
+        Self(Shared::default())
     }
 }
 

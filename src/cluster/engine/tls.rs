@@ -1,4 +1,4 @@
-//! Whom connections to an engine trust.
+//! The certificates that connections to an engine trust.
 
 use std::sync::Arc;
 
@@ -19,8 +19,8 @@ pub(crate) fn config(roots: &[CertificateDer<'static>]) -> ClientConfig {
         .with_no_client_auth()
 }
 
-/// Prepares a library that takes no configuration. Returns `roots` and the certificates of the
-/// system in PEM, or `None` if the system's are enough.
+/// Prepares TLS for the crate `redis`, which takes only PEM; rustls cannot write that. Returns
+/// `roots` and the certificates of the system, or `None` if the system's are enough.
 pub(crate) fn prepare(roots: &[CertificateDer<'static>]) -> Option<Vec<u8>> {
     // Without a default, rustls panics in a program that has compiled two providers.
     if CryptoProvider::get_default().is_none() {
@@ -30,17 +30,13 @@ pub(crate) fn prepare(roots: &[CertificateDer<'static>]) -> Option<Vec<u8>> {
         return None;
     }
     let mut pem = Vec::new();
-    for root in with_system(roots).filter(is_valid) {
+    // The library refuses all of them if one is invalid.
+    for root in with_system(roots).filter(|root| RootCertStore::empty().add(root.clone()).is_ok()) {
         pem.extend(b"-----BEGIN CERTIFICATE-----\n");
         pem.extend(BASE64.encode(&root).bytes());
         pem.extend(b"\n-----END CERTIFICATE-----\n");
     }
     Some(pem)
-}
-
-/// Whether rustls can use a certificate as a root.
-pub(crate) fn is_valid(root: &CertificateDer<'static>) -> bool {
-    RootCertStore::empty().add(root.clone()).is_ok()
 }
 
 #[allow(deprecated, reason = "later versions of rustls advise aws-lc, which needs cmake")]

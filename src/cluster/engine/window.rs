@@ -1,9 +1,9 @@
 //! Limits the commands under way on a connection to those that can be answered in time.
 //!
-//! Sockets hold seconds of commands, so under overload every answer would come too late. A command
-//! that took `t` as the `n`th under way shows that the line carries `n / t`, and the window is what
-//! it carries in [`TARGET`] of the timeout. Other commands wait here in their order, and are
-//! refused when too little of their time is left. There is no limit until a queue shows.
+//! Sockets hold seconds of commands, so under overload every answer would come too late. If the
+//! `n`th command under way took `t`, the throughput is `n / t`. The window is the number of commands
+//! that this throughput serves in [`TARGET`] of the timeout. Other commands wait here in their order,
+//! and are refused when too little of their time is left. There is no limit until commands queue.
 
 use std::time::Duration;
 
@@ -31,7 +31,7 @@ pub(crate) fn running_call() -> Option<(Instant, Duration)> {
     CALL.try_with(|call| *call).ok()
 }
 
-/// Has the commands of `work` wait in windows as those of a call do.
+/// Runs `work` as a part of `call`, so that its commands wait in windows.
 pub(crate) async fn for_call<F: Future>(call: Option<(Instant, Duration)>, work: F) -> F::Output {
     match call {
         Some(call) => CALL.scope(call, work).await,
@@ -39,7 +39,7 @@ pub(crate) async fn for_call<F: Future>(call: Option<(Instant, Duration)>, work:
     }
 }
 
-/// The window of one line.
+/// The window of one connection.
 #[derive(Default)]
 pub(crate) struct Window {
     state: Shared<WindowState>,
@@ -62,7 +62,7 @@ struct WindowState {
 }
 
 /// A command under way.
-struct Place<'a> {
+struct Permit<'a> {
     window: &'a Window,
     start: Instant,
     limit: Duration,
@@ -77,11 +77,11 @@ impl Window {
         let Ok((began, limit)) = CALL.try_with(|call| *call) else { return Some(send().await) };
         let is_limited = self.state.lock().size.is_some();
         let turn = if is_limited { Some(self.turn.lock().await) } else { None };
-        let mut place = loop {
+        let mut permit = loop {
             {
                 let (start, mut state) = (Instant::now(), self.state.lock());
                 let needed = (state.last * 5 / 4).min(limit / 10 * 9);
-                // A call that is refused in part has used the line for nothing.
+                // Later commands of a call are not refused, since that would waste its first.
                 let may_refuse = is_limited && state.last_call != Some(began);
                 if may_refuse && limit.saturating_sub(start - began) < needed {
                     return None;
@@ -89,7 +89,7 @@ impl Window {
                 if !is_limited || state.size.is_none_or(|size| state.under_way < size) {
                     (state.under_way, state.last_call) = (state.under_way + 1, Some(began));
                     let number = state.under_way;
-                    break Place { window: self, start, limit, number, is_answered: false };
+                    break Permit { window: self, start, limit, number, is_answered: false };
                 }
                 state.full_at = Some(start);
             }
@@ -97,22 +97,22 @@ impl Window {
         };
         drop(turn);
         let answer = send().await;
-        place.is_answered = true;
+        permit.is_answered = true;
         Some(answer)
     }
 }
 
-impl Drop for Place<'_> {
+impl Drop for Permit<'_> {
     fn drop(&mut self) {
         let (took, mut state) = (self.start.elapsed(), self.window.state.lock());
-        // So few make no queue: if they are slow, the line has become longer.
+        // So few commands do not queue. If they are slow, the round trip itself has grown.
         let is_alone = self.number <= SIZE_MIN;
         if self.is_answered && (is_alone || state.least.is_none_or(|least| took < least)) {
             state.least = Some(took);
         }
         let fits = (f64::from(self.number) * TARGET * self.limit.div_duration_f64(took)) as u32;
         state.size = if took > state.least.unwrap_or_default() + self.limit / 16 {
-            // What was given up is still on the line, and has to drain.
+            // Commands that have timed out are still on the connection, and have to drain.
             let drained = state.size.unwrap_or(fits).min(fits / 2);
             Some(if self.is_answered { fits } else { drained }.max(SIZE_MIN))
         } else if self.is_answered {

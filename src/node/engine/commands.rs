@@ -4,10 +4,10 @@ use futures::future::join_all;
 
 use super::locks::KeyAccess;
 use super::status::EngineStatus;
+use crate::cluster::engine::gateway::decide;
 use crate::cluster::engine::header::{HEADER_BYTES, LONG, PLAIN_BYTES_MAX, decode, has_header};
-use crate::cluster::engine::update::decide;
 use crate::cluster::engine::{
-    EngineError, EngineResult, EntryStore, PutOptions, StoredEntry, WriteCondition, wall_ms,
+    EngineError, EngineResult, EntryStore, StoredEntry, WriteCondition, wall_ms,
 };
 use crate::cluster::wire::limits::{FRAME_BYTES_MAX, VALUES_BYTES_MAX};
 use crate::cluster::wire::{
@@ -39,7 +39,7 @@ pub(crate) fn usage<'a>(command: &'a Command<'_>) -> Option<(KeyAccess<'a>, usiz
 #[deny(clippy::wildcard_enum_match_arm)]
 pub(crate) async fn run(
     status: &EngineStatus,
-    store: &impl EntryStore,
+    store: &EntryStore,
     mut frame: &[u8],
     protocol: Protocol,
     out: &mut Vec<u8>,
@@ -60,8 +60,7 @@ pub(crate) async fn run(
         Command::Set { value, .. } if value.len() > PLAIN_BYTES_MAX => out.error(LONG.as_bytes()),
         Command::Set { key, value, ttl, condition } => {
             let ttl_ms = ttl.map(|ttl| ttl.as_millis() as u64);
-            let options = PutOptions { ttl_ms, condition: condition.into() };
-            let is_set = store.put(key, &encoded(status, value), options).await?;
+            let is_set = store.put(key, &encoded(status, value), ttl_ms, condition.into()).await?;
             if is_set { out.ok() } else { out.null() }
         }
         Command::MSet { pairs } if pairs.iter().any(|word| word.len() > PLAIN_BYTES_MAX) => {
@@ -105,7 +104,7 @@ pub(crate) async fn run(
 
 async fn run_engine(
     status: &EngineStatus,
-    store: &impl EntryStore,
+    store: &EntryStore,
     command: EngineCommand<'_>,
     protocol: Protocol,
     out: &mut Encoder<'_>,
@@ -119,12 +118,12 @@ async fn run_engine(
             out.error(NO_HEADER);
         }
         EngineCommand::Store { key, stored, ttl_ms, condition } => {
-            let options = PutOptions { ttl_ms, condition: condition.into() };
-            out.integer(i64::from(store.put(key, stored, options).await?));
+            out.integer(i64::from(store.put(key, stored, ttl_ms, condition.into()).await?));
         }
         EngineCommand::Fill { key, stored, ttl_ms, ticket } => {
-            let options = PutOptions { ttl_ms, condition: WriteCondition::IfGuarded(ticket) };
-            out.integer(i64::from(store.put(key, stored, options).await?));
+            out.integer(i64::from(
+                store.put(key, stored, ttl_ms, WriteCondition::IfGuarded(ticket)).await?,
+            ));
         }
         EngineCommand::Guard { key } => match store.guard(key).await? {
             Some(ticket) => out.bulk(&ticket),
@@ -164,7 +163,7 @@ async fn run_engine(
 /// Runs a command such as `INCR`. One that only reads also works while the engine takes no writes.
 async fn run_update(
     status: &EngineStatus,
-    store: &impl EntryStore,
+    store: &EntryStore,
     update: &Update<'_>,
 ) -> EngineResult<UpdateReply> {
     if update.writes() {
@@ -183,7 +182,7 @@ fn encoded(status: &EngineStatus, value: &[u8]) -> Vec<u8> {
 /// Reads many keys, some at a time. Returns `None` if the entries, each with `overhead` bytes, are
 /// longer than `max` together.
 async fn find_all(
-    store: &impl EntryStore,
+    store: &EntryStore,
     keys: Words<'_>,
     (overhead, max): (usize, usize),
 ) -> EngineResult<Option<Vec<Option<StoredEntry>>>> {
@@ -205,11 +204,7 @@ async fn find_all(
     Ok(Some(all))
 }
 
-async fn fetch(
-    store: &impl EntryStore,
-    keys: Words<'_>,
-    out: &mut Encoder<'_>,
-) -> EngineResult<()> {
+async fn fetch(store: &EntryStore, keys: Words<'_>, out: &mut Encoder<'_>) -> EngineResult<()> {
     let Some(all) = find_all(store, keys, (ENTRY_BYTES, FRAME_BYTES_MAX)).await? else {
         out.error(TOO_LONG);
         return Ok(());
@@ -231,11 +226,7 @@ async fn fetch(
     Ok(())
 }
 
-async fn get_many(
-    store: &impl EntryStore,
-    keys: Words<'_>,
-    out: &mut Encoder<'_>,
-) -> EngineResult<()> {
+async fn get_many(store: &EntryStore, keys: Words<'_>, out: &mut Encoder<'_>) -> EngineResult<()> {
     // Values lose their header, which is longer than the framing that they gain.
     let Some(all) = find_all(store, keys, (0, VALUES_BYTES_MAX)).await? else {
         out.error(b"ERR the values are longer than a reply may be, get fewer of them");
@@ -254,17 +245,16 @@ async fn get_many(
 
 async fn set_many(
     status: &EngineStatus,
-    store: &impl EntryStore,
+    store: &EntryStore,
     pairs: Words<'_>,
     out: &mut Encoder<'_>,
 ) -> EngineResult<()> {
     let (keys, values) = (pairs.iter().step_by(2), pairs.iter().skip(1).step_by(2));
     let pairs: Vec<_> = keys.zip(values).collect();
-    let options = PutOptions { ttl_ms: None, condition: WriteCondition::Always };
     for some in pairs.chunks(PARALLEL_WRITES) {
-        let sets = some
-            .iter()
-            .map(async |(key, value)| store.put(key, &encoded(status, value), options).await);
+        let sets = some.iter().map(async |(key, value)| {
+            store.put(key, &encoded(status, value), None, WriteCondition::Always).await
+        });
         join_all(sets).await.into_iter().collect::<Result<Vec<_>, _>>()?;
     }
     out.ok();
@@ -272,7 +262,7 @@ async fn set_many(
 }
 
 async fn scan(
-    store: &impl EntryStore,
+    store: &EntryStore,
     mut request: KeyScan<'_>,
     out: &mut Encoder<'_>,
 ) -> EngineResult<()> {
@@ -290,7 +280,7 @@ async fn scan(
 
 /// Returns all keys that match.
 async fn keys(
-    store: &impl EntryStore,
+    store: &EntryStore,
     mut request: KeyScan<'_>,
     out: &mut Encoder<'_>,
 ) -> EngineResult<()> {

@@ -20,8 +20,8 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
 use crate::cluster::engine::address::Address;
-use crate::cluster::engine::{AnyStore, EngineError, EntryStore};
 use crate::cluster::engine::window::within;
+use crate::cluster::engine::{EngineError, EntryStore};
 use crate::cluster::wire::{Encoder, Protocol};
 use crate::node::log::{Level, Log};
 use locks::KeyLock;
@@ -33,7 +33,7 @@ use status::EngineStatus;
 pub(crate) struct Engine {
     pub(crate) status: EngineStatus,
     limit: Duration,
-    store: AnyStore,
+    store: EntryStore,
 }
 
 impl Engine {
@@ -46,7 +46,7 @@ impl Engine {
         publish: impl Fn(Option<&[u8]>) + 'static,
     ) -> Self {
         let name = address.name();
-        let store = AnyStore::new(address, prefix).expect("a server has all engines");
+        let store = EntryStore::new(address, prefix).expect("a server has all engines");
         Self { status: EngineStatus::new(name, prefix, Box::new(publish)), limit, store }
     }
 

@@ -41,7 +41,7 @@ impl EngineStatus {
     /// Describes the engine; fails if no server can be reached.
     pub(crate) async fn hello(
         &self,
-        store: &impl EntryStore,
+        store: &EntryStore,
         protocol: u64,
         out: &mut Encoder<'_>,
     ) -> EngineResult<()> {
@@ -80,7 +80,7 @@ impl EngineStatus {
         out.integer(-1);
         out.bulk(b"servers");
         out.array(info.servers.len());
-        for (name, is_up) in info.servers.iter() {
+        for (name, is_up) in &info.servers {
             out.array(2);
             out.bulk(name.as_bytes());
             out.bulk(if *is_up { b"up" } else { b"down" });

@@ -5,18 +5,53 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::{Either, select};
+use futures::future::{Either, OptionFuture, join, select};
 use tokio::runtime::Handle;
 use tokio::sync::{SetOnce, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::EngineConnection;
-use crate::cluster::client::error::ClientError;
+use super::EngineBackend;
+use crate::cluster::client::ClientError;
+use crate::cluster::client::backend::{Answer, Lease, Lookup};
 use crate::cluster::client::platform::random;
-use crate::cluster::engine::{EntryStore, PutOptions, Shared, WriteCondition};
+use crate::cluster::client::value::Encoded;
+use crate::cluster::engine::{Shared, WriteCondition};
+
+impl EngineBackend {
+    /// Returns the value of a key, or the lease to load it. Polls while another client loads it.
+    pub(super) async fn look_up(
+        self: &Arc<Self>,
+        key: &str,
+        limit: Duration,
+    ) -> Result<Lookup, ClientError> {
+        let start = Instant::now();
+        loop {
+            if let Some(found) = self.read(key, limit).await? {
+                return Ok(Lookup::Found(found));
+            }
+            let mut load = Load::new(self, key);
+            let (may_load, may_store) = match load.claim(limit).await {
+                // An engine that is full or read-only still has values, but no leases.
+                Err(ClientError::Engine(_)) => (true, false),
+                is_granted => (is_granted? || start.elapsed() > LOAD_MAX, true),
+            };
+            if may_load {
+                let guard = OptionFuture::from(may_store.then(|| load.guard(limit)));
+                // Between the read and the lease another client may have stored a value.
+                let found = join(self.read(key, limit), guard).await.0?;
+                return Ok(found.map_or_else(|| Lookup::Lease(Box::new(load)), Lookup::Found));
+            }
+            // The pauses grow with the time that has been waited.
+            let jitter = 0.5 + (random() % 1024) as f64 / 1024.0;
+            let pause = (start.elapsed() / 8).clamp(POLL_MIN, POLL_MAX).mul_f64(jitter);
+            self.unless_closed(pin!(sleep_until(Instant::now() + pause))).await?;
+        }
+    }
+}
 
 /// The loads of one client.
+#[derive(Default)]
 pub(super) struct Loads {
     by_key: Shared<HashMap<String, Vec<VoidFlag>>>,
     /// Each lease that is being returned holds a receiver.
@@ -27,11 +62,7 @@ pub(super) struct Loads {
 type VoidFlag = Arc<SetOnce<()>>;
 
 impl Loads {
-    pub(super) fn new() -> Self {
-        Self { by_key: Shared::default(), returns: watch::channel(()).0 }
-    }
-
-    /// Keeps the loads of a key, or of all, from being stored, and has their leases returned.
+    /// Keeps the loads of a key, or of all keys, from being stored, and releases their leases.
     pub(super) fn void(&self, key: Option<&str>) {
         let by_key = self.by_key.lock();
         let void = |flag: &VoidFlag| flag.set(()).unwrap_or_default();
@@ -49,12 +80,11 @@ impl Loads {
     }
 }
 
-/// The load of a key, with or without its lease. To drop it returns guard and lease.
-pub(super) struct Load {
-    pub(super) key: String,
+/// The load of a key, with or without its lease. Dropping it releases the guard and the lease.
+struct Load {
+    key: String,
     is_void: VoidFlag,
-    connection: Arc<EngineConnection>,
-    loads: Arc<Loads>,
+    backend: Arc<EngineBackend>,
     token: String,
     /// Whether the engine may have granted the lease, even if no answer has come.
     may_hold: bool,
@@ -64,14 +94,13 @@ pub(super) struct Load {
 }
 
 impl Load {
-    pub(super) fn new(connection: &Arc<EngineConnection>, loads: &Arc<Loads>, key: &str) -> Self {
+    fn new(backend: &Arc<EngineBackend>, key: &str) -> Self {
         let is_void = VoidFlag::default();
-        loads.by_key.lock().entry(key.into()).or_default().push(Arc::clone(&is_void));
+        backend.loads.by_key.lock().entry(key.into()).or_default().push(Arc::clone(&is_void));
         Self {
             key: key.into(),
             is_void,
-            connection: Arc::clone(connection),
-            loads: Arc::clone(loads),
+            backend: Arc::clone(backend),
             token: format!("{:016x}{:016x}", random(), random()),
             may_hold: false,
             renewing: None,
@@ -80,45 +109,45 @@ impl Load {
     }
 
     /// Takes the lease and keeps renewing it; returns `false` while another client holds it.
-    pub(super) async fn claim(&mut self, limit: Duration) -> Result<bool, ClientError> {
-        let store = self.connection.store()?;
+    async fn claim(&mut self, limit: Duration) -> Result<bool, ClientError> {
+        let store = self.backend.store()?;
         self.may_hold = true;
         let claim = || store.claim(self.key.as_bytes(), self.token.as_bytes(), LEASE_MS);
-        self.may_hold = self.connection.call(limit, claim).await?;
+        self.may_hold = self.backend.call(limit, claim).await?;
         if self.may_hold {
             let (key, token) = (self.key.clone(), self.token.clone());
-            let (connection, is_void) = (Arc::clone(&self.connection), Arc::clone(&self.is_void));
-            self.renewing = Some(tokio::spawn(renew(connection, key, token, is_void)));
+            let (backend, is_void) = (Arc::clone(&self.backend), Arc::clone(&self.is_void));
+            self.renewing = Some(tokio::spawn(renew(backend, key, token, is_void)));
         }
         Ok(self.may_hold)
     }
 
-    /// Sets the guard. If that fails, what is loaded is not stored.
-    pub(super) async fn guard(&self, limit: Duration) {
-        let Ok(store) = self.connection.store() else { return };
-        let ticket = self.connection.call(limit, || store.guard(self.key.as_bytes())).await;
+    /// Sets the guard. If that fails, the loaded value is not stored.
+    async fn guard(&self, limit: Duration) {
+        let Ok(store) = self.backend.store() else { return };
+        let ticket = self.backend.call(limit, || store.guard(self.key.as_bytes())).await;
         self.ticket.set(ticket.ok().flatten());
     }
+}
 
-    /// Stores what was loaded; returns `false` if the key was written or removed meanwhile.
-    pub(super) async fn fill(
-        &self,
-        stored: &[u8],
-        ttl_ms: Option<u64>,
-        limit: Duration,
-    ) -> Result<bool, ClientError> {
-        let store = self.connection.store()?;
-        let ticket = self.ticket.get().filter(|_| !self.is_void.initialized());
-        let Some(ticket) = ticket else { return Ok(false) };
-        let options = PutOptions { ttl_ms, condition: WriteCondition::IfGuarded(&ticket) };
-        let put = || store.put(self.key.as_bytes(), stored, options);
-        self.connection.call(limit, put).await.inspect(|_| self.ticket.set(None))
+impl Lease for Load {
+    fn fill(&self, value: Encoded, ttl: Duration, limit: Duration) -> Answer<'_, bool> {
+        Box::pin(async move {
+            let (stored, ttl_ms) = self.backend.prepare(value, ttl)?;
+            let _copy = self.backend.drop_copy(Some(&self.key));
+            let store = self.backend.store()?;
+            let ticket = self.ticket.get().filter(|_| !self.is_void.initialized());
+            let Some(ticket) = ticket else { return Ok(false) };
+            let condition = WriteCondition::IfGuarded(&ticket);
+            let put = || store.put(self.key.as_bytes(), &stored, ttl_ms, condition);
+            self.backend.call(limit, put).await.inspect(|_| self.ticket.set(None))
+        })
     }
 }
 
 impl Drop for Load {
     fn drop(&mut self) {
-        let mut by_key = self.loads.by_key.lock();
+        let mut by_key = self.backend.loads.by_key.lock();
         if let Some(flags) = by_key.get_mut(&self.key) {
             flags.retain(|flag| !Arc::ptr_eq(flag, &self.is_void));
             if flags.is_empty() {
@@ -129,13 +158,13 @@ impl Drop for Load {
         if let Some(renewing) = &self.renewing {
             renewing.abort();
         }
-        // What is not returned ends by itself.
+        // A lease or guard that cannot be released expires.
         let ticket = self.ticket.get();
         if (self.may_hold || ticket.is_some())
-            && let Ok(store) = self.connection.store()
+            && let Ok(store) = self.backend.store()
         {
             let (key, token) = (std::mem::take(&mut self.key), std::mem::take(&mut self.token));
-            let returning = self.loads.returns.subscribe();
+            let returning = self.backend.loads.returns.subscribe();
             tokio::spawn(async move {
                 // In this order, or the next load would share a guard that is about to go.
                 if let Some(ticket) = ticket {
@@ -148,41 +177,30 @@ impl Drop for Load {
     }
 }
 
-/// Renews a lease until it is lost, the client is closed, or [`LOAD_MAX`] has passed. That of a
-/// void load is returned, so that the next load does not wait for it.
-async fn renew(connection: Arc<EngineConnection>, key: String, token: String, is_void: VoidFlag) {
+/// Renews a lease until it is lost, the client is closed, or [`LOAD_MAX`] has passed. If the key is
+/// written, the lease is released, so that the next load does not wait for it.
+async fn renew(backend: Arc<EngineBackend>, key: String, token: String, is_void: VoidFlag) {
     let start = Instant::now();
     while start.elapsed() + LEASE < LOAD_MAX {
         let due = pin!(sleep_until(Instant::now() + LEASE / 4));
         let is_void = matches!(select(pin!(is_void.wait()), due).await, Either::Left(_));
-        let Ok(store) = connection.store() else { return };
+        let Ok(store) = backend.store() else { return };
         if is_void {
             let _ = timeout(LEASE, store.release(key.as_bytes(), token.as_bytes())).await;
             return;
         }
         let renew = || store.renew(key.as_bytes(), token.as_bytes(), LEASE_MS);
-        if connection.call(LEASE / 2, renew).await == Ok(false) {
+        if backend.call(LEASE / 2, renew).await == Ok(false) {
             return;
         }
     }
-}
-
-/// Waits before the engine is asked again for a key that another client loads. The pauses grow with
-/// the time that has been waited.
-pub(super) async fn pause(
-    connection: &EngineConnection,
-    waited: Duration,
-) -> Result<(), ClientError> {
-    let jitter = 0.5 + (random() % 1024) as f64 / 1024.0;
-    let pause = (waited / 8).clamp(POLL_MIN, POLL_MAX).mul_f64(jitter);
-    connection.unless_closed(pin!(sleep_until(Instant::now() + pause))).await
 }
 
 /// How long a client that has died keeps a lease, as on nodes.
 const LEASE_MS: u64 = 2000;
 const LEASE: Duration = Duration::from_millis(LEASE_MS);
 /// The longest time that a lease is renewed, and that another client is waited for.
-pub(super) const LOAD_MAX: Duration = Duration::from_secs(60);
+const LOAD_MAX: Duration = Duration::from_secs(60);
 const POLL_MIN: Duration = Duration::from_millis(25);
 const POLL_MAX: Duration = Duration::from_millis(250);
 /// How long `close` waits for leases to be returned.

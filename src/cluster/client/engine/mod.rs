@@ -1,6 +1,8 @@
-//! Redis, Valkey or NATS as the backend of a client, on tokio. Calls run in the caller's task.
+//! Redis, Valkey or NATS as the backend of a client, on tokio. It makes the same calls to the store
+//! as `src/ts/cluster/engines/engine-backend.ts`.
 //!
-//! `lease.rs` holds the leases and guards of loads, and `near.rs` the near copies.
+//! Calls run in the caller's task. One task for each client, the [`Monitor`], checks the servers and
+//! watches changes. `lease.rs` has the leases and guards of loads, and `near.rs` the near cache.
 
 mod lease;
 mod near;
@@ -10,30 +12,43 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use futures::future::{Either, OptionFuture, join, select};
+use futures::FutureExt;
+use futures::future::{Either, join, select};
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, SetOnce};
 use tokio::time::{Instant, sleep_until, timeout};
-use tokio_rustls::rustls::pki_types::CertificateDer;
-use tokio_rustls::rustls::pki_types::pem::PemObject;
 
-use crate::cluster::client::address::NodeAddress;
-use crate::cluster::client::backend::{Answer, Backend, Lease, Lookup};
-use crate::cluster::client::error::ClientError;
-use crate::cluster::client::options::{Options, Token};
-use crate::cluster::client::value::{Encoded, ValueError};
-use crate::cluster::client::{ClientStats, NodeStatus};
+use super::backend::{Answer, Backend, Lookup};
+use super::options::{Options, Token};
+use super::value::{Encoded, ValueError};
+use super::{ClientError, ClientStats, NodeAddress, NodeStatus, platform};
 use crate::cluster::engine::address::Address;
-use crate::cluster::engine::header::{FORMAT, HEADER_BYTES, VersionGenerator};
+use crate::cluster::engine::header::{self, FORMAT, HEADER_BYTES, VersionGenerator};
 use crate::cluster::engine::window::within;
 use crate::cluster::engine::{
-    AnyStore, EngineError, EngineLimits, EngineResult, EntryStore, PING_TIMEOUT, PutOptions,
-    Shared, WriteCondition, header, tls,
+    EngineError, EngineLimits, EngineResult, EntryStore, PING_TIMEOUT, Shared, WriteCondition,
 };
 use crate::cluster::{Consistency, NodeState};
-
-use lease::{LOAD_MAX, Load, Loads, pause};
+use lease::Loads;
 use near::{DropCopy, NearCopies};
+
+/// The state that the calls, the leases and the monitor of one client share.
+struct EngineBackend {
+    /// The engine's name in errors.
+    name: &'static str,
+    /// `None` once the client is closed. The sockets close when the last call has ended.
+    store: Shared<Option<Arc<EntryStore>>>,
+    limits: EngineLimits,
+    versions: Shared<VersionGenerator>,
+    near: Option<NearCopies>,
+    loads: Loads,
+    closed: SetOnce<()>,
+    servers: Shared<Vec<NodeStatus>>,
+    /// Notified when a call has failed or is slow.
+    failed: Notify,
+    /// Whether the monitor runs.
+    is_monitored: AtomicBool,
+}
 
 /// Checks the options and returns the backend; `None` if the feature of its engine is missing.
 pub(super) fn open(url: &str, options: &Options) -> Result<Option<Box<dyn Backend>>, ClientError> {
@@ -41,17 +56,30 @@ pub(super) fn open(url: &str, options: &Options) -> Result<Option<Box<dyn Backen
         .and_then(|address| address.with_sentinel_password(options.sentinel_password.clone()))
         .map_err(|why| ClientError::invalid(format!("the engine's address is invalid: {why}")))?;
     refuse_options_of_nodes(options)?;
-    let roots = roots_of(&options.root_certificates)?;
+    let roots = platform::tls::read_roots(&options.root_certificates)?;
     let address = Address { roots, is_of_gateway: false, ..address };
     let prefix = options.prefix.as_deref().unwrap_or(address.default_prefix());
-    let Some(store) = AnyStore::new(address.clone(), prefix) else {
-        return Ok(None);
-    };
-    let near = (options.near > 0).then(|| NearCopies::new(options.near)).transpose()?;
-    Ok(Some(Box::new(EngineBackend::new(&address, store, near))))
+    let Some(store) = EntryStore::new(address.clone(), prefix) else { return Ok(None) };
+    let servers = address.hosts.iter().map(|(host, port)| NodeStatus {
+        id: format!("{host}:{port}"),
+        state: NodeState::Down,
+        round_trip: Duration::ZERO,
+    });
+    Ok(Some(Box::new(Arc::new(EngineBackend {
+        name: address.name(),
+        limits: store.limits(),
+        store: Shared::new(Some(Arc::new(store))),
+        versions: Shared::default(),
+        near: (options.near > 0).then(|| NearCopies::new(options.near)).transpose()?,
+        loads: Loads::default(),
+        closed: SetOnce::new(),
+        servers: Shared::new(servers.collect()),
+        failed: Notify::new(),
+        is_monitored: AtomicBool::new(false),
+    }))))
 }
 
-/// An option that an engine does not have is never ignored.
+/// Refuses the options that only nodes have, rather than ignoring them.
 fn refuse_options_of_nodes(options: &Options) -> Result<(), ClientError> {
     let plain = Options::default();
     let given = [
@@ -63,89 +91,33 @@ fn refuse_options_of_nodes(options: &Options) -> Result<(), ClientError> {
         ("hedge", options.hedge != plain.hedge),
         ("max_ttl", options.max_ttl != plain.max_ttl),
         ("Consistency::All", options.consistency == Consistency::All),
-        ("token (a login stands in its address)", !matches!(options.token, Token::None)),
+        ("token (put a login into its address)", !matches!(options.token, Token::None)),
     ];
     given.iter().find(|(_, is_given)| *is_given).map_or(Ok(()), |(name, _)| {
         Err(ClientError::Unsupported(format!("an engine has no {name}; leave it out")))
     })
 }
 
-/// Returns the certificates of PEM files.
-fn roots_of(files: &[Vec<u8>]) -> Result<Vec<CertificateDer<'static>>, ClientError> {
-    let mut roots = Vec::new();
-    for file in files {
-        let file = file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(file);
-        match CertificateDer::pem_slice_iter(file).collect::<Result<Vec<_>, _>>() {
-            Ok(read) if !read.is_empty() && read.iter().all(tls::is_valid) => roots.extend(read),
-            _ => {
-                return Err(ClientError::invalid(
-                    "root_certificates has no certificate, or an invalid one; give the content of \
-                     a PEM file, which has -----BEGIN CERTIFICATE-----",
-                ));
-            }
-        }
-    }
-    Ok(roots)
-}
-
-/// An engine as the backend of a client.
-///
-/// The calls of a client as calls of an engine's store, as
-/// `src/ts/cluster/engines/engine-backend.ts` makes them.
-struct EngineBackend(Arc<Entries>);
-
-/// What a backend shares with its leases.
-struct Entries {
-    connection: Arc<EngineConnection>,
-    loads: Arc<Loads>,
-    limits: EngineLimits,
-    versions: Shared<VersionGenerator>,
-}
-
-/// The right to load a key.
-struct EngineLease {
-    entries: Arc<Entries>,
-    load: Load,
-}
-
-impl EngineBackend {
-    fn new(address: &Address, store: AnyStore, near: Option<NearCopies>) -> Self {
-        let limits = store.limits();
-        Self(Arc::new(Entries {
-            connection: Arc::new(EngineConnection::new(address, store, near)),
-            loads: Arc::new(Loads::new()),
-            limits,
-            versions: Shared::default(),
-        }))
-    }
-
-    fn unsupported(&self, what: &str) -> ClientError {
-        ClientError::Unsupported(format!("the engine '{}' {what}", self.0.connection.name))
-    }
-}
-
-impl Backend for EngineBackend {
+impl Backend for Arc<EngineBackend> {
     fn get<'a>(
         &'a self,
         key: &'a str,
         consistency: Consistency,
         timeout: Duration,
     ) -> Answer<'a, Option<Encoded>> {
-        match (consistency, &self.0.connection.near) {
+        match (consistency, &self.near) {
             (Consistency::All, _) => {
                 Box::pin(async { Err(self.unsupported("has no Consistency::All; leave it out")) })
             }
             (Consistency::One, Some(near)) => Box::pin(async move {
-                if self.0.connection.is_closed() {
-                    return Err(ClientError::Closed);
-                }
+                self.check_open()?;
                 match near.get(key) {
                     Some(copy) => Ok(Some(copy)),
                     // The future is large and would be part of every hit.
-                    None => Box::pin(self.0.read_and_keep(near, key, timeout)).await,
+                    None => Box::pin(self.read_and_keep(near, key, timeout)).await,
                 }
             }),
-            _ => Box::pin(self.0.read(key, timeout)),
+            (Consistency::One | Consistency::Quorum, _) => Box::pin(self.read(key, timeout)),
         }
     }
 
@@ -157,126 +129,107 @@ impl Backend for EngineBackend {
         timeout: Duration,
     ) -> Answer<'a, ()> {
         Box::pin(async move {
-            let (stored, ttl_ms) = self.0.prepare(value, ttl)?;
-            let options = PutOptions { ttl_ms, condition: WriteCondition::Always };
-            let store = self.0.connection.store()?;
-            let put = || store.put(key.as_bytes(), &stored, options);
-            self.0.write(Some(key), timeout, put).await.map(drop)
+            let (stored, ttl_ms) = self.prepare(value, ttl)?;
+            let store = self.store()?;
+            let put = || store.put(key.as_bytes(), &stored, ttl_ms, WriteCondition::Always);
+            self.write(Some(key), timeout, put).await.map(drop)
         })
     }
 
     fn delete<'a>(&'a self, key: &'a str, timeout: Duration) -> Answer<'a, bool> {
         Box::pin(async move {
-            let store = self.0.connection.store()?;
-            self.0.write(Some(key), timeout, || store.remove(key.as_bytes())).await
+            let store = self.store()?;
+            self.write(Some(key), timeout, || store.remove(key.as_bytes())).await
         })
     }
 
     fn touch<'a>(&'a self, key: &'a str, ttl: Duration, timeout: Duration) -> Answer<'a, bool> {
         Box::pin(async move {
-            let (ttl_ms, store) = (self.0.checked_ttl(ttl)?, self.0.connection.store()?);
-            let _copy = self.0.drop_copy(Some(key));
-            self.0.connection.call(timeout, || store.extend(key.as_bytes(), ttl_ms)).await
+            let (ttl_ms, store) = (self.checked_ttl(ttl)?, self.store()?);
+            let _copy = self.drop_copy(Some(key));
+            self.call(timeout, || store.extend(key.as_bytes(), ttl_ms)).await
         })
     }
 
     fn clear(&self, timeout: Duration) -> Answer<'_, ()> {
         Box::pin(async move {
-            let store = self.0.connection.store()?;
-            self.0.write(None, timeout, || store.wipe(b"")).await
+            let store = self.store()?;
+            self.write(None, timeout, || store.wipe(b"")).await
         })
     }
 
     fn load<'a>(&'a self, key: &'a str, timeout: Duration) -> Answer<'a, Lookup> {
-        Box::pin(async move {
-            let (entries, start) = (&self.0, Instant::now());
-            loop {
-                if let Some(found) = entries.read(key, timeout).await? {
-                    return Ok(Lookup::Found(found));
-                }
-                let mut load = Load::new(&entries.connection, &entries.loads, key);
-                let (may_load, may_store) = match load.claim(timeout).await {
-                    // An engine that is full or read-only still has values, but no leases.
-                    Err(ClientError::Engine(_)) => (true, false),
-                    is_granted => (is_granted? || start.elapsed() > LOAD_MAX, true),
-                };
-                if may_load {
-                    let guard = OptionFuture::from(may_store.then(|| load.guard(timeout)));
-                    // Between the read and the lease another client may have stored a value.
-                    return Ok(match join(entries.read(key, timeout), guard).await.0? {
-                        Some(found) => Lookup::Found(found),
-                        None => {
-                            Lookup::Lease(Box::new(EngineLease { entries: entries.clone(), load }))
-                        }
-                    });
-                }
-                pause(&entries.connection, start.elapsed()).await?;
-            }
-        })
+        Box::pin(self.look_up(key, timeout))
     }
 
-    fn connect(&self, timeout: Duration) -> Answer<'_, ()> {
-        Box::pin(self.0.connection.connect(timeout))
+    /// Waits until a server answers and changes are reported. Only network failures are retried.
+    fn connect(&self, limit: Duration) -> Answer<'_, ()> {
+        Box::pin(async move {
+            let (store, mut last) = (self.store()?, no_answer(limit));
+            let attempts = async {
+                loop {
+                    match self.find_servers(&store).await {
+                        Err(error) if error.is_lost => last = error,
+                        answer => break answer?,
+                    }
+                    sleep_until(Instant::now() + CONNECT_INTERVAL).await;
+                }
+                if let Some(near) = &self.near {
+                    last = EngineError::failure(NO_CHANGES);
+                    near.changes.completed().await;
+                }
+                Ok(())
+            };
+            let answer = self.unless_closed(pin!(timeout(limit, attempts))).await?;
+            answer.unwrap_or(Err(last)).map_err(|error| self.error(&error))
+        })
     }
 
     fn nodes(&self) -> Vec<NodeStatus> {
-        self.0.connection.servers()
+        self.servers.get()
     }
 
     fn count(&self, stats: &mut ClientStats) {
-        stats.near_hits = self.0.connection.near.as_ref().map_or(0, NearCopies::hits);
+        stats.near_hits = self.near.as_ref().map_or(0, NearCopies::hits);
     }
 
     fn reconfigure(&self, _nodes: Vec<NodeAddress>, _epoch: u64) -> Result<(), ClientError> {
-        if self.0.connection.is_closed() {
-            return Err(ClientError::Closed);
-        }
+        self.check_open()?;
         Err(self.unsupported("finds its servers itself; build a new client for another address"))
     }
 
-    fn close(&self) -> Answer<'_, ()> {
-        self.0.connection.close();
-        Box::pin(async {
-            self.0.loads.returned().await;
-            Ok(())
-        })
+    fn close(&self) {
+        self.store.set(None);
+        // It may be closed already.
+        let _ = self.closed.set(());
+    }
+
+    fn drain(&self) -> Answer<'_, ()> {
+        Box::pin(self.loads.returned().map(Ok))
     }
 }
 
-impl Drop for EngineBackend {
-    fn drop(&mut self) {
-        self.0.connection.close();
-    }
-}
-
-impl Lease for EngineLease {
-    fn fill(&self, value: Encoded, ttl: Duration, timeout: Duration) -> Answer<'_, bool> {
-        Box::pin(async move {
-            let Self { entries, load } = self;
-            let (stored, ttl_ms) = entries.prepare(value, ttl)?;
-            let _copy = entries.drop_copy(Some(&load.key));
-            load.fill(&stored, ttl_ms, timeout).await
-        })
-    }
-}
-
-impl Entries {
-    async fn read(&self, key: &str, limit: Duration) -> Result<Option<Encoded>, ClientError> {
-        let store = self.connection.store()?;
-        let stored = self.connection.call(limit, || store.read(key.as_bytes())).await?;
+impl EngineBackend {
+    async fn read(
+        self: &Arc<Self>,
+        key: &str,
+        limit: Duration,
+    ) -> Result<Option<Encoded>, ClientError> {
+        let store = self.store()?;
+        let stored = self.call(limit, || store.read(key.as_bytes())).await?;
         stored.map(|stored| decode(key, stored)).transpose()
     }
 
     /// Reads a value with its lifetime, and keeps a near copy unless it has changed meanwhile.
     async fn read_and_keep(
-        &self,
+        self: &Arc<Self>,
         near: &NearCopies,
         key: &str,
         limit: Duration,
     ) -> Result<Option<Encoded>, ClientError> {
-        let store = self.connection.store()?;
+        let store = self.store()?;
         let Some(read) = near.begin_read(key) else { return self.read(key, limit).await };
-        let found = self.connection.call(limit, || store.find(key.as_bytes())).await?;
+        let found = self.call(limit, || store.find(key.as_bytes())).await?;
         let Some(found) = found else { return Ok(None) };
         let value = decode(key, found.stored)?;
         let ttl = u64::try_from(found.ttl_left_ms).map_or(Duration::MAX, Duration::from_millis);
@@ -284,7 +237,7 @@ impl Entries {
         Ok(Some(value))
     }
 
-    /// Writes a key, or all: what loaders of this client have begun to load is then not stored.
+    /// Writes a key, or all keys. Values that this client is loading for them will not be stored.
     async fn write<T, F: Future<Output = EngineResult<T>>>(
         &self,
         key: Option<&str>,
@@ -293,12 +246,12 @@ impl Entries {
     ) -> Result<T, ClientError> {
         let _copy = self.drop_copy(key);
         self.loads.void(key);
-        self.connection.call(limit, write).await
+        self.call(limit, write).await
     }
 
     /// Drops the near copy of a key, or all, when a write ends, however it ends.
     fn drop_copy<'a>(&'a self, key: Option<&'a str>) -> Option<DropCopy<'a>> {
-        self.connection.near.as_ref().map(|near| DropCopy { near, key })
+        self.near.as_ref().map(|near| DropCopy { near, key })
     }
 
     /// Checks a value and its TTL, and adds the header.
@@ -324,68 +277,15 @@ impl Entries {
         if ttl_ms < ttl_ms_min.into() {
             return Err(ClientError::invalid(format!(
                 "the TTL is {ttl_ms} ms; '{}' keeps entries {ttl_ms_min} ms at least",
-                self.connection.name
+                self.name
             )));
         }
         Ok((ttl_ms < 1 << 53).then_some(ttl_ms as u64))
     }
-}
-
-/// Removes the header of a stored value.
-fn decode(key: &str, mut stored: Vec<u8>) -> Result<Encoded, ClientError> {
-    let Some(flags) = header::decode(&stored).map(|envelope| envelope.flags.into()) else {
-        let error = match header::newer_version(&stored) {
-            Some(version) => ValueError::reading(
-                &format!("its format is version {version}, and this client reads version {FORMAT}"),
-                "update tidecache, or give the cache a bucket or prefix of its own",
-            ),
-            None => ValueError::reading(
-                "another program wrote it",
-                "delete the key, or give the cache a bucket or prefix of its own",
-            ),
-        };
-        return Err(ClientError::Value { key: key.into(), error });
-    };
-    stored.drain(..HEADER_BYTES);
-    Ok(Encoded { bytes: stored, flags })
-}
-
-/// What the calls and the tasks of one client share.
-struct EngineConnection {
-    /// The engine's name in errors.
-    name: &'static str,
-    near: Option<NearCopies>,
-    /// `None` once the client is closed. The sockets close when the last call has ended.
-    store: Shared<Option<Arc<AnyStore>>>,
-    closed: SetOnce<()>,
-    servers: Shared<Vec<NodeStatus>>,
-    /// Notified when a call has failed or is slow.
-    failed: Notify,
-    /// Whether the task runs that checks the servers and watches changes.
-    is_monitored: AtomicBool,
-}
-
-impl EngineConnection {
-    fn new(address: &Address, store: AnyStore, near: Option<NearCopies>) -> Self {
-        let servers = address.hosts.iter().map(|(host, port)| NodeStatus {
-            id: format!("{host}:{port}"),
-            state: NodeState::Down,
-            round_trip: Duration::ZERO,
-        });
-        Self {
-            name: address.name(),
-            near,
-            store: Shared::new(Some(Arc::new(store))),
-            closed: SetOnce::new(),
-            servers: Shared::new(servers.collect()),
-            failed: Notify::new(),
-            is_monitored: AtomicBool::new(false),
-        }
-    }
 
     /// Returns the store for a call. The first call starts the monitor, and so does the first after
     /// the monitor's runtime has ended.
-    fn store(self: &Arc<Self>) -> Result<Arc<AnyStore>, ClientError> {
+    fn store(self: &Arc<Self>) -> Result<Arc<EntryStore>, ClientError> {
         let store = self.store.get().ok_or(ClientError::Closed)?;
         let runtime = Handle::try_current().map_err(|_| ClientError::NoRuntime)?;
         let is_monitored = &self.is_monitored;
@@ -422,28 +322,6 @@ impl EngineConnection {
         }
     }
 
-    /// Waits until a server answers and changes are reported. Of the failures it waits out only
-    /// those of the network.
-    async fn connect(self: &Arc<Self>, limit: Duration) -> Result<(), ClientError> {
-        let (store, mut last) = (self.store()?, no_answer(limit));
-        let attempts = async {
-            loop {
-                match self.find_servers(&store).await {
-                    Err(error) if error.is_lost => last = error,
-                    answer => break answer?,
-                }
-                sleep_until(Instant::now() + CONNECT_INTERVAL).await;
-            }
-            if let Some(near) = &self.near {
-                last = EngineError::failure(NO_CHANGES);
-                near.changes.completed().await;
-            }
-            Ok(())
-        };
-        let answer = self.unless_closed(pin!(timeout(limit, attempts))).await?;
-        answer.unwrap_or(Err(last)).map_err(|error| self.error(&error))
-    }
-
     /// Returns the result of `work`, or an error as soon as the client is closed.
     async fn unless_closed<T>(
         &self,
@@ -455,18 +333,12 @@ impl EngineConnection {
         }
     }
 
-    fn is_closed(&self) -> bool {
-        self.closed.initialized()
+    fn check_open(&self) -> Result<(), ClientError> {
+        if self.closed.initialized() { Err(ClientError::Closed) } else { Ok(()) }
     }
 
-    fn close(&self) {
-        self.store.set(None);
-        // It may be closed already.
-        let _ = self.closed.set(());
-    }
-
-    fn servers(&self) -> Vec<NodeStatus> {
-        self.servers.get()
+    fn unsupported(&self, what: &str) -> ClientError {
+        ClientError::Unsupported(format!("the engine '{}' {what}", self.name))
     }
 
     fn error(&self, error: &EngineError) -> ClientError {
@@ -479,9 +351,9 @@ impl EngineConnection {
         ClientError::Engine(format!("the engine '{}' failed: {why}", self.name))
     }
 
-    /// Asks which servers there are, and notes which of them answer.
-    async fn find_servers(&self, store: &AnyStore) -> EngineResult<()> {
-        let mut found = store.info().await?.servers.to_vec();
+    /// Updates the list of servers, and which of them answer.
+    async fn find_servers(&self, store: &EntryStore) -> EngineResult<()> {
+        let mut found = store.info().await?.servers;
         found.sort();
         let mut servers = self.servers.lock();
         let round_trip = servers.first().map_or(Duration::ZERO, |server| server.round_trip);
@@ -495,10 +367,10 @@ impl EngineConnection {
 }
 
 /// The task that checks the servers and watches changes, until the client is closed.
-struct Monitor(Arc<EngineConnection>);
+struct Monitor(Arc<EngineBackend>);
 
 impl Monitor {
-    async fn run(self, store: Arc<AnyStore>) {
+    async fn run(self, store: Arc<EntryStore>) {
         let watching = async {
             if let Some(near) = &self.0.near {
                 near.changes.run(store.watch(&near.changes)).await;
@@ -509,11 +381,11 @@ impl Monitor {
 
     /// Checks often while something fails, and rarely otherwise. A check also replaces a connection
     /// that hangs, creates a lost bucket again, and measures the clock of NATS.
-    async fn check(&self, store: &AnyStore) {
-        let (connection, mut is_suspect) = (&self.0, true);
+    async fn check(&self, store: &EntryStore) {
+        let (backend, mut is_suspect) = (&self.0, true);
         loop {
             let finding = async {
-                let find = || timeout(2 * PING_TIMEOUT, connection.find_servers(store));
+                let find = || timeout(2 * PING_TIMEOUT, backend.find_servers(store));
                 is_suspect && !matches!(find().await, Ok(Ok(())))
             };
             let (is_up, is_missing) = join(store.is_reachable(), finding).await;
@@ -521,14 +393,14 @@ impl Monitor {
             let start = Instant::now();
             if is_up && store.is_reachable().await {
                 let round_trip = start.elapsed();
-                connection.servers.lock().iter_mut().for_each(|it| it.round_trip = round_trip);
+                backend.servers.lock().iter_mut().for_each(|it| it.round_trip = round_trip);
             } else if is_missing {
-                connection.servers.lock().iter_mut().for_each(|it| it.state = NodeState::Down);
+                backend.servers.lock().iter_mut().for_each(|it| it.state = NodeState::Down);
             }
             sleep_until(Instant::now() + CHECK_INTERVAL_MIN).await;
             is_suspect = !is_up
-                || connection.servers().iter().any(|server| server.state != NodeState::Up)
-                || timeout(CHECK_INTERVAL_MAX, connection.failed.notified()).await.is_ok();
+                || backend.servers.lock().iter().any(|server| server.state != NodeState::Up)
+                || timeout(CHECK_INTERVAL_MAX, backend.failed.notified()).await.is_ok();
         }
     }
 }
@@ -540,6 +412,25 @@ impl Drop for Monitor {
         }
         self.0.is_monitored.store(false, Ordering::Release);
     }
+}
+
+/// Removes the header of a stored value.
+fn decode(key: &str, mut stored: Vec<u8>) -> Result<Encoded, ClientError> {
+    let Some(flags) = header::decode(&stored).map(|envelope| envelope.flags.into()) else {
+        let error = match header::newer_version(&stored) {
+            Some(version) => ValueError::reading(
+                &format!("its format is version {version}, and this client reads version {FORMAT}"),
+                "update tidecache, or give the cache a bucket or prefix of its own",
+            ),
+            None => ValueError::reading(
+                "another program wrote it",
+                "delete the key, or give the cache a bucket or prefix of its own",
+            ),
+        };
+        return Err(ClientError::Value { key: key.into(), error });
+    };
+    stored.drain(..HEADER_BYTES);
+    Ok(Encoded { bytes: stored, flags })
 }
 
 fn no_answer(limit: Duration) -> EngineError {

@@ -12,7 +12,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::cluster::client::error::ClientError;
+use crate::cluster::client::ClientError;
 use crate::cluster::client::value::Encoded;
 use crate::cluster::engine::Shared;
 use crate::cluster::engine::changes::{ChangeFeed, OnChange};

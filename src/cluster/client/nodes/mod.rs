@@ -25,7 +25,7 @@ use std::sync::{Arc, Mutex};
 use super::address::{Member, NodeAddress};
 use super::backend::{Answer, Backend, Lease, Lookup};
 use super::error::ClientError;
-use super::options::{Options, Token};
+use super::options::Options;
 use super::platform::Connector;
 use super::value::Encoded;
 use super::{ClientStats, NodeStatus, lock, platform};
@@ -37,37 +37,14 @@ use crate::cluster::{
 use calls::Wish;
 use state::State;
 
-/// The backend of a client of nodes.
+/// The state that the calls, the leases and the tasks of one client share.
 pub(super) struct Nodes {
-    shared: Arc<Shared>,
-    /// What later epochs are checked against.
-    options: Options,
-    writer: u64,
-}
-
-/// What calls, leases and tasks share.
-struct Shared {
     state: Mutex<State>,
     connector: Connector,
-    token: Token,
-    max_ttl: Duration,
+    options: Options,
 }
 
-impl Nodes {
-    pub(super) fn new(options: &Options, connector: Connector) -> Result<Self, ClientError> {
-        options.token.check()?;
-        let (mut options, writer) = (options.clone(), platform::random());
-        let nodes = core::mem::take(&mut options.nodes);
-        let membership = Membership::new(&options, nodes, options.epoch, writer)?;
-        let state = Mutex::new(State::new(membership, options.timeout));
-        let (token, max_ttl) = (options.token.clone(), options.max_ttl);
-        let shared = Arc::new(Shared { state, connector, token, max_ttl });
-        shared.check_ttl(options.default_ttl)?;
-        Ok(Self { shared, options, writer })
-    }
-}
-
-impl Backend for Nodes {
+impl Backend for Arc<Nodes> {
     fn get<'a>(
         &'a self,
         key: &'a str,
@@ -76,7 +53,7 @@ impl Backend for Nodes {
     ) -> Answer<'a, Option<Encoded>> {
         Box::pin(async move {
             if consistency == Consistency::One
-                && let Some((copy, hits)) = self.shared.near_copy(key)
+                && let Some((copy, hits)) = self.near_copy(key)
             {
                 if hits.is_multiple_of(NEAR_HITS_A_TURN) {
                     yield_now().await;
@@ -84,7 +61,7 @@ impl Backend for Nodes {
                 return Ok(Some(copy));
             }
             let action = Action::Get { key: key.into(), consistency };
-            Ok(match self.shared.call(Wish::Request(action), timeout).await? {
+            Ok(match self.call(Wish::Request(action), timeout).await? {
                 Outcome::Hit(hit) => Some(value_of(hit)),
                 _ => None,
             })
@@ -99,40 +76,40 @@ impl Backend for Nodes {
         timeout: Duration,
     ) -> Answer<'a, ()> {
         Box::pin(async move {
-            let Encoded { bytes: value, flags } = self.shared.check(value, ttl)?;
+            let Encoded { bytes: value, flags } = self.check(value, ttl)?;
             let action = Action::Put { key: key.into(), value, flags, ttl };
-            self.shared.call(Wish::Request(action), timeout).await.map(drop)
+            self.call(Wish::Request(action), timeout).await.map(drop)
         })
     }
 
     fn delete<'a>(&'a self, key: &'a str, timeout: Duration) -> Answer<'a, bool> {
         Box::pin(async move {
             let wish = Wish::Request(Action::Delete { key: key.into() });
-            let outcome = self.shared.call(wish, timeout).await?;
+            let outcome = self.call(wish, timeout).await?;
             Ok(matches!(outcome, Outcome::Stored { removed: true, .. }))
         })
     }
 
     fn touch<'a>(&'a self, key: &'a str, ttl: Duration, timeout: Duration) -> Answer<'a, bool> {
         Box::pin(async move {
-            self.shared.check_ttl(ttl)?;
+            self.check_ttl(ttl)?;
             let wish = Wish::Request(Action::Touch { key: key.into(), ttl });
-            Ok(matches!(self.shared.call(wish, timeout).await?, Outcome::Touched(true)))
+            Ok(matches!(self.call(wish, timeout).await?, Outcome::Touched(true)))
         })
     }
 
     fn clear(&self, timeout: Duration) -> Answer<'_, ()> {
         let wish = Wish::Request(Action::Clear { namespace: Vec::new() });
-        Box::pin(async move { self.shared.call(wish, timeout).await.map(drop) })
+        Box::pin(async move { self.call(wish, timeout).await.map(drop) })
     }
 
     fn load<'a>(&'a self, key: &'a str, timeout: Duration) -> Answer<'a, Lookup> {
         Box::pin(async move {
             let wish = Wish::Request(Action::Load { key: key.into() });
-            Ok(match self.shared.call(wish, timeout).await? {
+            Ok(match self.call(wish, timeout).await? {
                 Outcome::Hit(hit) => Lookup::Found(value_of(hit)),
                 Outcome::Load(lease) => {
-                    Lookup::Lease(Box::new(NodeLease { shared: Arc::clone(&self.shared), lease }))
+                    Lookup::Lease(Box::new(NodeLease { nodes: Arc::clone(self), lease }))
                 }
                 _ => unreachable!("a load ends with a value, a lease or a failure"),
             })
@@ -140,41 +117,49 @@ impl Backend for Nodes {
     }
 
     fn connect(&self, timeout: Duration) -> Answer<'_, ()> {
-        Box::pin(async move { self.shared.call(Wish::Connection, timeout).await.map(drop) })
+        Box::pin(async move { self.call(Wish::Connection, timeout).await.map(drop) })
     }
 
     fn check_ttl(&self, ttl: Duration) -> Result<(), ClientError> {
-        self.shared.check_ttl(ttl)
+        let longest = self.options.max_ttl;
+        if ttl > longest { Err(ClientError::TtlTooLong { longest }) } else { Ok(()) }
     }
 
     fn nodes(&self) -> Vec<NodeStatus> {
-        lock(&self.shared.state).nodes()
+        lock(&self.state).nodes()
     }
 
     fn count(&self, stats: &mut ClientStats) {
-        lock(&self.shared.state).count(stats);
+        lock(&self.state).count(stats);
     }
 
     fn reconfigure(&self, nodes: Vec<NodeAddress>, epoch: u64) -> Result<(), ClientError> {
-        let membership = Membership::new(&self.options, nodes, epoch, self.writer)?;
-        self.shared.change(|state| state.reconfigure(membership))
+        let writer = lock(&self.state).config.writer;
+        let membership = Membership::new(&self.options, nodes, epoch, writer)?;
+        self.change(|state| state.reconfigure(membership))
     }
 
-    fn close(&self) -> Answer<'_, ()> {
-        Box::pin(poll_fn(|context| {
-            self.shared.change(|state| state.close(context.waker())).map(Ok)
-        }))
+    fn close(&self) {
+        self.change(State::close);
     }
-}
 
-impl Drop for Nodes {
-    fn drop(&mut self) {
-        // The tasks finish what is left by themselves.
-        let _ = self.shared.change(|state| state.close(core::task::Waker::noop()));
+    fn drain(&self) -> Answer<'_, ()> {
+        Box::pin(poll_fn(|context| lock(&self.state).poll_closed(context.waker()).map(Ok)))
     }
 }
 
-impl Shared {
+impl Nodes {
+    pub(super) fn new(mut options: Options) -> Result<Arc<Self>, ClientError> {
+        let connector = Connector::new(&options.root_certificates)?;
+        options.token.check()?;
+        let nodes = core::mem::take(&mut options.nodes);
+        let membership = Membership::new(&options, nodes, options.epoch, platform::random())?;
+        let state = Mutex::new(State::new(membership, options.timeout));
+        let nodes = Arc::new(Self { state, connector, options });
+        nodes.check_ttl(nodes.options.default_ttl)?;
+        Ok(nodes)
+    }
+
     /// Changes the state at the present time, and then wakes whoever has something to do.
     fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let mut state = lock(&self.state);
@@ -188,7 +173,7 @@ impl Shared {
 
     /// Makes a call and waits for its outcome, which is no [`Outcome::Failed`].
     async fn call(self: &Arc<Self>, wish: Wish, timeout: Duration) -> Result<Outcome, ClientError> {
-        let (mut wish, mut call) = (Some(wish), WaitingCall { shared: self, id: None });
+        let (mut wish, mut call) = (Some(wish), WaitingCall { nodes: self, id: None });
         let mut starts = 0;
         poll_fn(|context| {
             loop {
@@ -221,15 +206,10 @@ impl Shared {
         lock(&self.state).near_copy(key.as_bytes())
     }
 
-    fn check(&self, value: Encoded, ttl: Duration) -> Result<Encoded, ClientError> {
+    fn check(self: &Arc<Self>, value: Encoded, ttl: Duration) -> Result<Encoded, ClientError> {
         self.check_ttl(ttl)?;
         let (bytes, limit) = (value.bytes.len(), VALUE_BYTES_MAX);
         if bytes > limit { Err(ClientError::ValueTooLarge { bytes, limit }) } else { Ok(value) }
-    }
-
-    fn check_ttl(&self, ttl: Duration) -> Result<(), ClientError> {
-        let longest = self.max_ttl;
-        if ttl > longest { Err(ClientError::TtlTooLong { longest }) } else { Ok(()) }
     }
 }
 
@@ -253,30 +233,30 @@ const STARTS_MAX: u32 = 8;
 
 /// Cancels a call whose future is dropped.
 struct WaitingCall<'a> {
-    shared: &'a Shared,
+    nodes: &'a Nodes,
     id: Option<u64>,
 }
 
 impl Drop for WaitingCall<'_> {
     fn drop(&mut self) {
         if let Some(id) = self.id {
-            self.shared.change(|state| state.cancel(id));
+            self.nodes.change(|state| state.cancel(id));
         }
     }
 }
 
 /// A lease that the state renews until this is dropped.
 struct NodeLease {
-    shared: Arc<Shared>,
+    nodes: Arc<Nodes>,
     lease: LoadLease,
 }
 
 impl Lease for NodeLease {
     fn fill(&self, value: Encoded, ttl: Duration, timeout: Duration) -> Answer<'_, bool> {
         Box::pin(async move {
-            let Encoded { bytes: value, flags } = self.shared.check(value, ttl)?;
+            let Encoded { bytes: value, flags } = self.nodes.check(value, ttl)?;
             let action = Action::Fill { ticket: self.lease.clone(), value, flags, ttl };
-            let outcome = self.shared.call(Wish::Request(action), timeout).await?;
+            let outcome = self.nodes.call(Wish::Request(action), timeout).await?;
             Ok(matches!(outcome, Outcome::Stored { .. }))
         })
     }
@@ -284,7 +264,7 @@ impl Lease for NodeLease {
 
 impl Drop for NodeLease {
     fn drop(&mut self) {
-        self.shared.change(|state| state.release(&self.lease.key));
+        self.nodes.change(|state| state.release(&self.lease.key));
     }
 }
 

@@ -210,8 +210,8 @@ impl State {
         Ok(())
     }
 
-    /// Fails all calls; is ready when the last messages have been answered.
-    pub(super) fn close(&mut self, waker: &Waker) -> Poll<()> {
+    /// Fails all calls, and releases their leases.
+    pub(super) fn close(&mut self) {
         if !self.is_closed() {
             self.woken.extend(self.calls.wakers());
             self.calls.close();
@@ -222,6 +222,10 @@ impl State {
             let closing = Phase::Closing(self.now.instant + CLOSING);
             self.phase = if self.phase == Phase::Running { closing } else { Phase::Closed };
         }
+    }
+
+    /// Is ready, after `close`, when the last messages have been answered.
+    pub(super) fn poll_closed(&mut self, waker: &Waker) -> Poll<()> {
         if self.phase == Phase::Closed {
             return Poll::Ready(());
         }

@@ -23,21 +23,21 @@ use super::super::address::Endpoint;
 use super::super::error::ClientError;
 use super::super::lock;
 use super::super::platform::{self, Alarm, Connection, LinkFailure, Received};
-use super::Shared;
+use super::Nodes;
 use super::calls::remember;
 use super::state::{LinkTask, Order, Plan, Readiness, State};
 use crate::cluster::coordinator::link::{FAILED, LATE};
 use crate::time::{Instant, Timer};
 
 /// Starts the main task, after [`State::take_start`]. Without `may_run` it only undoes that.
-pub(super) fn start(shared: &Arc<Shared>, may_run: bool) -> Result<(), ClientError> {
-    let task = MainTask { shared: Arc::clone(shared), links: Vec::new() };
+pub(super) fn start(nodes: &Arc<Nodes>, may_run: bool) -> Result<(), ClientError> {
+    let task = MainTask { nodes: Arc::clone(nodes), links: Vec::new() };
     if may_run { platform::spawn(task.run()) } else { Err(ClientError::NoRuntime) }
 }
 
 /// Tells the state when it is dropped, also by a runtime that ends.
 struct MainTask {
-    shared: Arc<Shared>,
+    nodes: Arc<Nodes>,
     /// The tasks of the connections and of their checks: their numbers, and when they are stopped.
     links: Vec<(u64, Instant, AbortHandle)>,
 }
@@ -46,7 +46,7 @@ impl MainTask {
     async fn run(mut self) {
         let mut alarm = Alarm::default();
         poll_fn(|context| {
-            let Some(plan) = self.shared.change(|state| state.plan(context.waker())) else {
+            let Some(plan) = self.nodes.change(|state| state.plan(context.waker())) else {
                 return Poll::Ready(());
             };
             let Ok(wake_at) = self.follow(plan) else { return Poll::Ready(()) };
@@ -69,13 +69,13 @@ impl MainTask {
             runs
         });
         for (task, endpoint) in plan.starts {
-            let link = Link { shared: Arc::clone(&self.shared), task };
+            let link = Link { nodes: Arc::clone(&self.nodes), task };
             let (future, handle) = abortable(link.keep(endpoint));
             platform::spawn(future.map(drop))?;
             self.links.push((task.number, Instant::NEVER, handle));
         }
         for (task, endpoint) in plan.checks {
-            let link = Link { shared: Arc::clone(&self.shared), task };
+            let link = Link { nodes: Arc::clone(&self.nodes), task };
             let (future, handle) = abortable(link.check(endpoint));
             platform::spawn(future.map(drop))?;
             self.links.push((task.number, now + HANDSHAKE, handle));
@@ -87,13 +87,13 @@ impl MainTask {
 impl Drop for MainTask {
     fn drop(&mut self) {
         self.links.iter().for_each(|(_, _, task)| task.abort());
-        self.shared.change(State::stop);
+        self.nodes.change(State::stop);
     }
 }
 
 /// The task of the connection to one node.
 struct Link {
-    shared: Arc<Shared>,
+    nodes: Arc<Nodes>,
     task: LinkTask,
 }
 
@@ -113,8 +113,8 @@ impl Link {
             let panicked = |_| LinkFailure::Lost(Some(PANICKED.into()));
             let failure = session.catch_unwind().await.unwrap_or_else(panicked);
             let (was_accepted, is_known) =
-                self.shared.change(|state| state.link_down(self.task, failure));
-            let warning = lock(&self.shared.state).warning(self.task);
+                self.nodes.change(|state| state.link_down(self.task, failure));
+            let warning = lock(&self.nodes.state).warning(self.task);
             if let Some(warning) = warning.filter(|_| !mem::replace(&mut has_warned, true)) {
                 platform::warn(&warning);
             }
@@ -141,13 +141,13 @@ impl Link {
             Err(failure) => Err(failure),
         };
         if matches!(is_answered, Ok(()) | Err(LinkFailure::Auth)) {
-            self.shared.change(|state| state.replace_if_silent(self.task));
+            self.nodes.change(|state| state.replace_if_silent(self.task));
         }
     }
 
     /// Whether a call needs the node; if not, the task is woken when one does.
     fn is_dialed(&self, context: &Context<'_>) -> bool {
-        lock(&self.shared.state).peer_of(self.task).is_some_and(|peer| {
+        lock(&self.nodes.state).peer_of(self.task).is_some_and(|peer| {
             remember(&mut peer.waker, context.waker());
             peer.is_dialed
         })
@@ -161,8 +161,8 @@ impl Link {
         let end = platform::now().instant + HANDSHAKE;
         let mut opening = pin!(async {
             let is_port = matches!(endpoint, Endpoint::Port(_));
-            let token = if is_port { None } else { self.shared.token.ask().await? };
-            self.shared.connector.open(endpoint, token.as_deref()).await
+            let token = if is_port { None } else { self.nodes.options.token.ask().await? };
+            self.nodes.connector.open(endpoint, token.as_deref()).await
         });
         poll_fn(|context| match opening.as_mut().poll(context) {
             Poll::Pending => poll_until(alarm, end, context)
@@ -175,7 +175,7 @@ impl Link {
     /// Sends and receives until the connection ends.
     async fn serve(&self, connection: Box<dyn Connection>, alarm: &mut Alarm) -> LinkFailure {
         let is_ordered = connection.is_ordered();
-        self.shared.change(|state| state.link_up(self.task, is_ordered));
+        self.nodes.change(|state| state.link_up(self.task, is_ordered));
         alarm.arm(None);
         let (unanswered, readiness) = (VecDeque::new(), Readiness::Ready);
         let mut open = OpenLink { link: self, connection, unanswered, sent: 0, readiness };
@@ -224,14 +224,14 @@ impl OpenLink<'_> {
         if let Received::Answer { frame, .. } = received {
             self.unanswered.retain(|(number, _)| number != frame);
         }
-        self.link.shared.change(|state| state.receive(self.link.task, received));
+        self.link.nodes.change(|state| state.receive(self.link.task, received));
     }
 
     fn send(&mut self, context: &mut Context<'_>) -> Result<(), LinkFailure> {
         loop {
             let is_ready = self.connection.poll_ready(context)?.is_ready();
             let readiness = if is_ready { self.readiness } else { Readiness::Blocked };
-            let (order, end) = self.link.shared.change(|state| {
+            let (order, end) = self.link.nodes.change(|state| {
                 let order = state.order(self.link.task, readiness, context.waker());
                 (order, state.now.instant + state.coordinator.longest())
             });

@@ -22,17 +22,10 @@ mod web;
 use core::task::{Context, Poll};
 
 #[cfg(not(all(target_arch = "wasm32", target_os = "unknown")))]
-pub(super) use self::tokio::{Alarm, Connector, Port, connector, now, random, spawn, warn};
+pub(super) use self::tokio::*;
 #[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
-pub(super) use self::web::{Alarm, Connector, Port, now, random, spawn, warn};
+pub(super) use self::web::*;
 use crate::local::future::MaybeSend;
-
-/// Returns what opens connections. It trusts these certificates in PEM beside the system's.
-#[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
-#[expect(clippy::unnecessary_wraps, reason = "servers check the certificates")]
-pub(super) fn connector(_roots: &[Vec<u8>]) -> Result<Connector, super::ClientError> {
-    Ok(Connector::default())
-}
 
 /// An open connection to a node. It does not read frames. To drop it closes it.
 pub(super) trait Connection: MaybeSend {

@@ -6,8 +6,9 @@ use serde::de::value::SeqDeserializer;
 use serde::de::{DeserializeSeed, Expected, Visitor};
 
 use super::error::{READ_OTHER_TYPE, Step, ValueError};
+use super::float;
 use super::graph::{Binary, Budget, DEPTH_MAX, Element, Graph, Id, Part, SAFE_MAX, Span};
-use super::{date, float};
+use crate::time::date;
 
 type Name = &'static str;
 type Read<T> = Result<T, ValueError>;

@@ -10,7 +10,6 @@
 //! in proportion to their length; reading is limited in depth and by a budget for what shared
 //! references and sparse arrays expand to.
 
-mod date;
 mod de;
 mod error;
 mod flat;

@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Codec, Encoded, JsBytes, JsDate, JsMap, JsSet, ValueError, date, decode, encode};
+use super::{Codec, Encoded, JsBytes, JsDate, JsMap, JsSet, ValueError, decode, encode};
 
 #[track_caller]
 fn returns_in<T: Serialize + DeserializeOwned + Debug>(codec: Codec, value: &T) {
@@ -129,6 +129,7 @@ fn numbers_at_the_edges_return_as_they_were() {
     returns([f64::NAN, f64::INFINITY, f64::NEG_INFINITY, -0.0, 5e-324, f64::MAX, 1e21, 1e15]);
     returns([7.038_531e-26, f32::MAX, f32::NAN, -0.0]);
     returns(f64::NAN);
+    returns(JsDate(UNIX_EPOCH - Duration::from_millis(1500)));
     returns(json!([1, 1.0, -1, u64::MAX, 1e300, { "Some": null }]));
     returns(Some(json!({ "Some": null })));
     returns(Some(Value::Null));
@@ -166,32 +167,6 @@ fn values_that_serde_buffers_return_as_they_were() {
     let rest = [Untagged::Integer(1), Untagged::Float(1.0), Untagged::Set(JsSet(vec!['é']))];
     let rest = ["a", "b", "__proto__"].map(String::from).into_iter().zip(rest).collect();
     returns(Flattened { id: u64::MAX, rest });
-}
-
-#[test]
-fn every_day_of_the_calendar_has_its_text() {
-    let mut random = Random::new();
-    let far = (0..3000).map(|_| (random.bits() % 200_000_000).cast_signed() - 100_000_000);
-    for day in far.chain(-800..800).chain(10_900..11_100) {
-        let seconds = day * 86_400 + 86_399;
-        assert_eq!(
-            date::parse(&date::format(seconds, 1).expect("it is valid")),
-            Some((seconds, 1))
-        );
-    }
-    assert_eq!(date::format(951_782_400, 0).expect("it is valid"), "2000-02-29T00:00:00.000Z");
-    assert_eq!(
-        date::format(8_640_000_000_000, 0).expect("it is valid"),
-        "+275760-09-13T00:00:00.000Z"
-    );
-    assert_eq!(
-        date::format(-8_640_000_000_000, 0).expect("it is valid"),
-        "-271821-04-20T00:00:00.000Z"
-    );
-    assert_eq!(date::format(8_640_000_000_000, 1), None);
-    assert_eq!(date::parse("1970-01-01T01:30:00.5+01:30"), Some((0, 500_000_000)));
-    assert_eq!(date::parse("1900-02-29T00:00:00Z"), None);
-    returns(JsDate(UNIX_EPOCH - Duration::from_millis(1500)));
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use serde::de::{self, Deserialize, Deserializer, SeqAccess, Unexpected, Visitor};
 use serde::ser::{self, Serialize, Serializer};
 
-use super::date;
+use crate::time::date;
 
 /// The names of the newtypes, by which the codec knows them. No type of Rust has such a name.
 pub(super) const DATE: &str = "$tidecache::Date";

@@ -1,5 +1,9 @@
-//! An open bucket, and the server's clock.
+//! An open bucket: its subjects, its requests, and the server's clock.
+//!
+//! Before anything is stored, `open` checks that the server and the bucket keep lifetimes and that
+//! removed entries stay removed. It creates a missing bucket as `natsEngine` does.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_nats::{HeaderMap, ServerInfo};
@@ -9,7 +13,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::direct::{DirectRead, DirectReads};
-use super::message::{BucketMessage, time_ms};
+use super::message::{BucketMessage, GUARD, age_ms_max, time_ms};
 use super::requests::{JetStream, JetStreamRequest};
 use crate::cluster::engine::address::{Address, NatsBucket};
 use crate::cluster::engine::{EngineError, EngineResult, Shared, decode_base64, version_numbers};
@@ -18,7 +22,7 @@ use crate::cluster::wire::limits::VALUE_BYTES_MAX;
 /// A bucket that has been checked.
 pub(crate) struct OpenBucket {
     pub(crate) jetstream: JetStream,
-    pub(crate) subjects: Subjects,
+    subjects: Subjects,
     /// The bucket's limit on the age of messages; 0 for none.
     age_ms_max: u64,
     direct: DirectReads,
@@ -38,29 +42,34 @@ struct ServerClock {
 
 impl OpenBucket {
     /// Connects and opens the bucket, or creates it.
-    pub(crate) async fn open(address: &Address, settings: &NatsBucket) -> EngineResult<Self> {
-        let subjects = Subjects::new(&settings.name);
-        let jetstream = JetStream::open(address, &subjects).await?;
-        let server = jetstream.client().server_info();
+    pub(crate) async fn open(
+        address: Address,
+        settings: NatsBucket,
+        subjects: Subjects,
+    ) -> EngineResult<Arc<Self>> {
+        let jetstream = JetStream::open(&address, subjects.read(&subjects.unused())).await?;
+        let server = jetstream.client.server_info();
         check_server(&server)?;
         let (mut found, mut clock) = load_info(&jetstream, &subjects).await?;
         jetstream.was_reached.set(true);
         if code_of(&found) == Some(NO_STREAM) {
             let name = format!("STREAM.CREATE.{}", subjects.stream);
-            let made = jetstream.api(&name, &config_of(&subjects, settings)).await?;
+            let made = jetstream.api(&name, &config_of(&subjects, &settings)).await?;
             // Another client may have created it meanwhile, with other settings.
-            check_answer(&made, "to create the bucket", &[NAME_IN_USE])?;
+            if code_of(&made) != Some(NAME_IN_USE) {
+                check_answer(&made, "to create the bucket")?;
+            }
             (found, clock) = load_info(&jetstream, &subjects).await?;
         }
-        check_answer(&found, "to describe the bucket", &[])?;
+        check_answer(&found, "to describe the bucket")?;
         let version = found["config"]["metadata"]["_nats.ver"].as_str();
         check_version(version.unwrap_or(&server.version))?;
-        check_config(&found["config"], &subjects, settings)?;
-        let age_ms_max = found["config"]["max_age"].as_u64().unwrap_or(0) / 1_000_000;
+        check_config(&found["config"], &subjects, &settings)?;
+        let age_ms_max = age_ms_max(&found["config"]);
         let clock = clock.ok_or_else(|| EngineError::failure("NATS has sent no time"))?;
         let (clock, is_gone) = (Shared::new(clock), Shared::new(false));
         let direct = DirectReads::new(&subjects.stream, found["cluster"].take());
-        Ok(Self { jetstream, subjects, age_ms_max, direct, clock, is_gone })
+        Ok(Arc::new(Self { jetstream, subjects, age_ms_max, direct, clock, is_gone }))
     }
 
     /// Returns `false` if the bucket was deleted, or lost by a server that kept it in memory, and
@@ -72,7 +81,7 @@ impl OpenBucket {
     /// Returns the error of a reply, and notes a missing bucket.
     fn check(&self, answer: &Value, what: &str) -> EngineResult<()> {
         *self.is_gone.lock() |= code_of(answer) == Some(NO_STREAM);
-        check_answer(answer, what, &[])
+        check_answer(answer, what)
     }
 
     /// Returns information about the bucket, and measures the server's clock.
@@ -93,41 +102,26 @@ impl OpenBucket {
         clock.server_ms + clock.at.elapsed().as_millis() as u64
     }
 
-    /// Returns the remaining lifetime in milliseconds, -1 without an end; `None` if this is no live
-    /// entry.
-    pub(crate) fn ttl_left_ms(&self, message: &BucketMessage) -> Option<i64> {
-        let Some(deadline_ms) = message.deadline_ms else { return message.is_entry.then_some(-1) };
-        let ttl_left_ms =
-            deadline_ms.checked_sub(self.now_ms()).filter(|ttl_left_ms| *ttl_left_ms > 0)?;
-        message.is_entry.then(|| ttl_left_ms.min(LEFT_MS_MAX).cast_signed())
-    }
-
     /// Returns the keys with a prefix, including some that were removed lately.
-    pub(crate) async fn names_with_prefix(&self, prefix: &[u8]) -> EngineResult<Vec<Vec<u8>>> {
+    pub(crate) async fn keys_with_prefix(&self, prefix: &[u8]) -> EngineResult<Vec<Vec<u8>>> {
+        let name = format!("STREAM.INFO.{}", self.subjects.stream);
         let mut listing = Listing::default();
         loop {
-            let filter = self.subjects.keys();
-            let body = json!({ "subjects_filter": filter, "offset": listing.offset });
-            let request = JetStreamRequest {
-                subject: format!("$JS.API.STREAM.INFO.{}", self.subjects.stream),
-                payload: body.to_string().into(),
-                may_repeat: true,
-                is_slow: true,
-                ..JetStreamRequest::default()
-            };
+            let body = json!({ "subjects_filter": self.subjects.keys(), "offset": listing.offset });
+            let request = JetStreamRequest { is_slow: true, ..JetStreamRequest::api(&name, &body) };
             let found = self.jetstream.send(&request).await?;
             self.check(&found, "to list the keys")?;
             let page = found["state"]["subjects"].as_object().into_iter().flat_map(|it| it.keys());
             if listing.add(page.cloned().collect(), found["total"].as_u64().unwrap_or(0) as usize) {
                 let keys = listing.subjects.iter().filter_map(|it| self.subjects.key_of(it));
-                return Ok(keys.filter(|name| name.starts_with(prefix)).collect());
+                return Ok(keys.filter(|key| key.starts_with(prefix)).collect());
             }
         }
     }
 
     /// Returns the newest message of a subject, which may be a marker.
     pub(crate) async fn last_message(&self, subject: &str) -> EngineResult<Option<BucketMessage>> {
-        if self.direct.are_needed(&self.jetstream.client().server_info()) {
+        if self.direct.are_needed(&self.jetstream.client.server_info()) {
             // The future is large and would be part of every read.
             match Box::pin(self.direct.last_message(&self.jetstream, subject)).await? {
                 DirectRead::Done(message) => return Ok(message),
@@ -135,8 +129,7 @@ impl OpenBucket {
                 DirectRead::NotAllowed => {}
             }
         }
-        let name = format!("STREAM.MSG.GET.{}", self.subjects.stream);
-        let answer = self.jetstream.api(&name, &json!({ "last_by_subj": subject })).await?;
+        let answer = self.jetstream.send(&self.subjects.read(subject)).await?;
         if code_of(&answer) == Some(NO_MESSAGE) {
             return Ok(None);
         }
@@ -170,8 +163,33 @@ impl OpenBucket {
             }
             let why = answer["error"]["description"].as_str().unwrap_or_default();
             if !(why.contains("maximum bytes exceeded") && Box::pin(self.make_room(bytes)).await?) {
-                check_answer(&answer, "to store", &[])?;
+                check_answer(&answer, "to store")?;
             }
+        }
+    }
+
+    /// Publishes a message unless the subject has a live entry, and returns the sequence. An expired
+    /// message or a marker is replaced. A guard is not replaced by another, since loads share it.
+    pub(crate) async fn publish_if_absent(
+        &self,
+        subject: &str,
+        payload: Bytes,
+        headers: HeaderMap,
+    ) -> EngineResult<Option<u64>> {
+        let mut after = 0;
+        loop {
+            let sequence =
+                self.publish(subject, payload.clone(), headers.clone(), Some(after)).await?;
+            if sequence.is_some() {
+                return Ok(sequence);
+            }
+            after = match self.last_message(subject).await? {
+                Some(last) if last.is_live(self.now_ms()) => return Ok(None),
+                Some(last) if last.is_guard && headers.get(GUARD).is_some() => {
+                    return Ok(Some(last.sequence));
+                }
+                last => last.map_or(0, |last| last.sequence),
+            };
         }
     }
 
@@ -205,23 +223,15 @@ async fn load_info(
     let start = Instant::now();
     let found = jetstream.api(&format!("STREAM.INFO.{}", subjects.stream), &Value::Null).await?;
     let round_trip = start.elapsed();
-    let clock = time_ms(&found["ts"]).map(|server_ms| ServerClock {
-        server_ms,
-        at: start + round_trip / 2,
-        round_trip,
-    });
-    Ok((found, clock))
+    let (at, server_ms) = (start + round_trip / 2, found["ts"].as_str().and_then(time_ms));
+    Ok((found, server_ms.map(|server_ms| ServerClock { server_ms, at, round_trip })))
 }
 
-/// Returns the error of a reply, except for the codes in `allowed`.
-pub(crate) fn check_answer(answer: &Value, what: &str, allowed: &[u64]) -> EngineResult<()> {
-    match code_of(answer) {
-        Some(code) if !allowed.contains(&code) => {
-            let why = answer["error"]["description"].as_str().unwrap_or_default();
-            Err(EngineError::failure(format!("NATS refused {what}: {why} ({code})")))
-        }
-        _ => Ok(()),
-    }
+/// Returns the error of a reply to a request `what`, such as "to read".
+pub(crate) fn check_answer(answer: &Value, what: &str) -> EngineResult<()> {
+    let Some(code) = code_of(answer) else { return Ok(()) };
+    let why = answer["error"]["description"].as_str().unwrap_or_default();
+    Err(EngineError::failure(format!("NATS refused {what}: {why} ({code})")))
 }
 
 /// Returns the error code of a reply.
@@ -237,19 +247,14 @@ const NAME_IN_USE: u64 = 10058;
 const WRONG_SEQUENCE: [u64; 2] = [10071, 10164];
 /// More than the headers of a message and what the server stores with it.
 const OVERHEAD_BYTES: u64 = 256;
-/// One part in so many of a bucket is free after room was made: the next writes fit too.
+/// Making room frees a sixteenth of the bucket, so that the next writes fit too.
 const FREED_PART: u64 = 16;
-/// The largest integer that JavaScript clients can read.
-const LEFT_MS_MAX: u64 = (1 << 53) - 1;
 /// After this time a measurement is replaced even by a less exact one.
 const CLOCK_MAX_AGE: Duration = Duration::from_secs(60);
 
-/// Checks the largest message, and the version of a server with `JetStream`. Others only pass
-/// requests on.
-///
-/// Checks that a server and a bucket support what is needed, before anything is stored: lifetimes,
-/// and removed entries that stay removed. Missing buckets are created as `natsEngine` creates them.
-pub(crate) fn check_server(info: &ServerInfo) -> EngineResult<()> {
+/// Checks the largest message of a server, and its version if it has `JetStream`. A server without
+/// it only forwards requests.
+fn check_server(info: &ServerInfo) -> EngineResult<()> {
     if info.jetstream {
         check_version(&info.version)?;
     }
@@ -263,7 +268,7 @@ pub(crate) fn check_server(info: &ServerInfo) -> EngineResult<()> {
 }
 
 /// Refuses a server that is too old.
-pub(crate) fn check_version(version: &str) -> EngineResult<()> {
+fn check_version(version: &str) -> EngineResult<()> {
     if version_numbers(version) < VERSION_MIN {
         return Err(EngineError::unsupported(format!(
             "UNSUPPORTED the NATS server has version {version}; lifetimes of entries need 2.12.3 \
@@ -274,7 +279,7 @@ pub(crate) fn check_version(version: &str) -> EngineResult<()> {
 }
 
 /// Returns the configuration of a new bucket.
-pub(crate) fn config_of(subjects: &Subjects, settings: &NatsBucket) -> Value {
+fn config_of(subjects: &Subjects, settings: &NatsBucket) -> Value {
     json!({
         "name": subjects.stream,
         "subjects": [subjects.all()],
@@ -293,11 +298,7 @@ pub(crate) fn config_of(subjects: &Subjects, settings: &NatsBucket) -> Value {
 }
 
 /// Checks that an existing bucket keeps lifetimes and matches the settings.
-pub(crate) fn check_config(
-    config: &Value,
-    subjects: &Subjects,
-    settings: &NatsBucket,
-) -> EngineResult<()> {
+fn check_config(config: &Value, subjects: &Subjects, settings: &NatsBucket) -> EngineResult<()> {
     let all = subjects.all();
     let includes_all =
         |subjects: &Value| subjects.as_array().is_some_and(|list| list.iter().any(|it| *it == all));
@@ -341,20 +342,24 @@ const VERSION_MIN: [u32; 3] = [2, 12, 3];
 ///
 /// A key is one token of base64url without padding. Other tokens begin with `=`, which never occurs
 /// in keys.
+#[derive(Clone)]
 pub(crate) struct Subjects {
     /// The bucket's stream.
     pub(crate) stream: String,
     /// The prefix of all subjects.
     prefix: String,
+    /// The prefix of all keys; empty if the bucket has no other users.
+    pub(crate) key_prefix: Vec<u8>,
 }
 
 impl Subjects {
-    pub(crate) fn new(bucket: &str) -> Self {
-        Self { stream: format!("KV_{bucket}"), prefix: format!("$KV.{bucket}.") }
+    pub(crate) fn new(bucket: &str, key_prefix: &str) -> Self {
+        let (stream, prefix) = (format!("KV_{bucket}"), format!("$KV.{bucket}."));
+        Self { stream, prefix, key_prefix: key_prefix.into() }
     }
 
     /// Returns the pattern of all subjects.
-    pub(crate) fn all(&self) -> String {
+    fn all(&self) -> String {
         format!("{}>", self.prefix)
     }
 
@@ -369,50 +374,59 @@ impl Subjects {
     }
 
     /// Returns a subject without messages.
-    pub(crate) fn probe(&self) -> String {
+    fn unused(&self) -> String {
         format!("{}=probe", self.prefix)
     }
 
     /// Returns the subject of a key.
     pub(crate) fn of_key(&self, key: &[u8]) -> String {
-        self.prefix.clone() + &token_of(key)
+        self.prefix.clone() + &self.token_of(key)
     }
 
     /// Returns the subject of the lease to load a key.
     pub(crate) fn of_lease(&self, key: &[u8]) -> String {
-        format!("{}=lease.{}", self.prefix, token_of(key))
+        format!("{}=lease.{}", self.prefix, self.token_of(key))
     }
 
     /// Returns the key of a subject; `None` for other subjects.
     pub(crate) fn key_of(&self, subject: &str) -> Option<Vec<u8>> {
         let token = subject.strip_prefix(&self.prefix)?;
-        if token == EMPTY { Some(Vec::new()) } else { decode_base64(token) }
+        let name = if token == EMPTY { Vec::new() } else { decode_base64(token)? };
+        name.strip_prefix(&self.key_prefix[..]).map(Vec::from)
+    }
+
+    fn token_of(&self, key: &[u8]) -> String {
+        let name = [&self.key_prefix, key].concat();
+        if name.is_empty() { EMPTY.into() } else { BASE64URL_NOPAD.encode(&name) }
+    }
+
+    /// Returns the request for the newest message of a subject.
+    fn read(&self, subject: &str) -> JetStreamRequest {
+        let name = format!("STREAM.MSG.GET.{}", self.stream);
+        JetStreamRequest::api(&name, &json!({ "last_by_subj": subject }))
     }
 }
 
 /// The empty key, since tokens cannot be empty.
 const EMPTY: &str = "=";
 
-fn token_of(key: &[u8]) -> String {
-    if key.is_empty() { EMPTY.into() } else { BASE64URL_NOPAD.encode(key) }
-}
-
-/// A listing under way. It yields each subject once that exists from its beginning to its end.
+/// Lists the subjects of a bucket while others are added and removed. Each subject that exists all
+/// the time is listed once.
 ///
 /// The server sorts all subjects for each request and returns up to 100,000 from an offset, so the
 /// pages shift against each other. Here they overlap, and the position is the last subject, not a
 /// number: a page counts only if it begins at or before that, and only what follows it is new.
 #[derive(Default)]
-pub(crate) struct Listing {
+struct Listing {
     /// The offset of the next request.
-    pub(crate) offset: usize,
+    offset: usize,
     /// Sorted.
-    pub(crate) subjects: Vec<String>,
+    subjects: Vec<String>,
 }
 
 impl Listing {
     /// Adds the page at `offset` of `total` subjects; returns whether the listing is complete.
-    pub(crate) fn add(&mut self, mut page: Vec<String>, total: usize) -> bool {
+    fn add(&mut self, mut page: Vec<String>, total: usize) -> bool {
         page.sort_unstable();
         let known = page.partition_point(|subject| Some(subject) <= self.subjects.last());
         if known == 0 && self.offset > 0 {
@@ -426,7 +440,7 @@ impl Listing {
     }
 }
 
-/// One part in so many of a page is asked for again with the next.
+/// A tenth of each page is requested again with the next one.
 const OVERLAP_PART: usize = 10;
 
 #[cfg(test)]
@@ -446,7 +460,7 @@ mod tests {
 
     #[test]
     fn a_new_bucket_passes_the_check_and_errors_name_each_difference() {
-        let (subjects, settings) = (Subjects::new("b"), NatsBucket::default());
+        let (subjects, settings) = (Subjects::new("b", ""), NatsBucket::default());
         let mut config = config_of(&subjects, &settings);
         assert!(check_config(&config, &subjects, &settings).is_ok());
         let other = NatsBucket { replicas: Some(3), ..NatsBucket::default() };
@@ -460,7 +474,7 @@ mod tests {
 
     #[test]
     fn a_subject_is_decoded_to_its_key() {
-        let subjects = Subjects::new("b");
+        let subjects = Subjects::new("b", "");
         assert_eq!(subjects.of_key(b"a.b *"), "$KV.b.YS5iICo");
         assert_eq!(subjects.of_key(b"\xff\xff"), "$KV.b.__8");
         assert_eq!(subjects.of_lease(b""), "$KV.b.=lease.=");

@@ -4,99 +4,63 @@
 //! cache the old value. Numbers of deliveries and heartbeats show lost messages; then any entry may
 //! have changed, and a new consumer starts.
 
+use std::pin::pin;
 use std::time::Duration;
 
-use async_nats::{Message, StatusCode, Subscriber};
+use async_nats::{Client, Message, StatusCode, Subscriber};
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::future::{Either, select};
 use serde_json::json;
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::BucketEntries;
-use super::bucket::{OpenBucket, check_answer};
+use super::Nats;
+use super::bucket::check_answer;
+use super::message::header;
+use super::requests::JetStream;
 use crate::cluster::engine::changes::{ChangeFeed, OnChange};
 use crate::cluster::engine::{EngineError, EngineResult, PING_TIMEOUT};
 
-/// Watches changes forever.
-pub(crate) async fn listen(entries: &BucketEntries, changes: &ChangeFeed<impl OnChange>) {
-    loop {
-        if let Ok(bucket) = entries.bucket().await {
-            let mut losses = bucket.jetstream.losses();
-            if let Ok(Ok(consumer)) = timeout(PING_TIMEOUT, Consumer::open(&bucket)).await {
-                changes.set_complete();
-                let name = consumer.name.clone();
-                let lost = std::pin::pin!(losses.changed());
-                let forwarding = std::pin::pin!(forward(entries, changes, &bucket, consumer));
-                let end = select(forwarding, lost).await;
-                changes.set_incomplete();
-                if matches!(end, Either::Left(_)) {
-                    // If this is lost, the server removes the consumer after a while.
-                    let stream = &bucket.subjects.stream;
-                    let name = format!("$JS.API.CONSUMER.DELETE.{stream}.{name}");
-                    let _ = bucket.jetstream.client().publish(name, Bytes::new()).await;
-                }
+impl Nats {
+    /// Watches changes forever.
+    pub(crate) async fn watch(&self, changes: &ChangeFeed<impl OnChange>) {
+        loop {
+            if let Ok(bucket) = self.bucket().await {
+                self.consume(&bucket.jetstream, changes).await;
             }
-        }
-        sleep_until(Instant::now() + RETRY_DELAY).await;
-    }
-}
-
-/// Reports changes until a message is missing.
-async fn forward(
-    entries: &BucketEntries,
-    changes: &ChangeFeed<impl OnChange>,
-    bucket: &OpenBucket,
-    mut consumer: Consumer,
-) {
-    let client = bucket.jetstream.client();
-    while let Ok(Some(message)) = timeout(HEARTBEAT_TIMEOUT, consumer.messages.next()).await {
-        if message.status == Some(StatusCode::IDLE_HEARTBEAT) {
-            let of = |name: &str| Some(message.headers.as_ref()?.get(name)?.as_str());
-            // The server pauses deliveries until it gets these replies.
-            let reply = message.reply.as_deref();
-            for to in [of("Nats-Consumer-Stalled"), reply].into_iter().flatten() {
-                let _ = client.publish(to.to_owned(), Bytes::new()).await;
-            }
-            let last = of("Nats-Last-Consumer").and_then(|number| number.parse().ok());
-            if last.is_some_and(|last: u64| last != consumer.delivered) {
-                return;
-            }
-            continue;
-        }
-        consumer.delivered += 1;
-        if number_of(&message) != Some(consumer.delivered) {
-            return;
-        }
-        if *message.subject == *bucket.subjects.cleared() {
-            changes.publish(None);
-        } else if let Some(name) = bucket.subjects.key_of(&message.subject)
-            && let Some(key) = name.strip_prefix(&entries.prefix[..])
-        {
-            changes.publish(Some(key));
+            sleep_until(Instant::now() + RETRY_DELAY).await;
         }
     }
-}
 
-/// A consumer and its messages.
-struct Consumer {
-    name: String,
-    messages: Subscriber,
-    delivered: u64,
-}
+    /// Creates a consumer, and reports its changes until a message or the connection is lost.
+    async fn consume(&self, jetstream: &JetStream, changes: &ChangeFeed<impl OnChange>) {
+        let mut losses = jetstream.losses();
+        let created = timeout(PING_TIMEOUT, self.create_consumer(jetstream)).await;
+        let Ok(Ok((name, messages))) = created else { return };
+        changes.set_complete();
+        let forwarding = pin!(self.forward(&jetstream.client, messages, changes));
+        let is_connected =
+            matches!(select(forwarding, pin!(losses.changed())).await, Either::Left(_));
+        changes.set_incomplete();
+        if is_connected {
+            // If this is lost, the server removes the consumer after a while.
+            let subject = format!("$JS.API.CONSUMER.DELETE.{}.{name}", self.subjects.stream);
+            let _ = jetstream.client.publish(subject, Bytes::new()).await;
+        }
+    }
 
-impl Consumer {
-    async fn open(bucket: &OpenBucket) -> EngineResult<Self> {
-        let client = bucket.jetstream.client();
-        let inbox = client.new_inbox();
-        let messages = client.subscribe(inbox.clone()).await.map_err(EngineError::failure)?;
+    /// Returns the name of a new consumer, and its messages.
+    async fn create_consumer(&self, jetstream: &JetStream) -> EngineResult<(String, Subscriber)> {
+        let inbox = jetstream.client.new_inbox();
+        let messages =
+            jetstream.client.subscribe(inbox.clone()).await.map_err(EngineError::failure)?;
         let request = json!({
-            "stream_name": bucket.subjects.stream,
+            "stream_name": self.subjects.stream,
             "config": {
                 "deliver_subject": inbox,
                 "deliver_policy": "new",
                 "ack_policy": "none",
-                "filter_subject": bucket.subjects.keys(),
+                "filter_subject": self.subjects.keys(),
                 "headers_only": true,
                 "flow_control": true,
                 "idle_heartbeat": HEARTBEAT.as_nanos() as u64,
@@ -105,11 +69,43 @@ impl Consumer {
                 "num_replicas": 1,
             },
         });
-        let name = format!("CONSUMER.CREATE.{}", bucket.subjects.stream);
-        let made = bucket.jetstream.api(&name, &request).await?;
-        check_answer(&made, "to report changes", &[])?;
-        let name = made["name"].as_str().unwrap_or_default().to_owned();
-        Ok(Self { name, messages, delivered: 0 })
+        let name = format!("CONSUMER.CREATE.{}", self.subjects.stream);
+        let made = jetstream.api(&name, &request).await?;
+        check_answer(&made, "to report changes")?;
+        Ok((made["name"].as_str().unwrap_or_default().into(), messages))
+    }
+
+    /// Reports changes until a message is missing.
+    async fn forward(
+        &self,
+        client: &Client,
+        mut messages: Subscriber,
+        changes: &ChangeFeed<impl OnChange>,
+    ) {
+        let mut delivered = 0;
+        while let Ok(Some(message)) = timeout(HEARTBEAT_TIMEOUT, messages.next()).await {
+            if message.status == Some(StatusCode::IDLE_HEARTBEAT) {
+                // The server pauses deliveries until it gets these replies.
+                let stalled = header(&message, "Nats-Consumer-Stalled");
+                for to in [stalled, message.reply.as_deref()].into_iter().flatten() {
+                    let _ = client.publish(to.to_owned(), Bytes::new()).await;
+                }
+                let last = header(&message, "Nats-Last-Consumer").and_then(|it| it.parse().ok());
+                if last.is_some_and(|last: u64| last != delivered) {
+                    return;
+                }
+                continue;
+            }
+            delivered += 1;
+            if number_of(&message) != Some(delivered) {
+                return;
+            }
+            if *message.subject == *self.subjects.cleared() {
+                changes.publish(None);
+            } else if let Some(key) = self.subjects.key_of(&message.subject) {
+                changes.publish(Some(&key));
+            }
+        }
     }
 }
 

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, timeout_at};
 
-use super::message::{BucketMessage, time_ms};
+use super::message::{BucketMessage, age_ms_max, header, time_ms};
 use super::requests::{DIRECT_GET, JetStream, JetStreamRequest, UPDATE, pause};
 use crate::cluster::engine::{EngineResult, Shared};
 use crate::cluster::wire::limits::VALUE_BYTES_MAX;
@@ -42,12 +42,8 @@ pub(crate) enum DirectRead {
 
 impl DirectReads {
     pub(crate) fn new(stream: &str, cluster: Value) -> Self {
-        Self {
-            stream: stream.into(),
-            cluster,
-            allowing: OnceCell::new(),
-            allowing_ends: Shared::new(None),
-        }
+        let (allowing, allowing_ends) = Default::default();
+        Self { stream: stream.into(), cluster, allowing, allowing_ends }
     }
 
     /// Returns whether a reply in base64 might close a link between the bucket and `server`.
@@ -72,13 +68,9 @@ impl DirectReads {
     }
 
     async fn read(&self, jetstream: &JetStream, subject: &str) -> EngineResult<DirectRead> {
-        let request = JetStreamRequest {
-            subject: format!("$JS.API.DIRECT.GET.{}", self.stream),
-            payload: json!({ "multi_last": [subject] }).to_string().into(),
-            may_repeat: true,
-            is_batch: true,
-            ..JetStreamRequest::default()
-        };
+        let body = json!({ "multi_last": [subject] });
+        let request = JetStreamRequest::api(&format!("DIRECT.GET.{}", self.stream), &body);
+        let request = JetStreamRequest { is_batch: true, ..request };
         let name = format!("STREAM.INFO.{}", self.stream);
         loop {
             let was_tried = self.allowing.initialized();
@@ -87,7 +79,7 @@ impl DirectReads {
                 return Ok(DirectRead::Refused(info));
             }
             let (config, state) = (&info["config"], &info["state"]);
-            let age_ms_max = config["max_age"].as_u64().unwrap_or(0) / 1_000_000;
+
             if info["cluster"]["leader"].is_null() {
                 // While there is no leader, replicas answer.
             } else if state["subjects"][subject].is_null() {
@@ -96,7 +88,7 @@ impl DirectReads {
                 if let [message, end] = &jetstream.exchange(&request).await?[..]
                     && up_to(end) >= state["last_seq"].as_u64()
                     && self.is_of_bucket(message, &info["created"])
-                    && let Some(message) = BucketMessage::read_direct(message, age_ms_max)
+                    && let Some(message) = BucketMessage::read_direct(message, age_ms_max(config))
                 {
                     return Ok(DirectRead::Done(Some(message)));
                 }
@@ -109,17 +101,17 @@ impl DirectReads {
         }
     }
 
-    /// Whether a message is not one that a mirror still has of an earlier bucket of this name.
+    /// Whether a message is of this bucket. A mirror may have those of an earlier one of its name.
     fn is_of_bucket(&self, message: &Message, created: &Value) -> bool {
-        let stored_ms = header(message, "Nats-Time-Stamp").and_then(|time| time_ms(&time.into()));
-        header(message, "Nats-Stream") == Some(&self.stream) || stored_ms > time_ms(created)
+        let stored_ms = header(message, "Nats-Time-Stamp").and_then(time_ms);
+        let created_ms = created.as_str().and_then(time_ms);
+        header(message, "Nats-Stream") == Some(&self.stream) || stored_ms > created_ms
     }
 
     async fn allow(&self, jetstream: &JetStream, mut config: Value) {
         config["allow_direct"] = true.into();
         let name = format!("STREAM.UPDATE.{}", self.stream);
-        let end = self.allowing_ends.get().unwrap_or_else(|| Instant::now() + UPDATE_TIMEOUT);
-        self.allowing_ends.set(Some(end));
+        let end = *self.allowing_ends.lock().get_or_insert(Instant::now() + UPDATE_TIMEOUT);
         let (update, denied) =
             (pin!(jetstream.api(&name, &config)), pin!(jetstream.denied(UPDATE)));
         // A user without this permission reads as if the bucket were local.
@@ -130,10 +122,6 @@ impl DirectReads {
 /// Returns the last sequence of the server that has answered a direct read.
 fn up_to(end: &Message) -> Option<u64> {
     header(end, "Nats-UpTo-Sequence")?.parse().ok()
-}
-
-fn header<'a>(message: &'a Message, name: &str) -> Option<&'a str> {
-    Some(message.headers.as_ref()?.get(name)?.as_str())
 }
 
 /// With this `max_payload` the largest value passes in base64.

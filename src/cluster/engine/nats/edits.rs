@@ -14,6 +14,7 @@ use futures::future::{Either, join_all, select};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 
+use super::Nats;
 use super::bucket::OpenBucket;
 use super::message::{DEADLINE, removal_headers, ttl_headers};
 use crate::cluster::engine::window::{for_call, running_call};
@@ -46,7 +47,7 @@ impl Draft {
 /// The queues of the subjects that are being edited.
 pub(crate) type EditQueues = Arc<Shared<HashMap<String, mpsc::UnboundedSender<Edit>>>>;
 
-/// A call that waits.
+/// An edit that waits in the queue of its subject.
 pub(crate) struct Edit {
     bucket: Arc<OpenBucket>,
     call: Option<(Instant, Duration)>,
@@ -54,29 +55,31 @@ pub(crate) struct Edit {
     done: oneshot::Sender<EngineResult<()>>,
 }
 
-/// Applies `change` to a subject atomically. It may run several times; the last result counts.
-pub(crate) async fn edit<T: Send + 'static>(
-    all: &EditQueues,
-    subject: String,
-    bucket: Arc<OpenBucket>,
-    change: impl Fn(&mut Draft) -> EngineResult<T> + Send + 'static,
-) -> EngineResult<T> {
-    let ended = || EngineError::failure("the runtime has ended; a write may have taken effect");
-    let (result, (done, outcome)) = (Arc::new(Shared::new(None)), oneshot::channel());
-    let slot = Arc::clone(&result);
-    let apply = Box::new(move |draft: &mut Draft| slot.set(Some(change(draft))));
-    let edit = Edit { bucket, call: running_call(), apply, done };
-    {
-        let mut queues = all.lock();
-        if queues.get(&subject).is_none_or(mpsc::UnboundedSender::is_closed) {
-            let (queue, edits) = mpsc::unbounded_channel();
-            queues.insert(subject.clone(), queue);
-            tokio::spawn(run(Arc::clone(all), subject.clone(), edits));
+impl Nats {
+    /// Applies `change` to a key atomically. It may run several times; the last result counts.
+    pub(crate) async fn edit<T: Send + 'static>(
+        &self,
+        key: &[u8],
+        change: impl Fn(&mut Draft) -> EngineResult<T> + Send + 'static,
+    ) -> EngineResult<T> {
+        let (bucket, subject) = (self.bucket().await?, self.subjects.of_key(key));
+        let ended = || EngineError::failure("the runtime has ended; a write may have taken effect");
+        let (result, (done, outcome)) = (Arc::new(Shared::new(None)), oneshot::channel());
+        let slot = Arc::clone(&result);
+        let apply = Box::new(move |draft: &mut Draft| slot.set(Some(change(draft))));
+        let edit = Edit { bucket, call: running_call(), apply, done };
+        {
+            let mut queues = self.edits.lock();
+            if queues.get(&subject).is_none_or(mpsc::UnboundedSender::is_closed) {
+                let (queue, edits) = mpsc::unbounded_channel();
+                queues.insert(subject.clone(), queue);
+                tokio::spawn(run(Arc::clone(&self.edits), subject.clone(), edits));
+            }
+            queues[&subject].send(edit).map_err(|_| ended())?;
         }
-        queues[&subject].send(edit).map_err(|_| ended())?;
+        outcome.await.map_err(|_| ended())??;
+        result.lock().take().ok_or_else(ended)?
     }
-    outcome.await.map_err(|_| ended())??;
-    result.lock().take().ok_or_else(ended)?
 }
 
 /// Carries out the edits of a subject until none is left.
@@ -91,7 +94,7 @@ async fn run(all: EditQueues, subject: String, mut edits: mpsc::UnboundedReceive
         };
         let start = Instant::now();
         match attempt(&bucket, &subject, &mut batch, call).await {
-            // Without a random pause, two processes could stay in step and the same always lose.
+            // Without a random pause, two processes could stay in step, and one always lose.
             Ok(false) => {
                 let part = f64::from(getrandom::u32().unwrap_or(0)) / f64::from(u32::MAX);
                 sleep_until(Instant::now() + start.elapsed().mul_f64(part)).await;
@@ -118,7 +121,7 @@ async fn attempt(
     let message = while_awaited(batch, for_call(first, bucket.last_message(subject))).await?;
     let (now_ms, after) = (bucket.now_ms(), message.as_ref().map_or(0, |it| it.sequence));
     let is_guard = message.as_ref().is_some_and(|it| it.is_guard);
-    let live = message.filter(|it| it.is_entry && it.deadline_ms.is_none_or(|end| end > now_ms));
+    let live = message.filter(|it| it.is_live(now_ms));
     let former_deadline_ms = live.as_ref().and_then(|it| it.deadline_ms);
     let entry = live.map(|it| (it.stored.into(), it.deadline_ms));
     let mut draft = Draft { now_ms, entry, is_guard, is_changed: false };
@@ -147,7 +150,7 @@ async fn while_awaited<T>(
     request: impl Future<Output = EngineResult<T>>,
 ) -> EngineResult<T> {
     match select(join_all(batch.iter_mut().map(|edit| edit.done.closed())), pin!(request)).await {
-        Either::Left(_) => Err(EngineError::failure("nobody waits for the write")),
+        Either::Left(_) => Err(EngineError::failure("all callers of the write have given up")),
         Either::Right((result, _)) => result,
     }
 }

@@ -10,9 +10,8 @@
 use async_nats::{HeaderMap, Message};
 use serde_json::Value;
 
-use crate::cluster::engine::GUARD_MS;
-use crate::cluster::engine::decode_base64;
-use crate::http::date::days_since_1970;
+use crate::cluster::engine::{GUARD_MS, decode_base64};
+use crate::time::date;
 
 /// The newest message of a subject.
 #[derive(Debug, PartialEq, Eq)]
@@ -35,25 +34,35 @@ impl BucketMessage {
         let headers = message["hdrs"].as_str().map_or(Some(Vec::new()), decode_base64)?;
         let headers = String::from_utf8_lossy(&headers);
         let stored = message["data"].as_str().map_or(Some(Vec::new()), decode_base64)?;
-        let (sequence, stored_ms) = (message["seq"].as_u64()?, time_ms(&message["time"])?);
+        let (sequence, stored_ms) = (message["seq"].as_u64()?, time_ms(message["time"].as_str()?)?);
         Some(Self::new(sequence, stored_ms, &headers, stored, age_ms_max))
     }
 
     /// Parses a reply to `DIRECT.GET`.
     pub(crate) fn read_direct(reply: &Message, age_ms_max: u64) -> Option<Self> {
-        let lines =
-            reply.headers.as_ref()?.iter().filter_map(|(name, values)| {
-                Some(format!("{name}: {}\n", values.last()?.as_str()))
-            });
-        let headers: String = lines.collect();
+        let last =
+            reply.headers.as_ref()?.iter().filter_map(|(name, all)| Some((name, all.last()?)));
+        let headers =
+            last.map(|(name, value)| format!("{name}: {value}")).collect::<Vec<_>>().join("\n");
         let sequence = field(&headers, "Nats-Sequence")?.parse().ok()?;
-        let stored_ms = time_ms(&field(&headers, "Nats-Time-Stamp")?.into())?;
+        let stored_ms = time_ms(field(&headers, "Nats-Time-Stamp")?)?;
         Some(Self::new(sequence, stored_ms, &headers, reply.payload.to_vec(), age_ms_max))
+    }
+
+    /// Whether it is an entry that has not expired at `now_ms` of the server's clock.
+    pub(crate) fn is_live(&self, now_ms: u64) -> bool {
+        self.is_entry && self.deadline_ms.is_none_or(|end_ms| end_ms > now_ms)
+    }
+
+    /// Returns the remaining lifetime of a live entry in milliseconds, -1 without an end.
+    pub(crate) fn ttl_left_ms(&self, now_ms: u64) -> Option<i64> {
+        let left_ms = |end_ms: u64| (end_ms - now_ms).min(LEFT_MS_MAX).cast_signed();
+        self.is_live(now_ms).then(|| self.deadline_ms.map_or(-1, left_ms))
     }
 
     fn new(sequence: u64, stored_ms: u64, headers: &str, stored: Vec<u8>, age_ms_max: u64) -> Self {
         let is_marker = ["KV-Operation", "Nats-Marker-Reason"].map(|name| field(headers, name));
-        // The bucket's limit ends all messages but those that are to stay.
+        // The bucket's limit applies to all messages except those with the TTL `never`.
         let is_limited = age_ms_max > 0 && field(headers, TTL) != Some("never");
         let ttl_ms = ttl_of(headers).into_iter().chain(is_limited.then_some(age_ms_max)).min();
         let kept_ms = field(headers, DEADLINE).and_then(|text| text.parse().ok());
@@ -117,28 +126,20 @@ pub(crate) fn marker_headers() -> HeaderMap {
     headers
 }
 
-/// Parses a time of the server (RFC 3339) into milliseconds since the Unix epoch.
-pub(crate) fn time_ms(answer: &Value) -> Option<u64> {
-    let (date, rest) = answer.as_str()?.split_once('T')?;
-    let (time, zone) = rest.split_at(rest.find(['Z', '+', '-'])?);
-    let (time, fraction) = time.split_once('.').unwrap_or((time, ""));
-    let ([year, month, day], [hour, minute, second]) = (numbers(date, '-')?, numbers(time, ':')?);
-    let offset_minutes = match zone.split_at(1) {
-        ("Z", "") => 0,
-        (sign, offset) => {
-            let [hours, minutes] = numbers(offset, ':')?;
-            (hours * 60 + minutes) * if sign == "-" { -1 } else { 1 }
-        }
-    };
-    let minutes = (days_since_1970(year, month, day) * 24 + hour) * 60 + minute - offset_minutes;
-    let ms: u16 = format!("{fraction:0<3.3}").parse().ok()?;
-    u64::try_from((minutes * 60 + second) * 1000 + i64::from(ms)).ok()
+/// Parses a time of the server into milliseconds since the Unix epoch.
+pub(crate) fn time_ms(text: &str) -> Option<u64> {
+    let (seconds, nanos) = date::parse(text)?;
+    Some(u64::try_from(seconds).ok()? * 1000 + u64::from(nanos / 1_000_000))
 }
 
-/// Parses exactly `N` small numbers.
-fn numbers<const N: usize>(text: &str, separator: char) -> Option<[i64; N]> {
-    let numbers = text.split(separator).map(|part| part.parse::<u16>().ok().map(i64::from));
-    numbers.collect::<Option<Vec<_>>>()?.try_into().ok()
+/// Returns the limit on the age of messages in the configuration of a bucket; 0 for none.
+pub(crate) fn age_ms_max(config: &Value) -> u64 {
+    config["max_age"].as_u64().unwrap_or(0) / 1_000_000
+}
+
+/// Returns a header of a reply or a delivery.
+pub(crate) fn header<'a>(message: &'a Message, name: &str) -> Option<&'a str> {
+    Some(message.headers.as_ref()?.get(name)?.as_str())
 }
 
 /// Returns the lifetime of a message in milliseconds, if it has one.
@@ -154,7 +155,8 @@ fn ttl_of(headers: &str) -> Option<u64> {
     }
 }
 
-/// Returns the whole seconds of a Go duration such as `1h30m`, or of a number.
+/// Returns the whole seconds of a Go duration such as `1h30m`, or of a number. Other clients write
+/// those, and no dependency reads them.
 fn duration_seconds(text: &str) -> u64 {
     let (mut seconds, mut rest) = (0.0, text);
     while !rest.is_empty() {
@@ -188,6 +190,8 @@ const TTL: &str = "Nats-TTL";
 const OWN_TTL: &str = "Tidecache-TTL";
 pub(crate) const DEADLINE: &str = "Tidecache-Deadline";
 pub(crate) const GUARD: &str = "Tidecache-Load";
+/// The largest integer that JavaScript clients can read.
+const LEFT_MS_MAX: u64 = (1 << 53) - 1;
 /// The server counts nanoseconds in 64 bits, so longer lifetimes are sent as forever.
 const TTL_SECONDS_MAX: u64 = 1_000_000_000;
 
@@ -206,21 +210,6 @@ mod tests {
             "data": "dg==",
         });
         BucketMessage::read(&json!({ "message": message }), age_ms_max).expect("an answer")
-    }
-
-    #[test]
-    fn times_are_read_with_any_fraction_and_offset() {
-        for (text, ms) in [
-            ("2000-02-29T00:00:01Z", Some(11_016 * 86_400_000 + 1000)),
-            ("1970-01-01T00:00:01.5Z", Some(1500)),
-            ("1970-01-01T01:30:00.123456789+01:30", Some(123)),
-            ("1970-01-01T00:00:00-01:00", Some(3_600_000)),
-            ("0001-01-01T00:00:00Z", None),
-            ("1970-01-01T00:00:00", None),
-            ("1970-01-01T00:00Z", None),
-        ] {
-            assert_eq!(time_ms(&text.into()), ms, "{text}");
-        }
     }
 
     #[test]

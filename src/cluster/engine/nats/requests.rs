@@ -8,8 +8,7 @@
 //! a request counts as lost only when a probe, a small request that was sent later, has been
 //! answered.
 //!
-//! Replies are matched here, since the library's own requests never free the state of unanswered
-//! ones.
+//! Replies are matched here, because the library never frees the state of an unanswered request.
 
 use std::collections::HashMap;
 use std::future::ready;
@@ -23,19 +22,18 @@ use async_nats::{Client, ConnectOptions, Event, HeaderMap, Message, StatusCode, 
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::future::{Either, select};
-use serde_json::{Value, json};
+use serde_json::Value;
 use tokio::sync::{oneshot, watch};
 use tokio::task::{JoinHandle, spawn};
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::bucket::Subjects;
 use crate::cluster::engine::address::Address;
 use crate::cluster::engine::window::{OVERLOADED, Window};
 use crate::cluster::engine::{EngineError, EngineResult, PING_TIMEOUT, Shared, tls};
 
 /// A connection to `JetStream`.
 pub(crate) struct JetStream {
-    client: Client,
+    pub(crate) client: Client,
     /// The subject of replies, without their numbers.
     inbox: String,
     waiting: PendingReplies,
@@ -45,13 +43,12 @@ pub(crate) struct JetStream {
     losses: watch::Receiver<u64>,
     /// Those of [`UPDATE`] and [`DIRECT_GET`] for which the server has denied the permission.
     denials: watch::Receiver<Vec<&'static str>>,
-    /// The subject and the payload of probes.
-    probe: (String, Bytes),
+    probe: JetStreamRequest,
     /// The number of the last probe, which late requests share, and when it was sent.
     last_probe: Shared<Option<(u64, Instant)>>,
     /// The highest number of a probe that was answered.
     answered_probe: watch::Receiver<u64>,
-    /// Whether `JetStream` has been there. From then on requests wait for it when it is away.
+    /// Whether `JetStream` has ever answered. After that, requests wait while it is unavailable.
     pub(crate) was_reached: Shared<bool>,
     /// The task that delivers replies.
     listening: JoinHandle<()>,
@@ -81,6 +78,14 @@ pub(crate) struct JetStreamRequest {
     pub(crate) is_batch: bool,
 }
 
+impl JetStreamRequest {
+    /// Returns a request to the API of `JetStream`, which may be repeated.
+    pub(crate) fn api(name: &str, body: &Value) -> Self {
+        let payload = if body.is_null() { Bytes::new() } else { body.to_string().into() };
+        Self { subject: format!("$JS.API.{name}"), payload, may_repeat: true, ..Self::default() }
+    }
+}
+
 /// Why there is no reply.
 enum NoReply {
     /// No server has received the request.
@@ -96,8 +101,8 @@ pub(crate) const UPDATE: &str = ".STREAM.UPDATE.";
 pub(crate) const DIRECT_GET: &str = ".DIRECT.GET.";
 
 impl JetStream {
-    /// Connects to any of the servers.
-    pub(crate) async fn open(address: &Address, subjects: &Subjects) -> EngineResult<Self> {
+    /// Connects to any of the servers. `probe` is a request with a short reply.
+    pub(crate) async fn open(address: &Address, probe: JetStreamRequest) -> EngineResult<Self> {
         let (lost, losses) = watch::channel(0);
         let (denied, denials) = watch::channel(Vec::new());
         let mut options = ConnectOptions::new()
@@ -136,9 +141,8 @@ impl JetStream {
             EngineError { is_lost: matches!(error.kind(), Dns | Io | TimedOut), ..failed(&error) }
         })?;
         let inbox = client.new_inbox();
-        let answers = client.subscribe(format!("{inbox}.*")).await;
+        let answers = client.subscribe(format!("{inbox}.*")).await.map_err(|it| failed(&it))?;
         let waiting = PendingReplies::default();
-        let answers = answers.map_err(|error| failed(&error))?;
         let (probed, answered_probe) = watch::channel(0);
         let listening = spawn(deliver(answers, Arc::clone(&waiting), probed));
         Ok(Self {
@@ -149,19 +153,12 @@ impl JetStream {
             last_number: AtomicU64::new(0),
             losses,
             denials,
-            probe: (
-                format!("$JS.API.STREAM.MSG.GET.{}", subjects.stream),
-                json!({ "last_by_subj": subjects.probe() }).to_string().into(),
-            ),
+            probe,
             last_probe: Shared::new(None),
             answered_probe,
             was_reached: Shared::new(false),
             listening,
         })
-    }
-
-    pub(crate) const fn client(&self) -> &Client {
-        &self.client
     }
 
     /// Whether the tasks of the connection run; they end with their runtime.
@@ -183,22 +180,14 @@ impl JetStream {
     }
 
     /// Whether there is a connection. The library would send requests after reconnecting, when
-    /// nobody waits for them.
-    pub(crate) fn is_up(&self) -> bool {
+    /// their callers have given up.
+    fn is_up(&self) -> bool {
         self.client.connection_state() == State::Connected
     }
 
     /// Sends an API request. The reply may contain an error.
     pub(crate) async fn api(&self, name: &str, body: &Value) -> EngineResult<Value> {
-        let payload = if body.is_null() { Bytes::new() } else { body.to_string().into() };
-        let subject = format!("$JS.API.{name}");
-        self.send(&JetStreamRequest {
-            subject,
-            payload,
-            may_repeat: true,
-            ..JetStreamRequest::default()
-        })
-        .await
+        self.send(&JetStreamRequest::api(name, body)).await
     }
 
     /// Sends a request that has one reply, in JSON.
@@ -300,7 +289,7 @@ impl JetStream {
         }
         let number = self.next_number();
         self.last_probe.set(Some((number, Instant::now())));
-        let (subject, payload) = self.probe.clone();
+        let (subject, payload) = (self.probe.subject.clone(), self.probe.payload.clone());
         let reply = format!("{}.{PROBE_MARK}{number}", self.inbox);
         // If this one is lost, another follows.
         let _ = self.client.publish_with_reply(subject, reply, payload).await;
@@ -359,11 +348,8 @@ async fn deliver(mut answers: Subscriber, waiting: PendingReplies, probed: watch
 }
 
 fn url_of((host, port): &(String, u16)) -> String {
-    if host.contains(':') {
-        format!("nats://[{host}]:{port}")
-    } else {
-        format!("nats://{host}:{port}")
-    }
+    let host = if host.contains(':') { &format!("[{host}]") } else { host };
+    format!("nats://{host}:{port}")
 }
 
 /// The library replaces a connection from which no whole message has come in three of these.

@@ -1,4 +1,8 @@
-//! Commands to Redis or Valkey: `routes.rs` finds the master of a key, and `link.rs` sends to it.
+//! Sends commands to the master of their key. A single server, or the master that Sentinel names,
+//! has all slots.
+//!
+//! The library's client of clusters is not used: it holds up all commands while it waits for one
+//! silent server, and repeats writes whose answers are missing.
 
 use std::collections::HashMap;
 use std::sync::atomic::AtomicUsize;
@@ -8,34 +12,48 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::{join_all, select_ok};
-use redis::aio::MultiplexedConnection;
-use redis::{Arg, AsyncConnectionConfig, Cmd, ProtocolVersion, RedisConnectionInfo, Value, cmd};
+use redis::{Arg, AsyncConnectionConfig, Cmd, RedisConnectionInfo, Value, cmd};
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::link::{Connector, Link};
-pub(crate) use super::link::{RedisFailure, RedisResult, Server};
+use super::link::{Connector, Link, RedisFailure, RedisResult, Server};
 use super::script::{READ, READ_ONLY, Script};
 use crate::cluster::engine::address::{Address, RedisTopology};
 use crate::cluster::engine::reconnect::Reconnecting;
 use crate::cluster::engine::{PING_TIMEOUT, Shared};
 
 /// A client of Redis or Valkey, which connects when it is first used.
-pub(crate) struct RedisClient(Arc<Routes>);
+pub(super) struct RedisClient {
+    pub(super) connector: Arc<Connector>,
+    topology: RedisTopology,
+    /// The last slot of each range, in order, and its master.
+    ranges: Shared<Vec<(u16, Arc<Link>)>>,
+    /// The replicas of a cluster, which know its masters, too.
+    replicas: Shared<Vec<Server>>,
+    links: Shared<HashMap<Server, Arc<Link>>>,
+    /// When the masters were last named.
+    lookup: Reconnecting<Instant, RedisFailure>,
+    /// Selects the server to ask first: one that is cut off from the others names old masters.
+    failures: AtomicUsize,
+}
+
+/// The last slot of a range, its master, and then its replicas.
+type SlotRange = (u16, Vec<Server>);
 
 impl RedisClient {
     pub(crate) fn new(address: Address, topology: RedisTopology) -> Self {
         let connector = Connector { address, takes_flags: true.into(), roots: OnceLock::new() };
-        Self(Arc::new(Routes::new(Arc::new(connector), topology)))
+        let (ranges, replicas, links, lookup, failures) = Default::default();
+        Self { connector: Arc::new(connector), topology, ranges, replicas, links, lookup, failures }
     }
 
     /// Whether keys lie in slots, which can move between masters.
     pub(crate) fn is_cluster(&self) -> bool {
-        self.0.topology == RedisTopology::Cluster
+        self.topology == RedisTopology::Cluster
     }
 
     /// Sends a command to the master of its first key, and follows redirections.
-    pub(crate) async fn query(&self, request: &Cmd) -> RedisResult<Value> {
-        let (mut link, mut is_asking) = (self.0.of_key(key_of(request)).await?, false);
+    pub(crate) async fn query(self: &Arc<Self>, request: &Cmd) -> RedisResult<Value> {
+        let (mut link, mut is_asking) = (self.of_key(key_of(request)).await?, false);
         for _ in 0..=REDIRECTIONS_MAX {
             match link.send(request, is_asking).await {
                 Err(RedisFailure { redirection: Some((host, port)), code, .. })
@@ -43,13 +61,13 @@ impl RedisClient {
                 {
                     is_asking = code.is_some_and(|code| code == "ASK");
                     if !is_asking {
-                        self.0.look_up(LOOKUP_INTERVAL).now_or_never();
+                        self.look_up(LOOKUP_INTERVAL).now_or_never();
                     }
                     let host = if host.is_empty() { link.server.0.clone() } else { host };
-                    link = self.0.link(&(host, port));
+                    link = self.link(&(host, port));
                 }
                 Err(failure) if failure.is_lost => {
-                    self.0.look_again().await;
+                    self.look_again().await;
                     return Err(failure);
                 }
                 answer => return answer,
@@ -58,18 +76,9 @@ impl RedisClient {
         Err(RedisFailure::of("the servers of the cluster disagree on the master of the key"))
     }
 
-    /// Like [`query`](Self::query), but repeats the command if the connection was lost. The crate
-    /// `redis` notices that only at the next use, so the first call after a restart would fail.
-    pub(crate) async fn query_with_retry(&self, request: &Cmd) -> RedisResult<Value> {
-        match self.query(request).await {
-            Err(failure) if failure.is_lost => self.query(request).await,
-            answer => answer,
-        }
-    }
-
     /// Runs a script by its hash, or by its text if the server does not know it.
     pub(crate) async fn run(
-        &self,
+        self: &Arc<Self>,
         script: &Script,
         key: &[u8],
         words: &[&[u8]],
@@ -83,7 +92,7 @@ impl RedisClient {
             request
         };
         match self.query(&call("EVALSHA", script.hash())).await {
-            Err(RedisFailure { code: Some(code), .. }) if code == "NOSCRIPT" => {
+            Err(failure) if failure.has_code("NOSCRIPT") => {
                 self.query(&call("EVAL", script.text)).await
             }
             answer => answer,
@@ -91,21 +100,14 @@ impl RedisClient {
     }
 
     /// Returns the reply of [`READ`], also while writes are paused if the server can.
-    pub(crate) async fn read(&self, key: &[u8]) -> RedisResult<Value> {
-        match self.read_once(key).await {
-            Err(failure) if failure.is_lost => Box::pin(self.read_once(key)).await,
-            answer => answer,
-        }
-    }
-
-    async fn read_once(&self, key: &[u8]) -> RedisResult<Value> {
-        let takes_flags = &self.0.connector.takes_flags;
-        // Opening finds out what the server takes.
-        self.0.of_key(key).await?.connection().await?;
+    pub(crate) async fn read(self: &Arc<Self>, key: &[u8]) -> RedisResult<Value> {
+        let takes_flags = &self.connector.takes_flags;
+        // Opening the connection finds out whether the server accepts flags in scripts.
+        self.of_key(key).await?.connection().await?;
         if takes_flags.load(Relaxed) {
             match self.run(&READ_ONLY, key, &[]).await {
                 // A cluster may have masters of Redis 6 beside newer ones.
-                Err(RedisFailure { code: Some(code), .. }) if code == "ERR" => {}
+                Err(failure) if failure.has_code("ERR") => {}
                 answer => return answer,
             }
         }
@@ -114,80 +116,14 @@ impl RedisClient {
         Ok(answer)
     }
 
-    /// Sends a command to one of the [`masters`](Self::masters).
-    pub(crate) async fn query_master(&self, master: &Server, request: &Cmd) -> RedisResult<Value> {
-        self.0.link(master).send(request, false).await
-    }
-
-    /// Whether every master answers. Replaces silent connections and follows failovers.
-    pub(crate) async fn check(&self, prefix: &[u8]) -> bool {
-        self.0.check(cmd("EXISTS").arg(prefix)).await
-    }
-
-    /// Opens a further connection to one server.
-    pub(crate) async fn open_one(&self, server: &Server) -> RedisResult<MultiplexedConnection> {
-        self.0.connector.open_one(server).await
-    }
-
-    /// Opens one on which the server can push.
-    pub(crate) async fn open_for_pushes(
-        &self,
-        server: &Server,
-        config: AsyncConnectionConfig,
-    ) -> RedisResult<MultiplexedConnection> {
-        let connector = &self.0.connector;
-        connector.open(server, connector.login().set_protocol(ProtocolVersion::RESP3), config).await
-    }
-
-    /// Returns the servers that accept writes, at least one.
-    pub(crate) async fn masters(&self) -> RedisResult<Vec<Server>> {
-        self.0.look_up(Duration::ZERO).await?;
-        Ok(self.0.masters())
-    }
-}
-
-/// Returns the first key of a command.
-fn key_of(request: &Cmd) -> &[u8] {
-    let mut words = request.args_iter();
-    let is_script = matches!(words.next(), Some(Arg::Simple(b"EVAL" | b"EVALSHA")));
-    match words.nth(if is_script { 2 } else { 0 }) {
-        Some(Arg::Simple(key)) => key,
-        _ => b"",
-    }
-}
-
-/// How often a command follows a slot that moves.
-const REDIRECTIONS_MAX: u32 = 5;
-
-/// The masters as last named, and the links to them.
-///
-/// The library's client of clusters is not used: it holds up all commands while it waits for one
-/// silent server, and repeats writes whose answers are missing.
-pub(super) struct Routes {
-    pub(super) connector: Arc<Connector>,
-    pub(super) topology: RedisTopology,
-    /// The last slot of each range, in order, and its master.
-    ranges: Shared<Vec<(u16, Arc<Link>)>>,
-    /// The replicas of a cluster, which know its masters, too.
-    replicas: Shared<Vec<Server>>,
-    links: Shared<HashMap<Server, Arc<Link>>>,
-    /// When the masters were last named.
-    lookup: Reconnecting<Instant, RedisFailure>,
-    /// Selects who is asked first: one that is cut off from the others keeps naming old masters.
-    failures: AtomicUsize,
-}
-
-/// The last slot of a range, its master, and then its replicas.
-type SlotRange = (u16, Vec<Server>);
-
-impl Routes {
-    pub(super) fn new(connector: Arc<Connector>, topology: RedisTopology) -> Self {
-        let (ranges, replicas, links, failures) = Default::default();
-        Self { connector, topology, ranges, replicas, links, lookup: Reconnecting::new(), failures }
+    /// Returns the servers that accept writes, sorted; at least one.
+    pub(crate) async fn masters(self: &Arc<Self>) -> RedisResult<Vec<Server>> {
+        self.look_up(Duration::ZERO).await?;
+        Ok(self.known_masters())
     }
 
     /// Returns the link to the master of a key.
-    pub(super) async fn of_key(self: &Arc<Self>, key: &[u8]) -> RedisResult<Arc<Link>> {
+    async fn of_key(self: &Arc<Self>, key: &[u8]) -> RedisResult<Arc<Link>> {
         loop {
             {
                 let ranges = self.ranges.lock();
@@ -208,7 +144,7 @@ impl Routes {
     }
 
     /// Returns the masters as last named, sorted.
-    pub(super) fn masters(&self) -> Vec<Server> {
+    fn known_masters(&self) -> Vec<Server> {
         let mut all: Vec<_> = self.ranges.lock().iter().map(|it| it.1.server.clone()).collect();
         all.sort();
         all.dedup();
@@ -217,12 +153,12 @@ impl Routes {
 
     /// Asks for the masters, unless they were named within `age`. Once begun, that goes on without
     /// the caller.
-    pub(super) async fn look_up(self: &Arc<Self>, age: Duration) -> RedisResult<Instant> {
+    async fn look_up(self: &Arc<Self>, age: Duration) -> RedisResult<Instant> {
         self.lookup.get(|at| at.elapsed() < age, || Arc::clone(self).ask_all()).await
     }
 
     /// Asks for the masters after one has failed.
-    pub(super) async fn look_again(self: &Arc<Self>) {
+    async fn look_again(self: &Arc<Self>) {
         self.failures.fetch_add(1, Relaxed);
         let _ = self.look_up(LOOKUP_INTERVAL).await;
     }
@@ -238,7 +174,7 @@ impl Routes {
         if results.contains(&false) {
             self.look_again().await;
         }
-        let (masters, mut are_all_up) = (self.masters(), true);
+        let (masters, mut are_all_up) = (self.known_masters(), true);
         for (link, is_up) in links.iter().zip(results) {
             if masters.contains(&link.server) {
                 are_all_up &= is_up;
@@ -253,7 +189,7 @@ impl Routes {
     async fn ask_all(self: Arc<Self>) -> RedisResult<Instant> {
         let mut servers = self.connector.address.hosts.clone();
         if self.topology == RedisTopology::Cluster {
-            let known = [self.masters(), self.replicas.get()].concat();
+            let known = [self.known_masters(), self.replicas.get()].concat();
             servers.retain(|server| !known.contains(server));
             servers.splice(..0, known);
         }
@@ -306,6 +242,16 @@ impl Routes {
     }
 }
 
+/// Returns the first key of a command.
+fn key_of(request: &Cmd) -> &[u8] {
+    let mut words = request.args_iter();
+    let is_script = matches!(words.next(), Some(Arg::Simple(b"EVAL" | b"EVALSHA")));
+    match words.nth(if is_script { 2 } else { 0 }) {
+        Some(Arg::Simple(key)) => key,
+        _ => b"",
+    }
+}
+
 /// Parses an element of a reply to `CLUSTER SLOTS`. A server without a host is at `own_host`.
 fn range_of(range: &Value, own_host: &str) -> Option<SlotRange> {
     let [_, Value::Int(last), servers @ ..] = range.as_sequence()? else { return None };
@@ -330,15 +276,17 @@ fn slot_of(key: &[u8]) -> u16 {
     crc16(end.map_or(key, |end| &rest[..end])) % SLOTS
 }
 
-/// Returns the checksum CRC-16/XMODEM.
+/// Returns the checksum CRC-16/XMODEM. The crate `redis` has it only with its client of clusters.
 pub(crate) fn crc16(bytes: &[u8]) -> u16 {
     let shift = |crc: u16, _| (crc << 1) ^ ((crc >> 15) * 0x1021);
     bytes.iter().fold(0, |crc, byte| (0..8).fold(crc ^ (u16::from(*byte) << 8), shift))
 }
 
 const SLOTS: u16 = 16_384;
+/// How often a command follows a slot that moves.
+const REDIRECTIONS_MAX: u32 = 5;
 /// The shortest time between lookups that failures and redirections cause.
-pub(super) const LOOKUP_INTERVAL: Duration = Duration::from_millis(50);
+const LOOKUP_INTERVAL: Duration = Duration::from_millis(50);
 /// How long a server may take to name the masters before the next one is asked, too.
 const ASK_DELAY: Duration = Duration::from_millis(100);
 

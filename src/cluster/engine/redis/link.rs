@@ -51,7 +51,7 @@ pub(super) struct Connector {
 
 impl Link {
     pub(super) fn new(connector: Arc<Connector>, server: Server) -> Self {
-        Self { server, connector, window: Window::default(), connection: Reconnecting::new() }
+        Self { server, connector, window: Window::default(), connection: Reconnecting::default() }
     }
 
     /// Sends a command once; `is_asking` if it is about a slot that the server is receiving.
@@ -96,8 +96,8 @@ impl Link {
         }
     }
 
-    /// Has the next command open a new connection. Those under way end by their timeouts, or at
-    /// once in a gateway, where each holds up the later replies to its client.
+    /// Makes the next command open a new connection. Commands under way end by their timeouts. In a
+    /// gateway they end at once, since each holds up the later replies to its client.
     pub(super) fn give_up(&self) {
         if let Some(connection) = self.connection.last() {
             connection.is_lost.store(true, Relaxed);
@@ -172,8 +172,8 @@ impl Connector {
         self.open(server, self.login(), AsyncConnectionConfig::new()).await
     }
 
-    /// Loads the scripts, if that is allowed, and notes whether the server takes flags: a read that
-    /// is repeated for either could be overtaken by a write.
+    /// Opens the connection of a link. It loads the scripts, if that is allowed, and notes whether
+    /// the server takes flags. Otherwise a read would need a second try, which a write could pass.
     async fn open_shared(self: Arc<Self>, server: Server) -> RedisResult<Arc<Connection>> {
         let mut socket = self.open_one(&server).await?;
         let (all, read_only, mut same) = (load_all(), load_read_only(), socket.clone());
@@ -215,7 +215,16 @@ impl RedisFailure {
         Self { code: None, text: text.into(), is_lost: false, redirection: None }
     }
 
-    pub(super) fn lost(text: &str) -> Self {
+    pub(super) fn has_code(&self, code: &str) -> bool {
+        self.code.as_deref() == Some(code)
+    }
+
+    /// Whether the key holds another type than a string, such as a list.
+    pub(super) fn is_wrong_type(&self) -> bool {
+        self.text.contains("WRONGTYPE")
+    }
+
+    fn lost(text: &str) -> Self {
         Self { is_lost: true, ..Self::of(text) }
     }
 }

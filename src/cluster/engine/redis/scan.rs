@@ -1,124 +1,108 @@
-//! `SCAN` on all masters, one after the other. The lowest bits of a cursor are the master's index
-//! among the sorted addresses, and the others are the master's own cursor.
+//! Removes keys by their prefix, with `SCAN` on all masters.
 
 use futures::future::try_join_all;
 use redis::aio::MultiplexedConnection;
-#[cfg(feature = "node")]
-use redis::{Value, from_redis_value};
-use redis::{cmd, pipe};
+use redis::{Cmd, cmd, pipe};
 
-#[cfg(feature = "node")]
-use super::client::RedisFailure;
-use super::client::{RedisClient, RedisResult, Server};
-#[cfg(feature = "node")]
-use crate::cluster::wire::KeyScan;
-#[cfg(feature = "node")]
-use crate::cluster::wire::limits::KEY_BYTES_MAX;
+use super::Redis;
+use super::link::{RedisResult, Server};
+use crate::cluster::engine::EngineResult;
 
-/// Returns some keys and the next cursor, 0 at the end.
-#[cfg(feature = "node")]
-pub(crate) async fn scan(
-    client: &RedisClient,
-    prefix: &[u8],
-    request: KeyScan<'_>,
-) -> RedisResult<(u64, Vec<Vec<u8>>)> {
-    let mut masters = client.masters().await?;
-    masters.sort();
-    let at = (request.cursor & ((1 << MASTER_BITS) - 1)) as usize;
-    let Some(master) = masters.get(at) else { return Ok((0, Vec::new())) };
-    let mut scan = cmd("SCAN");
-    scan.arg(request.cursor >> MASTER_BITS)
-        .arg("MATCH")
-        .arg(pattern_of(prefix, request.pattern.unwrap_or(b"*")))
-        .arg("COUNT")
-        .arg(request.count);
-    let answer: Value = client.query_master(master, &scan).await?;
-    let (next, names): (u64, Vec<Vec<u8>>) =
-        from_redis_value(answer).map_err(|_| RedisFailure::of("the reply to SCAN is invalid"))?;
-    let keys = names.into_iter().filter_map(|name| {
-        let key = name.strip_prefix(prefix)?;
-        // Skips leases, guards, and keys that are too long for an entry.
-        (key.first() != Some(&0xff) && key.len() <= KEY_BYTES_MAX).then(|| key.to_vec())
-    });
-    let next = match next {
-        0 if at + 1 < masters.len() => at as u64 + 1,
-        0 => 0,
-        next => next << MASTER_BITS | at as u64,
-    };
-    Ok((next, keys.collect()))
+/// The masters at one time.
+struct Layout {
+    /// A connection to each.
+    masters: Vec<MultiplexedConnection>,
+    /// The slots of each master; `None` if a slot is moving, or if that is not known.
+    owners: Option<Vec<String>>,
 }
 
-/// Removes all guards and then all entries whose keys begin with `keys`, but no leases. `prefixes`
-/// are those of guards and of entries: in one search, a load could be stored between the two.
-///
-/// Masters are searched one after the other, so a key escapes if it moves to one that was searched
-/// before. Then it is at rest during a second search, which follows if any slot has moved.
-pub(crate) async fn wipe(
-    client: &RedisClient,
-    prefixes: [&[u8]; 2],
-    keys: &[u8],
-) -> RedisResult<()> {
-    let mut before = Layout::find(client).await?;
-    wipe_masters(client, &mut before, prefixes, keys).await?;
-    if client.is_cluster() {
-        let mut after = Layout::find(client).await?;
-        if !after.is_unchanged_since(&before) {
-            wipe_masters(client, &mut after, prefixes, keys).await?;
+impl Redis {
+    /// Masters are searched one after the other, so a key is missed if it moves to one that was
+    /// searched before. A second search follows if any slot has moved, and finds it there.
+    pub(crate) async fn wipe(&self, prefix: &[u8]) -> EngineResult<()> {
+        let mut before = self.layout().await?;
+        self.wipe_masters(&mut before.masters, prefix).await?;
+        if self.client.is_cluster() {
+            let mut after = self.layout().await?;
+            if after.owners.is_none() || after.owners != before.owners {
+                self.wipe_masters(&mut after.masters, prefix).await?;
+            }
         }
+        Ok(())
     }
-    Ok(())
-}
 
-async fn wipe_masters(
-    client: &RedisClient,
-    layout: &mut Layout,
-    prefixes: [&[u8]; 2],
-    keys: &[u8],
-) -> RedisResult<()> {
-    for (prefix, count) in prefixes.into_iter().zip(SCAN_COUNTS) {
-        let pattern = pattern_of(&[prefix, keys].concat(), b"*");
-        for connection in &mut layout.masters {
-            wipe_master(client, connection, (&pattern, count), prefix.len()).await?;
+    /// Removes the guards first, and then the entries: in a single search, a load could be stored
+    /// between the two. Guards are few, so their scan takes larger steps.
+    async fn wipe_masters(
+        &self,
+        masters: &mut [MultiplexedConnection],
+        keys: &[u8],
+    ) -> RedisResult<()> {
+        for (prefix, count) in [(&self.guards, 10_000), (&self.prefix, 1000)] {
+            let pattern = pattern_of(&[prefix, keys].concat(), b"*");
+            for master in &mut *masters {
+                let mut cursor = Some(0);
+                while let Some(at) = cursor {
+                    let (next, mut names): (u64, Vec<Vec<u8>>) =
+                        scan_command(at, &pattern, count).query_async(master).await?;
+                    // Leases stay.
+                    names.retain(|name| name.get(prefix.len()) != Some(&0xff));
+                    self.unlink(master, &names).await?;
+                    cursor = (next != 0).then_some(next);
+                }
+            }
         }
+        Ok(())
     }
-    Ok(())
-}
 
-/// Removes the entries that one master finds for a pattern.
-async fn wipe_master(
-    client: &RedisClient,
-    connection: &mut MultiplexedConnection,
-    (pattern, count): (&[u8], u32),
-    prefix_bytes: usize,
-) -> RedisResult<()> {
-    let mut cursor = 0_u64;
-    loop {
-        let mut scan = cmd("SCAN");
-        scan.arg(cursor).arg("MATCH").arg(pattern).arg("COUNT").arg(count);
-        let (next, names): (u64, Vec<Vec<u8>>) = scan.query_async(connection).await?;
+    async fn unlink(
+        &self,
+        master: &mut MultiplexedConnection,
+        names: &[Vec<u8>],
+    ) -> RedisResult<()> {
+        if names.is_empty() {
+            return Ok(());
+        }
         let mut unlink = pipe();
-        for name in names.iter().filter(|name| name.get(prefix_bytes) != Some(&0xff)) {
+        for name in names {
             // One by one, since the keys of a cluster have different slots.
             unlink.cmd("UNLINK").arg(name).ignore();
         }
-        if !unlink.is_empty() {
-            match unlink.query_async::<()>(connection).await {
-                // The keys of a slot that moves are reached only by following redirections.
-                Err(_) if client.is_cluster() => {
-                    try_join_all(unlink.cmd_iter().map(|one| client.query(one))).await?;
-                }
-                answer => answer?,
+        match unlink.exec_async(master).await {
+            // The keys of a slot that moves are reached only by following redirections.
+            Err(_) if self.client.is_cluster() => {
+                try_join_all(unlink.cmd_iter().map(|one| self.client.query(one))).await.map(drop)
             }
+            answer => Ok(answer?),
         }
-        cursor = next;
-        if cursor == 0 {
-            return Ok(());
+    }
+
+    /// Connects to all masters, including new ones that are receiving their first slot, which
+    /// `CLUSTER SLOTS` does not name.
+    async fn layout(&self) -> RedisResult<Layout> {
+        let (mut masters, mut views) = (Vec::new(), Vec::new());
+        for server in self.client.masters().await? {
+            let mut connection = self.client.connector.open_one(&server).await?;
+            if self.client.is_cluster() {
+                views.push(view_of(&mut connection).await?);
+            }
+            masters.push(connection);
         }
+        let members: Vec<_> = views.iter().flat_map(|it| it.lines()).filter_map(parse).collect();
+        let others = other_masters(&members);
+        for server in &others {
+            masters.push(self.client.connector.open_one(server).await?);
+        }
+        Ok(Layout { masters, owners: owners_of(&members).filter(|_| others.is_empty()) })
     }
 }
 
+pub(super) fn scan_command(cursor: u64, pattern: &[u8], count: usize) -> Cmd {
+    cmd("SCAN").arg(cursor).arg("MATCH").arg(pattern).arg("COUNT").arg(count).to_owned()
+}
+
 /// Returns a glob pattern for an exact prefix followed by another pattern.
-fn pattern_of(prefix: &[u8], rest: &[u8]) -> Vec<u8> {
+pub(super) fn pattern_of(prefix: &[u8], rest: &[u8]) -> Vec<u8> {
     let mut pattern = Vec::with_capacity(prefix.len() + rest.len());
     for &byte in prefix {
         if br"*?[]\^-".contains(&byte) {
@@ -128,45 +112,6 @@ fn pattern_of(prefix: &[u8], rest: &[u8]) -> Vec<u8> {
     }
     pattern.extend_from_slice(rest);
     pattern
-}
-
-/// A cluster has at most 1,000 masters.
-const MASTER_BITS: u32 = 10;
-/// How many keys a step of a scan examines: for guards, which are few, and for entries.
-const SCAN_COUNTS: [u32; 2] = [10_000, 1000];
-
-/// The masters at one time.
-pub(crate) struct Layout {
-    /// A connection to each.
-    pub(crate) masters: Vec<MultiplexedConnection>,
-    /// Which master has which slots; `None` if a slot is moving, or if that is not known.
-    owners: Option<Vec<String>>,
-}
-
-impl Layout {
-    /// Connects to all masters, including new ones that are receiving their first slot, which
-    /// `CLUSTER SLOTS` does not name.
-    pub(crate) async fn find(client: &RedisClient) -> RedisResult<Self> {
-        let (mut masters, mut views) = (Vec::new(), Vec::new());
-        for server in client.masters().await? {
-            let mut connection = client.open_one(&server).await?;
-            if client.is_cluster() {
-                views.push(view_of(&mut connection).await?);
-            }
-            masters.push(connection);
-        }
-        let members: Vec<_> = views.iter().flat_map(|it| it.lines()).filter_map(parse).collect();
-        let others = other_masters(&members);
-        for server in &others {
-            masters.push(client.open_one(server).await?);
-        }
-        Ok(Self { masters, owners: owners_of(&members).filter(|_| others.is_empty()) })
-    }
-
-    /// Whether no key has moved since an earlier layout.
-    pub(crate) fn is_unchanged_since(&self, before: &Self) -> bool {
-        self.owners.is_some() && self.owners == before.owners
-    }
 }
 
 /// A line of `CLUSTER NODES`.

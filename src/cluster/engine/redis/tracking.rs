@@ -8,47 +8,48 @@ use std::time::Duration;
 
 use futures::future::{join, join_all};
 use redis::aio::MultiplexedConnection;
-use redis::{AsyncConnectionConfig, PushInfo, PushKind, Value, cmd};
-use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use redis::{AsyncConnectionConfig, ProtocolVersion, PushInfo, PushKind, Value, cmd};
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::client::{RedisClient, RedisResult, Server};
+use super::Redis;
+use super::link::{RedisResult, Server};
 use crate::cluster::engine::PING_TIMEOUT;
 use crate::cluster::engine::changes::{ChangeFeed, INCOMPLETE_INTERVAL, OnChange};
 
-/// Watches all masters.
-pub(crate) struct RedisTracking<'a, P> {
-    pub(crate) client: &'a RedisClient,
-    pub(crate) prefix: &'a [u8],
-    pub(crate) changes: &'a ChangeFeed<P>,
-}
-
-impl<P: OnChange> RedisTracking<'_, P> {
+impl Redis {
     /// Watches all masters forever.
-    pub(crate) async fn track(&self) {
-        let (changes, mut pushes) = unbounded_channel();
-        let mut connections: HashMap<Server, TrackingConnection> = HashMap::new();
+    pub(crate) async fn watch(&self, changes: &ChangeFeed<impl OnChange>) {
+        let (sender, mut pushes) = unbounded_channel();
+        let mut connections = HashMap::new();
         loop {
-            let is_complete = self.connect_to_masters(&mut connections, &changes).await.is_ok();
-            if is_complete {
-                self.changes.set_complete();
+            let next_check = if self.track_masters(&mut connections, &sender, changes).await.is_ok()
+            {
+                changes.set_complete();
+                Instant::now() + CHECK_INTERVAL
             } else {
-                self.changes.set_incomplete();
+                changes.set_incomplete();
+                Instant::now() + INCOMPLETE_INTERVAL
+            };
+            while let Ok(Some((number, push))) = timeout_at(next_check, pushes.recv()).await {
+                if push.kind == PushKind::Invalidate {
+                    self.publish(&push.data, changes);
+                } else if push.kind == PushKind::Disconnection
+                    && connections.extract_if(|_, it| it.number == number).count() > 0
+                {
+                    changes.set_incomplete();
+                    break;
+                }
             }
-            self.forward(
-                &mut connections,
-                &mut pushes,
-                if is_complete { CHECK_INTERVAL } else { INCOMPLETE_INTERVAL },
-            )
-            .await;
         }
     }
 
     /// Connects to new masters, and checks existing connections.
-    async fn connect_to_masters(
+    async fn track_masters(
         &self,
         connections: &mut HashMap<Server, TrackingConnection>,
-        changes: &UnboundedSender<(u64, PushInfo)>,
+        sender: &PushSender,
+        changes: &ChangeFeed<impl OnChange>,
     ) -> RedisResult<()> {
         let ping = async |(server, connection): (&Server, &mut TrackingConnection)| {
             let answer =
@@ -62,66 +63,43 @@ impl<P: OnChange> RedisTracking<'_, P> {
             .retain(|it, _| masters.contains(it) && alive.iter().flatten().any(|up| up == it));
         for server in masters {
             if let Entry::Vacant(place) = connections.entry(server) {
-                self.changes.set_incomplete();
-                let opened = timeout(PING_TIMEOUT, self.open(place.key(), changes.clone())).await;
+                changes.set_incomplete();
+                let opened = timeout(PING_TIMEOUT, self.track(place.key(), sender.clone())).await;
                 place.insert(opened??);
             }
         }
         Ok(())
     }
 
-    async fn open(
-        &self,
-        server: &Server,
-        changes: UnboundedSender<(u64, PushInfo)>,
-    ) -> RedisResult<TrackingConnection> {
+    async fn track(&self, server: &Server, sender: PushSender) -> RedisResult<TrackingConnection> {
         static NEXT: AtomicU64 = AtomicU64::new(0);
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        let sender = move |push: PushInfo| changes.send((number, push)).map_err(drop);
+        let sender = move |push: PushInfo| sender.send((number, push)).map_err(drop);
         let config = AsyncConnectionConfig::new().set_push_sender(sender);
-        let mut client = self.client.open_for_pushes(server, config).await?;
+        let login = self.client.connector.login().set_protocol(ProtocolVersion::RESP3);
+        let mut client = self.client.connector.open(server, login, config).await?;
         let mut tracking = cmd("CLIENT");
-        tracking.arg("TRACKING").arg("ON").arg("BCAST").arg("PREFIX").arg(self.prefix);
+        tracking.arg("TRACKING").arg("ON").arg("BCAST").arg("PREFIX").arg(&self.prefix);
         tracking.query_async::<Value>(&mut client).await?;
         Ok(TrackingConnection { number, client })
     }
 
-    /// Reports pushed changes for the duration `span`, or until a connection is lost.
-    async fn forward(
-        &self,
-        connections: &mut HashMap<Server, TrackingConnection>,
-        pushes: &mut UnboundedReceiver<(u64, PushInfo)>,
-        span: Duration,
-    ) {
-        let end = Instant::now() + span;
-        while let Ok(Some((number, push))) = timeout_at(end, pushes.recv()).await {
-            if push.kind == PushKind::Disconnection {
-                let count = connections.len();
-                connections.retain(|_, connection| connection.number != number);
-                if connections.len() < count {
-                    self.changes.set_incomplete();
-                    return;
-                }
-            }
-            if push.kind == PushKind::Invalidate {
-                self.publish(&push.data);
-            }
-        }
-    }
-
     /// Reports the keys of a push: an array of names, or null for all.
-    fn publish(&self, data: &[Value]) {
-        let Some(Value::Array(names)) = data.first() else { return self.changes.publish(None) };
+    fn publish(&self, data: &[Value], changes: &ChangeFeed<impl OnChange>) {
+        let Some(Value::Array(names)) = data.first() else { return changes.publish(None) };
         for name in names {
             let Value::BulkString(name) = name else { continue };
             // Skips leases, which begin with 0xFF.
-            let key = name.strip_prefix(self.prefix).filter(|key| key.first() != Some(&0xff));
+            let key = name.strip_prefix(&self.prefix[..]).filter(|key| key.first() != Some(&0xff));
             if let Some(key) = key {
-                self.changes.publish(Some(key));
+                changes.publish(Some(key));
             }
         }
     }
 }
+
+/// Passes on a push with the number of its connection.
+type PushSender = UnboundedSender<(u64, PushInfo)>;
 
 /// A connection that receives pushes.
 struct TrackingConnection {

@@ -1,6 +1,6 @@
 //! Servers: the tasks and timers of the tokio runtime that makes the first call.
 
-mod tls;
+pub(in crate::cluster::client) mod tls;
 
 use core::hash::BuildHasher;
 use core::pin::Pin;
@@ -33,7 +33,7 @@ use crate::cluster::client::address::Endpoint;
 use crate::cluster::client::error::ClientError;
 use crate::time::{Instant, Timer};
 
-use tls::Tls;
+pub(in crate::cluster::client) use tls::Connector;
 
 /// Servers have no ports.
 #[derive(Debug, Clone, PartialEq)]
@@ -95,14 +95,6 @@ impl Alarm {
     }
 }
 
-/// Opens connections to nodes.
-pub(in crate::cluster::client) struct Connector(Tls);
-
-/// Returns what opens connections. It trusts these certificates in PEM beside the system's.
-pub(in crate::cluster::client) fn connector(roots: &[Vec<u8>]) -> Result<Connector, ClientError> {
-    Tls::new(roots).map(Connector)
-}
-
 impl Connector {
     /// Opens a WebSocket, also for a URL of HTTP: nodes have both at one address.
     pub(in crate::cluster::client) async fn open(
@@ -132,7 +124,7 @@ impl Connector {
             request = request.with_sub_protocol(bearer_protocol(token));
         }
         if is_tls {
-            upgrade(request, self.0.connect(&host, stream).await.map_err(lost)?).await
+            upgrade(request, self.start_tls(&host, stream).await.map_err(lost)?).await
         } else {
             upgrade(request, stream).await
         }

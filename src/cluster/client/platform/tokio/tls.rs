@@ -20,52 +20,56 @@ use tokio_rustls::rustls::{
 
 use crate::cluster::client::error::ClientError;
 
-/// Whom a client trusts.
-pub(super) struct Tls {
-    /// The certificates of the application.
-    roots: Vec<CertificateDer<'static>>,
-    /// Made for the first connection: to read the system's certificates takes milliseconds.
-    connector: OnceLock<Option<TlsConnector>>,
+/// Returns the certificates in these PEM files.
+pub(in crate::cluster::client) fn read_roots(
+    files: &[Vec<u8>],
+) -> Result<Vec<CertificateDer<'static>>, ClientError> {
+    let is_valid = |root: &CertificateDer<'_>| RootCertStore::empty().add(root.clone()).is_ok();
+    let mut roots = Vec::new();
+    for file in files {
+        let file = file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(file);
+        match CertificateDer::pem_slice_iter(file).collect::<Result<Vec<_>, _>>() {
+            Ok(read) if !read.is_empty() && read.iter().all(is_valid) => roots.extend(read),
+            _ => return Err(ClientError::invalid(NO_PEM)),
+        }
+    }
+    Ok(roots)
 }
 
-impl Tls {
+/// Opens connections to nodes.
+pub(in crate::cluster::client) struct Connector {
+    /// The certificates of the application.
+    roots: Vec<CertificateDer<'static>>,
+    /// Created for the first connection, since reading the system's certificates takes milliseconds.
+    tls: OnceLock<Option<TlsConnector>>,
+}
+
+impl Connector {
     /// Trusts the certificates in these PEM files, beside the system's.
-    pub(super) fn new(files: &[Vec<u8>]) -> Result<Self, ClientError> {
-        let mut roots = Vec::new();
-        for file in files {
-            let file = file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(file);
-            let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(file).collect();
-            let read = read.unwrap_or_default();
-            let (added, refused) = RootCertStore::empty().add_parsable_certificates(read.clone());
-            if added == 0 || refused > 0 {
-                return Err(ClientError::invalid(
-                    "root_certificates has no certificate, or an invalid one; give the content of \
-                     a PEM file, which has -----BEGIN CERTIFICATE-----",
-                ));
-            }
-            roots.extend(read);
-        }
-        Ok(Self { roots, connector: OnceLock::new() })
+    pub(in crate::cluster::client) fn new(files: &[Vec<u8>]) -> Result<Self, ClientError> {
+        Ok(Self { roots: read_roots(files)?, tls: OnceLock::new() })
     }
 
     /// Begins TLS on a connection; the error is the cause and the remedy.
-    pub(super) async fn connect(
+    pub(super) async fn start_tls(
         &self,
         host: &str,
         stream: TcpStream,
     ) -> Result<TlsStream<TcpStream>, String> {
         let name = ServerName::try_from(host.to_owned())
             .map_err(|_| "its host is no name that a certificate can have")?;
-        let connector = self.connector.get_or_init(|| connector(self.roots.clone())).as_ref();
+        let connector = self.tls.get_or_init(|| connector(self.roots.clone())).as_ref();
         let connector = connector.ok_or(NO_ROOTS)?;
         connector.connect(name, stream).await.map_err(|error| explain(&error))
     }
 }
 
+const NO_PEM: &str = "root_certificates has no certificate, or an invalid one; give the content \
+    of a PEM file, which has -----BEGIN CERTIFICATE-----";
 const NO_ROOTS: &str =
     "this system trusts no certificate; install ca-certificates, or give root_certificates";
 
-/// Returns `None` if nobody is trusted.
+/// Returns `None` if there is no trusted certificate.
 fn connector(mut trusted: Vec<CertificateDer<'static>>) -> Option<TlsConnector> {
     trusted.extend(rustls_native_certs::load_native_certs().certs);
     let mut roots = RootCertStore::empty();

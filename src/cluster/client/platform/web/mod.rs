@@ -52,10 +52,14 @@ impl NodeAddress {
 }
 
 /// Opens connections. TLS and certificates are the browser's.
-#[derive(Debug, Default)]
-pub(in crate::cluster::client) struct Connector {}
+pub(in crate::cluster::client) struct Connector;
 
 impl Connector {
+    #[expect(clippy::unnecessary_wraps, reason = "servers check the certificates")]
+    pub(in crate::cluster::client) fn new(_roots: &[Vec<u8>]) -> Result<Self, ClientError> {
+        Ok(Self)
+    }
+
     /// Connects to a node. A port needs no token.
     pub(in crate::cluster::client) async fn open(
         &self,

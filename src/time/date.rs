@@ -1,5 +1,9 @@
-//! The text of a `Date`: RFC 3339, with JavaScript's six digits and a sign for far years.
+//! The calendar, and times as text: RFC 3339, with JavaScript's sign and six digits for far years.
+//!
+//! A crate for dates would be a large part of a page's download.
 
+use alloc::format;
+use alloc::string::String;
 use core::fmt::Write;
 
 const DAY: i64 = 86_400;
@@ -12,7 +16,7 @@ const EPOCH: i64 = 719_468;
 
 /// Returns the text of a time since 1970, if a `Date` can hold it. It has nine decimals if three
 /// are too few; JavaScript ignores the other six.
-pub(super) fn format(seconds: i64, nanos: u32) -> Option<String> {
+pub(crate) fn format(seconds: i64, nanos: u32) -> Option<String> {
     if seconds < -SECONDS_MAX || (seconds, nanos) > (SECONDS_MAX, 0) {
         return None;
     }
@@ -36,7 +40,7 @@ pub(super) fn format(seconds: i64, nanos: u32) -> Option<String> {
 }
 
 /// Returns the seconds since 1970 of a text, and the nanoseconds after them.
-pub(super) fn parse(text: &str) -> Option<(i64, u32)> {
+pub(crate) fn parse(text: &str) -> Option<(i64, u32)> {
     let rest = &mut text.as_bytes();
     let year = match sign(rest) {
         Some(sign) => sign * digits(rest, 6)?,
@@ -58,7 +62,7 @@ pub(super) fn parse(text: &str) -> Option<(i64, u32)> {
         Some(sign) => sign * (digits(rest, 2)? * 3600 + field(rest, b":", 59)? * 60),
         None => skip(rest, b"Zz").map(|()| 0)?,
     };
-    let days = days(year, month, day);
+    let days = days_since_1970(year, month, day);
     let is_valid = rest.is_empty() && civil(days) == (year, month, day);
     is_valid.then_some((days * DAY + time - offset, nanos as u32))
 }
@@ -87,21 +91,49 @@ fn field(rest: &mut &[u8], before: &[u8], most: i64) -> Option<i64> {
 }
 
 /// Returns the days from 1970 to a date.
-const fn days(year: i64, month: i64, day: i64) -> i64 {
-    let (year, month) = if month > 2 { (year, month - 3) } else { (year - 1, month + 9) };
-    let leap_days = year.div_euclid(4) - year.div_euclid(100) + year.div_euclid(400);
-    year * 365 + leap_days + (153 * month + 2) / 5 + day - 1 - EPOCH
+pub(crate) const fn days_since_1970(year: i64, month: i64, day: i64) -> i64 {
+    let year = if month < 3 { year - 1 } else { year };
+    let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
+    let leaps = year.div_euclid(4) - year.div_euclid(100) + year.div_euclid(400);
+    year * 365 + leaps + day_of_year - EPOCH
 }
 
 /// Returns the year, the month and the day that are so many days after 1970.
 const fn civil(since_1970: i64) -> (i64, i64, i64) {
     // The estimate is the year that begins in March, or the one after it.
     let mut year = ((since_1970 + EPOCH) * 400).div_euclid(ERA) + 1;
-    while days(year, 3, 1) > since_1970 {
+    while days_since_1970(year, 3, 1) > since_1970 {
         year -= 1;
     }
-    let of_year = since_1970 - days(year, 3, 1);
+    let of_year = since_1970 - days_since_1970(year, 3, 1);
     let month = (5 * of_year + 2) / 153;
     let day = of_year - (153 * month + 2) / 5 + 1;
     if month < 10 { (year, month + 3, day) } else { (year + 1, month - 9, day) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_day_is_parsed_as_it_was_formatted() {
+        let far = (-100_000_000..100_000_000).step_by(66_667);
+        for day in far.chain(-800..800).chain(10_900..11_100) {
+            let seconds = day * DAY + DAY - 1;
+            assert_eq!(format(seconds, 1).and_then(|text| parse(&text)), Some((seconds, 1)));
+        }
+        assert_eq!(format(951_782_400, 0).as_deref(), Some("2000-02-29T00:00:00.000Z"));
+        assert_eq!(format(SECONDS_MAX, 0).as_deref(), Some("+275760-09-13T00:00:00.000Z"));
+        assert_eq!(format(-SECONDS_MAX, 0).as_deref(), Some("-271821-04-20T00:00:00.000Z"));
+        assert_eq!(format(SECONDS_MAX, 1), None);
+    }
+
+    #[test]
+    fn times_are_parsed_with_any_fraction_and_offset() {
+        assert_eq!(parse("1970-01-01T01:30:00.5+01:30"), Some((0, 500_000_000)));
+        assert_eq!(parse("1970-01-01T00:00:00.123456789-01:00"), Some((3600, 123_456_789)));
+        for wrong in ["1900-02-29T00:00:00Z", "1970-01-01T00:00:00", "1970-01-01T00:00Z"] {
+            assert_eq!(parse(wrong), None, "{wrong}");
+        }
+    }
 }
