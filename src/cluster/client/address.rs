@@ -4,11 +4,14 @@
 //! derives by the URL Standard. Its parser would be a large part of a page's download. Addresses
 //! that it would rewrite in other ways than those below are refused.
 
-use core::fmt;
 use core::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+
+#[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
+use web_sys::EventTarget;
 
 use super::error::ClientError;
 use super::platform::Port;
+use crate::cluster::NodeConfig;
 
 /// A node of a cluster: where it is, and its share of the keys.
 ///
@@ -24,59 +27,52 @@ use super::platform::Port;
 /// assert_eq!(client.nodes()[0].id, "a");
 /// # Ok::<(), tidecache::cluster::ClientError>(())
 /// ```
-#[derive(Clone)]
+#[derive(Debug, Clone)]
 pub struct NodeAddress {
-    place: Place,
-    id: Option<String>,
+    /// The error says what is wrong with the URL. The URL is not kept, since it may hold a secret.
+    endpoint: Result<Endpoint, &'static str>,
+    id: String,
     weight: u32,
     zone: String,
 }
 
-#[derive(Clone)]
-enum Place {
-    Url(String),
-    Port(Port),
-}
-
-/// Where a node is reached, and by what.
+/// The address of a node, by its transport.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Endpoint {
     /// A URL of `ws` or `wss`, with its port and without a slash at its end.
     Socket(String),
     /// The same with `http` or `https`.
     Http(String),
+    #[allow(dead_code, reason = "only browsers have ports")]
     Port(Port),
-}
-
-/// A checked node.
-#[derive(Debug, Clone)]
-pub(super) struct Member {
-    pub(super) id: String,
-    pub(super) weight: u32,
-    pub(super) zone: String,
-    pub(super) endpoint: Endpoint,
 }
 
 impl NodeAddress {
     /// Returns the node at a URL such as `wss://cache.example:5000`. It is checked when the client
     /// is built.
     pub fn new(url: impl Into<String>) -> Self {
-        Self { place: Place::Url(url.into()), id: None, weight: 1, zone: String::new() }
+        let parsed = read_url(url.into().trim_ascii());
+        let id = parsed.as_ref().map(|(_, id)| id.clone()).unwrap_or_default();
+        Self { endpoint: parsed.map(|(endpoint, _)| endpoint), id, weight: 1, zone: String::new() }
     }
 
-    #[cfg_attr(
-        not(all(target_arch = "wasm32", target_os = "unknown")),
-        expect(dead_code, reason = "only browsers have ports")
-    )]
-    pub(super) fn of_port(id: impl Into<String>, port: Port) -> Self {
-        Self { place: Place::Port(port), id: Some(id.into()), weight: 1, zone: String::new() }
+    /// Returns the address of the node `id` behind a `MessagePort` or a `Worker`, whose other end
+    /// was given to `CacheNode.attach` of the npm package.
+    ///
+    /// Each client needs a port of its own, and its first call must be made on the port's thread.
+    /// A port serves one connection: give `reconfigure` a new one if it was closed, and for a new
+    /// epoch.
+    #[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
+    pub fn port(id: &str, port: &EventTarget) -> Self {
+        let endpoint = Ok(Endpoint::Port(Port::new(port)));
+        Self { endpoint, id: id.into(), weight: 1, zone: String::new() }
     }
 
     /// Sets the id, which decides which keys the node holds: 1 to 255 bytes, the same in every
     /// client. The default is `host:port` and the path of the URL.
     #[must_use]
     pub fn id(mut self, id: impl Into<String>) -> Self {
-        self.id = Some(id.into());
+        self.id = id.into();
         self
     }
 
@@ -94,30 +90,20 @@ impl NodeAddress {
         self
     }
 
-    /// Checks the node, which is the `number`th of its list. No error shows the URL: there may be a
-    /// secret in it.
-    pub(super) fn check(self, number: usize) -> Result<Member, ClientError> {
+    /// Checks the node, which is the `number`th of its list.
+    pub(super) fn check(self, number: usize) -> Result<(NodeConfig, Endpoint), ClientError> {
         let invalid = |what: &str| ClientError::invalid(format!("node {number} {what}"));
-        let (endpoint, own_id) = match self.place {
-            Place::Url(url) => read_url(url.trim_ascii()).map_err(invalid)?,
-            Place::Port(port) => (Endpoint::Port(port), String::new()),
-        };
-        let id = self.id.unwrap_or(own_id);
-        if !(1..=ID_BYTES_MAX).contains(&id.len()) {
+        let endpoint = self.endpoint.map_err(invalid)?;
+        if !(1..=ID_BYTES_MAX).contains(&self.id.len()) {
             return Err(invalid("has an id that is empty or too long; give 1 to 255 bytes"));
         }
         if !(1..=u32::from(u16::MAX)).contains(&self.weight) {
             return Err(invalid("has a weight that is out of range; give 1 to 65535"));
         }
-        Ok(Member { id, weight: self.weight, zone: self.zone, endpoint })
-    }
-}
-
-impl fmt::Debug for NodeAddress {
-    // The URL is unchecked, and may have a password.
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let member = self.clone().check(1).ok();
-        out.debug_tuple("NodeAddress").field(&member).finish()
+        Ok((
+            NodeConfig { id: self.id.into(), weight: self.weight, zone: self.zone.into() },
+            endpoint,
+        ))
     }
 }
 
@@ -213,6 +199,6 @@ fn read_host(host: &str) -> Option<String> {
     let last = host.trim_end_matches('.').rsplit('.').next()?;
     // This is also true for an empty host.
     let is_number = last.bytes().all(|byte| byte.is_ascii_digit());
-    let is_valid = if is_number { host.parse::<Ipv4Addr>().is_ok() } else { true };
+    let is_valid = !is_number || host.parse::<Ipv4Addr>().is_ok();
     (is_valid && host.bytes().all(is_plain)).then(|| host.to_ascii_lowercase())
 }

@@ -1,7 +1,7 @@
-//! What holds the entries of a client: a quorum of nodes, or an engine.
+//! The interface of the storage behind a client: a quorum of nodes, or an engine.
 //!
 //! The client checks keys, encodes and decodes values, counts, and lets calls for one key share a
-//! load. Everything else is the backend's, also the near cache.
+//! load. The backend does everything else, including the near cache.
 
 use core::pin::Pin;
 use core::time::Duration;
@@ -12,7 +12,7 @@ use super::value::Encoded;
 use super::{ClientStats, NodeStatus};
 use crate::cluster::Consistency;
 
-/// The result of a call to a backend. To drop it cancels the call; a write may still take effect.
+/// The result of a call to a backend. Dropping it cancels the call; a write may still take effect.
 pub(super) type Answer<'a, T> = Pin<Box<dyn Future<Output = Result<T, ClientError>> + Send + 'a>>;
 
 /// Holds the entries.
@@ -51,7 +51,7 @@ pub(super) trait Backend: Send + Sync {
     /// which may take longer than `timeout`.
     fn load<'a>(&'a self, key: &'a str, timeout: Duration) -> Answer<'a, Lookup>;
 
-    /// Fails if it is known already that a write with this TTL would.
+    /// Fails if this TTL is known to be too long.
     fn check_ttl(&self, _ttl: Duration) -> Result<(), ClientError> {
         Ok(())
     }
@@ -62,7 +62,7 @@ pub(super) trait Backend: Send + Sync {
     /// Returns the nodes or servers as they are known, without asking them.
     fn nodes(&self) -> Vec<NodeStatus>;
 
-    /// Fills in what the backend counts: `near_hits`, and what a quorum of nodes does.
+    /// Fills in the counters of the backend: `near_hits`, and those of the coordinator.
     fn count(&self, stats: &mut ClientStats);
 
     /// Changes to other nodes.
@@ -75,7 +75,7 @@ pub(super) trait Backend: Send + Sync {
     fn drain(&self) -> Answer<'_, ()>;
 }
 
-/// What a load begins with.
+/// The result of [`Backend::load`].
 pub(super) enum Lookup {
     /// The key has a value.
     Found(Encoded),
@@ -83,8 +83,8 @@ pub(super) enum Lookup {
     Lease(Box<dyn Lease>),
 }
 
-/// The right to load a key. It goes on while the loader runs; to drop it returns it.
+/// The right to load a key. It is renewed while the loader runs, and released when it is dropped.
 pub(super) trait Lease: Send + Sync {
-    /// Stores what was loaded. Returns `false` if the key was written meanwhile.
+    /// Stores the loaded value. Returns `false` if the key was written meanwhile.
     fn fill(&self, value: Encoded, ttl: Duration, timeout: Duration) -> Answer<'_, bool>;
 }

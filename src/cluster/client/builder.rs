@@ -128,8 +128,8 @@ impl ClientBuilder {
 
     /// Keeps copies of up to `entries` values that were read, and drops them when they change.
     ///
-    /// Only reads of [`Consistency::One`] use them, since a copy is old until the news of a write
-    /// arrives. Set that with [`consistency`](Self::consistency) or [`Client::with_consistency`].
+    /// Only reads of [`Consistency::One`] use them, since a copy is stale until the write is
+    /// reported. Set that with [`consistency`](Self::consistency) or [`Client::with_consistency`].
     pub const fn near_cache(mut self, entries: u32) -> Self {
         self.0.near = entries;
         self
@@ -167,8 +167,8 @@ impl ClientBuilder {
     }
 
     /// Sets whether `get_with` runs its loader when the cache cannot be reached, and returns the
-    /// value without storing it; after three timeouts at once, until the cache answers a probe. By
-    /// default it fails, so that the origin is not flooded.
+    /// value without storing it. After three timeouts it loads without waiting, until the cache
+    /// answers a probe. By default it fails, so that the origin is not flooded.
     pub const fn load_when_unavailable(mut self, loads: bool) -> Self {
         self.0.loads_when_unavailable = loads;
         self
@@ -197,7 +197,7 @@ impl ClientBuilder {
             }
             None => Box::new(Nodes::new(self.0.clone())?),
         };
-        Ok(Client::over(backend, &self.0))
+        Ok(Client::with_backend(backend, &self.0))
     }
 }
 

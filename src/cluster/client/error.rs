@@ -172,7 +172,7 @@ impl fmt::Display for ClientError {
 impl core::error::Error for ClientError {}
 
 impl QuorumFailure {
-    /// Returns a node whose other clients know other nodes, one that said which if there is one.
+    /// Returns a node whose other clients know other nodes, preferably one with a reason.
     fn other_nodes(&self) -> Option<&NodeFailure> {
         let unlike = self.causes.iter().filter(|failure| failure.cause == Cause::Nodes);
         unlike.max_by_key(|failure| failure.reason.is_some())
@@ -213,7 +213,7 @@ impl fmt::Display for NodeFailure {
         };
         write!(out, "{} {what}", self.node)?;
         match &self.reason {
-            // These reasons bring their own remedy.
+            // These reasons already name a remedy.
             Some(reason) if matches!(self.cause, Cause::Down | Cause::Refused) => {
                 write!(out, ": {reason}")
             }
@@ -247,5 +247,5 @@ impl<E: fmt::Display> fmt::Display for LoadError<E> {
     }
 }
 
-// Also for `anyhow::Error` and boxed errors, which are no `Error` themselves.
+// Also for `anyhow::Error` and boxed errors, which do not implement `Error`.
 impl<E: fmt::Debug + fmt::Display> core::error::Error for LoadError<E> {}

@@ -1,4 +1,10 @@
 //! `get_with`: one load of a key in the cluster.
+//!
+//! Between clients, the backend's lease decides which one loads. Within a client, the calls for a
+//! key are members of its *flight* (single-flight). Each looks the key up by itself unless a loader
+//! runs already, so no call waits for another one to return a cached value. The first member that
+//! gets the lease runs its loader and ends the flight for all. If it is dropped instead, the others
+//! begin a new flight.
 
 use core::any::Any;
 use core::convert::Infallible;
@@ -235,12 +241,12 @@ impl Client {
     }
 }
 
-/// Says whether a stored value has another shape than the caller's type.
+/// Returns whether a stored value has another shape than the caller's type.
 type IsOutdated = fn(Codec, &Encoded) -> bool;
 
-/// What a call has to do after the lookup.
+/// The next step of a call after the lookup.
 enum Role<'a> {
-    /// Decode this value, and count it there unless it is outdated.
+    /// Decode this value, and increment this counter unless the value is outdated.
     Reader(Arc<Encoded>, &'a AtomicU64),
     /// Run its loader.
     Leader(Member<'a>, Option<Box<dyn Lease>>),
@@ -249,13 +255,8 @@ enum Role<'a> {
 }
 
 /// The result of a flight.
-///
-/// Calls for a key are members of its *flight*. Each looks the key up by itself, unless a loader
-/// runs already, so no call waits for another one to return a cached value. The first member that
-/// gets the lease runs its loader and ends the flight for all. If it is dropped instead, the others
-/// begin a new flight.
 #[derive(Clone)]
-pub(super) enum FlightEnd {
+enum FlightEnd {
     Loaded(Arc<Encoded>),
     /// The key was written during the load, so this value may be old.
     Superseded(Arc<Encoded>),
@@ -268,13 +269,13 @@ pub(super) enum FlightEnd {
 pub(super) struct Flights(Mutex<HashMap<String, (Arc<Flight>, usize)>>);
 
 struct Flight {
-    /// The member that loads has taken it.
+    /// `None` once the member that loads has taken it.
     sender: Mutex<Option<oneshot::Sender<FlightEnd>>>,
     end: Shared<oneshot::Receiver<FlightEnd>>,
 }
 
 /// A call in a flight.
-pub(super) struct Member<'a> {
+struct Member<'a> {
     flights: &'a Flights,
     key: &'a str,
     flight: Arc<Flight>,
@@ -284,7 +285,7 @@ pub(super) struct Member<'a> {
 
 impl Flights {
     /// Joins the flight of a key, or begins one.
-    pub(super) fn join<'a>(&'a self, key: &'a str) -> Member<'a> {
+    fn join<'a>(&'a self, key: &'a str) -> Member<'a> {
         let mut open = lock(&self.0);
         let (flight, members) = open.entry_ref(key).or_insert_with(|| {
             let (sender, receiver) = oneshot::channel();
@@ -307,25 +308,25 @@ impl Flights {
 
 impl Member<'_> {
     /// Whether a member has begun to load.
-    pub(super) fn is_loading(&self) -> bool {
+    fn is_loading(&self) -> bool {
         lock(&self.flight.sender).is_none()
     }
 
     /// Makes this member the one that loads; returns false if there is another.
-    pub(super) fn lead(&mut self) -> bool {
+    fn lead(&mut self) -> bool {
         self.sender = lock(&self.flight.sender).take();
         self.sender.is_some()
     }
 
     /// Returns the result of the flight, or an error if the member that loads is dropped.
-    pub(super) fn end(&self) -> Shared<oneshot::Receiver<FlightEnd>> {
+    fn end(&self) -> Shared<oneshot::Receiver<FlightEnd>> {
         self.flight.end.clone()
     }
 
     /// Gives the other members the result, after no further call can join.
-    pub(super) fn finish(mut self, end: FlightEnd) {
+    fn finish(mut self, end: FlightEnd) {
         self.leave(true);
-        // It fails if nobody waits.
+        // It fails if no other call waits.
         let _ = self.sender.take().map(|sender| sender.send(end));
     }
 
@@ -348,7 +349,8 @@ impl Drop for Member<'_> {
     }
 }
 
-/// Knows whether the backend of a client has stopped answering.
+/// The circuit breaker of `load_when_unavailable`: while the cache does not answer, `get_with`
+/// loads at once. No other call asks it, so writes and deletes are always sent or fail.
 ///
 /// `src/ts/cluster/client/breaker.ts` has the same rules.
 pub(super) struct Breaker(Mutex<BreakerState>);
@@ -366,8 +368,8 @@ impl Breaker {
         Self(Mutex::new(BreakerState { failures: 0, answered_at, open_until, probe_at }))
     }
 
-    /// Whether it is open; then `probe` is called now and again.
-    pub(super) fn is_open(&self, probe: impl FnOnce()) -> bool {
+    /// Whether it is open. While it is, this calls `probe` at most once in [`PROBE_EVERY`].
+    fn is_open(&self, probe: impl FnOnce()) -> bool {
         let (mut state, now) = (lock(&self.0), platform::now().instant);
         let is_open = state.failures >= FAILURES_MAX && now <= state.open_until;
         if is_open && now >= state.probe_at {
@@ -378,9 +380,9 @@ impl Breaker {
         is_open
     }
 
-    /// Makes a call and counts its end. A failure counts if it took long and no call has succeeded
-    /// meanwhile: in an overload, or with some nodes away, the cache is still of use.
-    pub(super) async fn watch<T>(
+    /// Runs a call and records its result. A failure counts if it took long and no call has
+    /// succeeded meanwhile: in an overload, or with some nodes away, the cache is still of use.
+    async fn watch<T>(
         &self,
         call: impl Future<Output = Result<T, ClientError>>,
         timeout: Duration,

@@ -1,13 +1,11 @@
 //! The distributed cache for Rust programs. Its items are public in [`cluster`](crate::cluster).
 //!
-//! A call passes through:
-//! 1. `handle.rs`: [`Client`] checks the arguments, and `value/` encodes or decodes the value;
-//! 2. `loads.rs` and `flights.rs`: calls of `get_with` for one key share a load, and `breaker.rs`
-//!    spares them the wait for a silent cache;
-//! 3. `backend.rs`: the interface of what holds the entries, which is one of
-//!    - `nodes/`: the coordinator of `cluster`, with a task for each connection;
-//!    - `engine/`: Redis, Valkey or NATS;
-//! 4. `platform/`: tasks, timers and connections of tokio or of a browser.
+//! A call passes through these steps:
+//! 1. [`Client`] checks the arguments, and `value/` encodes or decodes the value.
+//! 2. In `loads.rs`, the calls of `get_with` for one key share a load.
+//! 3. A [`Backend`] reads or writes the entry: `nodes/` with the coordinator and a task for each
+//!    connection, or `engine/` in Redis, Valkey or NATS.
+//! 4. `platform/` has the tasks, timers and connections of tokio or of a browser.
 
 mod address;
 mod backend;
@@ -32,8 +30,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures::channel::oneshot;
 use futures::future::Shared;
-use futures::stream::FuturesOrdered;
-use futures::{FutureExt, StreamExt};
+use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 #[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
@@ -50,11 +47,6 @@ use loads::{Breaker, Flights};
 use options::{Options, whole_timeout, whole_ttl};
 use value::Encoded;
 pub use value::{Codec, JsBytes, JsDate, JsMap, JsSet, ValueError};
-
-/// Locks a mutex, also after a panic. No code of the application runs under these locks.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// The distributed cache: entries on several nodes with quorum reads and writes, or in an engine.
 ///
@@ -80,8 +72,8 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 /// Clones are cheap and share connections, near cache and counters. The connections are opened by
 /// the first call, restored when they are lost, and closed with the last clone.
 ///
-/// A call ends within its timeout, which does not run while a write waits behind large values. To
-/// drop its future cancels it, but a write that was begun may still take effect.
+/// A call ends within its timeout, which does not run while a write waits behind large values.
+/// Dropping its future cancels it, but a write that was begun may still take effect.
 /// Keys have up to 1 KiB, and encoded values on nodes up to 1 MiB.
 #[derive(Clone)]
 pub struct Client {
@@ -91,16 +83,16 @@ pub struct Client {
     consistency: Consistency,
 }
 
-/// What the clones of a client share.
+/// The state that the clones of a client share.
 struct Inner {
     backend: Box<dyn Backend>,
     flights: Flights,
     counts: Counts,
-    /// Is ready when `closer` was dropped.
+    /// Resolves when `closer` is dropped.
     closed: Shared<oneshot::Receiver<()>>,
     closer: Mutex<Option<oneshot::Sender<()>>>,
     codec: Codec,
-    /// Is there if `get_with` loads when the cache is unavailable.
+    /// Only with the option `load_when_unavailable`.
     breaker: Option<Breaker>,
 }
 
@@ -115,14 +107,14 @@ struct Counts {
 }
 
 impl Client {
-    fn over(backend: Box<dyn Backend>, options: &Options) -> Self {
+    fn with_backend(backend: Box<dyn Backend>, options: &Options) -> Self {
         let Options { codec, loads_when_unavailable, timeout, consistency, .. } = *options;
-        let (flights, counts) = (Flights::default(), Counts::default());
+
         let (sender, receiver) = oneshot::channel();
         let inner = Arc::new(Inner {
             backend,
-            flights,
-            counts,
+            flights: Flights::default(),
+            counts: Counts::default(),
             closed: receiver.shared(),
             closer: Mutex::new(Some(sender)),
             codec,
@@ -162,7 +154,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError::Quorum`] or [`ClientError::Engine`] if the cache does not answer;
-    /// [`ClientError::Value`] if the stored value is no `T`.
+    /// [`ClientError::Value`] if the stored value does not fit `T`.
     pub async fn get<T: DeserializeOwned>(&self, key: &str) -> Result<Option<T>, ClientError> {
         self.read(key).await?.map(|encoded| self.decode(key, &encoded)).transpose()
     }
@@ -177,7 +169,9 @@ impl Client {
         keys: impl IntoIterator<Item: AsRef<str>>,
     ) -> Result<Vec<Option<T>>, ClientError> {
         let keys: Vec<String> = keys.into_iter().map(|key| key.as_ref().into()).collect();
-        let found = self.read_many(&keys).await?;
+        // A closure that takes a reference would keep this future from being `Send`.
+        let reads = stream::iter(0..keys.len()).map(|at| self.read(&keys[at]));
+        let found: Vec<_> = reads.buffered(READS_AT_ONCE).try_collect().await?;
         let values = keys.iter().zip(found);
         values.map(|(key, one)| one.map(|encoded| self.decode(key, &encoded)).transpose()).collect()
     }
@@ -303,20 +297,6 @@ impl Client {
         Ok(found)
     }
 
-    async fn read_many(&self, keys: &[String]) -> Result<Vec<Option<Encoded>>, ClientError> {
-        let (mut found, mut reads) = (Vec::with_capacity(keys.len()), FuturesOrdered::new());
-        let mut waiting = keys.iter();
-        loop {
-            while reads.len() < READS_AT_ONCE
-                && let Some(key) = waiting.next()
-            {
-                reads.push_back(self.read(key));
-            }
-            let Some(next) = reads.next().await else { return Ok(found) };
-            found.push(next?);
-        }
-    }
-
     async fn write(&self, key: &str, value: Encoded, ttl: Duration) -> Result<(), ClientError> {
         let (timeout, ttl) = (self.check(key)?, whole_ttl(ttl)?);
         self.inner.flights.detach(key);
@@ -358,6 +338,11 @@ impl fmt::Debug for Client {
 /// How many reads of `get_many` run at once: fewer than a node takes without a queue.
 const READS_AT_ONCE: usize = 128;
 
+/// Locks a mutex, also after a panic. No code of the application runs under these locks.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
 fn count(counter: &AtomicU64) {
     counter.fetch_add(1, Relaxed);
 }
@@ -389,7 +374,7 @@ impl Client {
     }
 }
 
-/// What a [`Client`](Client) and its clones have counted since it was built.
+/// The counters of a [`Client`] and its clones since it was built.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct ClientStats {

@@ -1,11 +1,11 @@
-//! The options of a client, their defaults, and the checks of durations.
+//! The options of a client, their defaults, and the checks of durations and tokens.
 
 use core::time::Duration;
 use std::sync::Arc;
 
 use super::address::NodeAddress;
 use super::error::ClientError;
-use super::platform::LinkFailure;
+use super::platform::{LinkFailure, lost};
 use super::value::Codec;
 use crate::cluster::{Consistency, ReadRepair};
 use crate::local::future::BoxFuture;
@@ -116,8 +116,12 @@ impl Token {
             Self::Fixed(token) => Some(token.clone()),
             Self::Asked(ask) => ask().await,
         };
-        let failure = || LinkFailure::Lost(Some(NO_TOKEN.into()));
-        token.as_deref().and_then(plain).map(|token| Some(token.into())).ok_or_else(failure)
+
+        token
+            .as_deref()
+            .and_then(plain)
+            .map(|token| Some(token.into()))
+            .ok_or_else(|| lost(NO_TOKEN))
     }
 }
 
@@ -125,7 +129,7 @@ impl Token {
 const NO_TOKEN: &str = "the function of token_with failed, or returned no printable ASCII";
 
 /// Returns a token without the white space around it, such as the line end of a file; `None` if it
-/// cannot stand in a header.
+/// is not valid in a header.
 fn plain(token: &str) -> Option<&str> {
     let token = token.trim_start_matches('\u{feff}').trim_ascii();
     (!token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic())).then_some(token)

@@ -155,7 +155,7 @@ impl EntryStore {
         with!(self, store => store.is_reachable().await)
     }
 
-    /// Returns what the engine accepts.
+    /// Returns the limits of the engine.
     pub(crate) fn limits(&self) -> EngineLimits {
         with!(self, store => store.limits())
     }
@@ -187,7 +187,7 @@ pub(crate) struct EngineInfo {
     pub(crate) servers: Vec<(String, bool)>,
 }
 
-/// What an engine accepts.
+/// The limits of an engine.
 #[derive(Clone, Copy)]
 pub(crate) struct EngineLimits {
     /// The shortest lifetime, in milliseconds.

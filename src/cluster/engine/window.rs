@@ -1,9 +1,10 @@
 //! Limits the commands under way on a connection to those that can be answered in time.
 //!
 //! Sockets hold seconds of commands, so under overload every answer would come too late. If the
-//! `n`th command under way took `t`, the throughput is `n / t`. The window is the number of commands
-//! that this throughput serves in [`TARGET`] of the timeout. Other commands wait here in their order,
-//! and are refused when too little of their time is left. There is no limit until commands queue.
+//! `n`th command under way took `t`, the throughput is `n / t`. The window is the number of
+//! commands that this throughput serves in [`TARGET`] of the timeout. Other commands wait here in
+//! their order, and are refused when too little of their time is left. There is no limit until
+//! commands queue.
 
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
 //! Redis, Valkey or NATS as the backend of a client, on tokio. It makes the same calls to the store
-//! as `src/ts/cluster/engines/engine-backend.ts`.
+//! as `src/ts/cluster/engines/backend.ts`.
 //!
-//! Calls run in the caller's task. One task for each client, the [`Monitor`], checks the servers and
-//! watches changes. `lease.rs` has the leases and guards of loads, and `near.rs` the near cache.
+//! Calls run in the caller's task. One task for each client, the [`Monitor`], checks the servers
+//! and watches changes. `lease.rs` has the leases and guards of loads, `near.rs` the near cache.
 
 mod lease;
 mod near;

@@ -5,18 +5,11 @@ use core::time::Duration;
 
 use hashbrown::HashMap;
 
-use super::super::error::ClientError;
+use crate::cluster::client::ClientError;
 use crate::cluster::{
-    Action, Cause, Coordinator, Error, Missing, NodeState, Now, Outcome, Quorum, QuorumError,
+    Cause, Coordinator, Error, Missing, NodeState, Now, Outcome, Quorum, QuorumError,
 };
 use crate::time::Instant;
-
-/// What a call asks for.
-pub(super) enum Wish {
-    Request(Action),
-    /// That enough nodes are up.
-    Connection,
-}
 
 /// The calls, from their beginning until they have taken their outcome or are dropped.
 #[derive(Default)]
@@ -26,8 +19,9 @@ pub(super) struct Calls {
 }
 
 pub(super) struct Call {
-    waker: Option<Waker>,
-    result: Option<Result<Outcome, ClientError>>,
+    pub(super) waker: Option<Waker>,
+    /// The outcome, until the call takes it.
+    pub(super) result: Option<Result<Outcome, ClientError>>,
     /// The key of a read whose value the near cache may keep.
     pub(super) near_key: Option<Vec<u8>>,
     /// The TTL of a write; otherwise zero.
@@ -40,10 +34,10 @@ pub(super) const NO_CALL: u64 = 0;
 impl Calls {
     /// Adds a call and returns its id.
     pub(super) fn add(&mut self, waker: &Waker, near_key: Option<Vec<u8>>, ttl: Duration) -> u64 {
-        self.new_id();
+        let id = self.new_id();
         let call = Call { waker: Some(waker.clone()), result: None, near_key, ttl };
-        self.by_id.insert(self.newest, call);
-        self.newest
+        self.by_id.insert(id, call);
+        id
     }
 
     /// Returns an id that no call and no request has.
@@ -60,7 +54,7 @@ impl Calls {
     /// Takes the outcome of a call, or has `waker` woken when there is one.
     pub(super) fn poll(&mut self, id: u64, waker: &Waker) -> Poll<Result<Outcome, ClientError>> {
         if let Some(call) = self.waiting(id) {
-            remember(&mut call.waker, waker);
+            store_waker(&mut call.waker, waker);
             return Poll::Pending;
         }
         Poll::Ready(self.remove(id).unwrap_or(Err(ClientError::Closed)))
@@ -86,16 +80,8 @@ impl Calls {
     }
 }
 
-impl Call {
-    /// Keeps the outcome until the call takes it; returns its waker.
-    pub(super) fn finish(&mut self, result: Result<Outcome, ClientError>) -> Option<Waker> {
-        self.result = Some(result);
-        self.waker.take()
-    }
-}
-
 /// Keeps a waker, without a clone if it is there already.
-pub(super) fn remember(place: &mut Option<Waker>, waker: &Waker) {
+pub(super) fn store_waker(place: &mut Option<Waker>, waker: &Waker) {
     match place {
         Some(known) => known.clone_from(waker),
         None => *place = Some(waker.clone()),
@@ -159,7 +145,7 @@ const RENEW_EVERY: Duration = Duration::from_millis(500);
 /// A loader that hangs keeps the other clients waiting for a minute.
 const RENEWALS_MAX: u32 = 120;
 
-/// The calls that wait.
+/// The calls of `connect` that wait for enough nodes.
 #[derive(Default)]
 pub(super) struct Connects(Vec<Connect>);
 
@@ -181,8 +167,8 @@ impl Connects {
         coordinator.warm_at(now).map_or(first, |warm_at| warm_at.min(first))
     }
 
-    /// Removes the calls for which enough nodes take every write, or will not in time, and returns
-    /// their outcomes. After the timeout it is enough that the nodes are up.
+    /// Removes the calls that have succeeded or failed, and returns their outcomes. A call succeeds
+    /// when enough nodes accept every write; after the timeout it is enough that they are up.
     pub(super) fn settle(
         &mut self,
         now: Now,
@@ -228,9 +214,9 @@ impl Connects {
 }
 
 /// A key and the timeout of its calls.
-pub(super) type Subject = (Vec<u8>, Duration);
+pub(super) type LookupKey = (Vec<u8>, Duration);
 
-/// The requests in progress.
+/// The requests of [`Action::Load`](crate::cluster::Action::Load) in progress.
 ///
 /// While another client loads the key, the request reads it again and again; a request for each
 /// call would multiply that. But its outcome may be too old for a call that came later:
@@ -238,30 +224,30 @@ pub(super) type Subject = (Vec<u8>, Duration);
 /// 2. another client writes version 2, which is acknowledged;
 /// 3. a call begins, while the answer is still on its way.
 ///
-/// So the calls that came later share the next request. Only a failure is theirs, too.
+/// So the calls that came later share the next request, unless this one fails.
 #[derive(Default)]
 pub(super) struct Lookups {
     /// By the id of the request: the calls that came before it.
-    early: HashMap<u64, (Subject, Vec<u64>)>,
-    late: HashMap<Subject, Vec<u64>>,
+    early: HashMap<u64, (LookupKey, Vec<u64>)>,
+    late: HashMap<LookupKey, Vec<u64>>,
 }
 
 impl Lookups {
     /// Lets a call wait for the next request, if there is one in progress.
-    pub(super) fn join(&mut self, subject: &Subject, call: u64) -> bool {
-        self.late.get_mut(subject).map(|late| late.push(call)).is_some()
+    pub(super) fn join(&mut self, key: &LookupKey, call: u64) -> bool {
+        self.late.get_mut(key).map(|late| late.push(call)).is_some()
     }
 
     /// Records a request for these calls.
-    pub(super) fn begin(&mut self, id: u64, subject: Subject, calls: Vec<u64>) {
-        self.late.insert(subject.clone(), Vec::new());
-        self.early.insert(id, (subject, calls));
+    pub(super) fn begin(&mut self, id: u64, key: LookupKey, calls: Vec<u64>) {
+        self.late.insert(key.clone(), Vec::new());
+        self.early.insert(id, (key, calls));
     }
 
     /// Ends a request, if `id` is one. Returns the calls that came before it, and after.
-    pub(super) fn end(&mut self, id: u64) -> Option<(Subject, Vec<u64>, Vec<u64>)> {
-        let (subject, early) = self.early.remove(&id)?;
-        let late = self.late.remove(&subject)?;
-        Some((subject, early, late))
+    pub(super) fn end(&mut self, id: u64) -> Option<(LookupKey, Vec<u64>, Vec<u64>)> {
+        let (key, early) = self.early.remove(&id)?;
+        let late = self.late.remove(&key)?;
+        Some((key, early, late))
     }
 }

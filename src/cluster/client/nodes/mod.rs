@@ -1,28 +1,20 @@
 //! The nodes of a cluster as a backend: the coordinator of `cluster`, with tasks and connections.
 //!
-//! The coordinator and all that belongs to it are one [`State`] behind a lock. A call hands its
-//! request to it and waits; the messages stay in the link of their node until the task of that link
-//! sends them, so calls at the same time share frames. Nobody waits or does I/O under the lock, and
-//! tasks are woken after it is released.
-//!
-//! | file | job |
-//! |---|---|
-//! | `membership.rs` | checks nodes and quorums |
-//! | `state.rs` | gives the coordinator its events, passes on its outputs, has the near cache |
-//! | `calls.rs` | the calls that wait for an answer or for nodes, and the leases that they hold |
-//! | `peer.rs` | the connection to one node as the state knows it |
-//! | `tasks.rs` | the timer, and the task that keeps each connection |
+//! The coordinator, the connections and the near copies are one [`State`] behind a lock. A call
+//! hands its request to it and waits (`calls.rs`). Messages stay in the link of their node until
+//! the task of that link sends them (`tasks.rs`), so concurrent calls share frames. No code waits
+//! or does I/O under the lock, and tasks are woken after it is released.
 
 mod calls;
 mod state;
 mod tasks;
 
 use core::future::poll_fn;
-use core::task::Poll;
+use core::task::{Poll, Waker};
 use core::time::Duration;
 use std::sync::{Arc, Mutex};
 
-use super::address::{Member, NodeAddress};
+use super::address::NodeAddress;
 use super::backend::{Answer, Backend, Lease, Lookup};
 use super::error::ClientError;
 use super::options::Options;
@@ -30,12 +22,9 @@ use super::platform::Connector;
 use super::value::Encoded;
 use super::{ClientStats, NodeStatus, lock, platform};
 use crate::cluster::wire::limits::VALUE_BYTES_MAX;
-use crate::cluster::{
-    Action, Config, Consistency, Hit, LoadLease, NODES_MAX, NodeConfig, Outcome, Quorum,
-};
+use crate::cluster::{Action, Config, Consistency, Hit, LoadLease, NODES_MAX, Outcome, Quorum};
 
-use calls::Wish;
-use state::State;
+use state::{Peer, State};
 
 /// The state that the calls, the leases and the tasks of one client share.
 pub(super) struct Nodes {
@@ -52,18 +41,20 @@ impl Backend for Arc<Nodes> {
         timeout: Duration,
     ) -> Answer<'a, Option<Encoded>> {
         Box::pin(async move {
+            let near_copy = || lock(&self.state).near_copy(key.as_bytes());
             if consistency == Consistency::One
-                && let Some((copy, hits)) = self.near_copy(key)
+                && let Some((copy, hits)) = near_copy()
             {
-                if hits.is_multiple_of(NEAR_HITS_A_TURN) {
+                if hits.is_multiple_of(NEAR_HITS_PER_YIELD) {
                     yield_now().await;
                 }
                 return Ok(Some(copy));
             }
             let action = Action::Get { key: key.into(), consistency };
-            Ok(match self.call(Wish::Request(action), timeout).await? {
+            Ok(match self.request(action, timeout).await? {
                 Outcome::Hit(hit) => Some(value_of(hit)),
-                _ => None,
+                Outcome::Miss => None,
+                _ => unreachable!("a read ends with a value, a miss or a failure"),
             })
         })
     }
@@ -78,14 +69,14 @@ impl Backend for Arc<Nodes> {
         Box::pin(async move {
             let Encoded { bytes: value, flags } = self.check(value, ttl)?;
             let action = Action::Put { key: key.into(), value, flags, ttl };
-            self.call(Wish::Request(action), timeout).await.map(drop)
+            self.request(action, timeout).await.map(drop)
         })
     }
 
     fn delete<'a>(&'a self, key: &'a str, timeout: Duration) -> Answer<'a, bool> {
         Box::pin(async move {
-            let wish = Wish::Request(Action::Delete { key: key.into() });
-            let outcome = self.call(wish, timeout).await?;
+            let action = Action::Delete { key: key.into() };
+            let outcome = self.request(action, timeout).await?;
             Ok(matches!(outcome, Outcome::Stored { removed: true, .. }))
         })
     }
@@ -93,20 +84,20 @@ impl Backend for Arc<Nodes> {
     fn touch<'a>(&'a self, key: &'a str, ttl: Duration, timeout: Duration) -> Answer<'a, bool> {
         Box::pin(async move {
             self.check_ttl(ttl)?;
-            let wish = Wish::Request(Action::Touch { key: key.into(), ttl });
-            Ok(matches!(self.call(wish, timeout).await?, Outcome::Touched(true)))
+            let action = Action::Touch { key: key.into(), ttl };
+            Ok(matches!(self.request(action, timeout).await?, Outcome::Touched(true)))
         })
     }
 
     fn clear(&self, timeout: Duration) -> Answer<'_, ()> {
-        let wish = Wish::Request(Action::Clear { namespace: Vec::new() });
-        Box::pin(async move { self.call(wish, timeout).await.map(drop) })
+        let action = Action::Clear { namespace: Vec::new() };
+        Box::pin(async move { self.request(action, timeout).await.map(drop) })
     }
 
     fn load<'a>(&'a self, key: &'a str, timeout: Duration) -> Answer<'a, Lookup> {
         Box::pin(async move {
-            let wish = Wish::Request(Action::Load { key: key.into() });
-            Ok(match self.call(wish, timeout).await? {
+            let action = Action::Load { key: key.into() };
+            Ok(match self.request(action, timeout).await? {
                 Outcome::Hit(hit) => Lookup::Found(value_of(hit)),
                 Outcome::Load(lease) => {
                     Lookup::Lease(Box::new(NodeLease { nodes: Arc::clone(self), lease }))
@@ -117,7 +108,9 @@ impl Backend for Arc<Nodes> {
     }
 
     fn connect(&self, timeout: Duration) -> Answer<'_, ()> {
-        Box::pin(async move { self.call(Wish::Connection, timeout).await.map(drop) })
+        Box::pin(async move {
+            self.call(|state, waker| state.begin_connect(timeout, waker)).await.map(drop)
+        })
     }
 
     fn check_ttl(&self, ttl: Duration) -> Result<(), ClientError> {
@@ -160,20 +153,33 @@ impl Nodes {
         Ok(nodes)
     }
 
-    /// Changes the state at the present time, and then wakes whoever has something to do.
+    /// Changes the state at the present time, and then wakes the tasks and calls that can go on.
     fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let mut state = lock(&self.state);
         state.now = platform::now();
         let result = change(&mut state);
         let woken = state.end_turn();
         drop(state);
-        woken.into_iter().for_each(core::task::Waker::wake);
+        woken.into_iter().for_each(Waker::wake);
         result
     }
 
-    /// Makes a call and waits for its outcome, which is no [`Outcome::Failed`].
-    async fn call(self: &Arc<Self>, wish: Wish, timeout: Duration) -> Result<Outcome, ClientError> {
-        let (mut wish, mut call) = (Some(wish), WaitingCall { nodes: self, id: None });
+    /// Sends a request, and waits for its outcome.
+    fn request(
+        self: &Arc<Self>,
+        action: Action,
+        timeout: Duration,
+    ) -> impl Future<Output = Result<Outcome, ClientError>> {
+        self.call(move |state, waker| state.begin_request(action, timeout, waker))
+    }
+
+    /// Starts the tasks if necessary, calls `begin`, and waits for the outcome of the call whose id
+    /// that returns. [`Outcome::Failed`] is returned as an error.
+    async fn call(
+        self: &Arc<Self>,
+        begin: impl FnOnce(&mut State, &Waker) -> Result<u64, ClientError>,
+    ) -> Result<Outcome, ClientError> {
+        let (mut begin, mut call) = (Some(begin), WaitingCall { nodes: self, id: None });
         let mut starts = 0;
         poll_fn(|context| {
             loop {
@@ -184,26 +190,20 @@ impl Nodes {
                     call.id = None;
                     return Poll::Ready(result);
                 }
-                let needs_tasks = state.take_start();
-                drop(state);
-                if needs_tasks {
-                    // A runtime that is shutting down drops the tasks at once.
-                    starts += 1;
-                    tasks::start(self, starts <= STARTS_MAX)?;
-                } else if let Some(wish) = wish.take() {
-                    call.id =
-                        Some(self.change(|state| state.begin(wish, timeout, context.waker()))?);
-                    return Poll::Pending;
-                } else {
-                    return Poll::Pending;
+                if !state.take_start() {
+                    break;
                 }
+                drop(state);
+                // A runtime that is shutting down drops the tasks at once.
+                starts += 1;
+                tasks::start(self, starts <= STARTS_MAX)?;
             }
+            if let Some(begin) = begin.take() {
+                call.id = Some(self.change(|state| begin(state, context.waker()))?);
+            }
+            Poll::Pending
         })
         .await
-    }
-
-    fn near_copy(&self, key: &str) -> Option<(Encoded, u64)> {
-        lock(&self.state).near_copy(key.as_bytes())
     }
 
     fn check(self: &Arc<Self>, value: Encoded, ttl: Duration) -> Result<Encoded, ClientError> {
@@ -213,9 +213,10 @@ impl Nodes {
     }
 }
 
-/// After so many near hits other tasks run, among them those that bring the news of writes.
-const NEAR_HITS_A_TURN: u64 = 64;
+/// A call yields after so many near hits, so that the tasks can receive invalidations.
+const NEAR_HITS_PER_YIELD: u64 = 64;
 
+/// Lets other tasks run. That of tokio does not exist in browsers.
 async fn yield_now() {
     let mut has_yielded = false;
     poll_fn(|context| {
@@ -256,7 +257,7 @@ impl Lease for NodeLease {
         Box::pin(async move {
             let Encoded { bytes: value, flags } = self.nodes.check(value, ttl)?;
             let action = Action::Fill { ticket: self.lease.clone(), value, flags, ttl };
-            let outcome = self.nodes.call(Wish::Request(action), timeout).await?;
+            let outcome = self.nodes.request(action, timeout).await?;
             Ok(matches!(outcome, Outcome::Stored { .. }))
         })
     }
@@ -274,7 +275,7 @@ fn value_of(hit: Hit) -> Encoded {
 
 /// Checked nodes with quorums that overlap.
 struct Membership {
-    members: Vec<Member>,
+    peers: Vec<Peer>,
     config: Config,
 }
 
@@ -295,24 +296,21 @@ impl Membership {
         if !(1..=EPOCH_MAX).contains(&epoch) {
             return Err(ClientError::invalid(format!("the epoch is {epoch}; give 1 to 2^53 - 1")));
         }
-        let mut members: Vec<Member> = Vec::new();
+        let (mut peers, mut placed) = (Vec::<Peer>::new(), Vec::new());
         for node in nodes {
-            let member = node.check(members.len() + 1)?;
-            if members.iter().any(|other| other.id == member.id) {
-                let text = format!("two nodes have the id {}; give each its own", member.id);
+            let (node, endpoint) = node.check(peers.len() + 1)?;
+            let id = String::from_utf8_lossy(&node.id).into_owned();
+            if peers.iter().any(|peer| peer.id == id) {
+                let text = format!("two nodes have the id {id}; give each its own");
                 return Err(ClientError::invalid(text));
             }
-            members.push(member);
+            peers.push(Peer::new(id, endpoint));
+            placed.push(node);
         }
-        let placed = members.iter().map(|Member { id, weight, zone, .. }| NodeConfig {
-            id: id.as_bytes().into(),
-            weight: *weight,
-            zone: zone.as_bytes().into(),
-        });
-        let defaults = Config::new(placed.collect(), writer);
+        let defaults = Config::new(placed, writer);
         let config = Config {
             epoch,
-            quorum: quorum(options, members.len() as u32)?,
+            quorum: quorum(options, peers.len() as u32)?,
             read_repair: options.read_repair,
             hedge: options.hedge,
             near: options.near,
@@ -320,7 +318,7 @@ impl Membership {
             max_op: defaults.max_op.max(options.timeout),
             ..defaults
         };
-        Ok(Self { members, config })
+        Ok(Self { peers, config })
     }
 
     /// Checks that a client with the configuration `present` may change to these nodes.
@@ -338,7 +336,7 @@ impl Membership {
     }
 }
 
-/// JavaScript's clients have to count as far.
+/// The largest integer that JavaScript clients can hold.
 const EPOCH_MAX: u64 = (1 << 53) - 1;
 
 fn quorum(options: &Options, nodes: u32) -> Result<Quorum, ClientError> {

@@ -7,8 +7,8 @@ use core::time::Duration;
 use hashbrown::HashMap;
 
 use super::Membership;
-use super::calls::{Calls, Connects, Leases, Lookups, NO_CALL, Subject, Wish, remember};
-use crate::cluster::client::address::{Endpoint, Member};
+use super::calls::{Calls, Connects, Leases, LookupKey, Lookups, NO_CALL, store_waker};
+use crate::cluster::client::address::Endpoint;
 use crate::cluster::client::error::{ClientError, NodeFailure, QuorumFailure};
 use crate::cluster::client::platform::{LOCKED_OUT, LinkFailure, Received};
 use crate::cluster::client::value::Encoded;
@@ -18,25 +18,27 @@ use crate::cluster::coordinator::link::{
 };
 use crate::cluster::wire::{Decoder, KnownNodes, Reply, Request, Version};
 use crate::cluster::{
-    Action, Cause, ClientRequest, Config, Coordinator, Error, Hit, Input, Missing, NodeState, Now,
+    Action, Cause, ClientRequest, Config, Coordinator, Error, Input, Missing, NodeState, Now,
     Outcome, Output, Purpose, QuorumError,
 };
 use crate::time::Instant;
 
-/// All that the calls and tasks of a client share. After any change, call [`State::end_turn`].
+/// The mutable state of a client of nodes. After any change, call [`State::end_turn`].
 pub(super) struct State {
     /// The time of the present change.
     pub(super) now: Now,
     pub(super) coordinator: Coordinator,
     pub(super) config: Config,
-    pub(super) peers: Vec<Peer>,
+    peers: Vec<Peer>,
     pub(super) calls: Calls,
     /// The ids of the nodes, and a hash of how keys are distributed.
     known: (Vec<u8>, u64),
     leases: Leases,
     lookups: Lookups,
     connects: Connects,
-    near: NearCopies,
+    /// The near copies by their keys. The coordinator knows which versions are valid.
+    near: HashMap<Vec<u8>, (Version, Encoded)>,
+    near_hits: u64,
     /// The timeout of the client's options.
     timeout: Duration,
     phase: Phase,
@@ -59,19 +61,17 @@ enum Phase {
     Closed,
 }
 
-/// What the main task has to do.
+/// The next steps of the main task.
 pub(super) struct Plan {
-    /// The tasks of connections to start.
-    pub(super) starts: Vec<(LinkTask, Endpoint)>,
-    /// The tasks whose connections need a check.
-    pub(super) checks: Vec<(LinkTask, Endpoint)>,
-    /// The numbers of all those that are to run.
+    /// The tasks to start, and whether each only checks a silent connection.
+    pub(super) starts: Vec<(LinkTask, Endpoint, bool)>,
+    /// The numbers of all tasks that should be running.
     pub(super) running: Vec<u64>,
     pub(super) wake_at: Instant,
 }
 
 impl State {
-    pub(super) fn new(Membership { members, config }: Membership, timeout: Duration) -> Self {
+    pub(super) fn new(Membership { peers, config }: Membership, timeout: Duration) -> Self {
         let Ok(mut coordinator) = Coordinator::new(config.clone()) else {
             unreachable!("a membership is checked")
         };
@@ -81,12 +81,13 @@ impl State {
             known: coordinator.known(),
             coordinator,
             config,
-            peers: members.into_iter().map(Peer::new).collect(),
+            peers,
             calls: Calls::default(),
             leases: Leases::default(),
             lookups: Lookups::default(),
             connects: Connects::default(),
-            near: NearCopies::default(),
+            near: HashMap::new(),
+            near_hits: 0,
             timeout,
             phase: Phase::Idle,
             newest_task: 0,
@@ -97,26 +98,27 @@ impl State {
         }
     }
 
-    /// Begins a call and returns its id.
-    pub(super) fn begin(
+    /// Begins a call that waits until enough nodes are up, and returns its id.
+    pub(super) fn begin_connect(
         &mut self,
-        wish: Wish,
         timeout: Duration,
         waker: &Waker,
     ) -> Result<u64, ClientError> {
-        if self.is_closed() {
-            return Err(ClientError::Closed);
-        }
-        if self.phase == Phase::Idle {
-            // The tasks have ended since the call looked.
-            self.woken.push(waker.clone());
-        }
-        let Wish::Request(action) = wish else {
-            let id = self.calls.add(waker, None, Duration::ZERO);
-            self.connects.add(id, self.now.instant, timeout);
-            self.dial(u32::MAX);
-            return Ok(id);
-        };
+        self.admit(waker)?;
+        let id = self.calls.add(waker, None, Duration::ZERO);
+        self.connects.add(id, self.now.instant, timeout);
+        self.dial(u32::MAX);
+        Ok(id)
+    }
+
+    /// Begins a call that waits for the outcome of a request, and returns its id.
+    pub(super) fn begin_request(
+        &mut self,
+        action: Action,
+        timeout: Duration,
+        waker: &Waker,
+    ) -> Result<u64, ClientError> {
+        self.admit(waker)?;
         let (near_key, ttl) = match action {
             Action::Get { ref key, .. } | Action::Load { ref key } => {
                 ((self.config.near > 0).then(|| key.clone()), Duration::ZERO)
@@ -124,27 +126,37 @@ impl State {
             Action::Put { ttl, .. } | Action::Touch { ttl, .. } | Action::Fill { ttl, .. } => {
                 (None, ttl)
             }
-            _ => (None, Duration::ZERO),
+            Action::Delete { .. }
+            | Action::Clear { .. }
+            | Action::Release { .. }
+            | Action::Renew { .. } => (None, Duration::ZERO),
         };
         let id = self.calls.add(waker, near_key, ttl);
         if let Action::Load { key } = action {
-            let subject = (key, timeout);
-            if !self.lookups.join(&subject, id) {
-                self.look_up(subject, vec![id]);
+            let lookup = (key, timeout);
+            if !self.lookups.join(&lookup, id) {
+                self.look_up(lookup, vec![id]);
             }
         } else {
-            self.coordinator
-                .handle(self.now, Input::Request(ClientRequest { id, timeout, action }));
+            self.submit(id, action, timeout);
         }
         Ok(id)
     }
 
-    fn look_up(&mut self, subject: Subject, calls: Vec<u64>) {
-        let (id, timeout) = (self.calls.new_id(), subject.1);
-        let request =
-            ClientRequest { id, timeout, action: Action::Load { key: subject.0.clone() } };
-        self.lookups.begin(id, subject, calls);
-        self.coordinator.handle(self.now, Input::Request(request));
+    /// Fails if the client is closed. Wakes the call if it has to restart the tasks.
+    fn admit(&mut self, waker: &Waker) -> Result<(), ClientError> {
+        match self.phase {
+            Phase::Idle => self.woken.push(waker.clone()),
+            Phase::Running => {}
+            Phase::Closing(_) | Phase::Closed => return Err(ClientError::Closed),
+        }
+        Ok(())
+    }
+
+    fn look_up(&mut self, lookup: LookupKey, calls: Vec<u64>) {
+        let id = self.calls.new_id();
+        self.submit(id, Action::Load { key: lookup.0.clone() }, lookup.1);
+        self.lookups.begin(id, lookup, calls);
     }
 
     /// Forgets a call that was dropped. Its request goes on, since the coordinator cancels none.
@@ -157,14 +169,16 @@ impl State {
     /// Ends one load of a key.
     pub(super) fn release(&mut self, key: &[u8]) {
         if self.leases.end(key) {
-            self.tell(Action::Release { key: key.into() });
+            self.submit(NO_CALL, Action::Release { key: key.into() }, self.timeout);
         }
     }
 
     /// Returns the near copy of a key, if it is valid now, and the number of near hits.
     pub(super) fn near_copy(&mut self, key: &[u8]) -> Option<(Encoded, u64)> {
-        let is_running = self.phase == Phase::Running;
-        Some((is_running.then(|| self.near.get(&self.coordinator, key))??, self.near.hits))
+        let (version, copy) = self.near.get(key).filter(|_| self.phase == Phase::Running)?;
+        let is_valid = self.coordinator.near_version(platform::now(), key) == Some(*version);
+        self.near_hits += u64::from(is_valid);
+        is_valid.then(|| (copy.clone(), self.near_hits))
     }
 
     pub(super) fn nodes(&self) -> Vec<NodeStatus> {
@@ -181,7 +195,7 @@ impl State {
         let counted = self.coordinator.stats();
         (stats.repairs, stats.hints) = (counted.repairs, counted.hints);
         (stats.hedges, stats.failovers) = (counted.hedges, counted.failovers);
-        stats.near_hits = self.near.hits;
+        stats.near_hits = self.near_hits;
     }
 
     /// Changes to the nodes of a higher epoch, or to other addresses of the same nodes.
@@ -190,19 +204,17 @@ impl State {
             return Err(ClientError::Closed);
         }
         next.check_follows(&self.config)?;
-        let Membership { members, config } = next;
+        let Membership { peers, config } = next;
         if self.coordinator.reconfigure(self.now, config.clone()).is_ok() {
-            (self.config, self.known) = (config, self.coordinator.known());
-            self.peers = members.into_iter().map(Peer::new).collect();
+            (self.config, self.known, self.peers) = (config, self.coordinator.known(), peers);
         } else {
-            // The epoch is the same. To the coordinator a node that has moved was lost.
-            for member in members {
-                let has_moved =
-                    |peer: &Peer| peer.id == member.id && peer.endpoint != member.endpoint;
+            // The epoch is the same. The coordinator treats a node that has moved as lost.
+            for new in peers {
+                let has_moved = |peer: &Peer| peer.id == new.id && peer.endpoint != new.endpoint;
                 let Some(node) = self.peers.iter().position(has_moved) else { continue };
-                if mem::replace(&mut self.peers[node], Peer::new(member)).task != 0 {
+                if mem::replace(&mut self.peers[node], new).task != 0 {
                     self.forget_connection(node as u32);
-                    // Calls wait for a new port, though none waits for one that was lost.
+                    // A lost port counts as down, but calls should wait for this new one.
                     self.coordinator.handle(self.now, Input::Lost { node: node as u32 });
                 }
             }
@@ -215,9 +227,9 @@ impl State {
         if !self.is_closed() {
             self.woken.extend(self.calls.wakers());
             self.calls.close();
-            self.near.clear();
+            self.near = HashMap::new();
             for key in self.leases.take_all() {
-                self.tell(Action::Release { key });
+                self.submit(NO_CALL, Action::Release { key }, self.timeout);
             }
             let closing = Phase::Closing(self.now.instant + CLOSING);
             self.phase = if self.phase == Phase::Running { closing } else { Phase::Closed };
@@ -244,25 +256,24 @@ impl State {
     pub(super) fn plan(&mut self, waker: &Waker) -> Option<Plan> {
         self.coordinator.handle(self.now, Input::Wake);
         for key in self.leases.take_due(self.now.instant) {
-            self.tell(Action::Renew { key });
+            self.submit(NO_CALL, Action::Renew { key }, self.timeout);
         }
-        self.pass_outputs();
-        let mut starts = Vec::new();
-        for (node, peer) in (0..).zip(&mut self.peers).filter(|(_, peer)| peer.task == 0) {
-            self.newest_task += 1;
-            peer.task = self.newest_task;
-            starts.push((LinkTask { node, number: peer.task }, peer.endpoint.clone()));
+        self.handle_outputs();
+        let (mut starts, silent) = (Vec::new(), self.coordinator.take_checks());
+        for (node, peer) in (0..).zip(&mut self.peers) {
+            if peer.task == 0 {
+                self.newest_task += 1;
+                peer.task = self.newest_task;
+                starts.push((LinkTask { node, number: peer.task }, peer.endpoint.clone(), false));
+            }
+            if silent & 1 << node != 0 && peer.reconnects() {
+                starts.push((LinkTask { node, number: peer.task }, peer.endpoint.clone(), true));
+            }
         }
-        let silent = self.coordinator.take_checks();
-        let checks =
-            (0..).zip(&self.peers).filter(|(at, it)| silent & 1 << at != 0 && it.is_kept());
-        let checks = checks
-            .map(|(node, peer)| (LinkTask { node, number: peer.task }, peer.endpoint.clone()))
-            .collect();
-        remember(&mut self.main_task, waker);
+        store_waker(&mut self.main_task, waker);
         self.armed = self.deadline();
         let running = self.peers.iter().map(|peer| peer.task).collect();
-        (!self.is_done()).then_some(Plan { starts, checks, running, wake_at: self.armed })
+        (!self.is_done()).then_some(Plan { starts, running, wake_at: self.armed })
     }
 
     /// Records the end of the main task. Unless the client is closed, its runtime has ended, and
@@ -279,10 +290,10 @@ impl State {
         self.woken.append(&mut self.closers);
     }
 
-    /// Passes on what the coordinator has put out, and returns whom to wake.
+    /// Handles the outputs of the coordinator, and returns the wakers to wake.
     pub(super) fn end_turn(&mut self) -> Vec<Waker> {
-        self.pass_outputs();
-        for peer in self.peers.iter_mut().filter(|peer| peer.has_news()) {
+        self.handle_outputs();
+        for peer in self.peers.iter_mut().filter(|peer| peer.has_work()) {
             self.woken.extend(peer.waker.take());
         }
         let lacks_task = self.peers.iter().any(|peer| peer.task == 0);
@@ -292,10 +303,10 @@ impl State {
         mem::take(&mut self.woken)
     }
 
-    fn pass_outputs(&mut self) {
+    fn handle_outputs(&mut self) {
         loop {
             while let Some(output) = self.coordinator.poll() {
-                self.pass(output);
+                self.handle_output(output);
             }
             let has_changed = |peer: &Peer| peer.is_full != peer.has_too_much_unsent();
             let Some(node) = self.peers.iter().position(has_changed) else { break };
@@ -311,7 +322,7 @@ impl State {
         }
     }
 
-    fn pass(&mut self, output: Output) {
+    fn handle_output(&mut self, output: Output) {
         match output {
             Output::Send { node, id, why, message } => {
                 let sent = SentMessage { id, is_hello: why == Purpose::Hello, ends: 0 };
@@ -322,14 +333,14 @@ impl State {
                     self.coordinator.handle(self.now, Input::Failed { node, id });
                 }
             }
-            Output::Done { id, outcome } => self.hand_out(id, outcome),
-            Output::Drop { key } => self.near.remove(&key),
+            Output::Done { id, outcome } => self.finish_request(id, outcome),
+            Output::Drop { key } => drop(self.near.remove(&key)),
         }
     }
 
     /// Gives the outcome of a request to its calls.
-    fn hand_out(&mut self, id: u64, outcome: Outcome) {
-        let Some((subject, mut calls, mut late)) = self.lookups.end(id) else {
+    fn finish_request(&mut self, id: u64, outcome: Outcome) {
+        let Some((lookup, mut calls, mut late)) = self.lookups.end(id) else {
             return self.finish(id, outcome);
         };
         if matches!(outcome, Outcome::Failed(_)) {
@@ -344,7 +355,7 @@ impl State {
         self.finish(last, outcome);
         late.retain(|&call| self.calls.waiting(call).is_some());
         if !late.is_empty() {
-            self.look_up(subject, late);
+            self.look_up(lookup, late);
         }
     }
 
@@ -364,25 +375,24 @@ impl State {
             && hit.may_keep
             && self.peers[hit.node as usize].link.is_pushed_to()
         {
-            self.near.keep(key, hit);
+            let copy = Encoded { bytes: hit.value.clone(), flags: hit.flags };
+            self.near.insert(key, (hit.version, copy));
         }
-        let result = match outcome {
+        call.result = Some(match outcome {
             Outcome::Failed(error) => Err(error_of(error, &self.peers, call.ttl)),
             outcome => Ok(outcome),
-        };
-        self.woken.extend(call.finish(result));
+        });
+        self.woken.extend(call.waker.take());
     }
 
-    /// Makes a request that no call waits for.
-    fn tell(&mut self, action: Action) {
-        let request = ClientRequest { id: NO_CALL, timeout: self.timeout, action };
-        self.coordinator.handle(self.now, Input::Request(request));
+    fn submit(&mut self, id: u64, action: Action, timeout: Duration) {
+        self.coordinator.handle(self.now, Input::Request(ClientRequest { id, timeout, action }));
     }
 
     /// Ends the pauses of the connections to `nodes`, one bit each.
     fn dial(&mut self, nodes: u32) {
         for (_, peer) in (0..).zip(&mut self.peers).filter(|(node, _)| nodes & 1 << node != 0) {
-            peer.is_dialed = true;
+            peer.is_wanted = true;
             self.woken.extend(peer.waker.take());
         }
     }
@@ -410,8 +420,8 @@ impl State {
 /// How long a client that is closed waits for its last messages.
 const CLOSING: Duration = Duration::from_millis(250);
 
-/// What the task of a connection has to do next.
-pub(super) enum Order {
+/// The next step of the task of a connection.
+pub(super) enum LinkStep {
     Send(Vec<u8>),
     /// Let the calls that are ready to run add their messages first, then ask again.
     Yield,
@@ -425,7 +435,7 @@ pub(super) enum Readiness {
     Blocked,
     Ready,
     /// It is ready, and has just yielded.
-    Eager,
+    Yielded,
 }
 
 impl State {
@@ -454,7 +464,7 @@ impl State {
             return;
         }
         let peer = &mut self.peers[task.node as usize];
-        // The task is awake, and asks for its order next.
+        // The task is awake, and asks for its next step.
         peer.waker = None;
         let (node, now, coordinator) = (task.node, self.now, &mut self.coordinator);
         let mut reader = ReplyReader { node, now, coordinator };
@@ -473,11 +483,11 @@ impl State {
                 peer.link.take_answer(&mut reader, frame, status, bytes)
             }
         };
-        self.judge(node, report);
+        self.apply_report(node, report);
     }
 
     /// Marks the connections that have to be closed after replies of `node`.
-    fn judge(&mut self, node: u32, report: LinkReport) {
+    fn apply_report(&mut self, node: u32, report: LinkReport) {
         let (is_apart, peer) = (self.coordinator.is_apart(), &mut self.peers[node as usize]);
         if report.is_proven {
             (peer.session, peer.reason) = (Session::Accepted, None);
@@ -486,31 +496,36 @@ impl State {
             peer.reason = Some(String::from_utf8_lossy(&conflict).into());
         }
         // A port that is closed is lost for good; it is greeted again instead.
-        if report.is_over() && (peer.is_kept() || !is_apart) {
+        if report.is_over() && (peer.reconnects() || !is_apart) {
             peer.session = Session::Rejected;
         }
-        for peer in self.peers.iter_mut().filter(|peer| is_apart && peer.is_kept()) {
+        for peer in self.peers.iter_mut().filter(|peer| is_apart && peer.reconnects()) {
             if peer.session == Session::Accepted {
                 peer.session = Session::Withdrawn;
             }
         }
     }
 
-    /// Returns what the task of a connection has to do; `waker` is woken when that changes.
-    pub(super) fn order(&mut self, task: LinkTask, readiness: Readiness, waker: &Waker) -> Order {
-        let has_company = self.calls.len() > 1;
+    /// Returns the next step of the task of a connection; `waker` is woken when that changes.
+    pub(super) fn next_step(
+        &mut self,
+        task: LinkTask,
+        readiness: Readiness,
+        waker: &Waker,
+    ) -> LinkStep {
+        let has_other_calls = self.calls.len() > 1;
         let Some(peer) = self.peer_of(task).filter(|peer| !peer.is_over()) else {
-            return Order::Close;
+            return LinkStep::Close;
         };
-        if readiness == Readiness::Ready && has_company && peer.link.pending_bytes() > 0 {
-            return Order::Yield;
+        if readiness == Readiness::Ready && has_other_calls && peer.link.pending_bytes() > 0 {
+            return LinkStep::Yield;
         }
         let frame = if readiness == Readiness::Blocked { None } else { peer.link.take_frame() };
         if frame.is_none() {
             peer.is_held = peer.link.pending_bytes() > 0;
-            remember(&mut peer.waker, waker);
+            store_waker(&mut peer.waker, waker);
         }
-        frame.map_or(Order::Wait, Order::Send)
+        frame.map_or(LinkStep::Wait, LinkStep::Send)
     }
 
     /// Records that a connection is lost or could not be opened. Returns whether the node had
@@ -519,11 +534,11 @@ impl State {
         let Some(peer) = self.peer_of(task) else { return (false, false) };
         let was_accepted = peer.session == Session::Accepted;
         let is_known = peer.max_ttl != Duration::MAX;
-        let is_stranger = failure == LinkFailure::Auth;
+        let is_unauthorized = failure == LinkFailure::Auth;
         if !peer.is_over() {
             peer.reason = if let LinkFailure::Lost(reason) = failure { reason } else { None };
         }
-        if is_stranger {
+        if is_unauthorized {
             self.coordinator.handle(self.now, Input::Stranger { node: task.node });
         }
         self.forget_connection(task.node);
@@ -537,7 +552,7 @@ impl State {
         Some(format!("tidecache: node {id} does not count: {}", reason.as_ref()?))
     }
 
-    /// Has the task of a link that is still silent replaced, after its check was answered.
+    /// Replaces the task of a link that is still silent although its check was answered.
     pub(super) fn replace_if_silent(&mut self, task: LinkTask) {
         if self.coordinator.is_silent(task.node)
             && let Some(peer) = self.peer_of(task)
@@ -548,47 +563,16 @@ impl State {
     }
 
     /// Fails the messages on the connection to `node`.
-    pub(super) fn forget_connection(&mut self, node: u32) {
+    fn forget_connection(&mut self, node: u32) {
         let peer = &mut self.peers[node as usize];
-        (peer.link, peer.session, peer.is_dialed) = (NodeLink::new(), Session::New, false);
-        let input = if peer.is_kept() { Input::Lost { node } } else { Input::Down { node } };
+        (peer.link, peer.session, peer.is_wanted) = (NodeLink::new(), Session::New, false);
+        let input = if peer.reconnects() { Input::Lost { node } } else { Input::Down { node } };
         self.coordinator.handle(self.now, input);
     }
 }
 
-/// Copies of values by their keys.
-#[derive(Default)]
-pub(super) struct NearCopies {
-    by_key: HashMap<Vec<u8>, (Version, Encoded)>,
-    pub(super) hits: u64,
-}
-
-impl NearCopies {
-    /// Returns the copy of a key, if it is valid now.
-    pub(super) fn get(&mut self, coordinator: &Coordinator, key: &[u8]) -> Option<Encoded> {
-        let (version, copy) = self.by_key.get(key)?;
-        let is_valid = coordinator.near_version(platform::now(), key) == Some(*version);
-        self.hits += u64::from(is_valid);
-        is_valid.then(|| copy.clone())
-    }
-
-    pub(super) fn keep(&mut self, key: Vec<u8>, hit: &Hit) {
-        let copy = Encoded { bytes: hit.value.clone(), flags: hit.flags };
-        self.by_key.insert(key, (hit.version, copy));
-    }
-
-    pub(super) fn remove(&mut self, key: &[u8]) {
-        self.by_key.remove(key);
-    }
-
-    /// Removes all copies, and frees their memory.
-    pub(super) fn clear(&mut self) {
-        self.by_key = HashMap::new();
-    }
-}
-
 /// Returns the error of a request, which had this TTL if it was a write.
-pub(super) fn error_of(error: Error, peers: &[Peer], ttl: Duration) -> ClientError {
+fn error_of(error: Error, peers: &[Peer], ttl: Duration) -> ClientError {
     let QuorumError { is_write, required, received, causes } = match error {
         Error::Quorum(error) => error,
         Error::TtlTooLong { longest } => return ClientError::TtlTooLong { longest },
@@ -614,27 +598,27 @@ pub(super) fn error_of(error: Error, peers: &[Peer], ttl: Duration) -> ClientErr
 /// A node, and the connection to it.
 pub(super) struct Peer {
     pub(super) id: String,
-    pub(super) endpoint: Endpoint,
+    endpoint: Endpoint,
     /// Names the task that keeps the connection; 0 until one is started. Events of others are
     /// ignored: they have not noticed yet that they were stopped.
-    pub(super) task: u64,
-    pub(super) link: NodeLink,
+    task: u64,
+    link: NodeLink,
     pub(super) waker: Option<Waker>,
     /// Why the node has refused this client or cannot be reached, if that is known.
-    pub(super) reason: Option<String>,
+    reason: Option<String>,
     /// The longest TTL that the node has stated.
-    pub(super) max_ttl: Duration,
-    pub(super) is_full: bool,
+    max_ttl: Duration,
+    is_full: bool,
     /// Whether a call needs the node, so that the pause before the next attempt ends early.
-    pub(super) is_dialed: bool,
+    pub(super) is_wanted: bool,
     /// Whether frames wait for the connection or for replies, either of which wakes the task.
-    pub(super) is_held: bool,
-    pub(super) session: Session,
+    is_held: bool,
+    session: Session,
 }
 
 /// How far the present connection has come.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Session {
+enum Session {
     /// The node has not answered the greeting, or there is no connection.
     New,
     Accepted,
@@ -652,7 +636,7 @@ pub(super) struct LinkTask {
 }
 
 impl Peer {
-    pub(super) fn new(Member { id, endpoint, .. }: Member) -> Self {
+    pub(super) fn new(id: String, endpoint: Endpoint) -> Self {
         Self {
             id,
             endpoint,
@@ -662,33 +646,33 @@ impl Peer {
             reason: None,
             max_ttl: Duration::MAX,
             is_full: false,
-            is_dialed: false,
+            is_wanted: false,
             is_held: false,
             session: Session::New,
         }
     }
 
     /// Whether it reconnects. A port that is lost stays lost: late replies to its last connection
-    /// could not be told from those to the next.
-    pub(super) const fn is_kept(&self) -> bool {
+    /// would be mistaken for replies to the next.
+    const fn reconnects(&self) -> bool {
         !matches!(self.endpoint, Endpoint::Port(_))
     }
 
     /// Whether its task has something to do that it has not seen.
-    pub(super) fn has_news(&self) -> bool {
+    fn has_work(&self) -> bool {
         (self.link.pending_bytes() > 0 && !self.is_held) || self.is_over()
     }
 
-    pub(super) fn has_too_much_unsent(&self) -> bool {
+    fn has_too_much_unsent(&self) -> bool {
         self.link.pending_bytes() > FULL_BYTES
     }
 
-    pub(super) fn is_over(&self) -> bool {
+    fn is_over(&self) -> bool {
         matches!(self.session, Session::Rejected | Session::Withdrawn)
     }
 
-    /// Notes what the replies to a greeting and to the list of nodes say.
-    pub(super) fn note_greeting(&mut self, mut bytes: &[u8]) {
+    /// Reads the longest TTL, or why the node refuses, from the replies to the greeting.
+    fn note_greeting(&mut self, mut bytes: &[u8]) {
         let mut decoder = Decoder::of_replies();
         for _ in 0..2 {
             let reply = match decoder.decode(&mut bytes) {
@@ -718,7 +702,7 @@ const FULL_BYTES: usize = 5 << 19;
 const OTHER_PROTOCOL: &str = "it is no node, or speaks another version of the protocol; check the \
     address, or upgrade the older of the two";
 
-/// Returns the beginning of what a node has said, for a message.
+/// Returns the beginning of a node's text without control characters, for a message.
 fn printable(text: &[u8]) -> String {
     let text = String::from_utf8_lossy(&text[..text.len().min(1000)]);
     text.chars().map(|char| if char < ' ' { ' ' } else { char }).collect()

@@ -19,15 +19,15 @@ use std::sync::Arc;
 use futures::FutureExt;
 use futures::future::{AbortHandle, abortable};
 
-use super::super::address::Endpoint;
-use super::super::error::ClientError;
-use super::super::lock;
-use super::super::platform::{self, Alarm, Connection, LinkFailure, Received};
+use crate::cluster::client::address::Endpoint;
+use crate::cluster::client::{ClientError, lock};
+
 use super::Nodes;
-use super::calls::remember;
-use super::state::{LinkTask, Order, Plan, Readiness, State};
+use super::calls::store_waker;
+use super::state::{LinkStep, LinkTask, Plan, Readiness, State};
+use crate::cluster::client::platform::{self, Alarm, Connection, LinkFailure, Received, lost};
 use crate::cluster::coordinator::link::{FAILED, LATE};
-use crate::time::{Instant, Timer};
+use crate::time::Instant;
 
 /// Starts the main task, after [`State::take_start`]. Without `may_run` it only undoes that.
 pub(super) fn start(nodes: &Arc<Nodes>, may_run: bool) -> Result<(), ClientError> {
@@ -35,7 +35,7 @@ pub(super) fn start(nodes: &Arc<Nodes>, may_run: bool) -> Result<(), ClientError
     if may_run { platform::spawn(task.run()) } else { Err(ClientError::NoRuntime) }
 }
 
-/// Tells the state when it is dropped, also by a runtime that ends.
+/// The main task. Dropping it stops the state, also when its runtime ends.
 struct MainTask {
     nodes: Arc<Nodes>,
     /// The tasks of the connections and of their checks: their numbers, and when they are stopped.
@@ -50,7 +50,7 @@ impl MainTask {
                 return Poll::Ready(());
             };
             let Ok(wake_at) = self.follow(plan) else { return Poll::Ready(()) };
-            if poll_until(&mut alarm, wake_at, context).is_ready() {
+            if alarm.poll_until(wake_at, context).is_ready() {
                 context.waker().wake_by_ref();
             }
             Poll::Pending
@@ -68,17 +68,14 @@ impl MainTask {
             }
             runs
         });
-        for (task, endpoint) in plan.starts {
+        for (task, endpoint, is_check) in plan.starts {
             let link = Link { nodes: Arc::clone(&self.nodes), task };
-            let (future, handle) = abortable(link.keep(endpoint));
+            let (future, handle) = abortable(async move {
+                if is_check { link.check(endpoint).await } else { link.keep(endpoint).await }
+            });
             platform::spawn(future.map(drop))?;
-            self.links.push((task.number, Instant::NEVER, handle));
-        }
-        for (task, endpoint) in plan.checks {
-            let link = Link { nodes: Arc::clone(&self.nodes), task };
-            let (future, handle) = abortable(link.check(endpoint));
-            platform::spawn(future.map(drop))?;
-            self.links.push((task.number, now + HANDSHAKE, handle));
+            let end = if is_check { now + HANDSHAKE } else { Instant::NEVER };
+            self.links.push((task.number, end, handle));
         }
         Ok(self.links.iter().map(|link| link.1).fold(plan.wake_at, Instant::min))
     }
@@ -100,17 +97,16 @@ struct Link {
 impl Link {
     /// Connects, and again whenever the connection is lost.
     async fn keep(self, endpoint: Endpoint) {
-        let mut alarm = Alarm::default();
         let (mut attempt, mut has_warned) = (0, false);
         loop {
             let begun = platform::now().instant;
             let session = AssertUnwindSafe(async {
-                match self.open(&endpoint, &mut alarm).await {
-                    Ok(connection) => self.serve(connection, &mut alarm).await,
+                match self.open(&endpoint).await {
+                    Ok(connection) => self.serve(connection).await,
                     Err(failure) => failure,
                 }
             });
-            let panicked = |_| LinkFailure::Lost(Some(PANICKED.into()));
+            let panicked = |_| lost(PANICKED);
             let failure = session.catch_unwind().await.unwrap_or_else(panicked);
             let (was_accepted, is_known) =
                 self.nodes.change(|state| state.link_down(self.task, failure));
@@ -125,61 +121,54 @@ impl Link {
             }
             let span_ms = (PAUSE_MIN * (1 << attempt)).min(longest).as_millis() as u64;
             let end = platform::now().instant + Duration::from_millis(platform::random() % span_ms);
+            let mut alarm = Alarm::default();
             poll_fn(|context| {
-                let end = if self.is_dialed(context) { end.min(begun + DIAL_EVERY) } else { end };
-                poll_until(&mut alarm, end, context)
+                let end = if self.is_wanted(context) { end.min(begun + DIAL_EVERY) } else { end };
+                alarm.poll_until(end, context)
             })
             .await;
         }
     }
 
-    /// Opens a second connection, and has the link replaced if that is answered first.
+    /// Opens a second connection. If that is answered while the first is silent, the link restarts.
     async fn check(self, endpoint: Endpoint) {
-        let mut alarm = Alarm::default();
-        let is_answered = match self.open(&endpoint, &mut alarm).await {
-            Ok(connection) => ping(connection, &mut alarm).await,
-            Err(failure) => Err(failure),
-        };
+        let is_answered = async { ping(self.open(&endpoint).await?).await }.await;
         if matches!(is_answered, Ok(()) | Err(LinkFailure::Auth)) {
             self.nodes.change(|state| state.replace_if_silent(self.task));
         }
     }
 
     /// Whether a call needs the node; if not, the task is woken when one does.
-    fn is_dialed(&self, context: &Context<'_>) -> bool {
+    fn is_wanted(&self, context: &Context<'_>) -> bool {
         lock(&self.nodes.state).peer_of(self.task).is_some_and(|peer| {
-            remember(&mut peer.waker, context.waker());
-            peer.is_dialed
+            store_waker(&mut peer.waker, context.waker());
+            peer.is_wanted
         })
     }
 
-    async fn open(
-        &self,
-        endpoint: &Endpoint,
-        alarm: &mut Alarm,
-    ) -> Result<Box<dyn Connection>, LinkFailure> {
-        let end = platform::now().instant + HANDSHAKE;
+    async fn open(&self, endpoint: &Endpoint) -> Result<Box<dyn Connection>, LinkFailure> {
+        let (mut alarm, end) = (Alarm::default(), platform::now().instant + HANDSHAKE);
         let mut opening = pin!(async {
             let is_port = matches!(endpoint, Endpoint::Port(_));
             let token = if is_port { None } else { self.nodes.options.token.ask().await? };
             self.nodes.connector.open(endpoint, token.as_deref()).await
         });
         poll_fn(|context| match opening.as_mut().poll(context) {
-            Poll::Pending => poll_until(alarm, end, context)
-                .map(|()| Err(LinkFailure::Lost(Some(NO_HANDSHAKE.into())))),
+            Poll::Pending => alarm.poll_until(end, context).map(|()| Err(lost(NO_HANDSHAKE))),
             opened @ Poll::Ready(_) => opened,
         })
         .await
     }
 
     /// Sends and receives until the connection ends.
-    async fn serve(&self, connection: Box<dyn Connection>, alarm: &mut Alarm) -> LinkFailure {
+    async fn serve(&self, connection: Box<dyn Connection>) -> LinkFailure {
         let is_ordered = connection.is_ordered();
         self.nodes.change(|state| state.link_up(self.task, is_ordered));
-        alarm.arm(None);
-        let (unanswered, readiness) = (VecDeque::new(), Readiness::Ready);
+
+        let (unanswered, readiness, mut alarm) =
+            (VecDeque::new(), Readiness::Ready, Alarm::default());
         let mut open = OpenLink { link: self, connection, unanswered, sent: 0, readiness };
-        poll_fn(|context| match open.turn(alarm, context) {
+        poll_fn(|context| match open.turn(&mut alarm, context) {
             Ok(()) => Poll::Pending,
             Err(failure) => Poll::Ready(failure),
         })
@@ -207,7 +196,7 @@ impl OpenLink<'_> {
         self.send(context)?;
         let _ = self.connection.poll_flush(context)?;
         if let Some(&(frame, end)) = self.unanswered.front() {
-            let is_late = poll_until(alarm, end, context).is_ready();
+            let is_late = alarm.poll_until(end, context).is_ready();
             if is_late {
                 self.connection.abandon(frame);
                 self.receive(&Received::Answer { frame, status: LATE, bytes: Vec::new() });
@@ -231,36 +220,36 @@ impl OpenLink<'_> {
         loop {
             let is_ready = self.connection.poll_ready(context)?.is_ready();
             let readiness = if is_ready { self.readiness } else { Readiness::Blocked };
-            let (order, end) = self.link.nodes.change(|state| {
-                let order = state.order(self.link.task, readiness, context.waker());
-                (order, state.now.instant + state.coordinator.longest())
+            let (step, end) = self.link.nodes.change(|state| {
+                let step = state.next_step(self.link.task, readiness, context.waker());
+                (step, state.now.instant + state.coordinator.longest())
             });
-            match order {
-                Order::Send(frame) => {
+            match step {
+                LinkStep::Send(frame) => {
                     self.connection.send(frame)?;
                     if !self.connection.is_ordered() {
                         self.unanswered.push_back((self.sent, end));
                     }
                     self.sent = self.sent.wrapping_add(1);
                 }
-                Order::Yield => {
-                    self.readiness = Readiness::Eager;
+                LinkStep::Yield => {
+                    self.readiness = Readiness::Yielded;
                     context.waker().wake_by_ref();
                     return Ok(());
                 }
-                Order::Wait => {
+                LinkStep::Wait => {
                     self.readiness = Readiness::Ready;
                     return Ok(());
                 }
-                Order::Close => return Err(LinkFailure::Lost(None)),
+                LinkStep::Close => return Err(LinkFailure::Lost(None)),
             }
         }
     }
 }
 
 /// Waits for the answer to a `PING`.
-async fn ping(mut connection: Box<dyn Connection>, alarm: &mut Alarm) -> Result<(), LinkFailure> {
-    let is_ordered = connection.is_ordered();
+async fn ping(mut connection: Box<dyn Connection>) -> Result<(), LinkFailure> {
+    let (is_ordered, mut alarm) = (connection.is_ordered(), Alarm::default());
     let end = if is_ordered { Instant::NEVER } else { platform::now().instant + CHECK_FETCH };
     // `fetch` keeps a connection for each request under way, and all of them may be silent.
     let mut pings = if is_ordered { 1 } else { 4 };
@@ -272,24 +261,12 @@ async fn ping(mut connection: Box<dyn Connection>, alarm: &mut Alarm) -> Result<
         let _ = connection.poll_flush(context)?;
         match connection.poll_receive(context)? {
             Poll::Ready(Received::Answer { status: FAILED.., .. }) | Poll::Pending => {
-                poll_until(alarm, end, context).map(|()| Err(LinkFailure::Lost(None)))
+                alarm.poll_until(end, context).map(|()| Err(LinkFailure::Lost(None)))
             }
             Poll::Ready(_) => Poll::Ready(Ok(())),
         }
     })
     .await
-}
-
-/// Is ready from `end` on. It is the clock that decides, since a timer may be early.
-fn poll_until(alarm: &mut Alarm, end: Instant, context: &mut Context<'_>) -> Poll<()> {
-    if platform::now().instant >= end {
-        return Poll::Ready(());
-    }
-    alarm.arm((end != Instant::NEVER).then_some(end));
-    if alarm.poll_due(context).is_ready() {
-        context.waker().wake_by_ref();
-    }
-    Poll::Pending
 }
 
 const PAUSE_MIN: Duration = Duration::from_millis(50);

@@ -1,4 +1,4 @@
-//! What a client needs of its platform: tasks, time, randomness and connections.
+//! The tasks, time, randomness and connections of a client's platform.
 //!
 //! `tokio/` and `web/` offer the same items:
 //!
@@ -7,10 +7,10 @@
 //! | `spawn(task) -> Result<(), ClientError>` | runs a future to its end; polls it later, not now |
 //! | `now() -> Now` | both clocks |
 //! | `random() -> u64` | bits that no other client has |
-//! | `warn(text)` | writes a line where an operator looks |
-//! | `Alarm` | `Default`, and a [`Timer`](crate::Timer); `poll_due` is ready once for a deadline |
+//! | `warn(text)` | writes a line for the operator |
+//! | `Alarm` | `Default`; `poll_until(end, context)` is ready from `end` on, by the clock |
 //! | `Port` | a port of the application: `Clone`, `Debug`, `PartialEq`, `Send` and `Sync` |
-//! | `Connector` | `Send` and `Sync`; `open(&Endpoint, Option<&str>)` connects |
+//! | `Connector` | `Send` and `Sync`; `new(roots)`, and `open(endpoint, token)` |
 //!
 //! `open` has no timeout: its future is dropped if it takes too long.
 
@@ -27,7 +27,7 @@ pub(super) use self::tokio::*;
 pub(super) use self::web::*;
 use crate::local::future::MaybeSend;
 
-/// An open connection to a node. It does not read frames. To drop it closes it.
+/// An open connection to a node. It does not read frames. Dropping it closes it.
 pub(super) trait Connection: MaybeSend {
     /// Whether replies come in the order of all frames, as [`Received::Bytes`]. Otherwise each
     /// frame has a [`Received::Answer`].
@@ -46,22 +46,19 @@ pub(super) trait Connection: MaybeSend {
         Poll::Ready(Ok(()))
     }
 
-    /// Returns what arrives next. After a failure it is not called again.
+    /// Returns the next data. After a failure it is not called again.
     fn poll_receive(&mut self, context: &mut Context<'_>) -> Poll<Result<Received, LinkFailure>>;
 
     /// Gives up the frame of this number, for which no call waits any more: no answer follows.
     fn abandon(&mut self, _frame: u32) {}
 }
 
-/// What arrives from a node.
+/// Data from a node.
 pub(super) enum Received {
     /// A binary message, not empty.
     Bytes(Vec<u8>),
     /// The result of one frame.
-    #[cfg_attr(
-        not(all(target_arch = "wasm32", target_os = "unknown")),
-        allow(dead_code, reason = "only fetch has answers")
-    )]
+    #[allow(dead_code, reason = "only fetch has answers")]
     Answer {
         /// The number of the frame: 0 for the first that was sent over this connection.
         frame: u32,
@@ -79,6 +76,11 @@ pub(super) enum LinkFailure {
     Auth,
     /// Anything else, with the cause and the remedy if they are known. The text has no secret.
     Lost(Option<String>),
+}
+
+/// Returns a failure with this reason.
+pub(super) fn lost(reason: impl Into<String>) -> LinkFailure {
+    LinkFailure::Lost(Some(reason.into()))
 }
 
 /// The subprotocol of a WebSocket. The token is a second one ([`bearer_protocol`]).

@@ -1,9 +1,11 @@
-//! A graph to a value of Rust: serde's traits for a [`Reader`]. Each method calls only those of a
-//! visitor that can succeed, because all of this is compiled again for every type.
+//! Reads a graph as a value of Rust.
+//!
+//! The implementations of serde's traits are compiled again for every type, so each calls only the
+//! methods of a visitor that can succeed. The work is done by [`Reader`], which is not generic and
+//! keeps the limits on depth and expansion.
 
-use serde::de;
 use serde::de::value::SeqDeserializer;
-use serde::de::{DeserializeSeed, Expected, Visitor};
+use serde::de::{self, DeserializeSeed, Expected, Visitor};
 
 use super::error::{READ_OTHER_TYPE, Step, ValueError};
 use super::float;
@@ -11,9 +13,10 @@ use super::graph::{Binary, Budget, DEPTH_MAX, Element, Graph, Id, Part, SAFE_MAX
 use crate::time::date;
 
 type Name = &'static str;
+type Names = &'static [Name];
 type Read<T> = Result<T, ValueError>;
 
-/// Implements methods that take a visitor alone by another one.
+/// Implements each `$method`, which takes only a visitor, by calling `$to`.
 macro_rules! forward {
     ($to:ident: $($method:ident)*) => {$(
         fn $method<V: Visitor<'de>>(self, visitor: V) -> Read<V::Value> {
@@ -44,6 +47,7 @@ impl<'de> de::Deserializer<'de> for Reader<'_> {
             Part::Array(_) | Part::Sparse(..) | Part::Set(_) | Part::Binary(..) => {
                 self.deserialize_seq(visitor)
             }
+            // Any other kind is text, or the error names it.
             _ => self.deserialize_str(visitor),
         }
     }
@@ -207,7 +211,7 @@ struct Variant<'a> {
 }
 
 impl<'a> Variant<'a> {
-    fn new(reader: Reader<'a>, variants: Names, wanted: &dyn de::Expected) -> Read<Self> {
+    fn new(reader: Reader<'a>, variants: Names, wanted: &dyn Expected) -> Read<Self> {
         if matches!(reader.part, Part::String(_) | Part::Binary(..)) {
             return Ok(Self { name: reader, object: None });
         }
@@ -261,11 +265,7 @@ impl<'de> de::VariantAccess<'de> for Variant<'_> {
     }
 }
 
-/// A place in a graph, read as what a type of Rust asks for. Nothing here is generic, so a program
-/// has it once; it keeps the limits on depth and expansion.
-pub(super) type Names = &'static [&'static str];
-
-/// What all readers of one value share.
+/// The graph and the budget that all readers of one value share.
 pub(super) struct Source<'a> {
     pub graph: Graph<'a>,
     pub budget: Budget,
@@ -276,7 +276,7 @@ pub(super) struct Source<'a> {
 #[derive(Clone, Copy)]
 pub(super) struct Reader<'a> {
     source: &'a Source<'a>,
-    pub part: Part,
+    part: Part,
     /// The collections around it.
     depth: u8,
     /// The `Option`s and newtypes around it, since the last collection.
@@ -289,7 +289,7 @@ pub(super) struct Reader<'a> {
 
 /// A number in the narrowest type of serde that holds it.
 #[derive(Clone, Copy)]
-pub(super) enum Number {
+enum Number {
     U64(u64),
     I64(i64),
     U128(u128),
@@ -310,19 +310,19 @@ impl<'a> Reader<'a> {
         }
     }
 
-    pub(super) fn mismatch(&self, wanted: &dyn Expected) -> ValueError {
+    fn mismatch(&self, wanted: &dyn Expected) -> ValueError {
         ValueError::mismatch(if self.is_element { "a BigInt" } else { self.part.kind() }, wanted)
     }
 
-    pub(super) const fn is_nothing(&self) -> bool {
+    const fn is_nothing(&self) -> bool {
         matches!(self.part, Part::Null | Part::Undefined | Part::Hole)
     }
 
-    pub(super) fn is_some(&self) -> bool {
+    fn is_some(&self) -> bool {
         self.source.graph.inside_some(self.part).is_some()
     }
 
-    pub(super) const fn is_number(&self) -> bool {
+    const fn is_number(&self) -> bool {
         self.is_element
             || matches!(
                 self.part,
@@ -331,7 +331,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Returns the reader for what is inside a newtype.
-    pub(super) fn wrapped(&self) -> Result<Self, ValueError> {
+    fn wrapped(&self) -> Read<Self> {
         if self.wraps == DEPTH_MAX {
             return Err(too_deep());
         }
@@ -339,14 +339,14 @@ impl<'a> Reader<'a> {
     }
 
     /// Returns the reader for what is inside `Some`.
-    pub(super) fn some(&self) -> Result<Self, ValueError> {
+    fn some(&self) -> Read<Self> {
         match self.source.graph.inside_some(self.part) {
             Some(inside) => Ok(self.enter(Budget::ITEM)?.at(inside)),
             None => self.wrapped(),
         }
     }
 
-    pub(super) fn bool(&self, wanted: &dyn Expected) -> Result<bool, ValueError> {
+    fn bool(&self, wanted: &dyn Expected) -> Read<bool> {
         match (self.part, self.digits()?) {
             (Part::Bool(bool), _) => Ok(bool),
             (_, Some(name @ ("true" | "false"))) => Ok(name == "true"),
@@ -355,7 +355,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Returns the text of a `BigInt` or of the name of a property.
-    fn digits(&self) -> Result<Option<&'a str>, ValueError> {
+    fn digits(&self) -> Read<Option<&'a str>> {
         match self.part {
             Part::BigInt(span) => self.spend_text(span).map(Some),
             Part::String(span) if self.is_name => self.spend_text(span).map(Some),
@@ -364,7 +364,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Returns an integer, or a float if the value has a fraction or is beyond 128 bits.
-    pub(super) fn integer(&self, wanted: &dyn Expected) -> Result<Number, ValueError> {
+    fn integer(&self, wanted: &dyn Expected) -> Read<Number> {
         let signed = match self.part {
             Part::Integer(integer) => integer.into(),
             Part::Float(float) if float.fract() != 0.0 => return Ok(Number::F64(float)),
@@ -394,7 +394,7 @@ impl<'a> Reader<'a> {
         })
     }
 
-    pub(super) fn float(&self, wanted: &dyn Expected) -> Result<f64, ValueError> {
+    fn float(&self, wanted: &dyn Expected) -> Read<f64> {
         match self.part {
             Part::Float(float) => Ok(float),
             Part::Integer(integer) => Ok(integer as f64),
@@ -406,7 +406,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Returns a number for a type that takes any.
-    pub(super) fn number(&self, wanted: &dyn Expected) -> Result<Number, ValueError> {
+    fn number(&self, wanted: &dyn Expected) -> Read<Number> {
         if let Part::Float(float) = self.part {
             return Ok(Number::F64(float));
         }
@@ -419,7 +419,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    pub(super) fn text(&self, wanted: &dyn Expected) -> Result<&'a str, ValueError> {
+    fn text(&self, wanted: &dyn Expected) -> Read<&'a str> {
         match self.part {
             Part::String(span) | Part::Textual(_, span) => self.spend_text(span),
             Part::Date(span) if span.len > 0 => self.spend_text(span),
@@ -429,12 +429,12 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn spend_text(&self, span: Span) -> Result<&'a str, ValueError> {
+    fn spend_text(&self, span: Span) -> Read<&'a str> {
         self.source.budget.spend(span.len as usize)?;
         Ok(self.source.graph.text(span))
     }
 
-    pub(super) fn bytes(&self, wanted: &dyn Expected) -> Result<&'a [u8], ValueError> {
+    fn bytes(&self, wanted: &dyn Expected) -> Read<&'a [u8]> {
         match self.part {
             Part::Binary(_, span) if !self.is_element => {
                 self.source.budget.spend(span.len as usize)?;
@@ -446,7 +446,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Returns the fields of the `SystemTime` that a `Date` is.
-    pub(super) fn time(&self, wanted: &dyn Expected) -> Result<[u64; 2], ValueError> {
+    fn time(&self, wanted: &dyn Expected) -> Read<[u64; 2]> {
         let (seconds, nanos) = date::parse(self.text(wanted)?).ok_or_else(ValueError::damaged)?;
         let reason = "it is a Date before 1970, which serde's SystemTime cannot be";
         let early = |_| ValueError::reading(reason, "read it as a `JsDate`");
@@ -454,7 +454,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Returns the items of anything that JavaScript can iterate; those of a `Map` are pairs.
-    pub(super) fn items(&self, wanted: &dyn Expected) -> Result<Items<'a>, ValueError> {
+    fn items(&self, wanted: &dyn Expected) -> Read<Items<'a>> {
         let len = match self.part {
             Part::Array(span) | Part::Set(span) => span.len,
             Part::Map(span) => span.len / 2,
@@ -468,11 +468,7 @@ impl<'a> Reader<'a> {
 
     /// Returns the entries of an object or a `Map`. A message may show those of its keys that are
     /// among the `names`.
-    pub(super) fn entries(
-        &self,
-        names: Names,
-        wanted: &dyn Expected,
-    ) -> Result<Entries<'a>, ValueError> {
+    fn entries(&self, names: Names, wanted: &dyn Expected) -> Read<Entries<'a>> {
         let (Part::Object(span) | Part::Bare(span) | Part::Map(span)) = self.part else {
             return Err(self.mismatch(wanted));
         };
@@ -486,7 +482,7 @@ impl<'a> Reader<'a> {
         Ok(Entries { inside, pairs, next: 0, names })
     }
 
-    fn enter(&self, cost: usize) -> Result<Self, ValueError> {
+    fn enter(&self, cost: usize) -> Read<Self> {
         if self.depth == DEPTH_MAX {
             return Err(too_deep());
         }
@@ -496,7 +492,7 @@ impl<'a> Reader<'a> {
 }
 
 /// The items of a collection that have not been read.
-pub(super) struct Items<'a> {
+struct Items<'a> {
     inside: Reader<'a>,
     next: u32,
     len: u32,
@@ -505,11 +501,11 @@ pub(super) struct Items<'a> {
 }
 
 impl<'a> Items<'a> {
-    pub(super) const fn left(&self) -> usize {
+    const fn left(&self) -> usize {
         (self.len - self.next) as usize
     }
 
-    pub(super) fn take(&mut self) -> Option<Reader<'a>> {
+    fn take(&mut self) -> Option<Reader<'a>> {
         let (inside, index) = (self.inside, self.next);
         if index == self.len {
             return None;
@@ -547,19 +543,19 @@ impl<'a> Items<'a> {
     }
 
     /// Returns an error of the last item as the collection reports it.
-    pub(super) fn locate(&self, error: ValueError) -> ValueError {
+    fn locate(&self, error: ValueError) -> ValueError {
         error.at(Step::Index(self.next as usize - 1))
     }
 
     /// Fails if the type has not read all items.
-    pub(super) fn end(&self) -> Result<(), ValueError> {
+    fn end(&self) -> Read<()> {
         let reason = "it has more items than the type";
         if self.left() == 0 { Ok(()) } else { Err(ValueError::reading(reason, READ_OTHER_TYPE)) }
     }
 }
 
 /// The entries of an object or a `Map` that have not been read.
-pub(super) struct Entries<'a> {
+struct Entries<'a> {
     inside: Reader<'a>,
     pairs: &'a [[Id; 2]],
     next: usize,
@@ -567,12 +563,12 @@ pub(super) struct Entries<'a> {
 }
 
 impl<'a> Entries<'a> {
-    pub(super) const fn left(&self) -> usize {
+    const fn left(&self) -> usize {
         self.pairs.len() - self.next
     }
 
     /// Returns the next key. A property that is `undefined` counts as missing.
-    pub(super) fn key(&mut self) -> Option<Reader<'a>> {
+    fn key(&mut self) -> Option<Reader<'a>> {
         let is_name = !matches!(self.inside.part, Part::Map(_));
         loop {
             let &[key, value] = self.pairs.get(self.next)?;
@@ -584,7 +580,7 @@ impl<'a> Entries<'a> {
     }
 
     /// Returns the value of the last key.
-    pub(super) fn value(&self) -> Reader<'a> {
+    fn value(&self) -> Reader<'a> {
         match self.pairs.get(self.next.wrapping_sub(1)) {
             Some(&[_, value]) => self.inside.at(value),
             None => Reader { part: Part::Undefined, ..self.inside },
@@ -592,7 +588,7 @@ impl<'a> Entries<'a> {
     }
 
     /// Returns an error of the last entry as the collection reports it.
-    pub(super) fn locate(&self, error: ValueError) -> ValueError {
+    fn locate(&self, error: ValueError) -> ValueError {
         let index = self.next.saturating_sub(1);
         let key = self.pairs.get(index).and_then(|&[key, _]| self.inside.source.graph.string(key));
         let name = self.names.iter().find(|&&name| Some(name) == key);
@@ -615,7 +611,7 @@ fn element(class: Binary, bytes: &[u8]) -> i128 {
     let unused = 64 - 8 * bytes.len();
     match class.element() {
         Element::Signed => ((bits << unused).cast_signed() >> unused).into(),
-        _ => bits.into(),
+        Element::Unsigned | Element::Float => bits.into(),
     }
 }
 

@@ -72,13 +72,8 @@ impl ValueError {
 
     #[cold]
     fn of_names(reason: &str, names: &[&str]) -> Self {
-        let mut error = Self::reading(reason, READ_OTHER_TYPE);
-        for (index, name) in names.iter().enumerate() {
-            error.0.reason.push_str(if index == 0 { " `" } else { ", `" });
-            error.0.reason.push_str(name);
-            error.0.reason.push('`');
-        }
-        error
+        let names: Vec<_> = names.iter().map(|name| format!(" `{name}`")).collect();
+        Self::reading(&format!("{reason}{}", names.join(",")), READ_OTHER_TYPE)
     }
 
     /// The text of a `Deserialize` may quote the value. Only serde's own is known not to.

@@ -250,7 +250,10 @@ impl Writer<'_> {
                 self.pairs(&format!("[{SPARSE},{length},"), span, ',', ']')?;
             }
             Part::String(span) => write_string(&mut self.out, graph.text(span)),
-            _ => json::write(&mut self.out, graph, id, 0)?,
+            Part::Null | Part::Bool(_) | Part::Integer(_) | Part::Float(_) | Part::IllFormed(_) => {
+                json::write(&mut self.out, graph, id, 0)?;
+            }
+            Part::Undefined | Part::Hole => unreachable!("constants have no entry"),
         }
         Ok(())
     }
@@ -336,8 +339,8 @@ impl Writer<'_> {
         None
     }
 
-    /// Returns what tells a primitive from others. Long strings are not shared, so that whatever
-    /// is written stays within the budget of a reader.
+    /// Returns the kind, the bits and the text of a primitive. Long strings are not shared, so that
+    /// every written value stays within the budget of a reader.
     fn primitive(&self, part: Part) -> Option<(u64, u64, &str)> {
         match part {
             Part::Integer(integer) => Some((0, integer.cast_unsigned(), "")),

@@ -1,4 +1,4 @@
-//! A value of JavaScript in a few flat vectors: what every conversion writes to or reads from.
+//! A value of JavaScript in a few flat vectors: every conversion writes or reads one.
 //! Parts name one another by number, so they can be shared, and dropping them does not recurse.
 
 use core::ops::Range;

@@ -263,6 +263,7 @@ pub(super) fn close(out: &mut String, end: char) {
     out.push(end);
 }
 
+/// Appends an integer without the overhead of `write!`: most of the format `flat` is integers.
 pub(super) fn write_integer(out: &mut String, integer: i64) {
     if integer < 0 {
         out.push('-');

@@ -2,7 +2,7 @@
 //! `docs/rust-cluster.md` says which type of Rust is which value of JavaScript.
 //!
 //! Every conversion goes through a graph of JavaScript's values (`graph`): `ser` builds one from a
-//! value of Rust, `de` and `reader` read one, and `stored` turns it into bytes and back, as plain
+//! value of Rust, `de` reads one, and this file turns it into bytes and back, as plain
 //! JSON (`json`) or as JSON with references (`flat`). So a type is compiled once for both codecs.
 //! In pages and workers, `from_js` and `to_js` do the same for a `JsValue`.
 //!
@@ -22,8 +22,6 @@ mod ser;
 #[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
 mod to_js;
 mod wrappers;
-
-use core::fmt;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -67,11 +65,7 @@ pub(super) fn is_outdated<T: DeserializeOwned>(codec: Codec, encoded: &Encoded) 
     decode::<T>(codec, encoded).is_err() && read(codec, encoded).is_ok()
 }
 
-#[cfg(test)]
-mod tests;
-
-/// A graph to the bytes and flags that nodes store, and back. The flags are those of
-/// `src/ts/base/codec.ts`.
+/// The flags of stored values, as in `src/ts/base/codec.ts`.
 const BYTES: u32 = 0;
 const TEXT: u32 = 1;
 const STRUCTURED: u32 = 2;
@@ -95,18 +89,13 @@ pub enum Codec {
     Json,
 }
 
-/// A value as nodes store it.
-#[derive(Clone, PartialEq, Eq)]
+/// A value as nodes store it. It may be a secret, so only tests can print it.
+#[derive(Clone)]
+#[cfg_attr(test, derive(Debug))]
 pub(super) struct Encoded {
     pub bytes: Vec<u8>,
     /// How to read the bytes.
     pub flags: u32,
-}
-
-impl fmt::Debug for Encoded {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Encoded({} bytes, flags {})", self.bytes.len(), self.flags)
-    }
 }
 
 /// Returns what is stored for a graph.
@@ -147,15 +136,15 @@ fn read(codec: Codec, encoded: &Encoded) -> Result<(Graph<'_>, Id), ValueError> 
             let remedy = "read it with `Codec::Structured`, or delete the key";
             return Err(ValueError::reading("a client without the JSON codec wrote it", remedy));
         }
-        (_, OWN_CODEC) => {
+        (Codec::Structured, OWN_CODEC) => {
             let remedy = "read it with `Codec::Json` if it is JSON, or delete the key";
             return Err(ValueError::reading("a client with another codec wrote it", remedy));
         }
-        (_, STRUCTURED) => flat::parse(text()?)?,
-        (_, TEXT) => {
+        (Codec::Structured, STRUCTURED) => flat::parse(text()?)?,
+        (Codec::Structured, TEXT) => {
             (Graph { parts: vec![Part::String(all)], text: text()?.into(), ..Graph::default() }, 0)
         }
-        (_, flags) => {
+        (Codec::Structured, flags) => {
             let remedy = "update this client, or delete the key";
             let newer = || ValueError::reading("it has the flags of a newer version", remedy);
             let class = Binary::with_flags(flags).ok_or_else(newer)?;
@@ -171,3 +160,6 @@ fn read(codec: Codec, encoded: &Encoded) -> Result<(Graph<'_>, Id), ValueError> 
         _ => Ok((graph, root)),
     }
 }
+
+#[cfg(test)]
+mod tests;

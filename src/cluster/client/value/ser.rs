@@ -1,4 +1,4 @@
-//! A value of Rust to a graph. What is generic only calls what is not, to keep programs small.
+//! Writes a value of Rust as a graph. The generic methods are thin, to keep programs small.
 
 use serde::ser::{self, Serialize};
 
@@ -311,7 +311,7 @@ impl Collection<'_> {
     }
 }
 
-/// Implements the traits of what becomes an array.
+/// Implements the traits of sequences and tuples.
 macro_rules! arrays {
     ($($kind:ident $method:ident),*) => {$(
         impl ser::$kind for Collection<'_> {
@@ -334,7 +334,7 @@ macro_rules! arrays {
 arrays!(SerializeSeq serialize_element, SerializeTuple serialize_element);
 arrays!(SerializeTupleStruct serialize_field, SerializeTupleVariant serialize_field);
 
-/// Implements the traits of what has fields.
+/// Implements the traits of structs.
 macro_rules! objects {
     ($($kind:ident),*) => {$(
         impl ser::$kind for Collection<'_> {

@@ -1,11 +1,11 @@
-//! Types that are written as the classes of JavaScript for which serde has no word.
+//! Types that are written as the classes of JavaScript for which serde has no type.
 
 use core::fmt;
 use core::time::Duration;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use serde::de::{self, Deserialize, Deserializer, SeqAccess, Unexpected, Visitor};
-use serde::ser::{self, Serialize, Serializer};
+use serde::de::{self, SeqAccess, Unexpected, Visitor};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, ser};
 
 use crate::time::date;
 
@@ -33,13 +33,19 @@ pub struct JsDate(pub SystemTime);
 
 /// A collection that JavaScript reads as a `Set`, such as `JsSet<HashSet<String>>`. In other
 /// formats it is the collection itself.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
+#[serde(rename = "$tidecache::Set")]
 pub struct JsSet<T>(pub T);
 
 /// A map that JavaScript reads as a `Map`, also if it is empty or its keys are strings:
 /// `JsMap<HashMap<String, u32>>`, or `JsMap<Vec<(String, u32)>>` to keep the order. In other
 /// formats it is the collection itself.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
+#[serde(rename = "$tidecache::Map")]
 pub struct JsMap<T>(pub T);
 
 /// Bytes that JavaScript reads as a `Uint8Array`; a plain `Vec<u8>` is an array of numbers. In
@@ -90,41 +96,6 @@ fn time_of(text: &str) -> Option<SystemTime> {
     let time =
         if seconds < 0 { UNIX_EPOCH.checked_sub(whole) } else { UNIX_EPOCH.checked_add(whole) };
     time?.checked_add(Duration::from_nanos(nanos.into()))
-}
-
-/// Implements both traits for a newtype around a collection.
-macro_rules! collection {
-    ($wrapper:ident, $name:ident) => {
-        impl<T: Serialize> Serialize for $wrapper<T> {
-            fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-                serializer.serialize_newtype_struct($name, &self.0)
-            }
-        }
-
-        impl<'de, T: Deserialize<'de>> Deserialize<'de> for $wrapper<T> {
-            fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-                let visitor = NewtypeVisitor(core::marker::PhantomData);
-                deserializer.deserialize_newtype_struct($name, visitor).map(Self)
-            }
-        }
-    };
-}
-
-collection!(JsSet, SET);
-collection!(JsMap, MAP);
-
-struct NewtypeVisitor<T>(core::marker::PhantomData<T>);
-
-impl<'de, T: Deserialize<'de>> Visitor<'de> for NewtypeVisitor<T> {
-    type Value = T;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a collection")
-    }
-
-    fn visit_newtype_struct<D: Deserializer<'de>>(self, inside: D) -> Result<T, D::Error> {
-        T::deserialize(inside)
-    }
 }
 
 impl Serialize for JsBytes {

@@ -168,8 +168,9 @@ impl OpenBucket {
         }
     }
 
-    /// Publishes a message unless the subject has a live entry, and returns the sequence. An expired
-    /// message or a marker is replaced. A guard is not replaced by another, since loads share it.
+    /// Publishes a message unless the subject has a live entry, and returns the sequence. An
+    /// expired message or a marker is replaced. A guard is not replaced by another, since loads
+    /// share it.
     pub(crate) async fn publish_if_absent(
         &self,
         subject: &str,

@@ -17,7 +17,7 @@ use tokio::sync::SetOnce;
 use tokio::time::error::Elapsed;
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::script::{load_all, load_read_only};
+use super::script::{READ_ONLY, load_all};
 use crate::cluster::engine::address::Address;
 use crate::cluster::engine::reconnect::Reconnecting;
 use crate::cluster::engine::window::{OVERLOADED, Window};
@@ -176,7 +176,10 @@ impl Connector {
     /// the server takes flags. Otherwise a read would need a second try, which a write could pass.
     async fn open_shared(self: Arc<Self>, server: Server) -> RedisResult<Arc<Connection>> {
         let mut socket = self.open_one(&server).await?;
-        let (all, read_only, mut same) = (load_all(), load_read_only(), socket.clone());
+        // While writes are paused, the hash of an unknown script waits as a write does, so this one
+        // is run. A server that knows no flags of scripts refuses it.
+        let read_only = cmd("EVAL").arg(READ_ONLY.text).arg(0).to_owned();
+        let (all, mut same) = (load_all(), socket.clone());
         let loading = join(all.exec_async(&mut same), read_only.exec_async(&mut socket));
         let (_, answer) = timeout(PING_TIMEOUT, loading).await?;
         self.takes_flags.store(!answer.is_err_and(|error| error.code() == Some("ERR")), Relaxed);

@@ -1,8 +1,8 @@
 //! Entries in Redis or Valkey: strings below a prefix, as `tidecache/redis` stores them.
 //!
 //! `client.rs` finds the master of a key, and `link.rs` keeps the connection to it. Operations with
-//! several steps are Lua scripts (`script.rs`). Leases and guards are strings, too; their names have
-//! the byte 0xFF after the prefix, which no key has.
+//! several steps are Lua scripts (`script.rs`). Leases and guards are strings, too; their names
+//! have the byte 0xFF after the prefix, which no key has.
 
 mod client;
 #[cfg(feature = "node")]

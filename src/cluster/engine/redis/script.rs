@@ -23,7 +23,7 @@ impl Script {
     }
 }
 
-/// Returns commands that load all scripts. Otherwise the first call of each takes two requests, and
+/// Returns commands that load the scripts. Otherwise the first call of each takes two requests, and
 /// a later call could overtake it.
 pub(crate) fn load_all() -> redis::Pipeline {
     let mut all = redis::pipe();
@@ -31,12 +31,6 @@ pub(crate) fn load_all() -> redis::Pipeline {
         all.cmd("SCRIPT").arg("LOAD").arg(script.text).ignore();
     }
     all
-}
-
-/// Returns a command that loads [`READ_ONLY`]: while writes are paused, the hash of an unknown
-/// script waits as a write does. A server that knows no flags of scripts refuses it.
-pub(crate) fn load_read_only() -> redis::Cmd {
-    redis::cmd("EVAL").arg(READ_ONLY.text).arg(0).to_owned()
 }
 
 macro_rules! read_text {

@@ -21,7 +21,7 @@ impl Redis {
     /// Watches all masters forever.
     pub(crate) async fn watch(&self, changes: &ChangeFeed<impl OnChange>) {
         let (sender, mut pushes) = unbounded_channel();
-        let mut connections = HashMap::new();
+        let mut connections = Connections::new();
         loop {
             let next_check = if self.track_masters(&mut connections, &sender, changes).await.is_ok()
             {
@@ -35,7 +35,7 @@ impl Redis {
                 if push.kind == PushKind::Invalidate {
                     self.publish(&push.data, changes);
                 } else if push.kind == PushKind::Disconnection
-                    && connections.extract_if(|_, it| it.number == number).count() > 0
+                    && connections.extract_if(|_, (own, _)| *own == number).count() > 0
                 {
                     changes.set_incomplete();
                     break;
@@ -47,15 +47,15 @@ impl Redis {
     /// Connects to new masters, and checks existing connections.
     async fn track_masters(
         &self,
-        connections: &mut HashMap<Server, TrackingConnection>,
+        connections: &mut Connections,
         sender: &PushSender,
         changes: &ChangeFeed<impl OnChange>,
     ) -> RedisResult<()> {
-        let ping = async |(server, connection): (&Server, &mut TrackingConnection)| {
-            let answer =
-                timeout(PING_TIMEOUT, cmd("PING").exec_async(&mut connection.client)).await;
-            matches!(answer, Ok(Ok(()))).then(|| server.clone())
-        };
+        let ping =
+            async |(server, (_, connection)): (&Server, &mut (u64, MultiplexedConnection))| {
+                let answer = timeout(PING_TIMEOUT, cmd("PING").exec_async(connection)).await;
+                matches!(answer, Ok(Ok(()))).then(|| server.clone())
+            };
         let pings = join_all(connections.iter_mut().map(ping));
         let (alive, masters) = join(pings, timeout(PING_TIMEOUT, self.client.masters())).await;
         let masters = masters??;
@@ -71,7 +71,11 @@ impl Redis {
         Ok(())
     }
 
-    async fn track(&self, server: &Server, sender: PushSender) -> RedisResult<TrackingConnection> {
+    async fn track(
+        &self,
+        server: &Server,
+        sender: PushSender,
+    ) -> RedisResult<(u64, MultiplexedConnection)> {
         static NEXT: AtomicU64 = AtomicU64::new(0);
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
         let sender = move |push: PushInfo| sender.send((number, push)).map_err(drop);
@@ -81,7 +85,7 @@ impl Redis {
         let mut tracking = cmd("CLIENT");
         tracking.arg("TRACKING").arg("ON").arg("BCAST").arg("PREFIX").arg(&self.prefix);
         tracking.query_async::<Value>(&mut client).await?;
-        Ok(TrackingConnection { number, client })
+        Ok((number, client))
     }
 
     /// Reports the keys of a push: an array of names, or null for all.
@@ -101,11 +105,8 @@ impl Redis {
 /// Passes on a push with the number of its connection.
 type PushSender = UnboundedSender<(u64, PushInfo)>;
 
-/// A connection that receives pushes.
-struct TrackingConnection {
-    number: u64,
-    client: MultiplexedConnection,
-}
+/// The connections that receive pushes, each with a number of its own.
+type Connections = HashMap<Server, (u64, MultiplexedConnection)>;
 
 /// How often to look for new masters, and to check the connections.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);

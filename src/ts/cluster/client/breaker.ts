@@ -2,7 +2,7 @@
  * The circuit breaker of `whenUnavailable: 'load'`: while the cache is silent, such calls load at
  * once. No other call asks it, so writes and deletes are always sent or rejected.
  *
- * `src/cluster/client/breaker.rs` has the same rules.
+ * `src/cluster/client/loads.rs` has the same rules.
  */
 
 import { CacheConnectionError } from '../links/errors.js';

@@ -1,4 +1,4 @@
-//! Servers: the tasks and timers of the tokio runtime that makes the first call.
+//! Servers: the tasks and timers of the tokio runtime that makes the first call, and sockets.
 
 pub(in crate::cluster::client) mod tls;
 
@@ -27,11 +27,12 @@ use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
 use super::{
     ANSWER_BYTES_MAX, Connection, LOCKED_OUT, LinkFailure, PROTOCOL, Received, bearer_protocol,
+    lost,
 };
 use crate::cluster::Now;
 use crate::cluster::client::address::Endpoint;
 use crate::cluster::client::error::ClientError;
-use crate::time::{Instant, Timer};
+use crate::time::Instant;
 
 pub(in crate::cluster::client) use tls::Connector;
 
@@ -67,31 +68,30 @@ pub(in crate::cluster::client) fn warn(text: &str) {
     let _ = writeln!(std::io::stderr(), "{text}");
 }
 
-/// A timer of tokio.
+/// Wakes a task at a deadline. It holds a timer of tokio, and the deadline that it was set for.
 #[derive(Default)]
-pub(in crate::cluster::client) struct Alarm {
-    deadline: Option<Instant>,
-    timer: Option<Pin<Box<Sleep>>>,
-}
-
-impl Timer for Alarm {
-    fn arm(&mut self, deadline: Option<Instant>) {
-        if core::mem::replace(&mut self.deadline, deadline) == deadline {
-            return;
-        }
-        self.timer = deadline.map(|at| {
-            Box::pin(sleep_until(tokio::time::Instant::now() + at.saturating_since(now().instant)))
-        });
-    }
-}
+pub(in crate::cluster::client) struct Alarm(Option<(Pin<Box<Sleep>>, Instant)>);
 
 impl Alarm {
-    /// Is ready once when the deadline has come.
-    pub(in crate::cluster::client) fn poll_due(&mut self, context: &mut Context<'_>) -> Poll<()> {
-        let Some(timer) = &mut self.timer else { return Poll::Pending };
-        ready!(timer.as_mut().poll(context));
-        *self = Self::default();
-        Poll::Ready(())
+    pub(in crate::cluster::client) fn poll_until(
+        &mut self,
+        end: Instant,
+        context: &mut Context<'_>,
+    ) -> Poll<()> {
+        let left = end.saturating_since(now().instant);
+        if left.is_zero() {
+            return Poll::Ready(());
+        }
+        self.0.take_if(|(_, set_for)| *set_for != end);
+        if end != Instant::NEVER {
+            let new = || (Box::pin(sleep_until(tokio::time::Instant::now() + left)), end);
+            // A timer may be early, so the next poll reads the clock again.
+            if self.0.get_or_insert_with(new).0.as_mut().poll(context).is_ready() {
+                self.0 = None;
+                context.waker().wake_by_ref();
+            }
+        }
+        Poll::Pending
     }
 }
 
@@ -150,7 +150,7 @@ async fn connect(host: &str, port: u16) -> io::Result<TcpStream> {
 
 const NEXT_ADDRESS_AFTER: Duration = Duration::from_millis(250);
 
-/// Sends without delay, and has the system notice a peer that is gone without a word. A connection
+/// Sends without delay, and makes the system detect a peer that has vanished. A connection
 /// works without these settings, so failures are ignored.
 fn tune(stream: &TcpStream) {
     let _ = stream.set_nodelay(true);
@@ -215,10 +215,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection for Socket<S> {
             });
         }
     }
-}
-
-fn lost(reason: impl Into<String>) -> LinkFailure {
-    LinkFailure::Lost(Some(reason.into()))
 }
 
 fn broken(_: Error) -> LinkFailure {

@@ -40,7 +40,7 @@ pub(in crate::cluster::client) fn read_roots(
 pub(in crate::cluster::client) struct Connector {
     /// The certificates of the application.
     roots: Vec<CertificateDer<'static>>,
-    /// Created for the first connection, since reading the system's certificates takes milliseconds.
+    /// Created on first use, since reading the system's certificates takes milliseconds.
     tls: OnceLock<Option<TlsConnector>>,
 }
 

@@ -15,9 +15,9 @@ use web_sys::{
     AbortController, Headers, ReadableStreamDefaultReader, RequestInit, RequestRedirect, Response,
 };
 
-use super::{lost, not_connected, property};
+use super::{not_connected, property};
 use crate::cluster::client::platform::{
-    ANSWER_BYTES_MAX, Connection, LOCKED_OUT, LinkFailure, Received,
+    ANSWER_BYTES_MAX, Connection, LOCKED_OUT, LinkFailure, Received, lost,
 };
 use crate::cluster::coordinator::link::{ANSWERED, BUSY, FAILED, NO_AUTH, NO_PERM};
 use crate::local::future::BoxFuture;
@@ -46,7 +46,7 @@ pub(super) struct Requests {
     waker: Waker,
 }
 
-/// A frame without an answer. To drop it aborts it.
+/// A frame without an answer. Dropping it aborts it.
 struct Request {
     frame: u32,
     controller: AbortController,
@@ -121,7 +121,7 @@ impl Connection for Requests {
         let request = self.post(self.next, &frame).map_err(|_| not_connected(&self.url))?;
         self.next = self.next.wrapping_add(1);
         self.under_way.push(request);
-        // Its future wakes nobody until it has been polled.
+        // Its future cannot wake the task until it has been polled.
         self.waker.wake_by_ref();
         Ok(())
     }
@@ -192,8 +192,9 @@ fn answer(frame: u32, status: u16, body: Vec<u8>) -> Result<Received, LinkFailur
             return Err(lost("it redirects; give the address of the node itself"));
         }
         (_, 0) => {
-            let reason = format!("it answers with status {status} and no frame; is it a node?");
-            return Err(LinkFailure::Lost(Some(reason)));
+            return Err(lost(format!(
+                "it answers with status {status} and no frame; is it a node?"
+            )));
         }
         _ => FAILED,
     };

@@ -20,12 +20,12 @@ use wasm_bindgen::prelude::wasm_bindgen;
 use wasm_bindgen::{JsCast, JsValue};
 use web_sys::{Event, EventTarget};
 
-use super::{ANSWER_BYTES_MAX, Connection, LinkFailure, Received};
+use super::{ANSWER_BYTES_MAX, Connection, LinkFailure, Received, lost};
 use crate::cluster::Now;
-use crate::cluster::client::address::{Endpoint, NodeAddress};
+use crate::cluster::client::address::Endpoint;
 use crate::cluster::client::error::ClientError;
 use crate::local::native::SystemClock;
-use crate::time::{Clock, Instant, Timer};
+use crate::time::{Clock, Instant};
 
 pub(in crate::cluster::client) use port::Port;
 
@@ -37,18 +37,6 @@ extern "C" {
     /// Writes a line to the console.
     #[wasm_bindgen(js_namespace = console)]
     pub(in crate::cluster::client) fn warn(text: &str);
-}
-
-impl NodeAddress {
-    /// Returns the address of the node `id` behind a `MessagePort` or a `Worker`, whose other end
-    /// was given to `CacheNode.attach` of the npm package.
-    ///
-    /// Each client needs a port of its own, and its first call must be made on the port's thread.
-    /// A port serves one connection: give `reconfigure` a new one if it was closed, and for a new
-    /// epoch.
-    pub fn port(id: &str, port: &EventTarget) -> Self {
-        Self::of_port(id, Port::new(port))
-    }
 }
 
 /// Opens connections. TLS and certificates are the browser's.
@@ -85,7 +73,7 @@ pub(in crate::cluster::client) fn spawn(
 
 /// Reads both clocks.
 pub(in crate::cluster::client) fn now() -> Now {
-    Now { instant: alarm::instant(), wall_ms: Date::now() as u64 }
+    Now { instant: instant(), wall_ms: Date::now() as u64 }
 }
 
 /// Returns random bits: those of `crypto`, or of `Math.random` in a runtime without it.
@@ -107,52 +95,59 @@ const DELAY_MS_MAX: u64 = i32::MAX as u64;
 /// becomes earlier; one that fires too early is set again.
 #[derive(Default)]
 pub(in crate::cluster::client) struct Alarm {
-    deadline: Option<Instant>,
-    /// The timeout, and the deadline that it was set for. To drop it clears it.
+    /// The timeout, and the deadline that it was set for. Dropping it clears it.
     timeout: Option<(Timeout, Instant)>,
-    shared: Rc<Shared>,
-}
-
-/// What the callback of the timeout reaches.
-#[derive(Default)]
-struct Shared {
-    has_fired: Cell<bool>,
-    waker: Cell<Option<Waker>>,
+    fired: Rc<Queue<()>>,
 }
 
 impl Alarm {
-    /// Is ready once when the deadline has passed.
-    pub(in crate::cluster::client) fn poll_due(&mut self, context: &mut Context<'_>) -> Poll<()> {
-        self.shared.waker.set(Some(context.waker().clone()));
+    pub(in crate::cluster::client) fn poll_until(
+        &mut self,
+        end: Instant,
+        context: &mut Context<'_>,
+    ) -> Poll<()> {
         // The clock decides, since a hidden page gets its timeouts up to a minute late.
-        if self.deadline.take_if(|deadline| *deadline <= instant()).is_some() {
+        let nanos = end.as_nanos().saturating_sub(instant().as_nanos());
+        if nanos == 0 {
             return Poll::Ready(());
         }
-        self.arm(self.deadline);
+        if self.fired.poll_next(context).is_ready() || end == Instant::NEVER {
+            self.timeout = None;
+        }
+        if end != Instant::NEVER && self.timeout.as_ref().is_none_or(|(_, set_for)| *set_for > end)
+        {
+            let (delay_ms, fired) =
+                (nanos.div_ceil(1_000_000).min(DELAY_MS_MAX), Rc::clone(&self.fired));
+            self.timeout = Some((Timeout::new(delay_ms as u32, move || fired.push(())), end));
+        }
         Poll::Pending
     }
 }
 
-impl Timer for Alarm {
-    fn arm(&mut self, deadline: Option<Instant>) {
-        self.deadline = deadline;
-        if self.shared.has_fired.take() || deadline.is_none() {
-            self.timeout = None;
+/// Passes values from a callback to a task. The task runs in a microtask, so before the next event.
+struct Queue<T> {
+    values: RefCell<VecDeque<T>>,
+    waker: Cell<Option<Waker>>,
+}
+
+impl<T> Default for Queue<T> {
+    fn default() -> Self {
+        Self { values: RefCell::default(), waker: Cell::default() }
+    }
+}
+
+impl<T> Queue<T> {
+    fn push(&self, value: T) {
+        self.values.borrow_mut().push_back(value);
+        if let Some(waker) = self.waker.take() {
+            waker.wake();
         }
-        let Some(deadline) = deadline else { return };
-        if self.timeout.as_ref().is_some_and(|(_, set_for)| *set_for <= deadline) {
-            return;
-        }
-        let nanos = deadline.as_nanos().saturating_sub(instant().as_nanos());
-        let delay_ms = nanos.div_ceil(1_000_000).min(DELAY_MS_MAX);
-        let shared = Rc::clone(&self.shared);
-        let timeout = Timeout::new(delay_ms as u32, move || {
-            shared.has_fired.set(true);
-            if let Some(waker) = shared.waker.take() {
-                waker.wake();
-            }
-        });
-        self.timeout = Some((timeout, deadline));
+    }
+
+    /// Returns the next value, and has the task woken for the one after it.
+    fn poll_next(&self, context: &mut Context<'_>) -> Poll<T> {
+        self.waker.set(Some(context.waker().clone()));
+        self.values.borrow_mut().pop_front().map_or(Poll::Pending, Poll::Ready)
     }
 }
 
@@ -162,50 +157,26 @@ fn instant() -> Instant {
     CLOCK.now()
 }
 
-/// The events of a target, in their order. To drop it removes the listener before its closure is
+/// The events of a target, in their order. Dropping it removes the listener before its closure is
 /// freed, so no event can call a freed closure.
 struct Events {
     target: EventTarget,
     names: &'static [&'static str],
     listener: Closure<dyn Fn(Event)>,
-    queue: Rc<Queue>,
-}
-
-/// The task empties it in a microtask, so before the next event.
-#[derive(Default)]
-struct Queue {
-    events: RefCell<VecDeque<Event>>,
-    waker: Cell<Option<Waker>>,
+    queue: Rc<Queue<Event>>,
 }
 
 impl Events {
     /// Listens to the events of these names.
     fn listen(target: &EventTarget, names: &'static [&'static str]) -> Self {
-        let queue = Rc::<Queue>::default();
+        let queue = Rc::<Queue<Event>>::default();
         let shared = Rc::clone(&queue);
-        let listener = Closure::<dyn Fn(Event)>::new(move |event| {
-            shared.events.borrow_mut().push_back(event);
-            if let Some(waker) = shared.waker.take() {
-                waker.wake();
-            }
-        });
+        let listener = Closure::<dyn Fn(Event)>::new(move |event| shared.push(event));
         for name in names {
-            // What cannot be listened to never answers, and its calls time out.
+            // If this fails, no answer arrives, and the calls time out.
             _ = target.add_event_listener_with_callback(name, listener.as_ref().unchecked_ref());
         }
         Self { target: target.clone(), names, listener, queue }
-    }
-
-    /// Returns the next event.
-    fn poll_next(&self, context: &mut Context<'_>) -> Poll<Event> {
-        let event = self.queue.events.borrow_mut().pop_front();
-        event.map_or_else(
-            || {
-                self.queue.waker.set(Some(context.waker().clone()));
-                Poll::Pending
-            },
-            Poll::Ready,
-        )
     }
 }
 
@@ -244,11 +215,6 @@ fn property(of: &JsValue, name: &str) -> JsValue {
     Reflect::get(of, &name.into()).unwrap_or(JsValue::UNDEFINED)
 }
 
-/// Returns a failure with this reason.
-fn lost(reason: &str) -> LinkFailure {
-    LinkFailure::Lost(Some(reason.into()))
-}
-
 /// Returns the failure to connect to `url`. Browsers hide its cause, so this names the likely ones.
 fn not_connected(url: &str) -> LinkFailure {
     let Some(origin) = property(&js_sys::global(), "origin").as_string() else {
@@ -256,9 +222,9 @@ fn not_connected(url: &str) -> LinkFailure {
     };
     let is_plain = url.starts_with("ws:") || url.starts_with("http:");
     let mixed = if is_plain && origin.starts_with("https:") { MIXED_CONTENT } else { "" };
-    LinkFailure::Lost(Some(format!(
+    lost(format!(
         "see that it runs at this address, and that its option origins lists {origin}{mixed}"
-    )))
+    ))
 }
 
 const MIXED_CONTENT: &str = "; a page from https needs a node at wss or https";

@@ -13,8 +13,8 @@ use wasm_bindgen::prelude::wasm_bindgen;
 use wasm_bindgen::{JsCast, JsValue};
 use web_sys::EventTarget;
 
-use super::{Events, lost, property, received};
-use crate::cluster::client::platform::{Connection, LinkFailure, Received};
+use super::{Events, property, received};
+use crate::cluster::client::platform::{Connection, LinkFailure, Received, lost};
 
 /// The property of a message that holds the frame.
 const FRAME: &str = "tidecache";
@@ -23,7 +23,7 @@ const CLOSED: &str = "its port is closed; call reconfigure with a new port";
 
 #[wasm_bindgen]
 extern "C" {
-    /// What ports, workers and the scopes of workers have in common.
+    /// A port, a worker, or the global scope of a worker.
     type Poster;
 
     #[wasm_bindgen(method, catch, js_name = postMessage)]
@@ -33,7 +33,7 @@ extern "C" {
     fn start(this: &Poster) -> Result<(), JsValue>;
 }
 
-/// Stands for a port, which stays in [`PORTS`] of its thread. Equal for the same port.
+/// The handle of a port, which stays in [`PORTS`] of its thread. Equal for the same port.
 #[derive(Debug, Clone)]
 pub(in crate::cluster::client) struct Port(Arc<Handle>);
 
@@ -52,8 +52,8 @@ thread_local! {
 }
 
 impl Port {
-    /// Returns what stands for `target`.
-    pub(super) fn new(target: &EventTarget) -> Self {
+    /// Returns the handle of `target`.
+    pub(in crate::cluster::client) fn new(target: &EventTarget) -> Self {
         PORTS.with_borrow_mut(|ports| {
             let mut same = ports.iter().filter(|port| port.target == *target);
             Self(same.find_map(|port| port.handle.upgrade()).unwrap_or_else(|| {
@@ -94,7 +94,7 @@ impl PartialEq for Port {
 
 impl Drop for Handle {
     fn drop(&mut self) {
-        // If this is not the thread of the port, it goes with the next one that is dropped there.
+        // On another thread this does nothing; the next drop on the port's thread removes it.
         _ = PORTS.try_with(|all| all.borrow_mut().retain(|port| port.handle.strong_count() > 0));
     }
 }
@@ -127,7 +127,7 @@ impl Connection for Channel {
 
     fn poll_receive(&mut self, context: &mut Context<'_>) -> Poll<Result<Received, LinkFailure>> {
         loop {
-            let event = ready!(self.events.poll_next(context));
+            let event = ready!(self.events.queue.poll_next(context));
             let frame = property(&property(&event, "data"), FRAME);
             if event.type_() != "message" || frame.is_null() {
                 return Poll::Ready(Err(lost(CLOSED)));

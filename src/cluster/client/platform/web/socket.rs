@@ -8,11 +8,11 @@ use js_sys::{Array, Uint8Array};
 use wasm_bindgen::JsValue;
 use web_sys::{BinaryType, WebSocket};
 
-use super::{Alarm, Events, instant, lost, not_connected, property, received};
+use super::{Alarm, Events, instant, not_connected, property, received};
 use crate::cluster::client::platform::{
-    Connection, LinkFailure, PROTOCOL, Received, bearer_protocol,
+    Connection, LinkFailure, PROTOCOL, Received, bearer_protocol, lost,
 };
-use crate::time::{Instant, Timer};
+use crate::time::Instant;
 
 /// The close code of a server that rejects the token.
 const POLICY_VIOLATION: u16 = 1008;
@@ -23,7 +23,7 @@ const BUFFERED_BYTES_MAX: u32 = 1 << 20;
 /// How often a full socket is looked at: no event says that it has room again.
 const DRAIN_INTERVAL: Duration = Duration::from_millis(4);
 
-/// How long a socket that nobody wants any more may go on connecting.
+/// How long a socket that was dropped may go on connecting.
 const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
 
 /// A WebSocket to a node.
@@ -45,7 +45,7 @@ impl Socket {
         inner.set_binary_type(BinaryType::Arraybuffer);
         let events = Events::listen(&inner, &["open", "message", "error", "close"]);
         let socket = Self { inner, events, drain: Alarm::default(), created: instant() };
-        let event = poll_fn(|context| socket.events.poll_next(context)).await;
+        let event = poll_fn(|context| socket.events.queue.poll_next(context)).await;
         if event.type_() == "open" { Ok(socket) } else { Err(not_connected(url)) }
     }
 }
@@ -53,8 +53,7 @@ impl Socket {
 impl Connection for Socket {
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), LinkFailure>> {
         while self.inner.buffered_amount() > BUFFERED_BYTES_MAX {
-            self.drain.arm(Some(instant() + DRAIN_INTERVAL));
-            ready!(self.drain.poll_due(context));
+            ready!(self.drain.poll_until(instant() + DRAIN_INTERVAL, context));
         }
         Poll::Ready(Ok(()))
     }
@@ -66,7 +65,7 @@ impl Connection for Socket {
     }
 
     fn poll_receive(&mut self, context: &mut Context<'_>) -> Poll<Result<Received, LinkFailure>> {
-        let event = ready!(self.events.poll_next(context));
+        let event = ready!(self.events.queue.poll_next(context));
         Poll::Ready(if event.type_() == "message" {
             received(&property(&event, "data"))
         } else if property(&event, "code") == POLICY_VIOLATION {
@@ -87,11 +86,10 @@ impl Drop for Socket {
         }
         // A browser logs an error if a socket is closed before it is open.
         let events = Events::listen(&socket, &["open", "error", "close"]);
-        let mut alarm = Alarm::default();
-        alarm.arm(Some(self.created + HANDSHAKE_MAX));
+        let (mut alarm, end) = (Alarm::default(), self.created + HANDSHAKE_MAX);
         wasm_bindgen_futures::spawn_local(poll_fn(move |context| {
-            if events.poll_next(context).is_pending() {
-                ready!(alarm.poll_due(context));
+            if events.queue.poll_next(context).is_pending() {
+                ready!(alarm.poll_until(end, context));
             }
             _ = socket.close();
             Poll::Ready(())
